@@ -25,6 +25,7 @@ import {
   startGrpc,
   startHttp,
   startNatsGateway,
+  WaitingInStreams,
   startRest,
 } from "./api/index.ts";
 import type { LiveConfig } from "./base/config/live-config.ts";
@@ -212,6 +213,7 @@ async function startKernelAndCluster(
     retention: () => live.current.retention,
     limits: () => live.current.limits,
     expectedConsumer: nats === undefined ? undefined : EVENT_CONSUMER,
+    waiting: nats && new WaitingInStreams(nats.connection, config.storage.nats),
     join: config.cluster.enabled ? join : undefined,
     ...faultPoint(process.env),
   };

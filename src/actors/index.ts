@@ -105,6 +105,15 @@ export type { PartitionQuery } from "./pool/cluster-port.ts";
 export type { IsDeleted } from "./contract/erasure.ts";
 export type { LastingEffect, ReplacementResult } from "./contract/replacements.ts";
 export type { EmittedEvent } from "./contract/events.ts";
+export type {
+  CopiedMessage,
+  EarlierStream,
+  WaitingChunk,
+  WaitingMessages,
+  WaitingRange,
+  WaitingStream,
+} from "./contract/waiting-messages.ts";
+export { chunkIn, copyIn } from "./history/streams-copy.ts";
 export type { AddressScope, StateChange, TraceEvent, TracedEffect } from "./contract/history.ts";
 export type {
   EffectView,

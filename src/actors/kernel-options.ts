@@ -5,6 +5,7 @@ import type { NodeRates } from "../base/rates/node-rates.ts";
 import type { SpanSink } from "../base/tracing/trace.ts";
 import type { Storage, StorageAvailability } from "../storage/index.ts";
 import type { KernelWatcher } from "./contract/kernel-watcher.ts";
+import type { WaitingMessages } from "./contract/waiting-messages.ts";
 import type { AgentRefusal } from "./message/agent-refusal.ts";
 import type { Cluster, PartitionHost } from "./pool/cluster-port.ts";
 
@@ -28,6 +29,8 @@ export interface KernelOptions {
    * received yet, even before the consumer connects.
    */
   readonly expectedConsumer?: string | undefined;
+  /** The streams whose waiting messages backups copy. Undefined with embedded storage. */
+  readonly waiting?: WaitingMessages | undefined;
   /** Receives the tracing spans of turns. If undefined, no spans are created. */
   readonly spans?: SpanSink | undefined;
   /** Called at named points in the code, so that tests can kill the process there. */

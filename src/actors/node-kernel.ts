@@ -155,15 +155,16 @@ export class LocalKernel implements RunningKernel {
   }
 
   #createBackups(): BackupOperations {
-    const { storage, config, join } = this.#options;
+    const { storage, config, join, waiting } = this.#options;
     const { hold } = this.#data;
     const [nodeId, partitions] = [config.node.id, config.partitions.count];
     if (join === undefined) {
       const durable = (): readonly number[] => this.#runtime.appender.durable(partitions);
-      return new OnlineBackup(hold, nodeId, systemClock, durable);
+      return new OnlineBackup(hold, nodeId, systemClock, durable, waiting);
     }
     return new ClusterBackup({
       storage,
+      waiting,
       hold: new ClusterHold(hold, systemScheduler),
       inspector: this.#inspector,
       begin: () => ({

@@ -256,13 +256,14 @@ export class NodeRuntime {
   }
 
   #createArchiver(identity: NodeIdentity): Archiver | undefined {
-    const { config, storage, log, faultPoint = () => undefined } = this.#options;
+    const { config, storage, waiting, log, faultPoint = () => undefined } = this.#options;
     const { url } = config.backup;
     if (url === undefined) return undefined;
     return new Archiver({
       ...{
         config: { ...config.backup, egress: config.egress, url },
         storage,
+        waiting,
         identity,
         log,
         faultPoint,

@@ -16,6 +16,8 @@ export { startConsole } from "./console/server.ts";
 export { consoleUrlOf } from "./service/node-service.ts";
 export { startRest } from "./rest/server.ts";
 export { EVENT_CONSUMER, startNatsGateway } from "./nats/nats-gateway.ts";
+export { StreamsRestore } from "./nats/restore-streams.ts";
+export { WaitingInStreams } from "./nats/waiting-messages.ts";
 export { auditRefusal } from "./audit/agent-refusals.ts";
 export { MessageRates } from "./message-rates.ts";
 export { checkedSource } from "./service/deploy-source.ts";

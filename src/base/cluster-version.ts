@@ -76,6 +76,8 @@ export const SINCE = {
   pausesOfRemovedSchedules: 8,
   /** The record of a partition's history lists the parts that namespaces keep of deleted history. */
   historyExcerpts: 8,
+  /** Subscribers get an agent's topic message with an id that is made from its event. */
+  eventKeys: 8,
 } as const;
 
 export type ClusterFeature = keyof typeof SINCE;

@@ -1,6 +1,12 @@
 /** `caxton backup restore`: creates the data of a node or a cluster from a backup or an archive. */
 import { type Command, Option } from "commander";
-import { ArchiveRestore, isoTime, type LaterChanges, openArchive } from "../actors/index.ts";
+import {
+  ArchiveRestore,
+  copyIn,
+  isoTime,
+  type LaterChanges,
+  openArchive,
+} from "../actors/index.ts";
 import { type BackupEntry, verifyBackup } from "../base/backup-format.ts";
 import { loadConfig } from "../base/config/config.ts";
 import type { Config } from "../base/config/config-schema.ts";
@@ -18,6 +24,7 @@ import {
 import { type ConfigOptions, createProgram, withConfig } from "./program.ts";
 import { applyLaterChanges } from "./restore-later.ts";
 import { ENGINES, offlineOptions } from "./storage-command.ts";
+import { checkWaiting, DROP_WAITING, restoringStreams } from "./waiting-messages.ts";
 
 const PAUSE_RECORD = "node/pause";
 
@@ -28,6 +35,7 @@ interface RestoreOptions extends ConfigOptions {
   readonly dryRun?: true;
   readonly paused?: boolean;
   readonly undoRevocations?: true;
+  readonly dropWaiting?: true;
   readonly to: (typeof ENGINES)[number];
   readonly toDirectory?: string;
 }
@@ -64,6 +72,7 @@ export function restoreCommand(): Command {
       "--undo-revocations",
       "make tokens and grants that were revoked after the time valid again",
     )
+    .addOption(DROP_WAITING)
     .addOption(
       new Option("--to <engine>", "storage engine to restore to; jetstream for a cluster")
         .choices(ENGINES)
@@ -103,9 +112,13 @@ async function restore(
   const unwritten = new Map<string, Uint8Array>();
   let later: LaterChanges | undefined;
   let laterLines: readonly string[] = [];
+  let waitingLine: string | undefined;
   async function* counted(): AsyncGenerator<BackupEntry> {
     for await (const entry of origin.entries()) {
       const { head, body } = entry;
+      const copy = copyIn(entry);
+      if (copy !== undefined)
+        waitingLine = checkWaiting(copy.ranges, options, "Restore with --to jetstream");
       if (head.kind !== "begin" && head.kind !== "end") read[head.kind]++;
       read.bytes += body.length;
       if (head.kind === "frame") read.logBytes += body.length;
@@ -137,6 +150,7 @@ async function restore(
     options.dryRun === true
       ? [`Would restore ${name} as of ${isoTime(atMs)}`, `Read and checked ${parts}. Wrote nothing`]
       : [`Restored ${name} as of ${isoTime(atMs)}`, startAdvice(options, origin.partitions)];
+  if (waitingLine !== undefined) lines.push(waitingLine);
   lines.push(laterLines.join("\n"));
   if (isPaused === true && options.dryRun !== true)
     lines.push("Timers, schedules and HTTP calls wait for 'caxton backup resume'");
@@ -192,15 +206,16 @@ async function write(
   isPaused: boolean | undefined,
   applyLater: (records: Map<string, Uint8Array>) => void,
 ): Promise<void> {
-  // The first entry follows the search for the cut. So most faults of an archive show before the target is touched.
-  const first = await entries.next();
+  // The first entry with data follows the search for the cut. So most faults of an archive show before the target is touched.
+  let first = await entries.next();
+  if (first.done !== true && first.value.head.kind === "begin") first = await entries.next();
   async function* all(): AsyncGenerator<BackupEntry> {
     if (first.done !== true) yield first.value;
     yield* entries;
   }
   const finish = await beginRestore(config.storage.directory);
-  const options = offlineOptions({ ...config, partitions: { count: origin.partitions } });
-  const target = await openStorage({ ...options, isRestoring: true });
+  const ofTarget = { ...config, partitions: { count: origin.partitions } };
+  const target = await openStorage({ ...offlineOptions(ofTarget), isRestoring: true });
   const nowMs = Math.max(Date.now(), origin.notBeforeMs);
   const edit = (records: Map<string, Uint8Array>): void => {
     const { name, atMs, records: added } = origin.result();
@@ -211,13 +226,17 @@ async function write(
     if (isPaused === false) records.delete(PAUSE_RECORD);
   };
   const { partitions } = origin;
-  await restoreBackup(all(), target.storage, {
-    partitions,
-    nowMs,
-    restoredToMs: () => origin.result().atMs,
-    edit,
-    ...faultPoint(process.env),
-  });
+  await restoreBackup(
+    target.nats ? restoringStreams(all(), target.nats, ofTarget) : all(),
+    target.storage,
+    {
+      partitions,
+      nowMs,
+      restoredToMs: () => origin.result().atMs,
+      edit,
+      ...faultPoint(process.env),
+    },
+  );
   await target.close();
   await finish();
 }

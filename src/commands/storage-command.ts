@@ -2,6 +2,7 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { type Command, Option } from "commander";
+import { WaitingInStreams } from "../api/index.ts";
 import { loadConfig } from "../base/config/config.ts";
 import type { Config } from "../base/config/config-schema.ts";
 import { CaxtonError, invalidConfig } from "../base/errors.ts";
@@ -18,6 +19,7 @@ import {
 } from "../storage/index.ts";
 import { ageOf } from "../storage/older-frames.ts";
 import { type ConfigOptions, createProgram, withConfig } from "./program.ts";
+import { checkWaiting, DROP_WAITING } from "./waiting-messages.ts";
 
 export const ENGINES = ["embedded", "jetstream"] as const;
 type Engine = (typeof ENGINES)[number];
@@ -26,6 +28,7 @@ interface CopyCommand extends ConfigOptions {
   readonly from: Engine;
   readonly to: Engine;
   readonly toDirectory: string;
+  readonly dropWaiting?: true;
 }
 
 export function storageCommand(): Command {
@@ -40,6 +43,7 @@ export function storageCommand(): Command {
     .addOption(engineOption("--from <engine>", "engine of the existing data"))
     .addOption(engineOption("--to <engine>", "engine of the copy"))
     .requiredOption("--to-directory <directory>", "storage.directory of the copy; must be empty")
+    .addOption(DROP_WAITING)
     .action(copy);
   const serveCommand = command
     .command("serve")
@@ -91,6 +95,7 @@ async function copy({ from, to, toDirectory, ...options }: CopyCommand): Promise
     await source.close();
     throw new CaxtonError("STORAGE_FORMAT_OLDER");
   }
+  const waitingLine = await checkStreams(source, config, { ...options, to });
   const target = await open({ ...config, partitions }, to, toDirectory);
   const report = await copyStorage({
     from: source.storage,
@@ -103,8 +108,24 @@ async function copy({ from, to, toDirectory, ...options }: CopyCommand): Promise
   process.stdout.write(
     `Copied and compared ${report.partitions} partitions, ${frames} frames (${frameBytes} bytes), ` +
       `${records} records, ${blobs} blobs (${blobBytes} bytes)\n` +
+      (waitingLine === undefined ? "" : `${waitingLine}\n`) +
       `Start the copy with storage.engine=${to} and storage.directory=${toDirectory}\n`,
   );
+}
+
+async function checkStreams(
+  source: OpenedStorage,
+  { storage }: Config,
+  options: Pick<CopyCommand, "to" | "dropWaiting">,
+): Promise<string | undefined> {
+  if (source.nats === undefined) return undefined;
+  try {
+    const ranges = await new WaitingInStreams(source.nats.connection, storage.nats).ranges();
+    return checkWaiting(ranges, options, "Run the node until its agents have accepted them");
+  } catch (error) {
+    await source.close();
+    throw error;
+  }
 }
 
 /** Checks the source before it is opened, because that would create an empty storage. */

@@ -49,7 +49,7 @@ async function checkArchive(config: Config): Promise<void> {
     if (span === undefined && damage !== undefined) throw damage;
     if (span === undefined) continue;
     // Reads every change of the records.
-    for (const atMs of await reader.recordBases()) await reader.records(atMs - 1);
+    for (const { timeMs } of await reader.recordBases()) await reader.records(timeMs - 1);
     await reader.records(span.toMs);
     await check(name, reader, await reader.identity(), config);
     printDamage(`${name}, at its end`, damage);

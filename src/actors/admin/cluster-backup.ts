@@ -7,7 +7,10 @@
 import { type BackupBegin, type BackupEntry, BackupWriter } from "../../base/backup-format.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { ClusterHold, Storage } from "../../storage/index.ts";
+import type { Cursors } from "../contract/events.ts";
 import type { BackupOperations } from "../contract/kernel.ts";
+import type { WaitingMessages } from "../contract/waiting-messages.ts";
+import { streamEntries } from "../history/streams-copy.ts";
 import { newestCheckpoint } from "../log/newest-checkpoint.ts";
 import type { Inspector } from "../inspector/inspector.ts";
 import type { HistoryStart } from "../past/source.ts";
@@ -21,6 +24,7 @@ const ATTEMPTS_MAX = 5;
 
 export interface ClusterBackupPorts {
   readonly storage: Storage;
+  readonly waiting?: WaitingMessages | undefined;
   readonly hold: ClusterHold;
   readonly inspector: Pick<Inspector, "first">;
   readonly begin: () => BackupBegin;
@@ -43,7 +47,8 @@ export class ClusterBackup implements BackupOperations {
       await hold.begun;
       const [begin, writer] = [this.#ports.begin(), new BackupWriter()];
       yield writer.begin(begin);
-      for await (const { head, body } of this.#entries(begin.partitions)) {
+      const cursors = yield* streamEntries(this.#ports.storage, this.#ports.waiting, writer);
+      for await (const { head, body } of this.#entries(begin.partitions, cursors)) {
         yield writer.entry(head, body);
       }
       yield writer.end();
@@ -53,11 +58,11 @@ export class ClusterBackup implements BackupOperations {
     }
   }
 
-  async *#entries(partitions: number): AsyncGenerator<BackupEntry> {
+  async *#entries(partitions: number, cursors: Cursors | undefined): AsyncGenerator<BackupEntry> {
     for (let attempt = 1; ; attempt++) {
       let hasFrames = false;
       try {
-        for await (const entry of await this.#attempt(partitions)) {
+        for await (const entry of await this.#attempt(partitions, cursors)) {
           hasFrames ||= entry.head.kind !== "blob";
           yield entry;
         }
@@ -71,7 +76,10 @@ export class ClusterBackup implements BackupOperations {
     }
   }
 
-  async #attempt(partitions: number): Promise<AsyncIterable<BackupEntry>> {
+  async #attempt(
+    partitions: number,
+    cursors: Cursors | undefined,
+  ): Promise<AsyncIterable<BackupEntry>> {
     const { storage, inspector } = this.#ports;
     const { log, blobs, records } = storage;
     const list = async (): Promise<RecordValues> =>
@@ -92,6 +100,7 @@ export class ClusterBackup implements BackupOperations {
       // The cluster has no other start to offer, so the next attempt must read newer ones.
       find: ([damage]) => (damage === undefined ? Promise.resolve(cut) : Promise.reject(damage[1])),
       listings: () => Promise.resolve([after, before]),
+      cursors,
     });
   }
 }

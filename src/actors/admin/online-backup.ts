@@ -12,6 +12,9 @@ import { CaxtonError } from "../../base/errors.ts";
 import { VERSION } from "../../base/version.ts";
 import type { Hold, Storage, StorageHold, StoredRecord } from "../../storage/index.ts";
 import type { BackupOperations } from "../contract/kernel.ts";
+import type { WaitingMessages } from "../contract/waiting-messages.ts";
+import { replaceCursors } from "../history/event-cursors.ts";
+import { streamEntries } from "../history/streams-copy.ts";
 import { HISTORY_PREFIX } from "../log/kept-starts.ts";
 
 /**
@@ -35,6 +38,7 @@ export class OnlineBackup implements BackupOperations {
   private readonly nodeId: string;
   private readonly clock: Clock;
   private readonly durableFrames: () => readonly number[];
+  private readonly waiting: WaitingMessages | undefined;
 
   /** `durableFrames` returns, for each partition, the number of its newest durable frame. */
   constructor(
@@ -42,24 +46,27 @@ export class OnlineBackup implements BackupOperations {
     nodeId: string,
     clock: Clock,
     durableFrames: () => readonly number[],
+    waiting?: WaitingMessages,
   ) {
     this.hold = hold;
     this.nodeId = nodeId;
     this.clock = clock;
     this.durableFrames = durableFrames;
+    this.waiting = waiting;
   }
 
   async *read(): AsyncGenerator<Buffer, void, undefined> {
-    const { nodeId } = this;
+    const { nodeId, waiting } = this;
     if (this.hold.isHeld) throw new CaxtonError("OVERLOADED", "Another backup is running.");
     const { storage } = this.hold;
     const hold = this.hold.hold();
     try {
       const atMs = this.clock.wallMs();
-      const { lastFrames, records } = await this.snapshot(storage);
       const writer = new BackupWriter();
-      const partitions = lastFrames.length;
+      const partitions = this.durableFrames().length;
       yield writer.begin({ kind: "begin", nodeId, version: VERSION, atMs, partitions });
+      const cursors = yield* streamEntries(storage, waiting, writer);
+      const { lastFrames, records } = await this.snapshot(storage);
       yield* blobEntries(storage, hold, writer);
       for (const [partition, last] of lastFrames.entries()) {
         for await (const { sequence, frame } of storage.log.scan(partition, 1)) {
@@ -68,7 +75,9 @@ export class OnlineBackup implements BackupOperations {
           yield writer.entry({ kind: "frame", partition, sequence }, frame);
         }
       }
-      for (const { key, value } of records) yield writer.entry({ kind: "record", key }, value);
+      const values = new Map(records.map(({ key, value }) => [key, value]));
+      if (cursors !== undefined) replaceCursors(values, cursors);
+      for (const [key, value] of values) yield writer.entry({ kind: "record", key }, value);
       checkHold(hold);
       yield writer.end();
     } finally {

@@ -4,7 +4,7 @@
  */
 import { CaxtonError, hasCode } from "../../base/errors.ts";
 import { PART_BYTES } from "../../base/large-bytes.ts";
-import { decodeJson, type LogRecord, NODE_RECORD, type NodeIdentity } from "../../storage/index.ts";
+import { decodeJson, NODE_RECORD, type NodeIdentity } from "../../storage/index.ts";
 import { readRevision, type RevisionRecord } from "../deploy/agent-records.ts";
 import type { HistoryStart, PastSource } from "../past/source.ts";
 import type { OpenObject } from "./archive-objects.ts";
@@ -77,9 +77,10 @@ export class ArchiveReader implements PastSource {
       .map(({ stateNo, sha256, timeMs }) => ({ stateFrameNo: stateNo, sha256, timeMs }));
   }
 
-  /** Returns the times of the complete listings of the records, oldest first. */
-  async recordBases(): Promise<number[]> {
-    return (await this.#index.bases(RECORDS_TRACK)).map(({ timeMs }) => timeMs);
+  /** Returns the complete listings of the records, oldest first. */
+  async recordBases(): Promise<ListedBase[]> {
+    await this.#index.ends();
+    return this.#index.bases(RECORDS_TRACK);
   }
 
   async identity(): Promise<NodeIdentity> {
@@ -92,16 +93,14 @@ export class ArchiveReader implements PastSource {
    * included. For a time before the span, returns the oldest records.
    */
   async records(atMs: number): Promise<ArchivedRecord[]> {
-    await this.#index.ends();
-    const bases = await this.#index.bases(RECORDS_TRACK);
+    const bases = await this.recordBases();
     const base = bases.findLast(({ timeMs }) => timeMs <= atMs) ?? bases[0];
     if (base === undefined) {
       const text = `Timeline ${this.timeline.id} has no records yet.`;
       throw new CaxtonError("ARCHIVE_NOT_FOUND", text);
     }
     const records = new Map<string, string>();
-    for await (const { sequence, frame } of this.#changes(base, atMs)) {
-      const { afterMs, values } = decodeJson<RecordChanges>(frame);
+    for await (const { sequence, afterMs, values } of this.recordChanges(base, atMs)) {
       if (sequence > base.upTo && afterMs >= atMs) break;
       for (const [key, value] of values) {
         if (value === null) records.delete(key);
@@ -134,12 +133,15 @@ export class ArchiveReader implements PastSource {
   }
 
   /** Yields the frames of the records from a base on. Ends at a damaged one if that can only have changes from `atMs` on. */
-  async *#changes({ floor, upTo }: ListedBase, atMs: number): AsyncGenerator<LogRecord> {
+  async *recordChanges(
+    { floor, upTo }: ListedBase,
+    atMs: number,
+  ): AsyncGenerator<RecordChanges & { readonly sequence: number }> {
     let last = 0;
     try {
-      for await (const record of this.log.scan(RECORDS_TRACK, floor)) {
-        last = record.sequence;
-        yield record;
+      for await (const { sequence, frame } of this.log.scan(RECORDS_TRACK, floor)) {
+        last = sequence;
+        yield { ...decodeJson<RecordChanges>(frame), sequence };
       }
     } catch (error) {
       if (!hasCode(error, "ARCHIVE_DAMAGED") || last < upTo) throw error;

@@ -5,6 +5,7 @@
  * which a restore can begin. **Batches** have the later frames of all tracks of one node. Times in names come from a clock
  * that never goes back within a track.
  */
+import type { StreamsCopy, WaitingChunk } from "../contract/waiting-messages.ts";
 
 export const SERVER_OBJECT = "server";
 export const TIMELINES_FOLDER = "timelines";
@@ -212,4 +213,15 @@ export interface RecordChanges {
   /** Time at which the records did not have these changes yet. 0 in the frames of a base. */
   readonly afterMs: number;
   readonly values: readonly (readonly [key: string, value: string | null])[];
+  /** A frame with a chunk or a copy of the NATS streams has no values. */
+  readonly chunk?: WaitingChunk;
+  readonly copy?: ArchivedCopy;
+  /** The same for a copy and its chunks. They follow the newest base whose name has at most this time, or a later base. */
+  readonly generation?: number;
+}
+
+export interface ArchivedCopy extends StreamsCopy {
+  /** The time, and the newest frame of each partition, after the chunks were read. */
+  readonly atMs: number;
+  readonly ends: readonly number[];
 }

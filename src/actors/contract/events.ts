@@ -13,6 +13,9 @@ export interface EmittedEvent {
   readonly isOldWork: boolean;
 }
 
+/** The newest frame whose events a consumer has got, for each partition, by the key of its record. */
+export type Cursors = Readonly<Record<string, number>>;
+
 export interface EventConsumer {
   /**
    * Delivers an event to the other system. Resolves when the event is durable there. After a rejection, the event is

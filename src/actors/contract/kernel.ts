@@ -146,14 +146,19 @@ export interface Ingress {
    * messages that the gateway reads from this position on.
    */
   position(partition: number): Promise<StreamPosition>;
-  /** Returns the number up to which a partition needs no messages of the stream. The partition may be on another node. */
-  floor(partition: number): Promise<number>;
+  /** Returns the position, or an earlier one, of a partition that may be on another node. */
+  knownPosition(partition: number): Promise<StreamPosition>;
   /**
    * Called when the stream was replaced (and has another `incarnation`) or lost its newest messages. The partition then
    * treats all messages numbered above `last` as new, and drops the messages in flight. Resolves when this change is
-   * durable.
+   * durable. `isRestored` says that the new stream has the messages of the old one up to `last`.
    */
-  rewind(partition: number, incarnation: number, last: number): Promise<StreamPosition>;
+  rewind(
+    partition: number,
+    incarnation: number,
+    last: number,
+    isRestored?: boolean,
+  ): Promise<StreamPosition>;
   /**
    * Delivers a message to a partition. Called in the order of the stream. `chosenId` says that the client chose the
    * message's id, so that another message with the same id is a duplicate. Throws if the message is invalid. The caller

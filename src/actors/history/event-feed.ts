@@ -15,12 +15,10 @@ import { CaxtonError, ensureError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { pause, type Scheduler } from "../../base/scheduler.ts";
 import type { Tasks } from "../../base/tasks.ts";
-import { JsonRecord, type Storage } from "../../storage/index.ts";
-import { eventsOf } from "./emitted-events.ts";
+import type { Storage } from "../../storage/index.ts";
 import type { EventConsumer, EventOperations } from "../contract/events.ts";
-import { scanInTimeOrder } from "./log-scan.ts";
+import { cursorOf, findUndelivered } from "./event-cursors.ts";
 import { PartitionEvents } from "./partition-events.ts";
-import { sequenceOf } from "../partition/state/turn-index.ts";
 import type { PostedFrame } from "../worker/worker-protocol.ts";
 
 const SAVE_MS = 1000;
@@ -140,19 +138,9 @@ export class EventFeed implements EventOperations {
       const cursor = await this.readCursor(name, partition);
       const to = await storage.log.lastSequence(partition);
       const range = { partition, from: cursor + 1, to };
-      let oldest = Infinity;
-      let passed = to;
-      for await (const { header, frame } of scanInTimeOrder(storage.log, [range])) {
-        for (const { messagePosition } of eventsOf(frame, header)) {
-          oldest = Math.min(oldest, header.frameNo, sequenceOf(messagePosition));
-          passed = Math.min(passed, header.frameNo - 1);
-        }
-      }
-      // Moves the cursor past frames without events. Otherwise these frames would be reported as lost events after they
-      // are trimmed.
-      if (passed > cursor)
-        await cursorOf(name, partition).write(this.options.storage, { frame: passed }, null);
-      return oldest;
+      const { floor, passed } = await findUndelivered(storage.log, range);
+      if (passed > cursor) await cursorOf(name, partition).write(storage, { frame: passed }, null);
+      return floor;
     } catch (error) {
       const facts = { err: ensureError(error), partition };
       logger.warn(facts, "kept the whole log: its undelivered events are not readable");
@@ -242,8 +230,4 @@ export class EventFeed implements EventOperations {
     await cursorOf(name, partition).write(this.options.storage, { frame }, null);
     delivery.savedCursor = frame;
   }
-}
-
-function cursorOf(name: string, partition: number): JsonRecord<{ frame: number }> {
-  return new JsonRecord(`events/${name}/${partition}`);
 }

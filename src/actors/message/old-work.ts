@@ -8,7 +8,7 @@ import { ACTOR_MESSAGE_ID_BYTES, sendNoOf } from "./message-id.ts";
 /** Flag of an envelope that old work has sent. It is set after the turn's digest, so replays don't depend on it. */
 const FLAG_OLD_WORK = 64;
 
-/** Header of a topic's message that old work has published. A client that sets it only restricts its own work. */
+/** Header of a topic's message that old work has published, and of a restored message of a NATS stream. A client that sets it only restricts its own work. */
 export const OLD_WORK_HEADER = "caxton-old-work";
 
 /** Time that the restored server may need for old work, beyond the time that the old server had. */

@@ -125,7 +125,8 @@ function changeStream(
   { stream }: PartitionState,
   control: Extract<Control, { kind: `stream-${string}` }>,
 ): void {
-  if (control.kind === "stream-begin") stream.begin(control.incarnation, control.last);
+  if (control.kind === "stream-begin")
+    stream.begin(control.incarnation, control.last, control.isRestored);
   else if (control.kind === "stream-wait") stream.wait(control.n, control.storedS ?? 0);
   else stream.done(control.n, control.storedS ?? 0);
 }

@@ -112,9 +112,14 @@ type ControlOfKind =
   | { readonly kind: "dead-letters-drop"; readonly deletedAgent: string }
   /**
    * Written when the stream that clients publish to was replaced or lost its newest messages. The partition then treats
-   * all messages numbered above `last` as new.
+   * all messages numbered above `last` as new. With `isRestored`, the stream has the messages of the old one up to `last`.
    */
-  | { readonly kind: "stream-begin"; readonly incarnation: number; readonly last: number }
+  | {
+      readonly kind: "stream-begin";
+      readonly incarnation: number;
+      readonly last: number;
+      readonly isRestored?: true;
+    }
   /**
    * Records that message `n` of the stream that clients publish to can't be accepted yet. `storedS` is the latest time
    * at which the stream stored one of the messages seen so far. Entries of older versions lack `storedS`.

@@ -8,7 +8,9 @@ import { ArchiveReader } from "../archive/archive-reader.ts";
 import type { Timeline, TimelineParent } from "../archive/layout.ts";
 import { type ArchiveSpan, TimelineIndex } from "../archive/timeline-index.ts";
 import { TIMELINE_PARENT_KEY } from "../archive/timeline-records.ts";
+import { copyEntries } from "../history/streams-copy.ts";
 import { PastCode } from "../past/past-code.ts";
+import { findStreams } from "./archived-streams.ts";
 import { chooseTimeline, isoTime, type SpannedTimeline } from "./choose-timeline.ts";
 import { cutEntries } from "./cut-entries.ts";
 import { type Cut, type CutRequest, findCut } from "./find-cut.ts";
@@ -125,21 +127,27 @@ export class ArchiveRestore {
     };
   }
 
-  #entriesAt(toMs: number, chosen: (cut: Cut) => void): AsyncGenerator<BackupEntry> {
-    return cutEntries({
+  /** The copy of the streams comes first, as in a file. An older start of a partition leads to the same ends, which it fits. */
+  async *#entriesAt(toMs: number, chosen: (cut: Cut) => void): AsyncGenerator<BackupEntry> {
+    const find = async (unusable?: ReadonlyMap<string, CaxtonError>): Promise<Cut> => {
+      const cut = await findCut(this.#request(toMs), unusable);
+      if (cut.damage !== undefined) throw cut.damage;
+      chosen(cut);
+      return cut;
+    };
+    const first = await find();
+    const streams = await findStreams(this.#reader, first);
+    if (streams !== undefined) yield* copyEntries(streams.copy, streams);
+    yield* cutEntries({
       source: this.#reader,
-      find: async (unusable) => {
-        const cut = await findCut(this.#request(toMs), unusable);
-        if (cut.damage !== undefined) throw cut.damage;
-        chosen(cut);
-        return cut;
-      },
+      find: (unusable) => (unusable.size === 0 ? Promise.resolve(first) : find(unusable)),
+      cursors: streams?.copy.cursors,
       listings: async ({ partitions }) => {
         const lastMs = maxOf(partitions.map(({ end }) => end.wallMs));
         const others = [lastMs + 1, ...EARLIER_LISTINGS_MS.map((ms) => toMs - ms)];
         // If a node stopped before it had uploaded the record of a new agent, only the next base has it.
-        const laterMs = (await this.#reader.recordBases()).find((timeMs) => timeMs > toMs);
-        if (laterMs !== undefined) others.push(laterMs);
+        const later = (await this.#reader.recordBases()).find(({ timeMs }) => timeMs > toMs);
+        if (later !== undefined) others.push(later.timeMs);
         const listings = await Promise.all(others.map((ms) => recordsIfIntact(this.#reader, ms)));
         return [
           await recordsAt(this.#reader, toMs),

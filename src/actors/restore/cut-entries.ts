@@ -4,9 +4,11 @@ import { asBuffer } from "../../base/bytes.ts";
 import { maxOf } from "../../base/collections/long-lists.ts";
 import type { CaxtonError } from "../../base/errors.ts";
 import { withCheckpointFrame } from "../../storage/index.ts";
+import type { Cursors } from "../contract/events.ts";
 import { type RevisionRecord, revisionsOf, writeRevision } from "../deploy/agent-records.ts";
 import { NEWEST_ID_KEY, revisionKey } from "../deploy/agent-registry.ts";
 import { blobsOfRevision } from "../deploy/retired-revisions.ts";
+import { replaceCursors, withUndelivered } from "../history/event-cursors.ts";
 import type { PastSource } from "../past/source.ts";
 import type { Cut, CutPartition } from "./find-cut.ts";
 import { fitRecords, type RecordValues } from "./fit-records.ts";
@@ -19,11 +21,13 @@ export interface CutCopy {
   find(unusable: ReadonlyMap<string, CaxtonError>): Promise<Cut>;
   /** Returns the listings for `fitRecords`. */
   listings(cut: Cut): Promise<readonly RecordValues[]>;
+  /** The event cursors of the copy of the NATS streams, if there is one. */
+  readonly cursors?: Cursors | undefined;
 }
 
 /** Rejects if something that the cut needs is missing or damaged, and no older start makes up for it. */
 export async function* cutEntries(copy: CutCopy): AsyncGenerator<BackupEntry> {
-  const { source } = copy;
+  const { source, cursors } = copy;
   const copied = new Set<string>();
   async function* blobEntries(hashes: readonly string[]): AsyncGenerator<BackupEntry> {
     for (const sha256 of hashes) {
@@ -40,7 +44,14 @@ export async function* cutEntries(copy: CutCopy): AsyncGenerator<BackupEntry> {
   const { records, agents } = fitRecords(cut.partitions, [...listings, unlisted]);
   const revisions = await revisionsOfCut(source, cut, agents.flatMap(revisionsOf));
   yield* blobEntries(revisions.flatMap(blobsOfRevision));
-  for (const [partition, each] of cut.partitions.entries()) yield* frames(source, partition, each);
+  const restored: Record<string, number> = {};
+  for (const [partition, each] of cut.partitions.entries()) {
+    const checkpoint = { ...each.start, logFloor: each.logFloor };
+    const needed = await withUndelivered(source.log, partition, cursors ?? {}, checkpoint);
+    Object.assign(restored, needed.cursors);
+    yield* frames(source, partition, { ...each, logFloor: needed.logFloor });
+  }
+  if (cursors !== undefined) replaceCursors(records, restored);
   for (const revision of revisions) records.set(revisionKey(revision.id), writeRevision(revision));
   const newest = Number(Buffer.from(records.get(NEWEST_ID_KEY) ?? []).toString());
   records.set(

@@ -9,6 +9,7 @@ import { decodeJson, encodeJson, policyOf, type RecordKey } from "../../storage/
 import { type AgentRecord, readAgent, writeAgent } from "../deploy/agent-records.ts";
 import { AGENT_PREFIX } from "../deploy/agent-registry.ts";
 import { keptOf } from "../deploy/record-changes.ts";
+import { partitionOfCursor } from "../history/event-cursors.ts";
 import { logPosition } from "../partition/state/turn-index.ts";
 import type { CutPartition } from "./find-cut.ts";
 import type { LoggedAgent } from "./partition-ends.ts";
@@ -18,7 +19,6 @@ export type RecordValues = ReadonlyMap<string, Uint8Array>;
 
 const NAMESPACES_KEY: RecordKey = "namespaces";
 const MARKS_PREFIX: RecordKey = "erasure/marks/";
-const EVENT_CURSOR = /^events\/.*\/(\d+)$/;
 
 /** `listings` begins with the records that were read next after the cut. Those of other times follow, the best first. The caller adds the revisions. */
 export function fitRecords(
@@ -53,7 +53,7 @@ export function fitRecords(
 
 /** Moves positions back to the ends of the logs, because the restored server writes other frames after them. */
 export function withinLogs(key: string, value: Uint8Array, ends: readonly number[]): Uint8Array {
-  const end = ends[Number(EVENT_CURSOR.exec(key)?.[1])];
+  const end = ends[partitionOfCursor(key) ?? -1];
   if (end !== undefined) {
     return encodeJson({ frame: Math.min(decodeJson<{ frame: number }>(value).frame, end) });
   }

@@ -1,6 +1,6 @@
 /** Finds the sender of a message in the send stream, and passes the message of a shared client through the pipeline. */
 import type { JsMsg } from "@nats-io/jetstream";
-import { type SendInput, unescapeAddress } from "../../actors/index.ts";
+import { OLD_WORK_HEADER, type SendInput, unescapeAddress } from "../../actors/index.ts";
 import { asCaxtonError, type CaxtonError } from "../../base/errors.ts";
 import { addressOf, sendSubjectOf } from "../../base/nats/subjects.ts";
 import { ANONYMOUS } from "../auth/caller.ts";
@@ -26,8 +26,16 @@ export type AdmittedSend = {
   | { readonly refusal: Promise<CaxtonError> }
 );
 
-/** Returns a number if the message has to wait that long for a rate. `id` is used if the client has chosen none. */
-export function admitSend(ports: AdmissionPorts, sent: JsMsg, id: string): AdmittedSend | number {
+/**
+ * Returns a number if the message has to wait that long for a rate. `id` is used if the client has chosen none. The server from
+ * before a restore may have handled a message that `isRestored`.
+ */
+export function admitSend(
+  ports: AdmissionPorts,
+  sent: JsMsg,
+  id: string,
+  isRestored: boolean,
+): AdmittedSend | number {
   const { api, clients, proofs } = ports;
   let user: string | undefined;
   let passing: ClientMessage | undefined;
@@ -44,6 +52,7 @@ export function admitSend(ports: AdmissionPorts, sent: JsMsg, id: string): Admit
       passing = undefined;
     }
     message.client = user ?? clients.shared.caller.name;
+    if (isRestored) message.headers[OLD_WORK_HEADER] = "true";
     const input = sendInput(api, message, "inform", { caller: ANONYMOUS, traceparent: undefined });
     return { user, input, chosenId: message.id !== id };
   } catch (thrown) {

@@ -9,6 +9,8 @@ import { refusal } from "../service/validate.ts";
 export const ERROR_TO_HEADER = "Caxton-Error-To";
 export const TIMEOUT_HEADER = "Caxton-Timeout-Ms";
 export const ERROR_CODE_HEADER = "Caxton-Error-Code";
+/** Header of an event on a topic. Unlike its sequence number in the stream, it is the same each time the event is published. */
+export const EVENT_KEY_HEADER = "Caxton-Event-Key";
 export const MESSAGE_ID_HEADER = "Nats-Msg-Id";
 /**
  * Header for the client's message id. JetStream ignores this header. With Nats-Msg-Id, JetStream drops messages with
@@ -34,8 +36,10 @@ const HEADER_BYTES_MAX = 32 * 1024;
 /** Maximum length of an id in an error. Only an invalid id is longer. */
 const SHOWN_ID_LENGTH_MAX = 200;
 
-/** Method of the client library's messages that is missing in their types. */
-interface SizedMessage {
+/** Members of the client library's messages that are missing in their types. */
+interface WireMessage {
+  /** The headers and the content. */
+  readonly _rdata: Uint8Array;
   size(): number;
 }
 
@@ -89,8 +93,18 @@ export function headersIfValid(message: Msg | JsMsg): MsgHdrs | undefined {
 
 /** Returns the number of bytes of a message: subjects, headers and content. */
 export function sizeOf(message: Msg | JsMsg): number {
+  return onWire(message).size();
+}
+
+/** Returns the bytes of the headers, also of malformed ones. */
+export function rawHeadersOf(message: JsMsg): Uint8Array {
+  const { _rdata: bytes } = onWire(message);
+  return bytes.subarray(0, bytes.length - message.data.length);
+}
+
+function onWire(message: Msg | JsMsg): WireMessage {
   const { msg = message } = message as { readonly msg?: unknown };
-  return (msg as SizedMessage).size();
+  return msg as WireMessage;
 }
 
 /** Returns the value of a header. Ignores the case of its name, because clients write names differently. */

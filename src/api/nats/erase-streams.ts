@@ -6,6 +6,7 @@ import type { JetStreamClient, JetStreamManager, JsMsg } from "@nats-io/jetstrea
 import type { IsDeleted } from "../../actors/index.ts";
 import { addressOf, type GatewaySubjects } from "../../base/nats/subjects.ts";
 import { headerOf } from "./envelope-headers.ts";
+import { readStream } from "./read-stream.ts";
 import { SENDER_HEADER } from "./sender-proofs.ts";
 
 /**
@@ -13,7 +14,6 @@ import { SENDER_HEADER } from "./sender-proofs.ts";
  * only deleted, and their bytes go with their file.
  */
 const OVERWRITTEN_MAX = 10_000;
-const FETCH = { max_messages: 1000, expires: 1000 };
 
 export interface EraseStreamsPorts {
   readonly jetstream: JetStreamClient;
@@ -43,21 +43,11 @@ async function erase(
 ): Promise<void> {
   const { state } = await jsm.streams.info(stream);
   if (state.messages === 0) return;
-  const consumer = await jetstream.consumers.get(stream, { headers_only: true });
   const found: number[] = [];
-  try {
-    for (let isAtEnd = false; !isAtEnd;) {
-      let count = 0;
-      for await (const message of await consumer.fetch(FETCH)) {
-        if (matches(message)) found.push(message.seq);
-        isAtEnd = message.seq >= state.last_seq || message.info.pending === 0;
-        count++;
-        if (isAtEnd) break;
-      }
-      if (count === 0) isAtEnd = (await consumer.info()).num_pending === 0;
-    }
-  } finally {
-    await consumer.delete().catch(() => undefined);
+  for await (const message of readStream(jetstream, stream, state.last_seq, {
+    headers_only: true,
+  })) {
+    if (matches(message)) found.push(message.seq);
   }
   for (const [i, seq] of found.entries())
     await jsm.streams.deleteMessage(stream, seq, i < OVERWRITTEN_MAX);

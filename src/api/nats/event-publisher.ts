@@ -7,7 +7,7 @@ import { headers as newHeaders, type NatsConnection } from "@nats-io/transport-n
 import { type EmittedEvent, topicOwnerOf } from "../../actors/index.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { eventSubjectOf, topicSubjectOf } from "../../base/nats/subjects.ts";
-import { MESSAGE_ID_HEADER, oneLine } from "./envelope-headers.ts";
+import { EVENT_KEY_HEADER, MESSAGE_ID_HEADER, oneLine } from "./envelope-headers.ts";
 import { SENDER_HEADER, type SenderProofs } from "./sender-proofs.ts";
 
 /** Space for the headers of an event without its topic. */
@@ -22,6 +22,8 @@ export interface EventPublisherPorts {
   isClosed(namespace: string | undefined): boolean;
   /** Returns true if the manifest of the actor's agent lists the topic in spec.publish, and its namespace may use it. */
   publishesTopic(address: string, topic: string): boolean;
+  /** Whether all nodes make the ids of topic messages from EVENT_KEY_HEADER. */
+  hasKeys(): boolean;
 }
 
 export async function publishEvent(
@@ -52,6 +54,8 @@ export async function publishEvent(
   // A client of another topic could guess the id and use it first. The stream would then drop this message.
   if (ports.isClosed(topicOwnerOf(topic)))
     headers.set(MESSAGE_ID_HEADER, proofs.streamIdOf(address, id));
+  // A log that has lost its end gives the same ids to other events, but not the same times.
+  if (ports.hasKeys()) headers.set(EVENT_KEY_HEADER, `${id}-${atMs.toString(16)}`);
   proofs.sign(topicSubjectOf(topic), headers, body);
   // If this second publish fails, the event is published to both streams again, and each stream drops its own
   // duplicate.

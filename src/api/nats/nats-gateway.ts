@@ -6,15 +6,10 @@
  * kernel's `Ingress`, which forwards it to the receiver's partition. When the message is durable in the partition's
  * log, the kernel notifies `SendConsumers`, which trims the stream.
  */
-import { createHash } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
-import {
-  jetstream,
-  type JetStreamClient,
-  type JetStreamManager,
-  jetstreamManager,
-} from "@nats-io/jetstream";
+import { jetstream, type JetStreamClient, jetstreamManager } from "@nats-io/jetstream";
 import { type NatsConnection, nuid, TimeoutError } from "@nats-io/transport-node";
+import { supports } from "../../base/cluster-version.ts";
 import { apiPrefixOf } from "../../base/config/config-nats.ts";
 import { CaxtonError, ensureError } from "../../base/errors.ts";
 import type { OwnServerClients } from "../../base/nats/client-policy.ts";
@@ -24,6 +19,7 @@ import { RateLimiter } from "../../base/rate-limiter.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import type { Storage } from "../../storage/index.ts";
 import type { ApiContext } from "../request.ts";
+import { clusterVersionOf } from "../service/granting.ts";
 import { messageService } from "../service/message-service.ts";
 import { AskService, type AskServicePorts } from "./ask-service.ts";
 import { ClientAccess } from "./client-access.ts";
@@ -94,15 +90,16 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
   await untilAnswered(() => setUpStreams(jsm, layout));
   const clients = new ClientAccess(api, await accountOf(connection));
   const proofs = await SenderProofs.open(options);
-  const streamIncarnation = await untilAnswered(() => incarnationOf(jsm, subjects.topicStream));
+  const origin = originOf(await untilAnswered(() => jsm.streams.info(subjects.topicStream)));
   const js = jetstream(connection, { apiPrefix });
   const isClosed = clients.isClosed.bind(clients);
   const deadLetters = new DeadLetters({ connection, jetstream: js, log, isClosed });
   const ports = { ...consumerPorts(connection, api, js), api, clients, proofs, deadLetters };
   const stopRequests = await serveRequests(options, ports);
-  const topics = new Topics({ ...ports, streamIncarnation });
+  const topics = new Topics({ ...ports, origin });
   const publishesTopic = topics.publishes.bind(topics);
-  const publisher = { ...ports, connection, isClosed, publishesTopic };
+  const hasKeys = (): boolean => supports(clusterVersionOf(api), "eventKeys");
+  const publisher = { ...ports, connection, isClosed, publishesTopic, hasKeys };
   const stopEvents = kernel.events.consume(EVENT_CONSUMER, {
     deliver: (event) => publishEvent(publisher, event),
   });
@@ -207,12 +204,6 @@ async function resetOnReconnect(
   for await (const { type } of connection.status()) {
     if (type === "reconnect") for (const consumer of consumers) consumer.reset();
   }
-}
-
-/** Returns an id of the stream. If the stream is deleted and created again, the new stream has another id. */
-async function incarnationOf(jsm: JetStreamManager, stream: string): Promise<string> {
-  const { created } = originOf(await jsm.streams.info(stream));
-  return createHash("sha256").update(`${stream} ${created}`).digest("hex").slice(0, 12);
 }
 
 /**

@@ -21,7 +21,7 @@ import { pause } from "../../base/scheduler.ts";
 import type { AdmittedSend } from "./admit-send.ts";
 import { type DeadLetters, isRefusal } from "./dead-letters.ts";
 import { headersIfValid, messageIdIn, sizeOf } from "./envelope-headers.ts";
-import type { SendStream, SendStreamState } from "./send-stream.ts";
+import { isPositionIn, type SendStream, type SendStreamState } from "./send-stream.ts";
 import { type ConsumerPorts, StreamConsumer } from "./stream-consumer.ts";
 
 export interface SendConsumerPorts extends ConsumerPorts {
@@ -29,7 +29,7 @@ export interface SendConsumerPorts extends ConsumerPorts {
   readonly ingress: Ingress;
   readonly deadLetters: DeadLetters;
   /** See `admitSend`. */
-  admit(message: JsMsg, id: string): AdmittedSend | number;
+  admit(message: JsMsg, id: string, isRestored: boolean): AdmittedSend | number;
 }
 
 interface InFlight {
@@ -49,6 +49,8 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
   private readonly inFlight = new Map<number, InFlight>();
   private inFlightBytes = 0;
   private idPrefix = "";
+  /** Number of the newest message that a restore has put into the stream. */
+  private restoredUpTo = 0;
   /**
    * Newest message of each partition that was passed to the kernel, with the latest store time of all messages passed.
    */
@@ -149,7 +151,10 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
     const { seq: n, subject, info } = message;
     const partition = sentPartitionOf(subject);
     const newest = this.newest.get(partition) ?? { n: 0, storedS: 0 };
-    const sent = n > newest.n ? this.ports.admit(message, this.idOf(message)) : undefined;
+    const sent =
+      n > newest.n
+        ? this.ports.admit(message, this.idOf(message), n <= this.restoredUpTo)
+        : undefined;
     if (typeof sent === "number") return sent;
     this.markRead(n);
     if (sent === undefined) return 0;
@@ -197,6 +202,7 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
   private async startOffset(partitions: readonly number[]): Promise<number> {
     const state = await this.ports.stream.state();
     this.idPrefix = `nats-${state.incarnation.toString(16)}-`;
+    this.restoredUpTo = state.earlier.at(-1)?.upTo ?? 0;
     const starts = partitions.map((partition) => this.startOf(partition, state));
     return minOf(await Promise.all(starts));
   }
@@ -206,10 +212,12 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
     const position = await ingress.position(partition);
     const { n, storedS } = this.newest.get(partition) ?? { n: position.upTo, storedS: 0 };
     const seen = { n, storedS: Math.max(storedS, position.upToS) };
-    // A stream that replaces another one has no message as old as those that the partition has seen.
-    const isSameStream =
-      position.incarnation === state.incarnation ||
-      (state.adoptedFirstS ?? Infinity) <= seen.storedS;
+    const restored = state.earlier.find((each) => each.incarnation === position.incarnation);
+    if (restored !== undefined) {
+      this.forget([partition]);
+      return (await ingress.rewind(partition, state.incarnation, restored.upTo, true)).floor + 1;
+    }
+    const isSameStream = isPositionIn(state, position.incarnation, seen.storedS);
     const { incarnation } = isSameStream ? position : state;
     const last = isSameStream ? await this.lastSeen(partition, seen, state) : 0;
     if (isSameStream && last === n) return position.floor + 1;

@@ -13,6 +13,7 @@ import type { CaxtonError } from "../../base/errors.ts";
 import { type AdmissionPorts, admitSend } from "./admit-send.ts";
 import { rethrow } from "./outages.ts";
 import { SendConsumer, type SendConsumerPorts } from "./send-consumer.ts";
+import { isPositionIn, type SendStreamState } from "./send-stream.ts";
 
 export interface SendConsumersPorts
   extends Omit<SendConsumerPorts, "ingress" | "admit">, AdmissionPorts {
@@ -26,6 +27,7 @@ export interface SendConsumersPorts
  */
 const CONSUMERS_MAX = 16;
 const TRIM_EVERY_MS = 1000;
+const TRIMMING = "trimming the send stream";
 
 export class SendConsumers implements IngressListener {
   private readonly ports: SendConsumersPorts;
@@ -42,7 +44,7 @@ export class SendConsumers implements IngressListener {
     this.ports = ports;
     const { api, partitions } = ports;
     this.ingress = api.kernel.messages.openIngress(this);
-    const admit: SendConsumerPorts["admit"] = (message, id) => admitSend(ports, message, id);
+    const admit: SendConsumerPorts["admit"] = (...args) => admitSend(ports, ...args);
     const count = Math.min(CONSUMERS_MAX, partitions);
     this.consumers = Array.from(
       { length: count },
@@ -55,7 +57,7 @@ export class SendConsumers implements IngressListener {
         consumer.setPartitions(own.get(i) ?? []);
     });
     const { tasks } = api.kernel;
-    this.endTrims = tasks.every("trimming the send stream", TRIM_EVERY_MS, () => this.trim());
+    this.endTrims = tasks.every(TRIMMING, TRIM_EVERY_MS, () => this.trim());
   }
 
   start(): void {
@@ -69,6 +71,8 @@ export class SendConsumers implements IngressListener {
   async stop(): Promise<void> {
     this.unwatch();
     await Promise.all([this.endTrims(), ...this.consumers.map((consumer) => consumer.stop())]);
+    // Settled messages would count as waiting in a copy of the data. In a cluster, another node trims them.
+    if (this.isAlone) await this.ports.api.kernel.tasks.run(TRIMMING, () => this.trim());
   }
 
   settled(partition: number, settled: readonly number[], accepted: number): void {
@@ -87,21 +91,25 @@ export class SendConsumers implements IngressListener {
     }
   }
 
+  private get isAlone(): boolean {
+    return this.open.size === this.ports.partitions;
+  }
+
   private consumerOf(partition: number): SendConsumer {
     return this.consumers[partition % this.consumers.length]!;
   }
 
   private async trim(): Promise<void> {
     // Other nodes don't report what they have settled.
-    const isAlone = this.open.size === this.ports.partitions;
-    if (isAlone && !this.needsTrim && this.oldest.n === 0) return;
+    if (this.isAlone && !this.needsTrim && this.oldest.n === 0) return;
     // Clears the flag before trimming, because messages that are settled meanwhile set it again.
     this.needsTrim = false;
     const { stream } = this.ports;
     try {
-      const { first, last, isHalfFull } = await stream.state();
+      const state = await stream.state();
+      const { first, last, isHalfFull } = state;
       if (this.open.has(0)) {
-        const floor = await this.floor(last);
+        const floor = await this.floor(state);
         if (floor > this.trimmedUpTo) {
           await stream.trim(floor);
           this.trimmedUpTo = floor;
@@ -116,19 +124,21 @@ export class SendConsumers implements IngressListener {
   }
 
   /** Returns the number up to which no partition needs the messages of the stream any more. */
-  private async floor(last: number): Promise<number> {
+  private async floor(state: SendStreamState): Promise<number> {
     const { partitions } = this.ports;
-    const floors = this.consumers.map((consumer) => consumer.floor(last));
+    const floors = this.consumers.map((consumer) => consumer.floor(state.last));
     for (let partition = 0; partition < partitions; partition++) {
-      if (!this.open.has(partition)) floors.push(this.floorElsewhere(partition, last));
+      if (!this.open.has(partition)) floors.push(this.floorElsewhere(partition, state));
     }
     return minOf(await Promise.all(floors));
   }
 
   /** Returns the number up to which a partition of another node does not need the messages of the stream. */
-  private async floorElsewhere(partition: number, last: number): Promise<number> {
-    const floor = await this.ingress.floor(partition);
-    return (await this.ports.stream.hasAfter(partition, floor)) ? floor : last;
+  private async floorElsewhere(partition: number, state: SendStreamState): Promise<number> {
+    const position = await this.ingress.knownPosition(partition);
+    // After a restore, the position is one in the old stream until the gateway of the other node has started.
+    const floor = isPositionIn(state, position.incarnation, position.upToS) ? position.floor : 0;
+    return (await this.ports.stream.hasAfter(partition, floor)) ? floor : state.last;
   }
 
   private abandonIfStuck(isHalfFull: boolean, first: number, last: number): void {

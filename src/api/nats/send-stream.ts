@@ -41,9 +41,16 @@ export interface SendStreamState {
    * have had another incarnation before.
    */
   readonly adoptedFirstS?: number;
+  /** The streams from which this one was restored, the oldest first. */
+  readonly earlier: readonly { readonly incarnation: number; readonly upTo: number }[];
   readonly first: number;
   readonly last: number;
   readonly isHalfFull: boolean;
+}
+
+/** Whether a partition's position is one in this stream. A stream that replaces another one has no message as old as those seen. */
+export function isPositionIn(state: SendStreamState, incarnation: number, seenS: number): boolean {
+  return incarnation === state.incarnation || (state.adoptedFirstS ?? Infinity) <= seenS;
 }
 
 /** Query for a message. The type of the client library lacks the fields for searches. */
@@ -77,11 +84,16 @@ export function sendStreamOf(
     name,
     state: async () => {
       const info = await jsm.streams.info(name);
-      const { created, isCertain } = originOf(info);
-      const incarnation = createHash("sha256").update(created).digest().readUInt32LE(0);
+      const origin = originOf(info);
       const { first_seq: first, last_seq: last, first_ts, messages, bytes } = info.state;
-      const state = { incarnation, first, last, isHalfFull: bytes > info.config.max_bytes / 2 };
-      if (isCertain || messages === 0) return state;
+      const state = {
+        incarnation: incarnationOf(origin),
+        earlier: origin.earlier.map((each) => ({ ...each, incarnation: incarnationOf(each) })),
+        first,
+        last,
+        isHalfFull: bytes > info.config.max_bytes / 2,
+      };
+      if (origin.isCertain || messages === 0) return state;
       return { ...state, adoptedFirstS: Math.floor(Date.parse(first_ts) / 1000) };
     },
     storedS: async (n) => {
@@ -119,6 +131,10 @@ export function sendStreamOf(
       await jsm.streams.purge(name, { seq: upTo + 1 });
     },
   };
+}
+
+function incarnationOf({ created }: { readonly created: string }): number {
+  return createHash("sha256").update(created).digest().readUInt32LE(0);
 }
 
 function secondOf({ time }: StoredMsg): number {

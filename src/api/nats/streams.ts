@@ -12,6 +12,7 @@ import {
   type StreamInfo,
 } from "@nats-io/jetstream";
 import { nanos } from "@nats-io/transport-node";
+import type { EarlierStream } from "../../actors/index.ts";
 import {
   isOutage,
   lacksSpace,
@@ -70,20 +71,31 @@ const OWNER_KEY = "caxton.door";
  */
 const CREATED_KEY = "caxton.created";
 const ADOPTED_KEY = "caxton.adopted";
+/** Key of the metadata that lists the streams from which this one was restored, as JSON. */
+const EARLIER_KEY = "caxton.earlier";
 
 export interface StreamOrigin {
+  readonly name: string;
   /** Identifies the stream. A stream that is deleted and created again has another time. */
   readonly created: string;
   /** False if nodes may have known this stream by another time. */
   readonly isCertain: boolean;
+  /** The oldest first. */
+  readonly earlier: readonly EarlierStream[];
 }
 
 /** Uses the time and no random id, because nodes of earlier releases in the cluster identify streams by the time. */
-export function originOf({ created, config: { metadata = {} } }: StreamInfo): StreamOrigin {
+export function originOf({ created, config: { name, metadata = {} } }: StreamInfo): StreamOrigin {
   return {
+    name,
     created: metadata[CREATED_KEY] ?? metadata[ADOPTED_KEY] ?? created,
     isCertain: CREATED_KEY in metadata,
+    earlier: JSON.parse(metadata[EARLIER_KEY] ?? "[]") as EarlierStream[],
   };
+}
+
+export function earlierMetadata(earlier: readonly EarlierStream[]): Record<string, string> {
+  return { [EARLIER_KEY]: JSON.stringify(earlier) };
 }
 
 type Wanted = Partial<StreamConfig> &
@@ -96,7 +108,7 @@ export async function setUpStreams(
   for (const wanted of wantedStreams(options)) await setUp(jsm, wanted, options.hasOwnServers);
 }
 
-function wantedStreams(options: GatewayStreamOptions): Wanted[] {
+export function wantedStreams(options: GatewayStreamOptions): Wanted[] {
   const { subjects, partitions, replicas } = options;
   // Leaves the duplicate window to the servers: it is two minutes, unless their limit is lower.
   const common = {
@@ -165,8 +177,8 @@ async function setUp(jsm: JetStreamManager, wanted: Wanted, hasOwnServers: boole
       "Remove the stream. The node creates it again.",
     );
   }
-  const { created, isCertain } = originOf(info);
-  const key = isCertain || existing === undefined ? CREATED_KEY : ADOPTED_KEY;
+  const { created, isCertain, earlier } = originOf(info);
+  const key = isCertain || existing === undefined || earlier.length > 0 ? CREATED_KEY : ADOPTED_KEY;
   const config = {
     ...found,
     ...wanted,
@@ -179,7 +191,7 @@ async function setUp(jsm: JetStreamManager, wanted: Wanted, hasOwnServers: boole
   });
 }
 
-async function create(jsm: JetStreamManager, wanted: Wanted): Promise<StreamInfo> {
+export async function create(jsm: JetStreamManager, wanted: Wanted): Promise<StreamInfo> {
   try {
     return await jsm.streams.add(wanted);
   } catch (error) {
@@ -191,7 +203,7 @@ async function create(jsm: JetStreamManager, wanted: Wanted): Promise<StreamInfo
   }
 }
 
-async function infoOf(jsm: JetStreamManager, name: string): Promise<StreamInfo | undefined> {
+export async function infoOf(jsm: JetStreamManager, name: string): Promise<StreamInfo | undefined> {
   try {
     return await jsm.streams.info(name);
   } catch (error) {

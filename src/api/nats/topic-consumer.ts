@@ -10,13 +10,18 @@
 import { isDeepStrictEqual } from "node:util";
 import {
   AckPolicy,
+  type ConsumerConfig,
   type ConsumerInfo,
   DeliverPolicy,
   JetStreamApiError,
   type JetStreamManager,
   type JsMsg,
+  type StreamInfo,
 } from "@nats-io/jetstream";
 import { nanos } from "@nats-io/transport-node";
+import type { WaitingRange } from "../../actors/index.ts";
+import { maxOf } from "../../base/collections/long-lists.ts";
+import { CaxtonError } from "../../base/errors.ts";
 import { ACK_PENDING_ABOVE_LIMIT, CONSUMER_NOT_FOUND } from "../../base/nats/jetstream-errors.ts";
 import type { Tasks } from "../../base/tasks.ts";
 import { DeliveryLanes } from "./delivery-lanes.ts";
@@ -36,6 +41,7 @@ const IN_FLIGHT_MAX = 2000;
 const IN_FLIGHT_BYTES_MAX = 4 * 1024 * 1024;
 const ACK_WAIT_MS = 30_000;
 const SAVE_EVERY_MS = 1000;
+const CONSUMERS = ["topics-0", "topics-1"] as const;
 const SAVING = "saving the progress of topics";
 
 export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
@@ -126,23 +132,14 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
     const { consumers, streams } = this.ports.jsm;
     const { streamName: stream } = this;
     this.consumer = undefined;
-    const isReplicated = (await streams.info(stream)).config.num_replicas > 1;
-    const names = [`${this.name}-0`, `${this.name}-1`];
-    const found = await Promise.all(names.map((name) => this.find(name, isReplicated)));
+    const found = await findConsumers(this.ports.jsm, await streams.info(stream));
     const floors = found.map((info) => (info === undefined ? -1 : floorOf(info)));
     const old = floors[1]! > floors[0]! ? 1 : 0;
-    const name = names[1 - old]!;
+    const name = CONSUMERS[1 - old]!;
     const floor = Math.max(0, floors[old]!);
     for (const info of found) this.progress.merge(info?.config.metadata, floor);
     if (found[1 - old] !== undefined) await consumers.delete(stream, name);
-    const config = {
-      durable_name: name,
-      ack_policy: AckPolicy.Explicit,
-      ack_wait: nanos(ACK_WAIT_MS),
-      deliver_policy: DeliverPolicy.StartSequence,
-      opt_start_seq: floor + 1,
-      metadata: this.progress.metadata(),
-    };
+    const config = configOf(name, floor, this.progress);
     try {
       await consumers.add(stream, { ...config, max_ack_pending: IN_FLIGHT_MAX });
     } catch (error) {
@@ -150,22 +147,9 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
       // The default of the servers is within their limits.
       await consumers.add(stream, config);
     }
-    if (found[old] !== undefined) await consumers.delete(stream, names[old]!);
+    if (found[old] !== undefined) await consumers.delete(stream, CONSUMERS[old]);
     this.consumer = name;
     return name;
-  }
-
-  /** Returns undefined only if the consumer does not exist. Rejects while its position is unknown. */
-  private async find(name: string, isReplicated: boolean): Promise<ConsumerInfo | undefined> {
-    try {
-      const info = await this.ports.jsm.consumers.info(this.streamName, name);
-      // A server that is still starting answers with an empty state.
-      if (isReplicated && !info.cluster?.leader) throw new Error(`consumer ${name} has no leader`);
-      return info;
-    } catch (error) {
-      if (hasNumber(error, CONSUMER_NOT_FOUND)) return undefined;
-      throw error;
-    }
   }
 
   private async save(): Promise<void> {
@@ -176,6 +160,61 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
     await this.ports.jsm.consumers.update(streamName, consumer, { metadata }).catch(rethrow);
     this.saved = metadata;
   }
+}
+
+/** Returns the number up to which all messages are settled, and the progress behind it as the metadata of a consumer. */
+export async function savedProgress(
+  jsm: JetStreamManager,
+  stream: StreamInfo,
+): Promise<{ readonly floor: number; readonly metadata: Record<string, string> }> {
+  const found = (await findConsumers(jsm, stream)).filter((info) => info !== undefined);
+  const floor = maxOf(found.map(floorOf), 0);
+  const progress = new TopicProgress();
+  for (const { config } of found) progress.merge(config.metadata, floor);
+  return { floor, metadata: progress.metadata() };
+}
+
+/** Called when a restore has filled the stream with the messages of the range. */
+export async function restoreProgress(
+  jsm: JetStreamManager,
+  { config, state }: StreamInfo,
+  range: WaitingRange,
+): Promise<void> {
+  const progress = new TopicProgress();
+  progress.merge(range.progress, range.first - 1);
+  progress.restored(range.last, Date.parse(state.last_ts));
+  await jsm.consumers.add(config.name, configOf(CONSUMERS[0], range.first - 1, progress));
+}
+
+function configOf(name: string, floor: number, progress: TopicProgress): Partial<ConsumerConfig> {
+  return {
+    durable_name: name,
+    ack_policy: AckPolicy.Explicit,
+    ack_wait: nanos(ACK_WAIT_MS),
+    deliver_policy: DeliverPolicy.StartSequence,
+    opt_start_seq: floor + 1,
+    metadata: progress.metadata(),
+  };
+}
+
+/** Returns undefined only for a consumer that does not exist. Rejects while its position is unknown. */
+function findConsumers(
+  jsm: JetStreamManager,
+  { config }: StreamInfo,
+): Promise<(ConsumerInfo | undefined)[]> {
+  const find = async (name: string): Promise<ConsumerInfo | undefined> => {
+    try {
+      const info = await jsm.consumers.info(config.name, name);
+      // A server that is still starting answers with an empty state.
+      if (config.num_replicas > 1 && !info.cluster?.leader)
+        throw new CaxtonError("STORAGE_UNAVAILABLE", `The consumer ${name} has no leader.`);
+      return info;
+    } catch (error) {
+      if (hasNumber(error, CONSUMER_NOT_FOUND)) return undefined;
+      throw error;
+    }
+  };
+  return Promise.all(CONSUMERS.map(find));
 }
 
 /**

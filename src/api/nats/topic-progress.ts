@@ -59,6 +59,13 @@ export class TopicProgress {
     this.#storedMs = Math.max(storedMs, this.#storedMs);
   }
 
+  /** Called for a restored stream. It has the messages up to `last`, which it stored up to `storedMs`. */
+  restored(last: number, storedMs: number): void {
+    for (const seq of this.#open.keys()) if (seq > last) this.#open.delete(seq);
+    this.#readUpTo = Math.min(this.#readUpTo, last);
+    this.#storedMs = storedMs;
+  }
+
   /** Returns the metadata for a JetStream consumer. Leaves out the agents if they don't fit. */
   metadata(): Record<string, string> {
     const textOf = (open: ProgressRecord["open"]): string =>

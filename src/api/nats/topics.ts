@@ -27,11 +27,18 @@ import { sendInput } from "../service/message-service.ts";
 import { isNodeHeader } from "../service/validate.ts";
 import type { AdmissionPorts } from "./admit-send.ts";
 import { type DeadLetters, isRefusal } from "./dead-letters.ts";
-import { headerOf, headersIfValid, headersIn, messageOf } from "./envelope-headers.ts";
+import {
+  EVENT_KEY_HEADER,
+  headerOf,
+  headersIfValid,
+  headersIn,
+  messageOf,
+} from "./envelope-headers.ts";
 import type { DeliveryOutcome } from "./delivery-lanes.ts";
+import type { StreamOrigin } from "./streams.ts";
 
 export interface TopicPorts extends AdmissionPorts {
-  readonly streamIncarnation: string;
+  readonly origin: StreamOrigin;
   readonly deadLetters: DeadLetters;
   readonly log: Logger;
   readonly warnings: RateLimiter;
@@ -143,12 +150,13 @@ export class Topics {
       // A publisher may have copied the headers of a request.
       const passed = Object.entries(message.headers).filter(([name]) => !isNodeHeader(name));
       message.headers = Object.fromEntries(passed);
-      message.id = this.idOf(sent, agent);
+      message.id = this.idOf(published, agent);
       message.client = userOf(published) ?? clients.shared.caller.name;
       message.headers["topic"] = topic;
       if (publisher?.includes("/") === true)
         message.headers[PUBLISHER_HEADER] = plainAddress(publisher);
-      if (headerOf(headersIn(sent), OLD_WORK_HEADER) !== undefined)
+      const isRestored = this.ports.origin.earlier.some(({ upTo }) => sent.seq <= upTo);
+      if (isRestored || headerOf(headersIn(sent), OLD_WORK_HEADER) !== undefined)
         message.headers[OLD_WORK_HEADER] = "true";
       const input = sendInput(api, message, "inform", {
         caller: ANONYMOUS,
@@ -171,7 +179,7 @@ export class Topics {
     const { sent } = published;
     const error = asCaxtonError(thrown);
     if (!isRefusal(error.code)) return this.retry(error);
-    const id = this.idOf(sent, agent);
+    const id = this.idOf(published, agent);
     const refused = {
       sent,
       headers: headersIfValid(sent),
@@ -193,11 +201,17 @@ export class Topics {
   }
 
   /**
-   * The receiver drops duplicates by id. The id is made from the stream sequence and the agent, because an id chosen by the
-   * client would be the same for all agents.
+   * The receiver drops duplicates by id. The id is made from the agent, and from the event or the sequence number in the stream
+   * that first stored the message. An id chosen by the client would be the same for all agents.
    */
-  private idOf({ seq }: JsMsg, agent: string): string {
-    return `topic-${this.ports.streamIncarnation}-${seq}-${shortHash(agent)}`;
+  private idOf({ sent, publisher }: TopicMessage, agent: string): string {
+    const isEvent = publisher?.includes("/") === true;
+    const key = isEvent ? headerOf(headersIfValid(sent), EVENT_KEY_HEADER) : undefined;
+    if (key !== undefined) return `topic-${key}-${shortHash(agent)}`;
+    const { origin } = this.ports;
+    const { name, created } = origin.earlier.find(({ upTo }) => sent.seq <= upTo) ?? origin;
+    const incarnation = shortHash(`${name} ${created}`).slice(0, 12);
+    return `topic-${incarnation}-${sent.seq}-${shortHash(agent)}`;
   }
 
   private retry({ code, message: reason, cause }: CaxtonError): DeliveryOutcome {

@@ -123,6 +123,13 @@ export interface GatewaySubjects {
    * server did not map, because a token is a wildcard. They are refused, because no address has such a token.
    */
   readonly sentTo: (partition: number) => readonly string[];
+  /** Returns the prefix of the subjects through which a restore fills a stream. */
+  readonly restoring: (stream: string) => string;
+  /**
+   * Returns the subject in this cluster of a message that the stream of another one has stored. Wildcards are escaped, because a
+   * server maps no subject that has one.
+   */
+  readonly restored: (stored: string) => string;
 }
 
 export function gatewaySubjectsOf(cluster: string): GatewaySubjects {
@@ -142,6 +149,12 @@ export function gatewaySubjectsOf(cluster: string): GatewaySubjects {
       `${sent}.${partition}.*.*.*`,
       ...(partition === 0 ? [SEND_SUBJECTS] : []),
     ],
+    restoring: (stream) => `${rootOf(cluster)}.restore.${stream}`,
+    restored: (stored) => {
+      const isSend = stored.startsWith(`${NODES_ROOT}.`) || stored.startsWith(`${ROOT}.send.`);
+      const subject = isSend ? `${sent}.${sentPartitionOf(stored)}.${lastThreeOf(stored)}` : stored;
+      return subject.replaceAll("*", "%2A").replaceAll(">", "%3E");
+    },
   };
 }
 

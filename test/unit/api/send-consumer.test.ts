@@ -71,7 +71,13 @@ const last = () => Math.max(0, ...messages.keys());
 const stream: SendStream = {
   name: "SEND",
   state: () =>
-    Promise.resolve({ incarnation: INCARNATION, first: 1, last: last(), isHalfFull: false }),
+    Promise.resolve({
+      incarnation: INCARNATION,
+      earlier: [],
+      first: 1,
+      last: last(),
+      isHalfFull: false,
+    }),
   storedS: (n) => Promise.resolve(messages.get(n)?.storedS),
   hasAfter: (partition, n) =>
     Promise.resolve([...messages].some(([seq, each]) => each.partition === partition && seq > n)),
@@ -93,7 +99,7 @@ const stream: SendStream = {
 
 const ingress: Ingress = {
   position: (partition) => Promise.resolve(positions.get(partition)!),
-  floor: (partition) => Promise.resolve(positions.get(partition)!.floor),
+  knownPosition: (partition) => Promise.resolve(positions.get(partition)!),
   rewind: (partition, incarnation, n) => {
     expect(incarnation).toBe(INCARNATION);
     return Promise.resolve(setPosition(partition, n, positions.get(partition)!.upToS));

@@ -15,11 +15,13 @@ import { withTimeout } from "../../../base/with-timeout.ts";
 import type { BackupFailure, GetBackupStatusResponse } from "../../../gen/caxton/v1/backup.ts";
 import type { Blobs, NodeIdentity, Storage } from "../../../storage/index.ts";
 import type { ArchiveOperations, ArchiveProgress } from "../../contract/archive.ts";
+import type { WaitingMessages } from "../../contract/waiting-messages.ts";
 import type { PostedFrame } from "../../worker/worker-protocol.ts";
 import { ArchiveThread } from "./archive-thread.ts";
 import { FrameBlocks } from "./frame-blocks.ts";
 import { watchLastUpload } from "./last-upload.ts";
 import { RecordWatch } from "./record-watch.ts";
+import { StreamsWatch } from "./streams-watch.ts";
 import { claimTimeline } from "./timeline-claim.ts";
 import { type SessionPorts, UploadSession } from "./upload-session.ts";
 
@@ -34,11 +36,12 @@ const FULL_SHARE = 0.85;
 const STOP_MS_MAX = 5000;
 const STATUS_MS_MAX = 20_000;
 
-type Step = "log" | "base" | "expiry" | "records";
+type Step = "log" | "base" | "expiry" | "records" | "streams";
 
 export interface ArchiverPorts extends Pick<SessionPorts, "newestFrame" | "nowMs"> {
   readonly config: BackupConfig & ArchiveLocation;
   readonly storage: Storage;
+  readonly waiting: WaitingMessages | undefined;
   readonly identity: NodeIdentity;
   readonly log: Logger;
   /** Returns the partitions that are open on this node. */
@@ -63,8 +66,8 @@ export class Archiver implements ArchiveOperations {
   #isStopped = false;
   /** Ticks since the start. Unlike the wall clock, they never jump. */
   #ticks = 0;
-  /** The ticks at which a round, a mark and an expiry are due. */
-  readonly #due = { round: 0, mark: 0, expiry: 0 };
+  /** The ticks at which a round, a mark, an expiry and a copy of the streams are due. */
+  readonly #due = { round: 0, mark: 0, expiry: 0, streams: 0 };
   /** The last time at which each open partition had an end. */
   #completeMs: number;
 
@@ -83,6 +86,7 @@ export class Archiver implements ArchiveOperations {
   /** Uploads the last frames, if the archive answers soon. Called when the partitions write no more. */
   async stop(): Promise<void> {
     this.#cancelTick();
+    this.#watch?.streams?.close();
     const partitions = [...this.#ports.open(), ...this.#recent.keys()];
     const report = watchLastUpload(this.#ports, partitions, () => this.#session?.partitions);
     const finish = async (): Promise<void> => {
@@ -167,9 +171,10 @@ export class Archiver implements ArchiveOperations {
     if (open.every((partition) => this.#untilMs(partition) !== undefined)) {
       this.#completeMs = ports.nowMs();
     }
-    if (open.includes(0)) this.#watch ??= new RecordWatch(ports.storage.records, ports.nowMs);
+    if (open.includes(0)) this.#watch ??= this.#newWatch();
     const [watch, session] = [this.#watch, this.#session];
     if (watch !== undefined) void this.#run("records", () => watch.look());
+    if (watch?.streams !== undefined) this.#copyStreams(watch.streams);
     const hasNew = open.some((partition) => session?.partitions.has(partition) !== true);
     if (this.#ticks >= this.#due.round || (hasNew && !this.#failing.has("log"))) this.#beginRound();
     for (const [sha256, remove] of this.#postponed) {
@@ -181,6 +186,20 @@ export class Archiver implements ArchiveOperations {
     if (session !== undefined && open.includes(0) && this.#ticks >= this.#due.expiry) {
       void this.#run("expiry", () => this.#expire(session));
     }
+  }
+
+  #newWatch(): RecordWatch {
+    const { storage, waiting, identity, nowMs } = this.#ports;
+    const streams = waiting && new StreamsWatch({ storage, waiting, nowMs, ...identity });
+    return new RecordWatch(storage.records, nowMs, streams);
+  }
+
+  #copyStreams(streams: StreamsWatch): void {
+    // A large copy continues as soon as a batch has taken its chunks.
+    if (streams.isBehind && !this.#failing.has("log")) this.#due.round = this.#due.streams = 0;
+    if (this.#ticks < this.#due.streams || this.#running.has("streams")) return;
+    this.#due.streams = this.#after(this.#ports.config.intervalMs);
+    void this.#run("streams", () => streams.look());
   }
 
   async #expire({ timeline, sinceMs }: UploadSession): Promise<void> {

@@ -12,6 +12,7 @@ import { CaxtonError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import { crcOfFrame, readFrameHeader } from "../../../storage/frame-codec.ts";
 import type { Storage } from "../../../storage/index.ts";
+import { readCursors, withUndelivered } from "../../history/event-cursors.ts";
 import { newestCheckpoint } from "../../log/newest-checkpoint.ts";
 import {
   logFloorOfCheckpoint,
@@ -120,10 +121,11 @@ export class PartitionUpload {
       const upTo = await log.lastSequence(track);
       const checkpoint = await newestCheckpoint(log, blobs, track, upTo);
       const content = checkpoint && asBuffer(checkpoint.content);
-      const floor = (this.#baseFloor = content ? logFloorOfCheckpoint(content) : 1);
       const packs = content ? packsOfCheckpoint(content).map(([sha256]) => sha256) : [];
       this.pinned = checkpoint ? [checkpoint.sha256, ...packs] : [];
       const { stateFrameNo: stateNo = 0, sha256, frameNo = 1 } = checkpoint ?? {};
+      const logFloor = content ? logFloorOfCheckpoint(content) : 1;
+      const floor = (this.#baseFloor = await this.#floorOf(stateNo, logFloor));
       const timeMs = await this.#timeOf(frameNo);
       await this.#upload({
         track,
@@ -139,6 +141,14 @@ export class PartitionUpload {
     } finally {
       [this.#baseFloor, this.pinned] = [Infinity, []];
     }
+  }
+
+  /** The first base also has the events that were not published before its checkpoint, as in a pause. Batches have all later ones. */
+  async #floorOf(stateFrameNo: number, logFloor: number): Promise<number> {
+    const { engine, log, records } = this.#ports.storage;
+    if (this.end !== undefined || engine === "embedded") return logFloor;
+    const [cursors, checkpoint] = [await readCursors(records), { stateFrameNo, logFloor }];
+    return (await withUndelivered(log, this.partition, cursors, checkpoint)).logFloor;
   }
 
   async #upload(base: Base): Promise<void> {

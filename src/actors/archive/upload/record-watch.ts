@@ -5,6 +5,7 @@
  */
 import { sharingRuns } from "../../../base/sharing-runs.ts";
 import { policyOf, type Storage, type StoredRecord } from "../../../storage/index.ts";
+import type { StreamsWatch } from "./streams-watch.ts";
 
 /** Size of the pending changes above which they are joined. They lose their exact times then. */
 const PENDING_BYTES_MAX = 32 * 1024 * 1024;
@@ -23,6 +24,8 @@ export class RecordWatch {
   pending: readonly PendingChanges[] = [];
   /** Time before the last `look`. 0 before the first one. */
   lookedAtMs = 0;
+  /** The track of the records has the copies of the NATS streams too. Undefined with embedded storage. */
+  readonly streams: StreamsWatch | undefined;
   readonly #records: Storage["records"];
   readonly #nowMs: () => number;
   readonly #revisions = new Map<string, number>();
@@ -31,7 +34,8 @@ export class RecordWatch {
   readonly #endWatch: (() => void) | undefined;
   #pendingBytes = 0;
 
-  constructor(records: Storage["records"], nowMs: () => number) {
+  constructor(records: Storage["records"], nowMs: () => number, streams?: StreamsWatch) {
+    this.streams = streams;
     [this.#records, this.#nowMs] = [records, nowMs];
     this.#endWatch = records.watch?.((key) => this.#written!.add(key));
     this.#written = this.#endWatch && new Set();
@@ -67,6 +71,7 @@ export class RecordWatch {
 
   close(): void {
     this.#endWatch?.();
+    this.streams?.close();
   }
 
   #apply({ afterMs, values }: PendingChanges): void {

@@ -40,7 +40,8 @@ export class RecordsUpload {
 
   /** `dueMs` is the time before which the newest base is too old. */
   hasWork(dueMs: number): boolean {
-    return this.#watch.pending.length > 0 || this.#needsBase(dueMs);
+    const { pending, streams } = this.#watch;
+    return pending.length + (streams?.pending.length ?? 0) > 0 || this.#needsBase(dueMs);
   }
 
   /** Called with the time of the newest base. If a former owner has added one, later changes need a still newer one. */
@@ -63,14 +64,17 @@ export class RecordsUpload {
     const hasNew = [...revisions.keys()].some((key) => !this.#revisions?.has(key));
     if (hasNew || this.#needsBase(dueMs)) await this.#uploadBase([...revisions]);
     const blocks = new FrameBlocks(RECORDS_TRACK);
-    const frameNo = this.#lastFrameNo + pending.length;
-    pending.forEach((each, i) => blocks.add(this.#lastFrameNo + 1 + i, encodeChanges(each)));
+    const ofStreams = watch.streams?.pending ?? [];
+    const frames = [...pending.map(encodeChanges), ...ofStreams.map(({ frame }) => frame)];
+    const frameNo = this.#lastFrameNo + frames.length;
+    frames.forEach((frame, i) => blocks.add(this.#lastFrameNo + 1 + i, frame));
     // A failed batch may have arrived, and `pending` may be another list at the next attempt. So that one begins with a base.
     const known = this.#revisions;
-    if (pending.length > 0) this.#revisions = undefined;
+    if (frames.length > 0) this.#revisions = undefined;
     const stored = (): void => {
       [this.#revisions, this.#lastFrameNo] = [known, frameNo];
       watch.stored(pending);
+      watch.streams?.stored(ofStreams);
     };
     return { blocks: blocks.take(), end: { frameNo, crc: 0, untilMs }, stored };
   }
@@ -85,7 +89,9 @@ export class RecordsUpload {
     const writer = this.#writer;
     const atMs = writer.nextMs();
     const floor = atMs * NUMBERS_PER_MS;
-    const frames = baseFrames(this.#watch.archived).map((frame, i) => ({
+    const { archived, streams } = this.#watch;
+    const ofStreams = streams?.archived === undefined ? [] : [streams.archived];
+    const frames = [...baseFrames(archived), ...ofStreams].map((frame, i) => ({
       sequence: floor + i,
       frame,
     }));
@@ -115,6 +121,7 @@ export class RecordsUpload {
     await writer.finishBase(base, { ...parts, blobs, revisions });
     this.#base = { atMs, upTo: base.upTo, blobs };
     this.#lastFrameNo = base.upTo;
+    streams?.renew(atMs);
     this.#revisions = new Set(stored.map(([key]) => key));
   }
 }

@@ -39,10 +39,10 @@ export class StreamCursor {
   /**
    * Changes the position after the stream was replaced or has lost its newest messages. The stream then uses the
    * numbers of the lost messages again. Therefore the partition treats all messages numbered above `last` as new, or
-   * all messages if the stream was replaced.
+   * all messages if the stream was replaced, unless it was restored from the old one.
    */
-  begin(incarnation: number, last: number): void {
-    const upTo = incarnation === this.incarnation ? Math.min(this.upTo, last) : 0;
+  begin(incarnation: number, last: number, isRestored = false): void {
+    const upTo = incarnation === this.incarnation || isRestored ? Math.min(this.upTo, last) : 0;
     if (incarnation !== this.incarnation) this.upToS = 0;
     this.incarnation = incarnation;
     this.upTo = upTo;

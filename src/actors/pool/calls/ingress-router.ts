@@ -64,12 +64,18 @@ export class IngressRouter implements Ingress {
     return positionOf(partition, this.ports.own);
   }
 
-  async floor(partition: number): Promise<number> {
-    return (await positionOf(partition, this.ports.partitions)).floor;
+  knownPosition(partition: number): Promise<StreamPosition> {
+    return positionOf(partition, this.ports.partitions);
   }
 
-  async rewind(partition: number, incarnation: number, last: number): Promise<StreamPosition> {
-    await this.ports.own.control(partition, { kind: "stream-begin", incarnation, last });
+  async rewind(
+    partition: number,
+    incarnation: number,
+    last: number,
+    isRestored = false,
+  ): Promise<StreamPosition> {
+    const begin = { kind: "stream-begin", incarnation, last } as const;
+    await this.ports.own.control(partition, isRestored ? { ...begin, isRestored } : begin);
     return this.position(partition);
   }
 

@@ -40,7 +40,7 @@ test("gives the gateway a position in the send stream only while the partition w
   const ingress = kernel.messages.openIngress({ settled: ignore, refused: ignore, lost: ignore });
   await takeOver();
   await expect(ingress.position(0)).rejects.toMatchObject({ code: "PARTITION_UNAVAILABLE" });
-  expect(await ingress.floor(0)).toBe(0);
+  expect(await ingress.knownPosition(0)).toMatchObject({ floor: 0 });
   await host.partitions.assign(["owner"]);
   expect(await ingress.position(0)).toMatchObject({ floor: 0 });
 });

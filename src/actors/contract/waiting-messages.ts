@@ -1,0 +1,56 @@
+/** Messages that JetStream has acknowledged and no partition has accepted yet. They are in no log, so backups copy them. */
+import type { Cursors } from "./events.ts";
+
+export type WaitingStream = "send" | "topics";
+
+/** A stream from which another one was restored. Both have the same messages at the sequence numbers up to `upTo`. */
+export interface EarlierStream {
+  /** Its name and the time of its creation identify it. */
+  readonly name: string;
+  readonly created: string;
+  readonly upTo: number;
+}
+
+/** The part of a stream from its oldest message that is not settled. Later messages in it may be settled. */
+export interface WaitingRange {
+  readonly stream: WaitingStream;
+  readonly name: string;
+  readonly created: string;
+  /** The oldest first. */
+  readonly earlier: readonly EarlierStream[];
+  readonly first: number;
+  readonly last: number;
+  /** For topics: the saved progress, which says which of the messages are settled. */
+  readonly progress?: Readonly<Record<string, string>> | undefined;
+}
+
+/** Headers and content are in base64. */
+export type CopiedMessage = readonly [
+  seq: number,
+  subject: string,
+  headers: string,
+  content: string,
+];
+
+/** The messages that a stream had from `first` to `last`. Those that were deleted are missing. */
+export interface WaitingChunk {
+  readonly stream: WaitingStream;
+  readonly first: number;
+  readonly last: number;
+  readonly messages: readonly CopiedMessage[];
+}
+
+/** Implemented by the NATS gateway's streams. Works on any node. */
+export interface WaitingMessages {
+  /** Returns ranges with all messages that were stored before the call and are not settled. Waits briefly for those in flight. */
+  ranges(signal?: AbortSignal): Promise<WaitingRange[]>;
+  /** Yields chunks that cover the range without a gap. */
+  read(range: Pick<WaitingRange, "stream" | "first" | "last">): AsyncIterable<WaitingChunk>;
+}
+
+/** Says what a copy of the streams has. It fits any state of the logs from after its chunks were read. */
+export interface StreamsCopy {
+  /** The topic message of each event up to a cursor is settled or in a range. A restored server publishes all later events. */
+  readonly cursors: Cursors;
+  readonly ranges: readonly WaitingRange[];
+}

@@ -1,0 +1,56 @@
+/** Begins a copy of the messages that wait in NATS streams, and converts it to entries of a backup and back. */
+import type { BackupEntry, BackupWriter } from "../../base/backup-format.ts";
+import { decodeJson, encodeJson, type RecordKey, type Storage } from "../../storage/index.ts";
+import type { Cursors } from "../contract/events.ts";
+import type { StreamsCopy, WaitingChunk, WaitingMessages } from "../contract/waiting-messages.ts";
+import { readCursors } from "./event-cursors.ts";
+
+/** A restore stores no record with these keys. */
+const COPY_KEY: RecordKey = "backup/streams";
+const CHUNK_KEY: RecordKey = "backup/stream-chunk";
+
+export async function beginCopy(
+  records: Storage["records"],
+  waiting: WaitingMessages,
+  signal?: AbortSignal,
+): Promise<StreamsCopy> {
+  // The cursors come first: an event that is published later may be missing from the ranges.
+  const cursors = await readCursors(records);
+  return { cursors, ranges: await waiting.ranges(signal) };
+}
+
+/** Yields the entry of the copy, and then one for each chunk. */
+export async function* copyEntries(
+  copy: StreamsCopy,
+  source: Pick<WaitingMessages, "read">,
+): AsyncGenerator<BackupEntry> {
+  yield { head: { kind: "record", key: COPY_KEY }, body: encodeJson(copy) };
+  for (const range of copy.ranges) {
+    for await (const chunk of source.read(range)) {
+      yield { head: { kind: "record", key: CHUNK_KEY }, body: encodeJson(chunk) };
+    }
+  }
+}
+
+/**
+ * Copies the streams into a backup file, and returns the cursors for its records. Called before the ends of the logs are read, so
+ * that the logs have each message that has left a stream.
+ */
+export async function* streamEntries(
+  { records }: Pick<Storage, "records">,
+  waiting: WaitingMessages | undefined,
+  writer: BackupWriter,
+): AsyncGenerator<Buffer, Cursors | undefined> {
+  if (waiting === undefined) return undefined;
+  const copy = await beginCopy(records, waiting);
+  for await (const { head, body } of copyEntries(copy, waiting)) yield writer.entry(head, body);
+  return copy.cursors;
+}
+
+export function copyIn({ head, body }: BackupEntry): StreamsCopy | undefined {
+  return head.kind === "record" && head.key === COPY_KEY ? decodeJson(body) : undefined;
+}
+
+export function chunkIn({ head, body }: BackupEntry): WaitingChunk | undefined {
+  return head.kind === "record" && head.key === CHUNK_KEY ? decodeJson(body) : undefined;
+}

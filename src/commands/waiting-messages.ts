@@ -1,0 +1,54 @@
+/** The part of `caxton backup restore` and `caxton storage copy` for the messages that waited in the streams of NATS. */
+import { Option } from "commander";
+import { chunkIn, copyIn, type WaitingRange } from "../actors/index.ts";
+import { StreamsRestore } from "../api/index.ts";
+import type { BackupEntry } from "../base/backup-format.ts";
+import type { Config } from "../base/config/config-schema.ts";
+import { invalidConfig } from "../base/errors.ts";
+import type { OpenedNats } from "../storage/index.ts";
+
+export const DROP_WAITING = new Option(
+  "--drop-waiting",
+  "with --to embedded, leave out the messages that wait in the streams of NATS",
+);
+
+interface WaitingOptions {
+  readonly to: Config["storage"]["engine"];
+  readonly dryRun?: true;
+  readonly dropWaiting?: true;
+}
+
+/** Returns the line for the result. Throws INVALID_CONFIG if messages would be lost without the operator's consent. */
+export function checkWaiting(
+  ranges: readonly WaitingRange[],
+  options: WaitingOptions,
+  advice: string,
+): string | undefined {
+  // A range also has the messages that have overtaken its first one.
+  const count = ranges.reduce((sum, { first, last }) => sum + last - first + 1, 0);
+  if (count === 0) return undefined;
+  const subject = `Messages that waited in the streams of NATS (up to ${count})`;
+  if (options.to === "jetstream") return `${subject} wait there again`;
+  if (options.dropWaiting === true) return `${subject} are left out`;
+  if (options.dryRun === true) return `${subject} need --to jetstream`;
+  throw invalidConfig({
+    at: "--to",
+    message: `is embedded, which has no streams. ${subject} would be lost`,
+    hint: `${advice}, or add --drop-waiting to leave them out.`,
+  });
+}
+
+/** Passes the entries on. Writes the copy of the streams, with which they begin if they have one, to the target's streams. */
+export async function* restoringStreams(
+  entries: AsyncIterable<BackupEntry>,
+  { connection }: OpenedNats,
+  config: Config,
+): AsyncGenerator<BackupEntry> {
+  let streams: StreamsRestore | undefined;
+  for await (const entry of entries) {
+    streams ??= await StreamsRestore.begin(connection, config, copyIn(entry)?.ranges ?? []);
+    const chunk = chunkIn(entry);
+    if (chunk !== undefined) await streams.add(chunk);
+    yield entry;
+  }
+}
