@@ -48,6 +48,7 @@ async function viewOf(node: Node) {
     frame: 0,
     memoryBytes: 0,
     restorableUntilMs: 0,
+    turnFrame: 0,
   }));
   return { actors, deadLetters: await list(node, "dead-letter", "list") };
 }
