@@ -2,6 +2,7 @@
 import { type Command, Option } from "commander";
 import {
   ArchiveRestore,
+  chunkIn,
   copyIn,
   isoTime,
   type LaterChanges,
@@ -128,7 +129,8 @@ async function restore(
           : "";
       note(`Read ${read.blob} blobs and ${read.frame} frames (${read.bytes} bytes)${share}`);
       if (head.kind === "record" && options.dryRun === true) unwritten.set(head.key, body);
-      yield entry;
+      const isOfStreams = copy !== undefined || chunkIn(entry) !== undefined;
+      if (!isOfStreams || options.dropWaiting !== true) yield entry;
     }
     later = await origin.later();
   }
@@ -178,13 +180,14 @@ async function fileOrigin(file: string): Promise<Origin> {
 
 async function archiveOrigin(
   { backup, egress }: Config,
-  { from, timeline, toTime }: RestoreOptions,
+  { from, timeline, toTime, dropWaiting }: RestoreOptions,
   note: (text: string) => void,
 ): Promise<Origin> {
   const progress = (done: number, of: number): void =>
     note(`Searched ${done} of ${of} partitions for the cut`);
   const archive = await openArchive({ ...backup, egress, url: from!, retriesReads: true });
-  const moment = await ArchiveRestore.open(archive, { timeline, toMs: toTime, progress });
+  const wish = { timeline, toMs: toTime, dropsWaiting: dropWaiting === true, progress };
+  const moment = await ArchiveRestore.open(archive, wish);
   return {
     partitions: moment.timeline.partitions,
     notBeforeMs: moment.notBeforeMs,

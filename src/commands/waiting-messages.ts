@@ -9,7 +9,7 @@ import type { OpenedNats } from "../storage/index.ts";
 
 export const DROP_WAITING = new Option(
   "--drop-waiting",
-  "with --to embedded, leave out the messages that wait in the streams of NATS",
+  "leave out the messages that wait in the streams of NATS",
 );
 
 interface WaitingOptions {
@@ -28,8 +28,8 @@ export function checkWaiting(
   const count = ranges.reduce((sum, { first, last }) => sum + last - first + 1, 0);
   if (count === 0) return undefined;
   const subject = `Messages that waited in the streams of NATS (up to ${count})`;
-  if (options.to === "jetstream") return `${subject} wait there again`;
   if (options.dropWaiting === true) return `${subject} are left out`;
+  if (options.to === "jetstream") return `${subject} wait there again`;
   if (options.dryRun === true) return `${subject} need --to jetstream`;
   throw invalidConfig({
     at: "--to",

@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import type { ArchivedCopy } from "../../src/actors/archive/layout.ts";
 import { subjectsOf } from "../../src/base/nats/subjects.ts";
 import { runCommand } from "../support/command-line.ts";
-import { startNatsServer } from "../support/nats-servers.ts";
+import { startNatsCluster, startNatsServer } from "../support/nats-servers.ts";
 import { startServerProcess } from "../support/server.ts";
 import { until } from "../support/until.ts";
 import { manifest, Wire } from "../support/wire.ts";
@@ -26,15 +26,19 @@ export function onMessage({ text, headers }, ctx) {
   return "done";
 }`;
 
-/** A place for one server, with a nats-server of its own. */
-async function site(cluster: string, more: readonly string[] = []) {
-  const nats = await startNatsServer({ storeBytesMax: 8 * 1024 ** 3 });
-  onTestFinished(() => nats.dispose());
+/** A place for one server, with nats-servers of its own. */
+async function site(cluster: string, more: readonly string[] = [], replicas: 1 | 3 = 1) {
+  const options = { storeBytesMax: 8 * 1024 ** 3 };
+  const all =
+    replicas === 1 ? [await startNatsServer(options)] : (await startNatsCluster(options)).servers;
+  for (const each of all) onTestFinished(() => each.dispose());
+  const nats = all[0]!;
   const folder = testFolder();
   const [directory, archive, file] = ["data", "archive", "file"].map((name) => join(folder, name));
   const sets = [
     ...["storage.engine=jetstream", `storage.nats.servers=${nats.url}`],
     ...[`storage.nats.cluster=${cluster}`, `backup.url=${archive}`, "backup.intervalMs=200"],
+    `storage.nats.replicas=${replicas}`,
     ...more,
   ];
   const connection = await connect({ servers: nats.url });
@@ -79,10 +83,9 @@ async function timeOfCopy(url: string, isWanted: (copy: ArchivedCopy) => boolean
   await until(async () => {
     const reader = await newestReader(archive);
     const base = (await reader.recordBases()).at(-1)!;
-    const changes = await Array.fromAsync(reader.recordChanges(base, Infinity));
-    const { copy, generation = 0 } = changes.findLast((each) => each.copy !== undefined) ?? {};
-    const isOwn = generation === 0 || generation >= base.atMs;
-    return copy !== undefined && isOwn && isWanted(copy);
+    let copy: ArchivedCopy | undefined;
+    for await (const frame of reader.recordChanges(base, Date.now())) copy = frame.copy ?? copy;
+    return copy !== undefined && isWanted(copy);
   });
   const timeMs = Date.now();
   await caughtUp(archive);
@@ -122,7 +125,7 @@ test("restored streams deliver each waiting message once and in order", async ()
     old.archive,
     ({ ranges: [sends, news], cursors, ends }) =>
       sends?.last === last &&
-      JSON.parse(news!.progress!["caxton.progress"]!).readUpTo === news!.last &&
+      news!.progress!["caxton.progress"]!.startsWith(`{"readUpTo":${news!.last},`) &&
       ends.every((end, partition) => cursors[`events/nats/${partition}`] === end),
   );
   await node.server.kill("SIGTERM");
@@ -147,7 +150,7 @@ test("restored streams deliver each waiting message once and in order", async ()
     await expect.poll(() => ask("quick/a"), POLL).toBe("q1,q2");
     await server.dispose();
   };
-  // Subscribers remember no id for this long, so only the copied progress keeps them from getting messages twice.
+  // Each copy has waited for longer than these ids last, so only the copied progress keeps subscribers from getting messages twice.
   const fromArchive = await site("from-archive", ["limits.dedupWindowMs=1000"]);
   const seen = fromArchive.connection.subscribe("caxton.v1.>");
   const archived = await fromArchive.restoreFrom(["--from", old.archive, ...toTime(timeMs)]);
@@ -164,7 +167,7 @@ test("restored streams deliver each waiting message once and in order", async ()
   const between = await fromFile.start();
   await between.caxton("backup", "create", fromFile.file);
   await between.server.dispose();
-  const again = await site("again");
+  const again = await site("again", [], 3);
   expect(await again.restoreFrom([fromFile.file])).toMatchObject({ code: 0 });
   await expectAll(again);
 }, 300_000);

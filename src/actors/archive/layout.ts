@@ -217,7 +217,7 @@ export interface RecordChanges {
   readonly chunk?: WaitingChunk;
   readonly copy?: ArchivedCopy;
   /** The same for a copy and its chunks. They follow the newest base whose name has at most this time, or a later base. */
-  readonly generation?: number;
+  readonly edition?: number;
 }
 
 export interface ArchivedCopy extends StreamsCopy {

@@ -3,23 +3,28 @@ import type { Cursors } from "./events.ts";
 
 export type WaitingStream = "send" | "topics";
 
-/** A stream from which another one was restored. Both have the same messages at the sequence numbers up to `upTo`. */
-export interface EarlierStream {
-  /** Its name and the time of its creation identify it. */
+interface StreamIdentity {
   readonly name: string;
+  /** Time of its creation. */
   readonly created: string;
+  /** False if nodes may have known this stream by another time. */
+  readonly isCertain: boolean;
+}
+
+/** A stream from which another one was restored. Both have the same messages at the sequence numbers up to `upTo`. */
+export interface EarlierStream extends StreamIdentity {
   readonly upTo: number;
 }
 
 /** The part of a stream from its oldest message that is not settled. Later messages in it may be settled. */
-export interface WaitingRange {
+export interface WaitingRange extends StreamIdentity {
   readonly stream: WaitingStream;
-  readonly name: string;
-  readonly created: string;
   /** The oldest first. */
   readonly earlier: readonly EarlierStream[];
   readonly first: number;
   readonly last: number;
+  /** Number of the stream's gaps, which erasures leave. */
+  readonly deleted: number;
   /** For topics: the saved progress, which says which of the messages are settled. */
   readonly progress?: Readonly<Record<string, string>> | undefined;
 }
@@ -48,7 +53,7 @@ export interface WaitingMessages {
   read(range: Pick<WaitingRange, "stream" | "first" | "last">): AsyncIterable<WaitingChunk>;
 }
 
-/** Says what a copy of the streams has. It fits any state of the logs from after its chunks were read. */
+/** Says what a copy of the streams has. It can be restored with any state of the logs from after its chunks were read. */
 export interface StreamsCopy {
   /** The topic message of each event up to a cursor is settled or in a range. A restored server publishes all later events. */
   readonly cursors: Cursors;

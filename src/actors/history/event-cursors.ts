@@ -56,7 +56,7 @@ export async function findUndelivered(
 
 /**
  * For a copy of a partition that begins at a checkpoint. Returns the first frame that the copy needs so that no event is lost, and
- * the partition's cursors in the copy. Frames that the log no longer has had no undelivered events.
+ * the partition's cursors in the copy. Missing frames are ignored: a log is trimmed only up to its undelivered events.
  */
 export async function withUndelivered(
   log: Pick<Log, "scan">,

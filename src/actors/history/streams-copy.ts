@@ -19,12 +19,13 @@ export async function beginCopy(
   return { cursors, ranges: await waiting.ranges(signal) };
 }
 
-/** Yields the entry of the copy, and then one for each chunk. */
+/** Yields the entry of the copy, and then one for each chunk of the source. */
 export async function* copyEntries(
   copy: StreamsCopy,
-  source: Pick<WaitingMessages, "read">,
+  source: Pick<WaitingMessages, "read"> | undefined,
 ): AsyncGenerator<BackupEntry> {
   yield { head: { kind: "record", key: COPY_KEY }, body: encodeJson(copy) };
+  if (source === undefined) return;
   for (const range of copy.ranges) {
     for await (const chunk of source.read(range)) {
       yield { head: { kind: "record", key: CHUNK_KEY }, body: encodeJson(chunk) };

@@ -32,6 +32,8 @@ export interface RestoreWish {
   readonly timeline: string | undefined;
   /** Undefined for the end of the timeline. */
   readonly toMs: number | undefined;
+  /** Leaves out the messages that waited in the streams of NATS. */
+  readonly dropsWaiting?: boolean;
   /** Called with the number of partitions that were read to find the cut, and the number of all. */
   readonly progress: (done: number, of: number) => void;
 }
@@ -127,7 +129,7 @@ export class ArchiveRestore {
     };
   }
 
-  /** The copy of the streams comes first, as in a file. An older start of a partition leads to the same ends, which it fits. */
+  /** The copy of the streams comes first, as in a file. If a start is damaged, an older one leads to the same cut. */
   async *#entriesAt(toMs: number, chosen: (cut: Cut) => void): AsyncGenerator<BackupEntry> {
     const find = async (unusable?: ReadonlyMap<string, CaxtonError>): Promise<Cut> => {
       const cut = await findCut(this.#request(toMs), unusable);
@@ -136,8 +138,9 @@ export class ArchiveRestore {
       return cut;
     };
     const first = await find();
-    const streams = await findStreams(this.#reader, first);
-    if (streams !== undefined) yield* copyEntries(streams.copy, streams);
+    const { dropsWaiting = false } = this.#wish;
+    const streams = await findStreams(this.#reader, first, dropsWaiting);
+    if (streams !== undefined) yield* copyEntries(streams.copy, dropsWaiting ? undefined : streams);
     yield* cutEntries({
       source: this.#reader,
       find: (unusable) => (unusable.size === 0 ? Promise.resolve(first) : find(unusable)),

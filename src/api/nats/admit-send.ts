@@ -27,14 +27,14 @@ export type AdmittedSend = {
 );
 
 /**
- * Returns a number if the message has to wait that long for a rate. `id` is used if the client has chosen none. The server from
- * before a restore may have handled a message that `isRestored`.
+ * Returns a number if the message has to wait that long for a rate. `id` is used if the client has chosen none. `isOldWork` says that
+ * the server from before a restore may have handled the message.
  */
 export function admitSend(
   ports: AdmissionPorts,
   sent: JsMsg,
   id: string,
-  isRestored: boolean,
+  isOldWork: boolean,
 ): AdmittedSend | number {
   const { api, clients, proofs } = ports;
   let user: string | undefined;
@@ -52,8 +52,8 @@ export function admitSend(
       passing = undefined;
     }
     message.client = user ?? clients.shared.caller.name;
-    if (isRestored) message.headers[OLD_WORK_HEADER] = "true";
     const input = sendInput(api, message, "inform", { caller: ANONYMOUS, traceparent: undefined });
+    if (isOldWork) input.headers = { ...input.headers, [OLD_WORK_HEADER]: "true" };
     return { user, input, chosenId: message.id !== id };
   } catch (thrown) {
     const error = asCaxtonError(thrown);

@@ -36,10 +36,8 @@ const HEADER_BYTES_MAX = 32 * 1024;
 /** Maximum length of an id in an error. Only an invalid id is longer. */
 const SHOWN_ID_LENGTH_MAX = 200;
 
-/** Members of the client library's messages that are missing in their types. */
-interface WireMessage {
-  /** The headers and the content. */
-  readonly _rdata: Uint8Array;
+/** Method of the client library's messages that is missing in their types. */
+interface SizedMessage {
   size(): number;
 }
 
@@ -93,18 +91,8 @@ export function headersIfValid(message: Msg | JsMsg): MsgHdrs | undefined {
 
 /** Returns the number of bytes of a message: subjects, headers and content. */
 export function sizeOf(message: Msg | JsMsg): number {
-  return onWire(message).size();
-}
-
-/** Returns the bytes of the headers, also of malformed ones. */
-export function rawHeadersOf(message: JsMsg): Uint8Array {
-  const { _rdata: bytes } = onWire(message);
-  return bytes.subarray(0, bytes.length - message.data.length);
-}
-
-function onWire(message: Msg | JsMsg): WireMessage {
   const { msg = message } = message as { readonly msg?: unknown };
-  return msg as WireMessage;
+  return (msg as SizedMessage).size();
 }
 
 /** Returns the value of a header. Ignores the case of its name, because clients write names differently. */

@@ -4,16 +4,18 @@
  */
 import type { JetStreamClient, JetStreamManager, JsMsg } from "@nats-io/jetstream";
 import type { IsDeleted } from "../../actors/index.ts";
+import { CaxtonError } from "../../base/errors.ts";
 import { addressOf, type GatewaySubjects } from "../../base/nats/subjects.ts";
 import { headerOf } from "./envelope-headers.ts";
-import { readStream } from "./read-stream.ts";
 import { SENDER_HEADER } from "./sender-proofs.ts";
+import { firstFrom } from "./streams.ts";
 
 /**
  * Messages of a stream that one round overwrites. A server writes a file of some megabytes again for each. Further messages are
  * only deleted, and their bytes go with their file.
  */
 const OVERWRITTEN_MAX = 10_000;
+const FETCH = { max_messages: 1000, expires: 1000 };
 
 export interface EraseStreamsPorts {
   readonly jetstream: JetStreamClient;
@@ -43,12 +45,27 @@ async function erase(
 ): Promise<void> {
   const { state } = await jsm.streams.info(stream);
   if (state.messages === 0) return;
+  const consumer = await jetstream.consumers.get(stream, { headers_only: true });
   const found: number[] = [];
-  for await (const message of readStream(jetstream, stream, state.last_seq, {
-    headers_only: true,
-  })) {
-    if (matches(message)) found.push(message.seq);
+  let read = 0;
+  try {
+    for (let isAtEnd = false; !isAtEnd;) {
+      let count = 0;
+      for await (const message of await consumer.fetch(FETCH)) {
+        if (matches(message)) found.push(message.seq);
+        read = message.seq;
+        isAtEnd = message.seq >= state.last_seq || message.info.pending === 0;
+        count++;
+        if (isAtEnd) break;
+      }
+      if (count === 0) isAtEnd = (await consumer.info()).num_pending === 0;
+    }
+  } finally {
+    await consumer.delete().catch(() => undefined);
   }
+  // The consumer may have read a replica that lags, or lost its last messages with the connection.
+  if (((await firstFrom(jsm, stream, read + 1))?.seq ?? Infinity) <= state.last_seq)
+    throw new CaxtonError("STORAGE_UNAVAILABLE", `Stream ${stream} was not read to its end.`);
   for (const [i, seq] of found.entries())
     await jsm.streams.deleteMessage(stream, seq, i < OVERWRITTEN_MAX);
 }

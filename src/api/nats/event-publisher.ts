@@ -55,7 +55,9 @@ export async function publishEvent(
   if (ports.isClosed(topicOwnerOf(topic)))
     headers.set(MESSAGE_ID_HEADER, proofs.streamIdOf(address, id));
   // A log that has lost its end gives the same ids to other events, but not the same times.
-  if (ports.hasKeys()) headers.set(EVENT_KEY_HEADER, `${id}-${atMs.toString(16)}`);
+  const key = `${id}-${atMs.toString(16)}`;
+  // A restored cluster begins with the first cluster version, but has no nodes of earlier releases.
+  if (isOldWork || ports.hasKeys()) headers.set(EVENT_KEY_HEADER, key);
   proofs.sign(topicSubjectOf(topic), headers, body);
   // If this second publish fails, the event is published to both streams again, and each stream drops its own
   // duplicate.

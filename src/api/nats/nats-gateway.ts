@@ -6,12 +6,11 @@
  * kernel's `Ingress`, which forwards it to the receiver's partition. When the message is durable in the partition's
  * log, the kernel notifies `SendConsumers`, which trims the stream.
  */
-import { setTimeout as delay } from "node:timers/promises";
 import { jetstream, type JetStreamClient, jetstreamManager } from "@nats-io/jetstream";
-import { type NatsConnection, nuid, TimeoutError } from "@nats-io/transport-node";
+import { type NatsConnection, nuid } from "@nats-io/transport-node";
 import { supports } from "../../base/cluster-version.ts";
 import { apiPrefixOf } from "../../base/config/config-nats.ts";
-import { CaxtonError, ensureError } from "../../base/errors.ts";
+import { CaxtonError } from "../../base/errors.ts";
 import type { OwnServerClients } from "../../base/nats/client-policy.ts";
 import { gatewaySubjectsOf } from "../../base/nats/subjects.ts";
 import { systemScheduler } from "../../base/scheduler.ts";
@@ -26,7 +25,7 @@ import { ClientAccess } from "./client-access.ts";
 import { DeadLetters } from "./dead-letters.ts";
 import { eraseStreams } from "./erase-streams.ts";
 import { publishEvent } from "./event-publisher.ts";
-import { mayPass } from "./outages.ts";
+import { untilAnswered } from "./outages.ts";
 import { SendConsumers } from "./send-consumers.ts";
 import { sendStreamOf } from "./send-stream.ts";
 import { SenderProofs } from "./sender-proofs.ts";
@@ -68,9 +67,6 @@ const PAYLOAD_BYTES_DEFAULT = 1024 * 1024;
  */
 const API_TIMEOUT_MS = 2000;
 const USER_INFO_TIMEOUT_MS = 2000;
-/** Maximum number of times that a request is sent to the JetStream API while the gateway starts. */
-const REQUESTS_MAX = 15;
-const RETRY_MS = 500;
 
 export async function startNatsGateway(options: NatsGatewayOptions): Promise<NatsGateway> {
   const { connection, api, cluster, replicas } = options;
@@ -153,26 +149,6 @@ async function serveRequests(
   api.gate.onCheck(() => void ownServer?.check());
   await ownServer?.enforce(clients);
   return () => Promise.all([users?.stop(ASK_DRAIN_MS), asks.stop(ASK_DRAIN_MS)]);
-}
-
-/**
- * Repeats a request until it is answered, because servers that create streams with replicas can be slow. Rejects with
- * STORAGE_UNAVAILABLE if that lasts.
- */
-async function untilAnswered<T>(request: () => Promise<T>): Promise<T> {
-  for (let requests = 1; ; requests++) {
-    try {
-      return await request();
-    } catch (error) {
-      if (!mayPass(error)) throw error;
-      if (requests === REQUESTS_MAX) {
-        if (error instanceof CaxtonError) throw error;
-        const text = `The NATS servers did not answer while the gateway started: ${ensureError(error).message}.`;
-        throw new CaxtonError("STORAGE_UNAVAILABLE", text, { cause: error });
-      }
-      if (!(error instanceof TimeoutError)) await delay(RETRY_MS);
-    }
-  }
 }
 
 function consumerPorts(

@@ -1,7 +1,7 @@
 /**
  * Creates the send stream and the topic stream with the messages that waited in them when a backup was made.
  *
- * 1. Each message keeps its sequence number, and the new stream names the old one in its metadata. So partitions and subscribers
+ * 1. Each message keeps its sequence number, and the new stream references the old one in its metadata. So partitions and subscribers
  *    recognise the messages that they have accepted.
  * 2. Until a gateway starts, a stream has only a reserved subject. No client can publish in between, or sees a message again.
  */
@@ -117,7 +117,7 @@ export class StreamsRestore {
     }).find((each) => each.name === name)!;
     const earlier = [
       ...range.earlier,
-      { name: range.name, created: range.created, upTo: range.last },
+      { name: range.name, created: range.created, isCertain: range.isCertain, upTo: range.last },
     ];
     await create(this.#jsm, {
       ...wanted,
@@ -156,6 +156,8 @@ export class StreamsRestore {
     const mayBeDropped = id !== undefined && ids.has(id);
     if (id !== undefined) ids.add(id);
     filling.next = seq + 1;
+    // Replicated streams refuse a message while one with its id is in flight.
+    if (mayBeDropped) await this.#flush();
     if (this.#publishes.push(store()) >= PUBLISHES_AT_ONCE || mayBeDropped) await this.#flush();
   }
 

@@ -29,7 +29,7 @@ export interface SendConsumerPorts extends ConsumerPorts {
   readonly ingress: Ingress;
   readonly deadLetters: DeadLetters;
   /** See `admitSend`. */
-  admit(message: JsMsg, id: string, isRestored: boolean): AdmittedSend | number;
+  admit(message: JsMsg, id: string, isOldWork: boolean): AdmittedSend | number;
 }
 
 interface InFlight {
@@ -212,8 +212,10 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
     const position = await ingress.position(partition);
     const { n, storedS } = this.newest.get(partition) ?? { n: position.upTo, storedS: 0 };
     const seen = { n, storedS: Math.max(storedS, position.upToS) };
-    const restored = state.earlier.find((each) => each.incarnation === position.incarnation);
-    if (restored !== undefined) {
+    const restored =
+      state.earlier.find((each) => each.incarnation === position.incarnation) ??
+      state.earlier.find((each) => !each.isCertain);
+    if (restored !== undefined && position.incarnation !== state.incarnation) {
       this.forget([partition]);
       return (await ingress.rewind(partition, state.incarnation, restored.upTo, true)).floor + 1;
     }

@@ -8,6 +8,7 @@ import {
   type StoredMsg,
 } from "@nats-io/jetstream";
 import { nanos, nuid } from "@nats-io/transport-node";
+import type { EarlierStream } from "../../actors/index.ts";
 import { minOf } from "../../base/collections/long-lists.ts";
 import type { GatewaySubjects } from "../../base/nats/subjects.ts";
 import { originOf } from "./streams.ts";
@@ -42,7 +43,7 @@ export interface SendStreamState {
    */
   readonly adoptedFirstS?: number;
   /** The streams from which this one was restored, the oldest first. */
-  readonly earlier: readonly { readonly incarnation: number; readonly upTo: number }[];
+  readonly earlier: readonly (EarlierStream & { readonly incarnation: number })[];
   readonly first: number;
   readonly last: number;
   readonly isHalfFull: boolean;

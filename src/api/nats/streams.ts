@@ -8,6 +8,7 @@ import {
   type JetStreamManager,
   RetentionPolicy,
   StorageType,
+  type StoredMsg,
   type StreamConfig,
   type StreamInfo,
 } from "@nats-io/jetstream";
@@ -210,6 +211,16 @@ export async function infoOf(jsm: JetStreamManager, name: string): Promise<Strea
     if (error instanceof JetStreamApiError && error.code === STREAM_NOT_FOUND) return undefined;
     throw error;
   }
+}
+
+/** Returns the first message from this sequence number on. The stream's leader answers. */
+export function firstFrom(
+  jsm: JetStreamManager,
+  name: string,
+  seq: number,
+): Promise<StoredMsg | null> {
+  const query = { seq, next_by_subj: ">" };
+  return jsm.streams.getMessage(name, query);
 }
 
 /** Explains a refusal of the stream. Other errors are returned unchanged, such as that of servers without a leader. */

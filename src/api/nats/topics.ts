@@ -155,13 +155,13 @@ export class Topics {
       message.headers["topic"] = topic;
       if (publisher?.includes("/") === true)
         message.headers[PUBLISHER_HEADER] = plainAddress(publisher);
-      const isRestored = this.ports.origin.earlier.some(({ upTo }) => sent.seq <= upTo);
-      if (isRestored || headerOf(headersIn(sent), OLD_WORK_HEADER) !== undefined)
-        message.headers[OLD_WORK_HEADER] = "true";
       const input = sendInput(api, message, "inform", {
         caller: ANONYMOUS,
         traceparent: undefined,
       });
+      const isRestored = this.ports.origin.earlier.some(({ upTo }) => sent.seq <= upTo);
+      if (isRestored || headerOf(headersIn(sent), OLD_WORK_HEADER) !== undefined)
+        input.headers = { ...input.headers, [OLD_WORK_HEADER]: "true" };
       const { duplicate } = await api.kernel.messages.send(input);
       if (!duplicate) api.metrics.messageAccepted();
       return "settled";

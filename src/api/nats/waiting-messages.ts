@@ -1,11 +1,6 @@
 /** Reads the messages that wait in the send stream and the topic stream, for backups. Needs no running gateway. */
 import { setTimeout as delay } from "node:timers/promises";
-import {
-  jetstream,
-  type JetStreamClient,
-  type JetStreamManager,
-  type JsMsg,
-} from "@nats-io/jetstream";
+import { type JetStreamManager, jetstreamManager, type StoredMsg } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
 import type {
   CopiedMessage,
@@ -14,66 +9,82 @@ import type {
   WaitingRange,
   WaitingStream,
 } from "../../actors/index.ts";
-import { asBuffer } from "../../base/bytes.ts";
 import { apiPrefixOf } from "../../base/config/config-nats.ts";
 import type { Config } from "../../base/config/config-schema.ts";
 import { type GatewaySubjects, gatewaySubjectsOf } from "../../base/nats/subjects.ts";
-import { rawHeadersOf, sizeOf } from "./envelope-headers.ts";
-import { rethrow } from "./outages.ts";
-import { readStream } from "./read-stream.ts";
-import { infoOf, originOf } from "./streams.ts";
+import { untilAnswered } from "./outages.ts";
+import { firstFrom, infoOf, originOf } from "./streams.ts";
 import { savedProgress } from "./topic-consumer.ts";
 
 /** Longer than a message takes to be accepted and trimmed, so that a copy has nothing unless something is stuck. */
 const SETTLE_MS = 2500;
 const POLL_MS = 250;
 const CHUNK_BYTES = 1024 * 1024;
+/** Limits of the requests in flight. A server drops a connection for which 64 MB wait. */
+const REQUESTS_MAX = 64;
+const ANSWER_BYTES_MAX = 24 * 1024 * 1024;
+
+interface StreamMsgResponse {
+  readonly message: { seq: number; subject: string; hdrs?: string; data?: string };
+}
 
 export function streamNameOf(subjects: GatewaySubjects, stream: WaitingStream): string {
   return stream === "send" ? subjects.sendStream : subjects.topicStream;
 }
 
 export class WaitingInStreams implements WaitingMessages {
-  readonly #jetstream: JetStreamClient;
+  readonly #connection: NatsConnection;
+  readonly #apiPrefix: string;
   readonly #subjects: GatewaySubjects;
 
   constructor(connection: NatsConnection, nats: Config["storage"]["nats"]) {
-    this.#jetstream = jetstream(connection, { apiPrefix: apiPrefixOf(nats) });
+    this.#connection = connection;
+    this.#apiPrefix = apiPrefixOf(nats);
     this.#subjects = gatewaySubjectsOf(nats.cluster);
   }
 
   async ranges(signal?: AbortSignal): Promise<WaitingRange[]> {
-    const jsm = await this.#jetstream.jetstreamManager(false);
-    const streams = ["send", "topics"] as const;
-    const found = streams.map((stream) => this.#rangeOf(jsm, stream, signal));
-    return (await Promise.all(found).catch(rethrow)).filter((range) => range !== undefined);
+    const jsm = await this.#manager();
+    const found = (["send", "topics"] as const).map((stream) =>
+      untilAnswered(() => this.#rangeOf(jsm, stream, signal)),
+    );
+    return (await Promise.all(found)).filter((range) => range !== undefined);
   }
 
+  /** Asks the stream's leader for each message. A consumer may read a replica that lags, and can't tell a lost message from a deleted one. */
   async *read(
     range: Pick<WaitingRange, "stream" | "first" | "last">,
   ): AsyncGenerator<WaitingChunk> {
     const { stream, last } = range;
+    const [jsm, name] = [await this.#manager(), streamNameOf(this.#subjects, stream)];
+    const payloadBytes = this.#connection.info?.max_payload ?? CHUNK_BYTES;
+    const length = Math.min(REQUESTS_MAX, Math.ceil(ANSWER_BYTES_MAX / payloadBytes));
     let { first } = range;
-    if (first > last) return;
-    const name = streamNameOf(this.#subjects, stream);
     let messages: CopiedMessage[] = [];
     let bytes = 0;
-    try {
-      for await (const message of readStream(this.#jetstream, name, last, {
-        opt_start_seq: first,
-      })) {
-        messages.push(copyOf(message));
-        bytes += sizeOf(message);
-        if (bytes < CHUNK_BYTES) continue;
-        yield { stream, first, last: message.seq, messages };
-        first = message.seq + 1;
+    for (let next = first; next <= last;) {
+      const numbers = Array.from({ length }, (_, i) => next + i).filter((seq) => seq <= last);
+      const asked = numbers.map((seq) => untilAnswered(() => firstFrom(jsm, name, seq)));
+      for (const message of await Promise.all(asked)) {
+        // The requests for deleted messages all get the next one.
+        if (next > last || (message !== null && message.seq < next)) continue;
+        next = Math.min(message?.seq ?? last, last) + 1;
+        if (message !== null && message.seq <= last) {
+          const copied = copyOf(message);
+          messages.push(copied);
+          bytes += copied[1].length + copied[2].length + copied[3].length;
+        }
+        if (bytes < CHUNK_BYTES && next <= last) continue;
+        yield { stream, first, last: next - 1, messages };
+        first = next;
         messages = [];
         bytes = 0;
       }
-    } catch (error) {
-      rethrow(error);
     }
-    if (first <= last) yield { stream, first, last, messages };
+  }
+
+  #manager(): Promise<JetStreamManager> {
+    return jetstreamManager(this.#connection, { apiPrefix: this.#apiPrefix, checkAPI: false });
   }
 
   async #rangeOf(
@@ -81,31 +92,32 @@ export class WaitingInStreams implements WaitingMessages {
     stream: WaitingStream,
     signal: AbortSignal | undefined,
   ): Promise<WaitingRange | undefined> {
-    const name = streamNameOf(this.#subjects, stream);
-    const info = await infoOf(jsm, name);
+    signal?.throwIfAborted();
+    const info = await infoOf(jsm, streamNameOf(this.#subjects, stream));
     if (info === undefined || info.state.messages === 0) return undefined;
     const last = info.state.last_seq;
+    // The server leaves out the field if it is 0.
+    const { num_deleted: deleted = 0 }: { num_deleted?: number } = info.state;
     let floor = 0;
     for (let waitedMs = 0; ; waitedMs += POLL_MS) {
       // The send stream is trimmed instead, and the logs of the partitions say which of its messages are settled.
       const saved = stream === "topics" ? await savedProgress(jsm, info) : undefined;
       floor = Math.max(floor, saved?.floor ?? 0);
       if (floor >= last) return undefined;
-      const query = { seq: floor + 1, next_by_subj: ">" };
-      const first = (await jsm.streams.getMessage(name, query))?.seq ?? Infinity;
+      const first = (await firstFrom(jsm, info.config.name, floor + 1))?.seq ?? Infinity;
       if (first > last) return undefined;
       if (waitedMs >= SETTLE_MS) {
-        const { created, earlier } = originOf(info);
-        const needed = earlier.filter(({ upTo }) => upTo >= first);
-        return { stream, name, created, earlier: needed, first, last, progress: saved?.metadata };
+        const origin = originOf(info);
+        const earlier = origin.earlier.filter(({ upTo }) => upTo >= first);
+        return { ...origin, stream, earlier, first, last, deleted, progress: saved?.metadata };
       }
       await delay(POLL_MS, undefined, { signal });
     }
   }
 }
 
-function copyOf(message: JsMsg): CopiedMessage {
-  const { seq, subject, data } = message;
-  const base64 = (bytes: Uint8Array): string => asBuffer(bytes).toString("base64");
-  return [seq, subject, base64(rawHeadersOf(message)), base64(data)];
+/** Takes the server's answer as it is. The client library would refuse or change some headers. */
+function copyOf(stored: StoredMsg): CopiedMessage {
+  const { message } = (stored as unknown as { readonly smr: StreamMsgResponse }).smr;
+  return [message.seq, message.subject, message.hdrs ?? "", message.data ?? ""];
 }

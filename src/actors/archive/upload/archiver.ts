@@ -90,6 +90,8 @@ export class Archiver implements ArchiveOperations {
     const partitions = [...this.#ports.open(), ...this.#recent.keys()];
     const report = watchLastUpload(this.#ports, partitions, () => this.#session?.partitions);
     const finish = async (): Promise<void> => {
+      // A copy of the streams may wait for NATS, and must not use up the time of the last upload.
+      this.#running.delete("streams");
       await Promise.all(this.#running.values());
       this.#due.mark = 0;
       if (this.#session !== undefined) await this.#run("log", () => this.#round());
@@ -199,7 +201,7 @@ export class Archiver implements ArchiveOperations {
     if (streams.isBehind && !this.#failing.has("log")) this.#due.round = this.#due.streams = 0;
     if (this.#ticks < this.#due.streams || this.#running.has("streams")) return;
     this.#due.streams = this.#after(this.#ports.config.intervalMs);
-    void this.#run("streams", () => streams.look());
+    void this.#run("streams", () => streams.poll());
   }
 
   async #expire({ timeline, sinceMs }: UploadSession): Promise<void> {
@@ -253,6 +255,8 @@ export class Archiver implements ArchiveOperations {
     this.#session?.drop(partition);
     this.#recent.delete(partition);
     if (partition !== 0) return;
+    // These steps are now those of the partition's next owner.
+    for (const step of ["records", "streams", "expiry"] as const) this.#failing.delete(step);
     this.#watch?.close();
     this.#watch = undefined;
   }

@@ -143,10 +143,10 @@ export class PartitionUpload {
     }
   }
 
-  /** The first base also has the events that were not published before its checkpoint, as in a pause. Batches have all later ones. */
+  /** A base also has the events from before its checkpoint that were not published, as in a pause. */
   async #floorOf(stateFrameNo: number, logFloor: number): Promise<number> {
     const { engine, log, records } = this.#ports.storage;
-    if (this.end !== undefined || engine === "embedded") return logFloor;
+    if (engine === "embedded") return logFloor;
     const [cursors, checkpoint] = [await readCursors(records), { stateFrameNo, logFloor }];
     return (await withUndelivered(log, this.partition, cursors, checkpoint)).logFloor;
   }

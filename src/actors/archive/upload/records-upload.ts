@@ -90,7 +90,7 @@ export class RecordsUpload {
     const atMs = writer.nextMs();
     const floor = atMs * NUMBERS_PER_MS;
     const { archived, streams } = this.#watch;
-    const ofStreams = streams?.archived === undefined ? [] : [streams.archived];
+    const ofStreams = streams === undefined ? [] : [streams.archived];
     const frames = [...baseFrames(archived), ...ofStreams].map((frame, i) => ({
       sequence: floor + i,
       frame,

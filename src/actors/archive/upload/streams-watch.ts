@@ -1,7 +1,7 @@
 /**
  * Copies the messages that wait in NATS streams to frames for the records' track, also while the archive can't be reached.
  *
- * 1. The chunks of a **generation** have each message once. Each base of the records begins a new generation, so that earlier
+ * 1. The chunks of an **edition** have each message once. Each base of the records begins a new edition, so that earlier
  *    chunks can expire.
  * 2. The frame of a copy follows all its chunks. A copy that equals the one before gets no frame.
  */
@@ -31,20 +31,22 @@ export interface StreamsFrame {
   readonly isCopy: boolean;
 }
 
-interface Generation {
-  /** See `RecordChanges.generation`. */
+type StreamsPart = Pick<RecordChanges, "edition" | "chunk" | "copy">;
+
+interface Edition {
+  /** See `RecordChanges.edition`. */
   readonly id: number;
   /** The part of each stream that the chunks have. */
-  readonly copied: Map<WaitingStream, Pick<WaitingRange, "created" | "first" | "last">>;
+  readonly copied: Map<WaitingStream, Pick<WaitingRange, "created" | "first" | "last" | "deleted">>;
 }
 
 export class StreamsWatch {
   pending: readonly StreamsFrame[] = [];
-  /** Frame of the newest copy that the archive has. Each base repeats it. */
-  archived: Buffer | undefined;
+  /** Frame of the newest copy that the archive has. Each base repeats it, and shows with it that its writer makes copies. */
+  archived = frameOf({ edition: 0 });
   readonly #ports: StreamsWatchPorts;
   readonly #closed = new AbortController();
-  #generation: Generation = { id: 0, copied: new Map() };
+  #edition: Edition = { id: 0, copied: new Map() };
   /** The copy whose chunks are being read. */
   #begun: StreamsCopy | undefined;
   #newest: unknown;
@@ -61,7 +63,7 @@ export class StreamsWatch {
   }
 
   /** Calls must not overlap. */
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     const { storage, waiting } = this.#ports;
     const { signal } = this.#closed;
     if (this.#pendingBytes >= PENDING_BYTES_MAX) return;
@@ -83,9 +85,9 @@ export class StreamsWatch {
     }
   }
 
-  /** Begins a generation. `baseMs` is the time in the name of the base after which its chunks are uploaded. */
+  /** Begins an edition. `baseMs` is the time in the name of the base after which its chunks are uploaded. */
   renew(baseMs = this.#ports.nowMs()): void {
-    this.#generation = { id: Math.max(this.#generation.id + 1, baseMs), copied: new Map() };
+    this.#edition = { id: Math.max(this.#edition.id + 1, baseMs), copied: new Map() };
   }
 
   close(): void {
@@ -95,35 +97,41 @@ export class StreamsWatch {
   async #copy(copy: StreamsCopy): Promise<void> {
     const { storage, waiting, partitions, nowMs } = this.#ports;
     if (!copy.ranges.every((range) => this.#continues(range))) this.renew();
-    const { id, copied } = this.#generation;
+    const { id, copied } = this.#edition;
     for (const range of copy.ranges) {
       const first = Math.max(range.first, (copied.get(range.stream)?.last ?? 0) + 1);
       for await (const chunk of waiting.read({ ...range, first })) {
         copied.set(range.stream, { ...range, last: chunk.last });
-        this.#add({ generation: id, chunk });
+        this.#add({ edition: id, chunk });
+        this.#closed.signal.throwIfAborted();
         if (this.#pendingBytes < PENDING_BYTES_MAX) continue;
         this.#begun = copy;
         return;
       }
     }
-    const generation = copy.ranges.length > 0 ? id : 0;
-    if (isDeepStrictEqual(this.#newest, [generation, copy])) return;
+    const edition = copy.ranges.length > 0 ? id : 0;
+    if (isDeepStrictEqual(this.#newest, [edition, copy])) return;
     const all = Array.from({ length: partitions }, (_, each) => storage.log.lastSequence(each));
     const ends = await Promise.all(all);
-    this.#add({ generation, copy: { ...copy, ends, atMs: nowMs() } });
-    this.#newest = [generation, copy];
+    this.#add({ edition, copy: { ...copy, ends, atMs: nowMs() } });
+    this.#newest = [edition, copy];
   }
 
-  /** Returns false if the stream was replaced or has lost messages. */
-  #continues({ stream, created, first, last }: WaitingRange): boolean {
-    const known = this.#generation.copied.get(stream);
+  /** Returns false if the stream was replaced, or if messages were lost or erased. */
+  #continues({ stream, created, first, last, deleted }: WaitingRange): boolean {
+    const known = this.#edition.copied.get(stream);
     if (known === undefined) return true;
-    return created === known.created && first >= known.first && last >= known.last;
+    const isSame = created === known.created && deleted <= known.deleted;
+    return isSame && first >= known.first && last >= known.last;
   }
 
-  #add(part: Pick<RecordChanges, "generation" | "chunk" | "copy">): void {
-    const frame = encodeJson({ afterMs: 0, values: [], ...part } satisfies RecordChanges);
+  #add(part: StreamsPart): void {
+    const frame = frameOf(part);
     this.pending = [...this.pending, { frame, isCopy: part.copy !== undefined }];
     this.#pendingBytes += frame.length;
   }
+}
+
+function frameOf(part: StreamsPart): Buffer {
+  return encodeJson({ afterMs: 0, values: [], ...part } satisfies RecordChanges);
 }
