@@ -6,6 +6,7 @@
  * 2. Reading starts at the oldest message that was not acknowledged. A message that is in flight or settled is not
  *    delivered again. While a message waits, the progress behind it is saved in the JetStream consumer.
  * 3. The number and the size of the messages in flight are limited. At the limit, nothing more is read.
+ * 4. A message that would wait until the stream deletes it becomes a dead letter.
  */
 import { isDeepStrictEqual } from "node:util";
 import {
@@ -20,7 +21,7 @@ import {
 } from "@nats-io/jetstream";
 import { nanos } from "@nats-io/transport-node";
 import type { WaitingRange } from "../../actors/index.ts";
-import { maxOf } from "../../base/collections/long-lists.ts";
+import { maxOf, minOf } from "../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { ACK_PENDING_ABOVE_LIMIT, CONSUMER_NOT_FOUND } from "../../base/nats/jetstream-errors.ts";
 import type { Tasks } from "../../base/tasks.ts";
@@ -28,6 +29,7 @@ import { DeliveryLanes } from "./delivery-lanes.ts";
 import { sizeOf } from "./envelope-headers.ts";
 import { rethrow } from "./outages.ts";
 import { type ConsumerPorts, StreamConsumer } from "./stream-consumer.ts";
+import { TopicOverflow } from "./topic-overflow.ts";
 import { TopicProgress } from "./topic-progress.ts";
 import type { Topics } from "./topics.ts";
 
@@ -63,15 +65,21 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
 
   constructor(ports: TopicConsumerPorts, streamName: string) {
     super(ports, streamName, "topics");
+    const overflow = new TopicOverflow(ports, streamName);
     this.lanes = new DeliveryLanes(ports.scheduler, async ({ message, served }) => {
-      const outcome = await ports.topics.deliver(message, served);
+      const outcome = await ports.topics.deliver(message, served, !overflow.isAbandoned(message));
       if (outcome === "retry") this.waiting.add(message.seq);
       return outcome;
     });
     const keepAlive = (): void => {
       for (const message of this.inFlight.values()) message.working();
     };
+    const checkSpace = (): Promise<void> => {
+      const isWaiting = this.isActive && this.waiting.size > 0;
+      return overflow.check(isWaiting ? minOf(this.inFlight.keys()) : undefined).catch(rethrow);
+    };
     this.endTasks = [
+      ports.tasks.every("making space in the topic stream", SAVE_EVERY_MS, checkSpace),
       ports.tasks.every("extending the deadlines of topic messages", ACK_WAIT_MS / 3, keepAlive),
       ports.tasks.every(SAVING, SAVE_EVERY_MS, () => this.save()),
     ];

@@ -49,6 +49,8 @@ interface TopicMessage {
   readonly topic: string;
   /** Client name of a user, or the escaped address of an actor. Undefined for a shared client. */
   readonly publisher: string | undefined;
+  /** False if the message becomes a dead letter also when a retry might succeed. */
+  readonly mayWait: boolean;
 }
 
 /** Key of the actor that gets the messages of its agent's subscriptions. */
@@ -71,15 +73,18 @@ export class Topics {
   }
 
   /** Skips the agents in `served`, and adds those for which the message is settled now. */
-  async deliver(sent: JsMsg, served: Set<string>): Promise<DeliveryOutcome> {
+  async deliver(sent: JsMsg, served: Set<string>, mayWait: boolean): Promise<DeliveryOutcome> {
     const { api, clients, proofs } = this.ports;
     const [topic, headers] = [topicOf(sent.subject), headersIfValid(sent)];
-    const message = { sent, topic, publisher: proofs.senderOf(sent.subject, headers, sent.data) };
-    if (message.publisher === undefined && !this.passed.has(sent)) {
+    const publisher = proofs.senderOf(sent.subject, headers, sent.data);
+    const message = { sent, topic, publisher, mayWait };
+    if (publisher === undefined && !this.passed.has(sent)) {
       const traceparent = headerOf(headers, "traceparent");
       const { access, call } = clients.topicMessageOf(clients.shared, topic, traceparent);
       try {
-        if (api.pipeline.pass(access, call) > 0) return "retry";
+        const isLimited = api.pipeline.pass(access, call) > 0;
+        if (isLimited && mayWait) return "retry";
+        if (isLimited) throw new CaxtonError("RATE_EXCEEDED");
         this.passed.add(sent);
       } catch (error) {
         const refused = api.pipeline.refuse(access, call, error);
@@ -178,7 +183,7 @@ export class Topics {
   ): Promise<DeliveryOutcome> {
     const { sent } = published;
     const error = asCaxtonError(thrown);
-    if (!isRefusal(error.code)) return this.retry(error);
+    if (!isRefusal(error.code) && published.mayWait) return this.retry(error);
     const id = this.idOf(published, agent);
     const refused = {
       sent,

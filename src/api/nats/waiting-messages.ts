@@ -97,7 +97,7 @@ export class WaitingInStreams implements WaitingMessages {
     if (info === undefined || info.state.messages === 0) return undefined;
     const last = info.state.last_seq;
     // The server leaves out the field if it is 0.
-    const { num_deleted: deleted = 0 }: { num_deleted?: number } = info.state;
+    const deleted = (info.state.num_deleted as number | undefined) ?? 0;
     let floor = 0;
     for (let waitedMs = 0; ; waitedMs += POLL_MS) {
       // The send stream is trimmed instead, and the logs of the partitions say which of its messages are settled.
