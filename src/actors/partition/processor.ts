@@ -293,6 +293,8 @@ export class PartitionProcessor {
     actor.phase = IDLE;
     this.turns.hostFailures.replayed(actor, result);
     if (result.kind === "postponed") return;
+    // The instance lacks the turns from the failed one on.
+    if (result.kind === "failed") this.ports.executor.drop(actor);
     if (result.kind === "ok" || this.rehearsals.takeFailure(actor, result)) {
       this.turns.wake(actor);
       return;

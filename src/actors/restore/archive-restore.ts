@@ -1,7 +1,7 @@
 /** Reads one moment of an archive as the entries of a backup. Writes nothing to the archive. */
 import type { BackupEntry } from "../../base/backup-format.ts";
 import { maxOf } from "../../base/collections/long-lists.ts";
-import { CaxtonError } from "../../base/errors.ts";
+import { CaxtonError, hasCode } from "../../base/errors.ts";
 import { encodeJson } from "../../storage/index.ts";
 import type { Archive } from "../archive/archive.ts";
 import { ArchiveReader } from "../archive/archive-reader.ts";
@@ -178,7 +178,7 @@ export class ArchiveRestore {
       for await (const _ of this.#entriesAt(toMs, () => undefined));
       return true;
     } catch (error) {
-      if (!isDamage(error)) throw error;
+      if (!isDamage(error) && !hasCode(error, "RESTORE_TIME_UNAVAILABLE")) throw error;
       return false;
     }
   }

@@ -34,14 +34,16 @@ export async function findStreams(
 ): Promise<ArchivedStreams | undefined> {
   const bases = await reader.recordBases();
   const count = bases.findLastIndex(({ timeMs }) => timeMs <= cut.reachedMs) + 1 || 1;
-  const { isCopying, found, later } = await copiesAfter(reader, bases.slice(0, count), cut);
-  if (!isCopying || found !== undefined) return found;
-  for (let end = count - 1; end > 0; end--) {
-    const earlier = await copiesAfter(reader, bases.slice(0, end), cut).catch(undefinedIfDamaged);
-    if (earlier?.found !== undefined) return earlier.found;
-    if (earlier?.isCopying !== true) break;
+  let copies: Copies | undefined = await copiesAfter(reader, bases.slice(0, count), cut);
+  if (!copies.isCopying) return undefined;
+  let later: ArchivedCopy | undefined;
+  for (let end = count - 1; copies?.isCopying === true; end--) {
+    if (copies.found !== undefined) return copies.found;
+    later = copies.later ?? later;
+    if (end === 0) break;
+    copies = await copiesAfter(reader, bases.slice(0, end), cut).catch(undefinedIfDamaged);
   }
-  if (mayLack || later?.ranges.length === 0) return undefined;
+  if (mayLack) return undefined;
   const advice = later === undefined ? "another time" : `a time from ${isoTime(later.atMs)} on`;
   const text = `The archive has no copy of the messages that waited in the streams of NATS at this time. Choose ${advice}, or add --drop-waiting.`;
   throw new CaxtonError("RESTORE_TIME_UNAVAILABLE", text);

@@ -56,7 +56,7 @@ export async function publishEvent(
     headers.set(MESSAGE_ID_HEADER, proofs.streamIdOf(address, id));
   // A log that has lost its end gives the same ids to other events, but not the same times.
   const key = `${id}-${atMs.toString(16)}`;
-  // A restored cluster begins with the first cluster version, but has no nodes of earlier releases.
+  // A restored cluster begins with the first cluster version, while its subscribers know the old events by their keys.
   if (isOldWork || ports.hasKeys()) headers.set(EVENT_KEY_HEADER, key);
   proofs.sign(topicSubjectOf(topic), headers, body);
   // If this second publish fails, the event is published to both streams again, and each stream drops its own

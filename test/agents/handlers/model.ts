@@ -52,6 +52,11 @@ interface Turn {
   readonly failed: boolean;
 }
 
+/** A sleep is of a subclass, so `await` takes two more microtasks. That shows when a failed handler's waits reject together. */
+class Sleep<T> extends Promise<T> {
+  static override readonly [Symbol.species] = Promise;
+}
+
 /** Until nothing is left to run. */
 const quiet = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
@@ -151,7 +156,7 @@ class Life {
     };
     const wait = <T>(isAsk: boolean, valueOf: (text: string) => T): [number, Promise<T>] => {
       const number = ++this.lastWait;
-      const promise = new Promise<T>((resolve, reject) => {
+      const promise = new (isAsk ? Promise : Sleep)<T>((resolve, reject) => {
         this.waits.set(number, {
           owner: handler.state === "open" ? handler : this.own,
           isAsk,

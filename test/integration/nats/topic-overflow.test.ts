@@ -8,7 +8,7 @@ import {
   startDoorServer,
 } from "../../support/gateway-node.ts";
 
-const POLL = { timeout: 60_000 };
+const POLL = { timeout: 30_000 };
 
 async function withStuckSubscriber(sizes: { topicBytesMax?: number; topicAgeMs?: number }) {
   const [directory, server] = [newDirectory(), await startDoorServer()];

@@ -33,7 +33,8 @@ def model_value(model: Any) -> Any:
     """Takes a model or a dataclass of pydantic 2. Fields get their aliases, so that the model can read the result."""
     iterators = _Iterators()
     try:
-        iterators.record(model)
+        if _has_iterator(model):
+            iterators.record(model)
         result = _dump(model)
         iterators.rewind()
         serializer = model.__pydantic_serializer__
@@ -139,6 +140,29 @@ def _check_floats(model: Any) -> None:
 
 def _has_setting(cls: type) -> bool:
     return "ser_json_inf_nan" in (getattr(cls, "model_config", None) or getattr(cls, "__pydantic_config__", ()))
+
+
+def _has_iterator(root: Any) -> bool:
+    """May also find one that pydantic does not write. Takes a small part of the time of `_objects_in`."""
+    seen: set[int] = set()
+    values = [root]
+    for value in values:
+        cls = type(value)
+        if cls in _SCALARS or id(value) in seen:
+            continue
+        seen.add(id(value))
+        if isinstance(value, dict):
+            values += value.values()
+        elif isinstance(value, _SEQUENCES):
+            values += value
+        elif hasattr(cls, "__pydantic_extra__"):
+            values += value.__dict__.values()
+            values.append(getattr(value, "__pydantic_extra__", None))
+        elif hasattr(cls, "__next__"):
+            return True
+        else:
+            values += [getattr(value, name, None) for name in getattr(cls, "__dataclass_fields__", ())]
+    return False
 
 
 def _objects_in(root: Any, *, is_computing: bool = False) -> Iterator[tuple[Any, Any]]:

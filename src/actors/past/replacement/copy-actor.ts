@@ -92,7 +92,7 @@ async function busyPoint(past: Past, { address, turn, actor }: ActorPast): Promi
 /** Timers that have fired and are not handled yet fire again. */
 function timersOf(actor: Actor, { partition, timeMs }: ActorPast): CopiedTimer[] {
   const fired = firedTimers(actor)
-    .filter(({ id }) => !actor.timers.has(id))
+    .filter(({ id, message }) => !actor.timers.has(id) && !message.isCleared)
     .map(({ id, message: { bytes, offset, rootSeq } }) => {
       const { content, end } = envelopeParts(bytes, offset);
       return { id, rootSeq, dueMs: 0, everyMs: 0, payload: bytes.subarray(content, end) };

@@ -346,8 +346,19 @@ describe("memory that can't be replayed", () => {
     });
   });
 
+  test("is not used as far as it was replayed", () => {
+    const { driver, add, fix } = twoVersions();
+    for (let i = 0; i < 5; i++) add();
+    driver.restart(versionsFrom(v2));
+    driver.control({ kind: "release", actor: ONE });
+    driver.settle();
+    expectDryRunChangesNothing(driver, fix(), "REPLAY_DIVERGED");
+    expect(driver.ask(ONE, "add")?.code).toBe("ACTOR_QUARANTINED");
+  });
+
   test("does not let a checkpoint cancel a restore that is due", () => {
     const { driver, control, add } = withDueRestore();
+    driver.checkpoint();
     driver.checkpoint();
     driver.restart(repaired);
     control({ kind: "resume", agent: AGENT });

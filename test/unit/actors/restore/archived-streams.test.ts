@@ -64,12 +64,12 @@ test("takes the copy of an earlier writer only if the next one makes copies too"
 test("ignores damage before the newest base, unless it may hide waiting messages", async () => {
   const damaged = [new CaxtonError("ARCHIVE_DAMAGED")];
   expect(await find({ 100: damaged, 200: [] }, 300)).toBeUndefined();
-  expect(await find({ 100: damaged, 200: [COPYING, copy(310, 1)] }, 300)).toBeUndefined();
   await expect(find({ 100: damaged, 200: [COPYING] }, 300)).rejects.toThrow("--drop-waiting");
 });
 
-test("refuses a time before the first whole copy if messages waited", async () => {
-  expect(await find({ 100: [copy(120, 1)] }, 110)).toBeUndefined();
+test("refuses a time before the first whole copy", async () => {
+  // The messages may have been accepted before this empty copy.
+  await expect(find({ 100: [copy(120, 1)] }, 110)).rejects.toThrow("from 1970-01-01T00:00:00.120Z");
   expect((await find({ 100: [chunk(90, 2, 3), copy(95, 1, 90, 3)] }, 110))?.copy.atMs).toBe(95);
   const afterExpiry = { 100: [copy(90, 1, 50, 3), chunk(100, 2, 3), copy(120, 1, 100, 3)] };
   await expect(find(afterExpiry, 110)).rejects.toMatchObject({ code: "RESTORE_TIME_UNAVAILABLE" });
