@@ -108,6 +108,7 @@ export type { EmittedEvent } from "./contract/events.ts";
 export type {
   CopiedMessage,
   EarlierStream,
+  StreamsCopy,
   WaitingChunk,
   WaitingMessages,
   WaitingRange,

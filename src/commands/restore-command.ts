@@ -119,7 +119,7 @@ async function restore(
       const { head, body } = entry;
       const copy = copyIn(entry);
       if (copy !== undefined)
-        waitingLine = checkWaiting(copy.ranges, options, "Restore with --to jetstream");
+        waitingLine = checkWaiting(copy, options, "Restore with --to jetstream");
       if (head.kind !== "begin" && head.kind !== "end") read[head.kind]++;
       read.bytes += body.length;
       if (head.kind === "frame") read.logBytes += body.length;

@@ -121,7 +121,11 @@ async function checkStreams(
   if (source.nats === undefined) return undefined;
   try {
     const ranges = await new WaitingInStreams(source.nats.connection, storage.nats).ranges();
-    return checkWaiting(ranges, options, "Run the node until its agents have accepted them");
+    return checkWaiting(
+      { ranges, begunMs: Date.now() },
+      options,
+      "Run the node until its agents have accepted them",
+    );
   } catch (error) {
     await source.close();
     throw error;

@@ -1,6 +1,6 @@
 /** The part of `caxton backup restore` and `caxton storage copy` for the messages that waited in the streams of NATS. */
 import { Option } from "commander";
-import { chunkIn, copyIn, type WaitingRange } from "../actors/index.ts";
+import { chunkIn, copyIn, isoTime, type StreamsCopy } from "../actors/index.ts";
 import { StreamsRestore } from "../api/index.ts";
 import type { BackupEntry } from "../base/backup-format.ts";
 import type { Config } from "../base/config/config-schema.ts";
@@ -20,7 +20,7 @@ interface WaitingOptions {
 
 /** Returns the line for the result. Throws INVALID_CONFIG if messages would be lost without the operator's consent. */
 export function checkWaiting(
-  ranges: readonly WaitingRange[],
+  { ranges, begunMs }: Pick<StreamsCopy, "ranges" | "begunMs">,
   options: WaitingOptions,
   advice: string,
 ): string | undefined {
@@ -29,7 +29,8 @@ export function checkWaiting(
   if (count === 0) return undefined;
   const subject = `Messages that waited in the streams of NATS (up to ${count})`;
   if (options.dropWaiting === true) return `${subject} are left out`;
-  if (options.to === "jetstream") return `${subject} wait there again`;
+  if (options.to === "jetstream")
+    return `${subject} wait there again, from the copy of ${isoTime(begunMs)}`;
   if (options.dryRun === true) return `${subject} need --to jetstream`;
   throw invalidConfig({
     at: "--to",

@@ -198,6 +198,25 @@ test("a restored server waits for the operator, and repeats no call that the ser
   expect(keysOf("/mail/open")).toEqual([]);
 }, 180_000);
 
+test("the retry of a dead letter from before the restore is old work", async () => {
+  const old = await start("with-letter");
+  const head = { apiVersion: "caxton/v1", kind: "Agent", metadata: { name: "pay" } };
+  const bundle = { language: "typescript", files: { "index.ts": program() } };
+  const deployment = { manifest: JSON.stringify({ ...head, spec: spec() }), bundle };
+  await post(old, "agents", deployment);
+  await caxton(old, "agent", "suspend", "pay");
+  await send(old, "a", "/mail/letter");
+  await caxton(old, "agent", "delete", "pay", "--yes");
+  await post(old, "agents", deployment);
+  await backUp(old, "letter");
+  await old.dispose();
+
+  const server = await startRestored("letter", "retrying");
+  const [id] = /^\d\S*/m.exec(await caxton(server, "dead-letter", "list"))!;
+  await caxton(server, "dead-letter", "retry", id);
+  await expect.poll(() => outcomes(server, ["a"]), POLL).toEqual({ a: "OUTCOME_UNKNOWN" });
+});
+
 test("old work stays old in the subscriber of a topic", async () => {
   const old = await start("publisher");
   const topics = { ...spec(), publish: ["steps"], subscribe: ["steps"] };

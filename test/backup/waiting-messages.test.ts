@@ -229,3 +229,29 @@ test("a subscriber gets an event once, also if JetStream no longer knows that it
   await server.kill("SIGTERM");
   expect(await place.copyTo(join(testFolder(), "data"))).toMatchObject({ code: 0 });
 });
+
+test("a node that stops copies the streams, and an erasure after the restore drops an actor's backlog", async () => {
+  const old = await site("old", ["backup.intervalMs=60000"]);
+  const node = await old.start();
+  await node.deploy("slow", { limits: { mailboxMessagesMax: 1 } });
+  await node.caxton("agent", "suspend", "slow");
+  await until(() => existsSync(join(old.archive, "timelines")));
+  await until(
+    async () => (await (await newestReader(await archiveAt(old.archive))).end(3)) !== undefined,
+  );
+  for (const word of ["s1", "s2", "s3"])
+    for (const key of ["erased", "kept"]) await old.publish(`send.default.slow.${key}`, word);
+  await node.server.kill("SIGTERM");
+  expect(node.server.lines.join()).not.toContain("stopped before");
+
+  const place = await site("restored");
+  expect(await place.restoreFrom(["--from", old.archive])).toMatchObject({ code: 0 });
+  const { ask, caxton } = await place.start();
+  await expect
+    .poll(() => caxton("actor", "delete", "default/slow/erased", "--yes"), POLL)
+    .toBeUndefined();
+  await place.publish("send.default.slow.erased", "new");
+  await caxton("agent", "resume", "slow");
+  await expect.poll(() => ask("slow/kept"), POLL).toMatch(/^s1\*?,s2\*,s3\*$/);
+  await expect.poll(() => ask("slow/erased"), POLL).toBe("new");
+});

@@ -47,14 +47,16 @@ export interface WaitingChunk {
 
 /** Implemented by the NATS gateway's streams. Works on any node. */
 export interface WaitingMessages {
-  /** Returns ranges with all messages that were stored before the call and are not settled. Waits briefly for those in flight. */
-  ranges(signal?: AbortSignal): Promise<WaitingRange[]>;
+  /** Returns ranges with all messages that were stored before the call and are not settled. Waits briefly for those in flight, until `hurry` is aborted. */
+  ranges(hurry?: AbortSignal): Promise<WaitingRange[]>;
   /** Yields chunks that cover the range without a gap. */
   read(range: Pick<WaitingRange, "stream" | "first" | "last">): AsyncIterable<WaitingChunk>;
 }
 
 /** Says what a copy of the streams has. It can be restored with any state of the logs from after its chunks were read. */
 export interface StreamsCopy {
+  /** It lacks the messages that clients have published from this time on. */
+  readonly begunMs: number;
   /** The topic message of each event up to a cursor is settled or in a range. A restored server publishes all later events. */
   readonly cursors: Cursors;
   readonly ranges: readonly WaitingRange[];

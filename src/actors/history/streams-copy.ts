@@ -1,5 +1,6 @@
 /** Begins a copy of the messages that wait in NATS streams, and converts it to entries of a backup and back. */
 import type { BackupEntry, BackupWriter } from "../../base/backup-format.ts";
+import { systemClock } from "../../base/clock.ts";
 import { decodeJson, encodeJson, type RecordKey, type Storage } from "../../storage/index.ts";
 import type { Cursors } from "../contract/events.ts";
 import type { StreamsCopy, WaitingChunk, WaitingMessages } from "../contract/waiting-messages.ts";
@@ -12,11 +13,12 @@ const CHUNK_KEY: RecordKey = "backup/stream-chunk";
 export async function beginCopy(
   records: Storage["records"],
   waiting: WaitingMessages,
-  signal?: AbortSignal,
+  hurry?: AbortSignal,
 ): Promise<StreamsCopy> {
   // The cursors come first: an event that is published later may be missing from the ranges.
   const cursors = await readCursors(records);
-  return { cursors, ranges: await waiting.ranges(signal) };
+  const begunMs = Math.floor(systemClock.wallMs());
+  return { begunMs, cursors, ranges: await waiting.ranges(hurry) };
 }
 
 /** Yields the entry of the copy, and then one for each chunk of the source. */

@@ -26,7 +26,7 @@ import {
   EFFECT_TIMER_SET,
 } from "../message/effects.ts";
 import { FLAG_CLIENT, FLAG_FAILURE, FLAG_REPLY, FLAG_TIMER } from "../message/envelope-codes.ts";
-import { AT_CORRELATION, envelopeFlags, findHeader } from "../message/envelope.ts";
+import { AT_CORRELATION, envelopeFlags, envelopeParts, findHeader } from "../message/envelope.ts";
 import {
   type AfterRestore,
   doubtUntilMs,
@@ -37,6 +37,7 @@ import {
   OLD_WORK_HEADER,
 } from "../message/old-work.ts";
 import { servedByNode } from "../message/served-by-node.ts";
+import type { Control } from "./control.ts";
 import { MixedWork } from "./mixed-work.ts";
 import type { PartitionProcessor } from "./processor.ts";
 import type { Actor, PendingAsk } from "./state/actor.ts";
@@ -58,6 +59,10 @@ export class OldWork {
   readonly #timers = new WeakMap<Actor, Map<bigint, number>>();
   /** Old asks by number, and whether each is an HTTP call. The reply to another ask is old only if its sender was. */
   readonly #asks = new Map<number, boolean>();
+  /** `seq` of the messages that are retries of old dead letters. */
+  readonly #retries = new Set<number>();
+  /** Addresses of the actors that were deleted since the restore. */
+  readonly #deleted = new Set<string>();
   readonly #mixed = new MixedWork();
   /** Asks from this number on were made after the pause. */
   #firstAskAfterPause = 0;
@@ -119,6 +124,29 @@ export class OldWork {
   /** Returns for how much longer an ask must not time out. */
   graceMs({ number }: PendingAsk): number {
     return number >= this.#firstAskAfterPause ? 0 : this.holdMs;
+  }
+
+  /** Called after a control entry was applied. */
+  controlled(control: Control): void {
+    if (this.#restore === undefined) return;
+    const { state } = this.#host;
+    if (control.kind === "restore") this.replaced(state.actorByAddress(control.actor)!);
+    if (control.kind === "delete") this.#deleted.add(control.actor);
+    // The operator may have retried the letter on the old server too.
+    if (control.kind === "dead-letter-retry" && this.#wasWaiting(control.seq))
+      this.#retries.add(state.lastSeq);
+  }
+
+  /** Whether a restore has put the message into the send stream, and its receiver was deleted since. It would bring the actor back. */
+  isForDeleted(envelope: Buffer): boolean {
+    if (this.#deleted.size === 0 || findHeader(envelope, 0, OLD_WORK_HEADER) === undefined)
+      return false;
+    const { receiver, extensions } = envelopeParts(envelope, 0);
+    return this.#deleted.has(envelope.toString("latin1", receiver, extensions));
+  }
+
+  #wasWaiting(seq: number): boolean {
+    return seq <= this.#lastSeq || this.#retries.has(seq);
   }
 
   /**
@@ -193,7 +221,7 @@ export class OldWork {
       this.#asks.delete(Number(correlation));
       if (isCall === true || (isCall === false && (flags & FLAG_FAILURE) !== 0)) return true;
     }
-    if (seq <= this.#lastSeq || isMarkedAsOld(bytes, offset)) return true;
+    if (this.#wasWaiting(seq) || isMarkedAsOld(bytes, offset)) return true;
     if ((flags & FLAG_CLIENT) !== 0)
       return findHeader(bytes, offset, OLD_WORK_HEADER) !== undefined;
     const plannedMs = scheduledAtMs(bytes, offset);

@@ -81,7 +81,10 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
     this.endTasks = [
       ports.tasks.every("making space in the topic stream", SAVE_EVERY_MS, checkSpace),
       ports.tasks.every("extending the deadlines of topic messages", ACK_WAIT_MS / 3, keepAlive),
-      ports.tasks.every(SAVING, SAVE_EVERY_MS, () => this.save()),
+      ports.tasks.every(SAVING, SAVE_EVERY_MS, () => {
+        ports.topics.noteSubscriptions();
+        return this.save();
+      }),
     ];
   }
 

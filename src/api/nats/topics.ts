@@ -35,7 +35,8 @@ import {
   messageOf,
 } from "./envelope-headers.ts";
 import type { DeliveryOutcome } from "./delivery-lanes.ts";
-import type { StreamOrigin } from "./streams.ts";
+import { PastSubscriptions } from "./past-subscriptions.ts";
+import { STREAM_SIZES, type StreamOrigin } from "./streams.ts";
 
 export interface TopicPorts extends AdmissionPorts {
   readonly origin: StreamOrigin;
@@ -67,6 +68,7 @@ export class Topics {
   private readonly passed = new WeakSet<JsMsg>();
   /** Refusals of agents that have been logged and audited. */
   private readonly reported = new Set<string>();
+  private readonly past = new PastSubscriptions();
 
   constructor(ports: TopicPorts) {
     this.ports = ports;
@@ -92,8 +94,18 @@ export class Topics {
         return refused.catch(() => this.fail(message, `${topicOwnerOf(topic)}/`, error));
       }
     }
-    const agents = this.subscribers(topic).filter((agent) => !served.has(agent));
-    const outcomes = await Promise.all(agents.map((agent) => this.send(message, agent)));
+    const current = this.subscribers(topic);
+    const past = [...this.past.agentsSince(topic, sent.time.getTime())].filter(
+      (agent) => !current.includes(agent) && this.mayUse(agent, "subscribe", topic),
+    );
+    const agents = [...current, ...past].filter((agent) => !served.has(agent));
+    const outcomes = await Promise.all(
+      agents.map((agent) =>
+        past.includes(agent)
+          ? this.fail(message, agent, unsubscribed(agent))
+          : this.send(message, agent),
+      ),
+    );
     for (const [i, agent] of agents.entries()) if (outcomes[i] === "settled") served.add(agent);
     return outcomes.includes("retry") ? "retry" : "settled";
   }
@@ -105,6 +117,12 @@ export class Topics {
       .find(({ agent }) => agent === agentOf(address));
     const isListed = own?.publish.some((pattern) => matchesTopic(pattern, topic)) ?? false;
     return isListed && this.mayUse(agentOf(address), "publish", topic);
+  }
+
+  /** Called every second. */
+  noteSubscriptions(): void {
+    const nowMs = Date.now();
+    this.past.update(this.ports.api.kernel.agents.topics(), nowMs, nowMs - STREAM_SIZES.topicAgeMs);
   }
 
   /** Called when a namespace has changed. Refusals are then reported again. */
@@ -226,6 +244,11 @@ export class Topics {
     }
     return "retry";
   }
+}
+
+function unsubscribed(agent: string): CaxtonError {
+  const text = `The subscription of ${agent} has ended before it could accept the message.`;
+  return new CaxtonError("TOPIC_NOT_ALLOWED", text);
 }
 
 /** Only an address has slashes. */

@@ -43,10 +43,10 @@ export class WaitingInStreams implements WaitingMessages {
     this.#subjects = gatewaySubjectsOf(nats.cluster);
   }
 
-  async ranges(signal?: AbortSignal): Promise<WaitingRange[]> {
+  async ranges(hurry?: AbortSignal): Promise<WaitingRange[]> {
     const jsm = await this.#manager();
     const found = (["send", "topics"] as const).map((stream) =>
-      untilAnswered(() => this.#rangeOf(jsm, stream, signal)),
+      untilAnswered(() => this.#rangeOf(jsm, stream, hurry)),
     );
     return (await Promise.all(found)).filter((range) => range !== undefined);
   }
@@ -90,9 +90,8 @@ export class WaitingInStreams implements WaitingMessages {
   async #rangeOf(
     jsm: JetStreamManager,
     stream: WaitingStream,
-    signal: AbortSignal | undefined,
+    hurry: AbortSignal | undefined,
   ): Promise<WaitingRange | undefined> {
-    signal?.throwIfAborted();
     const info = await infoOf(jsm, streamNameOf(this.#subjects, stream));
     if (info === undefined || info.state.messages === 0) return undefined;
     const last = info.state.last_seq;
@@ -106,12 +105,12 @@ export class WaitingInStreams implements WaitingMessages {
       if (floor >= last) return undefined;
       const first = (await firstFrom(jsm, info.config.name, floor + 1))?.seq ?? Infinity;
       if (first > last) return undefined;
-      if (waitedMs >= SETTLE_MS) {
+      if (waitedMs >= SETTLE_MS || hurry?.aborted === true) {
         const origin = originOf(info);
         const earlier = origin.earlier.filter(({ upTo }) => upTo >= first);
         return { ...origin, stream, earlier, first, last, deleted, progress: saved?.metadata };
       }
-      await delay(POLL_MS, undefined, { signal });
+      await delay(POLL_MS);
     }
   }
 }

@@ -1,5 +1,5 @@
-/** The topic stream deletes its oldest messages, so a subscriber that accepts none must not hold them back. */
-import { jetstream } from "@nats-io/jetstream";
+/** Topic messages that a subscriber does not accept become dead letters before they would be lost. */
+import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { expect, onTestFinished, test } from "vitest";
 import {
   connectAs,
@@ -28,7 +28,7 @@ async function withStuckSubscriber(sizes: { topicBytesMax?: number; topicAgeMs?:
   });
   const publish = (topic: string, text: string) =>
     jetstream(client).publish(`caxton.v1.topic.${topic}`, text);
-  return { letters, publish };
+  return { letters, publish, node, server };
 }
 
 test("a waiting message becomes a dead letter before newer ones push it out of the stream", async () => {
@@ -46,4 +46,18 @@ test("a waiting message becomes a dead letter when it is as old as the stream al
   const { letters, publish } = await withStuckSubscriber({ topicAgeMs: 5000 });
   for (const n of [1, 2]) await publish("feed", `feed ${n}`);
   await expect.poll(() => letters, POLL).toEqual(["MAILBOX_FULL feed 2"]);
+});
+
+test("waiting messages become dead letters when a deployment ends the subscription", async () => {
+  const { letters, publish, node, server } = await withStuckSubscriber({});
+  for (const n of [1, 2, 3]) await publish("feed", `feed ${n}`);
+  // Subscriptions are noted just before the progress is saved.
+  const manager = await connectAs(server, "node");
+  const { consumers } = await jetstreamManager(manager);
+  const saved = async () => JSON.stringify(await consumers.list("CAXTON_test_TOPICS").next());
+  await expect.poll(saved, POLL).toContain('readUpTo\\":3');
+  await manager.close();
+  await node.deploy("sequence", "{limits: {mailboxMessagesMax: 1}}");
+  await publish("feed", "feed 4");
+  await expect.poll(() => letters, POLL).toEqual([2, 3].map((n) => `TOPIC_NOT_ALLOWED feed ${n}`));
 });

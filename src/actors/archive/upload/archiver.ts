@@ -86,18 +86,30 @@ export class Archiver implements ArchiveOperations {
   /** Uploads the last frames, if the archive answers soon. Called when the partitions write no more. */
   async stop(): Promise<void> {
     this.#cancelTick();
-    this.#watch?.streams?.close();
     const partitions = [...this.#ports.open(), ...this.#recent.keys()];
     const report = watchLastUpload(this.#ports, partitions, () => this.#session?.partitions);
+    const streams = this.#watch?.streams;
+    let hasStreams = streams === undefined;
     const finish = async (): Promise<void> => {
-      // A copy of the streams may wait for NATS, and must not use up the time of the last upload.
-      this.#running.delete("streams");
-      await Promise.all(this.#running.values());
-      this.#due.mark = 0;
-      if (this.#session !== undefined) await this.#run("log", () => this.#round());
+      do {
+        // A copy may wait for NATS, and must not use up the time of the last frames.
+        const isCopied = streams && (await withTimeout(STOP_MS_MAX / 2, this.#copyLast(streams)));
+        await Promise.all(
+          [...this.#running].flatMap(([step, run]) => (step === "streams" ? [] : run)),
+        );
+        this.#due.mark = 0;
+        if (this.#session !== undefined) await this.#run("log", () => this.#round());
+        hasStreams ||= isCopied === true && streams.pending.length === 0;
+        // A large copy takes several batches.
+      } while (
+        !hasStreams &&
+        streams?.pending.length === 0 &&
+        !this.#failing.has("streams") &&
+        !this.#isStopped
+      );
     };
     await withTimeout(STOP_MS_MAX, finish());
-    report();
+    report(hasStreams);
     this.#isStopped = true;
     this.#endSession();
     this.#watch?.close();
@@ -194,6 +206,14 @@ export class Archiver implements ArchiveOperations {
     const { storage, waiting, identity, nowMs } = this.#ports;
     const streams = waiting && new StreamsWatch({ storage, waiting, nowMs, ...identity });
     return new RecordWatch(storage.records, nowMs, streams);
+  }
+
+  /** Returns whether the pending frames complete a copy that began after the partitions had stopped. */
+  async #copyLast(streams: StreamsWatch): Promise<boolean> {
+    streams.hurry();
+    await this.#running.get("streams");
+    await this.#run("streams", () => streams.poll());
+    return streams.isCurrent;
   }
 
   #copyStreams(streams: StreamsWatch): void {

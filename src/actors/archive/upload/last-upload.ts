@@ -5,24 +5,24 @@ import type { PartitionUpload } from "./partition-upload.ts";
 
 /**
  * Called when the partitions write no more. Returns the function to call after the last upload, whether that has ended, failed
- * or is still running.
+ * or is still running. Its argument says whether the archive has the messages that wait in the streams of NATS.
  */
 export function watchLastUpload(
   { log, nowMs }: { readonly log: Logger; readonly nowMs: () => number },
   partitions: readonly number[],
   uploads: () => ReadonlyMap<number, PartitionUpload> | undefined,
-): () => void {
+): (hasStreams: boolean) => void {
   const stopMs = Math.floor(nowMs());
   // The last round drops the uploads of closed partitions.
   const before = new Map(uploads());
-  return () => {
+  return (hasStreams) => {
     const all = new Map([...before, ...(uploads() ?? [])]);
     const ends = [...partitions, ...all.keys()].map((each) => all.get(each)?.end?.untilMs ?? 0);
     const untilMs = minOf(ends);
-    if (untilMs >= stopMs) return;
+    if (untilMs >= stopMs && hasStreams) return;
     const archivedUntil = untilMs === 0 ? "unknown" : new Date(untilMs).toISOString();
     const hint =
       "Only the server's disks have what came later. Keep them: the next owner of the partitions uploads it.";
-    log.error({ archivedUntil, hint }, "stopped before the archive was complete");
+    log.error({ archivedUntil, hasStreams, hint }, "stopped before the archive was complete");
   };
 }

@@ -44,8 +44,11 @@ export class StreamsWatch {
   pending: readonly StreamsFrame[] = [];
   /** Frame of the newest copy that the archive has. Each base repeats it, and shows with it that its writer makes copies. */
   archived = frameOf({ edition: 0 });
+  /** Whether the last `poll` has begun and completed a copy. */
+  isCurrent = false;
   readonly #ports: StreamsWatchPorts;
-  readonly #closed = new AbortController();
+  readonly #hurry = new AbortController();
+  #isClosed = false;
   #edition: Edition = { id: 0, copied: new Map() };
   /** The copy whose chunks are being read. */
   #begun: StreamsCopy | undefined;
@@ -59,20 +62,22 @@ export class StreamsWatch {
 
   /** Whether a copy waits for space. */
   get isBehind(): boolean {
-    return this.#begun !== undefined;
+    return this.#begun !== undefined || this.#pendingBytes >= PENDING_BYTES_MAX;
   }
 
   /** Calls must not overlap. */
   async poll(): Promise<void> {
     const { storage, waiting } = this.#ports;
-    const { signal } = this.#closed;
+    const { signal } = this.#hurry;
+    this.isCurrent = false;
     if (this.#pendingBytes >= PENDING_BYTES_MAX) return;
     const begun = this.#begun;
     this.#begun = undefined;
     try {
       await this.#copy(begun ?? (await beginCopy(storage.records, waiting, signal)));
+      this.isCurrent = begun === undefined && !this.isBehind;
     } catch (error) {
-      if (!signal.aborted) throw error;
+      if (!this.#isClosed) throw error;
     }
   }
 
@@ -90,8 +95,13 @@ export class StreamsWatch {
     this.#edition = { id: Math.max(this.#edition.id + 1, baseMs), copied: new Map() };
   }
 
+  /** Called when the node stops. Later copies don't wait for messages in flight, because no partition accepts them any more. */
+  hurry(): void {
+    this.#hurry.abort();
+  }
+
   close(): void {
-    this.#closed.abort();
+    this.#isClosed = true;
   }
 
   async #copy(copy: StreamsCopy): Promise<void> {
@@ -103,18 +113,19 @@ export class StreamsWatch {
       for await (const chunk of waiting.read({ ...range, first })) {
         copied.set(range.stream, { ...range, last: chunk.last });
         this.#add({ edition: id, chunk });
-        this.#closed.signal.throwIfAborted();
+        if (this.#isClosed) return;
         if (this.#pendingBytes < PENDING_BYTES_MAX) continue;
         this.#begun = copy;
         return;
       }
     }
     const edition = copy.ranges.length > 0 ? id : 0;
-    if (isDeepStrictEqual(this.#newest, [edition, copy])) return;
+    const content = [edition, copy.cursors, copy.ranges];
+    if (isDeepStrictEqual(this.#newest, content)) return;
     const all = Array.from({ length: partitions }, (_, each) => storage.log.lastSequence(each));
     const ends = await Promise.all(all);
     this.#add({ edition, copy: { ...copy, ends, atMs: nowMs() } });
-    this.#newest = [edition, copy];
+    this.#newest = content;
   }
 
   /** Returns false if the stream was replaced, or if messages were lost or erased. */

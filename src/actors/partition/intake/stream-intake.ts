@@ -211,7 +211,7 @@ export class StreamIntake {
     const first = known && state.clients.get(known.key);
     const reuse = known && first && reuseOf(first, known);
     const isRepeat = first ? reuse === undefined : known && state.clients.isSuperseded(known);
-    if (isRepeat === true) return this.pass(n);
+    if (isRepeat === true || processor.oldWork.isForDeleted(envelope)) return this.pass(n);
     const refusal = reuse ?? refusalOf(processor, envelope, chosenId);
     if (refusal !== undefined) return this.refuse(n, refusal);
     if (!frames.hasSpace(spaceFor(message))) return "no space";
