@@ -1,5 +1,6 @@
 /** Gives commands a client and a printer, and ends the process with the right exit code. */
 import { type Command, Option } from "commander";
+import { outputWritten } from "../src/base/output-written.ts";
 import type { CaxtonClient } from "../sdk/client-ts/index.ts";
 import { delayMs } from "./arguments.ts";
 import { type ConnectionOptions, connectTo } from "./connection.ts";
@@ -82,8 +83,7 @@ async function ending(
     const { reportFailure } = await import("./failure.ts");
     process.exitCode = reportFailure(thrown);
   }
-  // Lets main.ts handle a failed write first: standard output reports it after the current step.
-  await new Promise((resolve) => setImmediate(resolve));
+  await outputWritten();
   // Ends the process explicitly, because idle connections would keep the process alive.
   process.exit();
 }

@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Argument, Command } from "commander";
+import { outputWritten } from "../../src/base/output-written.ts";
 import { asset } from "../../src/base/assets.ts";
 import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
 import { printableCell } from "../../src/base/printable.ts";
@@ -48,6 +49,7 @@ export function completeCommand(program: Command): Command {
       ({ word, description }) => `${word}\t${printableCell(description)}\n`,
     );
     writeOut(lines.join(""));
+    await outputWritten();
     // Ends the process explicitly, because idle connections would keep the process alive.
     process.exit();
   });

@@ -337,6 +337,18 @@ describe("dead letters", () => {
     expect(await again()).toEqual([]);
   });
 
+  test("are not both retried and dropped", async () => {
+    const { deadLetters } = wire;
+    const receiver = "default/probe/contested";
+    await refusal(wire.ask({ receiver, contentType: "text/plain", content: bytes("throw boom") }));
+    const { id } = (await letters()).find(({ message }) => message!.receiver === receiver)!;
+    const outcomes = await Promise.allSettled([
+      wire.call(deadLetters.retryDeadLetter.bind(deadLetters), { id }),
+      wire.call(deadLetters.dropDeadLetter.bind(deadLetters), { id }),
+    ]);
+    expect(outcomes.map((each) => each.status).sort()).toEqual(["fulfilled", "rejected"]);
+  });
+
   test("refuses an unknown id", async () => {
     const { deadLetters } = wire;
     for (const method of ["retryDeadLetter", "dropDeadLetter"] as const) {

@@ -62,8 +62,9 @@ export function withoutProgress(text: string): string {
 /** Keeps what is written to a stream, instead of writing it. */
 function capture(stream: NodeJS.WriteStream) {
   const chunks: Buffer[] = [];
-  const write = vi.spyOn(stream, "write").mockImplementation((chunk) => {
+  const write = vi.spyOn(stream, "write").mockImplementation((chunk, written: unknown) => {
     chunks.push(Buffer.from(chunk as string));
+    if (typeof written === "function") (written as () => void)();
     return true;
   });
   return {

@@ -151,7 +151,8 @@ export class LocalPartitions implements PartitionCalls {
       control,
     }));
     if (changesAgent) this.ports.agentChanged(partition);
-    if (control.kind === "dead-letter-retry" && isWritten === false) {
+    const takesLetter = control.kind === "dead-letter-retry" || control.kind === "dead-letter-drop";
+    if (takesLetter && isWritten === false) {
       const text = `The dead letter ${partition}-${control.seq} was retried, dropped or evicted meanwhile.`;
       throw new CaxtonError("DEAD_LETTER_NOT_FOUND", text);
     }
