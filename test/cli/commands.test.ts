@@ -543,16 +543,3 @@ test("fails if its output can't be written, but not if nobody reads it", async (
   child.stdout.destroy();
   expect(await ended).toEqual({ code: EXIT.ok, stdout: "", stderr: "" });
 });
-
-test("writes more output than a pipe holds", async () => {
-  const manifest = join(folder, "piped.yaml");
-  writeFileSync(
-    manifest,
-    "apiVersion: caxton/v1\nkind: Agent\nmetadata: {name: piped}\nspec: {}\n",
-  );
-  await caxton("agent", "deploy", fixturePath("echo"), "--manifest", manifest);
-  const script = '"$0" message ask --to default/piped/a --content "$1" | wc -c';
-  const env = { ...process.env, CAXTON_ENDPOINT: server.endpoint };
-  const args = ["-c", script, LAUNCHER, "x".repeat(120_000)];
-  expect(Number(spawnSync("sh", args, { env, encoding: "utf8" }).stdout)).toBe(120_000);
-});

@@ -32,6 +32,7 @@ import { SenderProofs } from "./sender-proofs.ts";
 import type { ConsumerPorts } from "./stream-consumer.ts";
 import { originOf, setUpStreams, STREAM_SIZES, type StreamSizes } from "./streams.ts";
 import { TopicConsumer } from "./topic-consumer.ts";
+import { TopicOverflow } from "./topic-overflow.ts";
 import { Topics } from "./topics.ts";
 import { type UserMessagePorts, UserMessages } from "./user-messages.ts";
 
@@ -92,7 +93,8 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
   const deadLetters = new DeadLetters({ connection, jetstream: js, log, isClosed });
   const ports = { ...consumerPorts(connection, api, js), api, clients, proofs, deadLetters };
   const stopRequests = await serveRequests(options, ports);
-  const topics = new Topics({ ...ports, origin });
+  const overflow = new TopicOverflow({ jsm, log }, subjects.topicStream);
+  const topics = new Topics({ ...ports, origin, overflow });
   const publishesTopic = topics.publishes.bind(topics);
   const hasKeys = (): boolean => supports(clusterVersionOf(api), "eventKeys");
   const publisher = { ...ports, connection, isClosed, publishesTopic, hasKeys };
@@ -105,7 +107,7 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
   const stream = sendStreamOf(jsm, subjects);
   const { sendStuckMs: stuckMs } = sizes;
   const topicConsumer = new TopicConsumer(
-    { ...ports, jsm, topics, tasks: kernel.tasks },
+    { ...ports, jsm, topics, overflow, tasks: kernel.tasks },
     subjects.topicStream,
   );
   const unwatch = kernel.messages.watchPartitions((open) => {

@@ -29,13 +29,14 @@ import { DeliveryLanes } from "./delivery-lanes.ts";
 import { sizeOf } from "./envelope-headers.ts";
 import { rethrow } from "./outages.ts";
 import { type ConsumerPorts, StreamConsumer } from "./stream-consumer.ts";
-import { TopicOverflow } from "./topic-overflow.ts";
+import type { TopicOverflow } from "./topic-overflow.ts";
 import { TopicProgress } from "./topic-progress.ts";
 import type { Topics } from "./topics.ts";
 
 export interface TopicConsumerPorts extends ConsumerPorts {
   readonly jsm: JetStreamManager;
   readonly topics: Topics;
+  readonly overflow: TopicOverflow;
   readonly tasks: Pick<Tasks, "every" | "run">;
 }
 
@@ -65,9 +66,8 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
 
   constructor(ports: TopicConsumerPorts, streamName: string) {
     super(ports, streamName, "topics");
-    const overflow = new TopicOverflow(ports, streamName);
     this.lanes = new DeliveryLanes(ports.scheduler, async ({ message, served }) => {
-      const outcome = await ports.topics.deliver(message, served, !overflow.isAbandoned(message));
+      const outcome = await ports.topics.deliver(message, served);
       if (outcome === "retry") this.waiting.add(message.seq);
       return outcome;
     });
@@ -75,16 +75,18 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
       for (const message of this.inFlight.values()) message.working();
     };
     const checkSpace = (): Promise<void> => {
-      const isWaiting = this.isActive && this.waiting.size > 0;
-      return overflow.check(isWaiting ? minOf(this.inFlight.keys()) : undefined).catch(rethrow);
+      if (!this.isActive || this.waiting.size === 0) return ports.overflow.check(undefined);
+      const oldest = minOf(this.inFlight.keys());
+      const stoppedAt = this.isFull() ? this.progress.readUpTo : undefined;
+      return ports.overflow.check({ oldest, stoppedAt }).catch(rethrow);
     };
     this.endTasks = [
-      ports.tasks.every("making space in the topic stream", SAVE_EVERY_MS, checkSpace),
+      ports.tasks.every("checking the space in the topic stream", SAVE_EVERY_MS, checkSpace),
       ports.tasks.every("extending the deadlines of topic messages", ACK_WAIT_MS / 3, keepAlive),
-      ports.tasks.every(SAVING, SAVE_EVERY_MS, () => {
-        ports.topics.noteSubscriptions();
-        return this.save();
-      }),
+      ports.tasks.every(SAVING, SAVE_EVERY_MS, () => this.save()),
+      ports.tasks.every("noting subscriptions", SAVE_EVERY_MS, () =>
+        ports.topics.noteSubscriptions(),
+      ),
     ];
   }
 

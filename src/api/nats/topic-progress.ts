@@ -26,6 +26,10 @@ export class TopicProgress {
   #storedMs = 0;
   readonly #open = new Map<number, Set<string>>();
 
+  get readUpTo(): number {
+    return this.#readUpTo;
+  }
+
   /**
    * Called for each message, in the order of the stream. Returns the agents that have got it, to which the caller adds.
    * Undefined if the message is settled.

@@ -37,9 +37,11 @@ import {
 import type { DeliveryOutcome } from "./delivery-lanes.ts";
 import { PastSubscriptions } from "./past-subscriptions.ts";
 import { STREAM_SIZES, type StreamOrigin } from "./streams.ts";
+import type { TopicOverflow } from "./topic-overflow.ts";
 
 export interface TopicPorts extends AdmissionPorts {
   readonly origin: StreamOrigin;
+  readonly overflow: TopicOverflow;
   readonly deadLetters: DeadLetters;
   readonly log: Logger;
   readonly warnings: RateLimiter;
@@ -50,8 +52,6 @@ interface TopicMessage {
   readonly topic: string;
   /** Client name of a user, or the escaped address of an actor. Undefined for a shared client. */
   readonly publisher: string | undefined;
-  /** False if the message becomes a dead letter also when a retry might succeed. */
-  readonly mayWait: boolean;
 }
 
 /** Key of the actor that gets the messages of its agent's subscriptions. */
@@ -75,23 +75,24 @@ export class Topics {
   }
 
   /** Skips the agents in `served`, and adds those for which the message is settled now. */
-  async deliver(sent: JsMsg, served: Set<string>, mayWait: boolean): Promise<DeliveryOutcome> {
+  async deliver(sent: JsMsg, served: Set<string>): Promise<DeliveryOutcome> {
     const { api, clients, proofs } = this.ports;
     const [topic, headers] = [topicOf(sent.subject), headersIfValid(sent)];
     const publisher = proofs.senderOf(sent.subject, headers, sent.data);
-    const message = { sent, topic, publisher, mayWait };
+    const message = { sent, topic, publisher };
     if (publisher === undefined && !this.passed.has(sent)) {
       const traceparent = headerOf(headers, "traceparent");
+      // A dead letter has no agent here, and belongs to the namespace of the topic.
+      const owner = `${topicOwnerOf(topic)}/`;
       const { access, call } = clients.topicMessageOf(clients.shared, topic, traceparent);
       try {
-        const isLimited = api.pipeline.pass(access, call) > 0;
-        if (isLimited && mayWait) return "retry";
-        if (isLimited) throw new CaxtonError("RATE_EXCEEDED");
+        if (api.pipeline.pass(access, call) > 0)
+          return await this.fail(message, owner, new CaxtonError("RATE_EXCEEDED"));
+        this.ports.overflow.accepted(owner);
         this.passed.add(sent);
       } catch (error) {
         const refused = api.pipeline.refuse(access, call, error);
-        // The dead letter has no agent, and belongs to the namespace of the topic.
-        return refused.catch(() => this.fail(message, `${topicOwnerOf(topic)}/`, error));
+        return refused.catch(() => this.fail(message, owner, error));
       }
     }
     const current = this.subscribers(topic);
@@ -119,9 +120,9 @@ export class Topics {
     return isListed && this.mayUse(agentOf(address), "publish", topic);
   }
 
-  /** Called every second. */
-  noteSubscriptions(): void {
-    const nowMs = Date.now();
+  /** Called every second, and with the time of each message that has to wait. The stream's clock may be ahead. */
+  noteSubscriptions(storedMs = 0): void {
+    const nowMs = Math.max(Date.now(), storedMs);
     this.past.update(this.ports.api.kernel.agents.topics(), nowMs, nowMs - STREAM_SIZES.topicAgeMs);
   }
 
@@ -186,6 +187,7 @@ export class Topics {
       if (isRestored || headerOf(headersIn(sent), OLD_WORK_HEADER) !== undefined)
         input.headers = { ...input.headers, [OLD_WORK_HEADER]: "true" };
       const { duplicate } = await api.kernel.messages.send(input);
+      this.ports.overflow.accepted(agent);
       if (!duplicate) api.metrics.messageAccepted();
       return "settled";
     } catch (error) {
@@ -201,7 +203,10 @@ export class Topics {
   ): Promise<DeliveryOutcome> {
     const { sent } = published;
     const error = asCaxtonError(thrown);
-    if (!isRefusal(error.code) && published.mayWait) return this.retry(error);
+    if (!isRefusal(error.code) && this.ports.overflow.mayWait(sent, agent)) {
+      this.noteSubscriptions(sent.time.getTime());
+      return error.code === "RATE_EXCEEDED" ? "retry" : this.retry(error);
+    }
     const id = this.idOf(published, agent);
     const refused = {
       sent,
@@ -248,7 +253,9 @@ export class Topics {
 
 function unsubscribed(agent: string): CaxtonError {
   const text = `The subscription of ${agent} has ended before it could accept the message.`;
-  return new CaxtonError("TOPIC_NOT_ALLOWED", text);
+  return new CaxtonError("TOPIC_NOT_ALLOWED", text, {
+    hint: "Subscribe again, and publish the message again.",
+  });
 }
 
 /** Only an address has slashes. */

@@ -1,5 +1,5 @@
 /** Topic messages that a subscriber does not accept become dead letters before they would be lost. */
-import { jetstream, jetstreamManager } from "@nats-io/jetstream";
+import { jetstream } from "@nats-io/jetstream";
 import { expect, onTestFinished, test } from "vitest";
 import {
   connectAs,
@@ -7,12 +7,20 @@ import {
   startDoorNode,
   startDoorServer,
 } from "../../support/gateway-node.ts";
+import { listeningLog } from "./support.ts";
 
 const POLL = { timeout: 30_000 };
 
 async function withStuckSubscriber(sizes: { topicBytesMax?: number; topicAgeMs?: number }) {
   const [directory, server] = [newDirectory(), await startDoorServer()];
-  const node = await startDoorNode({ directory: directory.path, server, partitions: 1, sizes });
+  const { log, lines } = listeningLog();
+  const node = await startDoorNode({
+    directory: directory.path,
+    server,
+    partitions: 1,
+    sizes,
+    log,
+  });
   const client = await connectAs(server, "client");
   onTestFinished(async () => {
     await Promise.all([client.close(), node.stop()]);
@@ -28,18 +36,17 @@ async function withStuckSubscriber(sizes: { topicBytesMax?: number; topicAgeMs?:
   });
   const publish = (topic: string, text: string) =>
     jetstream(client).publish(`caxton.v1.topic.${topic}`, text);
-  return { letters, publish, node, server };
+  return { letters, publish, node, lines };
 }
 
 test("a waiting message becomes a dead letter before newer ones push it out of the stream", async () => {
-  const { letters, publish } = await withStuckSubscriber({ topicBytesMax: 1024 * 1024 });
+  const { letters, publish, node } = await withStuckSubscriber({ topicBytesMax: 1024 * 1024 });
+  await node.deploy("adder", "{subscribe: [feed]}");
   // These are settled, and need no space.
   for (let n = 0; n < 9; n++) await publish("other", "x".repeat(100_000));
-  for (const n of [1, 2]) await publish("feed", `feed ${n}`);
-  for (let n = 0; n < 8; n++) await publish("other", "x".repeat(100_000));
-  await expect
-    .poll(() => publish("other", "more").then(() => letters), POLL)
-    .toEqual(["MAILBOX_FULL feed 2"]);
+  for (const n of [1, 2]) await publish("feed", `${n}`);
+  const fill = async () => (await publish("other", "x".repeat(20_000)), letters);
+  await expect.poll(fill, POLL).toEqual(["MAILBOX_FULL 2"]);
 });
 
 test("a waiting message becomes a dead letter when it is as old as the stream allows", async () => {
@@ -49,15 +56,11 @@ test("a waiting message becomes a dead letter when it is as old as the stream al
 });
 
 test("waiting messages become dead letters when a deployment ends the subscription", async () => {
-  const { letters, publish, node, server } = await withStuckSubscriber({});
-  for (const n of [1, 2, 3]) await publish("feed", `feed ${n}`);
-  // Subscriptions are noted just before the progress is saved.
-  const manager = await connectAs(server, "node");
-  const { consumers } = await jetstreamManager(manager);
-  const saved = async () => JSON.stringify(await consumers.list("CAXTON_test_TOPICS").next());
-  await expect.poll(saved, POLL).toContain('readUpTo\\":3');
-  await manager.close();
+  const { letters, publish, node, lines } = await withStuckSubscriber({});
+  for (const n of [1, 2]) await publish("feed", `feed ${n}`);
+  await expect
+    .poll(() => lines().map(({ msg }) => msg), POLL)
+    .toContain("topic messages can't be accepted now");
   await node.deploy("sequence", "{limits: {mailboxMessagesMax: 1}}");
-  await publish("feed", "feed 4");
-  await expect.poll(() => letters, POLL).toEqual([2, 3].map((n) => `TOPIC_NOT_ALLOWED feed ${n}`));
+  await expect.poll(() => letters, POLL).toEqual(["TOPIC_NOT_ALLOWED feed 2"]);
 });

@@ -88,28 +88,32 @@ export class Archiver implements ArchiveOperations {
     this.#cancelTick();
     const partitions = [...this.#ports.open(), ...this.#recent.keys()];
     const report = watchLastUpload(this.#ports, partitions, () => this.#session?.partitions);
-    const streams = this.#watch?.streams;
-    let hasStreams = streams === undefined;
+    // In a cluster, the partition has left before, and its next owner copies the streams.
+    const streams = this.#ports.open().includes(0) ? this.#watch?.streams : undefined;
+    if (streams === undefined) this.#watch?.streams?.close();
+    streams?.hurry();
+    let areStreamsCopied = streams === undefined;
+    const upload = async (): Promise<boolean> => {
+      this.#due.mark = 0;
+      if (this.#session !== undefined) await this.#run("log", () => this.#round());
+      return this.#session !== undefined && !this.#failing.has("log") && !this.#isStopped;
+    };
     const finish = async (): Promise<void> => {
-      do {
-        // A copy may wait for NATS, and must not use up the time of the last frames.
-        const isCopied = streams && (await withTimeout(STOP_MS_MAX / 2, this.#copyLast(streams)));
-        await Promise.all(
-          [...this.#running].flatMap(([step, run]) => (step === "streams" ? [] : run)),
-        );
-        this.#due.mark = 0;
-        if (this.#session !== undefined) await this.#run("log", () => this.#round());
-        hasStreams ||= isCopied === true && streams.pending.length === 0;
-        // A large copy takes several batches.
-      } while (
-        !hasStreams &&
-        streams?.pending.length === 0 &&
-        !this.#failing.has("streams") &&
-        !this.#isStopped
+      // A copy may wait for NATS, so the frames come first.
+      await Promise.all(
+        [...this.#running].flatMap(([step, run]) => (step === "streams" ? [] : run)),
       );
+      if (!(await upload()) || streams === undefined) return;
+      await this.#running.get("streams");
+      // A large copy takes several batches.
+      while (!areStreamsCopied) {
+        await this.#run("streams", () => streams.poll());
+        if (!(await upload()) || this.#failing.has("streams")) return;
+        areStreamsCopied = streams.isCurrent && streams.pending.length === 0;
+      }
     };
     await withTimeout(STOP_MS_MAX, finish());
-    report(hasStreams);
+    report(areStreamsCopied);
     this.#isStopped = true;
     this.#endSession();
     this.#watch?.close();
@@ -206,14 +210,6 @@ export class Archiver implements ArchiveOperations {
     const { storage, waiting, identity, nowMs } = this.#ports;
     const streams = waiting && new StreamsWatch({ storage, waiting, nowMs, ...identity });
     return new RecordWatch(storage.records, nowMs, streams);
-  }
-
-  /** Returns whether the pending frames complete a copy that began after the partitions had stopped. */
-  async #copyLast(streams: StreamsWatch): Promise<boolean> {
-    streams.hurry();
-    await this.#running.get("streams");
-    await this.#run("streams", () => streams.poll());
-    return streams.isCurrent;
   }
 
   #copyStreams(streams: StreamsWatch): void {

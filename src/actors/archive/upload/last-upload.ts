@@ -11,18 +11,18 @@ export function watchLastUpload(
   { log, nowMs }: { readonly log: Logger; readonly nowMs: () => number },
   partitions: readonly number[],
   uploads: () => ReadonlyMap<number, PartitionUpload> | undefined,
-): (hasStreams: boolean) => void {
+): (areStreamsCopied: boolean) => void {
   const stopMs = Math.floor(nowMs());
   // The last round drops the uploads of closed partitions.
   const before = new Map(uploads());
-  return (hasStreams) => {
+  return (areStreamsCopied) => {
     const all = new Map([...before, ...(uploads() ?? [])]);
     const ends = [...partitions, ...all.keys()].map((each) => all.get(each)?.end?.untilMs ?? 0);
-    const untilMs = minOf(ends);
-    if (untilMs >= stopMs && hasStreams) return;
+    const untilMs = Math.min(stopMs, minOf(ends));
+    if (untilMs >= stopMs && areStreamsCopied) return;
     const archivedUntil = untilMs === 0 ? "unknown" : new Date(untilMs).toISOString();
     const hint =
       "Only the server's disks have what came later. Keep them: the next owner of the partitions uploads it.";
-    log.error({ archivedUntil, hasStreams, hint }, "stopped before the archive was complete");
+    log.error({ archivedUntil, areStreamsCopied, hint }, "stopped before the archive was complete");
   };
 }

@@ -1,0 +1,15 @@
+import { spawnSync } from "node:child_process";
+import { expect, onTestFinished, test } from "vitest";
+import { LAUNCHER, startServerProcess } from "../support/server.ts";
+import { fixtureModule, manifest, Wire } from "../support/wire.ts";
+
+test("writes more output than a pipe holds", async () => {
+  const server = await startServerProcess();
+  const wire = new Wire(server.endpoint);
+  onTestFinished(() => (wire.close(), server.dispose()));
+  await wire.deploy(manifest("echo"), fixtureModule("echo"));
+  const script = '"$0" message ask --to default/echo/a --content "$1" | wc -c';
+  const env = { ...process.env, CAXTON_ENDPOINT: server.endpoint };
+  const args = ["-c", script, LAUNCHER, "x".repeat(120_000)];
+  expect(Number(spawnSync("sh", args, { env, encoding: "utf8" }).stdout)).toBe(120_000);
+});
