@@ -1,10 +1,12 @@
 """Streams and methods of the API, for asyncio."""
 
+import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any, Generic, ParamSpec, TypeVar
 
 from google.protobuf.message import Message
 
+from ._async_transport import start
 from ._connection import Connection
 from ._streams import Answers
 from ._transport import Source
@@ -20,12 +22,17 @@ class Stream(Generic[T_co]):
 
     def __init__(self, source: Source[T_co]) -> None:
         self._source = source
+        self._reading: asyncio.Future[T_co | None] | None = None
 
     def __aiter__(self: S) -> S:
         return self
 
     async def __anext__(self) -> T_co:
-        item = await self._source.read()
+        # The read outlives a cancelled caller, and the next one takes it over. Cancelling it would end the call.
+        reading = self._reading = self._reading or start(self._source.read())
+        await asyncio.wait([reading])
+        self._reading = None
+        item = reading.result()
         if item is None:
             raise StopAsyncIteration
         return item
@@ -37,6 +44,7 @@ class Stream(Generic[T_co]):
         self.close()
 
     def close(self) -> None:
+        self._reading = None
         self._source.close()
 
 

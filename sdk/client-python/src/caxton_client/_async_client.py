@@ -20,12 +20,20 @@ if TYPE_CHECKING:
 
 
 class AsyncSubscription(Stream[Event]):
-    _source: Events
+    def __init__(self, source: Events) -> None:
+        super().__init__(source)
+        # The source is one event ahead if a read has outlived its caller.
+        self._resume_token = source.request.resume_token
+
+    async def __anext__(self) -> Event:
+        event = await super().__anext__()
+        self._resume_token = event.resume_token
+        return event
 
     @property
     def resume_token(self) -> str:
         """Continues after the last event that was read, or from the start if there was none."""
-        return self._source.request.resume_token
+        return self._resume_token
 
 
 class AsyncReplyStream(Stream[Content]):

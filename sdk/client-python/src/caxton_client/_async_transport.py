@@ -43,7 +43,7 @@ class AsyncTransport:
         await _wait(asyncio.sleep(seconds), scope)
 
     def spawn(self, work: Coroutine[Any, Any, T]) -> Callable[[], Awaitable[T]]:
-        task = _start(work)
+        task = start(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return lambda: asyncio.shield(task)
@@ -122,7 +122,7 @@ class _Signal:
             self._woken.set_result(None)
 
 
-def _start(work: Awaitable[T]) -> "asyncio.Future[T]":
+def start(work: Awaitable[T]) -> "asyncio.Future[T]":
     task = asyncio.ensure_future(work)
     # Keeps asyncio from logging an error that the caller no longer waits for.
     task.add_done_callback(lambda _: task.cancelled() or task.exception())
@@ -131,7 +131,7 @@ def _start(work: Awaitable[T]) -> "asyncio.Future[T]":
 
 async def _wait(work: Awaitable[T], scope: Scope) -> T:
     """Waits in a task of its own, so that the end of the scope can't be taken for a cancellation of the caller."""
-    task = _start(work)
+    task = start(work)
     try:
         with scope.waiting(task.cancel):
             await asyncio.wait([task])

@@ -119,6 +119,24 @@ class Tasks(unittest.IsolatedAsyncioTestCase):
                 await self.caxton.send(to, text)
                 self.assertEqual((await anext(events)).text, text)
 
+    async def test_reads_that_are_all_cancelled_at_once_get_the_events(self):
+        async def poll(stream):
+            while True:
+                read = asyncio.ensure_future(anext(stream))
+                # Too few steps of the loop to open a stream again.
+                for _ in range(4):
+                    await asyncio.sleep(0)
+                read.cancel()
+                await asyncio.wait([read])
+                if not read.cancelled():
+                    return read.result()
+
+        to = new_actor()
+        async with asyncio.timeout(30), await self.caxton.subscribe(to) as events:
+            for text in ["one", "two"]:
+                event, _ = await asyncio.gather(poll(events), self.caxton.send(to, text))
+                self.assertEqual((event.text, event.resume_token), (text, events.resume_token))
+
     async def test_a_task_that_is_cancelled_while_its_client_closes_stays_cancelled(self):
         to = new_actor()
         async with await self.caxton.subscribe(to) as events:
