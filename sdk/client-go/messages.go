@@ -68,16 +68,15 @@ func (c *Client) Ask(ctx context.Context, to string, content any, options ...Mes
 	if out.onPart != nil {
 		return c.askWithParts(ctx, out)
 	}
-	return c.ask(ctx, out)
-}
-
-func (c *Client) ask(ctx context.Context, out *outgoing) (*Reply, error) {
 	answer, err := c.channel.exchangeMessage(ctx, out, true)
 	if err != nil {
 		return nil, err
 	}
-	response := answer.GetReplied()
-	return &Reply{response.GetReply().GetContent(), response.GetId(), response.GetDuplicate(), response.GetReply()}, nil
+	return replyOf(answer.GetReplied()), nil
+}
+
+func replyOf(response *caxtonv1.AskResponse) *Reply {
+	return &Reply{response.GetReply().GetContent(), response.GetId(), response.GetDuplicate(), response.GetReply()}
 }
 
 func (c *Client) prepare(ctx context.Context, to string, content any, options []MessageOption) (*outgoing, error) {

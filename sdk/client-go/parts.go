@@ -3,18 +3,20 @@ package client
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
 	"github.com/google/uuid"
+	"google.golang.org/grpc/codes"
 
 	"caxton/client/caxtonv1"
 )
 
 const (
-	// firstPartWait is the time to wait for a first part after the reply itself.
+	// firstPartWait is the time to wait for a first part after a reply that the events are not known to bring.
 	firstPartWait = time.Second
-	// lastPartsWait is the time to wait for a further part. The events then bring the reply too, but lag after a failover.
+	// lastPartsWait is the time without a part after which events that must bring the reply have failed. They lag after a failover.
 	lastPartsWait    = 30 * time.Second
 	partPerformative = "part"
 )
@@ -40,68 +42,82 @@ func (c *Client) askWithParts(ctx context.Context, out *outgoing) (*Reply, error
 		return nil, err
 	}
 
-	var reply *Reply
+	var answer *caxtonv1.MessageAnswer
+	var isWhole bool
 	var askErr, partsErr error
 	answered, parts := make(chan struct{}), make(chan Content)
 	workers.Go(func() {
 		defer close(answered)
-		reply, askErr = c.ask(ctx, out)
+		answer, askErr = c.channel.exchangeMessage(ctx, out, true)
 	})
 	workers.Go(func() {
 		defer close(parts)
-		partsErr = readParts(ctx, events, cmp.Or(message.ReplyWith, message.Id), parts)
+		isWhole, partsErr = readParts(ctx, events, cmp.Or(message.ReplyWith, message.Id), parts)
 	})
 
-	// The reply may overtake the last parts. It comes with the events too, unless the agent is ephemeral.
-	for unanswered, wait := answered, firstPartWait; ; {
+	// The reply may overtake its parts. They are whole when the events have brought the reply too.
+	hasParts := false
+	isDue := func() bool { return hasParts || answer.GetReplied().GetReplyFollows() }
+	finish := func(isWhole bool) (*Reply, error) {
+		if isWhole || !isDue() {
+			return replyOf(answer.GetReplied()), nil
+		}
+		text := fmt.Sprintf("The actor has replied, but parts are missing. Ask again with the id %s to get the reply.", message.Id)
+		missing := unanswered(codes.DataLoss, text, nil)
+		missing.Sent = true
+		return nil, missing
+	}
+	for pending := answered; ; {
 		var quiet <-chan time.Time
-		if unanswered == nil {
-			quiet = time.After(wait)
+		if pending == nil && isDue() {
+			quiet = time.After(lastPartsWait)
+		} else if pending == nil {
+			quiet = time.After(firstPartWait)
 		}
 		stream := events.live.Load()
 		select {
 		case part, more := <-parts:
 			if more {
 				out.onPart(part)
-				wait = lastPartsWait
+				hasParts = true
 				continue
 			}
 			<-answered
 			if err := cmp.Or(askErr, partsErr); err != nil {
 				return nil, err
 			}
-			return reply, nil
-		case <-unanswered:
+			return finish(isWhole)
+		case <-pending:
 			if askErr != nil {
 				return nil, askErr
 			}
-			unanswered = nil
+			pending = nil
 		case <-quiet:
 			// Only time without an interruption counts.
 			if stream != nil && stream == events.live.Load() {
-				return reply, nil
+				return finish(false)
 			}
 		}
 	}
 }
 
-// readParts passes on the parts whose InReplyTo is answered, until the reply itself comes.
-func readParts(ctx context.Context, events *Subscription, answered string, parts chan<- Content) error {
+// readParts passes on the parts whose InReplyTo is answered, until the reply itself comes. It returns true if it has.
+func readParts(ctx context.Context, events *Subscription, answered string, parts chan<- Content) (bool, error) {
 	for event, err := range events.All() {
 		if err != nil {
-			return err
+			return false, err
 		}
 		if event.Message.GetInReplyTo() != answered {
 			continue
 		}
 		if event.Message.Performative != partPerformative {
-			break
+			return true, nil
 		}
 		select {
 		case parts <- event.Message.Content:
 		case <-ctx.Done():
-			return ctx.Err()
+			return false, ctx.Err()
 		}
 	}
-	return nil
+	return false, nil
 }

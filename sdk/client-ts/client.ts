@@ -13,6 +13,7 @@ import { BackupServiceService } from "../../src/gen/caxton/v1/backup.ts";
 import { ClusterServiceService } from "../../src/gen/caxton/v1/cluster.ts";
 import { DeadLetterServiceService } from "../../src/gen/caxton/v1/dead_letter.ts";
 import {
+  type AskResponse,
   type Message,
   MessageServiceService,
   OutgoingMessage,
@@ -43,9 +44,9 @@ import { type ResumingStream, resuming } from "./resuming.ts";
 import { type CallOptions, callsOf } from "./services.ts";
 
 const TIMEOUT_MS = 30_000;
-/** Time to wait for a first part after the reply itself. */
+/** Time to wait for a first part after a reply that the events are not known to bring. */
 const FIRST_PART_MS = 1000;
-/** Time to wait for the rest once there was a part. The events then bring the reply too, but lag after a failover. */
+/** Time without a part after which events that must bring the reply have failed. They lag after a failover. */
 const LAST_PARTS_MS = 30_000;
 /** Performative of the parts of a reply. */
 const PART = "part";
@@ -193,9 +194,9 @@ export class CaxtonClient {
   }
 
   /** Sends a message and resolves with the reply of the actor. */
-  ask(to: string, content: unknown, options: AskOptions = {}): Promise<Reply> {
+  async ask(to: string, content: unknown, options: AskOptions = {}): Promise<Reply> {
     const { onPart } = options;
-    if (onPart === undefined) return this.#ask(to, content, options);
+    if (onPart === undefined) return replyOf(await this.#ask(to, content, options));
     return this.#askWithParts(to, content, options, onPart);
   }
 
@@ -211,35 +212,32 @@ export class CaxtonClient {
     // Nodes of earlier releases ignore `repliesFrom`, and know only `address`.
     const events = this.subscribe({ conversationId, repliesFrom: to, client, address: to });
     await events.opened;
-    let hasParts = false;
+    let parts = 0;
     const passed = passParts(events, others.replyWith || id, (part) => {
-      hasParts = true;
+      parts++;
       onPart(part);
     });
     const ending = new AbortController();
     // Prevents an unhandled rejection if `onPart` throws before there is a reply.
     passed.catch(() => undefined);
     try {
-      const reply = await this.#ask(to, content, { ...others, id, conversationId });
-      // The reply may overtake the last parts. It comes with the events too, unless the agent is ephemeral.
-      await Promise.race([passed, timeForLastParts(events, () => hasParts, ending.signal)]);
-      return reply;
+      const answer = await this.#ask(to, content, { ...others, id, conversationId });
+      // The reply may overtake its parts. They are whole when the events have brought the reply too.
+      const isDue = (): boolean => answer.replyFollows === true || parts > 0;
+      const quiet = timeForLastParts(events, isDue, () => parts, ending.signal);
+      if ((await Promise.race([passed, quiet])) === true || !isDue()) return replyOf(answer);
+      const text = `The actor has replied, but parts are missing. Ask again with the id ${id} to get the reply.`;
+      throw new CaxtonError(statusError(status.DATA_LOSS, text), this.#channel.endpoint, []);
     } finally {
       ending.abort();
       events.close();
     }
   }
 
-  async #ask(to: string, content: unknown, options: SendOptions): Promise<Reply> {
-    const answer = await this.#call(to, content, options, (message, timeoutMs) =>
+  #ask(to: string, content: unknown, options: SendOptions): Promise<AskResponse> {
+    return this.#call(to, content, options, (message, timeoutMs) =>
       this.#calls.make(message, true, timeoutMs),
     );
-    const { id, duplicate } = answer;
-    return Object.assign(contentOf(answer.reply!.content), {
-      id,
-      duplicate,
-      message: answer.reply!,
-    });
   }
 
   /**
@@ -287,32 +285,38 @@ export class CaxtonClient {
   }
 }
 
+function replyOf({ id, duplicate, reply }: AskResponse): Reply {
+  return Object.assign(contentOf(reply!.content), { id, duplicate, message: reply! });
+}
+
 /**
- * Calls `onPart` for each part of the reply to a message. Resolves after the reply itself. `answered` is the `inReplyTo` of
- * both.
+ * Calls `onPart` for each part of the reply to a message. Resolves with true after the reply itself, and with false if the
+ * events end before it. `answered` is the `inReplyTo` of both.
  */
 async function passParts(
   events: EventStream<SubscribeMessagesResponse>,
   answered: string,
   onPart: (part: Content) => void,
-): Promise<void> {
+): Promise<boolean> {
   for await (const { message } of events) {
     const { inReplyTo, performative, content } = message!;
     if (inReplyTo !== answered) continue;
-    if (performative !== PART) return;
+    if (performative !== PART) return true;
     onPart(contentOf(content));
   }
+  return false;
 }
 
 /** Resolves when the stream had enough time, without an interruption, to deliver the parts before a reply. */
 async function timeForLastParts(
   events: ResumingStream,
-  hasParts: () => boolean,
+  isDue: () => boolean,
+  parts: () => number,
   signal: AbortSignal,
 ): Promise<void> {
   for (;;) {
-    const [wasInterrupted, hadParts] = [events.isInterrupted, hasParts()];
-    await pause(hadParts ? LAST_PARTS_MS : FIRST_PART_MS, undefined, { signal });
-    if (!wasInterrupted && !events.isInterrupted && hadParts === hasParts()) return;
+    const [wasInterrupted, before] = [events.isInterrupted, parts()];
+    await pause(isDue() ? LAST_PARTS_MS : FIRST_PART_MS, undefined, { signal });
+    if (!wasInterrupted && !events.isInterrupted && before === parts()) return;
   }
 }

@@ -32,6 +32,7 @@ import { BuildProcesses } from "./deploy/pipeline/build-processes.ts";
 import { reconcile } from "./deploy/reconcile.ts";
 import { Rollouts } from "./deploy/rollouts.ts";
 import { Erasure } from "./erasure/erasure.ts";
+import { agentOf } from "./message/address.ts";
 import { Subscriptions } from "./history/subscriptions.ts";
 import type { KernelOptions } from "./kernel-options.ts";
 import { positionIdentityOf } from "./log/node-identity.ts";
@@ -116,8 +117,7 @@ export class LocalKernel implements RunningKernel {
     this.namespaces = new NamespaceAdmin({ ...changes, namespaces, pool, own, bytesMax });
     const isDriver = tasks.runsSingletons;
     this.quotas = new QuotaAdmin({ registry, namespaces, partitions, own, pool, isDriver });
-    const checkpointMs = snapshots.intervalMs;
-    this.#upkeep = new AgentUpkeep({ ...changes, pool, own, checkpointMs });
+    this.#upkeep = new AgentUpkeep({ ...changes, pool, own, checkpointMs: snapshots.intervalMs });
     this.#rolloutDriver = new RolloutDriver(changes);
     this.#slowTurns = new SlowTurns(log, systemClock);
     const subscriptions = (this.#subscriptions = this.#createSubscriptions());
@@ -128,6 +128,7 @@ export class LocalKernel implements RunningKernel {
       watchPartitions: (listener) => pool.watch(listener),
       subscribe: (subscriber, token) => subscriptions.add(subscriber, token),
       resumeToken: () => subscriptions.resumeToken,
+      isLogged: (address) => registry.isDurable(agentOf(address)),
     };
     this.outputs = this.#createOutputs(partitions);
     this.tasks = tasks;
@@ -186,6 +187,7 @@ export class LocalKernel implements RunningKernel {
       partitions,
       marks: this.#data.marks,
       incarnation: positionIdentityOf(this.#data.identity),
+      clock: systemClock,
       durable: () => cluster.durable(partitions),
       watch: (watcher) => {
         const ends = [feed.watch(watcher), cluster.watchMessages(watcher)];

@@ -107,11 +107,14 @@ export class Router implements PartitionCalls {
     const id = input.id ?? randomUUID();
     const timeoutMs = input.timeoutMs ?? ASK_TIMEOUT_DEFAULT_MS;
     const partition = this.partitionOf(input);
+    let attempts = 0;
     const asked = await this.call("ask", partition, timeoutMs, (leftMs) => {
+      attempts++;
       const version = this.ports.placement.version;
       return { partition, version, input: { ...input, id, timeoutMs: leftMs } };
     });
-    return input.id === undefined ? { ...asked, duplicate: false } : asked;
+    if (input.id === undefined) return { ...asked, duplicate: false };
+    return asked.duplicate && attempts > 1 ? { ...asked, isRepeatedByNode: true } : asked;
   }
 
   async query<T>(query: PartitionQuery): Promise<T> {

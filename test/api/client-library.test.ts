@@ -54,6 +54,24 @@ test("sends, asks, and answers a repeated id with the first result", async () =>
   });
 });
 
+test("an answer says whether a subscription gets the reply too", async () => {
+  await deploy("fleeting", "{durability: ephemeral}");
+  const follows = async (fields: Partial<OutgoingMessage>) => {
+    const usual = { receiver: "default/adder", content: Buffer.from("1"), conversationId: "talk" };
+    const message = OutgoingMessage.create({ ...usual, ...fields });
+    return (await caxton.messages.ask({ message })).replyFollows;
+  };
+  expect(await follows({ id: "once" })).toBe(true);
+  expect(await follows({ id: "once" })).toBeUndefined();
+  expect(await follows({ id: "once", retryAgeMs: 0 })).toBe(true);
+  expect(await follows({ receiver: "default/adder/ü ~/", replyWith: "other" })).toBe(true);
+  expect(await follows({ conversationId: "" })).toBeUndefined();
+  expect(await follows({ receiver: "default/fleeting" })).toBeUndefined();
+  const receivers = ["fleeting", "adder", "adder/ü ~", "adder/a/b", "adder/a/", "adder//"];
+  const asks = receivers.map((to) => caxton.ask(`default/${to}`, "1", { onPart: () => undefined }));
+  expect(await Promise.all(asks)).toHaveLength(receivers.length);
+});
+
 test("rejects arguments that can't be sent, and goes on", async () => {
   const to = "default/adder/odd";
   for (const timeoutMs of [NaN, -1]) {

@@ -84,11 +84,31 @@ const MESSAGES: Behaviours = {
     }
   },
 
-  async "passes on the last parts if they lag far behind the reply"({ connect, to }) {
-    const client = await connect({ endpoints: [await laggingNode("late", 2500)], ca: undefined });
-    const asked = client("ask", { to, text: "", messageId: "late", parts: true });
-    await asked;
-    expect(asked.events).toEqual([{ text: "first" }, { text: "last" }]);
+  async "passes on the parts if some or all lag far behind the reply"({ connect, to }) {
+    const lags = [
+      { early: ["first"], late: ["last"] },
+      { early: [], late: ["first", "last"], replyFollows: true },
+    ] as const;
+    const asks = lags.map(async (lag) => {
+      const endpoint = await laggingNode("late", { ...lag, lagMs: 2500 });
+      const client = await connect({ endpoints: [endpoint], ca: undefined });
+      const asked = client("ask", { to, text: "", messageId: "late", parts: true });
+      await asked;
+      expect(asked.events).toEqual([{ text: "first" }, { text: "last" }]);
+    });
+    await Promise.all(asks);
+  },
+
+  async "fails an ask whose parts end before the reply"({ connect, to }) {
+    for (const lag of [{ early: ["first"] }, { early: [], replyFollows: true }] as const) {
+      const endpoint = await laggingNode("cut", { ...lag, late: [], lagMs: 0, isCut: true });
+      const client = await connect({ endpoints: [endpoint], ca: undefined });
+      const asked = client("ask", { to, text: "", messageId: "cut", parts: true });
+      await expect(asked).rejects.toMatchObject({
+        ...{ code: "DATA_LOSS", retryable: false, noEffect: false },
+        message: expect.stringContaining("Ask again with the id cut"),
+      });
+    }
   },
 
   async "reports errors with code, hint, findings and trace id"({ connect, name }) {

@@ -41,8 +41,19 @@ export async function refusingNode(refusals: Refusal[], certificate?: Certificat
   return { endpoint: await serve({ sendMessage }, certificate), ids, ages };
 }
 
-/** Answers the ask with this id at once. Its events have the first part before that, and the rest after `lagMs`. */
-export function laggingNode(id: string, lagMs: number): Promise<string> {
+interface Lag {
+  /** The parts before the answer, and those after `lagMs`. */
+  readonly early: readonly string[];
+  readonly late: readonly string[];
+  readonly lagMs: number;
+  /** Absent in earlier releases. */
+  readonly replyFollows?: true;
+  /** The events end without the reply. */
+  readonly isCut?: true;
+}
+
+/** Answers the ask with this id at once, while its events lag. */
+export function laggingNode(id: string, { early, late, lagMs, replyFollows, isCut }: Lag) {
   let events: ServerWritableStream<unknown, SubscribeMessagesResponse>;
   const write = (performative: string, text: string): void => {
     const message = { performative, inReplyTo: id, content: Buffer.from(text) };
@@ -51,13 +62,14 @@ export function laggingNode(id: string, lagMs: number): Promise<string> {
   const subscribeMessages = (stream: typeof events): void => {
     events = stream;
     events.sendMetadata(Metadata.fromHttp2Headers({ "caxton-resume-token": "start" }));
-    write("part", "first");
+    for (const text of early) write("part", text);
   };
   const ask: handleUnaryCall<unknown, AskResponse> = (_, answer) => {
-    answer(null, AskResponse.create({ id, reply: {} }));
+    answer(null, AskResponse.create({ id, reply: {}, replyFollows }));
     setTimeout(() => {
-      write("part", "last");
-      write("inform", "");
+      for (const text of late) write("part", text);
+      if (isCut) events.end();
+      else write("inform", "");
     }, lagMs);
   };
   return serve({ subscribeMessages, ask });

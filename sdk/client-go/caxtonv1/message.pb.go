@@ -630,10 +630,13 @@ func (x *AskRequest) GetTimeoutMs() uint32 {
 }
 
 type AskResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Duplicate     bool                   `protobuf:"varint,2,opt,name=duplicate,proto3" json:"duplicate,omitempty"`
-	Reply         *Message               `protobuf:"bytes,3,opt,name=reply,proto3" json:"reply,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Id        string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Duplicate bool                   `protobuf:"varint,2,opt,name=duplicate,proto3" json:"duplicate,omitempty"`
+	Reply     *Message               `protobuf:"bytes,3,opt,name=reply,proto3" json:"reply,omitempty"`
+	// For an ask with a conversation_id: true if a subscription with replies_from, begun before the first attempt, is due to
+	// get this reply after its parts. Absent for ephemeral agents, for the repeat of an earlier ask, and in earlier releases.
+	ReplyFollows  *bool `protobuf:"varint,4,opt,name=reply_follows,json=replyFollows,proto3,oneof" json:"reply_follows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -687,6 +690,13 @@ func (x *AskResponse) GetReply() *Message {
 		return x.Reply
 	}
 	return nil
+}
+
+func (x *AskResponse) GetReplyFollows() bool {
+	if x != nil && x.ReplyFollows != nil {
+		return *x.ReplyFollows
+	}
+	return false
 }
 
 // A send or an ask in a batch.
@@ -1813,11 +1823,13 @@ const file_caxton_v1_message_proto_rawDesc = "" +
 	"AskRequest\x124\n" +
 	"\amessage\x18\x01 \x01(\v2\x1a.caxton.v1.OutgoingMessageR\amessage\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x02 \x01(\rR\ttimeoutMs\"e\n" +
+	"timeout_ms\x18\x02 \x01(\rR\ttimeoutMs\"\xa1\x01\n" +
 	"\vAskResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tduplicate\x18\x02 \x01(\bR\tduplicate\x12(\n" +
-	"\x05reply\x18\x03 \x01(\v2\x12.caxton.v1.MessageR\x05reply\"\xaf\x01\n" +
+	"\x05reply\x18\x03 \x01(\v2\x12.caxton.v1.MessageR\x05reply\x12(\n" +
+	"\rreply_follows\x18\x04 \x01(\bH\x00R\freplyFollows\x88\x01\x01B\x10\n" +
+	"\x0e_reply_follows\"\xaf\x01\n" +
 	"\vMessageCall\x12\x17\n" +
 	"\acall_id\x18\x01 \x01(\rR\x06callId\x124\n" +
 	"\amessage\x18\x02 \x01(\v2\x1a.caxton.v1.OutgoingMessageR\amessage\x12\x10\n" +
@@ -2022,6 +2034,7 @@ func file_caxton_v1_message_proto_init() {
 	file_caxton_v1_error_proto_init()
 	file_caxton_v1_http_message_proto_init()
 	file_caxton_v1_message_proto_msgTypes[1].OneofWrappers = []any{}
+	file_caxton_v1_message_proto_msgTypes[5].OneofWrappers = []any{}
 	file_caxton_v1_message_proto_msgTypes[7].OneofWrappers = []any{
 		(*MessageAnswer_Sent)(nil),
 		(*MessageAnswer_Replied)(nil),

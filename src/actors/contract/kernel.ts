@@ -94,6 +94,8 @@ export interface AskInput extends SendInput {
 export interface AskResult {
   readonly id: string;
   readonly duplicate: boolean;
+  /** True for a duplicate that this node may have caused itself, by repeating the ask. */
+  readonly isRepeatedByNode?: boolean;
   readonly reply: Message;
 }
 
@@ -565,6 +567,8 @@ export interface MessageOperations {
   subscribe(subscriber: MessageSubscriber, resumeToken?: string): () => void;
   /** Returns a token with which a subscription can later resume from the present end of the logs. */
   resumeToken(): string;
+  /** Whether the messages of the actor with this address are in the log, and so reach subscribers. */
+  isLogged(address: string): boolean;
 }
 
 /** Selects agents by their names. */

@@ -236,6 +236,11 @@ export class AgentRegistry {
     return this.modules.get(key);
   }
 
+  isDurable(name: string): boolean {
+    const agent = this.named(name);
+    return agent !== undefined && this.revision(agent.revision).manifest.durability === "durable";
+  }
+
   /** Returns the names of agents whose turns are not logged. */
   ephemeral(): string[] {
     return this.all()

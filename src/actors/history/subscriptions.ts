@@ -4,10 +4,11 @@
  *
  * Owns all subscribers and, for each partition, the number of the newest published frame.
  * 1. Frames are watched only while there is a subscriber.
- * 2. A subscriber gets each message of a partition once, in log order. If a crash leaves a gap between the frames, all
- *    live subscriptions end. The clients then subscribe again with their resume tokens.
+ * 2. A subscriber gets each message of a partition once, in log order. If a crash leaves a gap between the frames, or
+ *    before the first one, all live subscriptions end. The clients then subscribe again with their resume tokens.
  */
 import { asBuffer } from "../../base/bytes.ts";
+import type { Clock } from "../../base/clock.ts";
 import { CaxtonError, ensureError } from "../../base/errors.ts";
 import type { Log } from "../../storage/index.ts";
 import { catchUp } from "./catch-up.ts";
@@ -25,6 +26,11 @@ import type { FrameWatcher, PartitionFrames } from "../pool/calls/message-feed.t
  */
 const CATCHING_UP_MAX = 4;
 const RETRY_AFTER_MS = 1000;
+/**
+ * Time after which the first report of a partition is late. Its owner may then have missed the request to watch, and have
+ * handled messages that were sent after it. Must be less than the interval at which the request is repeated.
+ */
+const FIRST_REPORT_MS = 900;
 const GAP = "Messages were missed in a crash. Subscribe again with the newest resume token.";
 
 export interface SubscriptionPorts {
@@ -32,6 +38,7 @@ export interface SubscriptionPorts {
   readonly partitions: number;
   readonly incarnation: number;
   readonly marks: DeletionMarks;
+  readonly clock: Clock;
   /** Calls the watcher for the frames of all partitions, until the returned function is called. */
   watch(watcher: FrameWatcher): () => void;
   /**
@@ -53,6 +60,7 @@ export class Subscriptions implements FrameWatcher {
   private readonly frames = new Map<number, number>();
   /** The newest durable frames when the watch began. */
   private durableAtWatch: readonly number[] | undefined;
+  private watchedSinceMs = 0;
   private unwatch: (() => void) | undefined;
   /** Functions to call when `frames` has changed. */
   private waiting: (() => void)[] = [];
@@ -116,7 +124,7 @@ export class Subscriptions implements FrameWatcher {
 
   began(missed: PartitionFrames): void {
     for (const [partition, frame] of missed) {
-      const before = this.frames.get(partition) ?? frame;
+      const before = this.frames.get(partition) ?? this.startOf(partition, frame);
       if (frame < before) continue;
       if (frame > before) this.subscribers.close(new CaxtonError("NOT_READY", GAP));
       this.frames.set(partition, frame);
@@ -126,13 +134,19 @@ export class Subscriptions implements FrameWatcher {
 
   published(posted: CommittedMessages): void {
     const { partition, frame } = posted;
-    const before = this.frames.get(partition) ?? frame - 1;
+    const before = this.frames.get(partition) ?? this.startOf(partition, frame - 1);
     if (frame <= before) return;
     if (frame > before + 1) this.subscribers.close(new CaxtonError("NOT_READY", GAP));
     else this.publishFrame(posted);
     this.frames.set(partition, frame);
     this.wake();
     this.observeWhileWatched();
+  }
+
+  /** Returns the frame after which the subscribers need all of a partition, whose first report has missed those up to `missed`. */
+  private startOf(partition: number, missed: number): number {
+    const isLate = this.ports.clock.monotonicMs() - this.watchedSinceMs >= FIRST_REPORT_MS;
+    return isLate ? Math.min(missed, this.durableAtWatch?.[partition] ?? 0) : missed;
   }
 
   private publishFrame({ partition, frame, messages, bytes: posted }: CommittedMessages): void {
@@ -186,6 +200,7 @@ export class Subscriptions implements FrameWatcher {
     const isWatched = this.subscribers.size + this.catchingUp.size > 0;
     if (isWatched === (this.unwatch !== undefined)) return;
     this.frames.clear();
+    this.watchedSinceMs = this.ports.clock.monotonicMs();
     this.durableAtWatch = isWatched ? this.ports.durable() : undefined;
     this.unwatch?.();
     this.unwatch = isWatched ? this.ports.watch(this) : undefined;

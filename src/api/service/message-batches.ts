@@ -11,6 +11,7 @@ import type {
   BatchMessagesResponse,
   MessageAnswer,
   MessageCall,
+  OutgoingMessage,
 } from "../../gen/caxton/v1/message.ts";
 import type { CallOrigin } from "../audit/port.ts";
 import type { Caller } from "../auth/caller.ts";
@@ -111,17 +112,17 @@ class BatchedCall implements Passage, CallOrigin {
       input.waitsForMailbox = true;
       const { messages } = api.kernel;
       const result = call.ask ? messages.ask(input) : messages.send(input);
-      this.#await(resultOf<SendResult | AskResult>(input, result));
+      this.#await(resultOf<SendResult | AskResult>(input, result), call.message!);
     } catch (error) {
       this.#failed(error);
     }
   }
 
-  #await(result: Promise<SendResult | AskResult>): void {
-    result.then(this.#succeeded.bind(this), this.#failed.bind(this));
+  #await(result: Promise<SendResult | AskResult>, message: OutgoingMessage): void {
+    result.then(this.#succeeded.bind(this, message), this.#failed.bind(this));
   }
 
-  #succeeded(result: SendResult | AskResult): void {
+  #succeeded(message: OutgoingMessage, result: SendResult | AskResult): void {
     const { api } = this.#batch;
     if (!result.duplicate) api.metrics.messageAccepted();
     try {
@@ -133,7 +134,7 @@ class BatchedCall implements Passage, CallOrigin {
     this.#record.succeeded();
     this.#answer(
       "reply" in result
-        ? { $case: "replied", value: encodeAsked(result) }
+        ? { $case: "replied", value: encodeAsked(api, message, result) }
         : { $case: "sent", value: result },
     );
   }

@@ -72,7 +72,7 @@ async function ask(api: ApiContext, request: AskRequest, call: CallInfo): Promis
   const input = askInput(api, request, call);
   const asked = await resultOf(input, api.kernel.messages.ask(input));
   if (!asked.duplicate) api.metrics.messageAccepted();
-  return encodeAsked(asked);
+  return encodeAsked(api, request.message!, asked);
 }
 
 /** Explains the failure of a late retry whose id the partition does not have. */
@@ -85,8 +85,23 @@ export function resultOf<R>({ isLookup, id }: SendInput, result: Promise<R>): Pr
   });
 }
 
-export function encodeAsked({ id, duplicate, reply }: AskResult): AskResponse {
-  return { id, duplicate, reply: encodeMessage(reply) };
+export function encodeAsked(api: ApiContext, ask: OutgoingMessage, asked: AskResult): AskResponse {
+  const { id, duplicate, reply } = asked;
+  const response = { id, duplicate, reply: encodeMessage(reply) };
+  return replyFollows(api, ask, asked) ? { ...response, replyFollows: true } : response;
+}
+
+/** See `AskResponse.reply_follows`. A duplicate that a retry may have caused counts as new. */
+function replyFollows(api: ApiContext, ask: OutgoingMessage, asked: AskResult): boolean {
+  const { id, duplicate, isRepeatedByNode = false, reply } = asked;
+  return (
+    reply.conversationId === ask.conversationId &&
+    ask.conversationId !== "" &&
+    (!duplicate || isRepeatedByNode || ask.retryAgeMs !== undefined) &&
+    reply.inReplyTo === (ask.replyWith || id) &&
+    reply.sender === escapeAddress(ask.receiver) &&
+    api.kernel.messages.isLogged(reply.sender)
+  );
 }
 
 export function askInput(api: ApiContext, request: AskRequest, call: CallInfo): Draft<AskInput> {

@@ -13,14 +13,15 @@ from ._errors import CaxtonError, ClosedError
 from ._message_calls import SERVICE, single
 from ._messages import Content, Event, Reply, reply_of
 from ._transport import Scope
+from .v1.error_pb2 import ErrorDetail
 from .v1.message_pb2 import OutgoingMessage, SubscribeMessagesRequest, SubscribeMessagesResponse
 
 A = TypeVar("A", bound=Message)
 
 RESUME_TOKEN = "caxton-resume-token"
-# Seconds of silence after a reply at which it is taken to have no parts.
+# Seconds of silence after a reply at which it is taken to have no parts, if the events are not known to bring it.
 FIRST_PART = 1.0
-# The same for the rest, once there was a part. The events then bring the reply too, but lag after a failover.
+# Seconds of silence after which events that must bring the reply have failed. They lag after a failover.
 LAST_PARTS = 30.0
 
 
@@ -159,7 +160,9 @@ class Parts:
         self._events = Events(connection, request)
         self._scope = Scope(connection.scope)
         self._reply: Reply | None = None
-        self._has_parts = False
+        self._is_due = False
+        """True if the events must bring the reply."""
+        self._is_whole = False
 
     @property
     def reply(self) -> Reply:
@@ -177,15 +180,21 @@ class Parts:
             if event.message.in_reply_to != (self._message.reply_with or self._message.id):
                 continue
             if event.message.performative == "part":
-                self._has_parts = True
+                self._is_due = True
                 return Content(event.message)
+            self._is_whole = True
             break
         self._events.close()
         try:
-            self._reply = await self._outcome()
+            reply = await self._outcome()
         except ClosedError:
             if not self._scope.is_cancelled:
                 raise
+            return None
+        if self._is_due and not self._is_whole and not self._scope.is_cancelled:
+            text = f"The actor has replied, but parts are missing. Ask again with the id {reply.id} to get the reply."
+            raise CaxtonError("DATA_LOSS", ErrorDetail(code="DATA_LOSS", message=text), is_answer=False, is_sent=True)
+        self._reply = reply
         return None
 
     def close(self) -> None:
@@ -198,12 +207,14 @@ class Parts:
             answer = await connection.repeating(
                 lambda: single(connection, self._message, True, attempts, connection.metadata, scope), attempts, scope
             )
-            # The reply may overtake the last parts. It comes with the events too, unless the agent is ephemeral or the
-            # ask is a repeat. Only time in which the reader waits counts, so that a slow reader loses no part.
+            # The reply may overtake its parts. They are whole when the events have brought the reply too. Only time in
+            # which the reader waits counts, so that a slow reader loses no part.
+            if answer.replied.reply_follows:
+                self._is_due = True
             with suppress(ClosedError):
                 while True:
                     since = events.silent_since
-                    await self._connection.transport.sleep(LAST_PARTS if self._has_parts else FIRST_PART, events.scope)
+                    await self._connection.transport.sleep(LAST_PARTS if self._is_due else FIRST_PART, events.scope)
                     if since is not None and since == events.silent_since:
                         break
             return reply_of(answer)

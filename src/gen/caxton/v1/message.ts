@@ -273,7 +273,14 @@ export interface AskRequest {
 export interface AskResponse {
   id: string;
   duplicate: boolean;
-  reply: Message | undefined;
+  reply:
+    | Message
+    | undefined;
+  /**
+   * For an ask with a conversation_id: true if a subscription with replies_from, begun before the first attempt, is due to
+   * get this reply after its parts. Absent for ephemeral agents, for the repeat of an earlier ask, and in earlier releases.
+   */
+  replyFollows?: boolean | undefined;
 }
 
 /** A send or an ask in a batch. */
@@ -1255,7 +1262,7 @@ export const AskRequest: MessageFns<AskRequest> = {
 };
 
 function createBaseAskResponse(): AskResponse {
-  return { id: "", duplicate: false, reply: undefined };
+  return { id: "", duplicate: false, reply: undefined, replyFollows: undefined };
 }
 
 export const AskResponse: MessageFns<AskResponse> = {
@@ -1268,6 +1275,9 @@ export const AskResponse: MessageFns<AskResponse> = {
     }
     if (message.reply !== undefined) {
       Message.encode(message.reply, writer.uint32(26).fork()).join();
+    }
+    if (message.replyFollows !== undefined) {
+      writer.uint32(32).bool(message.replyFollows);
     }
     return writer;
   },
@@ -1309,6 +1319,14 @@ export const AskResponse: MessageFns<AskResponse> = {
             message.reply = Message.decode(reader, reader.uint32());
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.replyFollows = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1331,6 +1349,7 @@ export const AskResponse: MessageFns<AskResponse> = {
     message.reply = (object.reply !== undefined && object.reply !== null)
       ? Message.fromPartial(object.reply)
       : undefined;
+    message.replyFollows = object.replyFollows ?? undefined;
     return message;
   },
 };

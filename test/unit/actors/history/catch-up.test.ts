@@ -9,6 +9,7 @@ import type { MessageEvent, MessageSubscriber } from "../../../../src/actors/con
 import { FLAG_CLIENT } from "../../../../src/actors/message/envelope-codes.ts";
 import { encodeEnvelope } from "../../../../src/actors/message/envelope.ts";
 import type { PartitionFrames } from "../../../../src/actors/pool/calls/message-feed.ts";
+import { systemClock } from "../../../../src/base/clock.ts";
 import { FrameWriter } from "../../../../src/storage/frame-codec.ts";
 import type { Log, LogRecord } from "../../../../src/storage/index.ts";
 
@@ -26,7 +27,9 @@ class Partitions {
   readonly logs: LogRecord[][] = Array.from({ length: PARTITIONS }, () => []);
   /** The frames that the owners report when a watch begins. By default, the ends of the logs. */
   reported: PartitionFrames | undefined;
+  nowMs = 0;
   readonly subscriptions = new Subscriptions({
+    clock: { ...systemClock, monotonicMs: () => this.nowMs },
     log: {
       scan: (partition: number, from: number) => this.scan(partition, from),
       lastSequence: async (partition: number) => this.logs[partition]!.length,
@@ -131,6 +134,25 @@ test("a subscriber that resumes after any message gets each of the others once",
     }
   }
 });
+
+test.for(["began", "published"])(
+  "a subscription ends if an owner has committed frames before its late first report: %s",
+  (report) => {
+    const partitions = new Partitions();
+    partitions.reported = [];
+    partitions.commit(0, 10, ["before"]);
+    const live = partitions.subscribe();
+    partitions.nowMs += 1000;
+    partitions.commit(0, 20, ["whole"])();
+    expect(idsOf(live.seen)).toEqual(["whole"]);
+    partitions.commit(1, 30, ["missed"]);
+    const first =
+      report === "began"
+        ? () => partitions.subscriptions.began([[1, 1]])
+        : partitions.commit(1, 40, ["next"]);
+    expect(first).toThrow("Messages were missed");
+  },
+);
 
 test("a subscriber that resumes on a node that lags behind gets nothing twice", async () => {
   const partitions = new Partitions();

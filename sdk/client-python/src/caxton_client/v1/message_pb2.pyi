@@ -147,14 +147,16 @@ class AskRequest(_message.Message):
     def __init__(self, message: _Optional[_Union[OutgoingMessage, _Mapping]] = ..., timeout_ms: _Optional[int] = ...) -> None: ...
 
 class AskResponse(_message.Message):
-    __slots__ = ("id", "duplicate", "reply")
+    __slots__ = ("id", "duplicate", "reply", "reply_follows")
     ID_FIELD_NUMBER: _ClassVar[int]
     DUPLICATE_FIELD_NUMBER: _ClassVar[int]
     REPLY_FIELD_NUMBER: _ClassVar[int]
+    REPLY_FOLLOWS_FIELD_NUMBER: _ClassVar[int]
     id: str
     duplicate: bool
     reply: Message
-    def __init__(self, id: _Optional[str] = ..., duplicate: bool = ..., reply: _Optional[_Union[Message, _Mapping]] = ...) -> None: ...
+    reply_follows: bool
+    def __init__(self, id: _Optional[str] = ..., duplicate: bool = ..., reply: _Optional[_Union[Message, _Mapping]] = ..., reply_follows: bool = ...) -> None: ...
 
 class MessageCall(_message.Message):
     __slots__ = ("call_id", "message", "ask", "timeout_ms", "traceparent")

@@ -1,10 +1,12 @@
 package caxton.client;
 
 import caxton.v1.AskResponse;
+import caxton.v1.ErrorDetail;
 import caxton.v1.Message;
 import caxton.v1.OutgoingMessage;
 import caxton.v1.SubscribeMessagesRequest;
 import caxton.v1.SubscribeMessagesResponse;
+import io.grpc.Status;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.UUID;
@@ -13,10 +15,10 @@ import java.util.function.Consumer;
 
 /** Asks, with and without the parts of the reply. */
 final class Asks {
-  /** Time to wait for a first part after the reply itself. */
+  /** Time to wait for a first part after a reply that the events are not known to bring. */
   private static final Duration FIRST_PART_WAIT = Duration.ofSeconds(1);
 
-  /** Time to wait for a further part. The events then bring the reply too, but may lag. */
+  /** Time without a part after which events that must bring the reply have failed. */
   private static final Duration LAST_PARTS_WAIT = Duration.ofSeconds(30);
 
   /** Time after which the reader of the parts checks whether the reply has come. */
@@ -27,14 +29,11 @@ final class Asks {
   private Asks() {}
 
   static CompletableFuture<Reply> ask(MessageCalls calls, Call call, OutgoingMessage message) {
-    return calls.make(
-        call,
-        message,
-        true,
-        answer -> {
-          AskResponse got = answer.getReplied();
-          return new Reply(got.getId(), got.getDuplicate(), got.getReply());
-        });
+    return calls.make(call, message, true, answer -> replyOf(answer.getReplied()));
+  }
+
+  private static Reply replyOf(AskResponse got) {
+    return new Reply(got.getId(), got.getDuplicate(), got.getReply());
   }
 
   /** Subscribes to the parts, asks, and passes the parts on until the reply is complete. */
@@ -57,44 +56,61 @@ final class Asks {
             .build();
     Call call = new Call(connection, timeout, true);
     try (Subscription events = new Subscription(connection, filter, timeout)) {
-      CompletableFuture<Reply> reply =
-          ask(calls, call, question.toBuilder().setId(id).setConversationId(conversation).build());
+      OutgoingMessage message =
+          question.toBuilder().setId(id).setConversationId(conversation).build();
+      CompletableFuture<AskResponse> reply =
+          calls.make(call, message, true, answer -> answer.getReplied());
       try {
         String answered = question.getReplyWith().isEmpty() ? id : question.getReplyWith();
-        passParts(events, answered, reply, onPart);
-        return Futures.await(reply);
+        if (!passParts(events, answered, reply, onPart)) {
+          throw partsMissing(id);
+        }
+        return replyOf(Futures.await(reply));
       } finally {
         reply.cancel(true);
       }
     }
   }
 
-  /** Passes on the parts whose inReplyTo is {@code answered}. */
-  private static void passParts(
-      Subscription events, String answered, CompletableFuture<?> reply, Consumer<Content> onPart) {
+  private static CaxtonException partsMissing(String id) {
+    String text =
+        "The actor has replied, but parts are missing. Ask again with the id %s to get the reply.";
+    ErrorDetail detail =
+        ErrorDetail.newBuilder().setCode("DATA_LOSS").setMessage(text.formatted(id)).build();
+    return new CaxtonException(detail, Status.DATA_LOSS, false, true);
+  }
+
+  /** Passes on the parts whose inReplyTo is {@code answered}. Returns false if some are missing. */
+  private static boolean passParts(
+      Subscription events,
+      String answered,
+      CompletableFuture<AskResponse> reply,
+      Consumer<Content> onPart) {
     reply.whenComplete(
         (value, failure) -> {
           if (failure != null) {
             events.close();
           }
         });
-    // The reply may overtake the last parts. It comes with the events too, unless the agent is
-    // ephemeral.
-    Duration wait = FIRST_PART_WAIT;
+    // The reply may overtake its parts. They are whole when the events have brought the reply too.
+    boolean hasParts = false;
     while (!events.hasEnded()) {
       boolean hasReply = reply.isDone();
+      boolean isDue = hasParts || (hasReply && Futures.await(reply).getReplyFollows());
+      Duration wait = isDue ? LAST_PARTS_WAIT : FIRST_PART_WAIT;
       Optional<Message> next =
           events.poll(hasReply ? wait : REPLY_CHECK).map(SubscribeMessagesResponse::getMessage);
       if (next.isEmpty() && hasReply) {
-        return;
+        break;
       }
       if (next.isPresent() && next.get().getInReplyTo().equals(answered)) {
         if (!next.get().getPerformative().equals(PART)) {
-          return;
+          return true;
         }
         onPart.accept(Content.of(next.get()));
-        wait = LAST_PARTS_WAIT;
+        hasParts = true;
       }
     }
+    return !Futures.await(reply).getReplyFollows() && !hasParts;
   }
 }

@@ -1,0 +1,14 @@
+/** A quick test for the mutant. test/clients has the whole behaviour, for all libraries. */
+import { expect, onTestFinished, test } from "vitest";
+import { connect } from "../../sdk/client-ts/index.ts";
+import { laggingNode } from "../clients/refusing-node.ts";
+
+test("an ask waits for parts that all lag behind the reply, and fails if they break off", async () => {
+  const lag = { early: [], late: ["only"], lagMs: 1500, replyFollows: true, isCut: true } as const;
+  const caxton = connect({ endpoint: await laggingNode("late", lag) });
+  onTestFinished(() => caxton.close());
+  const parts: string[] = [];
+  const asked = caxton.ask("default/a", "", { id: "late", onPart: ({ text }) => parts.push(text) });
+  await expect(asked).rejects.toMatchObject({ code: "DATA_LOSS" });
+  expect(parts).toEqual(["only"]);
+});
