@@ -30,7 +30,7 @@ export function checkWaiting(
   const subject = `Messages that waited in the streams of NATS (up to ${count})`;
   if (options.dropWaiting === true) return `${subject} are left out`;
   if (options.to === "jetstream")
-    return `${subject} wait there again, as they were since ${isoTime(begunMs)}`;
+    return `${subject} wait there again. Their copy last changed at ${isoTime(begunMs)}`;
   if (options.dryRun === true) return `${subject} need --to jetstream`;
   throw invalidConfig({
     at: "--to",

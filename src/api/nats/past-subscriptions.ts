@@ -21,8 +21,11 @@ export class PastSubscriptions {
     keptFromMs: number,
   ): void {
     for (const { agent, subscribe } of agents) {
-      for (const pattern of subscribe)
-        this.#seen.set(`${agent} ${pattern}`, { agent, pattern, seenMs: nowMs });
+      for (const pattern of subscribe) {
+        const key = `${agent} ${pattern}`;
+        const seenMs = Math.max(nowMs, this.#seen.get(key)?.seenMs ?? 0);
+        this.#seen.set(key, { agent, pattern, seenMs });
+      }
     }
     for (const [key, { seenMs }] of this.#seen) if (seenMs < keptFromMs) this.#seen.delete(key);
   }

@@ -57,6 +57,8 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
   private readonly inFlight = new Map<number, JsMsg>();
   private inFlightBytes = 0;
   private isActive = false;
+  /** Sequence number of the first message that the JetStream consumer has not delivered. */
+  private next = Infinity;
   /** Name of the JetStream consumer. Undefined while it is replaced. */
   private consumer: string | undefined;
   /** Messages in flight that an agent could not accept. */
@@ -75,10 +77,8 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
       for (const message of this.inFlight.values()) message.working();
     };
     const checkSpace = (): Promise<void> => {
-      if (!this.isActive || this.waiting.size === 0) return ports.overflow.check(undefined);
-      const oldest = minOf(this.inFlight.keys());
-      const stoppedAt = this.isFull() ? this.progress.readUpTo : undefined;
-      return ports.overflow.check({ oldest, stoppedAt }).catch(rethrow);
+      const oldest = this.isActive ? minOf(this.inFlight.keys()) : Infinity;
+      return ports.overflow.check(oldest, this.isActive && this.waiting.size > 0).catch(rethrow);
     };
     this.endTasks = [
       ports.tasks.every("checking the space in the topic stream", SAVE_EVERY_MS, checkSpace),
@@ -114,6 +114,13 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
   protected override take(message: JsMsg): number {
     const { seq } = message;
     const isNew = !this.inFlight.has(seq);
+    const from = Math.max(this.next, this.progress.readUpTo + 1);
+    if (seq > from) {
+      void this.ports.tasks.run("checking a gap in the topic stream", () =>
+        this.ports.overflow.skipped(from, seq - 1).catch(rethrow),
+      );
+    }
+    this.next = Math.max(this.next, seq + 1);
     const served = this.progress.read(seq, message.time.getTime());
     if (isNew && served === undefined) {
       message.ack();
@@ -145,12 +152,13 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
     const { consumers, streams } = this.ports.jsm;
     const { streamName: stream } = this;
     this.consumer = undefined;
-    const found = await findConsumers(this.ports.jsm, await streams.info(stream));
-    const floors = found.map((info) => (info === undefined ? -1 : floorOf(info)));
+    const info = await streams.info(stream);
+    const found = await findConsumers(this.ports.jsm, info);
+    const floors = found.map((each) => (each === undefined ? -1 : floorOf(each)));
     const old = floors[1]! > floors[0]! ? 1 : 0;
     const name = CONSUMERS[1 - old]!;
     const floor = Math.max(0, floors[old]!);
-    for (const info of found) this.progress.merge(info?.config.metadata, floor);
+    for (const each of found) this.progress.merge(each?.config.metadata, floor);
     if (found[1 - old] !== undefined) await consumers.delete(stream, name);
     const config = configOf(name, floor, this.progress);
     try {
@@ -162,6 +170,8 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
     }
     if (found[old] !== undefined) await consumers.delete(stream, CONSUMERS[old]);
     this.consumer = name;
+    // Without an old consumer, nothing says which of the deleted messages were read.
+    this.next = found[old] === undefined ? Math.max(1, info.state.first_seq) : floor + 1;
     return name;
   }
 

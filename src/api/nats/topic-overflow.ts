@@ -13,12 +13,6 @@ const CHECKS_AHEAD = 3;
 /** Share of the waiting messages that may become dead letters after one check. */
 const ABANDONED_SHARE = 0.25;
 
-export interface Backlog {
-  readonly oldest: number;
-  /** The newest message that was read, if reading has stopped at its limit. */
-  readonly stoppedAt: number | undefined;
-}
-
 export class TopicOverflow {
   readonly #ports: { readonly jsm: JetStreamManager; readonly log: Logger };
   readonly #stream: string;
@@ -43,32 +37,38 @@ export class TopicOverflow {
     this.#refusing.delete(agent);
   }
 
-  /** Called every second. `waiting` is undefined if no message waits. */
-  async check(waiting: Backlog | undefined): Promise<void> {
+  /** Called every second, with the oldest message that is not settled. `isWaiting` says that an agent has refused one. */
+  async check(oldest: number, isWaiting: boolean): Promise<void> {
     const previous = this.#previous;
     this.#previous = undefined;
-    if (waiting === undefined) return;
+    // Abandoned messages don't wait, so the decision must be checked until they are settled.
+    if (!isWaiting && oldest > this.#abandoned.upTo) return;
     const { jsm, log } = this.#ports;
-    const { oldest, stoppedAt = Infinity } = waiting;
     const info = await jsm.streams.info(this.#stream);
-    const { first_seq: first, last_seq: last } = (this.#previous = info.state);
-    if (first > stoppedAt + 1 && first !== previous?.first_seq)
-      log.error({ from: stoppedAt + 1, to: first - 1 }, "lost topic messages: the stream was full");
+    const { last_seq: last } = (this.#previous = info.state);
     const isEndangered = previous !== undefined && isSoonDeleted(oldest, info, previous);
     const upTo = isEndangered ? oldest + Math.floor((last - oldest) * ABANDONED_SHARE) : 0;
     const beforeMs = Date.now() - (info.config.max_age / 1e6) * AGE_SHARE;
     this.#abandoned = { agents: new Set(this.#refusing), upTo, beforeMs };
     if (isEndangered) log.warn({ upTo }, "topic messages waited too long");
   }
+
+  /** Called when reading has skipped messages. Erasures leave gaps too, but not at the stream's beginning. */
+  async skipped(from: number, to: number): Promise<void> {
+    const { jsm, log } = this.#ports;
+    if ((await jsm.streams.info(this.#stream)).state.first_seq > to)
+      log.error({ from, to }, "lost topic messages: the stream deleted them before they were read");
+  }
 }
 
+/** The stream tells only its whole size, not that of the settled messages before `seq`, which it deletes first. */
 function isSoonDeleted(seq: number, { state, config }: StreamInfo, previous: StreamState): boolean {
-  const { first_seq: first, last_seq: last, bytes, messages } = state;
-  const added = last - previous.last_seq;
-  if (added === 0) return false;
-  // The stream tells only its whole size. If the new messages are larger than the settled ones, the second test notices it.
-  const expectedBytes = ((last - seq + 1 + CHECKS_AHEAD * added) * bytes) / messages;
-  const isFull = bytes >= config.max_bytes * FULL_SHARE;
-  const isNear = first + CHECKS_AHEAD * (first - previous.first_seq) >= seq;
-  return expectedBytes >= config.max_bytes * FULL_SHARE || (isFull && isNear);
+  if (state.last_seq === previous.last_seq) return false;
+  const comingBytes = CHECKS_AHEAD * Math.max(0, state.bytes - previous.bytes);
+  if (state.bytes + comingBytes < config.max_bytes * FULL_SHARE) return false;
+  const settled = seq - state.first_seq;
+  const deleted = state.first_seq - previous.first_seq;
+  return (
+    settled <= CHECKS_AHEAD * deleted || (settled * state.bytes) / state.messages <= comingBytes
+  );
 }
