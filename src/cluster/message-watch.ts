@@ -2,7 +2,8 @@
  * Lets each node watch the messages that are committed on the other nodes, for its subscribers.
  *
  * A node repeats its request to watch every second, so that nodes that come later get it too. A node that is watched
- * stops sending when the request was not repeated for a while.
+ * stops sending when the request was not repeated for a while. It answers each request with the numbers of its newest frames, so
+ * that a lost report is noticed on a quiet partition too. The answer follows the reports of those frames on their way.
  */
 import type { FrameWatcher, PartitionHost } from "../actors/index.ts";
 import type { Clock } from "../base/clock.ts";
@@ -15,10 +16,8 @@ const EXPIRED_MS = 3500;
 
 /** Another node that watches this one. */
 interface RemoteWatcher {
-  /** Number of the request. A node that starts to watch again has another one. */
-  readonly request: number;
   readonly unwatch: () => void;
-  untilMs: number;
+  readonly untilMs: number;
 }
 
 export interface MessageWatchPorts {
@@ -41,6 +40,7 @@ export class MessageWatch {
   /** Watches the messages on all other nodes. The kernel has at most one watcher at a time. */
   watch(watcher: FrameWatcher): () => void {
     this.own = watcher;
+    // Nodes of earlier releases say which frames were missed only for a new number.
     const request = this.ports.newRequest();
     const repeat = (): void => {
       if (this.own !== watcher) return;
@@ -56,7 +56,7 @@ export class MessageWatch {
   received(from: string, message: Extract<NodeMessage, { kind: `watch${string}` }>): void {
     switch (message.kind) {
       case "watch":
-        this.requested(from, message.request);
+        this.requested(from);
         return;
       case "watch-began":
         this.own?.began(message.missed);
@@ -66,15 +66,9 @@ export class MessageWatch {
     }
   }
 
-  private requested(from: string, request: number): void {
+  private requested(from: string): void {
     const { host, clock, post } = this.ports;
     const untilMs = clock.monotonicMs() + EXPIRED_MS;
-    const before = this.remote.get(from);
-    if (before?.request === request) {
-      before.untilMs = untilMs;
-      return;
-    }
-    before?.unwatch();
     const unwatch = host.watchMessages({
       began: (missed) => {
         post(from, { kind: "watch-began", missed });
@@ -83,7 +77,9 @@ export class MessageWatch {
         post(from, { kind: "watch-published", frame });
       },
     });
-    this.remote.set(from, { request, unwatch, untilMs });
+    // Only now, because the workers stop posting their frames when nobody watches.
+    this.remote.get(from)?.unwatch();
+    this.remote.set(from, { unwatch, untilMs });
   }
 
   /** Ends watches that were not repeated. Called regularly. */
