@@ -189,6 +189,7 @@ export class LocalKernel implements RunningKernel {
       incarnation: positionIdentityOf(this.#data.identity),
       clock: systemClock,
       durable: () => cluster.durable(partitions),
+      durableAsOfNow: () => cluster.durableAsOfNow?.(),
       watch: (watcher) => {
         const ends = [feed.watch(watcher), cluster.watchMessages(watcher)];
         return () => ends.forEach((end) => end());

@@ -272,6 +272,7 @@ export class ClusterNode implements Cluster {
 
   readonly watchMessages: Cluster["watchMessages"] = (watcher) => this.#messages.watch(watcher);
   readonly durable: Cluster["durable"] = (count) => this.#members.durable(count);
+  readonly durableAsOfNow = this.#members.durableAsOfNow.bind(this.#members);
   readonly clocksAheadMs: Cluster["clocksAheadMs"] = () => this.#members.clocksAheadMs();
   readonly release: Cluster["release"] = (partition) => this.#takeovers.release(partition);
   readonly evidence: Cluster["evidence"] = (partition) => this.#takeovers.evidence(partition);

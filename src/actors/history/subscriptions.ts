@@ -46,6 +46,8 @@ export interface SubscriptionPorts {
    * outdated. Undefined if some are not known.
    */
   durable(): readonly number[] | undefined;
+  /** See `Cluster.durableAsOfNow`. */
+  durableAsOfNow(): ((partition: number) => number | undefined) | undefined;
 }
 
 export class Subscriptions implements FrameWatcher {
@@ -60,6 +62,8 @@ export class Subscriptions implements FrameWatcher {
   private readonly frames = new Map<number, number>();
   /** The newest durable frames when the watch began. */
   private durableAtWatch: readonly number[] | undefined;
+  /** Stands in for `durableAtWatch` if some frames were not known then. */
+  private durableAsOfWatch: ReturnType<SubscriptionPorts["durableAsOfNow"]>;
   private watchedSinceMs = 0;
   private unwatch: (() => void) | undefined;
   /** Functions to call when `frames` has changed. */
@@ -143,10 +147,15 @@ export class Subscriptions implements FrameWatcher {
     this.observeWhileWatched();
   }
 
-  /** Returns the frame after which the subscribers need all of a partition, whose first report has missed those up to `missed`. */
+  /**
+   * Returns the last frame of a partition that the subscribers don't need. Its first report skips the frames up to `missed`.
+   * If that report is late, they need all frames since the watch began.
+   */
   private startOf(partition: number, missed: number): number {
     const isLate = this.ports.clock.monotonicMs() - this.watchedSinceMs >= FIRST_REPORT_MS;
-    return isLate ? Math.min(missed, this.durableAtWatch?.[partition] ?? 0) : missed;
+    const atWatch = this.durableAtWatch?.[partition] ?? this.durableAsOfWatch?.(partition);
+    // An owner tells the cluster at once that it has opened a partition. Without that, it has only just done so.
+    return isLate ? Math.min(missed, atWatch ?? missed) : missed;
   }
 
   private publishFrame({ partition, frame, messages, bytes: posted }: CommittedMessages): void {
@@ -202,6 +211,8 @@ export class Subscriptions implements FrameWatcher {
     this.frames.clear();
     this.watchedSinceMs = this.ports.clock.monotonicMs();
     this.durableAtWatch = isWatched ? this.ports.durable() : undefined;
+    this.durableAsOfWatch =
+      isWatched && !this.durableAtWatch ? this.ports.durableAsOfNow() : undefined;
     this.unwatch?.();
     this.unwatch = isWatched ? this.ports.watch(this) : undefined;
   }

@@ -118,6 +118,11 @@ export interface Cluster {
    * Undefined if one is not known at all.
    */
   durable(count: number): number[] | undefined;
+  /**
+   * Stands in for `durable` while that is undefined. The function returns the frame that is known now or, for a partition
+   * that no owner has reported yet, the first one that is reported later.
+   */
+  durableAsOfNow?(): (partition: number) => number | undefined;
   /** Returns how far the wall clock of each known node is ahead of the clock of this node. */
   clocksAheadMs(): readonly number[];
   /** Returns the partitions to which calls through this node fail. */

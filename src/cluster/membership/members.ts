@@ -82,6 +82,7 @@ export class Members {
   private readonly members = new Map<string, Member>();
   /** By partition: the newest frame that an owner has reported. It stays while the partition moves. */
   private readonly newestFrames = new Map<number, number>();
+  private readonly firstFrames = new Map<number, number>();
 
   private stall = { durationMs: 0, atMs: -Infinity };
 
@@ -94,6 +95,7 @@ export class Members {
   /** Takes a report. Returns the previous one of the same node. `wallMs` is the time of this node's wall clock. */
   heard(report: NodeReport, nowMs: number, wallMs: number): NodeReport | undefined {
     for (const [partition, frame] of report.open) {
+      if (!this.firstFrames.has(partition)) this.firstFrames.set(partition, frame);
       this.newestFrames.set(partition, Math.max(frame, this.newestFrames.get(partition) ?? 0));
     }
     const before = this.members.get(report.id);
@@ -166,6 +168,12 @@ export class Members {
       this.newestFrames.get(partition),
     );
     return frames.every((frame) => frame !== undefined) ? frames : undefined;
+  }
+
+  /** See `Cluster.durableAsOfNow`. */
+  durableAsOfNow(): (partition: number) => number | undefined {
+    const known = new Map(this.newestFrames);
+    return (partition) => known.get(partition) ?? this.firstFrames.get(partition);
   }
 
   /** Returns the number of the newest durable frame that an owner of the partition has reported. */

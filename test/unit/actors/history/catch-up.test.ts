@@ -10,6 +10,7 @@ import { FLAG_CLIENT } from "../../../../src/actors/message/envelope-codes.ts";
 import { encodeEnvelope } from "../../../../src/actors/message/envelope.ts";
 import type { PartitionFrames } from "../../../../src/actors/pool/calls/message-feed.ts";
 import { systemClock } from "../../../../src/base/clock.ts";
+import { Members, type NodeReport } from "../../../../src/cluster/membership/members.ts";
 import { FrameWriter } from "../../../../src/storage/frame-codec.ts";
 import type { Log, LogRecord } from "../../../../src/storage/index.ts";
 
@@ -28,6 +29,8 @@ class Partitions {
   /** The frames that the owners report when a watch begins. By default, the ends of the logs. */
   reported: PartitionFrames | undefined;
   nowMs = 0;
+  /** Set if some partitions have no owner when a watch begins. */
+  members: Members | undefined;
   readonly subscriptions = new Subscriptions({
     clock: { ...systemClock, monotonicMs: () => this.nowMs },
     log: {
@@ -37,7 +40,8 @@ class Partitions {
     partitions: PARTITIONS,
     incarnation: 7,
     marks: new DeletionMarks({ records: recordsInMemory() }),
-    durable: () => this.logs.map((log) => log.length),
+    durable: () => (this.members ? undefined : this.logs.map((log) => log.length)),
+    durableAsOfNow: () => this.members?.durableAsOfNow(),
     watch: (watcher) => {
       watcher.began(
         this.reported ?? this.logs.map((log, partition) => [partition, log.length] as const),
@@ -153,6 +157,28 @@ test.for(["began", "published"])(
     expect(first).toThrow("Messages were missed");
   },
 );
+
+test("a subscription that began before a partition had an owner ends only after a gap", () => {
+  const lateReport = (partition: number, missed: number) => () => {
+    const partitions = new Partitions();
+    const members = (partitions.members = new Members());
+    const hear = (...open: number[][]) =>
+      members.heard({ id: "a", processId: 1, open } as unknown as NodeReport, 0, 0);
+    partitions.reported = [];
+    hear([0, 3]);
+    hear([0, 5]);
+    partitions.subscribe();
+    partitions.nowMs += 1000;
+    hear([0, 6], [1, 8]);
+    hear([1, 9]);
+    partitions.subscriptions.began([[partition, missed]]);
+  };
+  expect(lateReport(0, 5)).not.toThrow();
+  expect(lateReport(0, 6)).toThrow("Messages were missed");
+  expect(lateReport(1, 8)).not.toThrow();
+  expect(lateReport(1, 9)).toThrow("Messages were missed");
+  expect(lateReport(2, 4)).not.toThrow();
+});
 
 test("a subscriber that resumes on a node that lags behind gets nothing twice", async () => {
   const partitions = new Partitions();
