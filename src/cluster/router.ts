@@ -107,14 +107,14 @@ export class Router implements PartitionCalls {
     const id = input.id ?? randomUUID();
     const timeoutMs = input.timeoutMs ?? ASK_TIMEOUT_DEFAULT_MS;
     const partition = this.partitionOf(input);
-    let attempts = 0;
-    const asked = await this.call("ask", partition, timeoutMs, (leftMs) => {
-      attempts++;
+    const repeat = { mayHaveEffect: false };
+    const asked = await this.call("ask", partition, timeoutMs, (leftMs, mayHaveEffect) => {
+      repeat.mayHaveEffect = mayHaveEffect;
       const version = this.ports.placement.version;
       return { partition, version, input: { ...input, id, timeoutMs: leftMs } };
     });
     if (input.id === undefined) return { ...asked, duplicate: false };
-    return asked.duplicate && attempts > 1 ? { ...asked, isRepeatedByNode: true } : asked;
+    return asked.duplicate && repeat.mayHaveEffect ? { ...asked, isRepeatedByNode: true } : asked;
   }
 
   async query<T>(query: PartitionQuery): Promise<T> {
@@ -153,12 +153,12 @@ export class Router implements PartitionCalls {
     return partitionOfReceiver(receiver, this.ports.partitions);
   }
 
-  /** Calls the owner of a partition. `build` returns the request, given the time that is left for it. */
+  /** Calls the owner of a partition. `build` gets the time that is left, and whether an earlier attempt had an owner. */
   private async call<K extends PartitionRequestKind>(
     kind: K,
     partition: number,
     timeoutMs: number,
-    build: (leftMs: number) => NodeRequests[K]["request"],
+    build: (leftMs: number, mayHaveEffect: boolean) => NodeRequests[K]["request"],
   ): Promise<NodeRequests[K]["answer"]> {
     const { clock } = this.ports;
     const endMs = clock.monotonicMs() + timeoutMs;
@@ -171,7 +171,8 @@ export class Router implements PartitionCalls {
       const flight = isMessage ? this.order.sent(partition, owner) : undefined;
       const leftMs = Math.max(1, Math.ceil(endMs - clock.monotonicMs()));
       try {
-        const answer = await this.callOnce(kind, partition, owner, leftMs, build(leftMs));
+        const request = build(leftMs, mayHaveEffect);
+        const answer = await this.callOnce(kind, partition, owner, leftMs, request);
         this.order.succeeded(partition);
         return answer;
       } catch (error) {

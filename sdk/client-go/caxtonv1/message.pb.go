@@ -635,7 +635,9 @@ type AskResponse struct {
 	Duplicate bool                   `protobuf:"varint,2,opt,name=duplicate,proto3" json:"duplicate,omitempty"`
 	Reply     *Message               `protobuf:"bytes,3,opt,name=reply,proto3" json:"reply,omitempty"`
 	// For an ask with a conversation_id: true if a subscription with replies_from, begun before the first attempt, is due to
-	// get this reply after its parts. Absent for ephemeral agents, for the repeat of an earlier ask, and in earlier releases.
+	// get this reply after its parts. Absent for ephemeral agents and in earlier releases. Absent for a duplicate, unless an
+	// attempt with an unknown outcome came before, by the node or by the client (retry_age_ms). If an earlier ask with this id
+	// had its reply before the subscription began, that reply does not follow, although this is true.
 	ReplyFollows  *bool `protobuf:"varint,4,opt,name=reply_follows,json=replyFollows,proto3,oneof" json:"reply_follows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

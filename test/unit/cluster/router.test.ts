@@ -39,6 +39,28 @@ test("messages wait for those in flight to the previous owner, and follow their 
   expect(sent).toEqual(["1 to old", "2 to old", "1 to new", "2 to new", "3 to new"]);
 });
 
+test.for([
+  [undefined, undefined],
+  ["old", true],
+] as const)(
+  "an ask counts as repeated only after an attempt that had an owner: %s",
+  async ([owner, isRepeated]) => {
+    const table: { partitions: { owner: string | undefined }[] } = { partitions: [{ owner }] };
+    const request = (to: string) =>
+      to === "old" ? Promise.reject(unavailable(0)) : Promise.resolve({ duplicate: true });
+    const router = new Router({
+      ...{ self: "entrance", partitions: 1, transport: { request }, placement: { table } },
+      ...{ clock: systemClock, random: new SeededRandom(1), isAlive: () => true },
+      scheduler: { after: (_ms: number, run: () => void) => setImmediate(run) },
+      forwarded: () => undefined,
+    } as unknown as RouterPorts);
+    const asked = router.ask(message("again"));
+    await microtasks();
+    table.partitions[0]!.owner = "new";
+    expect((await asked).isRepeatedByNode).toBe(isRepeated);
+  },
+);
+
 test("a new owner takes no message before an earlier one that waits for the placement", async () => {
   const read = Promise.withResolvers<undefined>();
   const placement = {

@@ -278,7 +278,9 @@ export interface AskResponse {
     | undefined;
   /**
    * For an ask with a conversation_id: true if a subscription with replies_from, begun before the first attempt, is due to
-   * get this reply after its parts. Absent for ephemeral agents, for the repeat of an earlier ask, and in earlier releases.
+   * get this reply after its parts. Absent for ephemeral agents and in earlier releases. Absent for a duplicate, unless an
+   * attempt with an unknown outcome came before, by the node or by the client (retry_age_ms). If an earlier ask with this id
+   * had its reply before the subscription began, that reply does not follow, although this is true.
    */
   replyFollows?: boolean | undefined;
 }
