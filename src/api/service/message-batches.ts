@@ -11,7 +11,6 @@ import type {
   BatchMessagesResponse,
   MessageAnswer,
   MessageCall,
-  OutgoingMessage,
 } from "../../gen/caxton/v1/message.ts";
 import type { CallOrigin } from "../audit/port.ts";
 import type { Caller } from "../auth/caller.ts";
@@ -20,7 +19,14 @@ import { type Access, isRefusal, type Passage } from "../pipeline.ts";
 import { type ApiContext, type IncomingCall, RequestRecord } from "../request.ts";
 import { sendingTo } from "./access-rules.ts";
 import { encodeFailure } from "./encode-failure.ts";
-import { askInput, encodeAsked, resultOf, sendInput } from "./message-service.ts";
+import {
+  askInput,
+  type ConversationAsk,
+  conversationAskOf,
+  encodeAsked,
+  resultOf,
+  sendInput,
+} from "./message-service.ts";
 
 /** The request or the stream that carries calls. */
 export interface Batch {
@@ -63,6 +69,7 @@ class BatchedCall implements Passage, CallOrigin {
   readonly #callId: number;
   readonly #tag: number;
   readonly #record: RequestRecord;
+  #ask: ConversationAsk | undefined;
 
   constructor(batch: Batch, call: MessageCall, tag: number) {
     this.access = sendingTo(call.message?.receiver ?? "");
@@ -112,17 +119,18 @@ class BatchedCall implements Passage, CallOrigin {
       input.waitsForMailbox = true;
       const { messages } = api.kernel;
       const result = call.ask ? messages.ask(input) : messages.send(input);
-      this.#await(resultOf<SendResult | AskResult>(input, result), call.message!);
+      this.#await(resultOf<SendResult | AskResult>(input, result));
+      if (call.ask) this.#ask = conversationAskOf(call.message!);
     } catch (error) {
       this.#failed(error);
     }
   }
 
-  #await(result: Promise<SendResult | AskResult>, message: OutgoingMessage): void {
-    result.then(this.#succeeded.bind(this, message), this.#failed.bind(this));
+  #await(result: Promise<SendResult | AskResult>): void {
+    result.then(this.#succeeded.bind(this), this.#failed.bind(this));
   }
 
-  #succeeded(message: OutgoingMessage, result: SendResult | AskResult): void {
+  #succeeded(result: SendResult | AskResult): void {
     const { api } = this.#batch;
     if (!result.duplicate) api.metrics.messageAccepted();
     try {
@@ -134,7 +142,7 @@ class BatchedCall implements Passage, CallOrigin {
     this.#record.succeeded();
     this.#answer(
       "reply" in result
-        ? { $case: "replied", value: encodeAsked(api, message, result) }
+        ? { $case: "replied", value: encodeAsked(api, this.#ask, result) }
         : { $case: "sent", value: result },
     );
   }

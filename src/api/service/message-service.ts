@@ -72,7 +72,7 @@ async function ask(api: ApiContext, request: AskRequest, call: CallInfo): Promis
   const input = askInput(api, request, call);
   const asked = await resultOf(input, api.kernel.messages.ask(input));
   if (!asked.duplicate) api.metrics.messageAccepted();
-  return encodeAsked(api, request.message!, asked);
+  return encodeAsked(api, conversationAskOf(request.message!), asked);
 }
 
 /** Explains the failure of a late retry whose id the partition does not have. */
@@ -85,18 +85,33 @@ export function resultOf<R>({ isLookup, id }: SendInput, result: Promise<R>): Pr
   });
 }
 
-export function encodeAsked(api: ApiContext, ask: OutgoingMessage, asked: AskResult): AskResponse {
+/** The fields of an ask that tell whether a subscription to its conversation gets the reply. */
+export type ConversationAsk = Pick<
+  OutgoingMessage,
+  "conversationId" | "receiver" | "replyWith" | "retryAgeMs"
+>;
+
+/** Returns a copy, so that the content need not be kept until the reply. Undefined without a conversation id. */
+export function conversationAskOf(ask: OutgoingMessage): ConversationAsk | undefined {
+  const { conversationId, receiver, replyWith, retryAgeMs } = ask;
+  return conversationId === "" ? undefined : { conversationId, receiver, replyWith, retryAgeMs };
+}
+
+export function encodeAsked(
+  api: ApiContext,
+  ask: ConversationAsk | undefined,
+  asked: AskResult,
+): AskResponse {
   const { id, duplicate, reply } = asked;
   const response = { id, duplicate, reply: encodeMessage(reply) };
-  return replyFollows(api, ask, asked) ? { ...response, replyFollows: true } : response;
+  return ask && replyFollows(api, ask, asked) ? { ...response, replyFollows: true } : response;
 }
 
 /** See `AskResponse.reply_follows`. A duplicate that a retry may have caused counts as new. */
-function replyFollows(api: ApiContext, ask: OutgoingMessage, asked: AskResult): boolean {
+function replyFollows(api: ApiContext, ask: ConversationAsk, asked: AskResult): boolean {
   const { id, duplicate, isRepeatedByNode = false, reply } = asked;
   return (
     reply.conversationId === ask.conversationId &&
-    ask.conversationId !== "" &&
     (!duplicate || isRepeatedByNode || ask.retryAgeMs !== undefined) &&
     reply.inReplyTo === (ask.replyWith || id) &&
     reply.sender === escapeAddress(ask.receiver) &&
