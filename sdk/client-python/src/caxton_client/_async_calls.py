@@ -43,6 +43,11 @@ class Stream(Generic[T_co]):
     async def __aexit__(self, *_: object) -> None:
         self.close()
 
+    def __del__(self) -> None:
+        # A read that has outlived its caller would keep the call open. The collector may run on any thread.
+        if self._reading and not (loop := self._reading.get_loop()).is_closed():
+            loop.call_soon_threadsafe(self._source.close)
+
     def close(self) -> None:
         self._reading = None
         self._source.close()

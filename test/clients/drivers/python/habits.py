@@ -1,6 +1,7 @@
 """Tests what only the library for Python has. It gets the variables of the examples."""
 
 import asyncio
+import gc
 import os
 import pickle
 import subprocess
@@ -136,6 +137,23 @@ class Tasks(unittest.IsolatedAsyncioTestCase):
             for text in ["one", "two"]:
                 event, _ = await asyncio.gather(poll(events), self.caxton.send(to, text))
                 self.assertEqual((event.text, event.resume_token), (text, events.resume_token))
+
+    async def test_a_cancelled_loop_without_with_leaves_no_read_behind(self):
+        async def follow(events):
+            started.set()
+            async for _ in events:
+                pass
+
+        started, before = asyncio.Event(), asyncio.all_tasks()
+        task = asyncio.create_task(follow(await self.caxton.subscribe(new_actor())))
+        await started.wait()
+        task.cancel()
+        await asyncio.wait([task])
+        del task
+        async with asyncio.timeout(30):
+            while any("Events.read" in repr(task) for task in asyncio.all_tasks() - before):
+                gc.collect()
+                await asyncio.sleep(0.01)
 
     async def test_a_task_that_is_cancelled_while_its_client_closes_stays_cancelled(self):
         to = new_actor()
