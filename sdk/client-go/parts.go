@@ -45,7 +45,7 @@ func (c *Client) askWithParts(ctx context.Context, out *outgoing) (*Reply, error
 	var answer *caxtonv1.MessageAnswer
 	var isWhole bool
 	var askErr, partsErr error
-	answered, parts := make(chan struct{}), make(chan Content)
+	answered, parts := make(chan struct{}), make(chan *caxtonv1.Message)
 	workers.Go(func() {
 		defer close(answered)
 		answer, askErr = c.channel.exchangeMessage(ctx, out, true)
@@ -56,18 +56,23 @@ func (c *Client) askWithParts(ctx context.Context, out *outgoing) (*Reply, error
 	})
 
 	// The reply may overtake its parts. They are whole when the events have brought the reply too.
-	hasParts := false
-	isDue := func() bool { return hasParts || answer.GetReplied().GetReplyFollows() }
-	finish := func(isWhole bool) (*Reply, error) {
+	var last *caxtonv1.Message
+	isDue := func() bool { return last != nil || answer.GetReplied().GetReplyFollows() }
+	// A reply with the performative of a part shows only by its id.
+	hasPassedReply := func() bool { return last != nil && last.Id == answer.GetReplied().GetReply().GetId() }
+	finish := func(isWhole bool, cause error) (*Reply, error) {
 		if isWhole || !isDue() {
 			return replyOf(answer.GetReplied()), nil
 		}
 		text := fmt.Sprintf("The actor has replied, but parts are missing. Ask again with the id %s to get the reply.", message.Id)
-		missing := unanswered(codes.DataLoss, text, nil)
+		missing := unanswered(codes.DataLoss, text, cause)
 		missing.Sent = true
 		return nil, missing
 	}
 	for pending := answered; ; {
+		if pending == nil && hasPassedReply() {
+			return finish(true, nil)
+		}
 		var quiet <-chan time.Time
 		if pending == nil && isDue() {
 			quiet = time.After(lastPartsWait)
@@ -78,15 +83,15 @@ func (c *Client) askWithParts(ctx context.Context, out *outgoing) (*Reply, error
 		select {
 		case part, more := <-parts:
 			if more {
-				out.onPart(part)
-				hasParts = true
+				out.onPart(part.Content)
+				last = part
 				continue
 			}
 			<-answered
-			if err := cmp.Or(askErr, partsErr); err != nil {
-				return nil, err
+			if askErr != nil {
+				return nil, askErr
 			}
-			return finish(isWhole)
+			return finish(isWhole || hasPassedReply(), partsErr)
 		case <-pending:
 			if askErr != nil {
 				return nil, askErr
@@ -95,14 +100,14 @@ func (c *Client) askWithParts(ctx context.Context, out *outgoing) (*Reply, error
 		case <-quiet:
 			// Only time without an interruption counts.
 			if stream != nil && stream == events.live.Load() {
-				return finish(false)
+				return finish(false, nil)
 			}
 		}
 	}
 }
 
 // readParts passes on the parts whose InReplyTo is answered, until the reply itself comes. It returns true if it has.
-func readParts(ctx context.Context, events *Subscription, answered string, parts chan<- Content) (bool, error) {
+func readParts(ctx context.Context, events *Subscription, answered string, parts chan<- *caxtonv1.Message) (bool, error) {
 	for event, err := range events.All() {
 		if err != nil {
 			return false, err
@@ -114,7 +119,7 @@ func readParts(ctx context.Context, events *Subscription, answered string, parts
 			return true, nil
 		}
 		select {
-		case parts <- event.Message.Content:
+		case parts <- event.Message:
 		case <-ctx.Done():
 			return false, ctx.Err()
 		}

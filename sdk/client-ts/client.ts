@@ -213,21 +213,36 @@ export class CaxtonClient {
     const events = this.subscribe({ conversationId, repliesFrom: to, client, address: to });
     await events.opened;
     let parts = 0;
+    let lastPartId: string | undefined;
+    let replyId: string | undefined;
+    // A reply with the performative of a part shows only by its id.
+    const hasPassedReply = (): boolean => replyId !== undefined && replyId === lastPartId;
     const passed = passParts(events, others.replyWith || id, (part) => {
       parts++;
-      onPart(part);
+      lastPartId = part.id;
+      onPart(contentOf(part.content));
+      if (hasPassedReply()) events.close();
     });
     const ending = new AbortController();
     // Prevents an unhandled rejection if `onPart` throws before there is a reply.
     passed.catch(() => undefined);
     try {
       const answer = await this.#ask(to, content, { ...others, id, conversationId });
+      replyId = answer.reply!.id;
+      if (hasPassedReply()) events.close();
       // The reply may overtake its parts. They are whole when the events have brought the reply too.
       const isDue = (): boolean => answer.replyFollows === true || parts > 0;
       const quiet = timeForLastParts(events, isDue, () => parts, ending.signal);
-      if ((await Promise.race([passed, quiet])) === true || !isDue()) return replyOf(answer);
+      const end = await Promise.race([passed, quiet]);
+      if (end?.hasReply === true || hasPassedReply() || !isDue()) return replyOf(answer);
       const text = `The actor has replied, but parts are missing. Ask again with the id ${id} to get the reply.`;
-      throw new CaxtonError(statusError(status.DATA_LOSS, text), this.#channel.endpoint, []);
+      const missing = new CaxtonError(
+        statusError(status.DATA_LOSS, text),
+        this.#channel.endpoint,
+        [],
+      );
+      missing.cause = end?.failure ?? missing.cause;
+      throw missing;
     } finally {
       ending.abort();
       events.close();
@@ -290,21 +305,28 @@ function replyOf({ id, duplicate, reply }: AskResponse): Reply {
 }
 
 /**
- * Calls `onPart` for each part of the reply to a message. Resolves with true after the reply itself, and with false if the
- * events end before it. `answered` is the `inReplyTo` of both.
+ * Calls `onPart` for each part of the reply to a message, until the reply itself comes or the events end. `answered` is the
+ * `inReplyTo` of both. Rejects only with an error of `onPart`.
  */
 async function passParts(
   events: EventStream<SubscribeMessagesResponse>,
   answered: string,
-  onPart: (part: Content) => void,
-): Promise<boolean> {
-  for await (const { message } of events) {
-    const { inReplyTo, performative, content } = message!;
-    if (inReplyTo !== answered) continue;
-    if (performative !== PART) return true;
-    onPart(contentOf(content));
+  onPart: (part: Message) => void,
+): Promise<{ hasReply: boolean; failure?: unknown }> {
+  let isInOnPart = false;
+  try {
+    for await (const { message } of events) {
+      if (message!.inReplyTo !== answered) continue;
+      if (message!.performative !== PART) return { hasReply: true };
+      isInOnPart = true;
+      onPart(message!);
+      isInOnPart = false;
+    }
+  } catch (failure) {
+    if (isInOnPart) throw failure;
+    return { hasReply: false, failure };
   }
-  return false;
+  return { hasReply: false };
 }
 
 /** Resolves when the stream had enough time, without an interruption, to deliver the parts before a reply. */
@@ -313,7 +335,7 @@ async function timeForLastParts(
   isDue: () => boolean,
   parts: () => number,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<undefined> {
   for (;;) {
     const [wasInterrupted, before] = [events.isInterrupted, parts()];
     await pause(isDue() ? LAST_PARTS_MS : FIRST_PART_MS, undefined, { signal });

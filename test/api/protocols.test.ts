@@ -26,6 +26,7 @@ export async function onMessage(message: Message, ctx: Context): Promise<unknown
   const { item, step } = message.json<{ item: string; step: string }>();
   if (item === "gold") throw new TerminalError("We have no gold.");
   ctx.write("packing " + item);
+  if (item === "odd") return ctx.reply("done", { performative: "part" });
   if (item === "nothing") await ctx.sleep(Infinity);
   // Long enough for a test to kill the node.
   if (item === "desk") await ctx.sleep(1000);
@@ -221,6 +222,15 @@ test("callers that use the same id get only their own parts", async () => {
   expect(await Promise.all([...slow, ...quick])).toEqual(items.map((item) => [`packing ${item}`]));
   library.close();
   await mcp.close();
+});
+
+test("an ask gets its parts and a reply that has the performative of a part", async () => {
+  const library = connectCaxton({ endpoint: node.endpoint });
+  const parts: string[] = [];
+  const onPart = ({ text }: { text: string }) => parts.push(text);
+  const reply = await library.ask("default/shop/eve", { item: "odd" }, { onPart });
+  expect([reply.text, parts]).toEqual(["done", ["packing odd", "done"]]);
+  library.close();
 });
 
 test("a repeated A2A message finds its task at once while the task is working", async () => {

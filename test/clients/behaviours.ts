@@ -100,14 +100,35 @@ const MESSAGES: Behaviours = {
   },
 
   async "fails an ask whose parts end before the reply"({ connect, to }) {
-    for (const lag of [{ early: ["first"] }, { early: [], replyFollows: true }] as const) {
-      const endpoint = await laggingNode("cut", { ...lag, late: [], lagMs: 0, isCut: true });
+    const lags = [
+      { early: ["first"], isCut: true },
+      { early: [], replyFollows: true, isCut: true },
+      { early: ["first"], fails: true },
+      { early: [], replyFollows: true, fails: true },
+    ] as const;
+    for (const lag of lags) {
+      const endpoint = await laggingNode("cut", { ...lag, late: [], lagMs: 0 });
       const client = await connect({ endpoints: [endpoint], ca: undefined });
       const asked = client("ask", { to, text: "", messageId: "cut", parts: true });
       await expect(asked).rejects.toMatchObject({
         ...{ code: "DATA_LOSS", retryable: false, noEffect: false },
         message: expect.stringContaining("Ask again with the id cut"),
       });
+    }
+  },
+
+  async "returns a reply whose parts are not due, or that looks like a part"({ connect, to }) {
+    const lags = [
+      [{ early: [], lagMs: 0, fails: true }, []],
+      [{ early: ["first"], lagMs: 0, replyFollows: true, isReplyPart: true }, ["first", "reply"]],
+      [{ early: [], lagMs: 300, replyFollows: true, isReplyPart: true }, ["reply"]],
+    ] as const;
+    for (const [lag, texts] of lags) {
+      const endpoint = await laggingNode("odd", { ...lag, late: [] });
+      const client = await connect({ endpoints: [endpoint], ca: undefined });
+      const asked = client("ask", { to, text: "", messageId: "odd", parts: true });
+      await asked;
+      expect(asked.events).toEqual(texts.map((text) => ({ text })));
     }
   },
 

@@ -20,6 +20,15 @@ import type { Certificate } from "../support/certificates.ts";
 /** Without a code it has no trailer, like the error of a proxy. */
 export type Refusal = Partial<ErrorDetail> & { readonly status?: status };
 
+const EXPIRED = { code: "RESUME_TOKEN_EXPIRED", status: status.OUT_OF_RANGE, noEffect: true };
+
+function errorOf(refusal: Refusal) {
+  const metadata = new Metadata();
+  const detail = ErrorDetail.encode(ErrorDetail.create(refusal)).finish();
+  if (refusal.code !== undefined) metadata.set("caxton-error-bin", Buffer.from(detail));
+  return { code: refusal.status ?? status.RESOURCE_EXHAUSTED, details: "refused", metadata };
+}
+
 /** Takes an answer out of `refusals` for each attempt, and accepts when none is left. `ids` has the message id of each attempt. */
 export async function refusingNode(refusals: Refusal[], certificate?: Certificate) {
   const ids: string[] = [];
@@ -33,10 +42,7 @@ export async function refusingNode(refusals: Refusal[], certificate?: Certificat
       answer(null, SendMessageResponse.create({ id }));
       return;
     }
-    const metadata = new Metadata();
-    const detail = ErrorDetail.encode(ErrorDetail.create(refusal)).finish();
-    if (refusal.code !== undefined) metadata.set("caxton-error-bin", Buffer.from(detail));
-    answer({ code: refusal.status ?? status.RESOURCE_EXHAUSTED, details: "refused", metadata });
+    answer(errorOf(refusal));
   };
   return { endpoint: await serve({ sendMessage }, certificate), ids, ages };
 }
@@ -50,13 +56,18 @@ interface Lag {
   readonly replyFollows?: true;
   /** The events end without the reply. */
   readonly isCut?: true;
+  /** The events end with an error that has had no effect. */
+  readonly fails?: true;
+  /** The reply has the performative of a part. */
+  readonly isReplyPart?: true;
 }
 
 /** Answers the ask with this id at once, while its events lag. */
-export function laggingNode(id: string, { early, late, lagMs, replyFollows, isCut }: Lag) {
+export function laggingNode(id: string, lag: Lag) {
+  const { early, late, lagMs, replyFollows, isCut, fails, isReplyPart } = lag;
   let events: ServerWritableStream<unknown, SubscribeMessagesResponse>;
   const write = (performative: string, text: string): void => {
-    const message = { performative, inReplyTo: id, content: Buffer.from(text) };
+    const message = { id: text, performative, inReplyTo: id, content: Buffer.from(text) };
     events.write(SubscribeMessagesResponse.create({ message }));
   };
   const subscribeMessages = (stream: typeof events): void => {
@@ -65,11 +76,12 @@ export function laggingNode(id: string, { early, late, lagMs, replyFollows, isCu
     for (const text of early) write("part", text);
   };
   const ask: handleUnaryCall<unknown, AskResponse> = (_, answer) => {
-    answer(null, AskResponse.create({ id, reply: {}, replyFollows }));
+    answer(null, AskResponse.create({ id, reply: { id: "reply" }, replyFollows }));
     setTimeout(() => {
       for (const text of late) write("part", text);
       if (isCut) events.end();
-      else write("inform", "");
+      else if (fails) events.emit("error", errorOf(EXPIRED));
+      else write(isReplyPart ? "part" : "inform", "reply");
     }, lagMs);
   };
   return serve({ subscribeMessages, ask });

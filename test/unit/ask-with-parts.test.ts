@@ -12,3 +12,24 @@ test("an ask waits for parts that all lag behind the reply, and fails if they br
   await expect(asked).rejects.toMatchObject({ code: "DATA_LOSS" });
   expect(parts).toEqual(["only"]);
 });
+
+test("an error of the events is the cause of the failure, and one of onPart is the failure", async () => {
+  const ask = async (onPart: () => void) => {
+    const lag = { early: ["first"], late: [], lagMs: 0, fails: true } as const;
+    const caxton = connect({ endpoint: await laggingNode("cut", lag) });
+    onTestFinished(() => caxton.close());
+    return caxton.ask("default/a", "", { id: "cut", onPart });
+  };
+  const cause = { code: "RESUME_TOKEN_EXPIRED", noEffect: true };
+  await expect(ask(() => undefined)).rejects.toMatchObject({
+    code: "DATA_LOSS",
+    noEffect: false,
+    cause,
+  });
+  const own = new Error("own");
+  await expect(
+    ask(() => {
+      throw own;
+    }),
+  ).rejects.toBe(own);
+});

@@ -163,6 +163,10 @@ class Parts:
         self._is_due = False
         """True if the events must bring the reply."""
         self._is_whole = False
+        self._last_part_id: str | None = None
+        self._reply_id: str | None = None
+        self._failure: CaxtonError | None = None
+        """The error with which the events have ended."""
 
     @property
     def reply(self) -> Reply:
@@ -176,11 +180,12 @@ class Parts:
         self._outcome = self._connection.transport.spawn(self._ask(Attempts(attempts.deadline)))
 
     async def read(self) -> Content | None:
-        while event := await self._events.read():
+        while event := await self._next_event():
             if event.message.in_reply_to != (self._message.reply_with or self._message.id):
                 continue
             if event.message.performative == "part":
-                self._is_due = True
+                self._is_due, self._last_part_id = True, event.message.id
+                self._end_at_reply()
                 return Content(event.message)
             self._is_whole = True
             break
@@ -193,13 +198,29 @@ class Parts:
             return None
         if self._is_due and not self._is_whole and not self._scope.is_cancelled:
             text = f"The actor has replied, but parts are missing. Ask again with the id {reply.id} to get the reply."
-            raise CaxtonError("DATA_LOSS", ErrorDetail(code="DATA_LOSS", message=text), is_answer=False, is_sent=True)
+            detail = ErrorDetail(code="DATA_LOSS", message=text)
+            raise CaxtonError("DATA_LOSS", detail, is_answer=False, is_sent=True) from self._failure
         self._reply = reply
         return None
 
     def close(self) -> None:
         self._scope.cancel()
         self._events.close()
+
+    async def _next_event(self) -> Event | None:
+        try:
+            return await self._events.read()
+        except ClosedError:
+            raise
+        except CaxtonError as error:
+            self._failure = error
+            return None
+
+    def _end_at_reply(self) -> None:
+        """A reply with the performative of a part shows only by its id."""
+        if self._reply_id == self._last_part_id:
+            self._is_whole = True
+            self._events.close()
 
     async def _ask(self, attempts: Attempts) -> Reply:
         connection, events, scope = self._connection, self._events, self._scope
@@ -211,6 +232,8 @@ class Parts:
             # which the reader waits counts, so that a slow reader loses no part.
             if answer.replied.reply_follows:
                 self._is_due = True
+            self._reply_id = answer.replied.reply.id
+            self._end_at_reply()
             with suppress(ClosedError):
                 while True:
                     since = events.silent_since

@@ -62,9 +62,7 @@ final class Asks {
           calls.make(call, message, true, answer -> answer.getReplied());
       try {
         String answered = question.getReplyWith().isEmpty() ? id : question.getReplyWith();
-        if (!passParts(events, answered, reply, onPart)) {
-          throw partsMissing(id);
-        }
+        passParts(events, answered, reply, onPart);
         return replyOf(Futures.await(reply));
       } finally {
         reply.cancel(true);
@@ -72,16 +70,16 @@ final class Asks {
     }
   }
 
-  private static CaxtonException partsMissing(String id) {
+  private static CaxtonException partsMissing(String id, CaxtonException cause) {
     String text =
         "The actor has replied, but parts are missing. Ask again with the id %s to get the reply.";
     ErrorDetail detail =
         ErrorDetail.newBuilder().setCode("DATA_LOSS").setMessage(text.formatted(id)).build();
-    return new CaxtonException(detail, Status.DATA_LOSS, false, true);
+    return new CaxtonException(detail, Status.DATA_LOSS.withCause(cause), false, true);
   }
 
-  /** Passes on the parts whose inReplyTo is {@code answered}. Returns false if some are missing. */
-  private static boolean passParts(
+  /** Passes on the parts whose inReplyTo is {@code answered}. Throws if some are missing. */
+  private static void passParts(
       Subscription events,
       String answered,
       CompletableFuture<AskResponse> reply,
@@ -93,24 +91,42 @@ final class Asks {
           }
         });
     // The reply may overtake its parts. They are whole when the events have brought the reply too.
-    boolean hasParts = false;
+    String lastPartId = null;
+    CaxtonException cause = null;
     while (!events.hasEnded()) {
       boolean hasReply = reply.isDone();
-      boolean isDue = hasParts || (hasReply && Futures.await(reply).getReplyFollows());
+      // A reply with the performative of a part shows only by its id.
+      if (hasReply && Futures.await(reply).getReply().getId().equals(lastPartId)) {
+        return;
+      }
+      boolean isDue = lastPartId != null || (hasReply && Futures.await(reply).getReplyFollows());
       Duration wait = isDue ? LAST_PARTS_WAIT : FIRST_PART_WAIT;
-      Optional<Message> next =
-          events.poll(hasReply ? wait : REPLY_CHECK).map(SubscribeMessagesResponse::getMessage);
+      Optional<Message> next;
+      try {
+        next =
+            events.poll(hasReply ? wait : REPLY_CHECK).map(SubscribeMessagesResponse::getMessage);
+      } catch (CaxtonException failure) {
+        if (Thread.currentThread().isInterrupted()) {
+          throw failure;
+        }
+        cause = failure;
+        break;
+      }
       if (next.isEmpty() && hasReply) {
         break;
       }
       if (next.isPresent() && next.get().getInReplyTo().equals(answered)) {
         if (!next.get().getPerformative().equals(PART)) {
-          return true;
+          return;
         }
         onPart.accept(Content.of(next.get()));
-        hasParts = true;
+        lastPartId = next.get().getId();
       }
     }
-    return !Futures.await(reply).getReplyFollows() && !hasParts;
+    AskResponse answer = Futures.await(reply);
+    boolean isDue = lastPartId != null || answer.getReplyFollows();
+    if (isDue && !answer.getReply().getId().equals(lastPartId)) {
+      throw partsMissing(answer.getId(), cause);
+    }
   }
 }
