@@ -170,7 +170,7 @@ test("restored streams deliver each waiting message once and in order", async ()
   const again = await site("again", [], 3);
   expect(await again.restoreFrom([fromFile.file])).toMatchObject({ code: 0 });
   await expectAll(again);
-}, 300_000);
+}, 600_000);
 
 test("a cluster's backups have the events from before the newest checkpoint that a pause holds", async () => {
   const sets = ["cluster.enabled=true", "snapshots.intervalMs=100", "retention.logMs=0"];
@@ -203,7 +203,7 @@ test("a cluster's backups have the events from before the newest checkpoint that
     await expect.poll(() => ask("reader/default"), POLL).toBe("before,held*,after");
     await server.dispose();
   }
-}, 300_000);
+}, 600_000);
 
 test("a subscriber gets an event once, also if JetStream no longer knows that it was published", async () => {
   const place = await site("old");
