@@ -61,7 +61,8 @@ func (c *Client) askWithParts(ctx context.Context, out *outgoing) (*Reply, error
 	// A reply with the performative of a part shows only by its id.
 	hasPassedReply := func() bool { return last != nil && last.Id == answer.GetReplied().GetReply().GetId() }
 	finish := func(isWhole bool, cause error) (*Reply, error) {
-		if isWhole || !isDue() {
+		// A stream that has failed can't show that there were no parts.
+		if isWhole || (!isDue() && cause == nil) {
 			return replyOf(answer.GetReplied()), nil
 		}
 		text := fmt.Sprintf("The actor has replied, but parts are missing. Ask again with the id %s to get the reply.", message.Id)

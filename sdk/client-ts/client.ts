@@ -234,7 +234,9 @@ export class CaxtonClient {
       const isDue = (): boolean => answer.replyFollows === true || parts > 0;
       const quiet = timeForLastParts(events, isDue, () => parts, ending.signal);
       const end = await Promise.race([passed, quiet]);
-      if (end?.hasReply === true || hasPassedReply() || !isDue()) return replyOf(answer);
+      // A stream that has failed can't show that there were no parts.
+      const mayLackParts = isDue() || end?.failure !== undefined;
+      if (end?.hasReply === true || hasPassedReply() || !mayLackParts) return replyOf(answer);
       const text = `The actor has replied, but parts are missing. Ask again with the id ${id} to get the reply.`;
       const missing = new CaxtonError(
         statusError(status.DATA_LOSS, text),

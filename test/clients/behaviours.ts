@@ -105,6 +105,7 @@ const MESSAGES: Behaviours = {
       { early: [], replyFollows: true, isCut: true },
       { early: ["first"], fails: true },
       { early: [], replyFollows: true, fails: true },
+      { early: [], fails: true },
     ] as const;
     for (const lag of lags) {
       const endpoint = await laggingNode("cut", { ...lag, late: [], lagMs: 0 });
@@ -117,9 +118,8 @@ const MESSAGES: Behaviours = {
     }
   },
 
-  async "returns a reply whose parts are not due, or that looks like a part"({ connect, to }) {
+  async "returns a reply that looks like a part"({ connect, to }) {
     const lags = [
-      [{ early: [], lagMs: 0, fails: true }, []],
       [{ early: ["first"], lagMs: 0, replyFollows: true, isReplyPart: true }, ["first", "reply"]],
       [{ early: [], lagMs: 300, replyFollows: true, isReplyPart: true }, ["reply"]],
     ] as const;

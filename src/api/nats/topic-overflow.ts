@@ -53,11 +53,11 @@ export class TopicOverflow {
     if (isEndangered) log.warn({ upTo }, "topic messages waited too long");
   }
 
-  /** Called when reading has skipped messages. Erasures leave gaps too, but not at the stream's beginning. */
+  /** Called when reading has skipped messages. Erasures leave gaps too, though rarely at the stream's beginning. */
   async skipped(from: number, to: number): Promise<void> {
     const { jsm, log } = this.#ports;
     if ((await jsm.streams.info(this.#stream)).state.first_seq > to)
-      log.error({ from, to }, "lost topic messages: the stream deleted them before they were read");
+      log.error({ from, to }, "lost topic messages: they were deleted or erased unread");
   }
 }
 

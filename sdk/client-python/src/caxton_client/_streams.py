@@ -213,7 +213,8 @@ class Parts:
         except ClosedError:
             raise
         except CaxtonError as error:
-            self._failure = error
+            # A stream that has failed can't show that there were no parts.
+            self._failure, self._is_due = error, True
             return None
 
     def _end_at_reply(self) -> None:

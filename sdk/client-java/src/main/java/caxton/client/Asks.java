@@ -124,7 +124,8 @@ final class Asks {
       }
     }
     AskResponse answer = Futures.await(reply);
-    boolean isDue = lastPartId != null || answer.getReplyFollows();
+    // A stream that has failed can't show that there were no parts.
+    boolean isDue = lastPartId != null || answer.getReplyFollows() || cause != null;
     if (isDue && !answer.getReply().getId().equals(lastPartId)) {
       throw partsMissing(answer.getId(), cause);
     }
