@@ -69,9 +69,16 @@ export class Topics {
   /** Refusals of agents that have been logged and audited. */
   private readonly reported = new Set<string>();
   private readonly past = new PastSubscriptions();
+  /** The streams that have stored the messages first, the oldest first. */
+  private readonly streams: readonly { readonly incarnation: string; readonly upTo: number }[];
 
   constructor(ports: TopicPorts) {
     this.ports = ports;
+    const { origin } = ports;
+    this.streams = [...origin.earlier, { ...origin, upTo: Infinity }].map((each) => ({
+      incarnation: shortHash(`${each.name} ${each.created}`).slice(0, 12),
+      upTo: each.upTo,
+    }));
   }
 
   /** Skips the agents in `served`, and adds those for which the message is settled now. */
@@ -236,9 +243,7 @@ export class Topics {
     const isEvent = publisher?.includes("/") === true;
     const key = isEvent ? headerOf(headersIfValid(sent), EVENT_KEY_HEADER) : undefined;
     if (key !== undefined) return `topic-${key}-${shortHash(agent)}`;
-    const { origin } = this.ports;
-    const { name, created } = origin.earlier.find(({ upTo }) => sent.seq <= upTo) ?? origin;
-    const incarnation = shortHash(`${name} ${created}`).slice(0, 12);
+    const { incarnation } = this.streams.find(({ upTo }) => sent.seq <= upTo)!;
     return `topic-${incarnation}-${sent.seq}-${shortHash(agent)}`;
   }
 
