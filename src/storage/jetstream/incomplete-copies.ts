@@ -1,4 +1,5 @@
 /** Finds the NATS servers that can't replace another one at the moment. */
+import { setTimeout as delay } from "node:timers/promises";
 import { maxOf } from "../../base/collections/long-lists.ts";
 import {
   type JetStreamApi,
@@ -11,6 +12,9 @@ import {
 const LAG_MAX = 100;
 /** Time after which a silent server counts as stopped. A running one is heard of every second. */
 const SILENT_NS_MAX = 3e9;
+/** Number of further reads of a stream's state, in which a server that lags can show that it stores changes. */
+const REREADS = 8;
+const REREAD_MS = 40;
 
 /** What a server calls another one that has not run since its own start. Other streams often know the name. */
 const UNKNOWN_NAME = "Server name unknown";
@@ -29,7 +33,7 @@ export async function incompleteCopies(
   const infos = await Promise.all(streams.map((stream) => api.streamInfo(stream)));
   const stopped = infos.find((info) => !hasMajority(info));
   if (stopped !== undefined) throw serversUnavailable(`${stopped.config.name} has no majority`);
-  const incomplete = infos.flatMap(({ cluster }) => cluster?.replicas ?? []).filter(isIncomplete);
+  const incomplete = (await Promise.all(infos.map((info) => incompleteIn(api, info)))).flat();
   const lacking = [...incomplete.map(({ name }) => name), ...notCopiedYet(infos, replicasMin)];
   const names = [...new Set(lacking)].toSorted();
   const known = names.filter((name) => !name.startsWith(UNKNOWN_NAME));
@@ -51,7 +55,10 @@ function notCopiedYet(infos: readonly StreamInfo[], replicasMin: number): string
     replicasMin,
   );
   const all = infos.flatMap(serversOf);
-  const short = infos.filter(({ config }) => config.num_replicas < wanted).map(serversOf);
+  // `num_replicas` changes before the new servers have joined.
+  const short = infos
+    .filter(({ config, cluster }) => config.num_replicas < wanted || cluster?.desired !== undefined)
+    .map(serversOf);
   const names = short.flatMap((own) => all.filter((name) => !own.includes(name)));
   return short.length > 0 && names.length === 0 ? [NEW] : names;
 }
@@ -60,6 +67,25 @@ function serversOf({ cluster: { leader, replicas = [] } = {} }: StreamInfo): str
   return [...(leader ? [leader] : []), ...replicas.map(({ name }) => name)];
 }
 
-function isIncomplete({ current, active, lag = 0 }: StreamReplica): boolean {
+/**
+ * In a stream with few changes, a new server that has nothing lacks no more than a busy one. But its vote does not count in
+ * an election. So a server that lags is complete only if it is seen to catch up.
+ */
+async function incompleteIn(api: JetStreamApi, info: StreamInfo): Promise<StreamReplica[]> {
+  const replicas = info.cluster?.replicas ?? [];
+  let lagging = replicas.filter((replica) => !replica.current && !isFarBehind(replica));
+  for (let reads = 0; reads < REREADS && lagging.length > 0; reads++) {
+    await delay(REREAD_MS);
+    const later = (await api.streamInfo(info.config.name)).cluster?.replicas ?? [];
+    lagging = lagging.filter((before) => !later.some((now) => hasCaughtUp(before, now)));
+  }
+  return [...replicas.filter(isFarBehind), ...lagging];
+}
+
+function isFarBehind({ current, active, lag = 0 }: StreamReplica): boolean {
   return active > SILENT_NS_MAX || (!current && (active === 0 || lag > LAG_MAX));
+}
+
+function hasCaughtUp(before: StreamReplica, { peer, current, lag }: StreamReplica): boolean {
+  return peer === before.peer && (current || (lag ?? Infinity) < (before.lag ?? 0));
 }

@@ -147,6 +147,7 @@ async function openEngine(engine: EngineOptions, durability: Durability): Promis
     }
   };
   let closing: Promise<void> | undefined;
+  let listed = streams;
   return {
     engine: "jetstream",
     durability,
@@ -159,9 +160,12 @@ async function openEngine(engine: EngineOptions, durability: Durability): Promis
     incompleteCopies: async () => {
       if (adding === undefined) return incompleteCopies(api, streams);
       // The streams work while the server that lists them is being elected.
-      const listing = streamsOfCluster(api, subjects.cluster).catch(() => undefined);
-      const all = (await withTimeout(LISTING_MS_MAX, listing)) ?? streams;
-      return incompleteCopies(api, all, adding.isDone() ? 0 : replicas);
+      const listing = streamsOfCluster(api, subjects.cluster).then((all) => (listed = all));
+      await withTimeout(
+        LISTING_MS_MAX,
+        listing.catch(() => undefined),
+      );
+      return incompleteCopies(api, listed, adding.isDone() ? 0 : replicas);
     },
     requireClusterVersion: (version) => requireClusterVersion(api, subjects.recordStream, version),
     close: () => (closing ??= close()),

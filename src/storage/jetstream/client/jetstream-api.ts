@@ -71,8 +71,13 @@ export interface StreamReplica {
 export interface StreamInfo {
   readonly config: StreamConfig;
   readonly state: StreamState;
-  /** `replicas` has the servers besides the leader. */
-  readonly cluster?: { readonly leader?: string; readonly replicas?: readonly StreamReplica[] };
+  readonly cluster?: {
+    readonly leader?: string;
+    /** The servers besides the leader. */
+    readonly replicas?: readonly StreamReplica[];
+    /** Set while servers join or leave the stream. Older servers than 2.15 never set it. */
+    readonly desired?: object;
+  };
   /** Time of the leader's clock when the leader answered. */
   readonly ts: string;
 }

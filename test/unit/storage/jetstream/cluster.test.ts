@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import type { Storage } from "../../../../src/storage/index.ts";
 import { JetStreamApi } from "../../../../src/storage/jetstream/client/jetstream-api.ts";
 import { NatsLink } from "../../../../src/storage/jetstream/client/nats-link.ts";
+import { incompleteCopies } from "../../../../src/storage/jetstream/incomplete-copies.ts";
 import { CopyProgress } from "../../../../src/storage/jetstream/membership/copy-progress.ts";
 import { clusterForFile, newCluster, openJetStream, PersistentWriter } from "./support.ts";
 import { collect } from "../support.ts";
@@ -113,6 +114,26 @@ test("names the server that lacks a part of the data, until it has caught up", a
   await expect.poll(named).toEqual([server.name]);
   await server.start();
   await expect.poll(named).toEqual([]);
+});
+
+test("names a server that lacks only a few changes, but stores none", async () => {
+  const cluster = newCluster();
+  const stream = `CAXTON_${cluster}_LOG_0`;
+  const storage = await openJetStream(connection, { cluster, partitions: 1, replicas: 3 });
+  const writer = new PersistentWriter(storage, 0);
+  await writer.append(Buffer.from("first"));
+  await expect.poll(() => incompleteCopies(api, [stream])).toEqual([]);
+  const leader = await leaderOf(stream);
+  const others = servers.servers.filter(({ name }) => name !== connection.info!.server_name);
+  const follower = others.find(({ name }) => name !== leader)!;
+  follower.pause();
+  try {
+    await writer.append(Buffer.from("second"));
+    expect(await incompleteCopies(api, [stream])).toContain(follower.name);
+  } finally {
+    follower.resume();
+  }
+  await expect.poll(() => incompleteCopies(api, [stream])).toEqual([]);
 });
 
 test("streams of the nodes' own servers get the replicas that a larger cluster needs, one by one", async () => {
