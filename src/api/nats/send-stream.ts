@@ -11,7 +11,7 @@ import { nanos, nuid } from "@nats-io/transport-node";
 import type { EarlierStream } from "../../actors/index.ts";
 import { minOf } from "../../base/collections/long-lists.ts";
 import type { GatewaySubjects } from "../../base/nats/subjects.ts";
-import { originOf } from "./streams.ts";
+import { limitsOf, originOf } from "./streams.ts";
 
 export interface SendStream {
   readonly name: string;
@@ -92,7 +92,7 @@ export function sendStreamOf(
         earlier: origin.earlier.map((each) => ({ ...each, incarnation: incarnationOf(each) })),
         first,
         last,
-        isHalfFull: bytes > info.config.max_bytes / 2,
+        isHalfFull: bytes > limitsOf(info).bytes / 2,
       };
       if (origin.isCertain || messages === 0) return state;
       return { ...state, adoptedFirstS: Math.floor(Date.parse(first_ts) / 1000) };

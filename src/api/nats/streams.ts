@@ -95,6 +95,17 @@ export function originOf({ created, config: { name, metadata = {} } }: StreamInf
   };
 }
 
+/** An operator may remove a limit while the node runs. NATS then reports 0 or -1. */
+export function limitsOf({ config }: StreamInfo): {
+  readonly bytes: number;
+  readonly ageMs: number;
+} {
+  return {
+    bytes: config.max_bytes > 0 ? config.max_bytes : Infinity,
+    ageMs: config.max_age > 0 ? config.max_age / 1e6 : Infinity,
+  };
+}
+
 export function earlierMetadata(earlier: readonly EarlierStream[]): Record<string, string> {
   return { [EARLIER_KEY]: JSON.stringify(earlier) };
 }

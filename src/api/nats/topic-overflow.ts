@@ -4,6 +4,7 @@
  */
 import type { JetStreamManager, JsMsg, StreamInfo, StreamState } from "@nats-io/jetstream";
 import type { Logger } from "../../base/log/log.ts";
+import { limitsOf } from "./streams.ts";
 
 /** Shares of the stream's size and age from which a message may soon be deleted. */
 const FULL_SHARE = 0.9;
@@ -48,7 +49,7 @@ export class TopicOverflow {
     const { last_seq: last } = (this.#previous = info.state);
     const isEndangered = previous !== undefined && isSoonDeleted(oldest, info, previous);
     const upTo = isEndangered ? oldest + Math.floor((last - oldest) * ABANDONED_SHARE) : 0;
-    const beforeMs = Date.now() - (info.config.max_age / 1e6) * AGE_SHARE;
+    const beforeMs = Date.now() - limitsOf(info).ageMs * AGE_SHARE;
     this.#abandoned = { agents: new Set(this.#refusing), upTo, beforeMs };
     if (isEndangered) log.warn({ upTo }, "topic messages waited too long");
   }
@@ -62,10 +63,11 @@ export class TopicOverflow {
 }
 
 /** The stream tells only its whole size, not that of the settled messages before `seq`, which it deletes first. */
-function isSoonDeleted(seq: number, { state, config }: StreamInfo, previous: StreamState): boolean {
+function isSoonDeleted(seq: number, info: StreamInfo, previous: StreamState): boolean {
+  const { state } = info;
   if (state.last_seq === previous.last_seq) return false;
   const comingBytes = CHECKS_AHEAD * Math.max(0, state.bytes - previous.bytes);
-  if (state.bytes + comingBytes < config.max_bytes * FULL_SHARE) return false;
+  if (state.bytes + comingBytes < limitsOf(info).bytes * FULL_SHARE) return false;
   const settled = seq - state.first_seq;
   const deleted = state.first_seq - previous.first_seq;
   return (
