@@ -26,7 +26,7 @@ import {
   EFFECT_TIMER_SET,
 } from "../message/effects.ts";
 import { FLAG_CLIENT, FLAG_FAILURE, FLAG_REPLY, FLAG_TIMER } from "../message/envelope-codes.ts";
-import { AT_CORRELATION, envelopeFlags, envelopeParts, findHeader } from "../message/envelope.ts";
+import { AT_CORRELATION, envelopeFlags, findHeader } from "../message/envelope.ts";
 import {
   type AfterRestore,
   doubtUntilMs,
@@ -38,10 +38,12 @@ import {
 } from "../message/old-work.ts";
 import { servedByNode } from "../message/served-by-node.ts";
 import type { Control } from "./control.ts";
+import { receiverOf } from "./intake/admission.ts";
 import { MixedWork } from "./mixed-work.ts";
 import type { PartitionProcessor } from "./processor.ts";
 import type { Actor, PendingAsk } from "./state/actor.ts";
 import { wantedTimers } from "./state/fired-timers.ts";
+import type { Delivery } from "./state/partition-state.ts";
 import { correlationOf, type PendingMessage } from "./state/pending-message.ts";
 import { cancelsAll } from "./turns/open-handlers.ts";
 import type { RunTurn } from "./turns/turn-host.ts";
@@ -127,22 +129,23 @@ export class OldWork {
   }
 
   /** Called after a control entry was applied. */
-  controlled(control: Control): void {
+  controlled(control: Control, deliveries: readonly Delivery[]): void {
     if (this.#restore === undefined) return;
     const { state } = this.#host;
     if (control.kind === "restore") this.replaced(state.actorByAddress(control.actor)!);
     if (control.kind === "delete") this.#deleted.add(control.actor);
     // The operator may have retried the letter on the old server too.
-    if (control.kind === "dead-letter-retry" && this.#wasWaiting(control.seq))
-      this.#retries.add(state.lastSeq);
+    if (control.kind === "dead-letter-retry" && this.#wasWaiting(control.seq)) {
+      for (const each of deliveries)
+        if (each.kind !== "discarded") this.#retries.add(each.message.seq);
+    }
   }
 
   /** Whether a restore has put the message into the send stream, and its receiver was deleted since. It would bring the actor back. */
   isForDeleted(envelope: Buffer): boolean {
     if (this.#deleted.size === 0 || findHeader(envelope, 0, OLD_WORK_HEADER) === undefined)
       return false;
-    const { receiver, extensions } = envelopeParts(envelope, 0);
-    return this.#deleted.has(envelope.toString("latin1", receiver, extensions));
+    return this.#deleted.has(receiverOf(envelope));
   }
 
   #wasWaiting(seq: number): boolean {

@@ -361,7 +361,7 @@ export class PartitionProcessor {
       const follow = applyControl(this.state, control, (id) => this.ports.revision(id));
       if (CHANGES_QUOTAS.has(control.kind)) this.ports.reviewQuotas(this.state);
       this.mail.http.changed(this.asksAffectedBy(control));
-      this.oldWork.controlled(control);
+      this.oldWork.controlled(control, follow.deliveries);
       for (const actor of follow.dropped) this.ports.executor.drop(actor);
       for (const actor of follow.unavailable) this.pressure.measure(actor);
       for (const actor of follow.cancelled) {
