@@ -1,6 +1,7 @@
 /** Formats the steps of an actor's history for people: a heading, and a labelled entry for each thing that happened. */
 import { parseExactly } from "../src/base/exact-json.ts";
 import { printable, printableCell } from "../src/base/printable.ts";
+import { dueText } from "../src/base/timer-delay.ts";
 import { versionsText } from "../src/base/versions-text.ts";
 import type { HistoryEffect, HistoryStep, ScriptValue } from "../src/gen/caxton/v1/history.ts";
 import type { HttpMessage } from "../src/gen/caxton/v1/http_message.ts";
@@ -108,7 +109,11 @@ function effectLines(effect: HistoryEffect, isWide: boolean): string[] {
     case "TRACE_EFFECT_KIND_STATE_DELETE":
       return entry("state", `delete ${name}`);
     case "TRACE_EFFECT_KIND_TIMER_SET":
-      return entry("timer", `set ${name}, due in ${effect.delayMs} ms`, bodyLines(value));
+      return entry(
+        "timer",
+        `set ${name}, ${dueText(effect.delayMs, `${effect.delayMs} ms`)}`,
+        bodyLines(value),
+      );
     case "TRACE_EFFECT_KIND_TIMER_CANCEL":
       return entry("timer", `cancel ${name}`);
     default:

@@ -1,6 +1,7 @@
 /** The command `actor eval`, and the output of `actor inspect --variables`. Both show an actor at one moment. */
 import { Command } from "commander";
 import { printable, printableCell } from "../../src/base/printable.ts";
+import { dueText } from "../../src/base/timer-delay.ts";
 import type { ActorMoment, PastTimer } from "../../src/gen/caxton/v1/history.ts";
 import type { PastPoint } from "../../src/gen/caxton/v1/past_point.ts";
 import { exactTimeText, many, note } from "../output.ts";
@@ -73,7 +74,7 @@ function contentText(content: Uint8Array): string {
 
 function timerText({ dueInMs, everyMs, payload }: PastTimer): string {
   return [
-    `due in ${Math.round(dueInMs)} ms`,
+    dueText(dueInMs, `${Math.round(dueInMs)} ms`),
     ...(everyMs === 0 ? [] : [`every ${everyMs} ms`]),
     ...(payload.length === 0 ? [] : [contentText(payload)]),
   ].join(", ");

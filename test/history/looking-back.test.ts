@@ -19,6 +19,7 @@ export async function onMessage(message, ctx) {
   const [action, word] = message.text.split(" ");
   if (action === "add") { cart.total += Number(word); console.log("added", word); }
   if (action === "keep") { ctx.state.put("kéy", word); setTimeout(() => {}, 3_600_000); }
+  if (action === "sleep") { ctx.reply("asleep"); await ctx.sleep(Infinity); }
   if (action === "item") cart.items.push(word);
   if (action === "throw") { console.log("about to fail"); throw new Error("boom"); }
   if (action === "late") { await fetch("${url}/chat"); throw new Error("late boom"); }
@@ -222,6 +223,17 @@ describe("one moment", () => {
       timers: [],
     });
     expect(await json("actor", "inspect", address)).toMatchObject({ status: "idle", turns: 4 });
+  });
+
+  test("shows an endless sleep as never due", async () => {
+    const address = await tell("endless", "sleep");
+    const inspect = ["actor", "inspect", address, "--at", "1"];
+    const never = Number.MAX_SAFE_INTEGER;
+    expect(await json(...inspect)).toMatchObject({ timers: [{ dueInMs: never }] });
+    expect((await caxton(...inspect)).stdout).toContain("= never due");
+    expect((await lines("actor", "history", address))[0]!.effects).toContainEqual(
+      expect.objectContaining({ delayMs: never }),
+    );
   });
 
   test("evaluates an expression without changing the actor", async () => {

@@ -1,4 +1,5 @@
 /** Describes actors for queries: one, a page of them, or what one waits for. */
+import { DATE_MS_MAX } from "../../base/timer-delay.ts";
 import type { ActorWait } from "../contract/activity.ts";
 import type { ActorInfo, ActorStatus } from "../contract/kernel.ts";
 import { envelopeParts } from "../message/envelope.ts";
@@ -9,7 +10,6 @@ import { byAddress } from "./state/actor-index.ts";
 import type { AgentShare } from "./state/agent-share.ts";
 
 const WAITS_MAX = 100;
-const DATE_MS_MAX = 8.64e15;
 
 /** Selects addresses. Nodes of earlier versions only know the prefix. */
 export interface AddressFilter {

@@ -1,4 +1,5 @@
 /** Describes the steps of one actor for people. */
+import { finiteDelayMs } from "../../../base/timer-delay.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import type { TraceFailure } from "../../contract/history.ts";
 import type { EffectView, StepView } from "../../contract/past.ts";
@@ -182,7 +183,12 @@ export class StepViews {
       return { kind, name, value: Uint8Array.from(keyedEffect(bytes, at).value) };
     const payload = at + EFFECT_TIMER_HEADER_BYTES;
     const value = Uint8Array.from(bytes.subarray(payload, payload + traced.bytes));
-    return { kind, name, value, delayMs: bytes.readDoubleLE(at + EFFECT_TIMER_AT_DELAY) };
+    return {
+      kind,
+      name,
+      value,
+      delayMs: finiteDelayMs(bytes.readDoubleLE(at + EFFECT_TIMER_AT_DELAY)),
+    };
   }
 }
 

@@ -240,7 +240,7 @@ export interface PastStateEntry {
 
 export interface PastTimer {
   id: string;
-  /** Time from the moment until it fires. */
+  /** Time from the moment until it fires. 2^53 - 1 for a timer without an end. */
   dueInMs: number;
   /** 0 if it fires once. */
   everyMs: number;
