@@ -80,7 +80,10 @@ declare module "caxton" {
    */
   export function isInterrupted(error: unknown): boolean;
 
-  /** Key-value state of the actor. Clients can read it, and a new version of the code keeps it. */
+  /**
+   * Key-value state of the actor. Clients can read it, and a new version of the code keeps it. A key with half of a surrogate pair
+   * throws a TypeError.
+   */
   export interface State {
     get(key: string): Uint8Array | undefined;
     getText(key: string): string | undefined;

@@ -41,6 +41,16 @@ export async function onMessage(message, ctx) {
     ctx.state.put("a", value);
     return [ctx.state.getText("a"), (await ctx.ask("default/values/echo", value)).json()];
   }
+  if (order === "halves") {
+    const { state } = ctx, half = "\\ud83d";
+    state.put("\\ufffd", "kept");
+    const places = [
+      () => state.put(half, "other"), () => state.get(half), () => state.getText(half), () => state.getJson(half),
+      () => state.delete(half), () => state.list(half), () => ctx.emit(half, ""),
+      () => ctx.send(ctx.self, "", { replyWith: half }), () => ctx.send(ctx.self, "", { headers: { [half]: "" } }),
+    ];
+    return [places.map((place) => { try { place(); } catch (error) { return String(error); } }), state.getText("\\ufffd")];
+  }
   if (order === "refuse") {
     const places = [
       () => ctx.send(ctx.self, value), () => ctx.ask(ctx.self, value), () => ctx.reply(value), () => ctx.write(value),
@@ -112,6 +122,11 @@ test.each(REFUSED)("refuses %s", async (source, text) => {
   expect(() => room.send(value)).toThrow(text);
   expect((await order("refuse", source)).json()).toEqual(Array(7).fill(refusal(text)));
   expect([await seenBy("none"), await seenBy("room"), await seenBy("a")]).toEqual([[], [], []]);
+});
+
+test("refuses a key or a field with half of a surrogate pair", async () => {
+  const error = expect.stringMatching(/^TypeError: .* has half of a surrogate pair/) as unknown;
+  expect((await order("halves", "", "halves")).json()).toEqual([Array(9).fill(error), "kept"]);
 });
 
 test("fails a handler that returns a value which would be lost", async () => {

@@ -38,3 +38,11 @@ test.each([
 ])("refuses %s", (source) => {
   expect(actor.run(`stored(ctx, ${source})`)).toBe("'INVALID_CONTENT'");
 });
+
+test.each([
+  `ctx.state.put("\\ud83d", "a")`,
+  `ctx.state.get("\\ud83d")`,
+  `ctx.send("default/a/\\ud83d", "a")`,
+])("refuses half of a surrogate pair in %s", (source) => {
+  expect(() => actor.run(source)).toThrow("surrogates not allowed");
+});

@@ -5,11 +5,6 @@ export function address(namespace: string, agent: string, key: string): string {
   return `${namespace}/${agent}/${key}`;
 }
 
-/** Throws if a key has half of a surrogate pair. UTF-8 has no such characters, so different keys would become one actor. */
-export function checkReceiver(to: unknown): void {
-  if (!String(to).isWellFormed()) throw new TypeError("the receiver has half of a surrogate pair");
-}
-
 /**
  * Converts an address of the host to the form that programs use. The name of a client has no slash and is returned
  * unchanged.

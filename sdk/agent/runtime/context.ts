@@ -11,7 +11,7 @@ import type {
   State,
   WaitOptions,
 } from "caxton";
-import { checkReceiver, plainAddress } from "./address.ts";
+import { plainAddress } from "./address.ts";
 import { bytesOf, draftOf } from "./draft.ts";
 import { INFORM, REQUEST } from "../../../src/actors/message/envelope-codes.ts";
 import { SOCKET_KEY_PREFIX } from "../../../src/actors/message/socket-headers.ts";
@@ -31,6 +31,7 @@ import { host } from "./host.ts";
 import { log } from "./log.ts";
 import { nodeHeader, web } from "./requests.ts";
 import { sleep } from "./waits.ts";
+import { wellFormed } from "./well-formed.ts";
 
 const ASK_TIMEOUT_DEFAULT_MS = 30_000;
 const OUTCOME_NAME = /^[A-Za-z0-9][\w.-]{0,62}$/;
@@ -47,31 +48,33 @@ class HandlerState implements State {
   }
 
   get(key: string): Uint8Array | undefined {
-    return host.stateGet(key);
+    return host.stateGet(wellFormed(key, "the key"));
   }
 
   getText(key: string): string | undefined {
-    const bytes = host.stateGet(key);
+    const bytes = this.get(key);
     return bytes && host.decode(bytes);
   }
 
   getJson<T>(key: string): T | undefined {
-    const bytes = host.stateGet(key);
+    const bytes = this.get(key);
     return bytes && (JSON.parse(host.decode(bytes)) as T);
   }
 
   put(key: string, value: Content): void {
     requireAlive(this.handler);
-    host.statePut(key, bytesOf(value));
+    host.statePut(wellFormed(key, "the key"), bytesOf(value));
   }
 
   delete(key: string): void {
     requireAlive(this.handler);
-    host.stateDelete(key);
+    host.stateDelete(wellFormed(key, "the key"));
   }
 
   list(prefix = ""): string[] {
-    return stateKeys(prefix).filter((key) => !key.startsWith(SOCKET_KEY_PREFIX));
+    return stateKeys(wellFormed(prefix, "the prefix")).filter(
+      (key) => !key.startsWith(SOCKET_KEY_PREFIX),
+    );
   }
 }
 
@@ -139,7 +142,7 @@ export class HandlerContext implements Context {
 
   send(to: string, content: Content, options?: MessageOptions): void {
     requireAlive(this.handler);
-    checkReceiver(to);
+    wellFormed(to, "the receiver");
     const draft = draftOf(content, INFORM, options);
     host.send(to, draft.codes, draft.content, draft.extensions);
   }
@@ -149,7 +152,7 @@ export class HandlerContext implements Context {
     const timeoutMs = Number(given ?? ASK_TIMEOUT_DEFAULT_MS);
     // A timeout that is not a number counts as 0, as in setTimeout.
     requireAlive(this.handler);
-    checkReceiver(to);
+    wellFormed(to, "the receiver");
     const signal = options?.signal;
     if (signal?.aborted === true) return Promise.reject(signal.reason as Error);
     return ask(this.handler, to, draftOf(content, REQUEST, options), timeoutMs || 0, signal).reply;
@@ -197,7 +200,7 @@ export class HandlerContext implements Context {
 
   emit(topic: string, content: Content): void {
     requireAlive(this.handler);
-    host.emit(topic, bytesOf(content));
+    host.emit(wellFormed(topic, "the topic"), bytesOf(content));
   }
 
   config(name: string): string | undefined {

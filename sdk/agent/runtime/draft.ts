@@ -20,6 +20,7 @@ import { binaryOf, type BlobLike, classes, jsonOf, refusal } from "../../content
 import { host } from "./host.ts";
 import { web } from "./requests.ts";
 import { offerOf, shapes } from "./variables/classes.ts";
+import { wellFormed } from "./well-formed.ts";
 
 export interface Draft {
   /**
@@ -87,7 +88,8 @@ function withOptions(draft: Draft, options: MessageOptions): Draft {
   let { codes } = draft;
   const extensions: [number, Uint8Array][] = [];
   const add = (tag: number, value: string | undefined): void => {
-    if (value !== undefined) extensions.push([tag, host.encode(value)]);
+    if (value !== undefined)
+      extensions.push([tag, host.encode(wellFormed(value, "a header or field of the message"))]);
   };
   add(TAG_CONVERSATION_ID, options.conversationId);
   add(TAG_REPLY_WITH, options.replyWith);

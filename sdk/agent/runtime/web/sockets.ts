@@ -116,7 +116,8 @@ class ActorSocket implements Socket {
     const entry = entryOf(this.id);
     if (entry === undefined || entry.closing === true) return;
     store(this.id, { ...entry, closing: true });
-    sendClose(this.id, code, reason);
+    // As in a WebSocket. A refusal would leave the socket open, but marked as closing.
+    sendClose(this.id, code, String(reason as unknown).toWellFormed());
   }
 }
 

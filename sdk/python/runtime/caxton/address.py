@@ -9,7 +9,8 @@ def address(namespace: str, agent: str, key: str) -> str:
 
 def escaped(plain: str) -> bytes:
     """Escapes the key of an address. The host completes an address without a key."""
-    utf8 = plain.encode("utf-8", "replace")
+    # Raises for half of a surrogate pair. With a replacement, different keys would become one actor.
+    utf8 = plain.encode()
     if plain.count("/") < 2:
         return utf8
     namespace, agent, key = utf8.split(b"/", 2)
