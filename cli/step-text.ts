@@ -109,11 +109,7 @@ function effectLines(effect: HistoryEffect, isWide: boolean): string[] {
     case "TRACE_EFFECT_KIND_STATE_DELETE":
       return entry("state", `delete ${name}`);
     case "TRACE_EFFECT_KIND_TIMER_SET":
-      return entry(
-        "timer",
-        `set ${name}, ${dueText(effect.delayMs, `${effect.delayMs} ms`)}`,
-        bodyLines(value),
-      );
+      return entry("timer", `set ${name}, ${dueText(effect.delayMs)}`, bodyLines(value));
     case "TRACE_EFFECT_KIND_TIMER_CANCEL":
       return entry("timer", `cancel ${name}`);
     default:

@@ -74,7 +74,7 @@ function contentText(content: Uint8Array): string {
 
 function timerText({ dueInMs, everyMs, payload }: PastTimer): string {
   return [
-    dueText(dueInMs, `${Math.round(dueInMs)} ms`),
+    dueText(dueInMs),
     ...(everyMs === 0 ? [] : [`every ${everyMs} ms`]),
     ...(payload.length === 0 ? [] : [contentText(payload)]),
   ].join(", ");

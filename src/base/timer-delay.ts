@@ -8,6 +8,6 @@ export function finiteDelayMs(delayMs: number): number {
   return Math.min(delayMs, Number.MAX_SAFE_INTEGER);
 }
 
-export function dueText(delayMs: number, durationText: string): string {
-  return delayMs > DATE_MS_MAX ? "never due" : `due in ${durationText}`;
+export function dueText(delayMs: number): string {
+  return delayMs > DATE_MS_MAX ? "never due" : `due in ${Math.round(delayMs)} ms`;
 }

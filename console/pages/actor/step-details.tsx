@@ -1,6 +1,5 @@
 /** The input, the effects and the log lines of one step. */
 import type { ComponentChildren, VNode } from "preact";
-import { dueText } from "../../../src/base/timer-delay.ts";
 import type { HistoryEffect, HistoryStep } from "../../../src/gen/caxton/v1/history.ts";
 import type { Json } from "../../api/json.ts";
 import { Text, textOf } from "../../ui/content.tsx";
@@ -65,7 +64,13 @@ function Effect({ effect }: { readonly effect: Json<HistoryEffect> }): VNode | n
       text={textOf({ content: value, contentBase64: valueBase64 })}
     >
       <span class="name">{name}</span>{" "}
-      {kind === "timer-set" && <span class="quiet">{dueText(delayMs, durationText(delayMs))}</span>}
+      {kind === "timer-set" && (
+        <span class="quiet">
+          {Number.isNaN(new Date(delayMs).getTime())
+            ? "never due"
+            : `due in ${durationText(delayMs)}`}
+        </span>
+      )}
     </Entry>
   );
 }
