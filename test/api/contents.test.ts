@@ -44,6 +44,7 @@ export async function onMessage(message, ctx) {
   if (order === "halves") {
     const { state } = ctx, half = "\\ud83d";
     state.put("\\ufffd", "kept");
+    ctx.send("default/values/cut", "", { headers: { order: "seen", title: half } });
     const places = [
       () => state.put(half, "other"), () => state.get(half), () => state.getText(half), () => state.getJson(half),
       () => state.delete(half), () => state.list(half), () => ctx.emit(half, ""),

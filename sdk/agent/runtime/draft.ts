@@ -110,7 +110,8 @@ function withOptions(draft: Draft, options: MessageOptions): Draft {
     if (key === "" || key.includes("\0")) {
       throw new TypeError("the name of a header must not be empty nor hold a zero byte");
     }
-    add(TAG_HEADER, `${key}\0${headerText(key, value)}`);
+    // A value identifies nothing, and may be a text that was cut anywhere.
+    add(TAG_HEADER, `${key}\0${headerText(key, value).toWellFormed()}`);
   }
   return { ...draft, codes, extensions: encoded(extensions) };
 }
