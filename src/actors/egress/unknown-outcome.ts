@@ -2,21 +2,13 @@
  * Decides when the outcome of a call is unknown. An agent's own repeat of a call has another Idempotency-Key. So a POST or PATCH
  * that may have left never fails with a code that invites a repeat, whatever its rule says.
  */
-import { CaxtonError, type ErrorCode } from "../../base/errors.ts";
-import { isIdempotent } from "../message/http-parts.ts";
+import { CaxtonError } from "../../base/errors.ts";
+import { codeOfFailure, isIdempotent } from "../message/http-parts.ts";
 import { type EgressRule, ruleFor } from "./egress-rules.ts";
 import { type HttpRequest, nameOf } from "./http-message.ts";
 
 /** Says whether the server from before a restore may have sent a request, and with which id. */
 export type SentByOldServer = "same id" | "other id" | undefined;
-
-/** Codes that tell an agent that the server has not handled its request. */
-export const NOT_HANDLED: ReadonlySet<ErrorCode> = new Set([
-  "HTTP_CALL_FAILED",
-  "EGRESS_DENIED",
-  "SECRET_NOT_FOUND",
-  "SECRET_NOT_SHARED",
-]);
 
 /** The Python SDK lets the clients of models make their own retries only if the message has this text. */
 const REPEATS_ALLOWED = "(idempotent: true)";
@@ -34,11 +26,12 @@ export function failureOf(
   { request, rules, mayHaveLeft, sent }: FailedCall,
   error: CaxtonError,
 ): CaxtonError {
-  if (isIdempotent(request.method)) return error;
+  const code = codeOfFailure(error.code, request.method, mayHaveLeft || sent !== undefined);
+  if (code !== "OUTCOME_UNKNOWN" || isIdempotent(request.method)) return error;
   let { message } = error;
-  if (NOT_HANDLED.has(error.code) && (mayHaveLeft || sent !== undefined)) {
+  if (code !== error.code) {
     message = `${nameOf(request)} may have been sent before, and could not be sent again: ${message}`;
-  } else if (error.code !== "OUTCOME_UNKNOWN") return error;
+  }
   if (sent === undefined && ruleFor(rules, request.method, request.url)?.idempotent === true) {
     message = `${message.replace(/\.$/, "")}. Its rule allows repeats ${REPEATS_ALLOWED}, but the node has given up.`;
   }

@@ -20,6 +20,8 @@
  *
  * An agent that no longer waits for a response or another reply asks the node to DELETE CALL_URL with the number of its ask.
  */
+import type { ErrorCode } from "../../base/errors.ts";
+
 export const PARTS_HEADER = "caxton-parts";
 export const PIPED = "piped";
 export const WHOLE = "whole";
@@ -42,6 +44,19 @@ export const NO_CONTENT = "HTTP/1.1 204 No Content\r\n\r\n";
 /** Whether a method, or the request that begins with this text, has the same effect when sent twice (RFC 9110, section 9.2.2). */
 export function isIdempotent(start: string): boolean {
   return !start.startsWith("POST") && !start.startsWith("PATCH");
+}
+
+/** Codes that tell an agent that the server has not handled its request. */
+export const NOT_HANDLED: ReadonlySet<ErrorCode> = new Set([
+  "HTTP_CALL_FAILED",
+  "EGRESS_DENIED",
+  "SECRET_NOT_FOUND",
+  "SECRET_NOT_SHARED",
+]);
+
+/** Returns the code that the agent gets for a failed request. `start` is its method, or a text that begins with it. */
+export function codeOfFailure(code: ErrorCode, start: string, mayHaveLeft: boolean): ErrorCode {
+  return mayHaveLeft && NOT_HANDLED.has(code) && !isIdempotent(start) ? "OUTCOME_UNKNOWN" : code;
 }
 
 /** Returns the number of bytes at the end with which an incomplete character begins (UTF-8). */

@@ -12,13 +12,12 @@ import { failureReason } from "../network/failure-reason.ts";
 import type { Answer, Attempt, GatewayThreadStart, Read, Repeat } from "./gateway-protocol.ts";
 import { headerOf, type HttpResponse, sendRequest } from "./http-client.ts";
 import { namespaceOf } from "../../message/address.ts";
-import { isIdempotent } from "../../message/http-parts.ts";
+import { isIdempotent, NOT_HANDLED } from "../../message/http-parts.ts";
 import { allowingRule, type HttpRequest, nameOf } from "../http-message.ts";
 import { ACCEPT_ENCODING, readMore, readStart, type ResponseBody } from "./http-response.ts";
 import { ReachableAddresses } from "../network/reachable-addresses.ts";
 import { redirected } from "./redirects.ts";
 import { Secrets, withoutSecrets } from "../secrets/secrets.ts";
-import { NOT_HANDLED } from "../unknown-outcome.ts";
 
 /** Answers of servers that have not handled the request, but may do so later. */
 const REPEATED_STATUSES: ReadonlySet<number> = new Set([429, 503]);

@@ -1,4 +1,5 @@
 /** Starts the HTTP requests of actors again when needed, and gives actors and their clients the results. */
+import type { ErrorCode } from "../../../base/errors.ts";
 import { SOURCE_SYSTEM } from "../../../storage/frame-codec.ts";
 import { FLAG_CLIENT, FLAG_REPLY, TAG_CONVERSATION_ID } from "../../message/envelope-codes.ts";
 import {
@@ -7,7 +8,7 @@ import {
   findExtension,
   isClientAsk,
 } from "../../message/envelope.ts";
-import { isIdempotent } from "../../message/http-parts.ts";
+import { codeOfFailure } from "../../message/http-parts.ts";
 import { shortenRequests } from "../../message/logged-requests.ts";
 import { isOldCall } from "../../message/old-work.ts";
 import { HTTP_CONTENT_TYPE } from "../../message/served-by-node.ts";
@@ -143,20 +144,18 @@ export class HttpMail {
     for (const ask of actor.asks.values()) if (ask.request?.isShort) this.abandon(ask, reason);
   }
 
-  /** Fails an ask without a result of the gateway, by the rule of ../../egress/unknown-outcome.ts. */
-  private abandon(ask: PendingAsk, reason: string): void {
-    const code = this.isInDoubt(ask) ? "OUTCOME_UNKNOWN" : "HTTP_CALL_FAILED";
-    this.mail.failures.failAsk(ask.actor, ask.number, code, reason);
-  }
-
-  private isInDoubt({ actor, request }: PendingAsk): boolean {
-    if (request === undefined) return false;
-    const { envelope, mayHaveLeft } = request;
-    const { content } = envelopeParts(envelope, 0);
-    if (isIdempotent(envelope.toString("latin1", content, content + "PATCH".length))) return false;
-    // Departures are not recorded for ephemeral actors.
-    if (mayHaveLeft || actor.agent.isEphemeral) return true;
-    const restore = this.ports.afterRestore();
-    return restore !== undefined && isOldCall(restore, envelope);
+  /** Fails an ask without a result of the gateway. */
+  private abandon({ actor, number, request }: PendingAsk, reason: string): void {
+    let code: ErrorCode = "HTTP_CALL_FAILED";
+    if (request !== undefined) {
+      const { envelope } = request;
+      const { content } = envelopeParts(envelope, 0);
+      const restore = this.ports.afterRestore();
+      const isOld = restore !== undefined && isOldCall(restore, envelope);
+      const start = envelope.toString("latin1", content, content + "PATCH".length);
+      // Departures are not recorded for ephemeral actors.
+      code = codeOfFailure(code, start, request.mayHaveLeft || actor.agent.isEphemeral || isOld);
+    }
+    this.mail.failures.failAsk(actor, number, code, reason);
   }
 }
