@@ -29,6 +29,8 @@ export function resuming(channel: Channel, subscribe: Subscribe, request: Reques
   });
   // Prevents an unhandled rejection if the caller does not await `opened`.
   opened.catch(() => undefined);
+  // One for all loops, because each would resume on its own.
+  const followed = follow(channel, subscribe, request, first, last);
   return {
     opened,
     get resumeToken() {
@@ -41,7 +43,7 @@ export function resuming(channel: Channel, subscribe: Subscribe, request: Reques
       last.isClosed = true;
       last.events?.close();
     },
-    [Symbol.asyncIterator]: () => follow(channel, subscribe, request, first, last),
+    [Symbol.asyncIterator]: () => followed,
   };
 }
 

@@ -1,4 +1,5 @@
 /** When a subscription gives up: the streams are made by hand, so that interruptions come at exact moments. */
+import { Readable } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { resuming } from "../../sdk/client-ts/resuming.ts";
 import type { Channel, EventStream } from "../../sdk/client-ts/channel.ts";
@@ -36,6 +37,21 @@ test("an interruption after a long quiet time is a first one", async () => {
 
 test("a stream that breaks again and again is given up", async () => {
   expect(await attemptsOf(30_000)).toEqual([1, 2, 3, 4]);
+});
+
+test("two loops over one subscription get each event once, also after an interruption", async () => {
+  const channel = { timeoutMs: 30_000, mayRepeat: async () => true } as unknown as Channel;
+  const subscribe = ({ resumeToken = "" }): EventStream<SubscribeMessagesResponse> => ({
+    ...interrupted(),
+    ...(resumeToken !== "" && {
+      async *[Symbol.asyncIterator]() {
+        yield { resumeToken: "only" } as SubscribeMessagesResponse;
+      },
+    }),
+  });
+  const events = resuming(channel, subscribe, {});
+  const seen = await Promise.all([1, 2].map(() => Readable.from(events).toArray()));
+  expect(seen.flat()).toEqual([{ resumeToken: "only" }]);
 });
 
 test("time in which a quiet stream was open does not count as interruption", async () => {

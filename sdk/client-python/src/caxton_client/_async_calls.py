@@ -18,7 +18,7 @@ S = TypeVar("S", bound="Stream[object]")
 
 
 class Stream(Generic[T_co]):
-    """An iterator for one task. Any task may close it, which ends the loop."""
+    """An iterator that gives each item to one task. Any task may close it, which ends the loop."""
 
     def __init__(self, source: Source[T_co]) -> None:
         self._source = source
@@ -29,8 +29,12 @@ class Stream(Generic[T_co]):
 
     async def __anext__(self) -> T_co:
         # The read outlives a cancelled caller, and the next one takes it over. Cancelling it would end the call.
-        reading = self._reading = self._reading or start(self._source.read())
-        await asyncio.wait([reading])
+        while True:
+            reading = self._reading = self._reading or start(self._source.read())
+            await asyncio.wait([reading])
+            # Otherwise another task has taken the item, or has closed the stream.
+            if self._reading is reading:
+                break
         self._reading = None
         item = reading.result()
         if item is None:

@@ -138,6 +138,14 @@ class Tasks(unittest.IsolatedAsyncioTestCase):
                 event, _ = await asyncio.gather(poll(events), self.caxton.send(to, text))
                 self.assertEqual((event.text, event.resume_token), (text, events.resume_token))
 
+    async def test_two_tasks_that_read_one_stream_get_different_events(self):
+        to = new_actor()
+        async with asyncio.timeout(30), await self.caxton.subscribe(to) as events:
+            reads = asyncio.gather(anext(events), anext(events))
+            for text in ["one", "two"]:
+                await self.caxton.send(to, text)
+            self.assertEqual(sorted(event.text for event in await reads), ["one", "two"])
+
     async def test_a_cancelled_loop_without_with_leaves_no_read_behind(self):
         async def follow(events):
             started.set()
