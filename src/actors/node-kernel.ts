@@ -128,11 +128,11 @@ export class LocalKernel implements RunningKernel {
       watchPartitions: (listener) => pool.watch(listener),
       subscribe: (subscriber, token) => subscriptions.add(subscriber, token),
       resumeToken: () => subscriptions.resumeToken,
+      frameAt: (token, receiver) => subscriptions.frameAt(token, receiver),
       isLogged: (address) => registry.isDurable(agentOf(address)),
     };
     this.outputs = this.#createOutputs(partitions);
-    this.tasks = tasks;
-    this.events = this.#runtime.events;
+    [this.tasks, this.events] = [tasks, this.#runtime.events];
     [this.secrets, this.archive] = [this.#runtime.secrets, this.#runtime.archiver];
     this.releases = new ReleaseAdmin({ ...changes, actors: this.actors });
     const inspector = (this.#inspector = openInspector(options, data));

@@ -61,7 +61,19 @@ test("an answer says whether a subscription gets the reply too", async () => {
     const message = OutgoingMessage.create({ ...usual, ...fields });
     return (await caxton.messages.ask({ message })).replyFollows;
   };
+  const tokenOfNow = async () => {
+    const events = caxton.subscribe();
+    await events.opened;
+    events.close();
+    return events.resumeToken;
+  };
+  const before = await tokenOfNow();
   expect(await follows({ id: "once" })).toBe(true);
+  const retried = (subscriptionToken: string) =>
+    follows({ id: "once", retryAgeMs: 0, subscriptionToken });
+  expect(await retried(before)).toBe(true);
+  expect(await retried(await tokenOfNow())).toBeUndefined();
+  expect(await retried("of another server")).toBe(true);
   expect(await follows({ id: "once" })).toBeUndefined();
   expect(await follows({ id: "once", retryAgeMs: 0 })).toBe(true);
   expect(await follows({ receiver: "default/adder/ü ~/", replyWith: "other" })).toBe(true);

@@ -53,6 +53,7 @@ export interface Told {
   readonly kind: "accepted" | "refused" | "reply" | "failure";
   readonly requestId: number;
   readonly duplicate?: boolean;
+  readonly frame?: number | undefined;
   readonly code?: string;
   readonly text?: string;
 }

@@ -329,9 +329,11 @@ type OutgoingMessage struct {
 	// For a retry: the time since the start of the first attempt that may have been accepted. From three quarters of
 	// `limits.dedupWindowMs` on, the server only returns the result that it has for the id. If it has none, the call fails with
 	// SEND_OUTCOME_UNKNOWN. Earlier releases ignore this field over gRPC.
-	RetryAgeMs    *uint32 `protobuf:"varint,14,opt,name=retry_age_ms,json=retryAgeMs,proto3,oneof" json:"retry_age_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RetryAgeMs *uint32 `protobuf:"varint,14,opt,name=retry_age_ms,json=retryAgeMs,proto3,oneof" json:"retry_age_ms,omitempty"`
+	// For an ask with parts: the resume token at which their subscription began. See `AskResponse.reply_follows`.
+	SubscriptionToken *string `protobuf:"bytes,15,opt,name=subscription_token,json=subscriptionToken,proto3,oneof" json:"subscription_token,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *OutgoingMessage) Reset() {
@@ -460,6 +462,13 @@ func (x *OutgoingMessage) GetRetryAgeMs() uint32 {
 		return *x.RetryAgeMs
 	}
 	return 0
+}
+
+func (x *OutgoingMessage) GetSubscriptionToken() string {
+	if x != nil && x.SubscriptionToken != nil {
+		return *x.SubscriptionToken
+	}
+	return ""
 }
 
 type SendMessageRequest struct {
@@ -636,8 +645,8 @@ type AskResponse struct {
 	Reply     *Message               `protobuf:"bytes,3,opt,name=reply,proto3" json:"reply,omitempty"`
 	// For an ask with a conversation_id: true if a subscription with replies_from, begun before the first attempt, is due to
 	// get this reply after its parts. Absent for ephemeral agents and in earlier releases. Absent for a duplicate, unless an
-	// attempt with an unknown outcome came before, by the node or by the client (retry_age_ms). If an earlier ask with this id
-	// had its reply before the subscription began, that reply does not follow, although this is true.
+	// attempt with an unknown outcome came before, by the node or by the client (retry_age_ms). Such a duplicate counts as
+	// new, unless its reply is older than the subscription_token of the ask.
 	ReplyFollows  *bool `protobuf:"varint,4,opt,name=reply_follows,json=replyFollows,proto3,oneof" json:"reply_follows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1791,7 +1800,7 @@ const file_caxton_v1_message_proto_rawDesc = "" +
 	"\aheaders\x18\x0e \x03(\v2\x1f.caxton.v1.Message.HeadersEntryR\aheaders\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa9\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf4\x04\n" +
 	"\x0fOutgoingMessage\x12\x1a\n" +
 	"\breceiver\x18\x01 \x01(\tR\breceiver\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\"\n" +
@@ -1809,11 +1818,13 @@ const file_caxton_v1_message_proto_rawDesc = "" +
 	"\aheaders\x18\f \x03(\v2'.caxton.v1.OutgoingMessage.HeadersEntryR\aheaders\x12\x16\n" +
 	"\x06client\x18\r \x01(\tR\x06client\x12%\n" +
 	"\fretry_age_ms\x18\x0e \x01(\rH\x00R\n" +
-	"retryAgeMs\x88\x01\x01\x1a:\n" +
+	"retryAgeMs\x88\x01\x01\x122\n" +
+	"\x12subscription_token\x18\x0f \x01(\tH\x01R\x11subscriptionToken\x88\x01\x01\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x0f\n" +
-	"\r_retry_age_ms\"J\n" +
+	"\r_retry_age_msB\x15\n" +
+	"\x13_subscription_token\"J\n" +
 	"\x12SendMessageRequest\x124\n" +
 	"\amessage\x18\x01 \x01(\v2\x1a.caxton.v1.OutgoingMessageR\amessage\"w\n" +
 	"\x13SendMessageResponse\x12\x0e\n" +

@@ -96,6 +96,8 @@ export interface AskResult {
   readonly duplicate: boolean;
   /** True for a duplicate that this node may have caused itself, by repeating the ask. */
   readonly isRepeatedByNode?: boolean;
+  /** For a duplicate that had its reply already: the frame of that reply. Owners of earlier releases don't send it. */
+  readonly replyFrame?: number;
   readonly reply: Message;
 }
 
@@ -567,6 +569,8 @@ export interface MessageOperations {
   subscribe(subscriber: MessageSubscriber, resumeToken?: string): () => void;
   /** Returns a token with which a subscription can later resume from the present end of the logs. */
   resumeToken(): string;
+  /** Returns the last frame of the receiver's partition before a resume token. Undefined if the token or the receiver is invalid. */
+  frameAt(resumeToken: string, receiver: string): number | undefined;
   /** Whether the messages of the actor with this address are in the log, and so reach subscribers. */
   isLogged(address: string): boolean;
 }

@@ -15,6 +15,7 @@ import { catchUp } from "./catch-up.ts";
 import type { DeletionMarks } from "./deletion-marks.ts";
 import { decodeResumeToken, encodeResumeToken } from "./resume-token.ts";
 import { Subscribers } from "./subscribers.ts";
+import { partitionOfReceiver } from "../message/address.ts";
 import { decodeMessage } from "../message/envelope.ts";
 import type { MessageEvent, MessageFilter, MessageSubscriber } from "../contract/watch.ts";
 import type { CommittedMessages } from "../worker/worker-protocol.ts";
@@ -90,10 +91,24 @@ export class Subscriptions implements FrameWatcher {
    * even if the connection fails before the first message. Empty if the end of a log is not known.
    */
   get resumeToken(): string {
-    const frames = this.ports.durable();
+    // Frames are published before their owners report them as durable.
+    const frames = this.ports
+      .durable()
+      ?.map((frame, p) => Math.max(frame, this.frames.get(p) ?? 0));
     if (frames === undefined) return "";
-    const cursor = { frames: [...frames], partition: 0, messages: 0 };
+    const cursor = { frames, partition: 0, messages: 0 };
     return encodeResumeToken(cursor, this.ports.incarnation);
+  }
+
+  /** See `MessageOperations.frameAt`. */
+  frameAt(token: string, receiver: string): number | undefined {
+    const { partitions, incarnation } = this.ports;
+    try {
+      const { frames } = decodeResumeToken(token, partitions, incarnation);
+      return frames[partitionOfReceiver(receiver, partitions)];
+    } catch {
+      return undefined;
+    }
   }
 
   private resume(subscriber: MessageSubscriber, token: string): void {

@@ -18,8 +18,8 @@ const IMPATIENT = 8;
 const WAITS_FOR_MAILBOX = 16;
 const TICKET = 32;
 
-/** Kind, request id, 1 for a duplicate, and the frame or the length of the reply. */
-const RESULT_ROW = 4;
+/** Kind, request id, 1 for a duplicate, the frame or 0, and the length of the reply. */
+const RESULT_ROW = 5;
 const KINDS = ["accepted", "reply", "refused", "failure"] as const;
 
 /** The messages that the main thread posts to one worker together. */
@@ -75,12 +75,14 @@ export function packResults(results: readonly ClientResult[]): ClientResults {
   const rows: number[] = [];
   const texts: string[] = [];
   for (const result of results) {
-    let value = 0;
-    if (result.kind === "accepted") value = result.frame;
-    else if (result.kind !== "reply") texts.push(result.code, result.reason);
-    else value = replies.add(result.envelope, 0, result.envelope.length).length;
+    let frame = 0;
+    let length = 0;
+    if (result.kind === "accepted" || result.kind === "reply") frame = result.frame ?? 0;
+    else texts.push(result.code, result.reason);
+    if (result.kind === "reply")
+      length = replies.add(result.envelope, 0, result.envelope.length).length;
     const isDuplicate = result.kind !== "refused" && result.duplicate;
-    rows.push(KINDS.indexOf(result.kind), result.requestId, isDuplicate ? 1 : 0, value);
+    rows.push(KINDS.indexOf(result.kind), result.requestId, isDuplicate ? 1 : 0, frame, length);
   }
   return { kind: "results", rows, texts, bytes: replies.finish() };
 }
@@ -92,11 +94,11 @@ export function unpackResults({ rows, texts, ...message }: ClientResults): Clien
     const kind = KINDS[rows[at]!]!;
     const requestId = rows[at + 1]!;
     const duplicate = rows[at + 2] === 1;
-    const value = rows[at + 3]!;
-    if (kind === "accepted") results.push({ kind, requestId, duplicate, frame: value });
+    const frame = rows[at + 3]!;
+    if (kind === "accepted") results.push({ kind, requestId, duplicate, frame });
     else if (kind === "reply") {
-      const envelope = bytes.subarray(offset, (offset += value));
-      results.push({ kind, requestId, duplicate, envelope });
+      const envelope = bytes.subarray(offset, (offset += rows[at + 4]!));
+      results.push({ kind, requestId, duplicate, envelope, frame: frame || undefined });
     } else {
       const [code, reason] = [texts[text++] as ErrorCode, texts[text++]!];
       const failure = { requestId, code, reason };

@@ -120,7 +120,7 @@ class BatchedCall implements Passage, CallOrigin {
       const { messages } = api.kernel;
       const result = call.ask ? messages.ask(input) : messages.send(input);
       this.#await(resultOf<SendResult | AskResult>(input, result));
-      if (call.ask) this.#ask = conversationAskOf(call.message!);
+      if (call.ask) this.#ask = conversationAskOf(api, call.message!);
     } catch (error) {
       this.#failed(error);
     }

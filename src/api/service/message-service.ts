@@ -72,7 +72,7 @@ async function ask(api: ApiContext, request: AskRequest, call: CallInfo): Promis
   const input = askInput(api, request, call);
   const asked = await resultOf(input, api.kernel.messages.ask(input));
   if (!asked.duplicate) api.metrics.messageAccepted();
-  return encodeAsked(api, conversationAskOf(request.message!), asked);
+  return encodeAsked(api, conversationAskOf(api, request.message!), asked);
 }
 
 /** Explains the failure of a late retry whose id the partition does not have. */
@@ -89,12 +89,20 @@ export function resultOf<R>({ isLookup, id }: SendInput, result: Promise<R>): Pr
 export type ConversationAsk = Pick<
   OutgoingMessage,
   "conversationId" | "receiver" | "replyWith" | "retryAgeMs"
->;
+> & {
+  /** The last frame of the receiver's partition before the subscription, if the ask says so. */
+  readonly subscribedAt: number | undefined;
+};
 
 /** Returns a copy, so that the content need not be kept until the reply. Undefined without a conversation id. */
-export function conversationAskOf(ask: OutgoingMessage): ConversationAsk | undefined {
-  const { conversationId, receiver, replyWith, retryAgeMs } = ask;
-  return conversationId === "" ? undefined : { conversationId, receiver, replyWith, retryAgeMs };
+export function conversationAskOf(
+  api: ApiContext,
+  ask: OutgoingMessage,
+): ConversationAsk | undefined {
+  const { conversationId, receiver, replyWith, retryAgeMs, subscriptionToken: token } = ask;
+  if (conversationId === "") return undefined;
+  const subscribedAt = token ? api.kernel.messages.frameAt(token, receiver) : undefined;
+  return { conversationId, receiver, replyWith, retryAgeMs, subscribedAt };
 }
 
 export function encodeAsked(
@@ -107,12 +115,16 @@ export function encodeAsked(
   return ask && replyFollows(api, ask, asked) ? { ...response, replyFollows: true } : response;
 }
 
-/** See `AskResponse.reply_follows`. A duplicate that a retry may have caused counts as new. */
+/**
+ * See `AskResponse.reply_follows`. The frames alone can't decide: in a cluster, the token of a subscription may be a report
+ * behind its start, so a reply just before it looks new.
+ */
 function replyFollows(api: ApiContext, ask: ConversationAsk, asked: AskResult): boolean {
-  const { id, duplicate, isRepeatedByNode = false, reply } = asked;
+  const { id, duplicate, isRepeatedByNode = false, replyFrame = Infinity, reply } = asked;
+  const isRetried = isRepeatedByNode || ask.retryAgeMs !== undefined;
   return (
     reply.conversationId === ask.conversationId &&
-    (!duplicate || isRepeatedByNode || ask.retryAgeMs !== undefined) &&
+    (!duplicate || (isRetried && replyFrame > (ask.subscribedAt ?? 0))) &&
     reply.inReplyTo === (ask.replyWith || id) &&
     reply.sender === escapeAddress(ask.receiver) &&
     api.kernel.messages.isLogged(reply.sender)

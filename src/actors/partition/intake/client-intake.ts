@@ -250,8 +250,9 @@ export class ClientIntake {
       else if (isImpatient && entry) this.acceptedAfterCommit(requestId, true, entry.frame);
       else this.await(key, { requestId, duplicate: true });
     } else {
-      const { outcome } = entry;
-      this.answerAfterCommit({ requestId, duplicate: true, ...outcome });
+      const { outcome, frame } = entry;
+      const result = outcome.kind === "reply" ? { ...outcome, frame } : outcome;
+      this.answerAfterCommit({ requestId, duplicate: true, ...result });
     }
     return true;
   }

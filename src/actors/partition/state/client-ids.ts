@@ -40,6 +40,7 @@ export interface ClientEntry {
   wantsReply: boolean;
   /** Time from which `dedupWindowMs` counts: that of the acceptance, and later that of the outcome. */
   keptFromMs: number;
+  /** Frame of the acceptance, and later that of the reply. Checkpoints of earlier releases always have the first. */
   frame: number;
   outcome: ClientOutcome | undefined;
 }
@@ -198,10 +199,11 @@ export class ClientIds {
    * Stores the outcome of a message. Later outcomes of the same message are ignored.
    * Returns the key, if possible as the string of the acceptance, which V8 finds faster in a map.
    */
-  complete(key: string, outcome: ClientOutcome, nowMs: number): string {
+  complete(key: string, outcome: ClientOutcome, nowMs: number, frame?: number): string {
     const entry = this.own(key);
     if (entry === undefined || entry.outcome !== undefined) return key;
     entry.outcome = outcome;
+    if (frame !== undefined) entry.frame = frame;
     this.count(key, 0, outcomeBytes(outcome));
     entry.keptFromMs = Math.max(entry.keptFromMs, nowMs);
     if (!("series" in entry)) this.moveToEnd(entry);

@@ -22,6 +22,8 @@ export type ClientResult =
       readonly requestId: number;
       readonly duplicate: boolean;
       readonly envelope: Buffer;
+      /** See `AskResult.replyFrame`. */
+      readonly frame?: number | undefined;
     }
   | {
       readonly kind: "failure";

@@ -559,9 +559,14 @@ export class PartitionState {
   }
 
   /** Completes a client's ask with a reply or a failure. Does nothing if the message is not an ask from a client. */
-  completeClient(root: RootMessage, outcome: ClientOutcome): void {
+  completeClient(root: RootMessage, outcome: ClientOutcome, frame?: number): void {
     if (!isClientAsk(root.flags) || !this.keepsClientIds) return;
-    const key = this.clients.complete(clientKeyOf(root.envelope, 0, this), outcome, this.servedMs);
+    const key = this.clients.complete(
+      clientKeyOf(root.envelope, 0, this),
+      outcome,
+      this.servedMs,
+      frame,
+    );
     this.completed?.(key, outcome);
   }
 

@@ -83,7 +83,7 @@ export function applyEffects(
       case EFFECT_REPLY:
         sends++;
         handler.replied = true;
-        applyReply(state, handler, bytes, at, router);
+        applyReply(state, actor, handler, bytes, at, router);
         break;
       case EFFECT_STATE_PUT:
       case EFFECT_STATE_DELETE:
@@ -154,6 +154,7 @@ function applyAsk(
 
 function applyReply(
   state: PartitionState,
+  actor: Actor,
   handler: Handler,
   bytes: Buffer,
   at: number,
@@ -166,7 +167,7 @@ function applyReply(
   }
   const end = envelope + uint32At(bytes, envelope);
   const copy = ownCopyOf(bytes, envelope, end - envelope);
-  state.completeClient(handler.root, { kind: "reply", envelope: copy });
+  state.completeClient(handler.root, { kind: "reply", envelope: copy }, actor.turns.lastSequence);
 }
 
 function applyState(state: PartitionState, actor: Actor, bytes: Buffer, at: number): void {

@@ -308,6 +308,7 @@ export class LocalPartitions implements PartitionCalls {
           id,
           duplicate: result.duplicate,
           reply: decodeMessage(result.envelope, 0, true),
+          ...(result.frame !== undefined && { replyFrame: result.frame }),
         });
         return;
       case "refused":

@@ -241,7 +241,11 @@ export interface OutgoingMessage {
    * `limits.dedupWindowMs` on, the server only returns the result that it has for the id. If it has none, the call fails with
    * SEND_OUTCOME_UNKNOWN. Earlier releases ignore this field over gRPC.
    */
-  retryAgeMs?: number | undefined;
+  retryAgeMs?:
+    | number
+    | undefined;
+  /** For an ask with parts: the resume token at which their subscription began. See `AskResponse.reply_follows`. */
+  subscriptionToken?: string | undefined;
 }
 
 export interface OutgoingMessage_HeadersEntry {
@@ -279,8 +283,8 @@ export interface AskResponse {
   /**
    * For an ask with a conversation_id: true if a subscription with replies_from, begun before the first attempt, is due to
    * get this reply after its parts. Absent for ephemeral agents and in earlier releases. Absent for a duplicate, unless an
-   * attempt with an unknown outcome came before, by the node or by the client (retry_age_ms). If an earlier ask with this id
-   * had its reply before the subscription began, that reply does not follow, although this is true.
+   * attempt with an unknown outcome came before, by the node or by the client (retry_age_ms). Such a duplicate counts as
+   * new, unless its reply is older than the subscription_token of the ask.
    */
   replyFollows?: boolean | undefined;
 }
@@ -758,6 +762,7 @@ function createBaseOutgoingMessage(): OutgoingMessage {
     headers: {},
     client: "",
     retryAgeMs: undefined,
+    subscriptionToken: undefined,
   };
 }
 
@@ -804,6 +809,9 @@ export const OutgoingMessage: MessageFns<OutgoingMessage> = {
     }
     if (message.retryAgeMs !== undefined) {
       writer.uint32(112).uint32(message.retryAgeMs);
+    }
+    if (message.subscriptionToken !== undefined) {
+      writer.uint32(122).string(message.subscriptionToken);
     }
     return writer;
   },
@@ -936,6 +944,14 @@ export const OutgoingMessage: MessageFns<OutgoingMessage> = {
             message.retryAgeMs = reader.uint32();
             continue;
           }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.subscriptionToken = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -975,6 +991,7 @@ export const OutgoingMessage: MessageFns<OutgoingMessage> = {
     );
     message.client = object.client ?? "";
     message.retryAgeMs = object.retryAgeMs ?? undefined;
+    message.subscriptionToken = object.subscriptionToken ?? undefined;
     return message;
   },
 };

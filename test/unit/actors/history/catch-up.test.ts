@@ -180,6 +180,17 @@ test("a subscription that began before a partition had an owner ends only after 
   expect(lateReport(2, 4)).not.toThrow();
 });
 
+test("the token of a new subscription is not before frames that were published without it", () => {
+  const partitions = new Partitions();
+  partitions.subscribe();
+  partitions.commit(1, 10, ["published, and not yet reported as durable"])();
+  partitions.logs[1]!.pop();
+  const { subscriptions } = partitions;
+  expect(addresses.map((to) => subscriptions.frameAt(subscriptions.resumeToken, to))).toEqual([
+    0, 1,
+  ]);
+});
+
 test("a subscriber that resumes on a node that lags behind gets nothing twice", async () => {
   const partitions = new Partitions();
   const live = partitions.subscribe();

@@ -92,6 +92,21 @@ describe.each(LIVES)("in a partition %s", (_what, pass) => {
     expect(driver.ask(ADDER, "6", "2")).toMatchObject({ text: "11 2" });
   });
 
+  test("a repeat gets the frame of the reply, not that of the ask", () => {
+    const driver = new ShardDriver([{ name: "ticker", wasm: module("ticker") }]);
+    const ask = () => said(driver, "default/ticker/1", "wait 1 50", { id: "1", wantsReply: true });
+    const send = () => said(driver, "default/ticker/2", "wait 1 9000", {})!.frame!;
+    expect(ask()).toBeUndefined();
+    const before = send();
+    driver.nowMs += 50;
+    driver.tick();
+    const after = send();
+    pass(driver);
+    const { frame } = ask()!;
+    expect(frame).toBeGreaterThan(before);
+    expect(frame).toBeLessThan(after);
+  });
+
   test("the same id with other content is refused, with another trace it is a repeat", () => {
     const driver = new ShardDriver([adder]);
     driver.ask(ADDER, "5", "1");

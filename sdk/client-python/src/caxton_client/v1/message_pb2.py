@@ -16,7 +16,7 @@ from caxton_client.v1 import error_pb2 as caxton__client_dot_v1_dot_error__pb2
 from caxton_client.v1 import http_message_pb2 as caxton__client_dot_v1_dot_http__message__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1e\x63\x61xton_client/v1/message.proto\x12\tcaxton.v1\x1a\x1c\x63\x61xton_client/v1/error.proto\x1a#caxton_client/v1/http_message.proto\"\xe3\x02\n\x07Message\x12\n\n\x02id\x18\x01 \x01(\t\x12\x0e\n\x06sender\x18\x02 \x01(\t\x12\x10\n\x08receiver\x18\x03 \x01(\t\x12\x14\n\x0cperformative\x18\x04 \x01(\t\x12\x14\n\x0c\x63ontent_type\x18\x05 \x01(\t\x12\x0f\n\x07\x63ontent\x18\x06 \x01(\x0c\x12\x17\n\x0f\x63onversation_id\x18\x07 \x01(\t\x12\x12\n\nreply_with\x18\x08 \x01(\t\x12\x13\n\x0bin_reply_to\x18\t \x01(\t\x12\x13\n\x0breply_by_ms\x18\n \x01(\x03\x12\x10\n\x08ontology\x18\x0b \x01(\t\x12\x10\n\x08language\x18\x0c \x01(\t\x12\x10\n\x08protocol\x18\r \x01(\t\x12\x30\n\x07headers\x18\x0e \x03(\x0b\x32\x1f.caxton.v1.Message.HeadersEntry\x1a.\n\x0cHeadersEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"\x8a\x03\n\x0fOutgoingMessage\x12\x10\n\x08receiver\x18\x01 \x01(\t\x12\n\n\x02id\x18\x02 \x01(\t\x12\x14\n\x0cperformative\x18\x03 \x01(\t\x12\x14\n\x0c\x63ontent_type\x18\x04 \x01(\t\x12\x0f\n\x07\x63ontent\x18\x05 \x01(\x0c\x12\x17\n\x0f\x63onversation_id\x18\x06 \x01(\t\x12\x12\n\nreply_with\x18\x07 \x01(\t\x12\x13\n\x0bin_reply_to\x18\x08 \x01(\t\x12\x10\n\x08ontology\x18\t \x01(\t\x12\x10\n\x08language\x18\n \x01(\t\x12\x10\n\x08protocol\x18\x0b \x01(\t\x12\x38\n\x07headers\x18\x0c \x03(\x0b\x32\'.caxton.v1.OutgoingMessage.HeadersEntry\x12\x0e\n\x06\x63lient\x18\r \x01(\t\x12\x19\n\x0cretry_age_ms\x18\x0e \x01(\rH\x00\x88\x01\x01\x1a.\n\x0cHeadersEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\x42\x0f\n\r_retry_age_ms\"A\n\x12SendMessageRequest\x12+\n\x07message\x18\x01 \x01(\x0b\x32\x1a.caxton.v1.OutgoingMessage\"V\n\x13SendMessageResponse\x12\n\n\x02id\x18\x01 \x01(\t\x12\x11\n\tduplicate\x18\x02 \x01(\x08\x12\x11\n\tpartition\x18\x03 \x01(\r\x12\r\n\x05\x66rame\x18\x04 \x01(\x03\"M\n\nAskRequest\x12+\n\x07message\x18\x01 \x01(\x0b\x32\x1a.caxton.v1.OutgoingMessage\x12\x12\n\ntimeout_ms\x18\x02 \x01(\r\"}\n\x0b\x41skResponse\x12\n\n\x02id\x18\x01 \x01(\t\x12\x11\n\tduplicate\x18\x02 \x01(\x08\x12!\n\x05reply\x18\x03 \x01(\x0b\x32\x12.caxton.v1.Message\x12\x1a\n\rreply_follows\x18\x04 \x01(\x08H\x00\x88\x01\x01\x42\x10\n\x0e_reply_follows\"\x81\x01\n\x0bMessageCall\x12\x0f\n\x07\x63\x61ll_id\x18\x01 \x01(\r\x12+\n\x07message\x18\x02 \x01(\x0b\x32\x1a.caxton.v1.OutgoingMessage\x12\x0b\n\x03\x61sk\x18\x03 \x01(\x08\x12\x12\n\ntimeout_ms\x18\x04 \x01(\r\x12\x13\n\x0btraceparent\x18\x05 \x01(\t\"\xb0\x01\n\rMessageAnswer\x12\x0f\n\x07\x63\x61ll_id\x18\x01 \x01(\r\x12.\n\x04sent\x18\x02 \x01(\x0b\x32\x1e.caxton.v1.SendMessageResponseH\x00\x12)\n\x07replied\x18\x03 \x01(\x0b\x32\x16.caxton.v1.AskResponseH\x00\x12)\n\x07\x66\x61ilure\x18\x04 \x01(\x0b\x32\x16.caxton.v1.CallFailureH\x00\x42\x08\n\x06result\"I\n\x0b\x43\x61llFailure\x12\x13\n\x0bgrpc_status\x18\x01 \x01(\r\x12%\n\x05\x65rror\x18\x02 \x01(\x0b\x32\x16.caxton.v1.ErrorDetail\"=\n\x14\x42\x61tchMessagesRequest\x12%\n\x05\x63\x61lls\x18\x01 \x03(\x0b\x32\x16.caxton.v1.MessageCall\"B\n\x15\x42\x61tchMessagesResponse\x12)\n\x07\x61nswers\x18\x01 \x03(\x0b\x32\x18.caxton.v1.MessageAnswer\"@\n\x17\x45xchangeMessagesRequest\x12%\n\x05\x63\x61lls\x18\x01 \x03(\x0b\x32\x16.caxton.v1.MessageCall\"p\n\x18\x45xchangeMessagesResponse\x12)\n\x07\x61nswers\x18\x01 \x03(\x0b\x32\x18.caxton.v1.MessageAnswer\x12)\n\x06limits\x18\x02 \x01(\x0b\x32\x19.caxton.v1.ExchangeLimits\"U\n\x0e\x45xchangeLimits\x12\x11\n\tcalls_max\x18\x01 \x01(\r\x12\x17\n\x0f\x62\x61tch_calls_max\x18\x02 \x01(\r\x12\x17\n\x0f\x62\x61tch_bytes_max\x18\x03 \x01(\r\"\x97\x01\n\x18SubscribeMessagesRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\x12\x15\n\rperformatives\x18\x02 \x03(\t\x12\x17\n\x0f\x63onversation_id\x18\x03 \x01(\t\x12\x14\n\x0cresume_token\x18\x04 \x01(\t\x12\x14\n\x0creplies_from\x18\x05 \x01(\t\x12\x0e\n\x06\x63lient\x18\x06 \x01(\t\"x\n\x19SubscribeMessagesResponse\x12#\n\x07message\x18\x01 \x01(\x0b\x32\x12.caxton.v1.Message\x12\x11\n\tpartition\x18\x02 \x01(\r\x12\r\n\x05\x66rame\x18\x03 \x01(\x03\x12\x14\n\x0cresume_token\x18\x04 \x01(\t\"\xa2\x01\n\x13TraceMessageRequest\x12\x17\n\x0f\x63onversation_id\x18\x01 \x01(\t\x12\x12\n\nmessage_id\x18\x02 \x01(\t\x12\x12\n\ntimeout_ms\x18\x03 \x01(\r\x12\x13\n\x06\x61ny_id\x18\x04 \x01(\tH\x00\x88\x01\x01\x12\x19\n\x0cnewest_first\x18\x05 \x01(\x08H\x01\x88\x01\x01\x42\t\n\x07_any_idB\x0f\n\r_newest_first\"\xad\x01\n\x14TraceMessageResponse\x12%\n\x06\x65vents\x18\x01 \x03(\x0b\x32\x15.caxton.v1.TraceEvent\x12\x10\n\x08\x63omplete\x18\x02 \x01(\x08\x12\x16\n\x0ereplay_failure\x18\x03 \x01(\t\x12\x10\n\x08reach_ms\x18\x04 \x01(\x03\x12\x1d\n\x10searched_from_ms\x18\x05 \x01(\x03H\x00\x88\x01\x01\x42\x13\n\x11_searched_from_ms\"\xe7\x02\n\nTraceEvent\x12\'\n\x04kind\x18\x01 \x01(\x0e\x32\x19.caxton.v1.TraceEventKind\x12\r\n\x05\x61t_ms\x18\x02 \x01(\x03\x12\x11\n\tpartition\x18\x03 \x01(\r\x12\r\n\x05\x66rame\x18\x04 \x01(\x03\x12\x12\n\nmessage_id\x18\x05 \x01(\t\x12\x10\n\x08receiver\x18\x06 \x01(\t\x12#\n\x07message\x18\x07 \x01(\x0b\x32\x12.caxton.v1.Message\x12\x15\n\rcontent_bytes\x18\x08 \x01(\x03\x12\x10\n\x08\x63\x61use_id\x18\t \x01(\t\x12\'\n\x07\x65\x66\x66\x65\x63ts\x18\n \x03(\x0b\x32\x16.caxton.v1.TraceEffect\x12\x0c\n\x04open\x18\x0b \x01(\x08\x12\x0c\n\x04\x63ode\x18\x0c \x01(\t\x12\x0e\n\x06reason\x18\r \x01(\t\x12\x10\n\x08\x61ttempts\x18\x0e \x01(\r\x12\x13\n\x0bretry_at_ms\x18\x0f \x01(\x03\x12\x0f\n\x07version\x18\x10 \x01(\t\"\x91\x01\n\x0bTraceEffect\x12(\n\x04kind\x18\x01 \x01(\x0e\x32\x1a.caxton.v1.TraceEffectKind\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x12\n\nmessage_id\x18\x03 \x01(\t\x12\r\n\x05\x62ytes\x18\x04 \x01(\x03\x12\'\n\x07request\x18\x05 \x01(\x0b\x32\x16.caxton.v1.HttpMessage*\xaf\x01\n\x0eTraceEventKind\x12 \n\x1cTRACE_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n\x18TRACE_EVENT_KIND_ARRIVED\x10\x01\x12\x1c\n\x18TRACE_EVENT_KIND_HANDLED\x10\x02\x12\x1b\n\x17TRACE_EVENT_KIND_FAILED\x10\x03\x12\"\n\x1eTRACE_EVENT_KIND_DEAD_LETTERED\x10\x04*\xaf\x02\n\x0fTraceEffectKind\x12!\n\x1dTRACE_EFFECT_KIND_UNSPECIFIED\x10\x00\x12\x1a\n\x16TRACE_EFFECT_KIND_SEND\x10\x01\x12\x19\n\x15TRACE_EFFECT_KIND_ASK\x10\x02\x12\x1b\n\x17TRACE_EFFECT_KIND_REPLY\x10\x03\x12\x1f\n\x1bTRACE_EFFECT_KIND_STATE_PUT\x10\x04\x12\"\n\x1eTRACE_EFFECT_KIND_STATE_DELETE\x10\x05\x12\x1b\n\x17TRACE_EFFECT_KIND_EVENT\x10\x06\x12\x1f\n\x1bTRACE_EFFECT_KIND_TIMER_SET\x10\x07\x12\"\n\x1eTRACE_EFFECT_KIND_TIMER_CANCEL\x10\x08\x32\x86\x04\n\x0eMessageService\x12N\n\x0bSendMessage\x12\x1d.caxton.v1.SendMessageRequest\x1a\x1e.caxton.v1.SendMessageResponse\"\x00\x12\x36\n\x03\x41sk\x12\x15.caxton.v1.AskRequest\x1a\x16.caxton.v1.AskResponse\"\x00\x12T\n\rBatchMessages\x12\x1f.caxton.v1.BatchMessagesRequest\x1a .caxton.v1.BatchMessagesResponse\"\x00\x12_\n\x10\x45xchangeMessages\x12\".caxton.v1.ExchangeMessagesRequest\x1a#.caxton.v1.ExchangeMessagesResponse(\x01\x30\x01\x12\x62\n\x11SubscribeMessages\x12#.caxton.v1.SubscribeMessagesRequest\x1a$.caxton.v1.SubscribeMessagesResponse\"\x00\x30\x01\x12Q\n\x0cTraceMessage\x12\x1e.caxton.v1.TraceMessageRequest\x1a\x1f.caxton.v1.TraceMessageResponse\"\x00\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1e\x63\x61xton_client/v1/message.proto\x12\tcaxton.v1\x1a\x1c\x63\x61xton_client/v1/error.proto\x1a#caxton_client/v1/http_message.proto\"\xe3\x02\n\x07Message\x12\n\n\x02id\x18\x01 \x01(\t\x12\x0e\n\x06sender\x18\x02 \x01(\t\x12\x10\n\x08receiver\x18\x03 \x01(\t\x12\x14\n\x0cperformative\x18\x04 \x01(\t\x12\x14\n\x0c\x63ontent_type\x18\x05 \x01(\t\x12\x0f\n\x07\x63ontent\x18\x06 \x01(\x0c\x12\x17\n\x0f\x63onversation_id\x18\x07 \x01(\t\x12\x12\n\nreply_with\x18\x08 \x01(\t\x12\x13\n\x0bin_reply_to\x18\t \x01(\t\x12\x13\n\x0breply_by_ms\x18\n \x01(\x03\x12\x10\n\x08ontology\x18\x0b \x01(\t\x12\x10\n\x08language\x18\x0c \x01(\t\x12\x10\n\x08protocol\x18\r \x01(\t\x12\x30\n\x07headers\x18\x0e \x03(\x0b\x32\x1f.caxton.v1.Message.HeadersEntry\x1a.\n\x0cHeadersEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"\xc2\x03\n\x0fOutgoingMessage\x12\x10\n\x08receiver\x18\x01 \x01(\t\x12\n\n\x02id\x18\x02 \x01(\t\x12\x14\n\x0cperformative\x18\x03 \x01(\t\x12\x14\n\x0c\x63ontent_type\x18\x04 \x01(\t\x12\x0f\n\x07\x63ontent\x18\x05 \x01(\x0c\x12\x17\n\x0f\x63onversation_id\x18\x06 \x01(\t\x12\x12\n\nreply_with\x18\x07 \x01(\t\x12\x13\n\x0bin_reply_to\x18\x08 \x01(\t\x12\x10\n\x08ontology\x18\t \x01(\t\x12\x10\n\x08language\x18\n \x01(\t\x12\x10\n\x08protocol\x18\x0b \x01(\t\x12\x38\n\x07headers\x18\x0c \x03(\x0b\x32\'.caxton.v1.OutgoingMessage.HeadersEntry\x12\x0e\n\x06\x63lient\x18\r \x01(\t\x12\x19\n\x0cretry_age_ms\x18\x0e \x01(\rH\x00\x88\x01\x01\x12\x1f\n\x12subscription_token\x18\x0f \x01(\tH\x01\x88\x01\x01\x1a.\n\x0cHeadersEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\x42\x0f\n\r_retry_age_msB\x15\n\x13_subscription_token\"A\n\x12SendMessageRequest\x12+\n\x07message\x18\x01 \x01(\x0b\x32\x1a.caxton.v1.OutgoingMessage\"V\n\x13SendMessageResponse\x12\n\n\x02id\x18\x01 \x01(\t\x12\x11\n\tduplicate\x18\x02 \x01(\x08\x12\x11\n\tpartition\x18\x03 \x01(\r\x12\r\n\x05\x66rame\x18\x04 \x01(\x03\"M\n\nAskRequest\x12+\n\x07message\x18\x01 \x01(\x0b\x32\x1a.caxton.v1.OutgoingMessage\x12\x12\n\ntimeout_ms\x18\x02 \x01(\r\"}\n\x0b\x41skResponse\x12\n\n\x02id\x18\x01 \x01(\t\x12\x11\n\tduplicate\x18\x02 \x01(\x08\x12!\n\x05reply\x18\x03 \x01(\x0b\x32\x12.caxton.v1.Message\x12\x1a\n\rreply_follows\x18\x04 \x01(\x08H\x00\x88\x01\x01\x42\x10\n\x0e_reply_follows\"\x81\x01\n\x0bMessageCall\x12\x0f\n\x07\x63\x61ll_id\x18\x01 \x01(\r\x12+\n\x07message\x18\x02 \x01(\x0b\x32\x1a.caxton.v1.OutgoingMessage\x12\x0b\n\x03\x61sk\x18\x03 \x01(\x08\x12\x12\n\ntimeout_ms\x18\x04 \x01(\r\x12\x13\n\x0btraceparent\x18\x05 \x01(\t\"\xb0\x01\n\rMessageAnswer\x12\x0f\n\x07\x63\x61ll_id\x18\x01 \x01(\r\x12.\n\x04sent\x18\x02 \x01(\x0b\x32\x1e.caxton.v1.SendMessageResponseH\x00\x12)\n\x07replied\x18\x03 \x01(\x0b\x32\x16.caxton.v1.AskResponseH\x00\x12)\n\x07\x66\x61ilure\x18\x04 \x01(\x0b\x32\x16.caxton.v1.CallFailureH\x00\x42\x08\n\x06result\"I\n\x0b\x43\x61llFailure\x12\x13\n\x0bgrpc_status\x18\x01 \x01(\r\x12%\n\x05\x65rror\x18\x02 \x01(\x0b\x32\x16.caxton.v1.ErrorDetail\"=\n\x14\x42\x61tchMessagesRequest\x12%\n\x05\x63\x61lls\x18\x01 \x03(\x0b\x32\x16.caxton.v1.MessageCall\"B\n\x15\x42\x61tchMessagesResponse\x12)\n\x07\x61nswers\x18\x01 \x03(\x0b\x32\x18.caxton.v1.MessageAnswer\"@\n\x17\x45xchangeMessagesRequest\x12%\n\x05\x63\x61lls\x18\x01 \x03(\x0b\x32\x16.caxton.v1.MessageCall\"p\n\x18\x45xchangeMessagesResponse\x12)\n\x07\x61nswers\x18\x01 \x03(\x0b\x32\x18.caxton.v1.MessageAnswer\x12)\n\x06limits\x18\x02 \x01(\x0b\x32\x19.caxton.v1.ExchangeLimits\"U\n\x0e\x45xchangeLimits\x12\x11\n\tcalls_max\x18\x01 \x01(\r\x12\x17\n\x0f\x62\x61tch_calls_max\x18\x02 \x01(\r\x12\x17\n\x0f\x62\x61tch_bytes_max\x18\x03 \x01(\r\"\x97\x01\n\x18SubscribeMessagesRequest\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\x12\x15\n\rperformatives\x18\x02 \x03(\t\x12\x17\n\x0f\x63onversation_id\x18\x03 \x01(\t\x12\x14\n\x0cresume_token\x18\x04 \x01(\t\x12\x14\n\x0creplies_from\x18\x05 \x01(\t\x12\x0e\n\x06\x63lient\x18\x06 \x01(\t\"x\n\x19SubscribeMessagesResponse\x12#\n\x07message\x18\x01 \x01(\x0b\x32\x12.caxton.v1.Message\x12\x11\n\tpartition\x18\x02 \x01(\r\x12\r\n\x05\x66rame\x18\x03 \x01(\x03\x12\x14\n\x0cresume_token\x18\x04 \x01(\t\"\xa2\x01\n\x13TraceMessageRequest\x12\x17\n\x0f\x63onversation_id\x18\x01 \x01(\t\x12\x12\n\nmessage_id\x18\x02 \x01(\t\x12\x12\n\ntimeout_ms\x18\x03 \x01(\r\x12\x13\n\x06\x61ny_id\x18\x04 \x01(\tH\x00\x88\x01\x01\x12\x19\n\x0cnewest_first\x18\x05 \x01(\x08H\x01\x88\x01\x01\x42\t\n\x07_any_idB\x0f\n\r_newest_first\"\xad\x01\n\x14TraceMessageResponse\x12%\n\x06\x65vents\x18\x01 \x03(\x0b\x32\x15.caxton.v1.TraceEvent\x12\x10\n\x08\x63omplete\x18\x02 \x01(\x08\x12\x16\n\x0ereplay_failure\x18\x03 \x01(\t\x12\x10\n\x08reach_ms\x18\x04 \x01(\x03\x12\x1d\n\x10searched_from_ms\x18\x05 \x01(\x03H\x00\x88\x01\x01\x42\x13\n\x11_searched_from_ms\"\xe7\x02\n\nTraceEvent\x12\'\n\x04kind\x18\x01 \x01(\x0e\x32\x19.caxton.v1.TraceEventKind\x12\r\n\x05\x61t_ms\x18\x02 \x01(\x03\x12\x11\n\tpartition\x18\x03 \x01(\r\x12\r\n\x05\x66rame\x18\x04 \x01(\x03\x12\x12\n\nmessage_id\x18\x05 \x01(\t\x12\x10\n\x08receiver\x18\x06 \x01(\t\x12#\n\x07message\x18\x07 \x01(\x0b\x32\x12.caxton.v1.Message\x12\x15\n\rcontent_bytes\x18\x08 \x01(\x03\x12\x10\n\x08\x63\x61use_id\x18\t \x01(\t\x12\'\n\x07\x65\x66\x66\x65\x63ts\x18\n \x03(\x0b\x32\x16.caxton.v1.TraceEffect\x12\x0c\n\x04open\x18\x0b \x01(\x08\x12\x0c\n\x04\x63ode\x18\x0c \x01(\t\x12\x0e\n\x06reason\x18\r \x01(\t\x12\x10\n\x08\x61ttempts\x18\x0e \x01(\r\x12\x13\n\x0bretry_at_ms\x18\x0f \x01(\x03\x12\x0f\n\x07version\x18\x10 \x01(\t\"\x91\x01\n\x0bTraceEffect\x12(\n\x04kind\x18\x01 \x01(\x0e\x32\x1a.caxton.v1.TraceEffectKind\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x12\n\nmessage_id\x18\x03 \x01(\t\x12\r\n\x05\x62ytes\x18\x04 \x01(\x03\x12\'\n\x07request\x18\x05 \x01(\x0b\x32\x16.caxton.v1.HttpMessage*\xaf\x01\n\x0eTraceEventKind\x12 \n\x1cTRACE_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n\x18TRACE_EVENT_KIND_ARRIVED\x10\x01\x12\x1c\n\x18TRACE_EVENT_KIND_HANDLED\x10\x02\x12\x1b\n\x17TRACE_EVENT_KIND_FAILED\x10\x03\x12\"\n\x1eTRACE_EVENT_KIND_DEAD_LETTERED\x10\x04*\xaf\x02\n\x0fTraceEffectKind\x12!\n\x1dTRACE_EFFECT_KIND_UNSPECIFIED\x10\x00\x12\x1a\n\x16TRACE_EFFECT_KIND_SEND\x10\x01\x12\x19\n\x15TRACE_EFFECT_KIND_ASK\x10\x02\x12\x1b\n\x17TRACE_EFFECT_KIND_REPLY\x10\x03\x12\x1f\n\x1bTRACE_EFFECT_KIND_STATE_PUT\x10\x04\x12\"\n\x1eTRACE_EFFECT_KIND_STATE_DELETE\x10\x05\x12\x1b\n\x17TRACE_EFFECT_KIND_EVENT\x10\x06\x12\x1f\n\x1bTRACE_EFFECT_KIND_TIMER_SET\x10\x07\x12\"\n\x1eTRACE_EFFECT_KIND_TIMER_CANCEL\x10\x08\x32\x86\x04\n\x0eMessageService\x12N\n\x0bSendMessage\x12\x1d.caxton.v1.SendMessageRequest\x1a\x1e.caxton.v1.SendMessageResponse\"\x00\x12\x36\n\x03\x41sk\x12\x15.caxton.v1.AskRequest\x1a\x16.caxton.v1.AskResponse\"\x00\x12T\n\rBatchMessages\x12\x1f.caxton.v1.BatchMessagesRequest\x1a .caxton.v1.BatchMessagesResponse\"\x00\x12_\n\x10\x45xchangeMessages\x12\".caxton.v1.ExchangeMessagesRequest\x1a#.caxton.v1.ExchangeMessagesResponse(\x01\x30\x01\x12\x62\n\x11SubscribeMessages\x12#.caxton.v1.SubscribeMessagesRequest\x1a$.caxton.v1.SubscribeMessagesResponse\"\x00\x30\x01\x12Q\n\x0cTraceMessage\x12\x1e.caxton.v1.TraceMessageRequest\x1a\x1f.caxton.v1.TraceMessageResponse\"\x00\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -27,54 +27,54 @@ if _descriptor._USE_C_DESCRIPTORS == False:
   _globals['_MESSAGE_HEADERSENTRY']._serialized_options = b'8\001'
   _globals['_OUTGOINGMESSAGE_HEADERSENTRY']._options = None
   _globals['_OUTGOINGMESSAGE_HEADERSENTRY']._serialized_options = b'8\001'
-  _globals['_TRACEEVENTKIND']._serialized_start=3140
-  _globals['_TRACEEVENTKIND']._serialized_end=3315
-  _globals['_TRACEEFFECTKIND']._serialized_start=3318
-  _globals['_TRACEEFFECTKIND']._serialized_end=3621
+  _globals['_TRACEEVENTKIND']._serialized_start=3196
+  _globals['_TRACEEVENTKIND']._serialized_end=3371
+  _globals['_TRACEEFFECTKIND']._serialized_start=3374
+  _globals['_TRACEEFFECTKIND']._serialized_end=3677
   _globals['_MESSAGE']._serialized_start=113
   _globals['_MESSAGE']._serialized_end=468
   _globals['_MESSAGE_HEADERSENTRY']._serialized_start=422
   _globals['_MESSAGE_HEADERSENTRY']._serialized_end=468
   _globals['_OUTGOINGMESSAGE']._serialized_start=471
-  _globals['_OUTGOINGMESSAGE']._serialized_end=865
+  _globals['_OUTGOINGMESSAGE']._serialized_end=921
   _globals['_OUTGOINGMESSAGE_HEADERSENTRY']._serialized_start=422
   _globals['_OUTGOINGMESSAGE_HEADERSENTRY']._serialized_end=468
-  _globals['_SENDMESSAGEREQUEST']._serialized_start=867
-  _globals['_SENDMESSAGEREQUEST']._serialized_end=932
-  _globals['_SENDMESSAGERESPONSE']._serialized_start=934
-  _globals['_SENDMESSAGERESPONSE']._serialized_end=1020
-  _globals['_ASKREQUEST']._serialized_start=1022
-  _globals['_ASKREQUEST']._serialized_end=1099
-  _globals['_ASKRESPONSE']._serialized_start=1101
-  _globals['_ASKRESPONSE']._serialized_end=1226
-  _globals['_MESSAGECALL']._serialized_start=1229
-  _globals['_MESSAGECALL']._serialized_end=1358
-  _globals['_MESSAGEANSWER']._serialized_start=1361
-  _globals['_MESSAGEANSWER']._serialized_end=1537
-  _globals['_CALLFAILURE']._serialized_start=1539
-  _globals['_CALLFAILURE']._serialized_end=1612
-  _globals['_BATCHMESSAGESREQUEST']._serialized_start=1614
-  _globals['_BATCHMESSAGESREQUEST']._serialized_end=1675
-  _globals['_BATCHMESSAGESRESPONSE']._serialized_start=1677
-  _globals['_BATCHMESSAGESRESPONSE']._serialized_end=1743
-  _globals['_EXCHANGEMESSAGESREQUEST']._serialized_start=1745
-  _globals['_EXCHANGEMESSAGESREQUEST']._serialized_end=1809
-  _globals['_EXCHANGEMESSAGESRESPONSE']._serialized_start=1811
-  _globals['_EXCHANGEMESSAGESRESPONSE']._serialized_end=1923
-  _globals['_EXCHANGELIMITS']._serialized_start=1925
-  _globals['_EXCHANGELIMITS']._serialized_end=2010
-  _globals['_SUBSCRIBEMESSAGESREQUEST']._serialized_start=2013
-  _globals['_SUBSCRIBEMESSAGESREQUEST']._serialized_end=2164
-  _globals['_SUBSCRIBEMESSAGESRESPONSE']._serialized_start=2166
-  _globals['_SUBSCRIBEMESSAGESRESPONSE']._serialized_end=2286
-  _globals['_TRACEMESSAGEREQUEST']._serialized_start=2289
-  _globals['_TRACEMESSAGEREQUEST']._serialized_end=2451
-  _globals['_TRACEMESSAGERESPONSE']._serialized_start=2454
-  _globals['_TRACEMESSAGERESPONSE']._serialized_end=2627
-  _globals['_TRACEEVENT']._serialized_start=2630
-  _globals['_TRACEEVENT']._serialized_end=2989
-  _globals['_TRACEEFFECT']._serialized_start=2992
-  _globals['_TRACEEFFECT']._serialized_end=3137
-  _globals['_MESSAGESERVICE']._serialized_start=3624
-  _globals['_MESSAGESERVICE']._serialized_end=4142
+  _globals['_SENDMESSAGEREQUEST']._serialized_start=923
+  _globals['_SENDMESSAGEREQUEST']._serialized_end=988
+  _globals['_SENDMESSAGERESPONSE']._serialized_start=990
+  _globals['_SENDMESSAGERESPONSE']._serialized_end=1076
+  _globals['_ASKREQUEST']._serialized_start=1078
+  _globals['_ASKREQUEST']._serialized_end=1155
+  _globals['_ASKRESPONSE']._serialized_start=1157
+  _globals['_ASKRESPONSE']._serialized_end=1282
+  _globals['_MESSAGECALL']._serialized_start=1285
+  _globals['_MESSAGECALL']._serialized_end=1414
+  _globals['_MESSAGEANSWER']._serialized_start=1417
+  _globals['_MESSAGEANSWER']._serialized_end=1593
+  _globals['_CALLFAILURE']._serialized_start=1595
+  _globals['_CALLFAILURE']._serialized_end=1668
+  _globals['_BATCHMESSAGESREQUEST']._serialized_start=1670
+  _globals['_BATCHMESSAGESREQUEST']._serialized_end=1731
+  _globals['_BATCHMESSAGESRESPONSE']._serialized_start=1733
+  _globals['_BATCHMESSAGESRESPONSE']._serialized_end=1799
+  _globals['_EXCHANGEMESSAGESREQUEST']._serialized_start=1801
+  _globals['_EXCHANGEMESSAGESREQUEST']._serialized_end=1865
+  _globals['_EXCHANGEMESSAGESRESPONSE']._serialized_start=1867
+  _globals['_EXCHANGEMESSAGESRESPONSE']._serialized_end=1979
+  _globals['_EXCHANGELIMITS']._serialized_start=1981
+  _globals['_EXCHANGELIMITS']._serialized_end=2066
+  _globals['_SUBSCRIBEMESSAGESREQUEST']._serialized_start=2069
+  _globals['_SUBSCRIBEMESSAGESREQUEST']._serialized_end=2220
+  _globals['_SUBSCRIBEMESSAGESRESPONSE']._serialized_start=2222
+  _globals['_SUBSCRIBEMESSAGESRESPONSE']._serialized_end=2342
+  _globals['_TRACEMESSAGEREQUEST']._serialized_start=2345
+  _globals['_TRACEMESSAGEREQUEST']._serialized_end=2507
+  _globals['_TRACEMESSAGERESPONSE']._serialized_start=2510
+  _globals['_TRACEMESSAGERESPONSE']._serialized_end=2683
+  _globals['_TRACEEVENT']._serialized_start=2686
+  _globals['_TRACEEVENT']._serialized_end=3045
+  _globals['_TRACEEFFECT']._serialized_start=3048
+  _globals['_TRACEEFFECT']._serialized_end=3193
+  _globals['_MESSAGESERVICE']._serialized_start=3680
+  _globals['_MESSAGESERVICE']._serialized_end=4198
 # @@protoc_insertion_point(module_scope)

@@ -82,7 +82,7 @@ class Message(_message.Message):
     def __init__(self, id: _Optional[str] = ..., sender: _Optional[str] = ..., receiver: _Optional[str] = ..., performative: _Optional[str] = ..., content_type: _Optional[str] = ..., content: _Optional[bytes] = ..., conversation_id: _Optional[str] = ..., reply_with: _Optional[str] = ..., in_reply_to: _Optional[str] = ..., reply_by_ms: _Optional[int] = ..., ontology: _Optional[str] = ..., language: _Optional[str] = ..., protocol: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ...) -> None: ...
 
 class OutgoingMessage(_message.Message):
-    __slots__ = ("receiver", "id", "performative", "content_type", "content", "conversation_id", "reply_with", "in_reply_to", "ontology", "language", "protocol", "headers", "client", "retry_age_ms")
+    __slots__ = ("receiver", "id", "performative", "content_type", "content", "conversation_id", "reply_with", "in_reply_to", "ontology", "language", "protocol", "headers", "client", "retry_age_ms", "subscription_token")
     class HeadersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -104,6 +104,7 @@ class OutgoingMessage(_message.Message):
     HEADERS_FIELD_NUMBER: _ClassVar[int]
     CLIENT_FIELD_NUMBER: _ClassVar[int]
     RETRY_AGE_MS_FIELD_NUMBER: _ClassVar[int]
+    SUBSCRIPTION_TOKEN_FIELD_NUMBER: _ClassVar[int]
     receiver: str
     id: str
     performative: str
@@ -118,7 +119,8 @@ class OutgoingMessage(_message.Message):
     headers: _containers.ScalarMap[str, str]
     client: str
     retry_age_ms: int
-    def __init__(self, receiver: _Optional[str] = ..., id: _Optional[str] = ..., performative: _Optional[str] = ..., content_type: _Optional[str] = ..., content: _Optional[bytes] = ..., conversation_id: _Optional[str] = ..., reply_with: _Optional[str] = ..., in_reply_to: _Optional[str] = ..., ontology: _Optional[str] = ..., language: _Optional[str] = ..., protocol: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., client: _Optional[str] = ..., retry_age_ms: _Optional[int] = ...) -> None: ...
+    subscription_token: str
+    def __init__(self, receiver: _Optional[str] = ..., id: _Optional[str] = ..., performative: _Optional[str] = ..., content_type: _Optional[str] = ..., content: _Optional[bytes] = ..., conversation_id: _Optional[str] = ..., reply_with: _Optional[str] = ..., in_reply_to: _Optional[str] = ..., ontology: _Optional[str] = ..., language: _Optional[str] = ..., protocol: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., client: _Optional[str] = ..., retry_age_ms: _Optional[int] = ..., subscription_token: _Optional[str] = ...) -> None: ...
 
 class SendMessageRequest(_message.Message):
     __slots__ = ("message",)
