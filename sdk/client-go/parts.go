@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -41,6 +42,7 @@ func (c *Client) askWithParts(ctx context.Context, out *outgoing) (*Reply, error
 	if err != nil {
 		return nil, err
 	}
+	message.SubscriptionToken = new(events.ResumeToken())
 
 	var answer *caxtonv1.MessageAnswer
 	var isWhole bool
@@ -61,13 +63,15 @@ func (c *Client) askWithParts(ctx context.Context, out *outgoing) (*Reply, error
 	// A reply with the performative of a part shows only by its id.
 	hasPassedReply := func() bool { return last != nil && last.Id == answer.GetReplied().GetReply().GetId() }
 	finish := func(isWhole bool, cause error) (*Reply, error) {
-		// A stream that has failed can't show that there were no parts.
-		if isWhole || (!isDue() && cause == nil) {
+		if isWhole {
 			return replyOf(answer.GetReplied()), nil
 		}
 		text := fmt.Sprintf("The actor has replied, but parts are missing. Ask again with the id %s to get the reply.", message.Id)
 		missing := unanswered(codes.DataLoss, text, cause)
-		missing.Sent = true
+		if events.call.isClosed() || errors.Is(ctx.Err(), context.Canceled) {
+			missing = events.call.cancelled(ctx)
+		}
+		missing.Sent, missing.NoEffect = true, false
 		return nil, missing
 	}
 	for pending := answered; ; {
@@ -101,7 +105,8 @@ func (c *Client) askWithParts(ctx context.Context, out *outgoing) (*Reply, error
 		case <-quiet:
 			// Only time without an interruption counts.
 			if stream != nil && stream == events.live.Load() {
-				return finish(false, nil)
+				// Only a stream that is still open can show that there were no parts.
+				return finish(!isDue(), nil)
 			}
 		}
 	}

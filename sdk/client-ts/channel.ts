@@ -271,6 +271,10 @@ export class Channel {
     return Date.now() + delayMs < endMs ? delayMs : undefined;
   }
 
+  get isClosed(): boolean {
+    return this.#closing.signal.aborted;
+  }
+
   close(): void {
     this.#closing.abort();
     for (const call of this.#inFlight) call.cancel();

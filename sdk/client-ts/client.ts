@@ -95,7 +95,9 @@ export interface ConnectOptions {
  * id yourself.
  */
 export type SendOptions = CallOptions &
-  Readonly<Partial<Omit<OutgoingMessage, "receiver" | "content" | "retryAgeMs">>>;
+  Readonly<
+    Partial<Omit<OutgoingMessage, "receiver" | "content" | "retryAgeMs" | "subscriptionToken">>
+  >;
 
 export type AskOptions = SendOptions & {
   /** Called with each part of the reply that the actor sends before the reply itself (`ctx.write`). */
@@ -227,22 +229,22 @@ export class CaxtonClient {
     // Prevents an unhandled rejection if `onPart` throws before there is a reply.
     passed.catch(() => undefined);
     try {
-      const answer = await this.#ask(to, content, { ...others, id, conversationId });
+      const fields = { ...others, id, conversationId, subscriptionToken: events.resumeToken };
+      const answer = await this.#ask(to, content, fields);
       replyId = answer.reply!.id;
       if (hasPassedReply()) events.close();
       // The reply may overtake its parts. They are whole when the events have brought the reply too.
       const isDue = (): boolean => answer.replyFollows === true || parts > 0;
       const quiet = timeForLastParts(events, isDue, () => parts, ending.signal);
       const end = await Promise.race([passed, quiet]);
-      // A stream that has failed can't show that there were no parts.
-      const mayLackParts = isDue() || end?.failure !== undefined;
+      // Only a stream that is still open can show that there were no parts.
+      const mayLackParts = isDue() || end !== undefined;
       if (end?.hasReply === true || hasPassedReply() || !mayLackParts) return replyOf(answer);
       const text = `The actor has replied, but parts are missing. Ask again with the id ${id} to get the reply.`;
-      const missing = new CaxtonError(
-        statusError(status.DATA_LOSS, text),
-        this.#channel.endpoint,
-        [],
-      );
+      const failure = this.#channel.isClosed
+        ? statusError(status.CANCELLED, "The client is closed.")
+        : statusError(status.DATA_LOSS, text);
+      const missing = new CaxtonError(failure, this.#channel.endpoint, []);
       missing.cause = end?.failure ?? missing.cause;
       throw missing;
     } finally {

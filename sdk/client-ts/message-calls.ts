@@ -364,6 +364,7 @@ function bytesAtMost(message: OutgoingMessage): number {
   let length = receiver.length + id.length + performative.length + contentType.length;
   length += conversationId.length + replyWith.length + inReplyTo.length + ontology.length;
   length += language.length + protocol.length + client.length;
+  length += message.subscriptionToken?.length ?? 0;
   for (const key in headers) length += HEADER_BYTES + key.length + headers[key]!.length;
   return CALL_BYTES + 3 * length + message.content.length;
 }

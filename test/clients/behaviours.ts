@@ -102,6 +102,7 @@ const MESSAGES: Behaviours = {
   async "fails an ask whose parts end before the reply"({ connect, to }) {
     const lags = [
       { early: ["first"], isCut: true },
+      { early: [], isCut: true },
       { early: [], replyFollows: true, isCut: true },
       { early: ["first"], fails: true },
       { early: [], replyFollows: true, fails: true },
@@ -116,6 +117,21 @@ const MESSAGES: Behaviours = {
         message: expect.stringContaining("Ask again with the id cut"),
       });
     }
+  },
+
+  async "cancels an ask that waits for its last parts when the client is closed"({ connect, to }) {
+    const lag = {
+      early: [],
+      late: ["first"],
+      lagMs: 200,
+      replyFollows: true,
+      stalls: true,
+    } as const;
+    const client = await connect({ endpoints: [await laggingNode("left", lag)], ca: undefined });
+    const asked = client("ask", { to, text: "", messageId: "left", parts: true });
+    await expect.poll(() => asked.events, PATIENTLY).toHaveLength(1);
+    await client("close", {});
+    await expect(asked).rejects.toMatchObject({ code: "CANCELLED", noEffect: false });
   },
 
   async "returns a reply that looks like a part"({ connect, to }) {
@@ -433,6 +449,18 @@ export const ACROSS_A_KILL: Record<string, (scene: Scene) => Promise<() => Promi
     const streams = await Promise.all(writers.map((to) => streaming(scene, client, to)));
     return async () => {
       await Promise.all(streams.map(({ finish }) => finish()));
+    };
+  },
+
+  async "gets the reply to a repeated ask for parts, in every partition"(scene) {
+    const client = await scene.connect();
+    const actors = actorsOf("counter", scene.name);
+    const ask = () =>
+      Promise.all(actors.map((to) => client("ask", { to, text: "", messageId: "1", parts: true })));
+    await ask();
+    return async () => {
+      for (const reply of await ask())
+        expect(reply).toMatchObject({ duplicate: true, content: "1" });
     };
   },
 

@@ -14,7 +14,7 @@ import {
   SendMessageResponse,
   SubscribeMessagesResponse,
 } from "../../src/gen/caxton/v1/message.ts";
-import type { SendMessageRequest } from "../../src/gen/caxton/v1/message.ts";
+import type { AskRequest, SendMessageRequest } from "../../src/gen/caxton/v1/message.ts";
 import type { Certificate } from "../support/certificates.ts";
 
 /** Without a code it has no trailer, like the error of a proxy. */
@@ -58,13 +58,15 @@ interface Lag {
   readonly isCut?: true;
   /** The events end with an error that has had no effect. */
   readonly fails?: true;
+  /** The events stay open without the reply. */
+  readonly stalls?: true;
   /** The reply has the performative of a part. */
   readonly isReplyPart?: true;
 }
 
-/** Answers the ask with this id at once, while its events lag. */
+/** Answers the ask with this id at once, while its events lag. Refuses an ask that does not say where they began. */
 export function laggingNode(id: string, lag: Lag) {
-  const { early, late, lagMs, replyFollows, isCut, fails, isReplyPart } = lag;
+  const { early, late, lagMs, replyFollows, isCut, fails, stalls, isReplyPart } = lag;
   let events: ServerWritableStream<unknown, SubscribeMessagesResponse>;
   const write = (performative: string, text: string): void => {
     const message = { id: text, performative, inReplyTo: id, content: Buffer.from(text) };
@@ -75,13 +77,17 @@ export function laggingNode(id: string, lag: Lag) {
     events.sendMetadata(Metadata.fromHttp2Headers({ "caxton-resume-token": "start" }));
     for (const text of early) write("part", text);
   };
-  const ask: handleUnaryCall<unknown, AskResponse> = (_, answer) => {
+  const ask: handleUnaryCall<AskRequest, AskResponse> = ({ request }, answer) => {
+    if (request.message!.subscriptionToken !== "start") {
+      answer(errorOf({ code: "INVALID_ARGUMENT", status: status.INVALID_ARGUMENT }));
+      return;
+    }
     answer(null, AskResponse.create({ id, reply: { id: "reply" }, replyFollows }));
     setTimeout(() => {
       for (const text of late) write("part", text);
       if (isCut) events.end();
       else if (fails) events.emit("error", errorOf(EXPIRED));
-      else write(isReplyPart ? "part" : "inform", "reply");
+      else if (!stalls) write(isReplyPart ? "part" : "inform", "reply");
     }, lagMs);
   };
   return serve({ subscribeMessages, ask });

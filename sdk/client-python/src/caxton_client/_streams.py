@@ -162,6 +162,8 @@ class Parts:
         self._reply: Reply | None = None
         self._is_due = False
         """True if the events must bring the reply."""
+        self._is_silent = False
+        """True if the events were open and quiet for long. Only that can show that there were no parts."""
         self._is_whole = False
         self._last_part_id: str | None = None
         self._reply_id: str | None = None
@@ -177,6 +179,7 @@ class Parts:
     async def open(self, timeout: float | None) -> None:
         attempts = self._connection.attempts(timeout)
         await self._events.open(attempts)
+        self._message.subscription_token = self._events.request.resume_token
         self._outcome = self._connection.transport.spawn(self._ask(Attempts(attempts.deadline)))
 
     async def read(self) -> Content | None:
@@ -196,7 +199,8 @@ class Parts:
             if not self._scope.is_cancelled:
                 raise
             return None
-        if self._is_due and not self._is_whole and not self._scope.is_cancelled:
+        if (self._is_due or not self._is_silent) and not self._is_whole and not self._scope.is_cancelled:
+            self._connection.scope.check()
             text = f"The actor has replied, but parts are missing. Ask again with the id {reply.id} to get the reply."
             detail = ErrorDetail(code="DATA_LOSS", message=text)
             raise CaxtonError("DATA_LOSS", detail, is_answer=False, is_sent=True) from self._failure
@@ -213,8 +217,7 @@ class Parts:
         except ClosedError:
             raise
         except CaxtonError as error:
-            # A stream that has failed can't show that there were no parts.
-            self._failure, self._is_due = error, True
+            self._failure = error
             return None
 
     def _end_at_reply(self) -> None:
@@ -240,6 +243,7 @@ class Parts:
                     since = events.silent_since
                     await self._connection.transport.sleep(LAST_PARTS if self._is_due else FIRST_PART, events.scope)
                     if since is not None and since == events.silent_since:
+                        self._is_silent = True
                         break
             return reply_of(answer)
         finally:

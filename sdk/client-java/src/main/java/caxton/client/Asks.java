@@ -57,12 +57,16 @@ final class Asks {
     Call call = new Call(connection, timeout, true);
     try (Subscription events = new Subscription(connection, filter, timeout)) {
       OutgoingMessage message =
-          question.toBuilder().setId(id).setConversationId(conversation).build();
+          question.toBuilder()
+              .setId(id)
+              .setConversationId(conversation)
+              .setSubscriptionToken(events.resumeToken())
+              .build();
       CompletableFuture<AskResponse> reply =
           calls.make(call, message, true, answer -> answer.getReplied());
       try {
         String answered = question.getReplyWith().isEmpty() ? id : question.getReplyWith();
-        passParts(events, answered, reply, onPart);
+        passParts(connection, events, answered, reply, onPart);
         return replyOf(Futures.await(reply));
       } finally {
         reply.cancel(true);
@@ -80,6 +84,7 @@ final class Asks {
 
   /** Passes on the parts whose inReplyTo is {@code answered}. Throws if some are missing. */
   private static void passParts(
+      Connection connection,
       Subscription events,
       String answered,
       CompletableFuture<AskResponse> reply,
@@ -124,10 +129,11 @@ final class Asks {
       }
     }
     AskResponse answer = Futures.await(reply);
-    // A stream that has failed can't show that there were no parts.
-    boolean isDue = lastPartId != null || answer.getReplyFollows() || cause != null;
+    // Only a stream that is still open can show that there were no parts.
+    boolean hasEnded = cause != null || events.hasEnded();
+    boolean isDue = lastPartId != null || answer.getReplyFollows() || hasEnded;
     if (isDue && !answer.getReply().getId().equals(lastPartId)) {
-      throw partsMissing(answer.getId(), cause);
+      throw connection.isClosed() ? Call.closed(true) : partsMissing(answer.getId(), cause);
     }
   }
 }

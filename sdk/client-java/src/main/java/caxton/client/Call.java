@@ -165,7 +165,7 @@ final class Call {
   <T> CompletableFuture<T> run(
       Function<Node, CompletableFuture<T>> attempt, CaxtonException earlier) {
     CompletableFuture<T> result = new CompletableFuture<>();
-    connection.track(result, () -> result.completeExceptionally(closed()));
+    connection.track(result, () -> result.completeExceptionally(closed(isSent)));
     if (earlier == null) {
       next(attempt, result);
     } else {
@@ -205,7 +205,7 @@ final class Call {
   CaxtonException failure(Node node, Status status, Metadata trailers) {
     Optional<ErrorDetail> answer = Failures.answerIn(trailers);
     if (answer.isEmpty() && connection.isClosed()) {
-      return closed();
+      return closed(isSent);
     }
     ErrorDetail detail =
         answer.orElseGet(() -> Failures.onTheWay(status, node.endpoint(), isAttemptSent));
@@ -235,7 +235,7 @@ final class Call {
     return new CaxtonException(named, status, isAnswer, isSent || isAnswer);
   }
 
-  private CaxtonException closed() {
+  static CaxtonException closed(boolean isSent) {
     Status status = Status.CANCELLED.withDescription("The client is closed.");
     ErrorDetail.Builder detail = Failures.onTheWay(status, "", isSent).toBuilder();
     return new CaxtonException(detail.setNoEffect(!isSent).build(), status, false, isSent);
