@@ -20,17 +20,27 @@ export interface ResumingStream extends EventStream<SubscribeMessagesResponse> {
  */
 export function resuming(channel: Channel, subscribe: Subscribe, request: Request): ResumingStream {
   let resumeToken = "";
-  const last: Last = { events: undefined, isInterrupted: false, isClosed: false };
-  const first = open(channel, subscribe, request);
-  const opened = first.then((events) => {
+  const last: Last = {
+    resumeToken: request.resumeToken ?? "",
+    isInterrupted: false,
+    isClosed: false,
+  };
+  const opened = open(channel, subscribe, request).then((events) => {
     ({ resumeToken } = events);
     last.events = events;
     if (last.isClosed) events.close();
   });
   // Prevents an unhandled rejection if the caller does not await `opened`.
   opened.catch(() => undefined);
-  // One for all loops, because each would resume on its own.
-  const followed = follow(channel, subscribe, request, first, last);
+  let loop: AsyncGenerator<SubscribeMessagesResponse> | undefined;
+  async function* begin(): AsyncGenerator<SubscribeMessagesResponse> {
+    try {
+      await opened;
+      yield* follow(channel, subscribe, request, last);
+    } finally {
+      loop = undefined;
+    }
+  }
   return {
     opened,
     get resumeToken() {
@@ -43,13 +53,16 @@ export function resuming(channel: Channel, subscribe: Subscribe, request: Reques
       last.isClosed = true;
       last.events?.close();
     },
-    [Symbol.asyncIterator]: () => followed,
+    // Concurrent loops share one, because each would resume on its own. A loop after a failure resumes.
+    [Symbol.asyncIterator]: () => (loop ??= begin()),
   };
 }
 
 /** The newest stream of a subscription. */
 interface Last {
-  events: EventStream<SubscribeMessagesResponse> | undefined;
+  events?: EventStream<SubscribeMessagesResponse>;
+  /** Token after the last message that a loop has read. */
+  resumeToken: string;
   isInterrupted: boolean;
   isClosed: boolean;
 }
@@ -80,11 +93,9 @@ async function* follow(
   channel: Channel,
   subscribe: Subscribe,
   request: Request,
-  first: Promise<EventStream<SubscribeMessagesResponse>>,
   last: Last,
 ): AsyncGenerator<SubscribeMessagesResponse> {
-  let { resumeToken = "" } = request;
-  let events = await first;
+  let events = last.events!;
   let attempt = 0;
   let endMs = Infinity;
   for (;;) {
@@ -99,7 +110,7 @@ async function* follow(
     try {
       for await (const event of events) {
         [attempt, endMs] = [0, Infinity];
-        if (event.resumeToken !== "") ({ resumeToken } = event);
+        if (event.resumeToken !== "") last.resumeToken = event.resumeToken;
         yield event;
       }
       return;
@@ -111,7 +122,7 @@ async function* follow(
       // Time in which the stream was open is not part of the interruption.
       if (openedMs !== Infinity) endMs += Date.now() - openedMs;
       if (endMs === Infinity) endMs = Date.now() + channel.timeoutMs;
-      if (resumeToken === "") ({ resumeToken } = events);
+      const resumeToken = (last.resumeToken ||= events.resumeToken);
       // Fails if there is no token, because a new subscription would miss messages.
       if (resumeToken === "") throw error;
       // A node ends a stream when its token expires. If the next token is refused too, the stream does not open.

@@ -10,7 +10,7 @@ import { expectNumbers, OVERLAPS } from "./overlap-behaviours.ts";
 import { laggingNode, refusingNode } from "./refusing-node.ts";
 import { RETRIES } from "./retry-behaviours.ts";
 import { type Behaviours, countOf, deadEndpoint, proxyOf, range, type Scene } from "./scene.ts";
-import { streaming, subscribed } from "./scene.ts";
+import { framesReported, streaming, subscribed } from "./scene.ts";
 
 const TEXT = 'Grüße, 世界, مرحبا, 🦉 "\\\n\u0000';
 const MODULE = Buffer.from(fixtureModule("adder")).toString("base64");
@@ -458,6 +458,7 @@ export const ACROSS_A_KILL: Record<string, (scene: Scene) => Promise<() => Promi
     const ask = () =>
       Promise.all(actors.map((to) => client("ask", { to, text: "", messageId: "1", parts: true })));
     await ask();
+    await framesReported(scene);
     return async () => {
       for (const reply of await ask())
         expect(reply).toMatchObject({ duplicate: true, content: "1" });

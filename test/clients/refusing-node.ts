@@ -83,12 +83,14 @@ export function laggingNode(id: string, lag: Lag) {
       return;
     }
     answer(null, AskResponse.create({ id, reply: { id: "reply" }, replyFollows }));
-    setTimeout(() => {
+    const goOn = (): void => {
       for (const text of late) write("part", text);
       if (isCut) events.end();
       else if (fails) events.emit("error", errorOf(EXPIRED));
       else if (!stalls) write(isReplyPart ? "part" : "inform", "reply");
-    }, lagMs);
+    };
+    if (lagMs === 0) goOn();
+    else setTimeout(goOn, lagMs);
   };
   return serve({ subscribeMessages, ask });
 }

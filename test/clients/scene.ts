@@ -1,6 +1,8 @@
 /** The cluster, actor and clients of one behaviour, and steps that several behaviours share. */
 import { expect, onTestFinished, vi } from "vitest";
-import { PATIENTLY } from "../cluster-cases/clients.ts";
+import { connect } from "../../sdk/client-ts/index.ts";
+import { decodeResumeToken } from "../../src/actors/history/resume-token.ts";
+import { PARTITIONS, PATIENTLY } from "../cluster-cases/clients.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
 import type { Client, Connection, Running } from "./driver.ts";
 import type { SecureCluster } from "./secure-cluster.ts";
@@ -60,4 +62,20 @@ export async function streaming({ admin, to: gate }: Scene, client: Client, to: 
     expect(running.events).toEqual(parts.map((n) => ({ text: `é${n}` })));
   };
   return { finish };
+}
+
+/** Resolves when the nodes b and c know of all frames that node a has now. */
+export async function framesReported({ endpoints, certificate, token }: Scene): Promise<void> {
+  const framesAt = async (endpoint: string): Promise<number[]> => {
+    const client = connect({ endpoint, ca: certificate.cert, token });
+    const events = client.subscribe({ address: "default/counter/none" });
+    await events.opened.finally(() => client.close());
+    const incarnation = Buffer.from(events.resumeToken, "base64url").readUInt32LE(1);
+    return decodeResumeToken(events.resumeToken, PARTITIONS, incarnation).frames;
+  };
+  const wanted = await vi.waitFor(() => framesAt(endpoints[0]!), PATIENTLY);
+  for (const endpoint of endpoints.slice(1)) {
+    const behind = async () => (await framesAt(endpoint)).filter((frame, p) => frame < wanted[p]!);
+    await vi.waitFor(async () => expect(await behind()).toEqual([]), PATIENTLY);
+  }
 }

@@ -6,7 +6,7 @@ import type { ClusterStatus } from "../../src/gen/caxton/v1/cluster.ts";
 import type { TestNode } from "../support/cluster.ts";
 
 /** As set by test/support/server.ts. */
-const PARTITIONS = 4;
+export const PARTITIONS = 4;
 
 /** For waits that include elections of NATS servers. */
 export const PATIENTLY = { timeout: 90_000, interval: 100 };

@@ -54,6 +54,25 @@ test("two loops over one subscription get each event once, also after an interru
   expect(seen.flat()).toEqual([{ resumeToken: "only" }]);
 });
 
+test("a loop after a failure continues behind the last event", async () => {
+  let mayRepeat = false;
+  const channel = { timeoutMs: 30_000, mayRepeat: async () => mayRepeat } as unknown as Channel;
+  const subscribe = ({ resumeToken = "" }): EventStream<SubscribeMessagesResponse> => {
+    const unread = [{ resumeToken: `${resumeToken}+` } as SubscribeMessagesResponse];
+    return {
+      ...interrupted(),
+      async *[Symbol.asyncIterator]() {
+        yield* unread.splice(0);
+        if (resumeToken === "") yield* interrupted();
+      },
+    };
+  };
+  const events = resuming(channel, subscribe, {});
+  await expect(Readable.from(events).toArray()).rejects.toThrow();
+  mayRepeat = true;
+  expect(await Readable.from(events).toArray()).toEqual([{ resumeToken: "++" }]);
+});
+
 test("time in which a quiet stream was open does not count as interruption", async () => {
   vi.useFakeTimers({ toFake: ["Date"] });
   onTestFinished(() => void vi.useRealTimers());

@@ -1038,7 +1038,7 @@ func (x *PastStateEntry) GetValue() []byte {
 type PastTimer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Time from the moment until it fires.
+	// Time from the moment until it fires. 2^53 - 1 for a timer without an end.
 	DueInMs float64 `protobuf:"fixed64,2,opt,name=due_in_ms,json=dueInMs,proto3" json:"due_in_ms,omitempty"`
 	// 0 if it fires once.
 	EveryMs       float64 `protobuf:"fixed64,3,opt,name=every_ms,json=everyMs,proto3" json:"every_ms,omitempty"`

@@ -645,8 +645,8 @@ type AskResponse struct {
 	Reply     *Message               `protobuf:"bytes,3,opt,name=reply,proto3" json:"reply,omitempty"`
 	// For an ask with a conversation_id: true if a subscription with replies_from, begun before the first attempt, is due to
 	// get this reply after its parts. Absent for ephemeral agents and in earlier releases. Absent for a duplicate, unless an
-	// attempt with an unknown outcome came before, by the node or by the client (retry_age_ms). Such a duplicate counts as
-	// new, unless its reply is older than the subscription_token of the ask.
+	// attempt with an unknown outcome came before, by the node or by the client (retry_age_ms). It is true for such a
+	// duplicate, unless its reply is older than the subscription_token of the ask.
 	ReplyFollows  *bool `protobuf:"varint,4,opt,name=reply_follows,json=replyFollows,proto3,oneof" json:"reply_follows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

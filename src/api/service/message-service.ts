@@ -116,8 +116,8 @@ export function encodeAsked(
 }
 
 /**
- * See `AskResponse.reply_follows`. The frames alone can't decide: in a cluster, the token of a subscription may be a report
- * behind its start, so a reply just before it looks new.
+ * See `AskResponse.reply_follows`. The frames alone can't decide: owners report their frames periodically, so the token may be
+ * older than the subscription.
  */
 function replyFollows(api: ApiContext, ask: ConversationAsk, asked: AskResult): boolean {
   const { id, duplicate, isRepeatedByNode = false, replyFrame = Infinity, reply } = asked;

@@ -1,12 +1,11 @@
 import type { PastMoment } from "../../actors/index.ts";
 import { CaxtonError } from "../../base/errors.ts";
+import { DATE_MS_MAX } from "../../base/timer-delay.ts";
 import type { PastPoint } from "../../gen/caxton/v1/past_point.ts";
 import { ID_PATTERN, refuse } from "./validate.ts";
 
 /** Time by which the clock of a client may be ahead. */
 const CLOCK_SKEW_MS = 5000;
-/** Time of the last date that JavaScript can show. */
-const TIME_MS_MAX = 8.64e15;
 
 /** Validates a point in the past. No point is the present. `field` names it in errors. */
 export function decodePoint(given: PastPoint | undefined, field = "point"): PastMoment {
@@ -25,7 +24,7 @@ export function decodePoint(given: PastPoint | undefined, field = "point"): Past
       check(ID_PATTERN.test(point.value), "must be an id of 1 to 128 printable ASCII characters");
       return { kind: "message", id: point.value };
     case "timeMs":
-      check(point.value > 0 && point.value <= TIME_MS_MAX, "must be milliseconds since 1970");
+      check(point.value > 0 && point.value <= DATE_MS_MAX, "must be milliseconds since 1970");
       if (point.value > Date.now() + CLOCK_SKEW_MS) throw inFuture(point.value);
       return { kind: "time", timeMs: point.value };
   }

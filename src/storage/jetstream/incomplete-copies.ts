@@ -1,6 +1,7 @@
 /** Finds the NATS servers that can't replace another one at the moment. */
 import { setTimeout as delay } from "node:timers/promises";
 import { maxOf } from "../../base/collections/long-lists.ts";
+import { withTimeout } from "../../base/with-timeout.ts";
 import {
   type JetStreamApi,
   serversUnavailable,
@@ -12,8 +13,8 @@ import {
 const LAG_MAX = 100;
 /** Time after which a silent server counts as stopped. A running one is heard of every second. */
 const SILENT_NS_MAX = 3e9;
-/** Number of further reads of a stream's state, in which a server that lags can show that it stores changes. */
-const REREADS = 8;
+/** Time in which a server that lags can show that it stores changes. */
+const REREADS_MS_MAX = 400;
 const REREAD_MS = 40;
 
 /** What a server calls another one that has not run since its own start. Other streams often know the name. */
@@ -34,7 +35,11 @@ export async function incompleteCopies(
   const stopped = infos.find((info) => !hasMajority(info));
   if (stopped !== undefined) throw serversUnavailable(`${stopped.config.name} has no majority`);
   const incomplete = (await Promise.all(infos.map((info) => incompleteIn(api, info)))).flat();
-  const lacking = [...incomplete.map(({ name }) => name), ...notCopiedYet(infos, replicasMin)];
+  const lacking = [
+    ...incomplete.map(({ name }) => name),
+    ...notCopiedYet(infos, replicasMin),
+    ...infos.flatMap(joiningOf),
+  ];
   const names = [...new Set(lacking)].toSorted();
   const known = names.filter((name) => !name.startsWith(UNKNOWN_NAME));
   return names.length > 0 && known.length === 0 ? [UNREACHABLE] : known;
@@ -55,12 +60,15 @@ function notCopiedYet(infos: readonly StreamInfo[], replicasMin: number): string
     replicasMin,
   );
   const all = infos.flatMap(serversOf);
-  // `num_replicas` changes before the new servers have joined.
-  const short = infos
-    .filter(({ config, cluster }) => config.num_replicas < wanted || cluster?.desired !== undefined)
-    .map(serversOf);
+  const short = infos.filter(({ config }) => config.num_replicas < wanted).map(serversOf);
   const names = short.flatMap((own) => all.filter((name) => !own.includes(name)));
   return short.length > 0 && names.length === 0 ? [NEW] : names;
+}
+
+/** Returns the servers that `num_replicas` counts already, although they have not joined the stream yet. */
+function joiningOf(info: StreamInfo): string[] {
+  const desired = (info.cluster?.desired?.replicas ?? []).map(({ name }) => name);
+  return desired.filter((name) => !serversOf(info).includes(name));
 }
 
 function serversOf({ cluster: { leader, replicas = [] } = {} }: StreamInfo): string[] {
@@ -68,16 +76,18 @@ function serversOf({ cluster: { leader, replicas = [] } = {} }: StreamInfo): str
 }
 
 /**
- * In a stream with few changes, a new server that has nothing lacks no more than a busy one. But its vote does not count in
- * an election. So a server that lags is complete only if it is seen to catch up.
+ * In a stream with few changes, an empty replica lags no more than a busy one. But its vote does not count in an election. So
+ * a replica that lags is complete only if it is seen to store changes.
  */
 async function incompleteIn(api: JetStreamApi, info: StreamInfo): Promise<StreamReplica[]> {
   const replicas = info.cluster?.replicas ?? [];
   let lagging = replicas.filter((replica) => !replica.current && !isFarBehind(replica));
-  for (let reads = 0; reads < REREADS && lagging.length > 0; reads++) {
-    await delay(REREAD_MS);
-    const later = (await api.streamInfo(info.config.name)).cluster?.replicas ?? [];
-    lagging = lagging.filter((before) => !later.some((now) => hasCaughtUp(before, now)));
+  const endMs = performance.now() + REREADS_MS_MAX;
+  for (let before = info; lagging.length > 0 && performance.now() < endMs;) {
+    const reading = delay(REREAD_MS).then(() => api.streamInfo(info.config.name));
+    const now = (await withTimeout(REREADS_MS_MAX, reading).catch(() => undefined)) ?? before;
+    lagging = lagging.filter(({ peer }) => !hasStored(peer, before, now));
+    before = now;
   }
   return [...replicas.filter(isFarBehind), ...lagging];
 }
@@ -86,6 +96,12 @@ function isFarBehind({ current, active, lag = 0 }: StreamReplica): boolean {
   return active > SILENT_NS_MAX || (!current && (active === 0 || lag > LAG_MAX));
 }
 
-function hasCaughtUp(before: StreamReplica, { peer, current, lag }: StreamReplica): boolean {
-  return peer === before.peer && (current || (lag ?? Infinity) < (before.lag ?? 0));
+/** The lag of a replica that stores nothing grows with each change. */
+function hasStored(peer: string, before: StreamInfo, now: StreamInfo): boolean {
+  const [was, is] = [before, now].map(({ cluster }) =>
+    cluster?.replicas?.find((replica) => replica.peer === peer),
+  );
+  if (is?.current === true) return true;
+  if (was?.lag === undefined || is?.lag === undefined) return false;
+  return is.lag < was.lag || (is.lag === was.lag && now.state.last_seq > before.state.last_seq);
 }

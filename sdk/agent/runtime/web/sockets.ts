@@ -111,14 +111,12 @@ class ActorSocket implements Socket {
   close(code = 1000, reason = ""): void {
     if (!isAgentCloseCode(code))
       throw new RangeError(`${code} is no close code of WebSockets. Use 1000, or 4000 to 4399.`);
-    const utf8 = host.encode(reason);
-    if (utf8.length > CLOSE_REASON_BYTES_MAX)
+    if (host.encode(reason).length > CLOSE_REASON_BYTES_MAX)
       throw new RangeError(`The reason of a close has at most ${CLOSE_REASON_BYTES_MAX} bytes.`);
     const entry = entryOf(this.id);
     if (entry === undefined || entry.closing === true) return;
     store(this.id, { ...entry, closing: true });
-    // Replaces half of a surrogate pair, as a WebSocket does. A refusal would leave the socket open, but marked as closing.
-    sendClose(this.id, code, host.decode(utf8));
+    sendClose(this.id, code, reason);
   }
 }
 

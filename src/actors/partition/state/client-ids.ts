@@ -40,7 +40,7 @@ export interface ClientEntry {
   wantsReply: boolean;
   /** Time from which `dedupWindowMs` counts: that of the acceptance, and later that of the outcome. */
   keptFromMs: number;
-  /** Frame of the acceptance, and later that of the reply. Checkpoints of earlier releases always have the first. */
+  /** Frame of the acceptance, and later that of the reply. Checkpoints of earlier releases have that of the acceptance. */
   frame: number;
   outcome: ClientOutcome | undefined;
 }

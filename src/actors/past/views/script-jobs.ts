@@ -93,10 +93,11 @@ async function contentsOf(scripts: Scripts, copy: ActorPast): Promise<MomentCont
     })),
     timers: [...timers.values()].map(({ id, dueMs, everyMs, payload }) => ({
       id: String(id),
-      dueInMs: isHandlingTick({ dueMs, everyMs })
-        ? 0
-        : finiteDelayMs(Math.max(0, dueMs - elapsedMs)),
-      everyMs,
+      dueInMs:
+        isHandlingTick({ dueMs, everyMs }) && everyMs !== Infinity
+          ? 0
+          : finiteDelayMs(Math.max(0, dueMs - elapsedMs)),
+      everyMs: finiteDelayMs(everyMs),
       payload: Uint8Array.from(payload),
     })),
     openHandlers: handlers.size,

@@ -283,8 +283,8 @@ export interface AskResponse {
   /**
    * For an ask with a conversation_id: true if a subscription with replies_from, begun before the first attempt, is due to
    * get this reply after its parts. Absent for ephemeral agents and in earlier releases. Absent for a duplicate, unless an
-   * attempt with an unknown outcome came before, by the node or by the client (retry_age_ms). Such a duplicate counts as
-   * new, unless its reply is older than the subscription_token of the ask.
+   * attempt with an unknown outcome came before, by the node or by the client (retry_age_ms). It is true for such a
+   * duplicate, unless its reply is older than the subscription_token of the ask.
    */
   replyFollows?: boolean | undefined;
 }

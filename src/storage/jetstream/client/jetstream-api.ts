@@ -75,8 +75,8 @@ export interface StreamInfo {
     readonly leader?: string;
     /** The servers besides the leader. */
     readonly replicas?: readonly StreamReplica[];
-    /** Set while servers join or leave the stream. Older servers than 2.15 never set it. */
-    readonly desired?: object;
+    /** Set while servers join or leave the stream. Servers before 2.15 never set it. */
+    readonly desired?: { readonly replicas?: readonly Pick<StreamReplica, "name">[] };
   };
   /** Time of the leader's clock when the leader answered. */
   readonly ts: string;

@@ -123,7 +123,7 @@ test("names a server that lacks only a few changes, but stores none", async () =
   const writer = new PersistentWriter(storage, 0);
   await writer.append(Buffer.from("first"));
   await expect.poll(() => incompleteCopies(api, [stream])).toEqual([]);
-  const leader = await leaderOf(stream);
+  const { leader } = (await api.streamInfo(stream)).cluster!;
   const others = servers.servers.filter(({ name }) => name !== connection.info!.server_name);
   const follower = others.find(({ name }) => name !== leader)!;
   follower.pause();
