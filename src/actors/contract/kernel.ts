@@ -170,8 +170,8 @@ export interface Ingress {
    */
   ingest(partition: number, offset: StreamOffset, input: SendInput, chosenId: boolean): void;
   /**
-   * Records that a message is invalid, so that later messages may overtake it. The message needs no further processing
-   * after `deadLettered` is called.
+   * Records that a message is invalid, so that later messages may overtake it. The listener's `refused` follows, or its
+   * `settled` if the partition has accepted the message earlier.
    */
   refuse(partition: number, offset: StreamOffset): void;
   /**

@@ -22,11 +22,13 @@ import {
   oneLine,
   OWN_ID_HEADER,
 } from "./envelope-headers.ts";
+import { ERROR_TEXT_HEADER, type Refusals } from "./refusals.ts";
 import { PROOF_HEADER } from "./sender-proofs.ts";
 
 export interface DeadLetterPorts {
   readonly connection: NatsConnection;
   readonly jetstream: JetStreamClient;
+  readonly refusals: Refusals;
   readonly log: Logger;
   /** Returns true if only clients with a grant may read the dead letters of a namespace. */
   isClosed(namespace: string): boolean;
@@ -67,7 +69,7 @@ export class DeadLetters {
   /** Stores the original message with the reason for its refusal. */
   private async store(refused: Refused): Promise<void> {
     const { sent, headers: given, subject, id, letterId, error, namespace } = refused;
-    const { connection, jetstream, log } = this.ports;
+    const { connection, jetstream, refusals, log } = this.ports;
     const headers = newHeaders();
     let bytes = sent.data.length + HEADER_BYTES_MAX;
     for (const [name, values] of given ?? []) {
@@ -76,7 +78,8 @@ export class DeadLetters {
       bytes += name.length + Buffer.byteLength(value);
     }
     headers.set(ERROR_CODE_HEADER, error.code);
-    headers.set("Caxton-Error", oneLine(shortenMiddle(error.message, 1000)));
+    const text = oneLine(shortenMiddle(error.message, 1000));
+    headers.set(ERROR_TEXT_HEADER, text);
     headers.set("Caxton-Subject", subject);
     headers.set(MESSAGE_ID_HEADER, letterId);
     headers.set(OWN_ID_HEADER, oneLine(id));
@@ -84,6 +87,7 @@ export class DeadLetters {
     const fits = bytes <= (connection.info?.max_payload ?? Infinity);
     if (!fits) headers.set("Caxton-Content-Bytes", String(sent.data.length));
     const to = DEAD_LETTER_SUBJECT + (this.ports.isClosed(namespace) ? `.${namespace}` : "");
+    refusals.add(letterId, error.code, text);
     await jetstream.publish(to, fits ? sent.data : "", { headers });
   }
 

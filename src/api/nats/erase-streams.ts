@@ -2,24 +2,20 @@
  * Removes the events and topic messages of deleted actors from the gateway's streams, and the dead letters that were sent to
  * them. The send stream needs nothing: it is purged as soon as its messages are in the log.
  */
-import type { JetStreamClient, JetStreamManager, JsMsg } from "@nats-io/jetstream";
+import type { JsMsg } from "@nats-io/jetstream";
 import type { IsDeleted } from "../../actors/index.ts";
-import { CaxtonError } from "../../base/errors.ts";
 import { addressOf, type GatewaySubjects } from "../../base/nats/subjects.ts";
 import { headerOf } from "./envelope-headers.ts";
 import { SENDER_HEADER } from "./sender-proofs.ts";
-import { firstFrom } from "./streams.ts";
+import { readHeaders, type StreamClients } from "./stored-headers.ts";
 
 /**
  * Messages of a stream that one round overwrites. A server writes a file of some megabytes again for each. Further messages are
  * only deleted, and their bytes go with their file.
  */
 const OVERWRITTEN_MAX = 10_000;
-const FETCH = { max_messages: 1000, expires: 1000 };
 
-export interface EraseStreamsPorts {
-  readonly jetstream: JetStreamClient;
-  readonly jsm: JetStreamManager;
+export interface EraseStreamsPorts extends StreamClients {
   readonly subjects: GatewaySubjects;
 }
 
@@ -39,33 +35,17 @@ export async function eraseStreams(ports: EraseStreamsPorts, isDeleted: IsDelete
 }
 
 async function erase(
-  { jetstream, jsm }: EraseStreamsPorts,
+  ports: StreamClients,
   stream: string,
   matches: (message: JsMsg) => boolean,
 ): Promise<void> {
+  const { jsm } = ports;
   const { state } = await jsm.streams.info(stream);
   if (state.messages === 0) return;
-  const consumer = await jetstream.consumers.get(stream, { headers_only: true });
   const found: number[] = [];
-  let read = 0;
-  try {
-    for (let isAtEnd = false; !isAtEnd;) {
-      let count = 0;
-      for await (const message of await consumer.fetch(FETCH)) {
-        if (matches(message)) found.push(message.seq);
-        read = message.seq;
-        isAtEnd = message.seq >= state.last_seq || message.info.pending === 0;
-        count++;
-        if (isAtEnd) break;
-      }
-      if (count === 0) isAtEnd = (await consumer.info()).num_pending === 0;
-    }
-  } finally {
-    await consumer.delete().catch(() => undefined);
-  }
-  // The consumer may have read a replica that lags, or lost its last messages with the connection.
-  if (((await firstFrom(jsm, stream, read + 1))?.seq ?? Infinity) <= state.last_seq)
-    throw new CaxtonError("STORAGE_UNAVAILABLE", `Stream ${stream} was not read to its end.`);
+  await readHeaders(ports, stream, { first: 1, last: state.last_seq }, (message) => {
+    if (matches(message)) found.push(message.seq);
+  });
   for (const [i, seq] of found.entries())
     await jsm.streams.deleteMessage(stream, seq, i < OVERWRITTEN_MAX);
 }

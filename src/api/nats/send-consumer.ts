@@ -5,7 +5,8 @@
  * accepted, or durably stored as a dead letter.
  * 1. Reading starts at the oldest message that is not settled. The kernel ignores messages that it has seen. A message
  *    in flight is not passed to the kernel again.
- * 2. A refused message becomes a dead letter. The kernel is notified when the dead letter is durable.
+ * 2. A refused message becomes a dead letter, unless the kernel has accepted it earlier. The kernel is notified when the dead
+ *    letter is durable. A message with a dead letter is never accepted.
  * 3. The number and the size of the messages in flight are limited. At the limit, nothing more is read.
  * 4. Each message of these partitions up to `readUpTo` is settled or in flight.
  * 5. If a stream loses its newest messages, it gives their sequence numbers to new messages. Therefore a position in
@@ -37,6 +38,8 @@ interface InFlight {
   readonly partition: number;
   readonly bytes: number;
   readonly user: string | undefined;
+  /** Set if the gateway itself refuses the message. */
+  refusal?: Promise<CaxtonError>;
 }
 
 const IN_FLIGHT_MAX = 4096;
@@ -114,7 +117,8 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
 
   refused(n: number, error: CaxtonError): void {
     const found = this.inFlight.get(n);
-    if (found !== undefined) void this.deadLetter(n, found, error);
+    if (found === undefined) return;
+    void Promise.resolve(found.refusal ?? error).then((why) => this.deadLetter(n, found, why));
   }
 
   /**
@@ -151,26 +155,26 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
     const { seq: n, subject, info } = message;
     const partition = sentPartitionOf(subject);
     const newest = this.newest.get(partition) ?? { n: 0, storedS: 0 };
-    const sent =
-      n > newest.n
-        ? this.ports.admit(message, this.idOf(message), n <= this.restoredUpTo)
-        : undefined;
+    const id = this.idOf(message);
+    const sent = n > newest.n ? this.ports.admit(message, id, n <= this.restoredUpTo) : undefined;
     if (typeof sent === "number") return sent;
     this.markRead(n);
     if (sent === undefined) return 0;
     const offset = { n, storedS: storedSOf(info) };
     this.newest.set(partition, { n, storedS: Math.max(newest.storedS, offset.storedS) });
     const bytes = sizeOf(message);
-    const taken = { message, partition, bytes, user: sent.user };
+    const taken: InFlight = { message, partition, bytes, user: sent.user };
     this.inFlight.set(n, taken);
     this.inFlightBytes += bytes;
-    const { ingress } = this.ports;
+    const { ingress, refusals } = this.ports;
     const refuse = (refusal: Promise<CaxtonError>): void => {
+      taken.refusal = refusal;
       ingress.refuse(partition, offset);
-      void refusal.then((error) => this.deadLetter(n, taken, error));
     };
+    const earlier = refusals.find(id);
     try {
-      if ("input" in sent) ingress.ingest(partition, offset, sent.input, sent.chosenId);
+      if (earlier !== undefined) refuse(Promise.resolve(earlier));
+      else if ("input" in sent) ingress.ingest(partition, offset, sent.input, sent.chosenId);
       else refuse(sent.refusal);
     } catch (thrown) {
       const error = asCaxtonError(thrown);

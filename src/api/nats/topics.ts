@@ -36,6 +36,7 @@ import {
 } from "./envelope-headers.ts";
 import type { DeliveryOutcome } from "./delivery-lanes.ts";
 import { PastSubscriptions } from "./past-subscriptions.ts";
+import type { Refusals } from "./refusals.ts";
 import { STREAM_SIZES, type StreamOrigin } from "./streams.ts";
 import type { TopicOverflow } from "./topic-overflow.ts";
 
@@ -43,6 +44,7 @@ export interface TopicPorts extends AdmissionPorts {
   readonly origin: StreamOrigin;
   readonly overflow: TopicOverflow;
   readonly deadLetters: DeadLetters;
+  readonly refusals: Pick<Refusals, "find">;
   readonly log: Logger;
   readonly warnings: RateLimiter;
 }
@@ -83,7 +85,7 @@ export class Topics {
 
   /** Skips the agents in `served`, and adds those for which the message is settled now. */
   async deliver(sent: JsMsg, served: Set<string>): Promise<DeliveryOutcome> {
-    const { api, clients, proofs } = this.ports;
+    const { api, clients, proofs, refusals } = this.ports;
     const [topic, headers] = [topicOf(sent.subject), headersIfValid(sent)];
     const publisher = proofs.senderOf(sent.subject, headers, sent.data);
     const message = { sent, topic, publisher };
@@ -91,6 +93,8 @@ export class Topics {
       const traceparent = headerOf(headers, "traceparent");
       // A dead letter has no agent here, and belongs to the namespace of the topic.
       const owner = `${topicOwnerOf(topic)}/`;
+      const earlier = refusals.find(this.idOf(message, owner));
+      if (earlier !== undefined) return this.refuse(message, owner, earlier);
       const { access, call } = clients.topicMessageOf(clients.shared, topic, traceparent);
       try {
         if (api.pipeline.pass(access, call) > 0)
@@ -173,15 +177,18 @@ export class Topics {
   }
 
   private async send(published: TopicMessage, agent: string): Promise<DeliveryOutcome> {
-    const { api, clients } = this.ports;
+    const { api, clients, refusals } = this.ports;
     const { sent, topic, publisher } = published;
+    const id = this.idOf(published, agent);
+    const earlier = refusals.find(id);
+    if (earlier !== undefined) return this.refuse(published, agent, earlier);
     try {
       const receiver = `${agent}/${SUBSCRIBER_KEY}`;
       const message = messageOf({ receiver, content: sent.data, headers: headersIn(sent) });
       // A publisher may have copied the headers of a request.
       const passed = Object.entries(message.headers).filter(([name]) => !isNodeHeader(name));
       message.headers = Object.fromEntries(passed);
-      message.id = this.idOf(published, agent);
+      message.id = id;
       message.client = userOf(published) ?? clients.shared.caller.name;
       message.headers["topic"] = topic;
       if (publisher?.includes("/") === true)
@@ -202,7 +209,7 @@ export class Topics {
     }
   }
 
-  /** Stores a dead letter for the readers of the agent's namespace, unless a retry may succeed. */
+  /** Refuses the message, unless a retry may succeed. */
   private async fail(
     published: TopicMessage,
     agent: string,
@@ -214,6 +221,16 @@ export class Topics {
       this.noteSubscriptions(sent.time.getTime());
       return error.code === "RATE_EXCEEDED" ? "retry" : this.retry(error);
     }
+    return this.refuse(published, agent, error);
+  }
+
+  /** Stores a dead letter for the readers of the agent's namespace. */
+  private async refuse(
+    published: TopicMessage,
+    agent: string,
+    error: CaxtonError,
+  ): Promise<DeliveryOutcome> {
+    const { sent } = published;
     const id = this.idOf(published, agent);
     const refused = {
       sent,

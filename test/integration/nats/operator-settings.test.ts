@@ -29,6 +29,8 @@ async function expectNodeToWork(
     if (round === 1)
       await wire.deploy(manifest("adder", "{subscribe: [news]}"), fixtureModule("adder"));
     for (let n = 0; n < MESSAGES; n++) {
+      // The second start reads the dead letters of these.
+      await js.publish("caxton.v1.send.default.nobody.a", "1");
       await js.publish("caxton.v1.send.default.adder.default", "1");
       await js.publish("caxton.v1.topic.news", "1");
       await wire.askText("default/adder/default", "0");

@@ -42,6 +42,8 @@ const NOTE_BYTES = CONTROL_OVERHEAD_BYTES + 256;
  * mailbox without a frame, and client ids expire with time.
  */
 const RETRY_MS = 20;
+/** The gateway has the real reason. */
+const REFUSED_BY_GATEWAY: Refusal = { code: "INVALID_ARGUMENT", reason: "The message is invalid." };
 
 export class StreamIntake {
   private readonly processor: PartitionProcessor;
@@ -171,7 +173,7 @@ export class StreamIntake {
     }
     this.latestS = Math.max(this.latestS, storedS);
     if (this.disposed.delete(n)) return this.pass(n) === "taken";
-    if (envelope === undefined) return this.noteWaiting(n);
+    if (envelope === undefined) return this.refuse(n, REFUSED_BY_GATEWAY) === "taken";
     const lane = this.lanes.size === 0 ? undefined : this.lanes.get(receiverOf(envelope));
     if (lane !== undefined) return this.wait(message, lane);
     const outcome = this.take(message);
