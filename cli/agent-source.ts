@@ -179,7 +179,7 @@ function defaultManifest(name: string): string {
 
 function renamed(manifest: string, { name, namespace }: SourceOptions): string {
   if (name === undefined && namespace === undefined) return manifest;
-  const document: Document = parseDocument(manifest);
+  const document: Document = parseDocument(manifest, { intAsBigInt: true });
   // Sends an invalid manifest unchanged, because the server refuses it with a list of all problems.
   if (document.errors.length > 0) return manifest;
   if (name !== undefined) document.setIn(["metadata", "name"], name);

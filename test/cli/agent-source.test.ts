@@ -127,6 +127,13 @@ describe("a file", () => {
     expect(parse(manifest).metadata).toEqual({ name: "b", namespace: "c" });
   });
 
+  test("--name keeps the digits of the manifest's numbers", async () => {
+    const path = folder({ "a.wasm": "", "agent.yaml": "spec: {id: 1234567890123456789}" });
+    const options = { name: "b", manifest: join(path, "agent.yaml") };
+    const { manifest } = await readAgent(join(path, "a.wasm"), options);
+    expect(manifest).toContain("1234567890123456789");
+  });
+
   test("--manifest is sent unchanged, with comments and mistakes", async () => {
     const path = folder({ "a.wasm": "", "m.yaml": MANIFEST, "broken.yaml": "a: [" });
     const read = (file: string) => readAgent(join(path, "a.wasm"), { manifest: join(path, file) });

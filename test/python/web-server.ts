@@ -21,6 +21,10 @@ export class WebServer {
     return `http://127.0.0.1:${this.#server!.restPort}`;
   }
 
+  get endpoint(): string {
+    return this.#server!.endpoint;
+  }
+
   get log(): string {
     return this.#server!.lines.join("\n");
   }

@@ -2,6 +2,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import { text as readText } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { closingHeadersOf } from "../support/closing-reply.ts";
 import { until } from "../support/until.ts";
 import { installedPackages } from "./installed-packages.ts";
 import { WebServer } from "./web-server.ts";
@@ -205,6 +206,13 @@ describe("an app of FastAPI", () => {
     expect(await textOf(shop("/numbers"))).toBe(numbers.join(""));
     await expect(textOf(shop("/endless"))).rejects.toThrow("terminated");
     await until(async () => (await stateOf("ticks")).includes("stopped"));
+  });
+
+  test("repeats the status of a streamed failure in the reply", async () => {
+    const headers = await closingHeadersOf(server.endpoint, "shop", () =>
+      shop("/numbers?status=503"),
+    );
+    expect(headers).toMatchObject({ "http-stream-status": "503" });
   });
 
   test("is cancelled when its caller leaves a route with endsWithCaller", async () => {

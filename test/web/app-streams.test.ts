@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { closingHeadersOf } from "../support/closing-reply.ts";
 import { until } from "../support/until.ts";
 import { ANY_ROUTE, fixture, KitNode, manifestOf } from "./kit-node.ts";
 
@@ -31,6 +32,7 @@ export async function onMessage(message, ctx) {
   if (path === "/proxy") return fetch(ctx.config("model"));
   if (path === "/large") return new Response(pattern(1_500_000));
   if (path === "/many") return streamOf((c) => (n++ < 300 ? c.enqueue(encode("ab")) : c.close()));
+  if (path === "/down") return new Response(streamOf((c) => (n++ < 300 ? c.enqueue(encode("ab")) : c.close())).body, { status: 503 });
   if (path === "/short") return streamOf((c) => (n++ < 3 ? c.enqueue(encode("ab")) : c.close()));
   if (path === "/early") return streamOf((c) => c.error(new Error("at once")));
   if (path === "/replied") {
@@ -174,6 +176,13 @@ describe("a Response", () => {
   test("with more chunks than a turn takes is complete, also for a caller without parts", async () => {
     expect(await (await node.fetch("plain/many")).text()).toBe("ab".repeat(300));
     expect((await node.client.ask("default/plain", "/many")).text).toBe("ab".repeat(300));
+  });
+
+  test("that is streamed with a failure repeats its status in the reply", async () => {
+    const headers = await closingHeadersOf(node.server.endpoint, "plain", () =>
+      node.fetch("plain/down"),
+    );
+    expect(headers).toMatchObject({ "http-stream-status": "503" });
   });
 
   test("that is passed to reply keeps its handler open", async () => {

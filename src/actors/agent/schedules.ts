@@ -34,6 +34,7 @@ const scheduleSchema = z.strictObject({
     .optional()
     .meta({
       description: "Content of the messages. A text is sent as it is, anything else as JSON.",
+      isContent: true,
       defaultText: "none",
       valueText: `any value, at most ${SCHEDULED_CONTENT_BYTES_MAX} bytes`,
     }),

@@ -36,6 +36,7 @@ const toolSchema = z
       .meta({
         description:
           "Content of the message, if it is not the arguments as JSON. A text is sent as text, and `{name}` stands for an argument. Keys with values are added to the arguments.",
+        isContent: true,
         valueText: "text, or values by key",
         defaultText: "the arguments",
       }),

@@ -19,5 +19,7 @@ export const STREAM_MS_HEADER = "http-stream-ms";
 export const STOP_HEADER = "http-stream-stop";
 /** Header of a reply: the id of the stream that is the response. The reply ends this stream if it is its own. */
 export const RESUME_HEADER = "http-resume";
+/** Header of the reply that ends a stream whose status is 400 or more: that status. */
+export const STREAM_STATUS_HEADER = "http-stream-status";
 /** Header of an empty part that the node writes when it ends the handler of a stream, such as for a deployment. */
 export const INTERRUPTED_HEADER = "http-stream-interrupted";

@@ -14,6 +14,7 @@ import {
   Lexer,
   LineCounter,
   Parser,
+  type Scalar,
   visit,
 } from "yaml";
 import * as z from "zod";
@@ -62,7 +63,7 @@ export function parseMapping(text: string, schema?: z.ZodType): Checked<Record<s
     const [document, another] = composer.compose(tokensOf(lines, lineCounter), true, text.length);
     if (document === undefined) return { ok: true, value: {} };
     if (another !== undefined) return unreadable("expected one document, found another one");
-    const errors = document.errors.length > 0 ? document.errors : nodeErrors(document);
+    const errors = document.errors.length > 0 ? document.errors : nodeErrors(document, schema);
     if (errors.length > 0) {
       const findings = errors.slice(0, FINDINGS_MAX).map(({ pos: [offset], message }) => {
         const { line, col } = lineCounter.linePos(offset);
@@ -120,14 +121,24 @@ interface NodeError {
   readonly message: string;
 }
 
-function nodeErrors(document: Document.Parsed): NodeError[] {
+function nodeErrors(document: Document.Parsed, schema: z.ZodType | undefined): NodeError[] {
   const errors: NodeError[] = [];
   const report = (node: unknown, message: string): void => {
     const range = isNode(node) ? node.range : undefined;
     errors.push({ pos: [range?.[0] ?? 0], message });
   };
   let aliases = 0;
+  let shape: Shape | undefined;
   visit(document, {
+    Scalar: (_, node, ancestors) => {
+      if (schema === undefined || !isChangedNumber(node)) return;
+      const [root, path] = [(shape ??= shapeOf(schema)), pathOf(ancestors)];
+      if (path.some((_, i) => shapeAt(root, path.slice(0, i + 1))?.isContent === true))
+        report(
+          node,
+          `${shorten(node.source!, SHOWN_LENGTH_MAX)} would be sent as ${JSON.stringify(node.value)}. Put it in quotes`,
+        );
+    },
     Map: (_, { items }) => {
       const seen = new Set<unknown>();
       for (const { key } of items) {
@@ -145,17 +156,30 @@ function nodeErrors(document: Document.Parsed): NodeError[] {
   return errors;
 }
 
+/** Whether the JSON of a number is another number than the one that was written. */
+function isChangedNumber({ value, source = "" }: Scalar): boolean {
+  if (typeof value !== "number" || Number.isSafeInteger(value)) return false;
+  if (!Number.isFinite(value)) return true;
+  const digits = /^[-+]?(\d+|0x[\da-f]+|0o[0-7]+)$/i.exec(source)?.[1];
+  const sent = Math.abs(value).toLocaleString("en", { useGrouping: false });
+  return digits !== undefined && String(BigInt(digits)) !== sent;
+}
+
+/** All items of a list have the index 0, which is enough to find their shape. */
+function pathOf(ancestors: readonly unknown[]): PropertyKey[] {
+  return ancestors.flatMap((each): PropertyKey[] => {
+    if (isSeq(each)) return [0];
+    return isPair(each) && isScalar(each.key) ? [String(each.key.value)] : [];
+  });
+}
+
 function keepUnclearNumbers(document: Document.Parsed, schema: z.ZodType): void {
   let shape: Shape | undefined;
   visit(document, {
     Scalar: (role, node, ancestors) => {
       if (role === "key" || !hasUnclearPoint(node.source ?? "")) return;
-      const path = ancestors.flatMap((each): PropertyKey[] => {
-        if (isSeq(each)) return [0];
-        return isPair(each) && isScalar(each.key) ? [String(each.key.value)] : [];
-      });
       shape ??= shapeOf(schema);
-      if (shapeAt(shape, path)?.type === "integer") node.value = node.source;
+      if (shapeAt(shape, pathOf(ancestors))?.type === "integer") node.value = node.source;
     },
   });
 }
@@ -245,6 +269,8 @@ interface Shape {
   readonly defaultText?: string;
   readonly valueText?: string;
   readonly reloadable?: boolean;
+  /** The value is sent as JSON, so its numbers must stay what they are. */
+  readonly isContent?: boolean;
 }
 
 function shapeOf(schema: z.ZodType): Shape {
@@ -300,7 +326,8 @@ function nearestValue(issue: z.core.$ZodIssueInvalidValue): string | undefined {
 function typeHint(expected: string, found: unknown): string | undefined {
   if (expected === "string") {
     if (Array.isArray(found)) return "Write one text, with commas between the items.";
-    return typeof found === "object" ? undefined : `Put it in quotes: "${JSON.stringify(found)}".`;
+    // Does not show the value, because 01234 and 1.10 have lost digits by now.
+    return typeof found === "object" ? undefined : "Put it in quotes.";
   }
   if (typeof found !== "string") return undefined;
   if (expected === "boolean" && /^(yes|no|on|off|true|false)$/i.test(found)) {

@@ -110,7 +110,9 @@ export class ResponseSender {
     if (!this.#hasHead) this.#reply(joined(this.#chunks), this.#head);
     else {
       const expired = ending !== undefined && { "http-stream-ms": this.#streamMs! };
-      const headers = { "http-resume": this.#handler.message!.replyWith!, ...expired };
+      const status = this.#head.headers["http-status"]!;
+      const failed = Number(status) >= 400 && { "http-stream-status": status };
+      const headers = { "http-resume": this.#handler.message!.replyWith!, ...expired, ...failed };
       this.#reply("", { headers });
     }
   }

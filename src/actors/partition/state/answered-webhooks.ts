@@ -7,6 +7,7 @@
  * A reply whose status asks the sender to try again is a failure too.
  */
 import { findHeader } from "../../message/envelope.ts";
+import { STATUS_HEADER, STREAM_STATUS_HEADER } from "../../message/web-headers.ts";
 import type { ClientEntry } from "./client-ids.ts";
 import { clientIn, isErased, isKeyOfAgent } from "./client-message.ts";
 import type { StateSettings } from "./state-settings.ts";
@@ -72,7 +73,8 @@ export class AnsweredWebhooks {
 /** A repeat of a webhook must not bring the data of a deleted actor back, so its failure is final too. */
 function isFinal({ key, outcome }: ClientEntry): boolean {
   if (outcome?.kind !== "reply") return isErased(key);
-  return !TRY_AGAIN.test(findHeader(outcome.envelope, 0, "http-status") ?? "");
+  const header = (name: string): string | undefined => findHeader(outcome.envelope, 0, name);
+  return !TRY_AGAIN.test(header(STATUS_HEADER) ?? header(STREAM_STATUS_HEADER) ?? "");
 }
 
 function bytesOf({ key, outcome }: ClientEntry): number {

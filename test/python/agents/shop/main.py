@@ -118,8 +118,8 @@ def closed():
 
 
 @app.get("/numbers")
-def numbers():
-    return StreamingResponse((f"{n}\n" for n in range(1000)), media_type="text/plain")
+def numbers(status: int = 200):
+    return StreamingResponse((f"{n}\n" for n in range(1000)), status, media_type="text/plain")
 
 
 @app.get("/answer", response_class=EventSourceResponse)

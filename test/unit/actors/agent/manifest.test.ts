@@ -22,6 +22,28 @@ function findings(text: string): string[] {
 }
 
 describe("compileManifest", () => {
+  const withContents = (value: string): string =>
+    `${MINIMAL}spec:
+  schedules: [{name: a, cron: "* * * * *", content: ${value}}]
+  tools: [{name: a, description: b, input: {type: object, maxProperties: 9223372036854775807}, content: {a: [${value}]}}]`;
+
+  test.for(["1234567890123456789", "-9007199254740993", "0xffffffffffffffff", ".inf", ".nan"])(
+    "refuses the content %s, which would arrive as another value",
+    (value) => {
+      const refusal = expect.stringContaining(`${value} would be sent as`) as unknown;
+      expect(findings(withContents(value))).toEqual([refusal, refusal]);
+    },
+  );
+
+  test.for(["9007199254740992", "1000000000000000000000", "1e30", "0.1"])(
+    "keeps the content %s",
+    (value) => {
+      expect(compileManifest(withContents(value), limits).schedules[0]!.content).toBe(
+        Number(value),
+      );
+    },
+  );
+
   test.for([
     ["```yaml\n" + MINIMAL + "```\n", "Remove the lines"],
     [MINIMAL.replace("kind: ", "kind:\u00a0"), "no-break spaces"],
@@ -193,7 +215,7 @@ describe("rejects", () => {
     [
       "a number as config",
       `${MINIMAL}spec: {config: {rate: 5}}`,
-      ['spec.config.rate: expected a string, found 5 | Put it in quotes: "5".'],
+      ["spec.config.rate: expected a string, found 5 | Put it in quotes."],
     ],
     [
       "a string as flag",

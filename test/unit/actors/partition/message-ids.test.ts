@@ -196,30 +196,33 @@ test("an idle partition forgets the failure of a webhook", () => {
   expect(fail()).toMatchObject({ kind: "failure", duplicate: false });
 });
 
-test("a reply that asks the sender of a webhook to try again is not kept", () => {
-  const webhooks = new AnsweredWebhooks();
-  webhooks.configure({ ...UNLIMITED, webhookIdsMax: 100, webhookWindowMs: DAY_MS });
-  const isKept = (status: string): boolean => {
-    const names = { flags: 0, id: "1", sender: ADDER, receiver: "http" };
-    const headers = { "x-http-status": "500", "http-status": status };
-    const envelope = encodeEnvelope({ ...names, content: Buffer.alloc(0), headers });
-    const key = [ADDER, "http", status].join("\0");
-    const times = { keptFromMs: 0, frame: 1 };
-    webhooks.keep({
-      key,
-      digest: 1,
-      wantsReply: true,
-      ...times,
-      outcome: { kind: "reply", envelope },
-    });
-    return webhooks.get(key) !== undefined;
-  };
-  expect(["200", "400", "408", "410", "429", "500", "503"].filter(isKept)).toEqual([
-    "200",
-    "400",
-    "410",
-  ]);
-});
+test.for(["http-status", "http-stream-status"])(
+  "a reply whose %s asks the sender of a webhook to try again is not kept",
+  (name) => {
+    const webhooks = new AnsweredWebhooks();
+    webhooks.configure({ ...UNLIMITED, webhookIdsMax: 100, webhookWindowMs: DAY_MS });
+    const isKept = (status: string): boolean => {
+      const names = { flags: 0, id: "1", sender: ADDER, receiver: "http" };
+      const headers = { "x-http-status": "500", [name]: status };
+      const envelope = encodeEnvelope({ ...names, content: Buffer.alloc(0), headers });
+      const key = [ADDER, "http", status].join("\0");
+      const times = { keptFromMs: 0, frame: 1 };
+      webhooks.keep({
+        key,
+        digest: 1,
+        wantsReply: true,
+        ...times,
+        outcome: { kind: "reply", envelope },
+      });
+      return webhooks.get(key) !== undefined;
+    };
+    expect(["200", "400", "408", "410", "429", "500", "503"].filter(isKept)).toEqual([
+      "200",
+      "400",
+      "410",
+    ]);
+  },
+);
 
 test("an agent that was deleted and is deployed again does not know the ids of the old one", () => {
   const driver = new ShardDriver([adder, { ...adder, name: "adder2" }]);

@@ -155,8 +155,12 @@ class Sender:
             handlers.reply(self._handler, self._buffer, self._head)
         else:
             self.flush()
-            expired = {"http-stream-ms": self._stream_ms} if self._has_expired else {}
-            handlers.reply(self._handler, b"", {"headers": {_RESUME: self._handler.message.reply_with, **expired}})
+            fields = {_RESUME: self._handler.message.reply_with}
+            if self._has_expired:
+                fields["http-stream-ms"] = self._stream_ms
+            if self.status is not None and self.status >= 400:
+                fields["http-stream-status"] = str(int(self.status))
+            handlers.reply(self._handler, b"", {"headers": fields})
         self._stop()
 
     def _stop(self) -> None:
