@@ -45,6 +45,7 @@ async function copyToJetStream(
 async function viewOf(node: Node) {
   const actors = (await list(node, "actor", "list")).map((actor) => ({
     ...actor,
+    address: actor["address"],
     frame: 0,
     memoryBytes: 0,
     restorableUntilMs: 0,
@@ -165,11 +166,16 @@ test.for([
   const directory = temporaryDirectory();
   const earlier = await startNode({ launcher, directory });
   await useEverything(earlier);
+  const stopped = await list(earlier, "actor", "list");
+  const versions = new Map(stopped.map(({ address, version }) => [address, version]));
   await earlier.server.kill(signal);
   const upgraded = await startNode({ directory });
   const reference = await startNode({ launcher, directory: join(directory, "before-upgrade") });
   await expect.poll(() => run(reference, "actor", "list")).not.toContain("recovering");
-  const expected = await viewOf(reference);
+  const { actors: recovered, deadLetters } = await viewOf(reference);
+  // The first release upgraded idle actors at its start. They now wait for their next message.
+  const kept = recovered.map((actor) => ({ ...actor, version: versions.get(actor.address) }));
+  const expected = { actors: kept, deadLetters };
   await expect.poll(() => viewOf(upgraded)).toEqual(expected);
 
   const answersOf = async (node: Node): Promise<string[]> => {
