@@ -32,15 +32,8 @@ export function resuming(channel: Channel, subscribe: Subscribe, request: Reques
   });
   // Prevents an unhandled rejection if the caller does not await `opened`.
   opened.catch(() => undefined);
-  let loop: AsyncGenerator<SubscribeMessagesResponse> | undefined;
-  async function* begin(): AsyncGenerator<SubscribeMessagesResponse> {
-    try {
-      await opened;
-      yield* follow(channel, subscribe, request, last);
-    } finally {
-      loop = undefined;
-    }
-  }
+  // Concurrent loops share one generator, because each would resume on its own. A loop after a failure resumes.
+  let shared: Shared | undefined;
   return {
     opened,
     get resumeToken() {
@@ -53,9 +46,25 @@ export function resuming(channel: Channel, subscribe: Subscribe, request: Reques
       last.isClosed = true;
       last.events?.close();
     },
-    // Concurrent loops share one, because each would resume on its own. A loop after a failure resumes.
-    [Symbol.asyncIterator]: () => (loop ??= begin()),
+    async *[Symbol.asyncIterator]() {
+      await opened;
+      const own = (shared ??= { events: follow(channel, subscribe, request, last) });
+      try {
+        yield* own.events;
+      } catch (error) {
+        own.failure = { error };
+      } finally {
+        if (shared === own) shared = undefined;
+      }
+      if (own.failure !== undefined) throw own.failure.error;
+    },
   };
+}
+
+interface Shared {
+  readonly events: AsyncGenerator<SubscribeMessagesResponse>;
+  /** A generator throws in one loop only, and ends in the others. */
+  failure?: { readonly error: unknown };
 }
 
 /** The newest stream of a subscription. */

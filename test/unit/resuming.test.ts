@@ -54,7 +54,7 @@ test("two loops over one subscription get each event once, also after an interru
   expect(seen.flat()).toEqual([{ resumeToken: "only" }]);
 });
 
-test("a loop after a failure continues behind the last event", async () => {
+test("all loops fail with the subscription, and the next one continues behind the last event", async () => {
   let mayRepeat = false;
   const channel = { timeoutMs: 30_000, mayRepeat: async () => mayRepeat } as unknown as Channel;
   const subscribe = ({ resumeToken = "" }): EventStream<SubscribeMessagesResponse> => {
@@ -68,7 +68,8 @@ test("a loop after a failure continues behind the last event", async () => {
     };
   };
   const events = resuming(channel, subscribe, {});
-  await expect(Readable.from(events).toArray()).rejects.toThrow();
+  const loops = await Promise.allSettled([1, 2].map(() => Readable.from(events).toArray()));
+  expect(loops.map(({ status }) => status)).toEqual(["rejected", "rejected"]);
   mayRepeat = true;
   expect(await Readable.from(events).toArray()).toEqual([{ resumeToken: "++" }]);
 });

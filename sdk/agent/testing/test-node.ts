@@ -82,7 +82,7 @@ class LocalNode implements TestNode {
   async deploy(path: string, options: DeployOptions = {}): Promise<void> {
     const { resetMemory = false, config, ...source } = options;
     const request = { ...(await readAgent(path, source)), resetMemory };
-    const manifest = parseDocument(request.manifest);
+    const manifest = parseDocument(request.manifest, { intAsBigInt: true });
     // The node explains an invalid manifest.
     if (config !== undefined && manifest.errors.length === 0) {
       manifest.setIn(["spec", "config"], config);

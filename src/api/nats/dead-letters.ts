@@ -15,6 +15,7 @@ import {
 import { errorRootOf } from "./client-subjects.ts";
 import {
   ERROR_CODE_HEADER,
+  ERROR_TEXT_HEADER,
   ERROR_TO_HEADER,
   errorAnswer,
   headerOf,
@@ -22,13 +23,13 @@ import {
   oneLine,
   OWN_ID_HEADER,
 } from "./envelope-headers.ts";
-import { ERROR_TEXT_HEADER, type Refusals } from "./refusals.ts";
+import type { KnownLetters } from "./known-letters.ts";
 import { PROOF_HEADER } from "./sender-proofs.ts";
 
 export interface DeadLetterPorts {
   readonly connection: NatsConnection;
   readonly jetstream: JetStreamClient;
-  readonly refusals: Refusals;
+  readonly knownLetters: KnownLetters;
   readonly log: Logger;
   /** Returns true if only clients with a grant may read the dead letters of a namespace. */
   isClosed(namespace: string): boolean;
@@ -69,7 +70,7 @@ export class DeadLetters {
   /** Stores the original message with the reason for its refusal. */
   private async store(refused: Refused): Promise<void> {
     const { sent, headers: given, subject, id, letterId, error, namespace } = refused;
-    const { connection, jetstream, refusals, log } = this.ports;
+    const { connection, jetstream, knownLetters, log } = this.ports;
     const headers = newHeaders();
     let bytes = sent.data.length + HEADER_BYTES_MAX;
     for (const [name, values] of given ?? []) {
@@ -87,7 +88,7 @@ export class DeadLetters {
     const fits = bytes <= (connection.info?.max_payload ?? Infinity);
     if (!fits) headers.set("Caxton-Content-Bytes", String(sent.data.length));
     const to = DEAD_LETTER_SUBJECT + (this.ports.isClosed(namespace) ? `.${namespace}` : "");
-    refusals.add(letterId, error.code, text);
+    knownLetters.add(letterId, error.code, text);
     await jetstream.publish(to, fits ? sent.data : "", { headers });
   }
 

@@ -9,6 +9,7 @@ import { refusal } from "../service/validate.ts";
 export const ERROR_TO_HEADER = "Caxton-Error-To";
 export const TIMEOUT_HEADER = "Caxton-Timeout-Ms";
 export const ERROR_CODE_HEADER = "Caxton-Error-Code";
+export const ERROR_TEXT_HEADER = "Caxton-Error";
 /** Header of an event on a topic. Unlike its sequence number in the stream, it is the same each time the event is published. */
 export const EVENT_KEY_HEADER = "Caxton-Event-Key";
 export const MESSAGE_ID_HEADER = "Nats-Msg-Id";

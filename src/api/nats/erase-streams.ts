@@ -2,20 +2,25 @@
  * Removes the events and topic messages of deleted actors from the gateway's streams, and the dead letters that were sent to
  * them. The send stream needs nothing: it is purged as soon as its messages are in the log.
  */
-import type { JsMsg } from "@nats-io/jetstream";
+import type { JetStreamClient, JetStreamManager, JsMsg } from "@nats-io/jetstream";
 import type { IsDeleted } from "../../actors/index.ts";
+import { CaxtonError } from "../../base/errors.ts";
 import { addressOf, type GatewaySubjects } from "../../base/nats/subjects.ts";
 import { headerOf } from "./envelope-headers.ts";
 import { SENDER_HEADER } from "./sender-proofs.ts";
-import { readHeaders, type StreamClients } from "./stored-headers.ts";
+import { firstFrom } from "./streams.ts";
 
 /**
  * Messages of a stream that one round overwrites. A server writes a file of some megabytes again for each. Further messages are
  * only deleted, and their bytes go with their file.
  */
 const OVERWRITTEN_MAX = 10_000;
+const FETCH_MESSAGES = 1000;
+const FETCH_MS = 1000;
 
-export interface EraseStreamsPorts extends StreamClients {
+export interface EraseStreamsPorts {
+  readonly jetstream: JetStreamClient;
+  readonly jsm: JetStreamManager;
   readonly subjects: GatewaySubjects;
 }
 
@@ -35,17 +40,35 @@ export async function eraseStreams(ports: EraseStreamsPorts, isDeleted: IsDelete
 }
 
 async function erase(
-  ports: StreamClients,
+  { jetstream, jsm }: EraseStreamsPorts,
   stream: string,
   matches: (message: JsMsg) => boolean,
 ): Promise<void> {
-  const { jsm } = ports;
   const { state } = await jsm.streams.info(stream);
   if (state.messages === 0) return;
+  const consumer = await jetstream.consumers.get(stream, { headers_only: true });
   const found: number[] = [];
-  await readHeaders(ports, stream, { first: 1, last: state.last_seq }, (message) => {
-    if (matches(message)) found.push(message.seq);
-  });
+  let read = 0;
+  try {
+    const { max_batch: batchMax = Infinity } = (await consumer.info()).config;
+    const fetch = { max_messages: Math.min(FETCH_MESSAGES, batchMax), expires: FETCH_MS };
+    for (let isAtEnd = false; !isAtEnd;) {
+      let count = 0;
+      for await (const message of await consumer.fetch(fetch)) {
+        if (matches(message)) found.push(message.seq);
+        read = message.seq;
+        isAtEnd = message.seq >= state.last_seq || message.info.pending === 0;
+        count++;
+        if (isAtEnd) break;
+      }
+      if (count === 0) isAtEnd = (await consumer.info()).num_pending === 0;
+    }
+  } finally {
+    await consumer.delete().catch(() => undefined);
+  }
+  // The consumer may have read a replica that lags, or lost its last messages with the connection.
+  if (((await firstFrom(jsm, stream, read + 1))?.seq ?? Infinity) <= state.last_seq)
+    throw new CaxtonError("STORAGE_UNAVAILABLE", `Stream ${stream} was not read to its end.`);
   for (const [i, seq] of found.entries())
     await jsm.streams.deleteMessage(stream, seq, i < OVERWRITTEN_MAX);
 }

@@ -7,7 +7,12 @@ import { headers as newHeaders, type NatsConnection } from "@nats-io/transport-n
 import { type EmittedEvent, topicOwnerOf } from "../../actors/index.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { eventSubjectOf, topicSubjectOf } from "../../base/nats/subjects.ts";
-import { EVENT_KEY_HEADER, MESSAGE_ID_HEADER, oneLine } from "./envelope-headers.ts";
+import {
+  ERROR_TEXT_HEADER,
+  EVENT_KEY_HEADER,
+  MESSAGE_ID_HEADER,
+  oneLine,
+} from "./envelope-headers.ts";
 import { SENDER_HEADER, type SenderProofs } from "./sender-proofs.ts";
 
 /** Space for the headers of an event without its topic. */
@@ -41,7 +46,7 @@ export async function publishEvent(
   if (!fits) {
     // Publishes the event without its content. The server would refuse the content every time, and all later events
     // would wait.
-    headers.set("Caxton-Error", `${content.length} bytes are more than the NATS server takes`);
+    headers.set(ERROR_TEXT_HEADER, `${content.length} bytes are more than the NATS server takes`);
     log.error(
       { id, address, bytes: content.length },
       "published an event without its content: it is too large",

@@ -25,8 +25,8 @@ import { ClientAccess } from "./client-access.ts";
 import { DeadLetters } from "./dead-letters.ts";
 import { eraseStreams } from "./erase-streams.ts";
 import { publishEvent } from "./event-publisher.ts";
+import { KnownLetters } from "./known-letters.ts";
 import { untilAnswered } from "./outages.ts";
-import { Refusals } from "./refusals.ts";
 import { SendConsumers } from "./send-consumers.ts";
 import { sendStreamOf } from "./send-stream.ts";
 import { SenderProofs } from "./sender-proofs.ts";
@@ -91,10 +91,10 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
   const origin = originOf(await untilAnswered(() => jsm.streams.info(subjects.topicStream)));
   const js = jetstream(connection, { apiPrefix });
   const isClosed = clients.isClosed.bind(clients);
-  const refusals = new Refusals({ jetstream: js, jsm }, subjects.deadLetterStream);
-  const deadLetters = new DeadLetters({ connection, jetstream: js, refusals, log, isClosed });
   const shared = consumerPorts(connection, api, js);
-  const ports = { ...shared, api, clients, proofs, deadLetters, refusals };
+  const knownLetters = new KnownLetters({ ...shared, jsm }, subjects.deadLetterStream);
+  const deadLetters = new DeadLetters({ connection, jetstream: js, knownLetters, log, isClosed });
+  const ports = { ...shared, api, clients, proofs, deadLetters, knownLetters };
   const stopRequests = await serveRequests(options, ports);
   const overflow = new TopicOverflow({ jsm, log }, subjects.topicStream);
   const topics = new Topics({ ...ports, origin, overflow });
@@ -160,7 +160,7 @@ function consumerPorts(
   connection: NatsConnection,
   { kernel, log }: ApiContext,
   jetstream: JetStreamClient,
-): Omit<ConsumerPorts, "refusals"> {
+): ConsumerPorts {
   return {
     jetstream,
     log,

@@ -22,6 +22,7 @@ import { pause } from "../../base/scheduler.ts";
 import type { AdmittedSend } from "./admit-send.ts";
 import { type DeadLetters, isRefusal } from "./dead-letters.ts";
 import { headersIfValid, messageIdIn, sizeOf } from "./envelope-headers.ts";
+import type { KnownLetters } from "./known-letters.ts";
 import { isPositionIn, type SendStream, type SendStreamState } from "./send-stream.ts";
 import { type ConsumerPorts, StreamConsumer } from "./stream-consumer.ts";
 
@@ -29,6 +30,7 @@ export interface SendConsumerPorts extends ConsumerPorts {
   readonly stream: SendStream;
   readonly ingress: Ingress;
   readonly deadLetters: DeadLetters;
+  readonly knownLetters: Pick<KnownLetters, "refresh" | "errorOf">;
   /** See `admitSend`. */
   admit(message: JsMsg, id: string, isOldWork: boolean): AdmittedSend | number;
 }
@@ -166,12 +168,12 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
     const taken: InFlight = { message, partition, bytes, user: sent.user };
     this.inFlight.set(n, taken);
     this.inFlightBytes += bytes;
-    const { ingress, refusals } = this.ports;
+    const { ingress, knownLetters } = this.ports;
     const refuse = (refusal: Promise<CaxtonError>): void => {
       taken.refusal = refusal;
       ingress.refuse(partition, offset);
     };
-    const earlier = refusals.find(id);
+    const earlier = knownLetters.errorOf(id);
     try {
       if (earlier !== undefined) refuse(Promise.resolve(earlier));
       else if ("input" in sent) ingress.ingest(partition, offset, sent.input, sent.chosenId);
@@ -208,7 +210,9 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
     this.idPrefix = `nats-${state.incarnation.toString(16)}-`;
     this.restoredUpTo = state.earlier.at(-1)?.upTo ?? 0;
     const starts = partitions.map((partition) => this.startOf(partition, state));
-    return minOf(await Promise.all(starts));
+    const start = minOf(await Promise.all(starts));
+    if (Math.max(start, state.first) <= state.last) await this.ports.knownLetters.refresh();
+    return start;
   }
 
   private async startOf(partition: number, state: SendStreamState): Promise<number> {

@@ -10,14 +10,12 @@ import { ensureError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { pause, type Scheduler } from "../../base/scheduler.ts";
 import type { RateLimiter } from "../../base/rate-limiter.ts";
-import type { Refusals } from "./refusals.ts";
 
 /** Dependencies that all consumers of the gateway share. */
 export interface ConsumerPorts {
   readonly jetstream: JetStreamClient;
   /** Size in bytes of the largest message that the NATS server sends. */
   readonly payloadBytesMax: number;
-  readonly refusals: Pick<Refusals, "refresh" | "find">;
   readonly scheduler: Scheduler;
   readonly log: Logger;
   /** Limits the warnings of all consumers together, because the consumers usually fail at the same time. */
@@ -125,10 +123,9 @@ export abstract class StreamConsumer<P extends ConsumerPorts = ConsumerPorts> {
   }
 
   private async consume(): Promise<ConsumerMessages> {
-    const { jetstream, payloadBytesMax, refusals } = this.ports;
+    const { jetstream, payloadBytesMax } = this.ports;
     this.isReset = false;
     const consumer = await jetstream.consumers.get(this.streamName, await this.createConsumer());
-    await refusals.refresh();
     const { max_batch: batchMax = Infinity } = (await consumer.info(true)).config;
     const messages = await consumer.consume({
       // The servers may limit the number of messages in a pull request. The library can't combine that with bytes.

@@ -27,6 +27,7 @@ import { ACK_PENDING_ABOVE_LIMIT, CONSUMER_NOT_FOUND } from "../../base/nats/jet
 import type { Tasks } from "../../base/tasks.ts";
 import { DeliveryLanes } from "./delivery-lanes.ts";
 import { sizeOf } from "./envelope-headers.ts";
+import type { KnownLetters } from "./known-letters.ts";
 import { rethrow } from "./outages.ts";
 import { type ConsumerPorts, StreamConsumer } from "./stream-consumer.ts";
 import type { TopicOverflow } from "./topic-overflow.ts";
@@ -36,6 +37,7 @@ import type { Topics } from "./topics.ts";
 export interface TopicConsumerPorts extends ConsumerPorts {
   readonly jsm: JetStreamManager;
   readonly topics: Topics;
+  readonly knownLetters: Pick<KnownLetters, "refresh">;
   readonly overflow: TopicOverflow;
   readonly tasks: Pick<Tasks, "every" | "run">;
 }
@@ -158,6 +160,7 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
     const old = floors[1]! > floors[0]! ? 1 : 0;
     const name = CONSUMERS[1 - old]!;
     const floor = Math.max(0, floors[old]!);
+    if (floor < info.state.last_seq) await this.ports.knownLetters.refresh();
     for (const each of found) this.progress.merge(each?.config.metadata, floor);
     if (found[1 - old] !== undefined) await consumers.delete(stream, name);
     const config = configOf(name, floor, this.progress);

@@ -35,8 +35,8 @@ import {
   messageOf,
 } from "./envelope-headers.ts";
 import type { DeliveryOutcome } from "./delivery-lanes.ts";
+import type { KnownLetters } from "./known-letters.ts";
 import { PastSubscriptions } from "./past-subscriptions.ts";
-import type { Refusals } from "./refusals.ts";
 import { STREAM_SIZES, type StreamOrigin } from "./streams.ts";
 import type { TopicOverflow } from "./topic-overflow.ts";
 
@@ -44,7 +44,7 @@ export interface TopicPorts extends AdmissionPorts {
   readonly origin: StreamOrigin;
   readonly overflow: TopicOverflow;
   readonly deadLetters: DeadLetters;
-  readonly refusals: Pick<Refusals, "find">;
+  readonly knownLetters: Pick<KnownLetters, "errorOf">;
   readonly log: Logger;
   readonly warnings: RateLimiter;
 }
@@ -85,7 +85,7 @@ export class Topics {
 
   /** Skips the agents in `served`, and adds those for which the message is settled now. */
   async deliver(sent: JsMsg, served: Set<string>): Promise<DeliveryOutcome> {
-    const { api, clients, proofs, refusals } = this.ports;
+    const { api, clients, proofs, knownLetters } = this.ports;
     const [topic, headers] = [topicOf(sent.subject), headersIfValid(sent)];
     const publisher = proofs.senderOf(sent.subject, headers, sent.data);
     const message = { sent, topic, publisher };
@@ -93,7 +93,7 @@ export class Topics {
       const traceparent = headerOf(headers, "traceparent");
       // A dead letter has no agent here, and belongs to the namespace of the topic.
       const owner = `${topicOwnerOf(topic)}/`;
-      const earlier = refusals.find(this.idOf(message, owner));
+      const earlier = knownLetters.errorOf(letterIdOf(this.idOf(message, owner), message));
       if (earlier !== undefined) return this.refuse(message, owner, earlier);
       const { access, call } = clients.topicMessageOf(clients.shared, topic, traceparent);
       try {
@@ -177,10 +177,10 @@ export class Topics {
   }
 
   private async send(published: TopicMessage, agent: string): Promise<DeliveryOutcome> {
-    const { api, clients, refusals } = this.ports;
+    const { api, clients, knownLetters } = this.ports;
     const { sent, topic, publisher } = published;
     const id = this.idOf(published, agent);
-    const earlier = refusals.find(id);
+    const earlier = knownLetters.errorOf(letterIdOf(id, published));
     if (earlier !== undefined) return this.refuse(published, agent, earlier);
     try {
       const receiver = `${agent}/${SUBSCRIBER_KEY}`;
@@ -237,7 +237,7 @@ export class Topics {
       headers: headersIfValid(sent),
       subject: sent.subject,
       id,
-      letterId: id,
+      letterId: letterIdOf(id, published),
       error,
     };
     try {
@@ -256,9 +256,9 @@ export class Topics {
    * The receiver drops duplicates by id. The id is made from the agent, and from the event or the sequence number in the stream
    * that first stored the message. An id chosen by the client would be the same for all agents.
    */
-  private idOf({ sent, publisher }: TopicMessage, agent: string): string {
-    const isEvent = publisher?.includes("/") === true;
-    const key = isEvent ? headerOf(headersIfValid(sent), EVENT_KEY_HEADER) : undefined;
+  private idOf(published: TopicMessage, agent: string): string {
+    const { sent } = published;
+    const key = eventKeyOf(published);
     if (key !== undefined) return `topic-${key}-${shortHash(agent)}`;
     const { incarnation } = this.streams.find(({ upTo }) => sent.seq <= upTo)!;
     return `topic-${incarnation}-${sent.seq}-${shortHash(agent)}`;
@@ -278,6 +278,17 @@ function unsubscribed(agent: string): CaxtonError {
   return new CaxtonError("TOPIC_NOT_ALLOWED", text, {
     hint: "Subscribe again, and publish the message again.",
   });
+}
+
+function eventKeyOf({ sent, publisher }: TopicMessage): string | undefined {
+  const isEvent = publisher?.includes("/") === true;
+  return isEvent ? headerOf(headersIfValid(sent), EVENT_KEY_HEADER) : undefined;
+}
+
+/** Has the store time, because a stream that loses its newest messages gives their numbers to new ones. */
+function letterIdOf(id: string, published: TopicMessage): string {
+  if (eventKeyOf(published) !== undefined) return id;
+  return `${id}-${published.sent.time.getTime().toString(16)}`;
 }
 
 /** Only an address has slashes. */

@@ -13,6 +13,7 @@ import { apiPrefixOf } from "../../base/config/config-nats.ts";
 import type { Config } from "../../base/config/config-schema.ts";
 import { type GatewaySubjects, gatewaySubjectsOf } from "../../base/nats/subjects.ts";
 import { untilAnswered } from "./outages.ts";
+import { storedMessages } from "./stored-messages.ts";
 import { firstFrom, infoOf, originOf } from "./streams.ts";
 import { savedProgress } from "./topic-consumer.ts";
 
@@ -20,9 +21,6 @@ import { savedProgress } from "./topic-consumer.ts";
 const SETTLE_MS = 2500;
 const POLL_MS = 250;
 const CHUNK_BYTES = 1024 * 1024;
-/** Limits of the requests in flight. A server drops a connection for which 64 MB wait. */
-const REQUESTS_MAX = 64;
-const ANSWER_BYTES_MAX = 24 * 1024 * 1024;
 
 interface StreamMsgResponse {
   readonly message: { seq: number; subject: string; hdrs?: string; data?: string };
@@ -51,36 +49,28 @@ export class WaitingInStreams implements WaitingMessages {
     return (await Promise.all(found)).filter((range) => range !== undefined);
   }
 
-  /** Asks the stream's leader for each message. A consumer may read a replica that lags, and can't tell a lost message from a deleted one. */
   async *read(
     range: Pick<WaitingRange, "stream" | "first" | "last">,
   ): AsyncGenerator<WaitingChunk> {
     const { stream, last } = range;
     const [jsm, name] = [await this.#manager(), streamNameOf(this.#subjects, stream)];
     const payloadBytes = this.#connection.info?.max_payload ?? CHUNK_BYTES;
-    const length = Math.min(REQUESTS_MAX, Math.ceil(ANSWER_BYTES_MAX / payloadBytes));
+    const find = (seq: number): Promise<StoredMsg | null> =>
+      untilAnswered(() => firstFrom(jsm, name, seq));
     let { first } = range;
     let messages: CopiedMessage[] = [];
     let bytes = 0;
-    for (let next = first; next <= last;) {
-      const numbers = Array.from({ length }, (_, i) => next + i).filter((seq) => seq <= last);
-      const asked = numbers.map((seq) => untilAnswered(() => firstFrom(jsm, name, seq)));
-      for (const message of await Promise.all(asked)) {
-        // The requests for deleted messages all get the next one.
-        if (next > last || (message !== null && message.seq < next)) continue;
-        next = Math.min(message?.seq ?? last, last) + 1;
-        if (message !== null && message.seq <= last) {
-          const copied = copyOf(message);
-          messages.push(copied);
-          bytes += copied[1].length + copied[2].length + copied[3].length;
-        }
-        if (bytes < CHUNK_BYTES && next <= last) continue;
-        yield { stream, first, last: next - 1, messages };
-        first = next;
-        messages = [];
-        bytes = 0;
-      }
+    for await (const message of storedMessages(find, range, payloadBytes)) {
+      const copied = copyOf(message);
+      messages.push(copied);
+      bytes += copied[1].length + copied[2].length + copied[3].length;
+      if (bytes < CHUNK_BYTES) continue;
+      yield { stream, first, last: message.seq, messages };
+      first = message.seq + 1;
+      messages = [];
+      bytes = 0;
     }
+    if (first <= last) yield { stream, first, last, messages };
   }
 
   #manager(): Promise<JetStreamManager> {

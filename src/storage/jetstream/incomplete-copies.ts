@@ -83,11 +83,12 @@ async function incompleteIn(api: JetStreamApi, info: StreamInfo): Promise<Stream
   const replicas = info.cluster?.replicas ?? [];
   let lagging = replicas.filter((replica) => !replica.current && !isFarBehind(replica));
   const endMs = performance.now() + REREADS_MS_MAX;
-  for (let before = info; lagging.length > 0 && performance.now() < endMs;) {
+  const reads = [info];
+  while (lagging.length > 0 && performance.now() < endMs) {
     const reading = delay(REREAD_MS).then(() => api.streamInfo(info.config.name));
-    const now = (await withTimeout(REREADS_MS_MAX, reading).catch(() => undefined)) ?? before;
-    lagging = lagging.filter(({ peer }) => !hasStored(peer, before, now));
-    before = now;
+    const now = await withTimeout(REREADS_MS_MAX, reading).catch(() => undefined);
+    if (now !== undefined) reads.push(now);
+    lagging = lagging.filter(({ peer }) => !hasStored(peer, reads));
   }
   return [...replicas.filter(isFarBehind), ...lagging];
 }
@@ -96,12 +97,17 @@ function isFarBehind({ current, active, lag = 0 }: StreamReplica): boolean {
   return active > SILENT_NS_MAX || (!current && (active === 0 || lag > LAG_MAX));
 }
 
-/** The lag of a replica that stores nothing grows with each change. */
-function hasStored(peer: string, before: StreamInfo, now: StreamInfo): boolean {
-  const [was, is] = [before, now].map(({ cluster }) =>
-    cluster?.replicas?.find((replica) => replica.peer === peer),
-  );
-  if (is?.current === true) return true;
-  if (was?.lag === undefined || is?.lag === undefined) return false;
-  return is.lag < was.lag || (is.lag === was.lag && now.state.last_seq > before.state.last_seq);
+/**
+ * The lag of a replica that stores nothing grows with each change. It grows before `last_seq` does, so an equal lag must last
+ * for two changes.
+ */
+function hasStored(peer: string, reads: readonly StreamInfo[]): boolean {
+  const [now, before, first] = reads.toReversed().map(({ cluster, state }) => ({
+    ...cluster?.replicas?.find((replica) => replica.peer === peer),
+    last: state.last_seq,
+  }));
+  if (now!.current === true) return true;
+  if (now!.lag === undefined || before?.lag === undefined) return false;
+  const hasGrown = first !== undefined && first.last < before.last && before.last < now!.last;
+  return now!.lag < before.lag || (hasGrown && now!.lag === first.lag);
 }

@@ -12,10 +12,10 @@ import { listeningLog } from "./support.ts";
 const LETTERS = "CAXTON_test_DEAD_LETTERS";
 
 /** Has a suspended agent whose mailboxes take one message. */
-async function start() {
+async function start(partitions = 1) {
   const [directory, server] = [newDirectory(), await startDoorServer()];
   const { log, lines } = listeningLog();
-  const options = { directory: directory.path, server, partitions: 1, log };
+  const options = { directory: directory.path, server, partitions, log };
   const [client, own] = [await connectAs(server, "client"), await connectAs(server, "node")];
   const scene = {
     node: await startDoorNode(options),
@@ -54,9 +54,9 @@ test("a message with a dead letter is not accepted when the reason is gone", asy
   const { streams, letters, publish } = scene;
   // The stream stores the letters, but the node never learns that.
   await streams.update(LETTERS, { no_ack: true });
-  await publish("send.default.echo.a", "sent");
   for (const text of ["1", "20"]) await publish("topic.feed", text);
   await expect.poll(scene.logged).toContain("topic messages can't be accepted now");
+  await publish("send.default.echo.a", "sent");
   await scene.node.deploy("adder");
   await expect.poll(() => [...letters].toSorted()).toEqual(["20", "sent"]);
   await scene.node.deploy("echo");
@@ -83,4 +83,18 @@ test("an accepted message gets no dead letter when the limits are lower", async 
   await scene.restart(() => Promise.resolve(), ["limits.messageBytesMax=100"]);
   await publish("send.default.nobody.a", "second");
   await expect.poll(() => [...letters]).toEqual(["first", "second"]);
+});
+
+test("the send stream is emptied after a restart, although a consumer reads several partitions", async () => {
+  const scene = await start(32);
+  await scene.node.deploy("sequence");
+  for (const text of ["1", "2"]) await scene.publish("send.default.adder.stuck", text);
+  // Some partitions get none of these, and so make their consumers read them all again.
+  for (let key = 0; key < 16; key++) await scene.publish(`send.default.sequence.${key}`, "1");
+  const { actors } = scene.node.kernel;
+  for (let key = 0; key < 16; key++)
+    await expect.poll(() => actors.get(`default/sequence/${key}`)).toBeDefined();
+  await scene.restart(() => Promise.resolve());
+  await scene.node.kernel.agents.resume("default", "adder");
+  await expect.poll(scene.unsettled).toBe(0);
 });

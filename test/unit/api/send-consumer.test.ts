@@ -133,7 +133,7 @@ beforeEach(async () => {
     stream,
     ingress,
     deadLetters: {} as unknown as DeadLetters,
-    refusals: { refresh: () => Promise.resolve(), find: () => undefined },
+    knownLetters: { refresh: () => Promise.resolve(), errorOf: () => undefined },
     client: "nats",
     payloadBytesMax: 1024,
     scheduler: systemScheduler,

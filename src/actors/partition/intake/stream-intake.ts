@@ -4,7 +4,7 @@
  *
  * Owns the messages in flight, which the main thread has delivered but whose outcome is not durable yet.
  * 1. Messages are processed once, in the order of their numbers. If the main thread delivers a message again, the
- *    repeat is ignored.
+ *    duplicate is only reported, if it is settled.
  * 2. If a message can't be accepted yet, later messages to the same receiver wait as well. Messages to other receivers
  *    may overtake the waiting message as soon as a log entry records that it waits.
  * 3. A message is reported as settled when the log entry that accepts or settles the message is durable.
@@ -42,7 +42,7 @@ const NOTE_BYTES = CONTROL_OVERHEAD_BYTES + 256;
  * mailbox without a frame, and client ids expire with time.
  */
 const RETRY_MS = 20;
-/** The gateway has the real reason. */
+/** A placeholder: the gateway replaces it with its own error. */
 const REFUSED_BY_GATEWAY: Refusal = { code: "INVALID_ARGUMENT", reason: "The message is invalid." };
 
 export class StreamIntake {
@@ -77,9 +77,13 @@ export class StreamIntake {
 
   offer(message: StreamedMessage): void {
     this.followBegin();
-    if (message.n <= this.newest) return;
-    this.newest = message.n;
-    this.arrived.push(message);
+    if (message.n > this.newest) {
+      this.newest = message.n;
+      this.arrived.push(message);
+    } else if (this.processor.state.stream.isDone(message.n)) {
+      // A consumer of several partitions begins at the oldest message that one of them needs.
+      this.settled.push(message.n);
+    }
   }
 
   /**

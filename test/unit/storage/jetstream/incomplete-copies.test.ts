@@ -31,7 +31,8 @@ function named(...reads: Read[]): Promise<string[]> {
 
 test.each([
   [[1, 3, 2], []],
-  [[1, 1], []],
+  [[1, 1, 1], []],
+  [[1, 1, 2, 2], ["c"]],
   [[2, 0], []],
   [[1, 2, 3, 4], ["c"]],
 ])("a replica of a busy stream with the lags %j is named: %j", async (lags, names) => {
