@@ -370,3 +370,44 @@ test("the open handlers of a deleted agent leave dead letters, which pages of an
     existed: false,
   });
 });
+
+test.for([
+  ["the time limit", 8, undefined, "A ac", 1],
+  ["a pin", 8, { kind: "pin", actor: "default/held/a" }, "B abc", 0],
+  ["a deployment below cluster version 8", 7, { kind: "deploy", revision: 2 }, "B abc", 0],
+] as const)(
+  "a message waits for the restore of a reentrant actor until %s",
+  async ([, version, end, answer, letters]) => {
+    const held = async (label: string) => {
+      const source = `let seen = "";
+        export const exportState = () => seen;
+        export function importState(state) { seen = state; }
+        export async function onMessage({ text }, ctx) {
+          seen += text;
+          if (text === "b") await ctx.sleep(${DAY_MS});
+          return "${label} " + seen;
+        }`;
+      const wasm = await deployFiles(new Map([["index.ts", source]]));
+      return { name: "held", wasm, guestKind: "quickjs", spec: "reentrant: true" } as const;
+    };
+    const driver = new ShardDriver([await held("A")]);
+    const [agent, actor] = ["default/held", "default/held/a"];
+    const deploy = { kind: "deploy", agent, resetMemory: false, atMs: driver.nowMs } as const;
+    driver.control({ kind: "cluster-version", version });
+    driver.ask(actor, "a");
+    driver.control({ ...deploy, revision: driver.announce([await held("B")])[0]! });
+    driver.ask(actor, "b");
+    driver.control({ ...deploy, revision: 1, restore: true });
+    const asked = driver.submit(actor, "c", { wantsReply: true });
+    driver.settle();
+    const reply = () => driver.told.find(({ requestId }) => requestId === asked)?.text;
+    expect(reply()).toBeUndefined();
+    if (end === undefined) driver.nowMs += 300_000;
+    else driver.control(end.kind === "pin" ? end : { ...deploy, ...end });
+    driver.tick();
+    expect(reply()).toBe(answer);
+    expect(lettersIn(driver)).toHaveLength(letters);
+    driver.restart();
+    expect(driver.ask(actor, "d")?.text).toBe(`${answer}d`);
+  },
+);

@@ -211,6 +211,41 @@ test.for(["operator", "deployment"])(
   },
 );
 
+/** Has the actor `x` note "a" with a good version, and begin `work` with a bad one. Then rolls back with a restore. */
+async function restoreBusy(name: string, work: string, spec = {}): Promise<string> {
+  const code = (label: string, more: string) =>
+    `let seen = ""; ${handler(`seen += message.text; if (message.text === "b") { ${more} } return "${label} " + seen;`)}`;
+  await deploy(name, code("A", ""), spec);
+  await ask(`${name}/x`, "a");
+  await deploy(name, code("B", work), spec);
+  await ask(`${name}/x`, "b");
+  return caxton("agent", "rollback", name, "--restore", "--yes");
+}
+
+test("a message ends the timers that delay a restore, and the log says so", async () => {
+  const work = `setInterval(() => {}, 1); setTimeout(() => {}, ${HOUR_MS});`;
+  expect(await restoreBusy("ticking", work)).toContain("no new message");
+  expect(await ask("ticking/x", "c")).toBe("A ac");
+  await expect.poll(() => caxton("agent", "logs", "ticking")).toMatch(/restored.*timers: 2/);
+});
+
+test.for([
+  ["unawaited", "", {}],
+  ["reentrant", 'ctx.reply(""); await', { reentrant: true }],
+] as const)("a message waits for the restore of a busy actor: %s", async ([name, waits, spec]) => {
+  const gate = `let open; const opened = new Promise((resolve) => (open = resolve)); let passed = 0;
+    ${handler(`if (message.text === "open") open(); if (message.text === "passed") passed++;
+      await opened; return String(passed);`)}`;
+  await deploy("gate", gate, { reentrant: true });
+  const to = `"default/gate/${name}"`;
+  const work = `${waits} ctx.ask(${to}, "").then(() => ctx.send(${to}, "passed"));`;
+  await restoreBusy(name, work, spec);
+  await client.send(`default/${name}/x`, "c");
+  await ask(`gate/${name}`, "open");
+  await expect.poll(() => ask(`gate/${name}`)).toBe("1");
+  expect(await ask(`${name}/x`, "d")).toBe("A acd");
+});
+
 test("lists the changes of a restore, and undoes a revert that follows a restore or a reset", async () => {
   await spoil("undone", ["restored", "reset"]);
   await client.actors.resetActor({ address: "default/undone/reset" });

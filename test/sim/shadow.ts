@@ -7,6 +7,7 @@ import { PartitionRecovery } from "../../src/actors/partition/checkpoint/recover
 import { erasedKeyOf } from "../../src/actors/partition/state/client-message.ts";
 import type { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
 import type { PendingMessage } from "../../src/actors/partition/state/pending-message.ts";
+import { mustRestore } from "../../src/actors/partition/state/restore-point.ts";
 import { FLAG_FAILURE, FLAG_REPLY, FLAG_TIMER } from "../../src/actors/message/envelope-codes.ts";
 import { envelopeFlags, envelopeParts } from "../../src/actors/message/envelope.ts";
 import { promise } from "./failure.ts";
@@ -59,6 +60,14 @@ export class Shadow {
         this.retriedTimers.set(address, (this.retriedTimers.get(address) ?? 0) + 1);
       }
       return deliver(bytes, offset, length, log, isRetried, overQuota);
+    };
+    const turnDone = state.turnDone.bind(state);
+    state.turnDone = (actor, message) => {
+      promise(
+        actor.inbox.first !== message || !mustRestore(actor),
+        () => `${actor.address} began a message while its restore was due`,
+      );
+      turnDone(actor, message);
     };
     const setSettings = state.setSettings.bind(state);
     state.setSettings = (settings) => {

@@ -3,7 +3,7 @@ import { DATE_MS_MAX } from "../../base/timer-delay.ts";
 import type { ActorWait } from "../contract/activity.ts";
 import type { ActorInfo, ActorStatus } from "../contract/kernel.ts";
 import { envelopeParts } from "../message/envelope.ts";
-import { pendingRestore } from "./state/restore-point.ts";
+import { pendingRestore } from "./state/pending-restore.ts";
 import type { PartitionProcessor } from "./processor.ts";
 import type { Actor } from "./state/actor.ts";
 import { byAddress } from "./state/actor-index.ts";

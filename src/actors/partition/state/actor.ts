@@ -7,6 +7,7 @@ import { envelopeParts } from "../../message/envelope.ts";
 import type { ImageRef } from "./image-packs.ts";
 import { MessageQueue } from "./message-queue.ts";
 import { correlationOf, type PendingMessage } from "./pending-message.ts";
+import { pendingRestore } from "./pending-restore.ts";
 import type { RestorePoint } from "./restore-point.ts";
 import { TurnIndex } from "./turn-index.ts";
 import type { TurnLog } from "./turn-index.ts";
@@ -372,15 +373,21 @@ export class Actor {
 
   /** Whether the actor has work that its target could not continue, also if no handler awaits it. */
   get isBusy(): boolean {
-    if (this.handlers.size > 0) return true;
-    if (this.hasPromises && this.asks.size > 0) return true;
+    if (this.hasWorkBesidesTimers) return true;
     for (const { id, rootSeq } of this.timers.values())
       if (this.needsTimer(id, rootSeq)) return true;
     if (!this.hasPromises) return false;
-    for (const message of this.answers) {
-      if ((message.flags & FLAG_TIMER) === 0) return true;
+    for (const message of this.answers)
       if (this.needsTimer(correlationOf(message), message.rootSeq)) return true;
-    }
+    return false;
+  }
+
+  /** Whether the actor has an open handler, or a promise that waits for the answer to an ask. */
+  get hasWorkBesidesTimers(): boolean {
+    if (this.handlers.size > 0) return true;
+    if (!this.hasPromises) return false;
+    if (this.asks.size > 0) return true;
+    for (const { flags } of this.answers) if ((flags & FLAG_TIMER) === 0) return true;
     return false;
   }
 
@@ -430,13 +437,14 @@ export class Actor {
 
   /**
    * Returns the message that the actor handles next. While a handler is open, only messages from `answers` are allowed,
-   * unless the agent is reentrant.
+   * unless the agent is reentrant. The same holds for any actor while its restore is due, which would undo a new message.
    */
   next(): PendingMessage | undefined {
     const answer = this.answers.first;
     // A cancel message comes first: the guest must not continue a handler that the host has ended.
     if (answer !== undefined && (answer.flags & FLAG_CANCEL) !== 0) return answer;
     if (this.handlers.size > 0 && !this.revision.manifest.reentrant) return answer;
+    if (pendingRestore(this) === "due") return answer;
     return this.nextInOrder();
   }
 

@@ -1,7 +1,7 @@
 /** Counts what a rollback with a restore does to the actors of a partition. It is in no checkpoint. */
 import type { RestoredActors } from "../../contract/releases.ts";
 import type { Actor } from "./actor.ts";
-import { pendingRestore } from "./restore-point.ts";
+import { pendingRestore } from "./pending-restore.ts";
 
 /** Maximum number of actors that a rollback names because it could not restore them. docs/limits.md has it. */
 export const UNRESTORED_NAMES_MAX = 100;

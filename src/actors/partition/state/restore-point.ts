@@ -7,6 +7,7 @@ import type { AgentRevision } from "../../agent/agent-revision.ts";
 import { KEEP_PREVIOUS_MS } from "../../agent/upgrade-settings.ts";
 import { type Actor, IDLE, isHandlingTick } from "./actor.ts";
 import type { PartitionState } from "./partition-state.ts";
+import { isRestoreAsked, pendingRestore } from "./pending-restore.ts";
 
 export interface RestorePoint {
   readonly saved: Actor;
@@ -126,14 +127,6 @@ export function resetRestorePoint(actor: Actor, endsPin: boolean): void {
   actor.restorePoint = point;
 }
 
-/** Whether the agent's newest deployment is a rollback that asks for the actor's restore point. */
-function isRestoreAsked({ restorePoint: point, agent }: Actor): boolean {
-  if (point === undefined || agent.restoreAtMs === undefined) return false;
-  if (point.untilMs < agent.restoreAtMs) return false;
-  const { id } = agent.revision;
-  return point.saved.revision.id <= id && id < point.replacedBy;
-}
-
 /** Decides once whether the agent's rollback restores the actor. */
 export function announceRestore(state: PartitionState, actor: Actor): void {
   if (!supports(state.clusterVersion, "restorePointsByDeployment")) return;
@@ -167,12 +160,6 @@ export function unpin(state: PartitionState, actor: Actor): void {
 export function losePin(actor: Actor): void {
   actor.pin = undefined;
   if (actor.restorePoint?.announced === "at-unpin") dropRestorePoint(actor);
-}
-
-export function pendingRestore(actor: Actor): PendingRestore | undefined {
-  // Below cluster version 8 nothing is announced, and a restore lasts until the next deployment.
-  const pending = actor.restorePoint?.announced ?? (isRestoreAsked(actor) ? "at-unpin" : undefined);
-  return pending !== undefined && actor.pin === undefined ? "due" : pending;
 }
 
 export function mustRestore(actor: Actor): boolean {

@@ -6,7 +6,8 @@
  * 1. An actor is upgraded between two turns, when it has no work that the new version could not continue, or when its
  *    deadline has passed. Work that ends then is reported. The way back to an earlier version always has a deadline.
  * 2. If the upgrade fails, the actor continues with its old version and its old memory.
- * 3. A state that is larger than a frame is written in parts. Only the last part changes the actor.
+ * 3. An actor whose restore is due begins no new message (see `Actor.next`). Timers alone don't keep such a message waiting.
+ * 4. A state that is larger than a frame is written in parts. Only the last part changes the actor.
  */
 import { supports } from "../../../base/cluster-version.ts";
 import { MinHeap } from "../../../base/collections/heap.ts";
@@ -61,7 +62,8 @@ export class Upgrades {
   review(actor: Actor): void {
     const isRestore = mustRestore(actor);
     if (isRestore && actor.phase.kind === "quarantined") this.restore(actor);
-    else if (isRestore) this.host.turns.wake(actor);
+    // Messages may have waited for a restore that is no longer due.
+    else if (isRestore || actor.inbox.length > 0) this.host.turns.wake(actor);
     if (!actor.isBusy || !(isRestore || actor.isOutdated)) {
       this.backDeadlines.delete(actor);
       this.eager.delete(actor);
@@ -102,14 +104,20 @@ export class Upgrades {
 
   /** Whether the actor must be upgraded or restored before its next turn. */
   isDue(actor: Actor): boolean {
-    if (!this.precedesMessage(actor)) return false;
-    return actor.isBusy || mustRestore(actor) || !this.maySleep(actor);
+    if (!mustRestore(actor))
+      return this.precedesMessage(actor) && (actor.isBusy || !this.maySleep(actor));
+    // The restore discards the timers anyway, and an interval would keep the message waiting until the deadline.
+    return (actor.inbox.length > 0 && !actor.hasWorkBesidesTimers) || this.hasDrained(actor);
   }
 
   /** Whether an upgrade or a restore would replace the actor's memory before a message that arrives now. */
   precedesMessage(actor: Actor): boolean {
-    const mustUpgrade = actor.isOutdated && actor.failedUpgrade === undefined;
-    if (!mustUpgrade && !mustRestore(actor)) return false;
+    if (mustRestore(actor)) return true;
+    return actor.isOutdated && actor.failedUpgrade === undefined && this.hasDrained(actor);
+  }
+
+  /** Whether the actor's work has ended, or its deadline has passed. */
+  private hasDrained(actor: Actor): boolean {
     if (!actor.isBusy) return true;
     return this.deadlineOf(actor) <= this.host.clock.servedMs() && this.host.oldWork.holdMs <= 0;
   }
@@ -126,6 +134,10 @@ export class Upgrades {
 
   restore(actor: Actor): void {
     this.backDeadlines.delete(actor);
+    if (losesWork(actor)) {
+      const text = `restored the actor, and dropped its unfinished work (${workOf(actor)})`;
+      this.host.ports.logError(actor.address, text);
+    }
     this.host.control({ kind: "restore", actor: actor.address });
   }
 
@@ -181,7 +193,10 @@ export class Upgrades {
     this.backDeadlines.delete(actor);
     const hadHandlers = actor.handlers.size > 0;
     const broken = failHandlers(state, actor, UPGRADE_FAILURE, nowMs);
-    if (losesWork(actor)) ports.logError(actor.address, droppedWork(actor));
+    if (losesWork(actor)) {
+      const text = `upgraded the actor, and dropped work that no handler awaited (${workOf(actor)})`;
+      ports.logError(actor.address, text);
+    }
     const hadAnswers = actor.answers.length > 0;
     state.upgraded(actor, revision, parts, nowMs, hadHandlers);
     for (const { handler, code, reason } of broken) {
@@ -213,7 +228,6 @@ function losesWork(actor: Actor): boolean {
   return actor.isBusy || (actor.hasPromises && hasWaits);
 }
 
-function droppedWork({ asks, timers, answers }: Actor): string {
-  const counts = `asks, calls and events: ${asks.size}, timers: ${timers.size}, unhandled answers: ${answers.length}`;
-  return `upgraded the actor, and dropped work that no handler awaited (${counts})`;
+function workOf({ asks, timers, answers }: Actor): string {
+  return `asks, calls and events: ${asks.size}, timers: ${timers.size}, unhandled answers: ${answers.length}`;
 }
