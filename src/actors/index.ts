@@ -115,6 +115,7 @@ export type {
   WaitingStream,
 } from "./contract/waiting-messages.ts";
 export { chunkIn, copyIn } from "./history/streams-copy.ts";
+export { UnpublishedTopics } from "./history/unpublished-topics.ts";
 export type { AddressScope, StateChange, TraceEvent, TracedEffect } from "./contract/history.ts";
 export type {
   EffectView,

@@ -7,6 +7,8 @@ import {
   isoTime,
   type LaterChanges,
   openArchive,
+  type StreamsCopy,
+  UnpublishedTopics,
 } from "../actors/index.ts";
 import { type BackupEntry, verifyBackup } from "../base/backup-format.ts";
 import { loadConfig } from "../base/config/config.ts";
@@ -25,9 +27,16 @@ import {
 import { type ConfigOptions, createProgram, withConfig } from "./program.ts";
 import { applyLaterChanges } from "./restore-later.ts";
 import { ENGINES, offlineOptions } from "./storage-command.ts";
-import { checkWaiting, DROP_WAITING, restoringStreams } from "./waiting-messages.ts";
+import {
+  checkUnpublished,
+  checkWaiting,
+  DROP_WAITING,
+  missingPeriod,
+  restoringStreams,
+} from "./waiting-messages.ts";
 
 const PAUSE_RECORD = "node/pause";
+const STREAMS_ADVICE = "Restore with --to jetstream";
 
 interface RestoreOptions extends ConfigOptions {
   readonly from?: string;
@@ -113,13 +122,19 @@ async function restore(
   const unwritten = new Map<string, Uint8Array>();
   let later: LaterChanges | undefined;
   let laterLines: readonly string[] = [];
-  let waitingLine: string | undefined;
+  let streams: StreamsCopy | undefined;
+  let waitingLines: readonly string[] = [];
   async function* counted(): AsyncGenerator<BackupEntry> {
+    let unpublished: UnpublishedTopics | undefined;
     for await (const entry of origin.entries()) {
       const { head, body } = entry;
       const copy = copyIn(entry);
-      if (copy !== undefined)
-        waitingLine = checkWaiting(copy, options, "Restore with --to jetstream");
+      if (copy !== undefined) {
+        streams = copy;
+        waitingLines = checkWaiting(copy.ranges, options, STREAMS_ADVICE);
+        if (engine === "embedded") unpublished = new UnpublishedTopics(copy.cursors);
+      }
+      unpublished?.add(entry);
       if (head.kind !== "begin" && head.kind !== "end") read[head.kind]++;
       read.bytes += body.length;
       if (head.kind === "frame") read.logBytes += body.length;
@@ -132,6 +147,9 @@ async function restore(
       const isOfStreams = copy !== undefined || chunkIn(entry) !== undefined;
       if (!isOfStreams || options.dropWaiting !== true) yield entry;
     }
+    waitingLines = waitingLines.concat(
+      checkUnpublished(unpublished?.count ?? 0, options, STREAMS_ADVICE),
+    );
     later = await origin.later();
   }
   const applyLater = (records: Map<string, Uint8Array>): void => {
@@ -152,8 +170,7 @@ async function restore(
     options.dryRun === true
       ? [`Would restore ${name} as of ${isoTime(atMs)}`, `Read and checked ${parts}. Wrote nothing`]
       : [`Restored ${name} as of ${isoTime(atMs)}`, startAdvice(options, origin.partitions)];
-  if (waitingLine !== undefined) lines.push(waitingLine);
-  lines.push(laterLines.join("\n"));
+  lines.push([...waitingLines, ...missingPeriod(streams, atMs, options), ...laterLines].join("\n"));
   if (isPaused === true && options.dryRun !== true)
     lines.push("Timers, schedules and HTTP calls wait for 'caxton backup resume'");
   process.stdout.write(printable(`${lines.join("\n")}\n`));

@@ -2,6 +2,7 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { type Command, Option } from "commander";
+import { UnpublishedTopics } from "../actors/index.ts";
 import { WaitingInStreams } from "../api/index.ts";
 import { loadConfig } from "../base/config/config.ts";
 import type { Config } from "../base/config/config-schema.ts";
@@ -19,7 +20,7 @@ import {
 } from "../storage/index.ts";
 import { ageOf } from "../storage/older-frames.ts";
 import { type ConfigOptions, createProgram, withConfig } from "./program.ts";
-import { checkWaiting, DROP_WAITING } from "./waiting-messages.ts";
+import { checkUnpublished, checkWaiting, DROP_WAITING } from "./waiting-messages.ts";
 
 export const ENGINES = ["embedded", "jetstream"] as const;
 type Engine = (typeof ENGINES)[number];
@@ -95,7 +96,7 @@ async function copy({ from, to, toDirectory, ...options }: CopyCommand): Promise
     await source.close();
     throw new CaxtonError("STORAGE_FORMAT_OLDER");
   }
-  const waitingLine = await checkStreams(source, config, { ...options, to });
+  const waitingLines = await checkStreams(source, config, { ...options, to });
   const target = await open({ ...config, partitions }, to, toDirectory);
   const report = await copyStorage({
     from: source.storage,
@@ -108,7 +109,7 @@ async function copy({ from, to, toDirectory, ...options }: CopyCommand): Promise
   process.stdout.write(
     `Copied and compared ${report.partitions} partitions, ${frames} frames (${frameBytes} bytes), ` +
       `${records} records, ${blobs} blobs (${blobBytes} bytes)\n` +
-      (waitingLine === undefined ? "" : `${waitingLine}\n`) +
+      waitingLines.map((line) => `${line}\n`).join("") +
       `Start the copy with storage.engine=${to} and storage.directory=${toDirectory}\n`,
   );
 }
@@ -117,15 +118,15 @@ async function checkStreams(
   source: OpenedStorage,
   { storage }: Config,
   options: Pick<CopyCommand, "to" | "dropWaiting">,
-): Promise<string | undefined> {
-  if (source.nats === undefined) return undefined;
+): Promise<string[]> {
+  if (source.nats === undefined) return [];
   try {
     const ranges = await new WaitingInStreams(source.nats.connection, storage.nats).ranges();
-    return checkWaiting(
-      { ranges, begunMs: Date.now() },
-      options,
-      "Run the node until its agents have accepted them",
-    );
+    const advice = "Run the node until its agents have accepted them";
+    return [
+      ...checkWaiting(ranges, options, advice),
+      ...checkUnpublished(await UnpublishedTopics.countIn(source.storage), options, advice),
+    ];
   } catch (error) {
     await source.close();
     throw error;

@@ -1,6 +1,6 @@
 /** The part of `caxton backup restore` and `caxton storage copy` for the messages that waited in the streams of NATS. */
 import { Option } from "commander";
-import { chunkIn, copyIn, isoTime, type StreamsCopy } from "../actors/index.ts";
+import { chunkIn, copyIn, isoTime, type StreamsCopy, type WaitingRange } from "../actors/index.ts";
 import { StreamsRestore } from "../api/index.ts";
 import type { BackupEntry } from "../base/backup-format.ts";
 import type { Config } from "../base/config/config-schema.ts";
@@ -18,19 +18,43 @@ interface WaitingOptions {
   readonly dropWaiting?: true;
 }
 
-/** Returns the line for the result. Throws INVALID_CONFIG if messages would be lost without the operator's consent. */
+/** Returns the lines for the result. Throws INVALID_CONFIG if messages would be lost without the operator's consent. */
 export function checkWaiting(
-  { ranges, begunMs }: Pick<StreamsCopy, "ranges" | "begunMs">,
+  ranges: readonly WaitingRange[],
   options: WaitingOptions,
   advice: string,
-): string | undefined {
+): string[] {
   // A range also has the messages that have overtaken its first one.
   const count = ranges.reduce((sum, { first, last }) => sum + last - first + 1, 0);
-  if (count === 0) return undefined;
+  if (count === 0) return [];
   const subject = `Messages that waited in the streams of NATS (up to ${count})`;
+  if (options.to === "embedded") return [leftOut(subject, options, advice)];
+  return [`${subject} ${options.dropWaiting === true ? "are left out" : "wait there again"}`];
+}
+
+/** Like `checkWaiting`, for the count of `UnpublishedTopics` if the target is embedded. */
+export function checkUnpublished(count: number, options: WaitingOptions, advice: string): string[] {
+  if (count === 0) return [];
+  const subject = `Topic messages of agents that may not have been delivered (up to ${count})`;
+  return [leftOut(subject, options, advice)];
+}
+
+/** Returns the lines that say which period a restore to `atMs` may lack. */
+export function missingPeriod(
+  copy: StreamsCopy | undefined,
+  atMs: number,
+  { dropWaiting }: WaitingOptions,
+): string[] {
+  if (copy === undefined && dropWaiting === true)
+    return [`Any messages that waited in the streams of NATS at ${isoTime(atMs)} are left out`];
+  if (copy === undefined || copy.begunMs >= atMs) return [];
+  const age = `The copy of the streams of NATS is ${Math.ceil((atMs - copy.begunMs) / 1000)} s old`;
+  const period = `from ${isoTime(copy.begunMs)} to ${isoTime(atMs)}`;
+  return [`${age}. Messages that NATS clients published ${period} may be missing`];
+}
+
+function leftOut(subject: string, options: WaitingOptions, advice: string): string {
   if (options.dropWaiting === true) return `${subject} are left out`;
-  if (options.to === "jetstream")
-    return `${subject} wait there again. Their copy last changed at ${isoTime(begunMs)}`;
   if (options.dryRun === true) return `${subject} need --to jetstream`;
   throw invalidConfig({
     at: "--to",

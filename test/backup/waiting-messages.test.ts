@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { connect, headers } from "@nats-io/transport-node";
 import { expect, onTestFinished, test } from "vitest";
-import type { ArchivedCopy } from "../../src/actors/archive/layout.ts";
+import { type ArchivedCopy, RECORDS_TRACK } from "../../src/actors/archive/layout.ts";
 import { subjectsOf } from "../../src/base/nats/subjects.ts";
 import { runCommand } from "../support/command-line.ts";
 import { startNatsCluster, startNatsServer } from "../support/nats-servers.ts";
@@ -196,6 +196,8 @@ test("a cluster's backups have the events from before the newest checkpoint that
   await restarted.server.dispose();
 
   for (const origin of [[paused.file], ["--from", paused.archive]]) {
+    const embedded = await restore([...origin, "--to-directory", join(testFolder(), "data")]);
+    expect(embedded.output).toMatch(/Topic messages of agents[^]*would be lost[^]*INVALID_CONFIG/);
     const place = await site("restored", sets);
     expect(await place.restoreFrom([...origin, "--no-paused"])).toMatchObject({ code: 0 });
     const { ask, server } = await place.start();
@@ -254,4 +256,24 @@ test("a node that stops copies the streams, and an erasure after the restore dro
   await caxton("agent", "resume", "slow");
   await expect.poll(() => ask("slow/kept"), POLL).toMatch(/^s1\*?,s2\*,s3\*$/);
   await expect.poll(() => ask("slow/erased"), POLL).toBe("new");
+});
+
+test("the archive keeps the last check of an idle node that is killed", async () => {
+  const old = await site("old");
+  const node = await old.start();
+  await old.publish("topic.nobody", "before");
+  await timeOfCopy(old.archive, ({ position, ranges }) => position !== "" && ranges.length === 0);
+  const archive = await archiveAt(old.archive);
+  const timeMs = Date.now();
+  const lastCheck = async () => (await (await newestReader(archive)).end(RECORDS_TRACK))?.check;
+  await until(async () => ((await lastCheck())?.begunMs ?? 0) > timeMs);
+  await node.server.kill("SIGKILL");
+  const { begunMs, position } = (await lastCheck())!;
+  await old.publish("topic.nobody", "unseen");
+  const downMs = Date.now();
+  await old.start();
+  await timeOfCopy(old.archive, (copy) => copy.position !== position);
+
+  const { output } = await restore(["--from", old.archive, "--dry-run", ...toTime(downMs)]);
+  expect(output).toContain(`from ${toTime(begunMs)[1]} to ${toTime(downMs)[1]}`);
 });

@@ -60,7 +60,12 @@ export interface TrackEnd {
   readonly crc: number;
   /** Time before which everything that became durable in the track is archived. */
   readonly untilMs: number;
+  /** For the records: the writer's newest check. An idle node reports it without a frame. */
+  readonly check?: StreamsCheck | undefined;
 }
+
+/** A position of the NATS streams. A copy with the same position lacks no message that was stored before `begunMs`. */
+export type StreamsCheck = Pick<StreamsCopy, "begunMs" | "position">;
 
 export interface BatchHead {
   /** One item for each block. */
@@ -218,10 +223,14 @@ export interface RecordChanges {
   readonly copy?: ArchivedCopy;
   /** The same for a copy and its chunks. They follow the newest base whose name has at most this time, or a later base. */
   readonly edition?: number;
+  /** With a copy: the last check before it. In a base: the last check of the writer before. */
+  readonly check?: StreamsCheck | undefined;
 }
 
 export interface ArchivedCopy extends StreamsCopy {
   /** The time, and the newest frame of each partition, after the chunks were read. */
   readonly atMs: number;
   readonly ends: readonly number[];
+  /** The writer's `backup.intervalMs`. */
+  readonly intervalMs: number;
 }

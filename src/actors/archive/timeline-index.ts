@@ -205,7 +205,12 @@ export class TimelineIndex {
 function raise(ends: Map<number, TrackEnd>, track: number, end: TrackEnd): void {
   const known = ends.get(track) ?? end;
   const untilMs = Math.max(known.untilMs, end.untilMs);
-  ends.set(track, { ...(end.frameNo > known.frameNo ? end : known), untilMs });
+  const { check } = (end.check?.begunMs ?? 0) > (known.check?.begunMs ?? 0) ? end : known;
+  ends.set(track, {
+    ...(end.frameNo > known.frameNo ? end : known),
+    untilMs,
+    ...(check && { check }),
+  });
 }
 
 /** Returns the gaps before these bases, oldest first. Joins those that overlap. */

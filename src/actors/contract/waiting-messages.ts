@@ -47,6 +47,8 @@ export interface WaitingChunk {
 
 /** Implemented by the NATS gateway's streams. Works on any node. */
 export interface WaitingMessages {
+  /** Returns a text that changes with each message that a stream stores. It is empty before the first one. */
+  position(): Promise<string>;
   /** Returns ranges with all messages that were stored before the call and are not settled. Waits briefly for those in flight, until `hurry` is aborted. */
   ranges(hurry?: AbortSignal): Promise<WaitingRange[]>;
   /** Yields chunks that cover the range without a gap. */
@@ -57,6 +59,8 @@ export interface WaitingMessages {
 export interface StreamsCopy {
   /** It lacks the messages that clients have published from this time on. */
   readonly begunMs: number;
+  /** The position of the streams after `begunMs`, and before the ranges were found. */
+  readonly position: string;
   /** The topic message of each event up to a cursor is settled or in a range. A restored server publishes all later events. */
   readonly cursors: Cursors;
   readonly ranges: readonly WaitingRange[];

@@ -18,7 +18,8 @@ export async function beginCopy(
   // The cursors come first: an event that is published later may be missing from the ranges.
   const cursors = await readCursors(records);
   const begunMs = Math.floor(systemClock.wallMs());
-  return { begunMs, cursors, ranges: await waiting.ranges(hurry) };
+  const position = await waiting.position();
+  return { begunMs, position, cursors, ranges: await waiting.ranges(hurry) };
 }
 
 /** Yields the entry of the copy, and then one for each chunk of the source. */

@@ -1,13 +1,22 @@
 /** Finds the copy of the NATS streams that fits a cut of an archive. See ../archive/upload/streams-watch.ts. */
 import { CaxtonError } from "../../base/errors.ts";
 import type { ArchiveReader } from "../archive/archive-reader.ts";
-import type { ArchivedCopy, ListedBase } from "../archive/layout.ts";
+import {
+  type ArchivedCopy,
+  type ListedBase,
+  RECORDS_TRACK,
+  type StreamsCheck,
+} from "../archive/layout.ts";
 import type { WaitingChunk, WaitingMessages, WaitingRange } from "../contract/waiting-messages.ts";
-import { isoTime } from "./choose-timeline.ts";
+import { partitionOfCursor } from "../history/event-cursors.ts";
+import { isoTime, refusalOf } from "./choose-timeline.ts";
 import type { Cut } from "./find-cut.ts";
-import { missing, undefinedIfDamaged } from "./partition-ends.ts";
+import { isDamage, missing, undefinedIfDamaged } from "./partition-ends.ts";
 
-type Reader = Pick<ArchiveReader, "recordBases" | "recordChanges">;
+/** Time that copying may take. With `backup.intervalMs`, it makes the usual delay of a copy. */
+const COPYING_MS_MAX = 10_000;
+
+type Reader = Pick<ArchiveReader, "recordBases" | "recordChanges" | "end" | "span">;
 
 export interface ArchivedStreams extends Pick<WaitingMessages, "read"> {
   readonly copy: ArchivedCopy;
@@ -19,34 +28,94 @@ interface Copies {
   isCopying: boolean;
   /** The newest copy that fits the cut. */
   found?: ArchivedStreams | undefined;
-  /** The first copy after the cut. */
-  later?: ArchivedCopy;
+  /** The first copy after the cut, if the streams had never had a message until then. */
+  unused?: ArchivedStreams;
 }
 
 /**
- * Returns undefined if the archive has no copy for the cut. Rejects with RESTORE_TIME_UNAVAILABLE if messages may be missing
- * without one, unless `mayLack`.
+ * Returns undefined if the archive has no copy for the cut. The copy's `begunMs` is the time until which it is known to be current.
+ * Rejects with RESTORE_TIME_UNAVAILABLE if messages from before the usual delay may be missing, unless `mayLack`.
  */
 export async function findStreams(
   reader: Reader,
   cut: Cut,
   mayLack: boolean,
 ): Promise<ArchivedStreams | undefined> {
+  const { reachedMs } = cut;
   const bases = await reader.recordBases();
-  const count = bases.findLastIndex(({ timeMs }) => timeMs <= cut.reachedMs) + 1 || 1;
+  const count = bases.findLastIndex(({ timeMs }) => timeMs <= reachedMs) + 1 || 1;
+  let first = count - 1;
   let copies: Copies | undefined = await copiesAfter(reader, bases.slice(0, count), cut);
   if (!copies.isCopying) return undefined;
-  let later: ArchivedCopy | undefined;
-  for (let end = count - 1; copies?.isCopying === true; end--) {
-    if (copies.found !== undefined) return copies.found;
-    later = copies.later ?? later;
-    if (end === 0) break;
-    copies = await copiesAfter(reader, bases.slice(0, end), cut).catch(undefinedIfDamaged);
+  let { unused } = copies;
+  while (copies?.isCopying === true && copies.found === undefined && first > 0) {
+    copies = await copiesAfter(reader, bases.slice(0, first--), cut).catch(undefinedIfDamaged);
+    unused = copies?.unused ?? unused;
   }
+  const found = copies?.found ?? unused;
+  const { currentMs, later } = await laterChecks(
+    reader,
+    bases.slice(first),
+    found?.copy,
+    reachedMs,
+  );
+  if (found !== undefined && (mayLack || isRecent(found.copy, reachedMs - currentMs)))
+    return { ...found, copy: { ...found.copy, begunMs: currentMs } };
   if (mayLack) return undefined;
-  const advice = later === undefined ? "another time" : `a time from ${isoTime(later.atMs)} on`;
-  const text = `The archive has no copy of the messages that waited in the streams of NATS at this time. Choose ${advice}, or add --drop-waiting.`;
+  const span = (await reader.span())!;
+  const option = (words: string, copy: ArchivedCopy | undefined, knownMs: number): string[] => {
+    const ms = Math.ceil(Math.max(copy?.atMs ?? 0, knownMs));
+    const works = copy !== undefined && isRecent(copy, ms - knownMs) && !refusalOf(span, ms);
+    return works ? [`${words} ${isoTime(ms)}`] : [];
+  };
+  const times = [
+    ...option("the earlier time", found?.copy, currentMs),
+    ...option("the later time", later, later?.begunMs ?? 0),
+  ];
+  const lack =
+    found === undefined
+      ? "has no copy of the messages that waited in the streams of NATS at this time"
+      : `may lack messages that the streams of NATS got from ${isoTime(currentMs)} to ${isoTime(reachedMs)}`;
+  const text = `The archive ${lack}. Choose ${times.join(" or ") || "another time"}, or add --drop-waiting.`;
   throw new CaxtonError("RESTORE_TIME_UNAVAILABLE", text);
+}
+
+function isRecent({ intervalMs }: ArchivedCopy, ageMs: number): boolean {
+  return ageMs <= intervalMs + COPYING_MS_MAX;
+}
+
+/**
+ * Returns the time until which the streams are known to have got no message that `copy` lacks.
+ * If that is before `reachedMs`, also returns the first copy after it that was recent when it was complete.
+ */
+async function laterChecks(
+  reader: Reader,
+  bases: readonly ListedBase[],
+  copy: ArchivedCopy | undefined,
+  reachedMs: number,
+): Promise<{ readonly currentMs: number; readonly later?: ArchivedCopy }> {
+  const position = copy?.position;
+  let currentMs = copy?.begunMs ?? 0;
+  const note = (check: StreamsCheck | undefined): void => {
+    if (check !== undefined && check.position === position)
+      currentMs = Math.max(currentMs, check.begunMs);
+  };
+  note((await reader.end(RECORDS_TRACK))?.check);
+  for (const base of bases) {
+    try {
+      for await (const { check, copy: later } of reader.recordChanges(base, reachedMs)) {
+        note(check);
+        note(later);
+        if (currentMs >= reachedMs) return { currentMs: reachedMs };
+        if (later === undefined || later.position === position || later.atMs <= reachedMs) continue;
+        if (isRecent(later, later.atMs - later.begunMs)) return { currentMs, later };
+      }
+    } catch (error) {
+      // Without these checks, the copy only counts as older.
+      if (!isDamage(error)) throw error;
+    }
+  }
+  return { currentMs: Math.min(currentMs, reachedMs) };
 }
 
 /** Reads the frames of the last of `bases`. */
@@ -67,7 +136,7 @@ async function copiesAfter(
     // The cut must have all that was accepted before the copy. Clocks can't tell that, because those of the nodes differ.
     const isInCut = copy.ends.every((end, each) => end <= partitions[each]!.end.frameNo);
     if (copy.atMs > reachedMs || !isInCut) {
-      copies.later = copy;
+      if (copy.position === "") copies.unused = emptyCopy(copy, partitions);
       break;
     }
     fitting = copy;
@@ -79,6 +148,15 @@ async function copiesAfter(
   const found: ArchivedStreams = { copy: fitting, read: (range) => chunksOf(source, range) };
   // The edition is older than the oldest base, so its first chunks may have expired.
   return { ...copies, found: first < 0 ? await ifWhole(found).catch(undefinedIfDamaged) : found };
+}
+
+/** Fits a later copy of streams without messages to the cut. A cursor beyond the log's end would skip new events. */
+function emptyCopy(copy: ArchivedCopy, partitions: Cut["partitions"]): ArchivedStreams {
+  const cursors = Object.entries(copy.cursors).map(
+    ([key, frame]) =>
+      [key, Math.min(frame, partitions[partitionOfCursor(key)!]!.end.frameNo)] as const,
+  );
+  return { copy: { ...copy, ranges: [], cursors: Object.fromEntries(cursors) }, async *read() {} };
 }
 
 async function ifWhole(streams: ArchivedStreams): Promise<ArchivedStreams> {

@@ -90,7 +90,10 @@ function spanText({ span, parent, damage }: SpannedTimeline): string {
     : reach;
 }
 
-function refusalOf({ fromMs, toMs: endMs, gaps }: ArchiveSpan, toMs: number): string | undefined {
+export function refusalOf(
+  { fromMs, toMs: endMs, gaps }: ArchiveSpan,
+  toMs: number,
+): string | undefined {
   if (toMs < fromMs) return "before the start of the timeline";
   if (toMs > endMs) return "after the end of the timeline";
   const gap = gaps.find((each) => each.fromMs < toMs && toMs < each.toMs);

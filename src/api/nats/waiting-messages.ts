@@ -17,6 +17,7 @@ import { storedMessages } from "./stored-messages.ts";
 import { firstFrom, infoOf, originOf } from "./streams.ts";
 import { savedProgress } from "./topic-consumer.ts";
 
+const STREAMS = ["send", "topics"] as const;
 /** Longer than a message takes to be accepted and trimmed, so that a copy has nothing unless something is stuck. */
 const SETTLE_MS = 2500;
 const POLL_MS = 250;
@@ -41,11 +42,19 @@ export class WaitingInStreams implements WaitingMessages {
     this.#subjects = gatewaySubjectsOf(nats.cluster);
   }
 
+  async position(): Promise<string> {
+    const jsm = await this.#manager();
+    const ends = STREAMS.map(async (stream) => {
+      const info = await untilAnswered(() => infoOf(jsm, streamNameOf(this.#subjects, stream)));
+      if (info === undefined || info.state.last_seq === 0) return [];
+      return [`${stream} ${originOf(info).created} ${info.state.last_seq}`];
+    });
+    return (await Promise.all(ends)).flat().join();
+  }
+
   async ranges(hurry?: AbortSignal): Promise<WaitingRange[]> {
     const jsm = await this.#manager();
-    const found = (["send", "topics"] as const).map((stream) =>
-      untilAnswered(() => this.#rangeOf(jsm, stream, hurry)),
-    );
+    const found = STREAMS.map((stream) => untilAnswered(() => this.#rangeOf(jsm, stream, hurry)));
     return (await Promise.all(found)).filter((range) => range !== undefined);
   }
 

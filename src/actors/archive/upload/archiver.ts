@@ -207,8 +207,10 @@ export class Archiver implements ArchiveOperations {
   }
 
   #newWatch(): RecordWatch {
-    const { storage, waiting, identity, nowMs } = this.#ports;
-    const streams = waiting && new StreamsWatch({ storage, waiting, nowMs, ...identity });
+    const { storage, waiting, identity, nowMs, config } = this.#ports;
+    const { intervalMs } = config;
+    const streams =
+      waiting && new StreamsWatch({ storage, waiting, nowMs, intervalMs, ...identity });
     return new RecordWatch(storage.records, nowMs, streams);
   }
 

@@ -15,6 +15,7 @@ import type { NewestBase } from "./archive-writer.ts";
 import { FrameBlocks } from "./frame-blocks.ts";
 import type { TrackShare } from "./partition-upload.ts";
 import type { PendingChanges, RecordWatch } from "./record-watch.ts";
+import { frameOf } from "./streams-watch.ts";
 import type { TimelineWriter } from "./timeline-writer.ts";
 
 /** Frame numbers that pass in a millisecond. A track never gets frames as fast. */
@@ -24,6 +25,8 @@ const BASE_FRAME_BYTES = 1024 * 1024;
 export class RecordsUpload {
   readonly #watch: RecordWatch;
   readonly #writer: TimelineWriter;
+  /** The frame with the last check of the writer before, which only the head of a batch may have. */
+  readonly #inherited: readonly Buffer[];
   #lastFrameNo: number;
   #base: NewestBase | undefined;
   /** Keys of the revisions in the newest base. Undefined until this node has written a base. */
@@ -36,6 +39,8 @@ export class RecordsUpload {
   ) {
     [this.#watch, this.#writer] = [watch, writer];
     [this.#lastFrameNo, this.#base] = [archived?.end.frameNo ?? 0, archived?.base];
+    const check = archived?.end.check;
+    this.#inherited = check === undefined ? [] : [frameOf({ check })];
   }
 
   /** `dueMs` is the time before which the newest base is too old. */
@@ -76,7 +81,8 @@ export class RecordsUpload {
       watch.stored(pending);
       watch.streams?.stored(ofStreams);
     };
-    return { blocks: blocks.take(), end: { frameNo, crc: 0, untilMs }, stored };
+    const end = { frameNo, crc: 0, untilMs, check: watch.streams?.check };
+    return { blocks: blocks.take(), end, stored };
   }
 
   #needsBase(dueMs: number): boolean {
@@ -91,7 +97,7 @@ export class RecordsUpload {
     const floor = atMs * NUMBERS_PER_MS;
     const { archived, streams } = this.#watch;
     const ofStreams = streams === undefined ? [] : [streams.archived];
-    const frames = [...baseFrames(archived), ...ofStreams].map((frame, i) => ({
+    const frames = [...baseFrames(archived), ...this.#inherited, ...ofStreams].map((frame, i) => ({
       sequence: floor + i,
       frame,
     }));

@@ -4,6 +4,7 @@
  * 1. The chunks of an **edition** have each message once. Each base of the records begins a new edition, so that earlier
  *    chunks can expire.
  * 2. The frame of a copy follows all its chunks. A copy that equals the one before gets no frame.
+ * 3. Each complete copy counts as a **check**. The last check with its position tells a restore until when a copy was current.
  */
 import { isDeepStrictEqual } from "node:util";
 import { encodeJson, type Storage } from "../../../storage/index.ts";
@@ -14,7 +15,7 @@ import type {
   WaitingStream,
 } from "../../contract/waiting-messages.ts";
 import { beginCopy } from "../../history/streams-copy.ts";
-import type { RecordChanges } from "../layout.ts";
+import type { RecordChanges, StreamsCheck } from "../layout.ts";
 
 /** Size of the pending frames at which reading pauses until a batch has taken them. */
 const PENDING_BYTES_MAX = 16 * 1024 * 1024;
@@ -23,6 +24,7 @@ export interface StreamsWatchPorts {
   readonly storage: Pick<Storage, "records" | "log">;
   readonly waiting: WaitingMessages;
   readonly partitions: number;
+  readonly intervalMs: number;
   readonly nowMs: () => number;
 }
 
@@ -31,7 +33,7 @@ export interface StreamsFrame {
   readonly isCopy: boolean;
 }
 
-type StreamsPart = Pick<RecordChanges, "edition" | "chunk" | "copy">;
+type StreamsPart = Pick<RecordChanges, "edition" | "chunk" | "copy" | "check">;
 
 interface Edition {
   /** See `RecordChanges.edition`. */
@@ -46,6 +48,7 @@ export class StreamsWatch {
   archived = frameOf({ edition: 0 });
   /** Whether the last `poll` has begun and completed a copy. */
   isCurrent = false;
+  check: StreamsCheck | undefined;
   readonly #ports: StreamsWatchPorts;
   readonly #hurry = new AbortController();
   #isClosed = false;
@@ -105,7 +108,7 @@ export class StreamsWatch {
   }
 
   async #copy(copy: StreamsCopy): Promise<void> {
-    const { storage, waiting, partitions, nowMs } = this.#ports;
+    const { storage, waiting, partitions, intervalMs, nowMs } = this.#ports;
     if (!copy.ranges.every((range) => this.#continues(range))) this.renew();
     const { id, copied } = this.#edition;
     for (const range of copy.ranges) {
@@ -120,12 +123,14 @@ export class StreamsWatch {
       }
     }
     const edition = copy.ranges.length > 0 ? id : 0;
-    const content = [edition, copy.cursors, copy.ranges];
-    if (isDeepStrictEqual(this.#newest, content)) return;
-    const all = Array.from({ length: partitions }, (_, each) => storage.log.lastSequence(each));
-    const ends = await Promise.all(all);
-    this.#add({ edition, copy: { ...copy, ends, atMs: nowMs() } });
-    this.#newest = content;
+    const content = [edition, copy.position, copy.cursors, copy.ranges];
+    if (!isDeepStrictEqual(this.#newest, content)) {
+      const all = Array.from({ length: partitions }, (_, each) => storage.log.lastSequence(each));
+      const ends = await Promise.all(all);
+      this.#add({ edition, copy: { ...copy, ends, intervalMs, atMs: nowMs() }, check: this.check });
+      this.#newest = content;
+    }
+    this.check = { begunMs: copy.begunMs, position: copy.position };
   }
 
   /** Returns false if the stream was replaced, or if messages were lost or erased. */
@@ -143,6 +148,6 @@ export class StreamsWatch {
   }
 }
 
-function frameOf(part: StreamsPart): Buffer {
+export function frameOf(part: StreamsPart): Buffer {
   return encodeJson({ afterMs: 0, values: [], ...part } satisfies RecordChanges);
 }

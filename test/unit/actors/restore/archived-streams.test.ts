@@ -9,7 +9,16 @@ const COPYING = { edition: 0 };
 
 const copy = (atMs: number, end: number, edition = 0, last = 0) => ({
   edition,
-  copy: { atMs, ends: [end], ranges: last === 0 ? [] : [{ stream: "send", first: 2, last }] },
+  copy: {
+    ...{ atMs, begunMs: atMs, position: `${atMs}`, intervalMs: 4000, ends: [end] },
+    cursors: { "events/nats/0": end },
+    ranges: last === 0 ? [] : [{ stream: "send", first: 2, last }],
+  },
+});
+const check = (begunMs: number, position: string) => ({ check: { begunMs, position } });
+const copyAt = (atMs: number, position: string, begunMs = atMs) => ({
+  edition: 0,
+  copy: { ...copy(atMs, 7).copy, begunMs, position },
 });
 const chunk = (edition: number, first: number, last: number) => ({
   edition,
@@ -20,8 +29,14 @@ const chunk = (edition: number, first: number, last: number) => ({
 });
 
 /** `bases` has the frames that follow each base, by its time. */
-function find(bases: Record<number, object[]>, reachedMs: number, frameNo = Infinity) {
+function find(
+  bases: Record<number, object[]>,
+  reachedMs: number,
+  { frameNo = Infinity, end = {}, mayLack = false, fromMs = 0 } = {},
+) {
   const reader = {
+    end: async () => end,
+    span: async () => ({ fromMs, toMs: Infinity, gaps: [] }),
     recordBases: async () => Object.keys(bases).map((ms) => ({ atMs: +ms, timeMs: +ms })),
     *recordChanges({ atMs }: { atMs: number }) {
       for (const frame of bases[atMs]!) {
@@ -31,13 +46,13 @@ function find(bases: Record<number, object[]>, reachedMs: number, frameNo = Infi
     },
   };
   const cut = { reachedMs, partitions: [{ end: { frameNo } }] };
-  return findStreams(reader as unknown as ArchiveReader, cut as unknown as Cut, false);
+  return findStreams(reader as unknown as ArchiveReader, cut as unknown as Cut, mayLack);
 }
 
 test("takes the newest copy whose accepted messages the cut has, whatever the clocks say", async () => {
   const bases = { 100: [copy(110, 5), copy(120, 9), copy(130, 12)] };
   expect((await find(bases, 125))?.copy.atMs).toBe(120);
-  expect((await find(bases, 125, 8))?.copy.atMs).toBe(110);
+  expect((await find(bases, 125, { frameNo: 8 }))?.copy.atMs).toBe(110);
 });
 
 test("reads the chunks of a copy's edition once, also from earlier bases", async () => {
@@ -69,9 +84,47 @@ test("ignores damage before the newest base, unless it may hide waiting messages
 
 test("refuses a time before the first whole copy", async () => {
   // The messages may have been accepted before this empty copy.
-  await expect(find({ 100: [copy(120, 1)] }, 110)).rejects.toThrow("from 1970-01-01T00:00:00.120Z");
+  await expect(find({ 100: [copy(120, 1)] }, 110)).rejects.toThrow(
+    "later time 1970-01-01T00:00:00.120Z",
+  );
   expect((await find({ 100: [chunk(90, 2, 3), copy(95, 1, 90, 3)] }, 110))?.copy.atMs).toBe(95);
   const afterExpiry = { 100: [copy(90, 1, 50, 3), chunk(100, 2, 3), copy(120, 1, 100, 3)] };
   await expect(find(afterExpiry, 110)).rejects.toMatchObject({ code: "RESTORE_TIME_UNAVAILABLE" });
   expect((await find(afterExpiry, 120))?.copy.atMs).toBe(120);
+});
+
+test("refuses a copy that is older than the usual delay, and names times that work", async () => {
+  // The first writer's last copies are lost. The next one has a slow copy, and then a quick one.
+  const bases = {
+    100: [copyAt(1000, "a")],
+    60_000: [check(20_000, "a"), COPYING, copyAt(80_000, "b", 60_000), copyAt(85_000, "c")],
+  };
+  for (const atMs of [34_001, 70_000]) {
+    await expect(find(bases, atMs)).rejects.toMatchObject({
+      code: "RESTORE_TIME_UNAVAILABLE",
+      message: expect.stringMatching(/earlier time \S+00:20.000Z or the later time \S+01:25.000Z/),
+    });
+  }
+  await expect(find(bases, 70_000, { fromMs: 30_000 })).rejects.toThrow("Choose the later time");
+  expect((await find(bases, 85_000))?.copy.position).toBe("c");
+  for (const atMs of [20_000, 34_000]) expect((await find(bases, atMs))?.copy.begunMs).toBe(20_000);
+  expect((await find(bases, 70_000, { mayLack: true }))?.copy.begunMs).toBe(20_000);
+});
+
+test("takes an old copy if a later check shows that the streams got no message", async () => {
+  const old = copyAt(1000, "a");
+  const currentMs = async (...args: Parameters<typeof find>) => (await find(...args))?.copy.begunMs;
+  const changed = { ...copyAt(90_000, "b"), ...check(86_000, "a") };
+  expect(await currentMs({ 100: [old, changed] }, 50_000)).toBe(50_000);
+  expect(await currentMs({ 100: [old], 80_000: [copyAt(90_000, "a")] }, 50_000)).toBe(50_000);
+  // The machine of an idle server is lost. Only its marks have the checks.
+  expect(await currentMs({ 100: [old] }, 50_000, { end: check(46_000, "a") })).toBe(46_000);
+  await expect(find({ 100: [old] }, 50_000, { end: check(50_000, "b") })).rejects.toThrow(
+    "may lack",
+  );
+});
+
+test("needs no copy before the time if the streams have never had a message", async () => {
+  const found = await find({ 100: [COPYING, copyAt(120, "")] }, 110, { frameNo: 5 });
+  expect(found?.copy).toMatchObject({ begunMs: 110, ranges: [], cursors: { "events/nats/0": 5 } });
 });
