@@ -29,11 +29,9 @@ function whyOutdated({ state, upgrades }: TurnHost, envelope: Buffer): string | 
     return "its actor no longer has the callback of the timer";
   if (actor === undefined) return undefined;
   const id = envelope.readBigUInt64LE(AT_CORRELATION);
-  if (needsCallback && upgrades.precedesMessage(actor)) {
-    if (mustRestore(actor)) return "its actor is about to get its state from before an upgrade";
-    if (!isImported(actor, actor.target, id))
-      return "its actor is about to get a version that does not import the timer";
-  }
+  if (mustRestore(actor)) return "its actor is about to get its state from before an upgrade";
+  if (needsCallback && upgrades.precedesMessage(actor) && !isImported(actor, actor.target, id))
+    return "its actor is about to get a version that does not import the timer";
   // The retry would take the place of that timer.
   if (actor.timers.has(id)) return "its actor has set another timer with the same id";
   return undefined;
