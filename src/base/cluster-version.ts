@@ -78,6 +78,8 @@ export const SINCE = {
   historyExcerpts: 8,
   /** Subscribers get an agent's topic message with an id that is made from its event. */
   eventKeys: 8,
+  /** An outside event that was accepted and is not handled becomes a dead letter. */
+  eventLetters: 8,
 } as const;
 
 export type ClusterFeature = keyof typeof SINCE;

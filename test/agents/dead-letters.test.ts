@@ -411,3 +411,26 @@ test.for([
     expect(driver.ask(actor, "d")?.text).toBe(`${answer}d`);
   },
 );
+
+test.for(["reset", "revert"] as const)(
+  "an event without a handler leaves a dead letter at a %s",
+  async (end) => {
+    const name = `unawaited-${end}`;
+    const address = `default/${name}/a`;
+    const code = `export const onMessage = (_, ctx) => _.text && ctx.event("e", { timeoutMs: ${DAY_MS} }).path;`;
+    await node.deploy(name, code);
+    await node.ask(`${name}/a`);
+    const id = (await node.ask(`${name}/a`, "wait")).split("/").at(-1)!;
+    await node.kernel.agents.suspend("default", name, "");
+    await node.kernel.messages.send({
+      receiver: address,
+      id,
+      settlesEvent: true,
+      content: Buffer.from("yes"),
+    });
+    await REPLACEMENTS[end][1](name);
+    const letters = await node.deadLetters(name);
+    expect(letters).toMatchObject([{ code: "EVENT_NOT_HANDLED" }]);
+    await expect(retry(letters[0]!.id)).rejects.toMatchObject(OUTDATED);
+  },
+);

@@ -14,8 +14,13 @@ import type { SendTicket } from "../../src/actors/index.ts";
 import { actorCountsBytes } from "../../src/actors/worker/quotas/actor-counts.ts";
 import { SubmissionRows, unpackResults } from "../../src/actors/worker/client-rows.ts";
 import { Shard } from "../../src/actors/worker/shard.ts";
-import { FLAG_CLIENT, FLAG_WANTS_REPLY } from "../../src/actors/message/envelope-codes.ts";
+import {
+  FLAG_CLIENT,
+  FLAG_REPLY,
+  FLAG_WANTS_REPLY,
+} from "../../src/actors/message/envelope-codes.ts";
 import { decodeMessage, encodeEnvelope } from "../../src/actors/message/envelope.ts";
+import { askOf } from "../../src/actors/message/event-token.ts";
 import { rewriteModule } from "../../src/actors/wasm/rewrite/rewriter.ts";
 import { sandboxHost } from "../../src/actors/deploy/pipeline/sandbox-imports.ts";
 import { WasmInstance } from "../../src/actors/wasm/instance.ts";
@@ -325,6 +330,18 @@ export class ShardDriver {
     const chosenId = options.id !== undefined;
     const rows = new SubmissionRows();
     rows.add(0, { ...options, requestId, chosenId, wantsReply, envelope: bytes });
+    this.handle(rows.finish());
+    return requestId;
+  }
+
+  /** Posts to the path of an event. Returns the id of the request. */
+  post(path: string, text: string, sender = "client"): number {
+    const requestId = ++this.lastRequest;
+    const [, receiver = "", id = ""] = /^\/events\/(.+)\/(.+)$/.exec(path)!;
+    const head = { flags: FLAG_REPLY, id, sender, receiver, correlation: BigInt(askOf(id)) };
+    const envelope = encodeEnvelope({ ...head, content: Buffer.from(text) });
+    const rows = new SubmissionRows();
+    rows.add(0, { requestId, chosenId: true, wantsReply: false, envelope });
     this.handle(rows.finish());
     return requestId;
   }

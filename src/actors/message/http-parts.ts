@@ -41,6 +41,15 @@ export const OWN_HEADERS = "caxton-";
 /** Answer to a request that has ended something. */
 export const NO_CONTENT = "HTTP/1.1 204 No Content\r\n\r\n";
 
+const CANCEL = new RegExp(`^DELETE ${CALL_URL}/(\\d+) `);
+const CANCEL_BYTES_MAX = 64;
+
+/** Returns the number of the ask that a request cancels, if it does. */
+export function cancelledAskOf(request: Buffer): number | undefined {
+  const number = CANCEL.exec(request.toString("latin1", 0, CANCEL_BYTES_MAX))?.[1];
+  return number === undefined ? undefined : Number(number);
+}
+
 /** Whether a method, or the request that begins with this text, has the same effect when sent twice (RFC 9110, section 9.2.2). */
 export function isIdempotent(start: string): boolean {
   return !start.startsWith("POST") && !start.startsWith("PATCH");

@@ -166,7 +166,8 @@ export class RouteAsker {
   #stop(receiver: string, { headers }: StreamHead): void {
     const id = headers[STOP_HEADER]?.split("/").at(-1);
     if (id === undefined) return;
-    const event = { receiver, id, settlesEvent: true, content: new Uint8Array() };
+    // With a client name, the event leaves no dead letter if the handler has ended.
+    const event = { receiver, id, client: "node", settlesEvent: true, content: new Uint8Array() };
     this.#api.kernel.messages.send(event).catch(() => undefined);
   }
 

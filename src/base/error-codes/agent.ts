@@ -239,6 +239,13 @@ export const AGENT_ERRORS = define({
     text: "Nobody waits for this event: it was settled, has ended, or never existed.",
     hint: "Check the URL. Each event can be settled once, until the agent's timeout.",
   },
+  EVENT_NOT_HANDLED: {
+    grpc: "ABORTED",
+    http: 422,
+    retryable: false,
+    text: "The event was accepted, but its actor has not handled it, or a restore undoes that.",
+    hint: "The dead letter has the event's content and the reason. It can't be retried: act on it yourself, then drop it.",
+  },
   EGRESS_DENIED: {
     grpc: "PERMISSION_DENIED",
     http: 403,

@@ -57,6 +57,7 @@ import { EFFECT_AT_FLAGS, EFFECT_UNNUMBERED } from "../../message/effects.ts";
 import { type IndexedTurn, logPosition } from "../state/turn-index.ts";
 import { type Located, SkippedRetries } from "./skipped-retries.ts";
 import { differingParts, digestOf, type StateDigest } from "./state-digest.ts";
+import { keepUndoneEvent } from "../state/unhandled-events.ts";
 
 /** The fields by which an entry references its message. */
 export type MessageReference = Pick<FailureFields, "seq" | "messagePosition">;
@@ -270,6 +271,7 @@ export class PartitionRecovery implements EntryVisitor {
     const entry = this.position(from - TURN_OVERHEAD_BYTES);
     actor.turns.add(entry, message.logPosition, message.length);
     state.turnDone(actor, message);
+    keepUndoneEvent(state, actor, message, turn.nowMs);
     actor.phase = actor.phase.kind === "quarantined" ? actor.phase : IDLE;
     const { time } = state;
     time.lastNowMs = Math.max(time.lastNowMs, turn.nowMs);

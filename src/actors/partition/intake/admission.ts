@@ -9,6 +9,7 @@ import { unavailabilityOf } from "../state/availability.ts";
 import { type ClientMessage, UNKNOWN_DIGEST } from "../state/client-message.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { newActorRefusal, sendRefusal } from "../state/quota-use.ts";
+import { CANCELLED_DEADLINE_MS } from "../state/unhandled-events.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import { socketEventOf, socketMessageRefusal } from "./socket-admission.ts";
 
@@ -33,7 +34,7 @@ export function unansweredOf({ state }: PartitionProcessor, envelope: Buffer): R
 }
 
 /** Returns a refusal if the message settles an event that its receiver does not wait for, or has a wrong token. */
-export function eventRefusalOf(
+function eventRefusalOf(
   { state, ports }: PartitionProcessor,
   envelope: Buffer,
 ): Refusal | undefined {
@@ -41,7 +42,8 @@ export function eventRefusalOf(
   const { id, sender } = envelopeParts(envelope, 0);
   const token = envelope.toString("latin1", id, sender);
   const isKnown = ports.isEventToken(receiverOf(envelope), token);
-  if (isKnown && state.awaited(envelope, 0) !== undefined) return undefined;
+  const ask = state.awaited(envelope, 0);
+  if (isKnown && ask !== undefined && ask.deadlineMs !== CANCELLED_DEADLINE_MS) return undefined;
   return { code: "EVENT_NOT_FOUND", reason: ERRORS.EVENT_NOT_FOUND.text };
 }
 
@@ -54,6 +56,8 @@ export function refusalOf(
   envelope: Buffer,
   isRemembered: boolean,
 ): Refusal | undefined {
+  const notAwaited = eventRefusalOf(processor, envelope);
+  if (notAwaited !== undefined) return notAwaited;
   const { state } = processor;
   const parts = envelopeParts(envelope, 0);
   const { share, actor } = receiverAt(state, envelope, 0);

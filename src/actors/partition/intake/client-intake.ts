@@ -14,7 +14,6 @@ import {
   SOURCE_ROUTER,
 } from "../../../storage/frame-codec.ts";
 import {
-  eventRefusalOf,
   receiverOf,
   type Refusal,
   refusalOf,
@@ -134,9 +133,7 @@ export class ClientIntake {
         return;
       }
     }
-    const refusal =
-      eventRefusalOf(this.processor, envelope) ??
-      refusalOf(this.processor, envelope, message !== undefined);
+    const refusal = refusalOf(this.processor, envelope, message !== undefined);
     if (this.mailboxWaits.keeps(request, refusal)) return;
     if (refusal !== undefined) this.answer({ kind: "refused", requestId, ...refusal });
     else if (this.processor.ports.isForEphemeral(envelope, 0)) this.admitUnlogged(request);
@@ -172,8 +169,9 @@ export class ClientIntake {
     if (this.mailboxWaits.keeps(request, refusal)) return;
     if (refusal === undefined) this.admit(request);
     else {
-      // The refusal of one socket says nothing of other senders.
-      if (refusal.code !== "SOCKET_EXPIRED") this.refusedReceivers.set(receiver, refusal);
+      // The refusal of one socket or event says nothing of other senders.
+      const isOwn = refusal.code === "SOCKET_EXPIRED" || refusal.code === "EVENT_NOT_FOUND";
+      if (!isOwn) this.refusedReceivers.set(receiver, refusal);
       this.answer({ kind: "refused", requestId, ...refusal });
     }
   }

@@ -9,6 +9,7 @@ import { enterFlags } from "../state/flags/actor-flags.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { dropRestorePoint } from "../state/restore-point.ts";
 import type { IndexedTurn } from "../state/turn-index.ts";
+import { keepEvents } from "../state/unhandled-events.ts";
 import { type BrokenPromise, failHandlers } from "../turns/open-handlers.ts";
 import type { Replacement } from "./replacement.ts";
 
@@ -80,6 +81,7 @@ function endWork(
   endFiredTimers(state, actor, nowMs, timers);
   for (const ask of actor.asks.values()) state.takeAsk(ask);
   for (const id of actor.timers.keys()) state.takeTimer(actor, id);
+  keepEvents(state, actor, actor.answers, nowMs, REVERT_FAILURE.reason);
   while (actor.answers.first !== undefined) state.consume(actor, actor.answers.first.seq);
   return broken;
 }

@@ -228,6 +228,8 @@ export class Actor {
    * settled stay pending.
    */
   lostAnswerSeq = 0;
+  /** The answers up to `seq` had arrived at the deadline of an upgrade, and run before it. Only used in live processing. */
+  lastAnswers: { readonly deadlineMs: number; readonly seq: number } | undefined = undefined;
   /** Number of timers that have fired and whose messages are not handled yet. */
   timersFired = 0;
   /** Fill level of the actor's mailbox, as defined in mailbox-levels.ts. 0 unless the mailbox is full. */
@@ -444,8 +446,14 @@ export class Actor {
     // A cancel message comes first: the guest must not continue a handler that the host has ended.
     if (answer !== undefined && (answer.flags & FLAG_CANCEL) !== 0) return answer;
     if (this.handlers.size > 0 && !this.revision.manifest.reentrant) return answer;
-    if (pendingRestore(this) === "due") return answer;
+    if (pendingRestore(this) === "due" || this.hasLastAnswers) return answer;
     return this.nextInOrder();
+  }
+
+  get hasLastAnswers(): boolean {
+    if (this.lastAnswers === undefined) return false;
+    for (const { seq } of this.answers) if (seq <= this.lastAnswers.seq) return true;
+    return false;
   }
 
   /** Returns the oldest message in `inbox` and `answers`. */

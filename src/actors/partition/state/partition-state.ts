@@ -54,6 +54,7 @@ import type { LoggedTime } from "./partition-clock.ts";
 import { isQuotaCode, type QuotaCode, type QuotaRefusal } from "./quota-use.ts";
 import { keepRestorePoint } from "./restore-point.ts";
 import type { IndexedTurn } from "./turn-index.ts";
+import { keepEvents } from "./unhandled-events.ts";
 import { RevisionReferences } from "./revision-references.ts";
 import { SocketKeys } from "./socket-keys.ts";
 import type { StateSettings } from "./state-settings.ts";
@@ -320,8 +321,7 @@ export class PartitionState {
     log: number,
     code: Undeliverable["code"],
   ): Delivery {
-    const seq = this.nextSeq(log);
-    const message = new PendingMessage(seq, flags, bytes, offset, length, log, 0);
+    const message = new PendingMessage(this.nextSeq(log), flags, bytes, offset, length, log, 0);
     const undeliverable: Undeliverable = { kind: "undeliverable", message, code };
     this.orphans.set(message.seq, undeliverable);
     return undeliverable;
@@ -553,7 +553,8 @@ export class PartitionState {
   /** Stores the dead letter, unless the failure is only reported to the sender of the ask. */
   keepDeadLetter(record: DeadLetterRecord): void {
     const { code, envelope } = record;
-    if (ANSWERED_ONLY.has(code)) return;
+    // An event keeps the letter with its first reason.
+    if (ANSWERED_ONLY.has(code) || this.deadLetters.get(record.seq) !== undefined) return;
     if (isQuotaCode(code) && (envelopeFlags(envelope, 0) & FLAG_WANTS_REPLY) !== 0) return;
     this.deadLetters.add(record);
   }
@@ -602,6 +603,7 @@ export class PartitionState {
    */
   resetMemory(actor: Actor, atMs: number): void {
     actor.forgetMemory();
+    keepEvents(this, actor, actor.answers, atMs, "its actor's memory was replaced first");
     if (actor.hasPromises || hasPromises(actor.target)) {
       endFiredTimers(this, actor, atMs);
       this.deadLetters.loseCallbacks(actor.address);

@@ -29,6 +29,7 @@ import { withLostCallback } from "../state/dead-letter-store.ts";
 import { correlationOf, type PendingMessage } from "../state/pending-message.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { recordCrash } from "../state/supervision.ts";
+import { keepEvents } from "../state/unhandled-events.ts";
 
 export interface HandlerFailure {
   readonly code: string;
@@ -88,6 +89,8 @@ export function failHandler(
   for (const timer of actor.timers.values()) {
     if (timer.rootSeq === handler.rootSeq) state.takeTimer(actor, timer.id);
   }
+  const queued = [...actor.answers].filter(({ rootSeq }) => rootSeq === handler.rootSeq);
+  keepEvents(state, actor, queued, atMs, `its handler ended first: ${reason}`);
   const { root } = handler;
   if (envelope) state.keepDeadLetter({ ...root, envelope, code, reason, attempts, atMs });
   if (handler.replied) return undefined;
@@ -139,6 +142,7 @@ export function abandonMessage(
 ): BrokenPromise | undefined {
   const { attempts, flags, seq, rootSeq } = message;
   state.consume(actor, seq);
+  keepEvents(state, actor, [message], atMs, `its turn failed: ${failure.code}: ${failure.reason}`);
   if (failure.code === "PROCESS_CRASH") recordCrash(actor, state.servedMs);
   const handler = actor.handlers.get(rootSeq);
   if (handler !== undefined) return failHandler(state, actor, handler, failure, attempts, atMs);

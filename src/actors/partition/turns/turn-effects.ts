@@ -32,9 +32,11 @@ import {
 } from "../../message/effects.ts";
 import { FLAG_CLIENT } from "../../message/envelope-codes.ts";
 import { AT_CORRELATION, envelopeFlags, envelopeParts } from "../../message/envelope.ts";
+import { cancelledAskOf } from "../../message/http-parts.ts";
 import { servedByNode } from "../../message/served-by-node.ts";
 import type { Actor, Handler } from "../state/actor.ts";
 import { clearTimer } from "../state/fired-timers.ts";
+import { cancelWait } from "../state/unhandled-events.ts";
 import { endHandler, failHandler, handlerAt } from "./open-handlers.ts";
 import type { BrokenPromise } from "./open-handlers.ts";
 import { timeoutCounter } from "./turn-usage.ts";
@@ -78,7 +80,7 @@ export function applyEffects(
       case EFFECT_ASK:
       case EFFECT_SHORT_REQUEST:
         sends++;
-        applyAsk(state, actor, handler.rootSeq, bytes, at, router);
+        applyAsk(state, actor, handler.rootSeq, nowMs, bytes, at, router);
         break;
       case EFFECT_REPLY:
         sends++;
@@ -127,6 +129,7 @@ function applyAsk(
   state: PartitionState,
   actor: Actor,
   rootSeq: number,
+  nowMs: number,
   bytes: Buffer,
   at: number,
   router: SendRouter,
@@ -140,6 +143,8 @@ function applyAsk(
     const isShort = bytes[at + EFFECT_AT_KIND] === EFFECT_SHORT_REQUEST;
     const request = { envelope: copy, isShort, mayHaveLeft: false };
     router.request(state.addAsk(number, actor, rootSeq, deadlineMs, request));
+    const cancelled = cancelledAskOf(copy.subarray(envelopeParts(copy, 0).content));
+    if (cancelled !== undefined) cancelWait(state, actor, cancelled, nowMs);
     return;
   }
   const ask = state.addAsk(number, actor, rootSeq, deadlineMs);

@@ -39,6 +39,7 @@ import { StoredGrowth } from "./stored-growth.ts";
 import { type AppliedEffects, applyEffects } from "./turn-effects.ts";
 import type { TurnHost } from "./turn-host.ts";
 import { mustRestore } from "../state/restore-point.ts";
+import { keepUndoneEvent } from "../state/unhandled-events.ts";
 import { countFailure, countOpen, countTurn } from "./turn-usage.ts";
 import { sequenceOf } from "../state/turn-index.ts";
 import { hasFlags } from "../state/flags/agent-flags.ts";
@@ -151,8 +152,9 @@ export class Turns {
     const { upgrades, pressure } = this.host;
     actor.isQueued = false;
     if (actor.phase.kind !== "ready") return false;
-    const next = actor.next();
+    // Comes first, because a deadline that has passed changes the next message.
     const mustUpgrade = upgrades.isDue(actor);
+    const next = actor.next();
     const hasWork = next !== undefined || mustUpgrade || actor.shortRequests > 0;
     if (actor.agent.suspended !== undefined || !hasWork) {
       actor.phase = IDLE;
@@ -389,6 +391,7 @@ export class Turns {
     const { actor, message, open, nowMs } = turn;
     state.time.entryMs = turn.elapsedMs;
     state.turnDone(actor, message);
+    keepUndoneEvent(state, actor, message, nowMs);
     state.consume(actor, message.seq);
     const handler = beginHandler(actor, message, open);
     const applied = applyEffects(state, actor, handler, nowMs, bytes, from, to, router);

@@ -1,0 +1,67 @@
+/**
+ * An outside event (`ctx.event`) whose POST was acknowledged is handled, or becomes a dead letter. Live processing and recovery call
+ * these functions wherever a wait ends without its event. The event stays in the mailbox, and the agent's code ignores it.
+ */
+import { supports } from "../../../base/cluster-version.ts";
+import { UNNAMED_CLIENT } from "../../contract/kernel.ts";
+import { FLAG_REPLY } from "../../message/envelope-codes.ts";
+import { envelopeParts } from "../../message/envelope.ts";
+import type { Actor } from "./actor.ts";
+import type { PartitionState } from "./partition-state.ts";
+import { correlationOf, type PendingMessage } from "./pending-message.ts";
+import { mustRestore } from "./restore-point.ts";
+
+/** Deadline of an ask that its actor has cancelled. It takes no event while its failure is on the way. */
+export const CANCELLED_DEADLINE_MS = 0;
+
+/** Makes a dead letter of each message that is an outside event. */
+export function keepEvents(
+  state: PartitionState,
+  actor: Actor,
+  messages: Iterable<PendingMessage>,
+  atMs: number,
+  reason: string,
+): void {
+  if (!actor.hasPromises || actor.agent.isEphemeral) return;
+  if (!supports(state.clusterVersion, "eventLetters")) return;
+  for (const message of messages) {
+    if (isPosted(message))
+      state.deadLetter(message, message.attempts, atMs, "EVENT_NOT_HANDLED", reason);
+  }
+}
+
+/** Called for each turn that takes effect. */
+export function keepUndoneEvent(
+  state: PartitionState,
+  actor: Actor,
+  message: PendingMessage,
+  atMs: number,
+): void {
+  if (!mustRestore(actor)) return;
+  keepEvents(state, actor, [message], atMs, "it ran while a restore was due, which undoes it");
+}
+
+/** Called when a turn cancels an ask. The actor's code has forgotten the ask already, but the node ends it only later. */
+export function cancelWait(
+  state: PartitionState,
+  actor: Actor,
+  number: number,
+  atMs: number,
+): void {
+  if (!actor.hasPromises || !supports(state.clusterVersion, "eventLetters")) return;
+  const ask = actor.asks.get(number);
+  if (ask === undefined) {
+    const queued = [...actor.answers].filter((each) => Number(correlationOf(each)) === number);
+    const reason = "the wait had lost a race, or was cancelled, before the event's turn";
+    keepEvents(state, actor, queued, atMs, reason);
+  } else if (ask.request === undefined) {
+    state.addAsk(number, actor, ask.rootSeq, CANCELLED_DEADLINE_MS);
+  }
+}
+
+/** Other replies come from an actor, from an HTTP server, or from the node under a name of its own. */
+function isPosted({ flags, bytes, offset }: PendingMessage): boolean {
+  if ((flags & FLAG_REPLY) === 0) return false;
+  const { sender, receiver } = envelopeParts(bytes, offset);
+  return bytes.toString("latin1", sender, receiver) === UNNAMED_CLIENT;
+}
