@@ -63,8 +63,7 @@ function rollbackLines(
   const [now, before] = [version.slice(0, 12), previousVersion.slice(0, 12)];
   const further = to === undefined ? "; to go back further, name a version with --to" : "";
   const canRestore = !restore && staying.some(({ reason }) => reason === "no-way");
-  const mayWait =
-    restore && staying.some(({ reason }) => reason === "open-handler" || reason === "timers");
+  const mayWait = restore && staying.some(({ reason }) => reason !== "pinned");
   return [
     changed
       ? `${agent} runs version ${now} instead of ${before}`
@@ -72,11 +71,7 @@ function rollbackLines(
     `  actors that go to it: ${actorsReturning}`,
     ...(restore ? restoreLines(answer.restore, changed) : []),
     ...staying.map(stayingLine),
-    ...(mayWait
-      ? [
-          "  An actor that is to be restored begins no new message until then. If it has only timers left, a message ends them.",
-        ]
-      : []),
+    ...(mayWait ? ["  A busy actor begins no new message until it is restored."] : []),
     ...(canRestore
       ? [
           `  'caxton agent rollback ${agent} --to ${now} --restore' gives actors their state from before the upgrade.`,

@@ -7,7 +7,7 @@ import { PartitionRecovery } from "../../src/actors/partition/checkpoint/recover
 import { erasedKeyOf } from "../../src/actors/partition/state/client-message.ts";
 import type { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
 import type { PendingMessage } from "../../src/actors/partition/state/pending-message.ts";
-import { mustRestore } from "../../src/actors/partition/state/restore-point.ts";
+import { mustRestore } from "../../src/actors/partition/state/pending-restore.ts";
 import { FLAG_FAILURE, FLAG_REPLY, FLAG_TIMER } from "../../src/actors/message/envelope-codes.ts";
 import { envelopeFlags, envelopeParts } from "../../src/actors/message/envelope.ts";
 import { promise } from "./failure.ts";

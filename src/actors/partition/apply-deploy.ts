@@ -7,13 +7,13 @@ import { type ControlFollowUp, removeActors, resetActor } from "./control-follow
 import { type Actor, IDLE } from "./state/actor.ts";
 import { AgentShare } from "./state/agent-share.ts";
 import type { PartitionState } from "./state/partition-state.ts";
+import { mustRestore } from "./state/pending-restore.ts";
 import {
   announceRestore,
   applyRestorePoint,
   dropRestorePoint,
   dropStaleRestorePoint,
   losePin,
-  mustRestore,
   pinRestore,
   pointsToDrop,
   resetRestorePoint,

@@ -42,12 +42,8 @@ import { Replacements } from "./replacement/replacements.ts";
 import { beginQuarantinedReplay } from "./checkpoint/quarantined-images.ts";
 import { futileRetryRefusal } from "./intake/retry-admission.ts";
 import { interruptStream, resetSockets } from "./mail/reader-mail.ts";
-import {
-  dropRestorePoint,
-  mustRestore,
-  pointsToDrop,
-  type RestorePointsDrop,
-} from "./state/restore-point.ts";
+import { mustRestore } from "./state/pending-restore.ts";
+import { dropRestorePoint, pointsToDrop, type RestorePointsDrop } from "./state/restore-point.ts";
 import { Upgrades } from "./turns/upgrades.ts";
 import { flagGenerationOf } from "./state/flags/agent-flags.ts";
 import { OldWork } from "./old-work.ts";

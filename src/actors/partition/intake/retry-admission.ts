@@ -5,7 +5,7 @@ import { receiverAt } from "../mail/over-quota.ts";
 import { hasPromises } from "../state/actor.ts";
 import { hasLostCallback } from "../state/dead-letter-store.ts";
 import { isImported } from "../state/fired-timers.ts";
-import { mustRestore } from "../state/restore-point.ts";
+import { mustRestore } from "../state/pending-restore.ts";
 import type { TurnHost } from "../turns/turn-host.ts";
 import type { Refusal } from "./admission.ts";
 import { socketRetryRefusal } from "./socket-admission.ts";

@@ -7,7 +7,7 @@ import { envelopeParts } from "../../message/envelope.ts";
 import type { ImageRef } from "./image-packs.ts";
 import { MessageQueue } from "./message-queue.ts";
 import { correlationOf, type PendingMessage } from "./pending-message.ts";
-import { pendingRestore } from "./pending-restore.ts";
+import { mustRestore } from "./pending-restore.ts";
 import type { RestorePoint } from "./restore-point.ts";
 import { TurnIndex } from "./turn-index.ts";
 import type { TurnLog } from "./turn-index.ts";
@@ -446,7 +446,7 @@ export class Actor {
     // A cancel message comes first: the guest must not continue a handler that the host has ended.
     if (answer !== undefined && (answer.flags & FLAG_CANCEL) !== 0) return answer;
     if (this.handlers.size > 0 && !this.revision.manifest.reentrant) return answer;
-    if (pendingRestore(this) === "due" || this.hasLastAnswers) return answer;
+    if (mustRestore(this) || this.hasLastAnswers) return answer;
     return this.nextInOrder();
   }
 

@@ -15,3 +15,7 @@ export function pendingRestore(actor: Actor): PendingRestore | undefined {
   const pending = actor.restorePoint?.announced ?? (isRestoreAsked(actor) ? "at-unpin" : undefined);
   return pending !== undefined && actor.pin === undefined ? "due" : pending;
 }
+
+export function mustRestore(actor: Actor): boolean {
+  return pendingRestore(actor) === "due";
+}

@@ -7,7 +7,7 @@ import type { AgentRevision } from "../../agent/agent-revision.ts";
 import { KEEP_PREVIOUS_MS } from "../../agent/upgrade-settings.ts";
 import { type Actor, IDLE, isHandlingTick } from "./actor.ts";
 import type { PartitionState } from "./partition-state.ts";
-import { isRestoreAsked, pendingRestore } from "./pending-restore.ts";
+import { isRestoreAsked, mustRestore, pendingRestore } from "./pending-restore.ts";
 
 export interface RestorePoint {
   readonly saved: Actor;
@@ -160,8 +160,4 @@ export function unpin(state: PartitionState, actor: Actor): void {
 export function losePin(actor: Actor): void {
   actor.pin = undefined;
   if (actor.restorePoint?.announced === "at-unpin") dropRestorePoint(actor);
-}
-
-export function mustRestore(actor: Actor): boolean {
-  return pendingRestore(actor) === "due";
 }

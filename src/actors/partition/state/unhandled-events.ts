@@ -9,7 +9,7 @@ import { envelopeParts } from "../../message/envelope.ts";
 import type { Actor } from "./actor.ts";
 import type { PartitionState } from "./partition-state.ts";
 import { correlationOf, type PendingMessage } from "./pending-message.ts";
-import { mustRestore } from "./restore-point.ts";
+import { mustRestore } from "./pending-restore.ts";
 
 /** Deadline of an ask that its actor has cancelled. It takes no event while its failure is on the way. */
 export const CANCELLED_DEADLINE_MS = 0;

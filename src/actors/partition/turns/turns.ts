@@ -38,7 +38,7 @@ import { ReadyQueue } from "./ready-queue.ts";
 import { StoredGrowth } from "./stored-growth.ts";
 import { type AppliedEffects, applyEffects } from "./turn-effects.ts";
 import type { TurnHost } from "./turn-host.ts";
-import { mustRestore } from "../state/restore-point.ts";
+import { mustRestore } from "../state/pending-restore.ts";
 import { keepUndoneEvent } from "../state/unhandled-events.ts";
 import { countFailure, countOpen, countTurn } from "./turn-usage.ts";
 import { sequenceOf } from "../state/turn-index.ts";

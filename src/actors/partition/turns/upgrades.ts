@@ -20,7 +20,7 @@ import { interruptStream } from "../mail/reader-mail.ts";
 import type { Actor } from "../state/actor.ts";
 import { shortReason } from "../state/availability.ts";
 import { wantedTimers } from "../state/fired-timers.ts";
-import { mustRestore } from "../state/restore-point.ts";
+import { mustRestore } from "../state/pending-restore.ts";
 import type { IndexedTurn } from "../state/turn-index.ts";
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
 import { HostFailure, orHostFailure } from "./host-failures.ts";
@@ -152,7 +152,7 @@ export class Upgrades {
   restore(actor: Actor): void {
     this.backDeadlines.delete(actor);
     if (losesWork(actor)) {
-      const text = `restored the actor, and dropped its unfinished work (${workOf(actor)})`;
+      const text = `began to restore the actor, which drops its unfinished work (${workOf(actor)})`;
       this.host.ports.logError(actor.address, text);
     }
     this.host.control({ kind: "restore", actor: actor.address });
