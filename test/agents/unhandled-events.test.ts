@@ -9,7 +9,8 @@ const DAY_MS = 86_400_000;
 const lettersIn = (driver: ShardDriver) =>
   driver.query({ kind: "dead-letters", partition: 0, prefix: "", after: 0, max: 9 });
 
-const claims = (label: string) => `let seen = "";
+const claims = (label: string) => `import { TerminalError } from "caxton";
+  let seen = "";
   export const exportState = () => seen;
   export function importState(state) { seen = state; }
   export async function onMessage({ text }, ctx) {
@@ -18,18 +19,18 @@ const claims = (label: string) => `let seen = "";
     ctx.reply(events.map(({ path }) => path).join());
     const first = await Promise.race(events.map(({ message }) => message));
     if (first.text === "bug") throw new Error("bug");
+    if (first.text === "denied") throw new TerminalError("denied");
     seen += " " + first.text;
-    if (text === "loop") for (;;) await ctx.ask("default/claims/a", "");
   }`;
 const CLAIM = { agent: "default/claims", actor: "default/claims/a" };
 const claimBuilds = new Map<string, ReturnType<typeof deployFiles>>();
 
 /** Returns an actor that was upgraded from A to B, and waits for the first of two events. */
-async function waitingClaim(version = 8, work = "wait") {
+async function waitingClaim(version = 8, attemptsMax = 1) {
   const build = async (label: string) => {
     if (!claimBuilds.has(label))
       claimBuilds.set(label, deployFiles(new Map([["index.ts", claims(label)]])));
-    const spec = "reentrant: true, attemptsMax: 1, upgrade: {drainMs: 1000}";
+    const spec = `reentrant: true, attemptsMax: ${attemptsMax}, upgrade: {drainMs: 1000}`;
     const wasm = await claimBuilds.get(label)!;
     return { name: "claims", wasm, guestKind: "quickjs", spec } as const;
   };
@@ -42,7 +43,7 @@ async function waitingClaim(version = 8, work = "wait") {
   driver.control({ kind: "cluster-version", version });
   driver.ask(actor, "");
   deploy(driver.announce([await build("B")])[0]!);
-  const [yes = "", no = ""] = driver.ask(actor, work)!.text!.split(",");
+  const [yes = "", no = ""] = driver.ask(actor, "wait")!.text!.split(",");
   driver.control({ kind: "suspend", agent, reason: "" });
   const post = (path: string, text: string, sender?: string) => {
     const id = driver.post(path, text, sender);
@@ -73,6 +74,7 @@ async function waitingClaim(version = 8, work = "wait") {
 test.for([
   ["has lost a race", 8, "yes", "client", ["no"]],
   ["has a failed handler", 8, "bug", "client", ["bug", "no"]],
+  ["is rejected by its handler", 8, "denied", "client", ["no"]],
   ["comes from the node", 8, "yes", "node", []],
   ["comes below cluster version 8", 7, "yes", "client", []],
 ] as const)(
@@ -85,12 +87,16 @@ test.for([
   },
 );
 
-test("refuses an event whose wait the node has yet to end", async () => {
-  const { driver, yes, no, post, resume } = await waitingClaim();
-  post(yes, "yes");
-  resume();
-  expect(post(no, "no")).toBe("EVENT_NOT_FOUND");
-  expect(lettersIn(driver)).toEqual([]);
+test("an event that loses a race at any moment is refused or leaves a dead letter", async () => {
+  const outcomes = new Set<string>();
+  for (let steps = 0; steps < 8; steps++) {
+    const { driver, yes, no, post, unhandled } = await waitingClaim();
+    post(yes, "yes");
+    driver.control({ kind: "resume", agent: CLAIM.agent });
+    for (let step = 0; step < steps; step++) driver.step();
+    outcomes.add([post(no, "no"), ...unhandled()].join());
+  }
+  expect([...outcomes]).toEqual(["accepted,no", "EVENT_NOT_FOUND"]);
 });
 
 test("an event that arrives before the deadline runs before the upgrade, and new messages after it", async () => {
@@ -106,13 +112,15 @@ test("an event that arrives before the deadline runs before the upgrade, and new
   expect(unhandled()).toEqual(["late"]);
 });
 
-test("answers that arrive after the deadline do not delay the upgrade", async () => {
-  const { driver, yes, deploy, post, resume, passDeadline } = await waitingClaim(8, "loop");
+test("the retries of an answer do not delay an upgrade beyond its deadline", async () => {
+  const { driver, yes, deploy, post, resume, passDeadline, unhandled } = await waitingClaim(8, 100);
   deploy(1);
-  post(yes, "early");
+  post(yes, "bug");
   passDeadline();
   resume();
-  expect(driver.ask(CLAIM.actor, "")?.text).toBe("A early");
+  passDeadline();
+  expect(driver.ask(CLAIM.actor, "")?.text).toBe("A");
+  expect(unhandled()).toEqual(["bug"]);
 });
 
 test.for(["reset", "upgrade", "restore", "restore after its turn"])(

@@ -86,17 +86,17 @@ export class CrashSuspects {
    * many crashes.
    */
   suspectPending(): void {
-    const { state } = this.processor;
+    const { state, ports } = this.processor;
+    const { crashesPerMessageMax } = ports.limits;
     this.cautiousUntilMs = this.processor.clock.servedMs() + CAUTION_MS;
     for (const actor of state.actors) {
       if (actor.agent.isEphemeral) continue;
       for (const message of [...actor.inbox, ...actor.answers]) message.isCrashSuspect = true;
-      const next = actor.next();
-      if (
-        next === undefined ||
-        next.crashMarkers < this.processor.ports.limits.crashesPerMessageMax
-      )
-        continue;
+      // At the deadline of an upgrade, an answer runs before older messages.
+      const next = [actor.next(), actor.answers.first].find(
+        (message) => (message?.crashMarkers ?? 0) >= crashesPerMessageMax,
+      );
+      if (next === undefined) continue;
       const reason = `the process ended ${String(next.crashMarkers)} times while it was tried`;
       next.isCrashSuspect = false;
       this.processor.turns.abandon(actor, next, "PROCESS_CRASH", reason);

@@ -243,8 +243,8 @@ export const AGENT_ERRORS = define({
     grpc: "ABORTED",
     http: 422,
     retryable: false,
-    text: "The event was accepted, but its actor has not handled it, or a restore undoes that.",
-    hint: "The dead letter has the event's content and the reason. It can't be retried: act on it yourself, then drop it.",
+    text: "The event was accepted, but its actor has not handled it, or has handled it just before a restore.",
+    hint: "The dead letter has the event's content and the reason. It can't be retried. Read the reason, do what is still missing, and drop the letter.",
   },
   EGRESS_DENIED: {
     grpc: "PERMISSION_DENIED",

@@ -452,7 +452,9 @@ export class Actor {
 
   get hasLastAnswers(): boolean {
     if (this.lastAnswers === undefined) return false;
-    for (const { seq } of this.answers) if (seq <= this.lastAnswers.seq) return true;
+    // Only cancel messages overtake other answers.
+    for (const { seq, flags } of this.answers)
+      if ((flags & FLAG_CANCEL) === 0) return seq <= this.lastAnswers.seq;
     return false;
   }
 

@@ -1,6 +1,6 @@
 /**
  * An outside event (`ctx.event`) whose POST was acknowledged is handled, or becomes a dead letter. Live processing and recovery call
- * these functions wherever a wait ends without its event. The event stays in the mailbox, and the agent's code ignores it.
+ * these functions wherever a wait ends without its event. An event that stays in the mailbox is ignored by the agent's code.
  */
 import { supports } from "../../../base/cluster-version.ts";
 import { UNNAMED_CLIENT } from "../../contract/kernel.ts";
@@ -11,7 +11,7 @@ import type { PartitionState } from "./partition-state.ts";
 import { correlationOf, type PendingMessage } from "./pending-message.ts";
 import { mustRestore } from "./pending-restore.ts";
 
-/** Deadline of an ask that its actor has cancelled. It takes no event while its failure is on the way. */
+/** Deadline of an ask that its actor has cancelled. It takes no event while its failure is in flight. */
 export const CANCELLED_DEADLINE_MS = 0;
 
 /** Makes a dead letter of each message that is an outside event. */
@@ -38,7 +38,13 @@ export function keepUndoneEvent(
   atMs: number,
 ): void {
   if (!mustRestore(actor)) return;
-  keepEvents(state, actor, [message], atMs, "it ran while a restore was due, which undoes it");
+  keepEvents(
+    state,
+    actor,
+    [message],
+    atMs,
+    "it ran while a restore was due, which undoes its changes to the actor, but not its sends and calls",
+  );
 }
 
 /** Called when a turn cancels an ask. The actor's code has forgotten the ask already, but the node ends it only later. */
@@ -59,7 +65,7 @@ export function cancelWait(
   }
 }
 
-/** Other replies come from an actor, from an HTTP server, or from the node under a name of its own. */
+/** Whether a client has posted the message as an event. Other replies come from an actor, from an HTTP server, or from the node under a name of its own. */
 function isPosted({ flags, bytes, offset }: PendingMessage): boolean {
   if ((flags & FLAG_REPLY) === 0) return false;
   const { sender, receiver } = envelopeParts(bytes, offset);

@@ -89,7 +89,7 @@ export function failHandler(
   for (const timer of actor.timers.values()) {
     if (timer.rootSeq === handler.rootSeq) state.takeTimer(actor, timer.id);
   }
-  const queued = [...actor.answers].filter(({ rootSeq }) => rootSeq === handler.rootSeq);
+  const queued = Iterator.from(actor.answers).filter(({ rootSeq }) => rootSeq === handler.rootSeq);
   keepEvents(state, actor, queued, atMs, `its handler ended first: ${reason}`);
   const { root } = handler;
   if (envelope) state.keepDeadLetter({ ...root, envelope, code, reason, attempts, atMs });
@@ -142,7 +142,15 @@ export function abandonMessage(
 ): BrokenPromise | undefined {
   const { attempts, flags, seq, rootSeq } = message;
   state.consume(actor, seq);
-  keepEvents(state, actor, [message], atMs, `its turn failed: ${failure.code}: ${failure.reason}`);
+  // A handler that rejects its message has handled the event.
+  if (failure.code !== "AGENT_REFUSED")
+    keepEvents(
+      state,
+      actor,
+      [message],
+      atMs,
+      `its turn failed: ${failure.code}: ${failure.reason}`,
+    );
   if (failure.code === "PROCESS_CRASH") recordCrash(actor, state.servedMs);
   const handler = actor.handlers.get(rootSeq);
   if (handler !== undefined) return failHandler(state, actor, handler, failure, attempts, atMs);

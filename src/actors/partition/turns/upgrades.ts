@@ -5,7 +5,7 @@
  * Owns the deadlines at which actors are upgraded even if they have open handlers.
  * 1. An actor is upgraded between two turns, when it has no work that the new version could not continue, or when its
  *    deadline has passed. Work that ends then is reported. The way back to an earlier version always has a deadline.
- *    Replies and events that had arrived by the deadline run first. Later ones don't, so the wait stays bounded.
+ *    Before an upgrade, the answers that had arrived by the deadline run, until one fails. So the wait stays bounded.
  * 2. If the upgrade fails, the actor continues with its old version and its old memory.
  * 3. An actor whose restore is due begins no new message (see `Actor.next`). Timers alone don't keep such a message waiting.
  * 4. A state that is larger than a frame is written in parts. Only the last part changes the actor.
@@ -106,12 +106,20 @@ export class Upgrades {
 
   /** Whether the actor must be upgraded or restored before its next turn. */
   isDue(actor: Actor): boolean {
-    return this.mayReplace(actor) && !this.runsLastAnswers(actor);
+    return this.isReadyToUpgrade(actor) && !this.runsLastAnswers(actor);
   }
 
   /** Notes the answers that have arrived when the deadline is first seen to have passed. Returns whether some still wait. */
   private runsLastAnswers(actor: Actor): boolean {
-    if (!actor.hasWorkBesidesTimers) return false;
+    // A restore would undo them, and the retries of one that fails would take too long.
+    if (
+      !actor.hasWorkBesidesTimers ||
+      mustRestore(actor) ||
+      (actor.answers.first?.attempts ?? 0) > 0
+    ) {
+      actor.lastAnswers = undefined;
+      return false;
+    }
     const deadlineMs = this.deadlineOf(actor);
     if (actor.lastAnswers?.deadlineMs !== deadlineMs) {
       const last = [...actor.answers].findLast(({ flags }) => (flags & FLAG_TIMER) === 0);
@@ -120,7 +128,7 @@ export class Upgrades {
     return actor.hasLastAnswers;
   }
 
-  private mayReplace(actor: Actor): boolean {
+  private isReadyToUpgrade(actor: Actor): boolean {
     if (!mustRestore(actor))
       return this.precedesMessage(actor) && (actor.isBusy || !this.maySleep(actor));
     // The restore discards the timers anyway, and an interval would keep the message waiting until the deadline.
