@@ -109,11 +109,13 @@ export type {
   CopiedMessage,
   EarlierStream,
   StreamsCopy,
+  StreamsEnd,
   WaitingChunk,
   WaitingMessages,
   WaitingRange,
   WaitingStream,
 } from "./contract/waiting-messages.ts";
+export { keyOfEvent, shortHash, topicMessageIdOf } from "./history/event-ids.ts";
 export { chunkIn, copyIn } from "./history/streams-copy.ts";
 export { UnpublishedTopics } from "./history/unpublished-topics.ts";
 export type { AddressScope, StateChange, TraceEvent, TracedEffect } from "./contract/history.ts";

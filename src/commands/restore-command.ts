@@ -7,7 +7,6 @@ import {
   isoTime,
   type LaterChanges,
   openArchive,
-  type StreamsCopy,
   UnpublishedTopics,
 } from "../actors/index.ts";
 import { type BackupEntry, verifyBackup } from "../base/backup-format.ts";
@@ -46,6 +45,7 @@ interface RestoreOptions extends ConfigOptions {
   readonly paused?: boolean;
   readonly undoRevocations?: true;
   readonly dropWaiting?: true;
+  readonly acceptOldCopy?: true;
   readonly to: (typeof ENGINES)[number];
   readonly toDirectory?: string;
 }
@@ -60,6 +60,8 @@ interface Origin {
   logBytes(): number;
   /** Called after the last entry. Undefined if the origin has only one moment. */
   later(): Promise<LaterChanges | undefined>;
+  /** See `ArchiveRestore`. Undefined for a file, whose copy of the streams is of its own moment. */
+  streamsUntilMs(): number | undefined;
   /** Called after the last entry. `records` are added to the restored ones. */
   result(): { name: string; atMs: number; records: readonly (readonly [string, Uint8Array])[] };
 }
@@ -81,6 +83,10 @@ export function restoreCommand(): Command {
     .option(
       "--undo-revocations",
       "make tokens and grants that were revoked after the time valid again",
+    )
+    .option(
+      "--accept-old-copy",
+      "restore --to-time also if its copy of the NATS streams is old or missing",
     )
     .addOption(DROP_WAITING)
     .addOption(
@@ -122,7 +128,6 @@ async function restore(
   const unwritten = new Map<string, Uint8Array>();
   let later: LaterChanges | undefined;
   let laterLines: readonly string[] = [];
-  let streams: StreamsCopy | undefined;
   let waitingLines: readonly string[] = [];
   async function* counted(): AsyncGenerator<BackupEntry> {
     let unpublished: UnpublishedTopics | undefined;
@@ -130,7 +135,6 @@ async function restore(
       const { head, body } = entry;
       const copy = copyIn(entry);
       if (copy !== undefined) {
-        streams = copy;
         waitingLines = checkWaiting(copy.ranges, options, STREAMS_ADVICE);
         if (engine === "embedded") unpublished = new UnpublishedTopics(copy.cursors);
       }
@@ -170,7 +174,8 @@ async function restore(
     options.dryRun === true
       ? [`Would restore ${name} as of ${isoTime(atMs)}`, `Read and checked ${parts}. Wrote nothing`]
       : [`Restored ${name} as of ${isoTime(atMs)}`, startAdvice(options, origin.partitions)];
-  lines.push([...waitingLines, ...missingPeriod(streams, atMs, options), ...laterLines].join("\n"));
+  const periodLines = missingPeriod(origin.streamsUntilMs(), atMs);
+  lines.push([...waitingLines, ...periodLines, ...laterLines].join("\n"));
   if (isPaused === true && options.dryRun !== true)
     lines.push("Timers, schedules and HTTP calls wait for 'caxton backup resume'");
   process.stdout.write(printable(`${lines.join("\n")}\n`));
@@ -190,6 +195,7 @@ async function fileOrigin(file: string): Promise<Origin> {
     notBeforeMs: atMs,
     entries,
     logBytes: () => 0,
+    streamsUntilMs: () => undefined,
     later: () => Promise.resolve(undefined),
     result: () => ({ name: `node ${nodeId}`, atMs, records: [] }),
   };
@@ -197,19 +203,21 @@ async function fileOrigin(file: string): Promise<Origin> {
 
 async function archiveOrigin(
   { backup, egress }: Config,
-  { from, timeline, toTime, dropWaiting }: RestoreOptions,
+  { from, timeline, toTime, dropWaiting, acceptOldCopy }: RestoreOptions,
   note: (text: string) => void,
 ): Promise<Origin> {
   const progress = (done: number, of: number): void =>
     note(`Searched ${done} of ${of} partitions for the cut`);
   const archive = await openArchive({ ...backup, egress, url: from!, retriesReads: true });
-  const wish = { timeline, toMs: toTime, dropsWaiting: dropWaiting === true, progress };
+  const consent = { dropsWaiting: dropWaiting === true, acceptsOldCopy: acceptOldCopy === true };
+  const wish = { timeline, toMs: toTime, ...consent, progress };
   const moment = await ArchiveRestore.open(archive, wish);
   return {
     partitions: moment.timeline.partitions,
     notBeforeMs: moment.notBeforeMs,
     entries: () => moment.entries(),
     logBytes: () => moment.cut.partitions.reduce((sum, { end }) => sum + end.logBytes, 0),
+    streamsUntilMs: () => moment.streamsUntilMs,
     later: () => moment.laterChanges((count) => note(`Read ${count} later erasures`)),
     result: () => ({
       name: `timeline ${moment.timeline.id}`,

@@ -121,10 +121,12 @@ async function checkStreams(
 ): Promise<string[]> {
   if (source.nats === undefined) return [];
   try {
-    const ranges = await new WaitingInStreams(source.nats.connection, storage.nats).ranges();
-    const advice = "Run the node until its agents have accepted them";
+    const end = await new WaitingInStreams(source.nats.connection, storage.nats).end();
+    const advice =
+      "Start the node, suspend the agents that publish to topics, and run 'caxton backup resume' if it is paused. " +
+      "Stop it when the receivers have accepted the messages";
     return [
-      ...checkWaiting(ranges, options, advice),
+      ...checkWaiting(await end.ranges(), options, advice),
       ...checkUnpublished(await UnpublishedTopics.countIn(source.storage), options, advice),
     ];
   } catch (error) {

@@ -1,6 +1,6 @@
 /** The part of `caxton backup restore` and `caxton storage copy` for the messages that waited in the streams of NATS. */
 import { Option } from "commander";
-import { chunkIn, copyIn, isoTime, type StreamsCopy, type WaitingRange } from "../actors/index.ts";
+import { chunkIn, copyIn, isoTime, type WaitingRange } from "../actors/index.ts";
 import { StreamsRestore } from "../api/index.ts";
 import type { BackupEntry } from "../base/backup-format.ts";
 import type { Config } from "../base/config/config-schema.ts";
@@ -35,21 +35,19 @@ export function checkWaiting(
 /** Like `checkWaiting`, for the count of `UnpublishedTopics` if the target is embedded. */
 export function checkUnpublished(count: number, options: WaitingOptions, advice: string): string[] {
   if (count === 0) return [];
-  const subject = `Topic messages of agents that may not have been delivered (up to ${count})`;
+  const subject = `Topic messages of agents that the log does not show as accepted (${count})`;
   return [leftOut(subject, options, advice)];
 }
 
 /** Returns the lines that say which period a restore to `atMs` may lack. */
-export function missingPeriod(
-  copy: StreamsCopy | undefined,
-  atMs: number,
-  { dropWaiting }: WaitingOptions,
-): string[] {
-  if (copy === undefined && dropWaiting === true)
-    return [`Any messages that waited in the streams of NATS at ${isoTime(atMs)} are left out`];
-  if (copy === undefined || copy.begunMs >= atMs) return [];
-  const age = `The copy of the streams of NATS is ${Math.ceil((atMs - copy.begunMs) / 1000)} s old`;
-  const period = `from ${isoTime(copy.begunMs)} to ${isoTime(atMs)}`;
+export function missingPeriod(currentUntilMs: number | undefined, atMs: number): string[] {
+  if (currentUntilMs === undefined || currentUntilMs >= atMs) return [];
+  if (currentUntilMs === 0)
+    return [
+      `The archive has no copy of the streams of NATS. Any messages that waited there at ${isoTime(atMs)} are missing`,
+    ];
+  const age = `The copy of the streams of NATS is ${Math.ceil((atMs - currentUntilMs) / 1000)} s old`;
+  const period = `from ${isoTime(currentUntilMs)} to ${isoTime(atMs)}`;
   return [`${age}. Messages that NATS clients published ${period} may be missing`];
 }
 

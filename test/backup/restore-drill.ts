@@ -157,8 +157,9 @@ class RestoreDrill {
 
   async #restoreNode(toMs: number): Promise<void> {
     const directory = join(temporaryFolder(), "data");
+    // A takeover on a slow machine delays the copy of the streams, which the bank does not use.
     const { code, output } = await restore(
-      ["--from", this.#archive, ...toTime(toMs), "--to-directory", directory],
+      ["--from", this.#archive, ...toTime(toMs), "--accept-old-copy", "--to-directory", directory],
       [SIZE],
     );
     if (code !== 0)

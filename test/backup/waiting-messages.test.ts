@@ -75,7 +75,11 @@ async function site(cluster: string, more: readonly string[] = [], replicas: 1 |
   return { archive: archive!, file: file!, jsm, connection, publish, start, restoreFrom, copyTo };
 }
 
-/** Resolves with a time at which the archive has a copy of the streams that `isWanted`. */
+async function lastObservation(url: string) {
+  return (await (await newestReader(await archiveAt(url))).end(RECORDS_TRACK))?.observation;
+}
+
+/** Resolves with a time at which the archive has a copy of the streams that `isWanted`. It is current, if the streams are quiet. */
 async function timeOfCopy(url: string, isWanted: (copy: ArchivedCopy) => boolean) {
   await until(() => existsSync(join(url, "timelines")));
   const archive = await archiveAt(url);
@@ -88,6 +92,7 @@ async function timeOfCopy(url: string, isWanted: (copy: ArchivedCopy) => boolean
     return copy !== undefined && isWanted(copy);
   });
   const timeMs = Date.now();
+  await until(async () => ((await lastObservation(url))?.begunMs ?? 0) > timeMs);
   await caughtUp(archive);
   return timeMs;
 }
@@ -189,6 +194,8 @@ test("a cluster's backups have the events from before the newest checkpoint that
   await held.ask("source/a", "emit news held");
   // The stop makes a checkpoint. The next start finds an empty archive, so its first base has that checkpoint.
   await held.server.kill("SIGTERM");
+  const copied = await paused.copyTo(join(testFolder(), "data"));
+  expect(copied.output).toMatch(/as accepted \(1\) would be lost[^]*caxton backup resume/);
   rmSync(paused.archive, { recursive: true });
   const restarted = await paused.start();
   await restarted.caxton("backup", "create", paused.file);
@@ -197,7 +204,7 @@ test("a cluster's backups have the events from before the newest checkpoint that
 
   for (const origin of [[paused.file], ["--from", paused.archive]]) {
     const embedded = await restore([...origin, "--to-directory", join(testFolder(), "data")]);
-    expect(embedded.output).toMatch(/Topic messages of agents[^]*would be lost[^]*INVALID_CONFIG/);
+    expect(embedded.output).toMatch(/as accepted \(1\) would be lost[^]*INVALID_CONFIG/);
     const place = await site("restored", sets);
     expect(await place.restoreFrom([...origin, "--no-paused"])).toMatchObject({ code: 0 });
     const { ask, server } = await place.start();
@@ -210,25 +217,37 @@ test("a cluster's backups have the events from before the newest checkpoint that
 test("a subscriber gets an event once, also if JetStream no longer knows that it was published", async () => {
   const place = await site("old");
   const node = await place.start();
-  await node.deploy("source", { publish: ["news"] });
+  await node.deploy("source", { publish: ["news", "unheard"] });
   await node.deploy("reader", { subscribe: ["news"] });
   await place.jsm.streams.update("CAXTON_old_TOPICS", { duplicate_window: 100e6 });
   await node.ask("source/a", "emit news first");
   await expect.poll(() => node.ask("reader/default"), POLL).toBe("first");
   await node.server.kill("SIGKILL");
   const { recordStream, record } = subjectsOf("old");
-  for (const partition of [0, 1, 2, 3])
-    await place.jsm.streams.purge(recordStream, { filter: record(`events/nats/${partition}`) });
+  const forgetCursors = async () => {
+    for (const partition of [0, 1, 2, 3])
+      await place.jsm.streams.purge(recordStream, { filter: record(`events/nats/${partition}`) });
+  };
+  await forgetCursors();
 
   const { ask, server } = await place.start();
   await ask("source/a", "emit news second");
   await expect.poll(() => ask("reader/default"), POLL).toBe("first,second");
   expect((await place.jsm.streams.info("CAXTON_old_TOPICS")).state.messages).toBe(3);
 
-  // Accepted messages don't count as waiting.
+  // Accepted messages don't count as waiting, nor do events without a subscriber, or that their agent does not publish.
+  await ask("reader/b", "emit news unlisted");
+  await ask("source/a", "emit unheard x");
+  await ask("source/a", "emit news third");
+  await expect.poll(() => ask("reader/default"), POLL).toBe("first,second,third");
+  await timeOfCopy(
+    place.archive,
+    (copy) => copy.lastSequences.endsWith(" 5") && copy.ranges.length === 0,
+  );
   await place.publish("send.default.reader.a", "sent");
   await expect.poll(() => ask("reader/a"), { ...POLL, interval: 1 }).toBe("sent");
   await server.kill("SIGTERM");
+  await forgetCursors();
   expect(await place.copyTo(join(testFolder(), "data"))).toMatchObject({ code: 0 });
 });
 
@@ -258,22 +277,23 @@ test("a node that stops copies the streams, and an erasure after the restore dro
   await expect.poll(() => ask("slow/erased"), POLL).toBe("new");
 });
 
-test("the archive keeps the last check of an idle node that is killed", async () => {
+test("the archive keeps the last observation of an idle node that is killed", async () => {
   const old = await site("old");
   const node = await old.start();
   await old.publish("topic.nobody", "before");
-  await timeOfCopy(old.archive, ({ position, ranges }) => position !== "" && ranges.length === 0);
-  const archive = await archiveAt(old.archive);
-  const timeMs = Date.now();
-  const lastCheck = async () => (await (await newestReader(archive)).end(RECORDS_TRACK))?.check;
-  await until(async () => ((await lastCheck())?.begunMs ?? 0) > timeMs);
+  await timeOfCopy(
+    old.archive,
+    ({ lastSequences, ranges }) => lastSequences !== "" && ranges.length === 0,
+  );
   await node.server.kill("SIGKILL");
-  const { begunMs, position } = (await lastCheck())!;
+  const { begunMs, lastSequences } = (await lastObservation(old.archive))!;
   await old.publish("topic.nobody", "unseen");
   const downMs = Date.now();
   await old.start();
-  await timeOfCopy(old.archive, (copy) => copy.position !== position);
+  await timeOfCopy(old.archive, (copy) => copy.lastSequences !== lastSequences);
 
-  const { output } = await restore(["--from", old.archive, "--dry-run", ...toTime(downMs)]);
-  expect(output).toContain(`from ${toTime(begunMs)[1]} to ${toTime(downMs)[1]}`);
+  const args = ["--from", old.archive, "--dry-run", "--accept-old-copy", ...toTime(downMs)];
+  const { code, output } = await restore(args);
+  expect(code, output).toBe(0);
+  expect(output).toContain(`clients published from ${toTime(begunMs)[1]} to ${toTime(downMs)[1]}`);
 });

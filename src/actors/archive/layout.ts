@@ -60,12 +60,12 @@ export interface TrackEnd {
   readonly crc: number;
   /** Time before which everything that became durable in the track is archived. */
   readonly untilMs: number;
-  /** For the records: the writer's newest check. An idle node reports it without a frame. */
-  readonly check?: StreamsCheck | undefined;
+  /** For the records: the writer's newest observation. An idle node reports it without a frame. */
+  readonly observation?: StreamsObservation | undefined;
 }
 
-/** A position of the NATS streams. A copy with the same position lacks no message that was stored before `begunMs`. */
-export type StreamsCheck = Pick<StreamsCopy, "begunMs" | "position">;
+/** One reading of the end of the NATS streams. A copy with the same `lastSequences` lacks no message that was stored before `begunMs`. */
+export type StreamsObservation = Pick<StreamsCopy, "begunMs" | "lastSequences">;
 
 export interface BatchHead {
   /** One item for each block. */
@@ -223,8 +223,8 @@ export interface RecordChanges {
   readonly copy?: ArchivedCopy;
   /** The same for a copy and its chunks. They follow the newest base whose name has at most this time, or a later base. */
   readonly edition?: number;
-  /** With a copy: the last check before it. In a base: the last check of the writer before. */
-  readonly check?: StreamsCheck | undefined;
+  /** With a copy: the last observation before it. In a base: the last one of the previous writer. */
+  readonly observation?: StreamsObservation | undefined;
 }
 
 export interface ArchivedCopy extends StreamsCopy {

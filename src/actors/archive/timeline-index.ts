@@ -205,11 +205,12 @@ export class TimelineIndex {
 function raise(ends: Map<number, TrackEnd>, track: number, end: TrackEnd): void {
   const known = ends.get(track) ?? end;
   const untilMs = Math.max(known.untilMs, end.untilMs);
-  const { check } = (end.check?.begunMs ?? 0) > (known.check?.begunMs ?? 0) ? end : known;
+  const isNewer = (end.observation?.begunMs ?? 0) > (known.observation?.begunMs ?? 0);
+  const { observation } = isNewer ? end : known;
   ends.set(track, {
     ...(end.frameNo > known.frameNo ? end : known),
     untilMs,
-    ...(check && { check }),
+    ...(observation && { observation }),
   });
 }
 

@@ -45,12 +45,17 @@ export interface WaitingChunk {
   readonly messages: readonly CopiedMessage[];
 }
 
+/** The end of the streams at one moment. */
+export interface StreamsEnd {
+  /** A text that changes with each message that a stream stores. It is empty before the first one. */
+  readonly lastSequences: string;
+  /** Returns ranges with all messages up to this end that are not settled. Waits briefly for those in flight, until `hurry` is aborted. */
+  ranges(hurry?: AbortSignal): Promise<WaitingRange[]>;
+}
+
 /** Implemented by the NATS gateway's streams. Works on any node. */
 export interface WaitingMessages {
-  /** Returns a text that changes with each message that a stream stores. It is empty before the first one. */
-  position(): Promise<string>;
-  /** Returns ranges with all messages that were stored before the call and are not settled. Waits briefly for those in flight, until `hurry` is aborted. */
-  ranges(hurry?: AbortSignal): Promise<WaitingRange[]>;
+  end(): Promise<StreamsEnd>;
   /** Yields chunks that cover the range without a gap. */
   read(range: Pick<WaitingRange, "stream" | "first" | "last">): AsyncIterable<WaitingChunk>;
 }
@@ -59,8 +64,8 @@ export interface WaitingMessages {
 export interface StreamsCopy {
   /** It lacks the messages that clients have published from this time on. */
   readonly begunMs: number;
-  /** The position of the streams after `begunMs`, and before the ranges were found. */
-  readonly position: string;
+  /** See `StreamsEnd`. Read after `begunMs`. */
+  readonly lastSequences: string;
   /** The topic message of each event up to a cursor is settled or in a range. A restored server publishes all later events. */
   readonly cursors: Cursors;
   readonly ranges: readonly WaitingRange[];

@@ -7,19 +7,21 @@
 import { CachedRecord, type Storage } from "../../storage/index.ts";
 import type { DeclaredNamespace } from "../agent/namespace.ts";
 
-interface Stored {
+export const NAMESPACES_KEY = "namespaces";
+
+export interface StoredNamespaces {
   readonly generation: number;
   readonly namespaces: readonly DeclaredNamespace[];
 }
 
 export class NamespaceRegistry {
-  readonly #record: CachedRecord<Stored>;
+  readonly #record: CachedRecord<StoredNamespaces>;
   readonly #listeners = new Set<() => void>();
   #byName: ReadonlyMap<string, DeclaredNamespace> = new Map();
   #generation = 0;
 
   constructor(storage: Pick<Storage, "records">) {
-    this.#record = new CachedRecord(storage, "namespaces", ({ generation, namespaces }) => {
+    this.#record = new CachedRecord(storage, NAMESPACES_KEY, ({ generation, namespaces }) => {
       this.#generation = generation;
       this.#byName = new Map(namespaces.map((each) => [each.name, each]));
       for (const listener of this.#listeners) listener();

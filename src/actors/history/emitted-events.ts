@@ -20,6 +20,8 @@ export interface FrameEvent {
   readonly address: string | undefined;
   /** Log position of the message whose handler emitted the event. */
   readonly messagePosition: number;
+  /** The agent revision that has emitted the event. */
+  readonly revision: number;
   readonly topic: string;
   readonly content: Buffer;
   readonly isOldWork: boolean;
@@ -29,14 +31,15 @@ export function eventsOf(frame: Buffer, header: FrameHeader): FrameEvent[] {
   const events: FrameEvent[] = [];
   visitEntries(frame, header, {
     ...IGNORED_ENTRIES,
-    turn: ({ messagePosition }, bytes, from, to) => {
+    turn: ({ messagePosition, revision }, bytes, from, to) => {
       for (let at = from; at < to; at += bytes.readUInt32LE(at)) {
         if (bytes[at + EFFECT_AT_KIND] !== EFFECT_EMIT) continue;
         const { key: topic, value } = keyedEffect(bytes, at);
         const isHere = sequenceOf(messagePosition) === header.frameNo;
         const address = isHere ? receiverAt(bytes, offsetOf(messagePosition)) : undefined;
         const isOldWork = bytes[at + EFFECT_AT_FLAGS] === EFFECT_OLD_EVENT;
-        events.push({ address, messagePosition, topic, content: Buffer.from(value), isOldWork });
+        const content = Buffer.from(value);
+        events.push({ address, messagePosition, revision, topic, content, isOldWork });
       }
     },
   });

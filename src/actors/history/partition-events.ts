@@ -15,6 +15,7 @@ import { readFrameHeader } from "../../storage/frame-codec.ts";
 import type { Log } from "../../storage/index.ts";
 import { eventsOf, type FrameEvent } from "./emitted-events.ts";
 import type { EventConsumer } from "../contract/events.ts";
+import { eventIdOf } from "./event-ids.ts";
 import { scanInTimeOrder } from "./log-scan.ts";
 import { offsetOf, sequenceOf } from "../partition/state/turn-index.ts";
 import { AT_RECEIVER_BYTES, ENVELOPE_HEADER_BYTES, envelopeParts } from "../message/envelope.ts";
@@ -192,9 +193,7 @@ export class PartitionEvents {
 
   private async deliverFrame({ frameNo, atMs, events }: FrameEvents): Promise<void> {
     const { incarnation, consumer, restoresAtS = [] } = this.ports;
-    // The old server has used the numbers of the frames after a restore too, for other events.
     const restoredAtS = restoresAtS.findLast((atS) => atS * 1000 <= atMs);
-    const suffix = restoredAtS === undefined ? "" : `-${restoredAtS}`;
     const isFromBefore = restoredAtS !== restoresAtS.at(-1);
     const addresses = await Promise.all(
       events.map(async (event) => event.address ?? this.emitterOf(event, frameNo)),
@@ -204,7 +203,11 @@ export class PartitionEvents {
     const delivered = events.map(async ({ topic, content, isOldWork }, n) => {
       const address = addresses[n];
       if (address === undefined) return;
-      const id = `event-${incarnation.toString(16)}-${this.partition}-${frameNo}-${n}${suffix}`;
+      const id = eventIdOf(
+        incarnation,
+        { partition: this.partition, frameNo, index: n },
+        restoredAtS,
+      );
       await consumer.deliver({
         id,
         address,

@@ -10,16 +10,21 @@ import { readCursors } from "./event-cursors.ts";
 const COPY_KEY: RecordKey = "backup/streams";
 const CHUNK_KEY: RecordKey = "backup/stream-chunk";
 
+/** A copy whose ranges are not known yet. Finding them can take seconds. */
+interface BegunCopy extends Omit<StreamsCopy, "ranges"> {
+  withRanges(hurry?: AbortSignal): Promise<StreamsCopy>;
+}
+
 export async function beginCopy(
   records: Storage["records"],
   waiting: WaitingMessages,
-  hurry?: AbortSignal,
-): Promise<StreamsCopy> {
+): Promise<BegunCopy> {
   // The cursors come first: an event that is published later may be missing from the ranges.
   const cursors = await readCursors(records);
   const begunMs = Math.floor(systemClock.wallMs());
-  const position = await waiting.position();
-  return { begunMs, position, cursors, ranges: await waiting.ranges(hurry) };
+  const end = await waiting.end();
+  const known = { begunMs, lastSequences: end.lastSequences, cursors };
+  return { ...known, withRanges: async (hurry) => ({ ...known, ranges: await end.ranges(hurry) }) };
 }
 
 /** Yields the entry of the copy, and then one for each chunk of the source. */
@@ -46,7 +51,7 @@ export async function* streamEntries(
   writer: BackupWriter,
 ): AsyncGenerator<Buffer, Cursors | undefined> {
   if (waiting === undefined) return undefined;
-  const copy = await beginCopy(records, waiting);
+  const copy = await (await beginCopy(records, waiting)).withRanges();
   for await (const { head, body } of copyEntries(copy, waiting)) yield writer.entry(head, body);
   return copy.cursors;
 }

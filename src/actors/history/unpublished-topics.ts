@@ -1,20 +1,32 @@
-/** Counts the topic messages that a server on JetStream would publish from its log. A server on the embedded storage never does. */
+/** Counts the topic messages that a server on JetStream would still deliver from its log. A server on the embedded storage never does. */
 import type { BackupEntry } from "../../base/backup-format.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { isSuperseded, readFrameHeader } from "../../storage/frame-codec.ts";
-import { partitionsOf, type Storage } from "../../storage/index.ts";
+import { IGNORED_ENTRIES, visitEntries } from "../../storage/frame-entries.ts";
+import { decodeJson, partitionsOf, type Storage } from "../../storage/index.ts";
+import type { AgentManifest } from "../agent/manifest.ts";
+import type { DeclaredNamespace } from "../agent/namespace.ts";
+import { mayUseTopic, type TopicUse } from "../agent/topic-access.ts";
 import { matchesTopic } from "../agent/topics.ts";
 import type { Cursors } from "../contract/events.ts";
-import { readRevision } from "../deploy/agent-records.ts";
-import { REVISION_PREFIX } from "../deploy/agent-registry.ts";
+import { fullName, readAgent, readRevision } from "../deploy/agent-records.ts";
+import { AGENT_PREFIX, REVISION_PREFIX } from "../deploy/agent-registry.ts";
+import { NAMESPACES_KEY, type StoredNamespaces } from "../deploy/namespace-registry.ts";
+import { envelopeParts } from "../message/envelope.ts";
 import { eventsOf } from "./emitted-events.ts";
 import { partitionOfCursor, readCursors } from "./event-cursors.ts";
+import { deliveryIn, deliveryOf, type EventPosition } from "./event-ids.ts";
 
 export class UnpublishedTopics {
   readonly #cursors: ReadonlyMap<number | undefined, number>;
-  /** Number of the events after the cursors, by their topic. */
-  readonly #events = new Map<string, number>();
-  readonly #patterns = new Set<string>();
+  /** The events after the cursors. */
+  readonly #events: (EventPosition & { readonly topic: string; readonly revision: number })[] = [];
+  /** The deliveries of these events that the log has. */
+  readonly #accepted = new Set<string>();
+  readonly #manifests = new Map<number, AgentManifest>();
+  /** The stable revision of each agent. Only its topics are in effect. */
+  readonly #stable: number[] = [];
+  #namespaces: readonly DeclaredNamespace[] = [];
 
   constructor(cursors: Cursors) {
     const all = Object.entries(cursors);
@@ -23,33 +35,63 @@ export class UnpublishedTopics {
 
   static async countIn(storage: Storage): Promise<number> {
     const topics = new UnpublishedTopics(await readCursors(storage.records));
-    for (const { key, value } of await storage.records.list(REVISION_PREFIX))
+    for (const { key, value } of await storage.records.list(""))
       topics.add({ head: { kind: "record", key }, body: value });
     for (const partition of Array(await partitionsOf(storage)).keys()) {
-      const from = (topics.#cursors.get(partition) ?? 0) + 1;
-      for await (const { sequence, frame } of storage.log.scan(partition, from))
+      for await (const { sequence, frame } of storage.log.scan(partition, 1))
         topics.add({ head: { kind: "frame", partition, sequence }, body: frame });
     }
     return topics.count;
   }
 
-  /** An upper bound: it has the events of all agents on each topic that some revision publishes to. */
+  /** Number of the events that their agent publishes, and that some subscriber has not accepted in the frames that were added. */
   get count(): number {
-    const patterns = [...this.#patterns];
-    return [...this.#events]
-      .filter(([topic]) => patterns.some((pattern) => matchesTopic(pattern, topic)))
-      .reduce((sum, [, count]) => sum + count, 0);
+    const agents = this.#stable.flatMap((revision) => this.#manifests.get(revision) ?? []);
+    const namespaces = {
+      find: (name: string) => this.#namespaces.find((each) => each.name === name),
+    };
+    return this.#events.filter((event) => {
+      const uses = (agent: AgentManifest, use: TopicUse): boolean =>
+        agent[use]?.some((pattern) => matchesTopic(pattern, event.topic)) === true &&
+        mayUseTopic(namespaces, agent.namespace, use, event.topic);
+      // If the revision was deleted, any agent may have emitted the event.
+      const emitter = this.#manifests.get(event.revision);
+      const publishes = (agent: AgentManifest): boolean =>
+        uses(agent, "publish") && fullName(agent) === fullName(emitter ?? agent);
+      const lacks = (agent: AgentManifest): boolean =>
+        uses(agent, "subscribe") && !this.#accepted.has(deliveryOf(event, fullName(agent)));
+      return agents.some(publishes) && agents.some(lacks);
+    }).length;
   }
 
   add({ head, body }: BackupEntry): void {
-    if (head.kind === "record" && head.key.startsWith(REVISION_PREFIX)) {
-      for (const pattern of readRevision(body).manifest.publish ?? []) this.#patterns.add(pattern);
-    }
-    if (head.kind !== "frame" || head.sequence <= (this.#cursors.get(head.partition) ?? 0)) return;
-    const frame = asBuffer(body);
+    if (head.kind === "frame") this.#addFrame(head.partition, head.sequence, asBuffer(body));
+    if (head.kind !== "record") return;
+    if (head.key.startsWith(AGENT_PREFIX)) this.#stable.push(readAgent(body).revision);
+    if (head.key === NAMESPACES_KEY)
+      this.#namespaces = decodeJson<StoredNamespaces>(body).namespaces;
+    if (!head.key.startsWith(REVISION_PREFIX)) return;
+    const { id, manifest } = readRevision(body);
+    this.#manifests.set(id, manifest);
+  }
+
+  #addFrame(partition: number, frameNo: number, frame: Buffer): void {
     const header = readFrameHeader(frame);
-    if (isSuperseded(header, head.sequence)) return;
-    for (const { topic } of eventsOf(frame, header))
-      this.#events.set(topic, (this.#events.get(topic) ?? 0) + 1);
+    if (isSuperseded(header, frameNo)) return;
+    visitEntries(frame, header, {
+      ...IGNORED_ENTRIES,
+      accepted: (_flags, _source, _incarnation, _n, bytes, offset) => {
+        const { id, sender } = envelopeParts(bytes, offset);
+        const delivery = deliveryIn(bytes.toString("latin1", id, sender));
+        if (delivery && this.#isAfterCursor(delivery)) this.#accepted.add(delivery.name);
+      },
+    });
+    if (!this.#isAfterCursor({ partition, frameNo })) return;
+    for (const [index, { topic, revision }] of eventsOf(frame, header).entries())
+      this.#events.push({ partition, frameNo, index, atMs: header.timeMs, topic, revision });
+  }
+
+  #isAfterCursor({ partition, frameNo }: Pick<EventPosition, "partition" | "frameNo">): boolean {
+    return frameNo > (this.#cursors.get(partition) ?? 0);
   }
 }

@@ -1,7 +1,7 @@
 /** Reads one moment of an archive as the entries of a backup. Writes nothing to the archive. */
 import type { BackupEntry } from "../../base/backup-format.ts";
 import { maxOf } from "../../base/collections/long-lists.ts";
-import { CaxtonError, hasCode } from "../../base/errors.ts";
+import { CaxtonError } from "../../base/errors.ts";
 import { encodeJson } from "../../storage/index.ts";
 import type { Archive } from "../archive/archive.ts";
 import { ArchiveReader } from "../archive/archive-reader.ts";
@@ -10,7 +10,7 @@ import { type ArchiveSpan, TimelineIndex } from "../archive/timeline-index.ts";
 import { TIMELINE_PARENT_KEY } from "../archive/timeline-records.ts";
 import { copyEntries } from "../history/streams-copy.ts";
 import { PastCode } from "../past/past-code.ts";
-import { findStreams } from "./archived-streams.ts";
+import { findStreams, type StreamsWish } from "./archived-streams.ts";
 import { chooseTimeline, isoTime, type SpannedTimeline } from "./choose-timeline.ts";
 import { cutEntries } from "./cut-entries.ts";
 import { type Cut, type CutRequest, findCut } from "./find-cut.ts";
@@ -28,12 +28,8 @@ const EARLIER_LISTINGS_MS = [1000, 10_000];
 /** Number of earlier times that are tried to name one that works. */
 const SUGGESTIONS_MAX = 3;
 
-export interface RestoreWish {
+export interface RestoreWish extends StreamsWish {
   readonly timeline: string | undefined;
-  /** Undefined for the end of the timeline. */
-  readonly toMs: number | undefined;
-  /** Leaves out the messages that waited in the streams of NATS. */
-  readonly dropsWaiting?: boolean;
   /** Called with the number of partitions that were read to find the cut, and the number of all. */
   readonly progress: (done: number, of: number) => void;
 }
@@ -51,6 +47,7 @@ export class ArchiveRestore {
   readonly #archive: Archive;
   readonly #timelines: readonly SpannedTimeline[];
   #cut: Cut;
+  #streamsUntilMs: number | undefined;
 
   private constructor(archive: Archive, timelines: readonly SpannedTimeline[], wish: RestoreWish) {
     const { timeline, span, toMs, endDamage } = chooseTimeline(timelines, wish);
@@ -87,11 +84,16 @@ export class ArchiveRestore {
     return this.#cut;
   }
 
+  /** The `currentUntilMs` of the copy of the NATS streams. Undefined if the server made no copies. Known after the first entry. */
+  get streamsUntilMs(): number | undefined {
+    return this.#streamsUntilMs;
+  }
+
   /** Rejects with ARCHIVE_DAMAGED, and the latest time that still works, if an object is missing or damaged. */
   async *entries(): AsyncGenerator<BackupEntry> {
     try {
       if (this.#endDamage !== undefined) throw this.#endDamage;
-      yield* this.#entriesAt(this.#toMs, (cut) => (this.#cut = cut));
+      yield* this.#entriesAt(this.#toMs, false);
     } catch (error) {
       if (!isDamage(error)) throw error;
       const workingMs = await this.#latestWorkingMs();
@@ -130,17 +132,20 @@ export class ArchiveRestore {
   }
 
   /** The copy of the streams comes first, as in a file. If a start is damaged, an older one leads to the same cut. */
-  async *#entriesAt(toMs: number, chosen: (cut: Cut) => void): AsyncGenerator<BackupEntry> {
+  async *#entriesAt(toMs: number, isTrial: boolean): AsyncGenerator<BackupEntry> {
     const find = async (unusable?: ReadonlyMap<string, CaxtonError>): Promise<Cut> => {
       const cut = await findCut(this.#request(toMs), unusable);
       if (cut.damage !== undefined) throw cut.damage;
-      chosen(cut);
+      if (!isTrial) this.#cut = cut;
       return cut;
     };
     const first = await find();
-    const { dropsWaiting = false } = this.#wish;
-    const streams = await findStreams(this.#reader, first, dropsWaiting);
-    if (streams !== undefined) yield* copyEntries(streams.copy, dropsWaiting ? undefined : streams);
+    // An old copy must not hide the latest time that the damage has left.
+    const wish = isTrial ? { ...this.#wish, acceptsOldCopy: true } : this.#wish;
+    const { found: streams, currentUntilMs } = (await findStreams(this.#reader, first, wish)) ?? {};
+    if (!isTrial) this.#streamsUntilMs = currentUntilMs;
+    if (streams !== undefined)
+      yield* copyEntries(streams.copy, wish.dropsWaiting === true ? undefined : streams);
     yield* cutEntries({
       source: this.#reader,
       find: (unusable) => (unusable.size === 0 ? Promise.resolve(first) : find(unusable)),
@@ -175,10 +180,10 @@ export class ArchiveRestore {
 
   async #works(toMs: number): Promise<boolean> {
     try {
-      for await (const _ of this.#entriesAt(toMs, () => undefined));
+      for await (const _ of this.#entriesAt(toMs, true));
       return true;
     } catch (error) {
-      if (!isDamage(error) && !hasCode(error, "RESTORE_TIME_UNAVAILABLE")) throw error;
+      if (!isDamage(error)) throw error;
       return false;
     }
   }

@@ -5,7 +5,7 @@ import {
   type ArchivedCopy,
   type ListedBase,
   RECORDS_TRACK,
-  type StreamsCheck,
+  type StreamsObservation,
 } from "../archive/layout.ts";
 import type { WaitingChunk, WaitingMessages, WaitingRange } from "../contract/waiting-messages.ts";
 import { partitionOfCursor } from "../history/event-cursors.ts";
@@ -13,13 +13,29 @@ import { isoTime, refusalOf } from "./choose-timeline.ts";
 import type { Cut } from "./find-cut.ts";
 import { isDamage, missing, undefinedIfDamaged } from "./partition-ends.ts";
 
-/** Time that copying may take. With `backup.intervalMs`, it makes the usual delay of a copy. */
+/** Time that copying may take. With `backup.intervalMs`, it makes the maximum age of a copy. */
 const COPYING_MS_MAX = 10_000;
 
 type Reader = Pick<ArchiveReader, "recordBases" | "recordChanges" | "end" | "span">;
 
-export interface ArchivedStreams extends Pick<WaitingMessages, "read"> {
+interface ArchivedStreams extends Pick<WaitingMessages, "read"> {
   readonly copy: ArchivedCopy;
+}
+
+export interface StreamsAtCut {
+  /** Undefined if the archive lacks a copy. */
+  readonly found: ArchivedStreams | undefined;
+  /** The copy lacks no message that was stored before this time. 0 without a copy. */
+  readonly currentUntilMs: number;
+}
+
+export interface StreamsWish {
+  /** Undefined for the end of the timeline. */
+  readonly toMs: number | undefined;
+  /** Leaves out the messages that waited in the streams of NATS. */
+  readonly dropsWaiting?: boolean;
+  /** Consents to a copy of the streams that is beyond the maximum age, or missing. */
+  readonly acceptsOldCopy?: boolean;
 }
 
 /** The copies that follow one base. */
@@ -29,93 +45,97 @@ interface Copies {
   /** The newest copy that fits the cut. */
   found?: ArchivedStreams | undefined;
   /** The first copy after the cut, if the streams had never had a message until then. */
-  unused?: ArchivedStreams;
+  emptyCopy?: ArchivedStreams;
 }
 
 /**
- * Returns undefined if the archive has no copy for the cut. The copy's `begunMs` is the time until which it is known to be current.
- * Rejects with RESTORE_TIME_UNAVAILABLE if messages from before the usual delay may be missing, unless `mayLack`.
+ * Returns undefined if the writer at the cut made no copies. Rejects with RESTORE_TIME_UNAVAILABLE if the operator has chosen a
+ * time whose copy is beyond the maximum age. The end of the timeline is never refused, because no better copy exists.
  */
 export async function findStreams(
   reader: Reader,
   cut: Cut,
-  mayLack: boolean,
-): Promise<ArchivedStreams | undefined> {
+  { toMs, dropsWaiting = false, acceptsOldCopy = false }: StreamsWish,
+): Promise<StreamsAtCut | undefined> {
   const { reachedMs } = cut;
   const bases = await reader.recordBases();
   const count = bases.findLastIndex(({ timeMs }) => timeMs <= reachedMs) + 1 || 1;
   let first = count - 1;
   let copies: Copies | undefined = await copiesAfter(reader, bases.slice(0, count), cut);
   if (!copies.isCopying) return undefined;
-  let { unused } = copies;
+  let { emptyCopy } = copies;
   while (copies?.isCopying === true && copies.found === undefined && first > 0) {
     copies = await copiesAfter(reader, bases.slice(0, first--), cut).catch(undefinedIfDamaged);
-    unused = copies?.unused ?? unused;
+    emptyCopy = copies?.emptyCopy ?? emptyCopy;
   }
-  const found = copies?.found ?? unused;
-  const { currentMs, later } = await laterChecks(
+  const found = copies?.found ?? emptyCopy;
+  const { currentUntilMs, later } = await laterObservations(
     reader,
     bases.slice(first),
     found?.copy,
     reachedMs,
   );
-  if (found !== undefined && (mayLack || isRecent(found.copy, reachedMs - currentMs)))
-    return { ...found, copy: { ...found.copy, begunMs: currentMs } };
-  if (mayLack) return undefined;
+  const isRecent = found !== undefined && reachedMs - currentUntilMs <= ageMsMax(found.copy);
+  if (isRecent || toMs === undefined || acceptsOldCopy || dropsWaiting)
+    return { found, currentUntilMs };
   const span = (await reader.span())!;
-  const option = (words: string, copy: ArchivedCopy | undefined, knownMs: number): string[] => {
-    const ms = Math.ceil(Math.max(copy?.atMs ?? 0, knownMs));
-    const works = copy !== undefined && isRecent(copy, ms - knownMs) && !refusalOf(span, ms);
-    return works ? [`${words} ${isoTime(ms)}`] : [];
+  const option = (words: string, copy: ArchivedCopy, ms: number): string[] =>
+    ms >= copy.atMs && !refusalOf(span, ms) ? [`${words} ${isoTime(ms)}`] : [];
+  const latestMs = (copy: ArchivedCopy): number => {
+    const ms = Math.min(currentUntilMs + ageMsMax(copy), span.toMs);
+    return Math.floor(span.gaps.find((gap) => gap.fromMs < ms && ms < gap.toMs)?.fromMs ?? ms);
   };
   const times = [
-    ...option("the earlier time", found?.copy, currentMs),
-    ...option("the later time", later, later?.begunMs ?? 0),
+    ...(found ? option("the earlier time", found.copy, latestMs(found.copy)) : []),
+    ...(later ? option("the later time", later, Math.ceil(later.atMs)) : []),
   ];
   const lack =
     found === undefined
       ? "has no copy of the messages that waited in the streams of NATS at this time"
-      : `may lack messages that the streams of NATS got from ${isoTime(currentMs)} to ${isoTime(reachedMs)}`;
-  const text = `The archive ${lack}. Choose ${times.join(" or ") || "another time"}, or add --drop-waiting.`;
-  throw new CaxtonError("RESTORE_TIME_UNAVAILABLE", text);
+      : `may lack messages that the streams of NATS got from ${isoTime(currentUntilMs)} to ${isoTime(reachedMs)}`;
+  throw new CaxtonError("RESTORE_TIME_UNAVAILABLE", `The archive ${lack}.`, {
+    hint: `Add --accept-old-copy to restore all that it has, or choose ${times.join(" or ") || "another time"}.`,
+  });
 }
 
-function isRecent({ intervalMs }: ArchivedCopy, ageMs: number): boolean {
-  return ageMs <= intervalMs + COPYING_MS_MAX;
+function ageMsMax({ intervalMs }: ArchivedCopy): number {
+  return intervalMs + COPYING_MS_MAX;
 }
 
 /**
  * Returns the time until which the streams are known to have got no message that `copy` lacks.
  * If that is before `reachedMs`, also returns the first copy after it that was recent when it was complete.
  */
-async function laterChecks(
+async function laterObservations(
   reader: Reader,
   bases: readonly ListedBase[],
   copy: ArchivedCopy | undefined,
   reachedMs: number,
-): Promise<{ readonly currentMs: number; readonly later?: ArchivedCopy }> {
-  const position = copy?.position;
-  let currentMs = copy?.begunMs ?? 0;
-  const note = (check: StreamsCheck | undefined): void => {
-    if (check !== undefined && check.position === position)
-      currentMs = Math.max(currentMs, check.begunMs);
+): Promise<{ readonly currentUntilMs: number; readonly later?: ArchivedCopy }> {
+  const lastSequences = copy?.lastSequences;
+  let currentUntilMs = copy?.begunMs ?? 0;
+  const note = (observation: StreamsObservation | undefined): void => {
+    if (observation !== undefined && observation.lastSequences === lastSequences)
+      currentUntilMs = Math.max(currentUntilMs, observation.begunMs);
   };
-  note((await reader.end(RECORDS_TRACK))?.check);
+  note((await reader.end(RECORDS_TRACK))?.observation);
   for (const base of bases) {
     try {
-      for await (const { check, copy: later } of reader.recordChanges(base, reachedMs)) {
-        note(check);
+      for await (const { observation, copy: later } of reader.recordChanges(base, reachedMs)) {
+        note(observation);
         note(later);
-        if (currentMs >= reachedMs) return { currentMs: reachedMs };
-        if (later === undefined || later.position === position || later.atMs <= reachedMs) continue;
-        if (isRecent(later, later.atMs - later.begunMs)) return { currentMs, later };
+        if (currentUntilMs >= reachedMs) return { currentUntilMs: reachedMs };
+        if (later === undefined || later.lastSequences === lastSequences || later.atMs <= reachedMs)
+          continue;
+        if (Math.ceil(later.atMs) - later.begunMs <= ageMsMax(later))
+          return { currentUntilMs, later };
       }
     } catch (error) {
-      // Without these checks, the copy only counts as older.
+      // Without these observations, the copy only counts as older.
       if (!isDamage(error)) throw error;
     }
   }
-  return { currentMs: Math.min(currentMs, reachedMs) };
+  return { currentUntilMs: Math.min(currentUntilMs, reachedMs) };
 }
 
 /** Reads the frames of the last of `bases`. */
@@ -136,7 +156,7 @@ async function copiesAfter(
     // The cut must have all that was accepted before the copy. Clocks can't tell that, because those of the nodes differ.
     const isInCut = copy.ends.every((end, each) => end <= partitions[each]!.end.frameNo);
     if (copy.atMs > reachedMs || !isInCut) {
-      if (copy.position === "") copies.unused = emptyCopy(copy, partitions);
+      if (copy.lastSequences === "") copies.emptyCopy = fittedToCut(copy, partitions);
       break;
     }
     fitting = copy;
@@ -151,7 +171,7 @@ async function copiesAfter(
 }
 
 /** Fits a later copy of streams without messages to the cut. A cursor beyond the log's end would skip new events. */
-function emptyCopy(copy: ArchivedCopy, partitions: Cut["partitions"]): ArchivedStreams {
+function fittedToCut(copy: ArchivedCopy, partitions: Cut["partitions"]): ArchivedStreams {
   const cursors = Object.entries(copy.cursors).map(
     ([key, frame]) =>
       [key, Math.min(frame, partitions[partitionOfCursor(key)!]!.end.frameNo)] as const,

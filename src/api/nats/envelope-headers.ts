@@ -1,5 +1,5 @@
 /** Converts between headers of NATS messages and fields of Caxton messages. docs/nats.md has the table. */
-import type { JsMsg } from "@nats-io/jetstream";
+import type { JsMsg, StoredMsg } from "@nats-io/jetstream";
 import { headers as newHeaders, type Msg, type MsgHdrs } from "@nats-io/transport-node";
 import { TEXT_FIELDS } from "../../actors/index.ts";
 import { type CaxtonError, ensureError, ERRORS, shorten, retryFactsOf } from "../../base/errors.ts";
@@ -81,10 +81,10 @@ export function headersIn(message: Msg | JsMsg): MsgHdrs | undefined {
   }
 }
 
-/** Returns the headers of a message. Undefined if `headersIn` refuses them. */
-export function headersIfValid(message: Msg | JsMsg): MsgHdrs | undefined {
+/** Returns the headers of a message. Undefined if `headersIn` refuses them, or if those of a stored message are malformed. */
+export function headersIfValid(message: Msg | JsMsg | StoredMsg): MsgHdrs | undefined {
   try {
-    return headersIn(message);
+    return "header" in message ? message.header : headersIn(message);
   } catch {
     return undefined;
   }

@@ -46,6 +46,7 @@ async function erase(
 ): Promise<void> {
   const { state } = await jsm.streams.info(stream);
   if (state.messages === 0) return;
+  // Only the headers are needed. A consumer can leave out the contents, and `storedMessages` would fetch them all.
   const consumer = await jetstream.consumers.get(stream, { headers_only: true });
   const found: number[] = [];
   let read = 0;

@@ -4,7 +4,7 @@
  */
 import type { JetStreamClient } from "@nats-io/jetstream";
 import { headers as newHeaders, type NatsConnection } from "@nats-io/transport-node";
-import { type EmittedEvent, topicOwnerOf } from "../../actors/index.ts";
+import { type EmittedEvent, keyOfEvent, topicOwnerOf } from "../../actors/index.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { eventSubjectOf, topicSubjectOf } from "../../base/nats/subjects.ts";
 import {
@@ -59,8 +59,7 @@ export async function publishEvent(
   // A client of another topic could guess the id and use it first. The stream would then drop this message.
   if (ports.isClosed(topicOwnerOf(topic)))
     headers.set(MESSAGE_ID_HEADER, proofs.streamIdOf(address, id));
-  // A log that has lost its end gives the same ids to other events, but not the same times.
-  const key = `${id}-${atMs.toString(16)}`;
+  const key = keyOfEvent(id, atMs);
   // A restored cluster begins with the first cluster version, while its subscribers know the old events by their keys.
   if (isOldWork || ports.hasKeys()) headers.set(EVENT_KEY_HEADER, key);
   proofs.sign(topicSubjectOf(topic), headers, body);

@@ -3,12 +3,12 @@
  * message is read again, and must not be accepted although the reason for its refusal may be gone.
  */
 import type { JetStreamManager, StoredMsg } from "@nats-io/jetstream";
-import type { MsgHdrs } from "@nats-io/transport-node";
 import { CaxtonError, type ErrorCode, ERRORS } from "../../base/errors.ts";
 import {
   ERROR_CODE_HEADER,
   ERROR_TEXT_HEADER,
   headerOf,
+  headersIfValid,
   MESSAGE_ID_HEADER,
 } from "./envelope-headers.ts";
 import { storedMessages } from "./stored-messages.ts";
@@ -66,7 +66,7 @@ export class KnownLetters {
     const range = { first: Math.max(this.#readUpTo, last - LETTERS_MAX) + 1, last };
     const find = (seq: number): Promise<StoredMsg | null> => firstFrom(jsm, this.#stream, seq);
     for await (const letter of storedMessages(find, range, payloadBytesMax)) {
-      const headers = validHeadersOf(letter);
+      const headers = headersIfValid(letter);
       const header = (name: string): string => headerOf(headers, name) ?? "";
       const code = header(ERROR_CODE_HEADER);
       // A newer release may have stored an unknown code.
@@ -74,13 +74,5 @@ export class KnownLetters {
       this.add(header(MESSAGE_ID_HEADER), known, header(ERROR_TEXT_HEADER));
       this.#readUpTo = letter.seq;
     }
-  }
-}
-
-function validHeadersOf(letter: StoredMsg): MsgHdrs | undefined {
-  try {
-    return letter.header;
-  } catch {
-    return undefined;
   }
 }

@@ -5,7 +5,6 @@
  * `deliver` never throws. It resolves with "settled" when, for each of these agents, the message is durably accepted or
  * durably stored as a dead letter.
  */
-import { createHash } from "node:crypto";
 import type { JsMsg } from "@nats-io/jetstream";
 import {
   agentOf,
@@ -15,6 +14,8 @@ import {
   namespaceOf,
   OLD_WORK_HEADER,
   plainAddress,
+  shortHash,
+  topicMessageIdOf,
   topicOwnerOf,
   type TopicUse,
 } from "../../actors/index.ts";
@@ -259,9 +260,9 @@ export class Topics {
   private idOf(published: TopicMessage, agent: string): string {
     const { sent } = published;
     const key = eventKeyOf(published);
-    if (key !== undefined) return `topic-${key}-${shortHash(agent)}`;
+    if (key !== undefined) return topicMessageIdOf(key, agent);
     const { incarnation } = this.streams.find(({ upTo }) => sent.seq <= upTo)!;
-    return `topic-${incarnation}-${sent.seq}-${shortHash(agent)}`;
+    return topicMessageIdOf(`${incarnation}-${sent.seq}`, agent);
   }
 
   private retry({ code, message: reason, cause }: CaxtonError): DeliveryOutcome {
@@ -294,9 +295,4 @@ function letterIdOf(id: string, published: TopicMessage): string {
 /** Only an address has slashes. */
 function userOf({ publisher }: TopicMessage): string | undefined {
   return publisher?.includes("/") === false ? publisher : undefined;
-}
-
-/** Returns a hash of fixed length, because message ids have a maximum length and the name of an agent may be longer. */
-function shortHash(text: string): string {
-  return createHash("sha256").update(text).digest("hex").slice(0, 16);
 }

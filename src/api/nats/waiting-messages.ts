@@ -1,9 +1,15 @@
 /** Reads the messages that wait in the send stream and the topic stream, for backups. Needs no running gateway. */
 import { setTimeout as delay } from "node:timers/promises";
-import { type JetStreamManager, jetstreamManager, type StoredMsg } from "@nats-io/jetstream";
+import {
+  type JetStreamManager,
+  jetstreamManager,
+  type StoredMsg,
+  type StreamInfo,
+} from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
 import type {
   CopiedMessage,
+  StreamsEnd,
   WaitingChunk,
   WaitingMessages,
   WaitingRange,
@@ -42,20 +48,24 @@ export class WaitingInStreams implements WaitingMessages {
     this.#subjects = gatewaySubjectsOf(nats.cluster);
   }
 
-  async position(): Promise<string> {
+  async end(): Promise<StreamsEnd> {
     const jsm = await this.#manager();
-    const ends = STREAMS.map(async (stream) => {
+    const infos = STREAMS.map(async (stream) => {
       const info = await untilAnswered(() => infoOf(jsm, streamNameOf(this.#subjects, stream)));
-      if (info === undefined || info.state.last_seq === 0) return [];
-      return [`${stream} ${originOf(info).created} ${info.state.last_seq}`];
+      return info === undefined || info.state.last_seq === 0 ? [] : [{ stream, info }];
     });
-    return (await Promise.all(ends)).flat().join();
-  }
-
-  async ranges(hurry?: AbortSignal): Promise<WaitingRange[]> {
-    const jsm = await this.#manager();
-    const found = STREAMS.map((stream) => untilAnswered(() => this.#rangeOf(jsm, stream, hurry)));
-    return (await Promise.all(found)).filter((range) => range !== undefined);
+    const used = (await Promise.all(infos)).flat();
+    return {
+      lastSequences: used
+        .map(({ stream, info }) => `${stream} ${originOf(info).created} ${info.state.last_seq}`)
+        .join(),
+      ranges: async (hurry) => {
+        const found = used.map(({ stream, info }) =>
+          untilAnswered(() => this.#rangeOf(jsm, stream, info, hurry)),
+        );
+        return (await Promise.all(found)).filter((range) => range !== undefined);
+      },
+    };
   }
 
   async *read(
@@ -89,10 +99,10 @@ export class WaitingInStreams implements WaitingMessages {
   async #rangeOf(
     jsm: JetStreamManager,
     stream: WaitingStream,
+    info: StreamInfo,
     hurry: AbortSignal | undefined,
   ): Promise<WaitingRange | undefined> {
-    const info = await infoOf(jsm, streamNameOf(this.#subjects, stream));
-    if (info === undefined || info.state.messages === 0) return undefined;
+    if (info.state.messages === 0) return undefined;
     const last = info.state.last_seq;
     // The server leaves out the field if it is 0.
     const deleted = (info.state.num_deleted as number | undefined) ?? 0;

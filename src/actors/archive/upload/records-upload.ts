@@ -25,7 +25,7 @@ const BASE_FRAME_BYTES = 1024 * 1024;
 export class RecordsUpload {
   readonly #watch: RecordWatch;
   readonly #writer: TimelineWriter;
-  /** The frame with the last check of the writer before, which only the head of a batch may have. */
+  /** A frame for each base, with the previous writer's last observation. It would otherwise be lost with the mark that has it. */
   readonly #inherited: readonly Buffer[];
   #lastFrameNo: number;
   #base: NewestBase | undefined;
@@ -39,8 +39,9 @@ export class RecordsUpload {
   ) {
     [this.#watch, this.#writer] = [watch, writer];
     [this.#lastFrameNo, this.#base] = [archived?.end.frameNo ?? 0, archived?.base];
-    const check = archived?.end.check;
-    this.#inherited = check === undefined ? [] : [frameOf({ check })];
+    const observation = archived?.end.observation;
+    this.#inherited = observation === undefined ? [] : [frameOf({ observation })];
+    watch.streams?.inherit(observation);
   }
 
   /** `dueMs` is the time before which the newest base is too old. */
@@ -81,7 +82,7 @@ export class RecordsUpload {
       watch.stored(pending);
       watch.streams?.stored(ofStreams);
     };
-    const end = { frameNo, crc: 0, untilMs, check: watch.streams?.check };
+    const end = { frameNo, crc: 0, untilMs, observation: watch.streams?.observation };
     return { blocks: blocks.take(), end, stored };
   }
 

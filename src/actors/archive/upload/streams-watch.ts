@@ -4,7 +4,8 @@
  * 1. The chunks of an **edition** have each message once. Each base of the records begins a new edition, so that earlier
  *    chunks can expire.
  * 2. The frame of a copy follows all its chunks. A copy that equals the one before gets no frame.
- * 3. Each complete copy counts as a **check**. The last check with its position tells a restore until when a copy was current.
+ * 3. Each poll begins with an **observation** of the streams' last sequences. The newest one that equals those of a copy tells a
+ *    restore until when that copy was current.
  */
 import { isDeepStrictEqual } from "node:util";
 import { encodeJson, type Storage } from "../../../storage/index.ts";
@@ -15,7 +16,7 @@ import type {
   WaitingStream,
 } from "../../contract/waiting-messages.ts";
 import { beginCopy } from "../../history/streams-copy.ts";
-import type { RecordChanges, StreamsCheck } from "../layout.ts";
+import type { RecordChanges, StreamsObservation } from "../layout.ts";
 
 /** Size of the pending frames at which reading pauses until a batch has taken them. */
 const PENDING_BYTES_MAX = 16 * 1024 * 1024;
@@ -33,7 +34,7 @@ export interface StreamsFrame {
   readonly isCopy: boolean;
 }
 
-type StreamsPart = Pick<RecordChanges, "edition" | "chunk" | "copy" | "check">;
+type StreamsPart = Pick<RecordChanges, "edition" | "chunk" | "copy" | "observation">;
 
 interface Edition {
   /** See `RecordChanges.edition`. */
@@ -48,7 +49,9 @@ export class StreamsWatch {
   archived = frameOf({ edition: 0 });
   /** Whether the last `poll` has begun and completed a copy. */
   isCurrent = false;
-  check: StreamsCheck | undefined;
+  /** The newest observation that matches the last complete copy, which may be that of the previous writer. */
+  observation: StreamsObservation | undefined;
+  #lastObserved: StreamsObservation | undefined;
   readonly #ports: StreamsWatchPorts;
   readonly #hurry = new AbortController();
   #isClosed = false;
@@ -73,15 +76,23 @@ export class StreamsWatch {
     const { storage, waiting } = this.#ports;
     const { signal } = this.#hurry;
     this.isCurrent = false;
-    if (this.#pendingBytes >= PENDING_BYTES_MAX) return;
-    const begun = this.#begun;
-    this.#begun = undefined;
     try {
-      await this.#copy(begun ?? (await beginCopy(storage.records, waiting, signal)));
+      const next = await beginCopy(storage.records, waiting);
+      this.#lastObserved = { begunMs: next.begunMs, lastSequences: next.lastSequences };
+      this.#advance(this.observation);
+      if (this.#pendingBytes >= PENDING_BYTES_MAX) return;
+      const begun = this.#begun;
+      this.#begun = undefined;
+      await this.#copy(begun ?? (await next.withRanges(signal)));
       this.isCurrent = begun === undefined && !this.isBehind;
     } catch (error) {
       if (!this.#isClosed) throw error;
     }
+  }
+
+  /** Called with the previous writer's last observation, when the archive has been read. */
+  inherit(observation: StreamsObservation | undefined): void {
+    this.#advance(this.observation ?? observation);
   }
 
   /** Called when the archive has these frames, which are the first of `pending`. */
@@ -123,14 +134,23 @@ export class StreamsWatch {
       }
     }
     const edition = copy.ranges.length > 0 ? id : 0;
-    const content = [edition, copy.position, copy.cursors, copy.ranges];
+    const content = [edition, copy.lastSequences, copy.cursors, copy.ranges];
     if (!isDeepStrictEqual(this.#newest, content)) {
       const all = Array.from({ length: partitions }, (_, each) => storage.log.lastSequence(each));
       const ends = await Promise.all(all);
-      this.#add({ edition, copy: { ...copy, ends, intervalMs, atMs: nowMs() }, check: this.check });
+      this.#add({
+        edition,
+        copy: { ...copy, ends, intervalMs, atMs: nowMs() },
+        observation: this.observation,
+      });
       this.#newest = content;
     }
-    this.check = { begunMs: copy.begunMs, position: copy.position };
+    this.#advance({ begunMs: copy.begunMs, lastSequences: copy.lastSequences });
+  }
+
+  #advance(ofCopy: StreamsObservation | undefined): void {
+    const isUnchanged = this.#lastObserved?.lastSequences === ofCopy?.lastSequences;
+    this.observation = isUnchanged ? this.#lastObserved : ofCopy;
   }
 
   /** Returns false if the stream was replaced, or if messages were lost or erased. */
