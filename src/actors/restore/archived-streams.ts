@@ -93,9 +93,8 @@ export async function findStreams(
     found === undefined
       ? "has no copy of the messages that waited in the streams of NATS at this time"
       : `may lack messages that the streams of NATS got from ${isoTime(currentUntilMs)} to ${isoTime(reachedMs)}`;
-  throw new CaxtonError("RESTORE_TIME_UNAVAILABLE", `The archive ${lack}.`, {
-    hint: `Add --accept-old-copy to restore all that it has, or choose ${times.join(" or ") || "another time"}.`,
-  });
+  const advice = `Add --accept-old-copy to restore all that it has, or choose ${times.join(" or ") || "another time"}.`;
+  throw new CaxtonError("RESTORE_TIME_UNAVAILABLE", `The archive ${lack}. ${advice}`);
 }
 
 function ageMsMax({ intervalMs }: ArchivedCopy): number {

@@ -81,7 +81,7 @@ export const STORAGE_ERRORS = define({
     http: 409,
     retryable: false,
     text: "The archive does not have this time.",
-    hint: "Choose a time in the span that the message names. Without --to-time, the end of the span is restored. For an old copy of the NATS streams, add --accept-old-copy.",
+    hint: "Add the option that the message names, if any, or choose another time in the span. Without --to-time, the end of the span is restored.",
   },
   RESTORE_TIMELINE_NEEDED: {
     grpc: "FAILED_PRECONDITION",

@@ -54,8 +54,8 @@ function find(
   });
 }
 
-const hintOf = (...args: Parameters<typeof find>) =>
-  find(...args).catch((error: unknown) => (error as CaxtonError).hint);
+const refusalOf = (...args: Parameters<typeof find>) =>
+  find(...args).catch((error: unknown) => (error as CaxtonError).message);
 
 test("takes the newest copy whose accepted messages the cut has, whatever the clocks say", async () => {
   const bases = { 100: [copy(110, 5), copy(120, 9), copy(130, 12)] };
@@ -94,7 +94,7 @@ test("ignores damage before the newest base, unless it may hide waiting messages
 
 test("refuses a time before the first whole copy", async () => {
   // The messages may have been accepted before this empty copy.
-  expect(await hintOf({ 100: [copy(120, 1)] }, 110)).toContain(
+  expect(await refusalOf({ 100: [copy(120, 1)] }, 110)).toContain(
     "later time 1970-01-01T00:00:00.120Z",
   );
   expect((await find({ 100: [chunk(90, 2, 3), copy(95, 1, 90, 3)] }, 110))?.found?.copy.atMs).toBe(
@@ -114,14 +114,16 @@ test("refuses a copy that is beyond the maximum age, and names times that work",
   for (const atMs of [34_001, 70_000]) {
     await expect(find(bases, atMs)).rejects.toMatchObject({
       code: "RESTORE_TIME_UNAVAILABLE",
-      hint: expect.stringMatching(
-        /^Add --accept-old-copy.*earlier time \S+00:34.000Z or the later time \S+01:25.000Z/,
+      message: expect.stringMatching(
+        /\. Add --accept-old-copy.*earlier time \S+00:34.000Z or the later time \S+01:25.000Z/,
       ),
     });
   }
-  expect(await hintOf(bases, 70_000, { span: { fromMs: 35_000 } })).toContain("choose the later");
+  expect(await refusalOf(bases, 70_000, { span: { fromMs: 35_000 } })).toContain(
+    "choose the later",
+  );
   const gaps = [{ fromMs: 30_000, toMs: 40_000 }];
-  expect(await hintOf(bases, 70_000, { span: { gaps } })).toContain("00:30.000Z or");
+  expect(await refusalOf(bases, 70_000, { span: { gaps } })).toContain("00:30.000Z or");
   expect((await find(bases, 85_000))?.found?.copy.lastSequences).toBe("c");
   for (const atMs of [20_000, 34_000])
     expect((await find(bases, atMs))?.currentUntilMs).toBe(20_000);
