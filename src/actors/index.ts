@@ -108,7 +108,6 @@ export type { EmittedEvent } from "./contract/events.ts";
 export type {
   CopiedMessage,
   EarlierStream,
-  StreamsCopy,
   StreamsEnd,
   WaitingChunk,
   WaitingMessages,
