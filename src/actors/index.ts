@@ -116,7 +116,7 @@ export type {
 } from "./contract/waiting-messages.ts";
 export { keyOfEvent, shortHash, topicMessageIdOf } from "./history/event-ids.ts";
 export { chunkIn, copyIn } from "./history/streams-copy.ts";
-export { UnpublishedTopics } from "./history/unpublished-topics.ts";
+export { UnpublishedTopics } from "./restore/unpublished-topics.ts";
 export type { AddressScope, StateChange, TraceEvent, TracedEffect } from "./contract/history.ts";
 export type {
   EffectView,

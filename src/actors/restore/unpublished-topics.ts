@@ -13,9 +13,9 @@ import { fullName, readAgent, readRevision } from "../deploy/agent-records.ts";
 import { AGENT_PREFIX, REVISION_PREFIX } from "../deploy/agent-registry.ts";
 import { NAMESPACES_KEY, type StoredNamespaces } from "../deploy/namespace-registry.ts";
 import { envelopeParts } from "../message/envelope.ts";
-import { eventsOf } from "./emitted-events.ts";
-import { partitionOfCursor, readCursors } from "./event-cursors.ts";
-import { deliveryIn, deliveryOf, type EventPosition } from "./event-ids.ts";
+import { eventsOf } from "../history/emitted-events.ts";
+import { partitionOfCursor, readCursors } from "../history/event-cursors.ts";
+import { deliveryIn, deliveryOf, type EventPosition } from "../history/event-ids.ts";
 
 export class UnpublishedTopics {
   readonly #cursors: ReadonlyMap<number | undefined, number>;
