@@ -195,7 +195,8 @@ test("a cluster's backups have the events from before the newest checkpoint that
   // The stop makes a checkpoint. The next start finds an empty archive, so its first base has that checkpoint.
   await held.server.kill("SIGTERM");
   const copied = await paused.copyTo(join(testFolder(), "data"));
-  expect(copied.output).toMatch(/as accepted \(1\) would be lost[^]*caxton backup resume/);
+  // The count has "before" too if its cursor was not saved yet.
+  expect(copied.output).toMatch(/as accepted \([12]\) would be lost[^]*caxton backup resume/);
   rmSync(paused.archive, { recursive: true });
   const restarted = await paused.start();
   await restarted.caxton("backup", "create", paused.file);
@@ -204,7 +205,7 @@ test("a cluster's backups have the events from before the newest checkpoint that
 
   for (const origin of [[paused.file], ["--from", paused.archive]]) {
     const embedded = await restore([...origin, "--to-directory", join(testFolder(), "data")]);
-    expect(embedded.output).toMatch(/as accepted \(1\) would be lost[^]*INVALID_CONFIG/);
+    expect(embedded.output).toMatch(/as accepted \([12]\) would be lost[^]*INVALID_CONFIG/);
     const place = await site("restored", sets);
     expect(await place.restoreFrom([...origin, "--no-paused"])).toMatchObject({ code: 0 });
     const { ask, server } = await place.start();
@@ -240,9 +241,10 @@ test("a subscriber gets an event once, also if JetStream no longer knows that it
   await ask("source/a", "emit unheard x");
   await ask("source/a", "emit news third");
   await expect.poll(() => ask("reader/default"), POLL).toBe("first,second,third");
+  const { last_seq: last } = (await place.jsm.streams.info("CAXTON_old_TOPICS")).state;
   await timeOfCopy(
     place.archive,
-    (copy) => copy.lastSequences.endsWith(" 5") && copy.ranges.length === 0,
+    (copy) => Number(copy.lastSequences.split(" ").at(-1)) >= last && copy.ranges.length === 0,
   );
   await place.publish("send.default.reader.a", "sent");
   await expect.poll(() => ask("reader/a"), { ...POLL, interval: 1 }).toBe("sent");

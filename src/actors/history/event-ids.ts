@@ -22,7 +22,7 @@ export function eventIdOf(
   return `event-${incarnation.toString(16)}-${partition}-${frameNo}-${index}${suffix}`;
 }
 
-/** A log that has lost its end gives the same ids to other events, but not the same times. */
+/** Unlike the id, the key differs for another event at the same position. */
 export function keyOfEvent(id: string, atMs: number): string {
   return `${id}-${atMs.toString(16)}`;
 }

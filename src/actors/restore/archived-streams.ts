@@ -50,7 +50,7 @@ interface Copies {
 
 /**
  * Returns undefined if the writer at the cut made no copies. Rejects with RESTORE_TIME_UNAVAILABLE if the operator has chosen a
- * time whose copy is beyond the maximum age. The end of the timeline is never refused, because no better copy exists.
+ * time whose copy is beyond the maximum age, or if there is no copy. At the end of the timeline, no better copy exists.
  */
 export async function findStreams(
   reader: Reader,
@@ -76,8 +76,8 @@ export async function findStreams(
     reachedMs,
   );
   const isRecent = found !== undefined && reachedMs - currentUntilMs <= ageMsMax(found.copy);
-  if (isRecent || toMs === undefined || acceptsOldCopy || dropsWaiting)
-    return { found, currentUntilMs };
+  const isNewest = found !== undefined && toMs === undefined;
+  if (isRecent || isNewest || acceptsOldCopy || dropsWaiting) return { found, currentUntilMs };
   const span = (await reader.span())!;
   const option = (words: string, copy: ArchivedCopy, ms: number): string[] =>
     ms >= copy.atMs && !refusalOf(span, ms) ? [`${words} ${isoTime(ms)}`] : [];

@@ -17,6 +17,9 @@ import { eventsOf } from "../history/emitted-events.ts";
 import { partitionOfCursor, readCursors } from "../history/event-cursors.ts";
 import { deliveryIn, deliveryOf, type EventPosition } from "../history/event-ids.ts";
 
+/** Bounds the memory. Further events count as not accepted, and further deliveries are not seen. */
+const ENTRIES_MAX = 1_000_000;
+
 export class UnpublishedTopics {
   readonly #cursors: ReadonlyMap<number | undefined, number>;
   /** The events after the cursors. */
@@ -26,6 +29,7 @@ export class UnpublishedTopics {
   readonly #manifests = new Map<number, AgentManifest>();
   /** The stable revision of each agent. Only its topics are in effect. */
   readonly #stable: number[] = [];
+  #furtherEvents = 0;
   #namespaces: readonly DeclaredNamespace[] = [];
 
   constructor(cursors: Cursors) {
@@ -50,7 +54,7 @@ export class UnpublishedTopics {
     const namespaces = {
       find: (name: string) => this.#namespaces.find((each) => each.name === name),
     };
-    return this.#events.filter((event) => {
+    const lacking = this.#events.filter((event) => {
       const uses = (agent: AgentManifest, use: TopicUse): boolean =>
         agent[use]?.some((pattern) => matchesTopic(pattern, event.topic)) === true &&
         mayUseTopic(namespaces, agent.namespace, use, event.topic);
@@ -61,7 +65,8 @@ export class UnpublishedTopics {
       const lacks = (agent: AgentManifest): boolean =>
         uses(agent, "subscribe") && !this.#accepted.has(deliveryOf(event, fullName(agent)));
       return agents.some(publishes) && agents.some(lacks);
-    }).length;
+    });
+    return lacking.length + this.#furtherEvents;
   }
 
   add({ head, body }: BackupEntry): void {
@@ -83,12 +88,15 @@ export class UnpublishedTopics {
       accepted: (_flags, _source, _incarnation, _n, bytes, offset) => {
         const { id, sender } = envelopeParts(bytes, offset);
         const delivery = deliveryIn(bytes.toString("latin1", id, sender));
-        if (delivery && this.#isAfterCursor(delivery)) this.#accepted.add(delivery.name);
+        if (delivery && this.#isAfterCursor(delivery) && this.#accepted.size < ENTRIES_MAX)
+          this.#accepted.add(delivery.name);
       },
     });
     if (!this.#isAfterCursor({ partition, frameNo })) return;
-    for (const [index, { topic, revision }] of eventsOf(frame, header).entries())
-      this.#events.push({ partition, frameNo, index, atMs: header.timeMs, topic, revision });
+    for (const [index, { topic, revision }] of eventsOf(frame, header).entries()) {
+      if (this.#events.length === ENTRIES_MAX) this.#furtherEvents++;
+      else this.#events.push({ partition, frameNo, index, atMs: header.timeMs, topic, revision });
+    }
   }
 
   #isAfterCursor({ partition, frameNo }: Pick<EventPosition, "partition" | "frameNo">): boolean {

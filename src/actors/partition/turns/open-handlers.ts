@@ -143,7 +143,7 @@ export function abandonMessage(
   const { attempts, flags, seq, rootSeq } = message;
   state.consume(actor, seq);
   // A handler that rejects its message has handled the event.
-  if (failure.code !== "AGENT_REFUSED")
+  if (failure.code !== "AGENT_REFUSED" || !actor.handlers.has(rootSeq))
     keepEvents(
       state,
       actor,

@@ -5,7 +5,7 @@
  * Owns the deadlines at which actors are upgraded even if they have open handlers.
  * 1. An actor is upgraded between two turns, when it has no work that the new version could not continue, or when its
  *    deadline has passed. Work that ends then is reported. The way back to an earlier version always has a deadline.
- *    Before an upgrade, the answers that had arrived by the deadline run, until one fails. So the wait stays bounded.
+ *    Before an upgrade, the answers that had arrived by the deadline run, until one needs a retry. So the wait stays bounded.
  * 2. If the upgrade fails, the actor continues with its old version and its old memory.
  * 3. An actor whose restore is due begins no new message (see `Actor.next`). Timers alone don't keep such a message waiting.
  * 4. A state that is larger than a frame is written in parts. Only the last part changes the actor.
@@ -111,7 +111,7 @@ export class Upgrades {
 
   /** Notes the answers that have arrived when the deadline is first seen to have passed. Returns whether some still wait. */
   private runsLastAnswers(actor: Actor): boolean {
-    // A restore would undo them, and the retries of one that fails would take too long.
+    // A restore would undo the answers. The retries of an answer that fails would take too long.
     if (
       !actor.hasWorkBesidesTimers ||
       mustRestore(actor) ||

@@ -150,3 +150,21 @@ describe("a message that may have ended the process", () => {
     expect(commit()).toEqual([]);
   });
 });
+
+test("abandons an answer that has crashed the process, although an older message is next", () => {
+  const [answer, abandoned] = [pending(9, 3), [] as PendingMessage[]];
+  const answers = new MessageQueue();
+  answers.push(answer);
+  const revision = { manifest: { supervision: { groups: [] } } };
+  const processor = {
+    state: { actors: [{ ...actor, answers, address: "default/a/b", revision }] },
+    ports: { limits: { crashesPerMessageMax: 3 } },
+    clock: { servedMs: () => 0 },
+    turns: { abandon: (_: Actor, its: PendingMessage) => abandoned.push(its) },
+    quarantine: () => undefined,
+    frames: { whenSpace: () => undefined },
+  };
+  const lock = { tryAcquire: () => true, release: () => undefined };
+  new CrashSuspects(processor as unknown as PartitionProcessor, lock).suspectPending();
+  expect(abandoned).toEqual([answer]);
+});

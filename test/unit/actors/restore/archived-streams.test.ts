@@ -89,7 +89,7 @@ test("ignores damage before the newest base, unless it may hide waiting messages
   expect(await find({ 100: damaged, 200: [] }, 300)).toBeUndefined();
   const bases = { 100: damaged, 200: [COPYING] };
   await expect(find(bases, 300)).rejects.toThrow("has no copy");
-  expect(await find(bases, 300, { wish: { toMs: undefined } })).toEqual({ currentUntilMs: 0 });
+  expect(await find(bases, 300, { wish: { acceptsOldCopy: true } })).toEqual({ currentUntilMs: 0 });
 });
 
 test("refuses a time before the first whole copy", async () => {
@@ -102,6 +102,7 @@ test("refuses a time before the first whole copy", async () => {
   );
   const afterExpiry = { 100: [copy(90, 1, 50, 3), chunk(100, 2, 3), copy(120, 1, 100, 3)] };
   await expect(find(afterExpiry, 110)).rejects.toMatchObject({ code: "RESTORE_TIME_UNAVAILABLE" });
+  expect(await refusalOf(afterExpiry, 110, { wish: { toMs: undefined } })).toContain("has no copy");
   expect((await find(afterExpiry, 120))?.found?.copy.atMs).toBe(120);
 });
 
@@ -142,7 +143,7 @@ test("takes an old copy if a later observation shows that the streams got no mes
   const changed = { ...copyAt(90_000, "b"), ...observation(86_000, "a") };
   expect(await currentUntilMs({ 100: [old, changed] }, 50_000)).toBe(50_000);
   expect(await currentUntilMs({ 100: [old], 80_000: [copyAt(90_000, "a")] }, 50_000)).toBe(50_000);
-  // The machine of an idle server is lost. Only its marks have the checks.
+  // The machine of an idle server is lost. Only its marks have the observations.
   expect(await currentUntilMs({ 100: [old] }, 50_000, { end: observation(46_000, "a") })).toBe(
     46_000,
   );
