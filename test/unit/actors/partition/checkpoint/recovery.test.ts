@@ -13,6 +13,7 @@ import { verify } from "../../../../../src/actors/past/verification.ts";
 import { Recoveries } from "../../../../../src/actors/worker/recoveries.ts";
 import type { FromWorker } from "../../../../../src/actors/worker/worker-protocol.ts";
 import { checkpointOf } from "../../../../../src/storage/frame-entries.ts";
+import { freeBytes } from "../../../../../src/base/bytes.ts";
 import type { NodeLimits } from "../../../../../src/base/config/config-schema.ts";
 import { ShardDriver } from "../../../../support/shard-driver.ts";
 import { fixtureModule } from "../../../../support/wire.ts";
@@ -64,14 +65,18 @@ function restartWith(driver: ShardDriver, limits: Partial<NodeLimits>): void {
   driver.restart();
 }
 
-/** Applies the whole log, and returns the differences from the owner's digests. */
-function divergencesOf(driver: ShardDriver): string[] {
+function newRecovery(driver: ShardDriver): PartitionRecovery {
   const manifest = compileManifest(
     "{apiVersion: caxton/v1, kind: Agent, metadata: {name: adder}}",
     driver.limits,
   );
   const identity = { id: 0, partitions: 2, incarnation: 7 };
-  const recovery = new PartitionRecovery(identity, (id) => ({ id, manifest }) as never);
+  return new PartitionRecovery(identity, (id) => ({ id, manifest }) as never);
+}
+
+/** Applies the whole log, and returns the differences from the owner's digests. */
+function divergencesOf(driver: ShardDriver): string[] {
+  const recovery = newRecovery(driver);
   const reasons: string[] = [];
   recovery.onDivergence = (reason) => reasons.push(reason);
   driver.log.get(0)!.forEach((frame, i) => recovery.apply(i + 1, frame));
@@ -126,6 +131,21 @@ test.each(["deadLettersMax", "deadLetterBytesMax"])(
     expect(lettersOf(driver)).toContain(5);
   },
 );
+
+test("a standby takes over after a message was removed in the frame that brought it", () => {
+  const driver = new ShardDriver([ADDER], 2);
+  driver.control({ kind: "suspend", agent: AGENT, reason: "" });
+  driver.relay(1, 1, actorOf(driver), "1");
+  driver.control({ kind: "delete", actor: actorOf(driver) });
+  driver.settle();
+  const recovery = newRecovery(driver);
+  for (const [i, stored] of driver.log.get(0)!.entries()) {
+    const frame = Buffer.from(Uint8Array.from(stored).buffer);
+    recovery.apply(i + 1, frame);
+    freeBytes(frame);
+  }
+  expect(recovery.finish().log.lastFrameNo).toBe(driver.log.get(0)!.length);
+});
 
 test("evicts more dead letters than one frame holds", () => {
   const driver = withLetters(8, { deadLettersMax: 2 });
