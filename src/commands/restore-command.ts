@@ -84,10 +84,7 @@ export function restoreCommand(): Command {
       "--undo-revocations",
       "make tokens and grants that were revoked after the time valid again",
     )
-    .option(
-      "--accept-old-copy",
-      "restore --to-time also if its copy of the NATS streams is old or missing",
-    )
+    .option("--accept-old-copy", "restore also if the copy of the NATS streams is old or missing")
     .addOption(DROP_WAITING)
     .addOption(
       new Option("--to <engine>", "storage engine to restore to; jetstream for a cluster")

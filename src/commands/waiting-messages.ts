@@ -44,7 +44,7 @@ export function missingPeriod(currentUntilMs: number | undefined, atMs: number):
   if (currentUntilMs === undefined || currentUntilMs >= atMs) return [];
   if (currentUntilMs === 0)
     return [
-      `The archive has no copy of the streams of NATS. Any messages that waited there at ${isoTime(atMs)}, and events that were not published yet, may be missing`,
+      `The archive has no copy of the streams of NATS for this time. Any messages that waited there at ${isoTime(atMs)}, and events that were not published yet, may be missing`,
     ];
   const age = `The copy of the streams of NATS is ${Math.ceil((atMs - currentUntilMs) / 1000)} s old`;
   const period = `from ${isoTime(currentUntilMs)} to ${isoTime(atMs)}`;

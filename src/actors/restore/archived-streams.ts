@@ -50,7 +50,8 @@ interface Copies {
 
 /**
  * Returns undefined if the writer at the cut made no copies. Rejects with RESTORE_TIME_UNAVAILABLE if the operator has chosen a
- * time whose copy is beyond the maximum age, or if there is no copy. At the end of the timeline, no better copy exists.
+ * time whose copy is beyond the maximum age, or if there is no copy. An old copy is accepted at the end of the timeline, because no
+ * better one exists.
  */
 export async function findStreams(
   reader: Reader,

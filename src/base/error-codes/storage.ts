@@ -81,7 +81,7 @@ export const STORAGE_ERRORS = define({
     http: 409,
     retryable: false,
     text: "The archive does not have this time.",
-    hint: "Add the option that the message names, if any, or choose another time in the span. Without --to-time, the end of the span is restored.",
+    hint: "Add the option that the message names, if any, or choose another time in the span. The default time is the end of the span.",
   },
   RESTORE_TIMELINE_NEEDED: {
     grpc: "FAILED_PRECONDITION",

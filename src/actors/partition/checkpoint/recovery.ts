@@ -188,7 +188,7 @@ export class PartitionRecovery implements EntryVisitor {
   }
 
   finish(): RecoveredPartition {
-    // A control entry may have removed a message in the frame that brought it, and a standby has freed that frame.
+    // An entry may have removed a message in the frame that brought it, and a standby has freed that frame.
     for (const { message } of this.located.values()) if (!message.consumed) message.evacuate();
     const { lastFrameNo, lastCrc, epoch } = this;
     const { checkpointFrameNo, checkpointSha256, turnsBefore } = this;
