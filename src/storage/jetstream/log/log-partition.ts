@@ -27,7 +27,7 @@ export interface LogPartitionOptions {
   readonly stream: string;
   readonly subject: string;
   readonly partition: number;
-  /** Whether the stream contains no other partitions, so that all its messages belong to this one. */
+  /** Whether the stream contains no other partitions, so that all its frames belong to this one. */
   readonly isAlone: boolean;
   readonly gate: WriteGate;
   readonly appended: (bytes: number) => void;
@@ -244,8 +244,10 @@ export class LogPartition {
     if (isAlone) {
       const count = Math.min(READS_AT_ONCE, newest.streamSequence - from);
       const reads = Array.from({ length: count }, (_, i) => api.message(stream, { seq: from + i }));
-      const messages = (await Promise.all(reads)).filter((message) => message !== undefined);
-      // If a message is missing, it was trimmed. The search below then finds the next one.
+      const messages = (await Promise.all(reads)).filter(
+        (message): message is StoredMessage => message?.subject === subject,
+      );
+      // A missing message was trimmed, or is padding (see ../scrubber.ts). The search below then finds the next frame.
       if (messages.length === count) return messages;
     }
     const next = await api.message(stream, { seq: from, next_by_subj: subject });
