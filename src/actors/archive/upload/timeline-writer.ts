@@ -17,6 +17,7 @@ import {
   type BatchHead,
   batchName,
   type Timeline,
+  type TrackEnd,
 } from "../layout.ts";
 import type { ArchiveThread } from "./archive-thread.ts";
 import { type FrameBlock, FrameBlocks, recycleBlocks } from "./frame-blocks.ts";
@@ -57,6 +58,14 @@ export class TimelineWriter {
 
   nextMs(): number {
     return (this.#lastMs = Math.max(this.#lastMs + 1, Math.ceil(this.#ports.nowMs())));
+  }
+
+  /** Returns the end of a track, whichever node has written it. Undefined if the track has no base. */
+  async archivedEnd(track: number): Promise<TrackEnd | undefined> {
+    const { thread } = this.#ports;
+    // A survey reads all tracks.
+    if ((await thread.call("newestBaseMs", [this.timeline, track])) === 0) return undefined;
+    return (await thread.call("survey", [this.timeline])).tracks.get(track)?.end;
   }
 
   /** Takes over the memory of the blocks. */
