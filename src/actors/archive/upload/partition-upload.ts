@@ -159,8 +159,12 @@ export class PartitionUpload {
     if (missing !== undefined) throw this.#gone(`blob ${missing}`);
     const frames = await this.#writer.writeBaseFrames(base, storage.log.scan(track, floor));
     if (frames === undefined) throw this.#gone("a frame");
-    // The previous owner may have completed the first base after this node took the partition.
-    this.end ??= await this.#writer.archivedEnd(track);
+    if (this.end === undefined) {
+      // The partition may have moved, and its other owner may have completed a first base meanwhile.
+      this.end = await this.#writer.archivedEnd(track);
+      // The frames between this base and a newer one may be in neither.
+      if ((this.end?.frameNo ?? 0) > upTo) return;
+    }
     // A complete base says that the frames before it are archived, unless it has a gap.
     while (this.isBehind(floor - 1) && !this.isClosed) await wait(CATCH_UP_POLL_MS);
     if (this.isClosed) return;

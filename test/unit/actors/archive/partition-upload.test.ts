@@ -5,7 +5,8 @@ import { PartitionUpload } from "../../../../src/actors/archive/upload/partition
 import { ShardDriver } from "../../../support/shard-driver.ts";
 import { fixtureModule } from "../../../support/wire.ts";
 
-test("uploads the frames after a first base that the previous owner has completed late", async () => {
+/** Begins a first base. Another node completes one that ends with `frameNo` meanwhile. */
+function firstBase(frameNo: number) {
   const driver = new ShardDriver([{ name: "adder", wasm: fixtureModule("adder") }]);
   for (let n = 0; n < 5; n++) driver.ask("default/adder/a", "1");
   driver.checkpoint();
@@ -28,13 +29,22 @@ test("uploads the frames after a first base that the previous owner has complete
     nextMs: () => 1,
     beginBase: async () => [],
     writeBaseFrames: async () => ({ crc: 0, parts: [] }),
-    archivedEnd: async () => ({ frameNo: 1, crc: 0, untilMs: 0 }),
+    archivedEnd: async () => ({ frameNo, crc: 0, untilMs: 0 }),
     finishBase: async ({ floor }: { floor: number }) => void floors.push(floor),
   };
   const ports = { storage, log: pino({ enabled: false }), counts: { gaps: 0 } };
   const upload = new PartitionUpload(0, undefined, writer as never, ports as never);
+  return { upload, uploading: upload.uploadBase(), floors, frames };
+}
 
-  const uploading = upload.uploadBase();
+test("abandons a first base if the next owner has completed a newer one", async () => {
+  const { uploading, floors } = firstBase(1000);
+  await uploading;
+  expect(floors).toEqual([]);
+});
+
+test("uploads the frames after a first base that the previous owner has completed late", async () => {
+  const { upload, uploading, floors, frames } = firstBase(1);
   await expect.poll(() => upload.end).toBeDefined();
   expect(floors).toEqual([]);
   const batch = { newest: frames.length, atMs: 1, bytesMax: Infinity };
