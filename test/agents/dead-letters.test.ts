@@ -1,7 +1,7 @@
 /** Work that is not done leaves a dead letter, and a retry of that letter runs no other work. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { AgentKernel } from "../support/agent-kernel.ts";
-import { ShardDriver } from "../support/shard-driver.ts";
+import { lettersIn, ShardDriver } from "../support/shard-driver.ts";
 import { until } from "../support/until.ts";
 import { deployFiles } from "./probes.ts";
 
@@ -40,8 +40,6 @@ async function letterAfter(cause: () => Promise<unknown>): Promise<string> {
 }
 
 const failedTimerOf = (key: string) => letterAfter(() => node.ask(`biller/${key}`, "ann"));
-const lettersIn = (driver: ShardDriver) =>
-  driver.query({ kind: "dead-letters", partition: 0, prefix: "", after: 0, max: 9 });
 const retry = (id: string) => node.kernel.deadLetters.retry(id);
 
 test("a retry runs the callback, also after a restart", async () => {

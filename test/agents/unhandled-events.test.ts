@@ -1,13 +1,10 @@
 /** An outside event that was accepted is handled, or becomes a dead letter. */
 import { expect, test } from "vitest";
 import type { DeadLetter } from "../../src/actors/index.ts";
-import { ShardDriver } from "../support/shard-driver.ts";
+import { lettersIn, ShardDriver } from "../support/shard-driver.ts";
 import { deployFiles } from "./probes.ts";
 
 const DAY_MS = 86_400_000;
-
-const lettersIn = (driver: ShardDriver) =>
-  driver.query({ kind: "dead-letters", partition: 0, prefix: "", after: 0, max: 9 });
 
 const claims = (label: string) => `import { TerminalError } from "caxton";
   let seen = "";

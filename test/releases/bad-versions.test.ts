@@ -226,7 +226,9 @@ test("a message ends the timers that delay a restore, and the log says so", asyn
   const work = `setInterval(() => {}, 1); setTimeout(() => {}, ${HOUR_MS});`;
   expect(await restoreBusy("ticking", work)).toContain("no new message");
   expect(await ask("ticking/x", "c")).toBe("A ac");
-  await expect.poll(() => caxton("agent", "logs", "ticking")).toMatch(/restore.*timers: 2/);
+  await expect
+    .poll(() => caxton("agent", "logs", "ticking"))
+    .toMatch(/began to restore the actor, which drops its unfinished work.*timers: 2/);
 });
 
 test.for([

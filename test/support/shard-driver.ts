@@ -507,3 +507,6 @@ function templateOf(code: ConstructorParameters<typeof WasmInstance>[0]): Memory
   instance.refresh();
   return deltaOf(fresh, instance.bytes, instance.globalValues());
 }
+
+export const lettersIn = (driver: ShardDriver) =>
+  driver.query({ kind: "dead-letters", partition: 0, prefix: "", after: 0, max: 9 });

@@ -135,9 +135,8 @@ export class Upgrades {
     return (actor.inbox.length > 0 && !actor.hasWorkBesidesTimers) || this.hasDrained(actor);
   }
 
-  /** Whether an upgrade or a restore would replace the actor's memory before a message that arrives now. */
+  /** Whether an upgrade would replace the actor's memory before a message that arrives now. Called if no restore is due. */
   precedesMessage(actor: Actor): boolean {
-    if (mustRestore(actor)) return true;
     return actor.isOutdated && actor.failedUpgrade === undefined && this.hasDrained(actor);
   }
 
