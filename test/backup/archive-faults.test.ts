@@ -19,10 +19,10 @@ import { fixtureModule } from "../support/wire.ts";
 import { archiveAt, caughtUp, newestReader, objectsIn, testFolder } from "./archive-folder.ts";
 import { startOffline } from "./restore-support.ts";
 
-async function start() {
+async function start(more: readonly string[] = []) {
   const folder = testFolder();
   const sets = ["backup.intervalMs=50", "storage.sizeBytesMax=67108864", "partitions.count=1"];
-  const node = await AgentKernel.start([`backup.url=${folder}`, ...sets]);
+  const node = await AgentKernel.start([`backup.url=${folder}`, ...sets, ...more]);
   let stopped: Promise<void> | undefined;
   const stop = (): Promise<void> => (stopped ??= node.stop());
   onTestFinished(stop);
@@ -189,4 +189,22 @@ test("says how far the archive reaches if the last upload does not end", async (
       hint: expect.stringContaining("disks have what came later") as string,
     },
   ]);
+});
+
+test("uploads the last frames at a stop although a base does not end", async () => {
+  const { node, stop } = await start(["backup.keepMs=2000"]);
+  const { log } = node.storage;
+  const [scan, begun] = [log.scan.bind(log), Promise.withResolvers<void>()];
+  // A base scans the log first, and the batches take their frames from memory.
+  log.scan = async function* (partition, from) {
+    log.scan = scan;
+    begun.resolve();
+    await new Promise(() => undefined);
+    yield* scan(partition, from);
+  };
+  await node.ask("adder/a", "1");
+  await begun.promise;
+  await node.ask("adder/a", "1");
+  await stop();
+  expect(node.errors).toEqual([]);
 });

@@ -147,3 +147,17 @@ test("finds a revision although the oldest base with it is damaged", async () =>
   stored.set(oldest, Buffer.of());
   expect(await archive.reader(timeline).revision(5)).toMatchObject({ id: 5 });
 });
+
+test("reads the frames before a base that is completed during the listings", async ({
+  onTestFinished,
+}) => {
+  const [list, last] = [bucket.list.bind(bucket), HOURS * BATCHES_AN_HOUR + 1];
+  onTestFinished(() => void (bucket.list = list));
+  bucket.list = async (folder, start) => {
+    if (folder !== "t/bases/0") return list(folder, start);
+    await writeFrame(batchName(END_MS - 2, "1".repeat(16)), 0, last + 1);
+    await writeBase(0, END_MS - 1, last + 2);
+    return list(folder, start);
+  };
+  expect(await frameNumbers(archive.reader(timeline), 0, last)).toEqual([last, last + 1, last + 2]);
+});

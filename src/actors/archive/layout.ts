@@ -93,6 +93,8 @@ export interface Base {
   readonly sha256: string | undefined;
 }
 
+export type Gap = Pick<Base, "gapFrameNo" | "gapMs">;
+
 export interface ListedBase extends Base {
   readonly name: string;
   /** False for the object that announces a base. It lets expiry find the blobs of an upload that was killed. */

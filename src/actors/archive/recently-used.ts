@@ -29,6 +29,11 @@ export class RecentlyUsed<T> {
     }
   }
 
+  /** Drops the results whose keys begin with `prefix`. */
+  forget(prefix: string): void {
+    for (const key of this.#items.keys()) if (key.startsWith(prefix)) this.#drop(key);
+  }
+
   #drop(key: string): void {
     this.#size -= this.#items.get(key)?.size ?? 0;
     this.#items.delete(key);

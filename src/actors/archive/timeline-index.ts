@@ -1,6 +1,6 @@
 /**
- * Finds the objects of a timeline, and says how far they reach. Keeps each listing, so an instance shows the timeline as it
- * was when it was first asked. The number of requests does not depend on the number of batches.
+ * Finds the objects of a timeline, and says how far they reach. Keeps its ends and listings, so an instance shows the timeline
+ * as it was when it was first asked. The number of requests does not depend on the number of batches.
  */
 import { maxOf, minOf } from "../../base/collections/long-lists.ts";
 import { type CaxtonError, hasCode } from "../../base/errors.ts";
@@ -180,6 +180,8 @@ export class TimelineIndex {
         // The changes of the records that follow their base may be older than its name.
         const untilMs = track === RECORDS_TRACK ? timeMs : atMs;
         raise(ends, track, { frameNo: upTo, crc, untilMs });
+        // The batches with the frames before this base may be newer than the listings.
+        this.#listings.forget("log");
       }
       return [track, ends.get(track)!] as const;
     });

@@ -64,6 +64,8 @@ export function jetStreamScrubber({ api, subjects, partitions, blobs }: Scrubber
 
 async function pad(api: JetStreamApi, stream: string, subject: string): Promise<void> {
   const body = new Uint8Array(PADDING_BYTES);
+  // A kill may have left a part, and the stream may have no space for a second one.
+  await api.purgeUpTo(stream, subject, (await api.streamInfo(stream)).state.last_seq);
   for (let bytes = 0; bytes < BLOCK_BYTES_MAX; bytes += PADDING_BYTES) {
     const sequence = await publishUntilAcked(api.link, { stream, subject, body, headers: {} });
     // Purges each part at once, so that the padding takes no space from frames.

@@ -95,9 +95,8 @@ export class ArchiveWriter {
     return { tracks: new Map(tracks), newestMs };
   }
 
-  /** Returns the time in the name of a track's newest base. 0 if there is none. */
-  async newestBaseMs(timeline: Timeline, track: number): Promise<number> {
-    return (await (await this.#index(timeline)).bases(track)).at(-1)?.atMs ?? 0;
+  async allBases(timeline: Timeline, track: number): Promise<ListedBase[]> {
+    return (await this.#index(timeline)).allBases(track);
   }
 
   /** Returns the size of the object. */

@@ -94,16 +94,14 @@ export class Archiver implements ArchiveOperations {
     streams?.hurry();
     let areStreamsCopied = streams === undefined;
     const upload = async (): Promise<boolean> => {
-      this.#due.mark = 0;
+      [this.#due.mark, this.#due.round] = [0, Infinity];
       if (this.#session !== undefined) await this.#run("log", () => this.#round());
-      return this.#session !== undefined && !this.#failing.has("log") && !this.#isStopped;
+      if (this.#session === undefined || this.#failing.has("log") || this.#isStopped) return false;
+      // The next round is due at once while frames wait.
+      return this.#due.round > 0 || upload();
     };
-    const finish = async (): Promise<void> => {
-      // A copy may wait for NATS, so the frames come first.
-      await Promise.all(
-        [...this.#running].flatMap(([step, run]) => (step === "streams" ? [] : run)),
-      );
-      if (!(await upload()) || streams === undefined) return;
+    const copyStreams = async (): Promise<void> => {
+      if (streams === undefined) return;
       await this.#running.get("streams");
       // A large copy takes several batches.
       while (!areStreamsCopied) {
@@ -111,6 +109,14 @@ export class Archiver implements ArchiveOperations {
         if (!(await upload()) || this.#failing.has("streams")) return;
         areStreamsCopied = streams.isCurrent && streams.pending.length === 0;
       }
+    };
+    const finish = async (): Promise<void> => {
+      await Promise.all([this.#running.get("log"), this.#running.get("records")]);
+      const base = this.#running.get("base");
+      // The frames come first: a copy may wait for NATS, and a base may be large or wait for them.
+      if (!(await upload())) return;
+      await copyStreams();
+      if (base !== undefined) await base.then(upload);
     };
     await withTimeout(STOP_MS_MAX, finish());
     report(areStreamsCopied);

@@ -4,10 +4,11 @@
  * 1. `end` is a frame that the archive has, with all frames since a complete base. It only rises.
  * 2. Frames are uploaded only after `end`, so a partition without a base, or with trimmed frames, waits for its next base.
  * 3. All frames come from the log, whoever has written them. So a fenced owner uploads only what its successor uploads too.
+ * 4. Two owners may each write a first base. Each lists the bases after it has announced its own, so at least one sees the other.
  */
 import { setTimeout as wait } from "node:timers/promises";
 import { asBuffer } from "../../../base/bytes.ts";
-import { pushAll } from "../../../base/collections/long-lists.ts";
+import { minOf, pushAll } from "../../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import { crcOfFrame, readFrameHeader } from "../../../storage/frame-codec.ts";
@@ -18,7 +19,7 @@ import {
   logFloorOfCheckpoint,
   packsOfCheckpoint,
 } from "../../partition/checkpoint/checkpoint-packs.ts";
-import type { Base, TrackEnd } from "../layout.ts";
+import type { Base, Gap, TrackEnd } from "../layout.ts";
 import type { NewestBase } from "./archive-writer.ts";
 import { type FrameBlock, FrameBlocks } from "./frame-blocks.ts";
 import type { TimelineWriter, UploadCounts } from "./timeline-writer.ts";
@@ -43,7 +44,7 @@ export class PartitionUpload {
   end: TrackEnd | undefined;
   /** Blobs of the base in progress. They must not be deleted. */
   pinned: readonly string[] = [];
-  /** Set when the node no longer uploads this partition. */
+  /** Set when the node no longer uploads this partition, or must read its end from the archive again. */
   isClosed = false;
   readonly #writer: TimelineWriter;
   readonly #ports: PartitionUploadPorts;
@@ -159,19 +160,17 @@ export class PartitionUpload {
     if (missing !== undefined) throw this.#gone(`blob ${missing}`);
     const frames = await this.#writer.writeBaseFrames(base, storage.log.scan(track, floor));
     if (frames === undefined) throw this.#gone("a frame");
-    if (this.end === undefined) {
-      // The partition may have moved, and its other owner may have completed a first base meanwhile.
-      this.end = await this.#writer.archivedEnd(track);
-      // The frames between this base and a newer one may be in neither.
-      if ((this.end?.frameNo ?? 0) > upTo) return;
-    }
+    const others = this.end === undefined ? await this.#writer.allBases(track) : [];
+    if (others.some(({ isComplete }) => isComplete)) this.isClosed = true;
+    // The owner of the later base may not have seen this one, and the frames between them are in neither.
+    if (others.some((other) => other.floor > upTo + 1)) return;
     // A complete base says that the frames before it are archived, unless it has a gap.
     while (this.isBehind(floor - 1) && !this.isClosed) await wait(CATCH_UP_POLL_MS);
     if (this.isClosed) return;
     const { end } = this;
     const hasGap = end !== undefined && end.frameNo < floor - 1;
     const gap = hasGap ? { gapFrameNo: end.frameNo, gapMs: end.untilMs } : undefined;
-    await this.#writer.finishBase(base, { ...frames, blobs }, gap);
+    await this.#writer.finishBase(base, { ...frames, blobs }, gap ?? gapAfter(others, floor));
     this.#base = { atMs, upTo, blobs };
     this.#isBroken = false;
     if (upTo > (this.end?.frameNo ?? 0))
@@ -207,4 +206,15 @@ export class PartitionUpload {
     const text = `A base of partition ${this.partition} needs ${what}, which the storage no longer has. The node begins another one.`;
     return new CaxtonError("ARCHIVE_UNAVAILABLE", text);
   }
+}
+
+/**
+ * Returns the gap between a first base and earlier announced ones, which their owners may still complete. It begins before their
+ * times, so that the span begins with the first base in any case.
+ */
+function gapAfter(announced: readonly Base[], floor: number): Gap | undefined {
+  const earlier = announced.filter(({ upTo }) => upTo + 1 < floor);
+  if (earlier.length === 0) return undefined;
+  const gapFrameNo = minOf(earlier.map(({ upTo }) => upTo));
+  return { gapFrameNo, gapMs: minOf(earlier.map(({ atMs }) => atMs)) - 1 };
 }

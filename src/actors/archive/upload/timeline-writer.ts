@@ -16,8 +16,9 @@ import {
   basePartName,
   type BatchHead,
   batchName,
+  type Gap,
+  type ListedBase,
   type Timeline,
-  type TrackEnd,
 } from "../layout.ts";
 import type { ArchiveThread } from "./archive-thread.ts";
 import { type FrameBlock, FrameBlocks, recycleBlocks } from "./frame-blocks.ts";
@@ -60,12 +61,9 @@ export class TimelineWriter {
     return (this.#lastMs = Math.max(this.#lastMs + 1, Math.ceil(this.#ports.nowMs())));
   }
 
-  /** Returns the end of a track, whichever node has written it. Undefined if the track has no base. */
-  async archivedEnd(track: number): Promise<TrackEnd | undefined> {
-    const { thread } = this.#ports;
-    // A survey reads all tracks.
-    if ((await thread.call("newestBaseMs", [this.timeline, track])) === 0) return undefined;
-    return (await thread.call("survey", [this.timeline])).tracks.get(track)?.end;
+  /** Returns the complete and the announced bases of a track, whichever node has written them. */
+  allBases(track: number): Promise<ListedBase[]> {
+    return this.#ports.thread.call("allBases", [this.timeline, track]);
   }
 
   /** Takes over the memory of the blocks. */
@@ -111,7 +109,7 @@ export class TimelineWriter {
   }
 
   /** `gap` is known only now, because the uploads of the log go on during a base. */
-  async finishBase(base: Base, head: BaseHead, gap?: Pick<Base, "gapFrameNo" | "gapMs">) {
+  async finishBase(base: Base, head: BaseHead, gap?: Gap): Promise<void> {
     await this.#write(baseName({ ...base, ...gap }, true), head);
     // Expiry deletes the announcement if this fails.
     await this.#delete(baseName(base, false)).catch(() => undefined);

@@ -46,7 +46,7 @@ export class UploadSession {
   /** Continues newly opened partitions where the archive ends, and the records if `watch` is a new one. */
   async adopt(open: readonly number[], watch: RecordWatch | undefined): Promise<void> {
     const ports = this.#ports;
-    const added = open.filter((partition) => !this.partitions.has(partition));
+    const added = open.filter((partition) => this.partitions.get(partition)?.isClosed !== false);
     if (watch !== this.#records?.watch) this.#records = undefined;
     if (added.length === 0 && watch === this.#records?.watch) return;
     const { tracks, newestMs } = await ports.thread.call("survey", [this.timeline]);
@@ -100,8 +100,9 @@ export class UploadSession {
       shares.set(partition, share);
       for (const { bytes } of share.blocks) bytesMax -= bytes.length;
     }
-    if (ports.storage.engine === "jetstream") {
-      records?.sawBase(await ports.thread.call("newestBaseMs", [this.timeline, RECORDS_TRACK]));
+    if (records !== undefined && ports.storage.engine === "jetstream") {
+      const bases = await this.#writer.allBases(RECORDS_TRACK);
+      records.sawBase(bases.findLast(({ isComplete }) => isComplete)?.atMs ?? 0);
     }
     // The records come last, so that they have the revisions of these frames.
     const ofRecords = await records?.share(this.#dueMs);

@@ -25,11 +25,12 @@ export async function loadIndexes(
   stream: string,
   partitions: readonly LogPartition[],
 ): Promise<void> {
-  const { state, config } = await api.streamInfo(stream);
+  const { state } = await api.streamInfo(stream);
   if (state.messages === 0) return;
   let to = state.last_seq;
   // The newest message may be padding (see ../scrubber.ts).
-  if (config.subjects.length > partitions.length) {
+  const last = await api.message(stream, { seq: to });
+  if (!partitions.some(({ subject }) => subject === last?.subject)) {
     const newest = partitions.map(({ subject }) => api.message(stream, { last_by_subj: subject }));
     to = maxOf((await Promise.all(newest)).map((each) => each?.streamSequence ?? 0));
   }

@@ -1,12 +1,12 @@
 import { pino } from "pino";
 import { expect, test } from "vitest";
-import { FrameBlocks } from "../../../../src/actors/archive/upload/frame-blocks.ts";
+import type { Base, Gap, ListedBase } from "../../../../src/actors/archive/layout.ts";
 import { PartitionUpload } from "../../../../src/actors/archive/upload/partition-upload.ts";
 import { ShardDriver } from "../../../support/shard-driver.ts";
 import { fixtureModule } from "../../../support/wire.ts";
 
-/** Begins a first base. Another node completes one that ends with `frameNo` meanwhile. */
-function firstBase(frameNo: number) {
+/** Uploads a first base, which has none of the first frames. Another node has written `other` meanwhile. */
+async function firstBase(other: Partial<ListedBase>) {
   const driver = new ShardDriver([{ name: "adder", wasm: fixtureModule("adder") }]);
   for (let n = 0; n < 5; n++) driver.ask("default/adder/a", "1");
   driver.checkpoint();
@@ -24,33 +24,35 @@ function firstBase(frameNo: number) {
     log,
     blobs: { get: async (id: string) => driver.blobs.get(id) },
   };
-  const floors: number[] = [];
+  const bases = [{ atMs: 500, floor: 1, isComplete: false, ...other }];
+  const finished: (Gap | undefined)[] = [];
   const writer = {
-    nextMs: () => 1,
-    beginBase: async () => [],
+    nextMs: () => 1000,
+    beginBase: async (base: Base) => (bases.push({ ...base, isComplete: false }), []),
     writeBaseFrames: async () => ({ crc: 0, parts: [] }),
-    archivedEnd: async () => ({ frameNo, crc: 0, untilMs: 0 }),
-    finishBase: async ({ floor }: { floor: number }) => void floors.push(floor),
+    allBases: async () => bases,
+    finishBase: async (_base: Base, _head: unknown, gap?: Gap) => void finished.push(gap),
   };
   const ports = { storage, log: pino({ enabled: false }), counts: { gaps: 0 } };
   const upload = new PartitionUpload(0, undefined, writer as never, ports as never);
-  return { upload, uploading: upload.uploadBase(), floors, frames };
+  await upload.uploadBase();
+  return { finished, isClosed: upload.isClosed, end: upload.end };
 }
 
-test("abandons a first base if the next owner has completed a newer one", async () => {
-  const { uploading, floors } = firstBase(1000);
-  await uploading;
-  expect(floors).toEqual([]);
+test("abandons a first base if another owner has announced one with later frames", async () => {
+  const result = await firstBase({ floor: 1000, upTo: 1000 });
+  expect(result).toEqual({ finished: [], isClosed: false, end: undefined });
 });
 
-test("uploads the frames after a first base that the previous owner has completed late", async () => {
-  const { upload, uploading, floors, frames } = firstBase(1);
-  await expect.poll(() => upload.end).toBeDefined();
-  expect(floors).toEqual([]);
-  const batch = { newest: frames.length, atMs: 1, bytesMax: Infinity };
-  const { blocks, end } = (await upload.share(new FrameBlocks(0), batch))!;
-  expect(blocks).toMatchObject([{ first: 2, last: frames.length }]);
-  upload.reached(end);
-  await uploading;
-  expect(floors[0]).toBeGreaterThan(2);
+test("reads the end from the archive again if another owner has completed a first base", async () => {
+  const result = await firstBase({ upTo: 1, isComplete: true });
+  expect(result).toEqual({ finished: [], isClosed: true, end: undefined });
+});
+
+test("records a gap after a first base that another owner may still complete", async () => {
+  expect((await firstBase({ upTo: 1 })).finished).toEqual([{ gapFrameNo: 1, gapMs: 499 }]);
+});
+
+test("records no gap if the first base of another owner overlaps", async () => {
+  expect((await firstBase({ upTo: 1000 })).finished).toEqual([undefined]);
 });

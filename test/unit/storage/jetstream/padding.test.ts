@@ -1,5 +1,5 @@
 /** An erasure publishes padding to the streams of the log. It is there until its purge, and for long if the node is killed before. */
-import { jetstream } from "@nats-io/jetstream";
+import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { expect, test } from "vitest";
 import { subjectsOf } from "../../../../src/base/nats/subjects.ts";
 import { collect } from "../support.ts";
@@ -29,4 +29,17 @@ test.for([1, 2])("nodes read past padding in a stream with %i partitions", async
     const frames = await collect(log.scan(0, 1));
     expect(frames.map(({ frame }) => Buffer.from(frame).toString())).toEqual(["a", "b", "c"]);
   }
+});
+
+test("purges padding that a kill has left, although the stream has no space for more", async () => {
+  const cluster = newCluster();
+  const owner = await openJetStream(connection, { cluster, partitions: 1 });
+  await owner.scrubber!.begin();
+  const { padding, logStreams } = subjectsOf(cluster);
+  const { stream } = logStreams(1)[0]!;
+  const { streams } = await jetstreamManager(connection);
+  await streams.update(stream, { max_bytes: 768 * 1024 });
+  await jetstream(connection).publish(padding(stream), new Uint8Array(512 * 1024));
+  await owner.scrubber!.begin();
+  expect((await streams.info(stream)).state.messages).toBe(0);
 });
