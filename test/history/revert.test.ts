@@ -170,12 +170,13 @@ describe("a revert", () => {
 
   test("fires an overdue timer again, and says so before", async () => {
     const address = "default/shop/overdue";
-    await shop(address, "in 30");
-    await until(async () => (await actorAt(address)).turns === 2);
-    expect(await ok("actor", "revert", address, "--to", "1", "--yes")).toContain(
+    // The endless interval is never due.
+    await shop(address, "every Infinity", "in 30");
+    await until(async () => (await actorAt(address)).turns === 3);
+    expect(await ok("actor", "revert", address, "--to", "2", "--yes")).toContain(
       "overdue and fire at once: 1.",
     );
-    await until(async () => (await actorAt(address)).turns === 4);
+    await until(async () => (await actorAt(address)).turns === 5);
     expect(await shop(address, "show")).toMatchObject({ fired: ["30"] });
   });
 

@@ -491,3 +491,8 @@ export function isHandlingTick(
 ): boolean {
   return timer?.dueMs === Infinity && timer.everyMs > 0;
 }
+
+/** Returns the due time for a copy of a timer. The copy repeats a tick that is being handled. An endless interval has none. */
+export function dueMsOfCopy(timer: Pick<PendingTimer, "dueMs" | "everyMs">): number {
+  return isHandlingTick(timer) && timer.everyMs !== Infinity ? 0 : timer.dueMs;
+}

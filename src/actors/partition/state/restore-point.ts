@@ -5,7 +5,7 @@
 import { supports } from "../../../base/cluster-version.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import { KEEP_PREVIOUS_MS } from "../../agent/upgrade-settings.ts";
-import { type Actor, IDLE, isHandlingTick } from "./actor.ts";
+import { type Actor, dueMsOfCopy, IDLE } from "./actor.ts";
 import type { PartitionState } from "./partition-state.ts";
 import { isRestoreAsked, mustRestore, pendingRestore } from "./pending-restore.ts";
 
@@ -49,10 +49,7 @@ export function keepRestorePoint(
   saved.swapMemory(actor);
   for (const [key, value] of actor.state) state.putState(saved, key, value);
   for (const timer of actor.timers.values()) {
-    if (timer.rootSeq !== 0) continue;
-    // The tick of an interval that is not handled yet would have scheduled the next one.
-    const dueMs = isHandlingTick(timer) ? 0 : timer.dueMs;
-    saved.timers.set(timer.id, { ...timer, dueMs });
+    if (timer.rootSeq === 0) saved.timers.set(timer.id, { ...timer, dueMs: dueMsOfCopy(timer) });
   }
   actor.restorePoint = { saved, replacedBy: next.id, untilMs: nowMs + keepPreviousMs };
 }

@@ -8,7 +8,7 @@ import { FLAG_TIMER } from "../../message/envelope-codes.ts";
 import { envelopeParts } from "../../message/envelope.ts";
 import { type PackedMemory, packMemory } from "../../partition/replacement/replacement.ts";
 import type { ActorCopy, CopiedTimer } from "../../partition/replacement/replacements.ts";
-import { type Actor, isHandlingTick } from "../../partition/state/actor.ts";
+import { type Actor, dueMsOfCopy } from "../../partition/state/actor.ts";
 import { firedTimers } from "../../partition/state/fired-timers.ts";
 import type { ActorPast } from "../actor-past.ts";
 import type { Past } from "../past.ts";
@@ -98,8 +98,8 @@ function timersOf(actor: Actor, { partition, timeMs }: ActorPast): CopiedTimer[]
       return { id, rootSeq, dueMs: 0, everyMs: 0, payload: bytes.subarray(content, end) };
     });
   return [...fired, ...actor.timers.values()].map(({ id, rootSeq, dueMs, everyMs, payload }) => {
-    const isTicking = isHandlingTick({ dueMs, everyMs });
-    const dueAtMs = timeMs + (isTicking ? 0 : Math.max(0, dueMs - partition.time.elapsedMs));
+    const dueInMs = dueMsOfCopy({ dueMs, everyMs }) - partition.time.elapsedMs;
+    const dueAtMs = timeMs + Math.max(0, dueInMs);
     return { id, isOfActor: rootSeq === 0, dueAtMs, everyMs, payload: Uint8Array.from(payload) };
   });
 }

@@ -1,7 +1,7 @@
 /** The jobs that run scripts beside copies of actors: at one moment, after each turn, or for each actor of an agent. */
 import { CaxtonError } from "../../../base/errors.ts";
 import { finiteDelayMs } from "../../../base/timer-delay.ts";
-import { isHandlingTick } from "../../partition/state/actor.ts";
+import { dueMsOfCopy } from "../../partition/state/actor.ts";
 import { versionsText } from "../../../base/versions-text.ts";
 import type {
   ContentsRequest,
@@ -93,10 +93,7 @@ async function contentsOf(scripts: Scripts, copy: ActorPast): Promise<MomentCont
     })),
     timers: [...timers.values()].map(({ id, dueMs, everyMs, payload }) => ({
       id: String(id),
-      dueInMs:
-        isHandlingTick({ dueMs, everyMs }) && everyMs !== Infinity
-          ? 0
-          : finiteDelayMs(Math.max(0, dueMs - elapsedMs)),
+      dueInMs: finiteDelayMs(Math.max(0, dueMsOfCopy({ dueMs, everyMs }) - elapsedMs)),
       everyMs: finiteDelayMs(everyMs),
       payload: Uint8Array.from(payload),
     })),
