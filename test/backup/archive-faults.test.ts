@@ -194,11 +194,11 @@ test("says how far the archive reaches if the last upload does not end", async (
 test("uploads the last frames at a stop although a base does not end", async () => {
   const { node, stop } = await start(["backup.keepMs=2000"]);
   const { log } = node.storage;
-  const [scan, begun] = [log.scan.bind(log), Promise.withResolvers<void>()];
+  const [scan, begun] = [log.scan.bind(log), Promise.withResolvers()];
   // A base scans the log first, and the batches take their frames from memory.
   log.scan = async function* (partition, from) {
     log.scan = scan;
-    begun.resolve();
+    begun.resolve(undefined);
     await new Promise(() => undefined);
     yield* scan(partition, from);
   };

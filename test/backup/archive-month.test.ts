@@ -48,9 +48,9 @@ async function writeFrame(name: string, track: number, sequence: number, ends: u
   await archive.objects.write(`t/${name}`, { runs, ends }, [blocks.take()[0]!.bytes]);
 }
 
-async function writeBase(track: number, atMs: number, frameNo: number, head = {}) {
+async function writeBase(track: number, atMs: number, frameNo: number, head = {}, gap = {}) {
   const frames = { stateNo: frameNo - 1, floor: frameNo, upTo: frameNo, gapFrameNo: 0, gapMs: 0 };
-  const base = { track, atMs, timeMs: atMs, sha256: undefined, ...frames };
+  const base = { track, atMs, timeMs: atMs, sha256: undefined, ...frames, ...gap };
   await writeFrame(basePartName(base, 0), track, frameNo);
   const name = `t/${baseName(base, true)}`;
   await archive.objects.write(name, { blobs: [], crc: 0, parts: [frameNo], ...head });
@@ -160,4 +160,15 @@ test("reads the frames before a base that is completed during the listings", asy
     return list(folder, start);
   };
   expect(await frameNumbers(archive.reader(timeline), 0, last)).toEqual([last, last + 1, last + 2]);
+});
+
+test("begins the span after the gap of a first base, and reads a late base within that gap", async () => {
+  await writeBase(1, END_MS - 20, 9, {}, { gapFrameNo: 1, gapMs: START_MS - 1 });
+  await writeBase(1, START_MS + 1, 5);
+  const end = { frameNo: 0, crc: 0, untilMs: END_MS };
+  const ends = [RECORDS_TRACK, 0, 1].map((track) => [track, end]);
+  await archive.objects.write(`t/${batchName(END_MS - 1, "2".repeat(16))}`, { runs: [], ends });
+  const reader = archive.reader(timeline);
+  expect(await reader.span()).toMatchObject({ fromMs: END_MS - 20, gaps: [] });
+  expect([await frameNumbers(reader, 1, 5), await frameNumbers(reader, 1, 6)]).toEqual([[5], [9]]);
 });

@@ -88,7 +88,8 @@ export class ArchivedLog {
     await this.#index.ends();
     const bases = await this.#index.bases(track);
     const first = Math.max(from, minOf(bases.map(({ floor }) => floor)));
-    return bases.find((base) => isInGapBefore(base, first))?.floor ?? first;
+    const isInBase = bases.some(({ floor, upTo }) => floor <= first && first <= upTo);
+    return isInBase ? first : (bases.find((base) => isInGapBefore(base, first))?.floor ?? first);
   }
 
   /** Yields runs of which each has the frame after the last one of the run before. */

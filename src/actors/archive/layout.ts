@@ -86,7 +86,7 @@ export interface Base {
   /** The base has its own copy of the frames from `floor` to `upTo`. */
   readonly floor: number;
   readonly upTo: number;
-  /** If frames before `floor` were never archived: the number and `untilMs` of the last archived one. Otherwise 0. */
+  /** If frames before `floor` may be missing: the frame and the time after which they are. Otherwise 0. */
   readonly gapFrameNo: number;
   readonly gapMs: number;
   /** Hash of the checkpoint. Undefined for the empty state, and for the records. */

@@ -263,7 +263,7 @@ export class Archiver implements ArchiveOperations {
       if (outcome === "lost") this.#endSession();
       else if (outcome !== "idle") this.#due.mark = this.#after(quietMs);
       if (outcome === "behind") this.#due.round = 0;
-      // This round has uploaded the last frames of the partitions that were closed before it.
+      // This round was the last one for the partitions that were closed before it. Their next owners upload any rest.
       for (const partition of [...session.partitions.keys(), 0]) {
         if (!open.includes(partition)) this.#forget(partition);
       }

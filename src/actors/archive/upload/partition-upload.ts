@@ -19,7 +19,7 @@ import {
   logFloorOfCheckpoint,
   packsOfCheckpoint,
 } from "../../partition/checkpoint/checkpoint-packs.ts";
-import type { Base, Gap, TrackEnd } from "../layout.ts";
+import { type Base, baseName, type Gap, type ListedBase, type TrackEnd } from "../layout.ts";
 import type { NewestBase } from "./archive-writer.ts";
 import { type FrameBlock, FrameBlocks } from "./frame-blocks.ts";
 import type { TimelineWriter, UploadCounts } from "./timeline-writer.ts";
@@ -160,10 +160,11 @@ export class PartitionUpload {
     if (missing !== undefined) throw this.#gone(`blob ${missing}`);
     const frames = await this.#writer.writeBaseFrames(base, storage.log.scan(track, floor));
     if (frames === undefined) throw this.#gone("a frame");
-    const others = this.end === undefined ? await this.#writer.allBases(track) : [];
+    const others = this.end === undefined ? await this.#otherBases(base) : [];
+    // `adopt` replaces this upload with one that continues that base.
     if (others.some(({ isComplete }) => isComplete)) this.isClosed = true;
-    // The owner of the later base may not have seen this one, and the frames between them are in neither.
-    if (others.some((other) => other.floor > upTo + 1)) return;
+    // The other owner may not have seen this base, and would leave a hole after it. The next attempt is the latest in both.
+    if (others.some((other) => other.atMs >= atMs || other.upTo > upTo)) return;
     // A complete base says that the frames before it are archived, unless it has a gap.
     while (this.isBehind(floor - 1) && !this.isClosed) await wait(CATCH_UP_POLL_MS);
     if (this.isClosed) return;
@@ -179,6 +180,15 @@ export class PartitionUpload {
     counts.gaps++;
     const [from, to] = [gap.gapMs, atMs].map((ms) => new Date(ms).toISOString());
     log.error({ partition: track, from, to }, "left a gap in the archive");
+  }
+
+  async #otherBases(own: Base): Promise<ListedBase[]> {
+    const bases = await this.#writer.allBases(this.partition);
+    this.#writer.passed(bases.at(-1)?.atMs ?? 0);
+    // An announcement from before `cluster recover` may have frames that the log has lost.
+    const newest = await this.#ports.storage.log.lastSequence(this.partition);
+    const ownName = baseName(own, false);
+    return bases.filter(({ name, upTo }) => name !== ownName && upTo <= newest);
   }
 
   async #read(from: number, to: number, bytesMax: number): Promise<FrameBlock[]> {
@@ -209,8 +219,8 @@ export class PartitionUpload {
 }
 
 /**
- * Returns the gap between a first base and earlier announced ones, which their owners may still complete. It begins before their
- * times, so that the span begins with the first base in any case.
+ * Returns the gap between a first base and earlier announced ones, which their owners may still complete. The gap begins before
+ * those bases, so the span begins after it whether or not they are completed.
  */
 function gapAfter(announced: readonly Base[], floor: number): Gap | undefined {
   const earlier = announced.filter(({ upTo }) => upTo + 1 < floor);

@@ -485,14 +485,17 @@ function wholeOf({ seq, flags, logPosition, bytes, offset, length }: PendingMess
   return { seq, flags, logPosition, envelope: ownCopyOf(bytes, offset, length) };
 }
 
-/** Whether the timer is an interval whose tick is being handled. It gets its next due time afterwards. */
+/**
+ * Whether the timer is an interval whose tick is being handled. It gets its next due time afterwards.
+ * Also true for an endless interval, whose ticks are in the logs of earlier releases.
+ */
 export function isHandlingTick(
   timer: Pick<PendingTimer, "dueMs" | "everyMs"> | undefined,
 ): boolean {
   return timer?.dueMs === Infinity && timer.everyMs > 0;
 }
 
-/** Returns the due time for a copy of a timer. The copy repeats a tick that is being handled. An endless interval has none. */
+/** Returns the due time for a copy of a timer. The copy repeats a tick that is being handled. An endless interval never ticks. */
 export function dueMsOfCopy(timer: Pick<PendingTimer, "dueMs" | "everyMs">): number {
   return isHandlingTick(timer) && timer.everyMs !== Infinity ? 0 : timer.dueMs;
 }

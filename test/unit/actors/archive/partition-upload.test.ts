@@ -1,12 +1,16 @@
+/** Two owners that each write the first base of a partition. */
 import { pino } from "pino";
 import { expect, test } from "vitest";
-import type { Base, Gap, ListedBase } from "../../../../src/actors/archive/layout.ts";
-import { PartitionUpload } from "../../../../src/actors/archive/upload/partition-upload.ts";
+import { type Base, parseBase } from "../../../../src/actors/archive/layout.ts";
+import { UploadSession } from "../../../../src/actors/archive/upload/upload-session.ts";
+import { crcOfFrame } from "../../../../src/storage/frame-codec.ts";
 import { ShardDriver } from "../../../support/shard-driver.ts";
 import { fixtureModule } from "../../../support/wire.ts";
 
-/** Uploads a first base, which has none of the first frames. Another node has written `other` meanwhile. */
-async function firstBase(other: Partial<ListedBase>) {
+const NOW_MS = 1000;
+
+/** Uploads a first base, which lacks the first frames. Another node writes `other` just before its announcement. */
+async function firstBase(other: Partial<Base> & { isComplete?: boolean }, laterFrames = 0) {
   const driver = new ShardDriver([{ name: "adder", wasm: fixtureModule("adder") }]);
   for (let n = 0; n < 5; n++) driver.ask("default/adder/a", "1");
   driver.checkpoint();
@@ -24,35 +28,61 @@ async function firstBase(other: Partial<ListedBase>) {
     log,
     blobs: { get: async (id: string) => driver.blobs.get(id) },
   };
-  const bases = [{ atMs: 500, floor: 1, isComplete: false, ...other }];
-  const finished: (Gap | undefined)[] = [];
-  const writer = {
-    nextMs: () => 1000,
-    beginBase: async (base: Base) => (bases.push({ ...base, isComplete: false }), []),
-    writeBaseFrames: async () => ({ crc: 0, parts: [] }),
-    allBases: async () => bases,
-    finishBase: async (_base: Base, _head: unknown, gap?: Gap) => void finished.push(gap),
+  const bases: (typeof other)[] = [];
+  const tracks = new Map<number, unknown>();
+  const answer = (method: string, [name]: string[]) => {
+    if (method === "survey") return { tracks, newestMs: 0 };
+    if (method === "allBases") return bases.toSorted((a, b) => a.atMs! - b.atMs!);
+    if (method !== "write" || !name!.includes("/bases/")) return [];
+    if (bases.length === 0) {
+      bases.push({ atMs: NOW_MS - 500, upTo: 1, ...other });
+      for (let i = 0; i < laterFrames; i++) driver.ask("default/adder/a", "1");
+    }
+    return bases.push(parseBase(0, name!.split("/").at(-1)!)!);
   };
-  const ports = { storage, log: pino({ enabled: false }), counts: { gaps: 0 } };
-  const upload = new PartitionUpload(0, undefined, writer as never, ports as never);
-  await upload.uploadBase();
-  return { finished, isClosed: upload.isClosed, end: upload.end };
+  const ports = {
+    storage,
+    thread: { call: async (method: string, args: string[]) => answer(method, args) },
+    log: pino({ enabled: false }),
+    counts: { gaps: 0 },
+    nowMs: () => NOW_MS,
+  };
+  const session = new UploadSession({ timeline: { id: "t" } } as never, ports as never);
+  await session.adopt([0], undefined);
+  /** Resolves with the base if it was completed. */
+  const attempt = async () => {
+    await session.partitions.get(0)!.uploadBase();
+    return bases.slice(1).find(({ isComplete }) => isComplete);
+  };
+  return { completed: await attempt(), attempt, session, tracks, frames };
 }
 
-test("abandons a first base if another owner has announced one with later frames", async () => {
-  const result = await firstBase({ floor: 1000, upTo: 1000 });
-  expect(result).toEqual({ finished: [], isClosed: false, end: undefined });
+test("begins a first base again if another owner has announced one with a later time", async () => {
+  const { completed, attempt } = await firstBase({ atMs: NOW_MS + 500 });
+  expect(completed).toBeUndefined();
+  expect(await attempt()).toMatchObject({ atMs: NOW_MS + 501 });
 });
 
-test("reads the end from the archive again if another owner has completed a first base", async () => {
-  const result = await firstBase({ upTo: 1, isComplete: true });
-  expect(result).toEqual({ finished: [], isClosed: true, end: undefined });
+test("begins a first base again if another owner has announced one with later frames", async () => {
+  const upTo = (await firstBase({})).frames.length + 1;
+  const { completed, attempt } = await firstBase({ upTo }, 1);
+  expect(completed).toBeUndefined();
+  expect(await attempt()).toMatchObject({ upTo, gapFrameNo: 0 });
+});
+
+test("ignores an announcement with frames that the log has lost", async () => {
+  expect((await firstBase({ upTo: 1000 })).completed).toMatchObject({ gapFrameNo: 0 });
+});
+
+test("continues a first base that another owner has completed", async () => {
+  const { completed, session, tracks, frames } = await firstBase({ isComplete: true });
+  expect(completed).toBeUndefined();
+  const end = { frameNo: 1, crc: crcOfFrame(frames[0]!) };
+  tracks.set(0, { end });
+  await session.adopt([0], undefined);
+  expect(session.partitions.get(0)).toMatchObject({ isClosed: false, end });
 });
 
 test("records a gap after a first base that another owner may still complete", async () => {
-  expect((await firstBase({ upTo: 1 })).finished).toEqual([{ gapFrameNo: 1, gapMs: 499 }]);
-});
-
-test("records no gap if the first base of another owner overlaps", async () => {
-  expect((await firstBase({ upTo: 1000 })).finished).toEqual([undefined]);
+  expect((await firstBase({})).completed).toMatchObject({ gapFrameNo: 1, gapMs: NOW_MS - 501 });
 });

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { CLUSTER_VERSION } from "../../../../src/base/cluster-version.ts";
-import { ShardDriver } from "../../../support/shard-driver.ts";
+import { lettersIn, ShardDriver } from "../../../support/shard-driver.ts";
 import type { DrivenAgent } from "../../../support/shard-driver.ts";
 
 const module = (name: string) =>
@@ -167,8 +167,7 @@ describe("an actor goes over to another version", () => {
     deploy(driver, { ...next, spec: "upgrade: { drainMs: 30000 }" });
     driver.nowMs += 30_000;
     driver.tick();
-    const letters = { kind: "dead-letters", partition: 0, prefix: "", after: 0, max: 9 } as const;
-    expect(driver.query(letters)).toMatchObject([
+    expect(lettersIn(driver)).toMatchObject([
       { code: "AGENT_FAILED", message: { content: Uint8Array.from(Buffer.from("wait long")) } },
     ]);
     expect(driver.told.find(({ requestId }) => requestId === waiting)).toMatchObject({
