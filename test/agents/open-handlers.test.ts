@@ -40,6 +40,13 @@ const GATE = `
       case "wait-only": return new Promise((r) => (open = r));
       case "wait-reply": ctx.reply("passed " + (await new Promise((r) => (open = r)))); return;
       case "wait-fail": await new Promise((r) => (open = r)); throw new Error("after the gate");
+      case "order": return order.join();
+      case "wait-change":
+        await new Promise((r) => (open = r));
+        order.push("kept");
+        if (by === "sleep") await ctx.sleep(1);
+        order.push("last");
+        throw new Error("after the change");
       case "wait-large": await new Promise((r) => (open = r)); return "x".repeat(1_000_000);
       case "wait-smaller":
         await new Promise((r) => (open = r));
@@ -89,6 +96,16 @@ describe("a handler that another message wakes", () => {
     await expect
       .poll(async () => (await node.kernel.actors.get("default/gate/fails")).status)
       .toBe("open");
+  });
+
+  test.each([
+    ["at-once", "kept,last"],
+    ["sleep", "kept"],
+  ])("has only a turn of its own undone: %s", async (how, order) => {
+    const { reply } = await opened(`gate/${how}`, `wait-change ${how}`);
+    await node.ask(`gate/${how}`, "open");
+    expect(await reply).toBe("AGENT_FAILED");
+    expect(await node.ask(`gate/${how}`, "order")).toBe(order);
   });
 
   test("fails alone when its reply is too large", async () => {
