@@ -432,3 +432,58 @@ test.for(["reset", "revert"] as const)(
     await expect(retry(letters[0]!.id)).rejects.toMatchObject(OUTDATED);
   },
 );
+
+const BOOKS = `const book = (ctx) => ctx.state.put("booked", "yes");
+  export async function onMessage({ text }, ctx) {
+    if (text === "fill") ctx.state.put("large", "x".repeat(10000));
+    if (text === "free") ctx.state.delete("large");
+    if (text === "tick") setInterval(() => book(ctx), ${DAY_MS});
+    if (text === "long tick") setInterval(() => ctx.sleep(1).then(() => book(ctx)), ${DAY_MS});
+    if (text === "reply") ctx.reply("accepted");
+    if (text === "reply" || text === "wait") await ctx.sleep(${DAY_MS}).then(() => book(ctx));
+    return ctx.state.getText("booked") ?? "no";
+  }`;
+let books: ReturnType<typeof deployFiles> | undefined;
+
+/** Asks, fills the partition, and lets the booking of the next day fail. */
+async function refusedBooking(text: string) {
+  const wasm = await (books ??= deployFiles(new Map([["index.ts", BOOKS]])));
+  const agent = { name: "books", wasm, guestKind: "quickjs" } as const;
+  const driver = new ShardDriver([agent], 1, {}, { checkpointBytesMax: 10_000 });
+  driver.control({ kind: "cluster-version", version: 8 });
+  driver.ask("default/books/a", text);
+  driver.ask("default/books/filler", "fill");
+  driver.checkpoint();
+  for (const ms of [DAY_MS, 1]) {
+    driver.nowMs += ms;
+    driver.tick();
+  }
+  return driver;
+}
+
+test.for([
+  ["reply", 1],
+  ["long tick", 1],
+  ["wait", 0],
+] as const)(
+  "a handler that a quota ends leaves a dead letter unless its sender gets the error: %s",
+  async ([text, count]) => {
+    const driver = await refusedBooking(text);
+    const letters = Array.from({ length: count }, () => ({ code: "STORAGE_QUOTA_EXCEEDED" }));
+    expect(lettersIn(driver)).toMatchObject(letters);
+    driver.restart();
+    expect(lettersIn(driver)).toMatchObject(letters);
+  },
+);
+
+test("a tick that a quota refuses is repeated before the next one is due", async () => {
+  const driver = await refusedBooking("tick");
+  expect(driver.ask("default/books/a", "")?.text).toBe("no");
+  driver.ask("default/books/filler", "free");
+  driver.restart();
+  driver.checkpoint();
+  driver.nowMs += 60_000;
+  driver.tick();
+  expect(driver.ask("default/books/a", "")?.text).toBe("yes");
+  expect(lettersIn(driver)).toEqual([]);
+});

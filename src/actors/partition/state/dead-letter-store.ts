@@ -1,9 +1,11 @@
 /** The dead letters of a partition. The store has no limits: the owner chooses the letters to evict, and logs them. */
 import { ownCopyOf } from "../../../base/bytes.ts";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
+import type { ErrorCode } from "../../../base/errors.ts";
 import { agentOf, namespaceOf } from "../../message/address.ts";
-import { FLAG_CLIENT, FLAG_TIMER } from "../../message/envelope-codes.ts";
+import { FLAG_CLIENT, FLAG_TIMER, FLAG_WANTS_REPLY } from "../../message/envelope-codes.ts";
 import { AT_CORRELATION, AT_FLAGS, envelopeFlags, envelopeParts } from "../../message/envelope.ts";
+import { isQuotaCode } from "./quota-use.ts";
 
 /** Flag of a dead letter's envelope. Only earlier releases have retried such a letter. */
 const FLAG_CALLBACK_LOST = 128;
@@ -26,6 +28,27 @@ export interface DeadLetterRecord {
 }
 
 export type DeadLetterLimits = Pick<NodeLimits, "deadLettersMax" | "deadLetterBytesMax">;
+
+/**
+ * Codes of failures that are only reported to the sender of the ask. The message does not become a dead letter, because
+ * the operator could do nothing about the failure.
+ */
+const ANSWERED_ONLY: ReadonlySet<string> = new Set<ErrorCode>([
+  "REENTRANT_ASK",
+  "CALLER_NOT_ALLOWED",
+  "AGENT_REFUSED",
+  "AGENT_SUSPENDED",
+  "ACTOR_QUARANTINED",
+]);
+
+/** Whether a failure leaves no dead letter. The refusal of a quota leaves none only if the sender of an ask gets it. */
+export function isAnsweredOnly(
+  { code, envelope }: DeadLetterRecord,
+  senderWaits: boolean,
+): boolean {
+  if (ANSWERED_ONLY.has(code)) return true;
+  return isQuotaCode(code) && senderWaits && (envelopeFlags(envelope, 0) & FLAG_WANTS_REPLY) !== 0;
+}
 
 /** Whether the message is of a timer whose callback is no longer in the actor's memory. */
 export function hasLostCallback(envelope: Buffer): boolean {

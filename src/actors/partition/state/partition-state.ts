@@ -12,7 +12,6 @@
 import { ownCopyOf } from "../../../base/bytes.ts";
 import { invariant } from "../../../base/assert.ts";
 import { FIRST_CLUSTER_VERSION, supports } from "../../../base/cluster-version.ts";
-import type { ErrorCode } from "../../../base/errors.ts";
 import { MinHeap } from "../../../base/collections/heap.ts";
 import { agentOf, hashAddress, partitionOf } from "../../message/address.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
@@ -42,7 +41,7 @@ import { isCallerAllowed } from "./callers.ts";
 import { ClientIds } from "./client-ids.ts";
 import type { ClientOutcome } from "./client-ids.ts";
 import { type ClientMessage, clientKeyOf } from "./client-message.ts";
-import { DeadLetterStore } from "./dead-letter-store.ts";
+import { DeadLetterStore, isAnsweredOnly } from "./dead-letter-store.ts";
 import type { DeadLetterRecord } from "./dead-letter-store.ts";
 import { endFiredTimers, rearmImported } from "./fired-timers.ts";
 import type { MessageQueue } from "./message-queue.ts";
@@ -51,7 +50,7 @@ import { PendingMessage } from "./pending-message.ts";
 import { ImagePacks } from "./image-packs.ts";
 import { Outbox } from "./outbox.ts";
 import type { LoggedTime } from "./partition-clock.ts";
-import { isQuotaCode, type QuotaCode, type QuotaRefusal } from "./quota-use.ts";
+import type { QuotaCode, QuotaRefusal } from "./quota-use.ts";
 import { keepRestorePoint } from "./restore-point.ts";
 import type { IndexedTurn } from "./turn-index.ts";
 import { keepEvents } from "./unhandled-events.ts";
@@ -84,17 +83,6 @@ export interface Undeliverable {
     | Unavailability["code"];
 }
 
-/**
- * Codes of failures that are only reported to the sender of the ask. The message does not become a dead letter, because
- * the operator could do nothing about the failure.
- */
-const ANSWERED_ONLY: ReadonlySet<string> = new Set<ErrorCode>([
-  "REENTRANT_ASK",
-  "CALLER_NOT_ALLOWED",
-  "AGENT_REFUSED",
-  "AGENT_SUSPENDED",
-  "ACTOR_QUARANTINED",
-]);
 const ANSWERS = FLAG_REPLY | FLAG_FAILURE | FLAG_TIMER;
 const DISCARDED: Delivery = { kind: "discarded" };
 /**
@@ -507,11 +495,11 @@ export class PartitionState {
     return timer.rootSeq;
   }
 
-  /** Schedules the next tick of an interval timer. Called when the previous tick has been handled. */
-  rearm(actor: Actor, id: bigint): void {
+  /** Schedules the next tick of an interval timer. Called when the previous tick has ended. */
+  rearm(actor: Actor, id: bigint, delayMsMax = Infinity): void {
     const timer = actor.timers.get(id);
     if (timer?.dueMs !== Infinity) return;
-    this.setTimer({ ...timer, dueMs: this.time.entryMs + timer.everyMs });
+    this.setTimer({ ...timer, dueMs: this.time.entryMs + Math.min(timer.everyMs, delayMsMax) });
   }
 
   /**
@@ -551,12 +539,11 @@ export class PartitionState {
   }
 
   /** Stores the dead letter, unless the failure is only reported to the sender of the ask. */
-  keepDeadLetter(record: DeadLetterRecord): void {
-    const { code, envelope } = record;
+  keepDeadLetter(record: DeadLetterRecord, hasReplied = false): void {
+    const senderWaits = !(hasReplied && supports(this.clusterVersion, "quotaKeepsWork"));
     // An event keeps the letter with its first reason.
-    if (ANSWERED_ONLY.has(code) || this.deadLetters.get(record.seq) !== undefined) return;
-    if (isQuotaCode(code) && (envelopeFlags(envelope, 0) & FLAG_WANTS_REPLY) !== 0) return;
-    this.deadLetters.add(record);
+    if (this.deadLetters.get(record.seq) !== undefined) return;
+    if (!isAnsweredOnly(record, senderWaits)) this.deadLetters.add(record);
   }
 
   /** Completes a client's ask with a reply or a failure. Does nothing if the message is not an ask from a client. */

@@ -28,6 +28,7 @@ import type { Actor } from "../state/actor.ts";
 import { withLostCallback } from "../state/dead-letter-store.ts";
 import { correlationOf, type PendingMessage } from "../state/pending-message.ts";
 import type { PartitionState } from "../state/partition-state.ts";
+import { isQuotaCode } from "../state/quota-use.ts";
 import { recordCrash } from "../state/supervision.ts";
 import { keepEvents } from "../state/unhandled-events.ts";
 
@@ -43,6 +44,8 @@ export interface BrokenPromise extends HandlerFailure {
 
 /** Handler number that stands for all handlers of the actor in a cancel message. */
 export const ALL_HANDLERS = 0;
+
+const TICK_RETRY_MS = 60_000;
 
 const NO_REPLY: HandlerFailure = { code: "NO_REPLY", reason: "the handler ended without a reply" };
 
@@ -81,7 +84,7 @@ export function failHandler(
   attempts: number,
   atMs: number,
 ): BrokenPromise | undefined {
-  const envelope = letterOf(state, actor, handler);
+  const envelope = letterOf(state, actor, handler, code);
   close(state, actor, handler);
   for (const ask of actor.asks.values()) {
     if (ask.rootSeq === handler.rootSeq) state.takeAsk(ask);
@@ -91,20 +94,32 @@ export function failHandler(
   }
   const queued = Iterator.from(actor.answers).filter(({ rootSeq }) => rootSeq === handler.rootSeq);
   keepEvents(state, actor, queued, atMs, `its handler ended first: ${reason}`);
-  const { root } = handler;
-  if (envelope) state.keepDeadLetter({ ...root, envelope, code, reason, attempts, atMs });
-  if (handler.replied) return undefined;
+  const { root, replied } = handler;
+  if (envelope) state.keepDeadLetter({ ...root, envelope, code, reason, attempts, atMs }, replied);
+  if (replied) return undefined;
   state.completeClient(root, { kind: "failure", code, reason });
   return { handler, code, reason };
 }
 
-/** Returns the envelope of a failed handler's dead letter, if it gets one. An interval gets none, because it fires again. */
-function letterOf(state: PartitionState, actor: Actor, { root }: Handler): Buffer | undefined {
+/** Whether a tick has failed only for a full quota or mailbox. The next one may be a month away, so this one must not be skipped. */
+function isRefusedTick(state: PartitionState, code: string): boolean {
+  const isFull = isQuotaCode(code) || code === "QUOTA_EXHAUSTED" || code === "MAILBOX_FULL";
+  return isFull && supports(state.clusterVersion, "quotaKeepsWork");
+}
+
+/** Returns the envelope of a failed handler's dead letter, if it gets one. A tick that throws gets none, because its interval goes on. */
+function letterOf(
+  state: PartitionState,
+  actor: Actor,
+  { root }: Handler,
+  code: string,
+): Buffer | undefined {
   const { envelope, flags } = root;
   if (actor.agent.isEphemeral) return undefined;
   if ((flags & FLAG_TIMER) === 0) return envelope;
   const ticks = isHandlingTick(actor.timers.get(envelope.readBigUInt64LE(AT_CORRELATION)));
-  if (ticks || !supports(state.clusterVersion, "handlerLetters")) return undefined;
+  if (ticks && !isRefusedTick(state, code)) return undefined;
+  if (!supports(state.clusterVersion, "handlerLetters")) return undefined;
   // The handler's first turn has used up the callback.
   return actor.hasPromises ? withLostCallback(envelope) : envelope;
 }
@@ -155,7 +170,8 @@ export function abandonMessage(
   const handler = actor.handlers.get(rootSeq);
   if (handler !== undefined) return failHandler(state, actor, handler, failure, attempts, atMs);
   if (isTick(actor, message)) {
-    state.rearm(actor, correlationOf(message));
+    const delayMsMax = isRefusedTick(state, failure.code) ? TICK_RETRY_MS : Infinity;
+    state.rearm(actor, correlationOf(message), delayMsMax);
     return undefined;
   }
   if ((flags & FLAG_REPLY) !== 0) {
