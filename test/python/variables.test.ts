@@ -204,6 +204,38 @@ describe("names", () => {
     expect(actor.run("turns, cache")).toBe("([1], {})");
   });
 
+  test("a variable whose renamed name is reused returns at a rollback, and after it", () => {
+    const [first, second] = ["balance = 0", "euros = 0\nbalance = 0"];
+    const actor = actorAfter(first, "global balance; balance = 100");
+    actor.upgrade(second, rename("balance", "euros"));
+    expect(actor.run("global balance; balance += 5", "euros, balance")).toBe("(100, 5)");
+    actor.upgrade(first, { ...rename("euros", "balance"), isRollback: true });
+    expect(actor.run("balance")).toBe("100");
+    actor.upgrade(second, rename("balance", "euros"));
+    expect(actor.run("euros, balance")).toBe("(100, 5)");
+    expect(() => actor.upgrade(second, rename("balance", "euros"))).toThrow("the actor has both");
+  });
+
+  test.for([
+    ["o", (fields: string[]) => `o = dict(${fields.join()})`, `o["a"] = 100`, `o["a"], o["b"]`],
+    [
+      "C",
+      (fields: string[]) =>
+        `from dataclasses import dataclass\n@dataclass\nclass C: ${fields.join(";").replaceAll("=", ": int =")}\no = None`,
+      "global o; o = C(100)",
+      "o.a, o.b",
+    ],
+  ] as const)(
+    "a renamed field's name can be reused, and the way back is refused: %s",
+    ([owner, version, change, both]) => {
+      const actor = actorAfter(version(["a=0"]), change);
+      actor.upgrade(version(["a=0", "b=0"]), rename(`${owner}.a`, `${owner}.b`));
+      expect(actor.run(both)).toBe("(0, 100)");
+      const back = { ...rename(`${owner}.b`, `${owner}.a`), isRollback: true };
+      expect(() => actor.upgrade(version(["a=0"]), back)).toThrow("the actor has both");
+    },
+  );
+
   test("carries globals that only functions assign, and those of a file that a handler imports", () => {
     const files = (text: string) => ({
       "agent.py": "def login():\n global user\n import other\n user = 'ada'\n other.seen.append(1)",

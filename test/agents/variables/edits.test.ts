@@ -224,6 +224,48 @@ describe("variables", () => {
     expect(shown(dropped)).toEqual([0, null, "new", 2]);
   });
 
+  test("whose renamed name is reused return at a rollback, and after it", async () => {
+    const first = agent("let balance = 0;", "balance = 100;", "balance");
+    const second = agent("let euros = 0, balance = 0;", "balance += 5;", "[euros, balance]");
+    const [one, two] = [await build(first), await build(second)];
+    const there = { renames: [rename("balance", "euros")] };
+    const back = { renames: [rename("euros", "balance")], isRollback: true };
+    const upgraded = (await changed(first)).upgrade(two, there);
+    upgraded.ask("go");
+    expect(shown(upgraded)).toEqual([100, 5]);
+    const rolledBack = upgraded.upgrade(one, back);
+    expect(shown(rolledBack)).toBe(100);
+    expect(shown(rolledBack.upgrade(two, there))).toEqual([100, 5]);
+    expect(() => upgraded.upgrade(two, there)).toThrow("the actor has both");
+  });
+
+  test.for([
+    ["const o = { FIELDS };", "o"],
+    ["class C { FIELDS } const o = new C();", "C"],
+    ["class C { FIELDS } let o;", "C"],
+  ])(
+    "have a renamed field whose name is reused, and refuse the way back: %s",
+    async ([top, owner]) => {
+      const version = (...fields: string[]): string => {
+        const declared = fields.map((key) => (owner === "C" ? `${key} = 0;` : `${key}: 0,`));
+        const make = top!.includes("let") ? "o = new C();" : "";
+        return agent(
+          top!.replace("FIELDS", declared.join(" ")),
+          `${make} o.a = 100;`,
+          "[o.a, o.b]",
+        );
+      };
+      const renames = [rename(`${owner}.a`, `${owner}.b`)];
+      const upgraded = (await changed(version("a"))).upgrade(await build(version("a", "b")), {
+        renames,
+      });
+      expect(shown(upgraded)).toEqual([0, 100]);
+      const back = { renames: [rename(`${owner}.b`, `${owner}.a`)], isRollback: true };
+      const first = await build(version("a"));
+      expect(() => upgraded.upgrade(first, back)).toThrow("the actor has both");
+    },
+  );
+
   test("are parked at a rollback, with their classes, and return later", async () => {
     const b = (v: number): string =>
       agent(

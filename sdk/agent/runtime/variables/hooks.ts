@@ -31,7 +31,7 @@ export function importChecked(
     take();
     return;
   }
-  for (const rename of report.renames) renameKey(state, rename);
+  for (const rename of report.renames) renameKey(state, rename, report.isRollback);
   const keys = Object.keys(state);
   const unread = new Map(Object.entries(state));
   const settle = (key: string, value: unknown): void => {

@@ -62,9 +62,22 @@ export class Report {
   }
 }
 
-/** Renames a key, if it exists and the new one does not. */
-export function renameKey(object: object, { from, to }: Rename): boolean {
-  if (!Object.hasOwn(object, from) || Object.hasOwn(object, to)) return false;
-  Reflect.defineProperty(object, to, Reflect.getOwnPropertyDescriptor(object, from)!);
-  return Reflect.deleteProperty(object, from);
+/** Returns the error for a rename whose new name has other data. */
+export function nameTaken(from: string, to: string): Error {
+  return new Error(
+    `${from} can't be renamed to ${to}, because the actor has both. Use a migration, or roll back with --restore`,
+  );
+}
+
+/**
+ * Renames a key, if it exists. With `maySwap`, the value that has the new name gets the old one. So a version that reuses a
+ * renamed name can be rolled back, and deployed again.
+ */
+export function renameKey(object: object, { from, to }: Rename, maySwap: boolean): void {
+  const [moved, other] = [from, to].map((key) => Reflect.getOwnPropertyDescriptor(object, key));
+  if (moved === undefined) return;
+  if (other !== undefined && !maySwap) throw nameTaken(from, to);
+  Reflect.deleteProperty(object, from);
+  Reflect.defineProperty(object, to, moved);
+  if (other !== undefined) Reflect.defineProperty(object, from, other);
 }

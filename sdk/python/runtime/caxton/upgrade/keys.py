@@ -3,6 +3,7 @@
 from typing import Any
 
 from .compare import Base
+from .names import name_taken
 from .shapes import ABSENT, MAPPING, OBJECT, SEQUENCE, attributes_of, entries_of, set_attribute, shapes, split
 
 
@@ -21,6 +22,8 @@ def move_key(base: Base, value: Any, initial: Any, old: str, new: str | None) ->
     fields = entries if shape.kind == MAPPING else attributes
     ours: Any = value if shape.kind == MAPPING else attributes_of(value)
     if old in ours or old in fields:
+        if new is not None and old in ours and new in fields and ours.get(new) is not None:
+            raise name_taken(old, new)
         if new is None or not (new in ours or new in fields):
             for one in {id(value): value, id(initial): initial}.values():
                 _move(one, old, new)

@@ -13,6 +13,7 @@ from .initial import Variable
 from .keys import move_key, name_of
 from .merge import Merge, Place
 from .migrations import Migration, check_order, run
+from .names import name_taken, rename_key
 from .own import GUESSED, OWN
 from .reader import Reader
 from .shapes import ABSENT, COMPOSITE, NAMED, OPAQUE, shapes, split
@@ -137,10 +138,11 @@ class Import:
             qualified = f"{self._old[key].file}:{key}" if key in self._old and ":" in old and ":" not in key else key
             if qualified == old or qualified.startswith(f"{old}."):
                 name = new + qualified[len(old) :]
-                if name not in self._old and name not in self._values:
-                    self._old = {name if one == key else one: value for one, value in self._old.items()}
-                    if key in self._values:
-                        self._values[name] = self._values.pop(key)
+                is_taken = name != key and (name in self._old or name in self._values)
+                if is_taken and not self._is_rollback and not self._old.get(name, _Old()).is_parked:
+                    raise name_taken(key, name)
+                rename_key(self._old, key, name)
+                rename_key(self._values, key, name)
 
     def _move_key(self, base: Base, old: str, new: str | None) -> None:
         for key in self._old.keys() & self._values.keys():
