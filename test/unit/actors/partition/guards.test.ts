@@ -192,9 +192,10 @@ describe("the log of a partition", () => {
     const driver = new ShardDriver([adder]);
     for (const text of ["1", "2", "3"]) driver.ask(ADDER, text);
     damage(driver.log.get(0)!);
+    const message = expect.stringContaining("has a hole or was mixed up") as string;
     expect(() => {
       driver.restart();
-    }).toThrow(expect.objectContaining({ code: "STORAGE_CORRUPT" }));
+    }).toThrow(expect.objectContaining({ code: "STORAGE_CORRUPT", message }));
   });
 });
 
