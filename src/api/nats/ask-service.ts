@@ -17,6 +17,7 @@ import {
 import { addressOf, ASK_SUBJECTS, isClientSubject } from "../../base/nats/subjects.ts";
 import { VERSION } from "../../base/version.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
+import { maxPayloadOf } from "../../base/nats/max-payload.ts";
 import type { AskRequest, AskResponse } from "../../gen/caxton/v1/message.ts";
 import { actorAt } from "../auth/scope.ts";
 import { type ApiContext, type CallInfo, nodeIsStopping, RequestRecord } from "../request.ts";
@@ -157,7 +158,7 @@ export class AskService {
   }
 
   private checkSize(bytes: number): void {
-    const max = this.ports.connection.info?.max_payload ?? Infinity;
+    const max = maxPayloadOf(this.ports.connection);
     if (bytes + HEADER_BYTES_MAX <= max) return;
     const text = `The reply has ${bytes} bytes; the NATS server accepts ${max}, including headers.`;
     throw new CaxtonError("MESSAGE_TOO_LARGE", text, { isAfterEffect: true });

@@ -12,6 +12,7 @@ import {
   isClientSubject,
   USER_ERROR_ROOT,
 } from "../../base/nats/subjects.ts";
+import { maxPayloadOf } from "../../base/nats/max-payload.ts";
 import { errorRootOf } from "./client-subjects.ts";
 import {
   ERROR_CODE_HEADER,
@@ -85,7 +86,7 @@ export class DeadLetters {
     headers.set(MESSAGE_ID_HEADER, letterId);
     headers.set(OWN_ID_HEADER, oneLine(id));
     log.warn({ subject, id, code: error.code, reason: error.message }, "dead letter");
-    const fits = bytes <= (connection.info?.max_payload ?? Infinity);
+    const fits = bytes <= maxPayloadOf(connection);
     if (!fits) headers.set("Caxton-Content-Bytes", String(sent.data.length));
     const to = DEAD_LETTER_SUBJECT + (this.ports.isClosed(namespace) ? `.${namespace}` : "");
     knownLetters.add(letterId, error.code, text);

@@ -7,6 +7,7 @@ import { headers as newHeaders, type NatsConnection } from "@nats-io/transport-n
 import { type EmittedEvent, keyOfEvent, topicOwnerOf } from "../../actors/index.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { eventSubjectOf, topicSubjectOf } from "../../base/nats/subjects.ts";
+import { maxPayloadOf } from "../../base/nats/max-payload.ts";
 import {
   ERROR_TEXT_HEADER,
   EVENT_KEY_HEADER,
@@ -41,7 +42,7 @@ export async function publishEvent(
   headers.set(SENDER_HEADER, address);
   headers.set("Caxton-Time", new Date(atMs).toISOString());
   if (isOldWork) headers.set("Caxton-Old-Work", "true");
-  const bytesMax = (connection.info?.max_payload ?? Infinity) - HEADER_BYTES_MAX - topic.length * 3;
+  const bytesMax = maxPayloadOf(connection) - HEADER_BYTES_MAX - topic.length * 3;
   const fits = content.length <= bytesMax;
   if (!fits) {
     // Publishes the event without its content. The server would refuse the content every time, and all later events

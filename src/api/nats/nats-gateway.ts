@@ -16,6 +16,7 @@ import { gatewaySubjectsOf } from "../../base/nats/subjects.ts";
 import { systemScheduler } from "../../base/scheduler.ts";
 import { RateLimiter } from "../../base/rate-limiter.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
+import { maxPayloadOf } from "../../base/nats/max-payload.ts";
 import type { Storage } from "../../storage/index.ts";
 import type { ApiContext } from "../request.ts";
 import { clusterVersionOf } from "../service/granting.ts";
@@ -62,7 +63,6 @@ export const EVENT_CONSUMER = "nats";
 const ASK_DRAIN_MS = 5000;
 const FLUSH_MS = 1000;
 const WARN_EVERY_MS = 10_000;
-const PAYLOAD_BYTES_DEFAULT = 1024 * 1024;
 /**
  * Timeout of requests to the JetStream API. It is short, because a server that has just started may miss the first
  * request.
@@ -169,7 +169,7 @@ function consumerPorts(
       const { ready } = await kernel.node.status();
       if (!ready) throw new CaxtonError("NOT_READY");
     },
-    payloadBytesMax: connection.info?.max_payload ?? PAYLOAD_BYTES_DEFAULT,
+    payloadBytesMax: maxPayloadOf(connection),
     scheduler: systemScheduler,
   };
 }

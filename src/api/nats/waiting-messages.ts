@@ -18,6 +18,7 @@ import type {
 import { apiPrefixOf } from "../../base/config/config-nats.ts";
 import type { Config } from "../../base/config/config-schema.ts";
 import { type GatewaySubjects, gatewaySubjectsOf } from "../../base/nats/subjects.ts";
+import { maxPayloadOf } from "../../base/nats/max-payload.ts";
 import { untilAnswered } from "./outages.ts";
 import { storedMessages } from "./stored-messages.ts";
 import { firstFrom, infoOf, originOf } from "./streams.ts";
@@ -73,7 +74,7 @@ export class WaitingInStreams implements WaitingMessages {
   ): AsyncGenerator<WaitingChunk> {
     const { stream, last } = range;
     const [jsm, name] = [await this.#manager(), streamNameOf(this.#subjects, stream)];
-    const payloadBytes = this.#connection.info?.max_payload ?? CHUNK_BYTES;
+    const payloadBytes = maxPayloadOf(this.#connection);
     const find = (seq: number): Promise<StoredMsg | null> =>
       untilAnswered(() => firstFrom(jsm, name, seq));
     let { first } = range;

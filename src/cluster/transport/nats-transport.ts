@@ -14,6 +14,7 @@ import { asCaxtonError, CaxtonError, ensureError, hasCode } from "../../base/err
 import { nodeSubjectsOf, type NodeSubjects } from "../../base/nats/subjects.ts";
 import type { SeededRandom } from "../../base/random.ts";
 import { RateLimiter } from "../../base/rate-limiter.ts";
+import { maxPayloadOf } from "../../base/nats/max-payload.ts";
 import type { ClusterOptions } from "../cluster-options.ts";
 import { EVERYONE } from "../raft/messages.ts";
 import { CallBatches } from "./call-batches.ts";
@@ -35,7 +36,6 @@ import type {
 } from "./node-messages.ts";
 import { PartJoiner, split } from "./parts.ts";
 
-const PAYLOAD_BYTES_DEFAULT = 1024 * 1024;
 const RETRY_AFTER_MS = 100;
 const IDS_PER_PROCESS = 2 ** 20;
 const WARNING_MS = 10_000;
@@ -179,7 +179,7 @@ export class NatsTransport implements Transport {
     const { connection } = this.options;
     if (connection.isClosed()) return;
     const subject = to === EVERYONE ? this.subjects.allNodes : this.subjects.node(to);
-    const bytesMax = connection.info?.max_payload ?? PAYLOAD_BYTES_DEFAULT;
+    const bytesMax = maxPayloadOf(connection);
     for (const part of split(bytes, this.random.nextUint32(), bytesMax)) {
       connection.publish(subject, part);
     }

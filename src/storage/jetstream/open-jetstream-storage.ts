@@ -3,6 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/transport-node";
 import { pino } from "pino";
 import { CaxtonError, ensureError, hasCode } from "../../base/errors.ts";
+import { maxPayloadOf } from "../../base/nats/max-payload.ts";
 import { inboxPrefixOf, subjectsOf } from "../../base/nats/subjects.ts";
 import { type TaskLog, Tasks } from "../../base/tasks.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
@@ -80,7 +81,7 @@ export async function openJetStreamStorage(options: JetStreamStorageOptions): Pr
   const { space, requestTimeoutMs, apiPrefix } = options;
   const link = new NatsLink(connection, inboxPrefix, space, requestTimeoutMs, apiPrefix);
   try {
-    const frameBytesMax = frameBytesMaxOf(link);
+    const frameBytesMax = frameBytesMaxOf(maxPayloadOf(connection));
     const api = new JetStreamApi(link);
     const leaderLagMsMax = options.leaderLagMsMax ?? LEADER_LAG_MS_MAX;
     const { abandonedMs } = options;
@@ -172,11 +173,11 @@ async function openEngine(engine: EngineOptions, durability: Durability): Promis
   };
 }
 
-function frameBytesMaxOf(link: NatsLink): number {
-  const frameBytesMax = link.payloadBytesMax - MESSAGE_RESERVE_BYTES;
+function frameBytesMaxOf(payloadBytes: number): number {
+  const frameBytesMax = payloadBytes - MESSAGE_RESERVE_BYTES;
   if (frameBytesMax >= FRAME_BYTES_MIN) return frameBytesMax;
   const text =
-    `max_payload of the NATS servers is ${link.payloadBytesMax} bytes; Caxton needs ` +
+    `max_payload of the NATS servers is ${payloadBytes} bytes; Caxton needs ` +
     `${FRAME_BYTES_MIN + MESSAGE_RESERVE_BYTES}. Raise it in their configuration (1MB is their default).`;
   throw new CaxtonError("INVALID_CONFIG", text);
 }

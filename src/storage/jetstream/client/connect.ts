@@ -10,6 +10,7 @@ import {
 import { DEFAULT_API_PREFIX } from "../../../base/config/config-nats.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
+import { maxPayloadOf } from "../../../base/nats/max-payload.ts";
 import { inboxPrefixOf } from "../../../base/nats/subjects.ts";
 import { connectFailure, isWithoutResponder } from "./connect-failure.ts";
 import { ConnectionWatch, reconnectDelayMs } from "./connection-watch.ts";
@@ -123,6 +124,7 @@ async function connectOnce(
     ignoreAuthErrorAbort: true,
     reconnectDelayHandler: () => reconnectDelayMs(clock.watch?.unreachableMs() ?? 0, Math.random()),
   });
+  maxPayloadOf(connection);
   const watch = new ConnectionWatch(connection, log, observer);
   clock.watch = watch;
   return {

@@ -74,11 +74,6 @@ export class NatsLink {
     void this.#watchConnection();
   }
 
-  /** Size in bytes of the largest message that the server accepts. */
-  get payloadBytesMax(): number {
-    return this.connection.info?.max_payload ?? 0;
-  }
-
   /** True when the storage is closing. Callers must then not retry. */
   get isClosing(): boolean {
     return this.#isClosing;
