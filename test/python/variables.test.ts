@@ -204,35 +204,30 @@ describe("names", () => {
     expect(actor.run("turns, cache")).toBe("([1], {})");
   });
 
-  test("a variable whose renamed name is reused returns at a rollback, and after it", () => {
-    const [first, second] = ["balance = 0", "euros = 0\nbalance = 0"];
-    const actor = actorAfter(first, "global balance; balance = 100");
-    actor.upgrade(second, rename("balance", "euros"));
-    expect(actor.run("global balance; balance += 5", "euros, balance")).toBe("(100, 5)");
-    actor.upgrade(first, { ...rename("euros", "balance"), isRollback: true });
-    expect(actor.run("balance")).toBe("100");
-    actor.upgrade(second, rename("balance", "euros"));
-    expect(actor.run("euros, balance")).toBe("(100, 5)");
-    expect(() => actor.upgrade(second, rename("balance", "euros"))).toThrow("the actor has both");
-  });
-
+  const fieldsOf = (...keys: string[]) => keys.map((key) => `${key}: int = 0`).join("; ");
+  const CLASS = "from dataclasses import dataclass\n@dataclass\nclass C: FIELDS\no = []";
+  const HOOKS = "def export_state(): return o\ndef import_state(state): o.update(state)";
   test.for([
-    ["o", (fields: string[]) => `o = dict(${fields.join()})`, `o["a"] = 100`, `o["a"], o["b"]`],
+    ["", "a = 0", "a = b = 0", "global a; a = 5"],
+    ["", "a = 0", "a = b = 0", "global b; b = 5"],
+    ["o.", "o = dict(a=0)", "o = dict(a=None, b=0)", "o['b'] = 5"],
+    ["o.", "o = dict(a=0)", "o = dict(b=0)", "o['a'] = 5"],
     [
-      "C",
-      (fields: string[]) =>
-        `from dataclasses import dataclass\n@dataclass\nclass C: ${fields.join(";").replaceAll("=", ": int =")}\no = None`,
-      "global o; o = C(100)",
-      "o.a, o.b",
+      "C.",
+      CLASS.replace("FIELDS", fieldsOf("a")),
+      CLASS.replace("FIELDS", fieldsOf("a", "b")),
+      "o.append(C(5))",
     ],
-  ] as const)(
-    "a renamed field's name can be reused, and the way back is refused: %s",
-    ([owner, version, change, both]) => {
-      const actor = actorAfter(version(["a=0"]), change);
-      actor.upgrade(version(["a=0", "b=0"]), rename(`${owner}.a`, `${owner}.b`));
-      expect(actor.run(both)).toBe("(0, 100)");
-      const back = { ...rename(`${owner}.b`, `${owner}.a`), isRollback: true };
-      expect(() => actor.upgrade(version(["a=0"]), back)).toThrow("the actor has both");
+    ["", `o = dict(a=0)\n${HOOKS}`, `o = dict(a=0, b=0)\n${HOOKS}`, "o['b'] = 5"],
+  ])(
+    "refuses the rollback of a rename whose name is reused: %#",
+    ([owner, older, newer, change]) => {
+      const kind = newer!.includes(HOOKS) ? "hooks" : "variables";
+      const back = { ...rename(`${owner}b`, `${owner}a`), isRollback: true };
+      expect(() => actorAfter(newer!, change!).upgrade(older!, back, kind)).toThrow(
+        "can't be undone",
+      );
+      expect(actorAfter(newer!).upgrade(older!, back, kind).lost).toEqual([]);
     },
   );
 

@@ -224,47 +224,49 @@ describe("variables", () => {
     expect(shown(dropped)).toEqual([0, null, "new", 2]);
   });
 
-  test("whose renamed name is reused return at a rollback, and after it", async () => {
-    const first = agent("let balance = 0;", "balance = 100;", "balance");
-    const second = agent("let euros = 0, balance = 0;", "balance += 5;", "[euros, balance]");
-    const [one, two] = [await build(first), await build(second)];
-    const there = { renames: [rename("balance", "euros")] };
-    const back = { renames: [rename("euros", "balance")], isRollback: true };
-    const upgraded = (await changed(first)).upgrade(two, there);
-    upgraded.ask("go");
-    expect(shown(upgraded)).toEqual([100, 5]);
-    const rolledBack = upgraded.upgrade(one, back);
-    expect(shown(rolledBack)).toBe(100);
-    expect(shown(rolledBack.upgrade(two, there))).toEqual([100, 5]);
-    expect(() => upgraded.upgrade(two, there)).toThrow("the actor has both");
-  });
-
   test.for([
-    ["const o = { FIELDS };", "o"],
-    ["class C { FIELDS } const o = new C();", "C"],
-    ["class C { FIELDS } let o;", "C"],
+    ["", "let FIELDS;", "", "a = 5;"],
+    ["", "let FIELDS;", "", "b = 5;"],
+    ["o.", "const o = { FIELDS };", "", "o.b = 5;"],
+    ["o.", "const o = { FIELDS }; delete o.a;", "", "o.a = 5;"],
+    ["o.", "const o = { FIELDS };", "[]", "o.b.push(5);"],
+    ["C.", "class C { FIELDS } let o;", "", "o = new C();"],
   ])(
-    "have a renamed field whose name is reused, and refuse the way back: %s",
-    async ([top, owner]) => {
-      const version = (...fields: string[]): string => {
-        const declared = fields.map((key) => (owner === "C" ? `${key} = 0;` : `${key}: 0,`));
-        const make = top!.includes("let") ? "o = new C();" : "";
+    "refuse the rollback of a rename whose name is reused: %s %s %s %s",
+    async ([owner, top, first, change]) => {
+      const version = (...keys: string[]): string => {
+        const read = owner === "" ? `[${keys.join()}]` : "o";
+        const fields = keys.map((key) => `${key} ${owner === "o." ? ":" : "="} ${first || 0}`);
         return agent(
-          top!.replace("FIELDS", declared.join(" ")),
-          `${make} o.a = 100;`,
-          "[o.a, o.b]",
+          top!.replace("FIELDS", fields.join(owner === "C." ? ";" : ",")),
+          change!,
+          read,
         );
       };
-      const renames = [rename(`${owner}.a`, `${owner}.b`)];
-      const upgraded = (await changed(version("a"))).upgrade(await build(version("a", "b")), {
-        renames,
-      });
-      expect(shown(upgraded)).toEqual([0, 100]);
-      const back = { renames: [rename(`${owner}.b`, `${owner}.a`)], isRollback: true };
-      const first = await build(version("a"));
-      expect(() => upgraded.upgrade(first, back)).toThrow("the actor has both");
+      const [newer, older] = [await build(version("a", "b")), await build(version("a"))];
+      const [undone, taken] = [rename(`${owner}b`, `${owner}a`), rename(`${owner}a`, `${owner}b`)];
+      const back = { renames: [undone], isRollback: true };
+      const actor = await changed(version("a", "b"));
+      expect(() => actor.upgrade(older, back)).toThrow("can't be undone");
+      expect(new Running(newer).upgrade(older, back).report!.lost).toEqual([]);
+      // A fix has the same line, and this actor has slept through the rollback.
+      for (const isRollback of [false, true])
+        expect(actor.upgrade(newer, { renames: [undone, taken], isRollback }).report!.lost).toEqual(
+          [],
+        );
     },
   );
+
+  test("refuse the rollback of a renamed key of an export, unless both keys have one value", async () => {
+    const hooks =
+      "export const exportState = () => ({ a, b }); export function importState(s) { a = s.a; }";
+    const code = await build(agent(`let a = 1, b = 1; ${hooks}`, "b++;", "a"));
+    const back = { kind: "hooks", renames: [rename("b", "a")], isRollback: true } as const;
+    const actor = new Running(code);
+    expect(shown(actor.upgrade(code, back))).toBe(1);
+    actor.ask("go");
+    expect(() => actor.upgrade(code, back)).toThrow("can't be undone");
+  });
 
   test("are parked at a rollback, with their classes, and return later", async () => {
     const b = (v: number): string =>

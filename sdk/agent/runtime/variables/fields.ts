@@ -1,7 +1,7 @@
 /** Renames fields by their paths, and tells about fields that the new code no longer has. */
 import { type Fields, getField, isObject, mapOf, NONE, setField } from "./contents.ts";
 import { step } from "./paths.ts";
-import { nameTaken, type Rename, type Report } from "./report.ts";
+import type { Rename, Report } from "./report.ts";
 
 /** Moves the value of a field, if the field exists and the new one does not. */
 function moveField(object: object, from: unknown, to: unknown): void {
@@ -33,15 +33,18 @@ export function renameFields(
   base: readonly unknown[],
   path: string,
   report: Report | undefined,
+  hasData: (now: unknown, base: unknown) => boolean,
 ): Map<unknown, unknown> {
   const before = mapOf(base);
   for (const [key, was] of mapOf(base)) {
     const to = keyIn(path, report?.renamed(path + step(key)) ?? "");
     if (to === undefined || to === key) continue;
-    if (before.has(to)) {
-      if (getField(object, key) === was && getField(object, to) === before.get(to)) continue;
-      throw nameTaken(path + step(key), path + step(to));
-    }
+    const [own, other] = [getField(object, key), getField(object, to) ?? NONE];
+    const isTaken = before.has(to) || other !== NONE;
+    const otherBase = before.has(to) ? (before.get(to) ?? NONE) : NONE;
+    if (isTaken && own !== other && (hasData(own, was) || hasData(other, otherBase)))
+      report!.requireUndone(path + step(key), path + step(to));
+    if (before.has(to)) continue;
     moveField(object, key, to);
     if (getField(object, key) === NONE) before.set(to, was).delete(key);
   }

@@ -3,7 +3,7 @@ import type { Lineage } from "./classes.ts";
 import { getField, lineageOfObject, NONE, setField } from "./contents.ts";
 import { leaveField, loseField } from "./fields.ts";
 import type { OldObject } from "./old-objects.ts";
-import { nameTaken, type Report } from "./report.ts";
+import type { Report } from "./report.ts";
 import { IS_REMADE, type Uncarried } from "./uncarried.ts";
 
 export class Instances {
@@ -30,12 +30,10 @@ export class Instances {
           const added = [...lineage.fields].flatMap(([key, [, , isMethod]]) =>
             isMethod === true || taken.includes(key) ? [] : [`${name}.${key}`],
           );
-          const kept = declared.filter((key) => !isReused(lineage, name, key, declared, report));
-          const left = declared.filter((key) => !lineage.fields.has(key) || !kept.includes(key));
           const moves = isMissing
             ? []
-            : left.flatMap((key) => moving(object, name, key, added, report));
-          plan = { lineage, steps: [...moves, ...making(lineage, kept, uncarried)] };
+            : declared.flatMap((key) => moving(object, name, key, [declared, added], report));
+          plan = { lineage, steps: [...moves, ...making(lineage, declared, uncarried)] };
         }
         for (const step of plan.steps) step(object);
       }
@@ -49,31 +47,20 @@ function successorsOf(className: string, key: string, report: Report): string[] 
   return [renamed, key.startsWith("#") ? key.slice(1) : `#${key}`];
 }
 
-/** Whether a field is renamed, and the new class has another one of its name. Throws if the old class has the new name too. */
-function isReused(
-  { fields }: Lineage,
-  className: string,
-  key: string,
-  declared: readonly string[],
-  report: Report,
-): boolean {
-  const [to = key] = successorsOf(className, key, report);
-  if (to === key || !fields.has(to)) return false;
-  if (declared.includes(to)) throw nameTaken(`${className}.${key}`, `${className}.${to}`);
-  return fields.has(key);
-}
-
-/** Returns the step for a field that is renamed, or that the new class no longer declares. `added` has the names of the new fields. */
+/** Returns the step for a field that the new class no longer declares. `declared` has the keys of the old fields, `added` the names of the new ones. */
 function moving(
   sample: object,
   className: string,
   key: string,
-  added: readonly string[],
+  [declared, added]: readonly [readonly string[], readonly string[]],
   report: Report,
 ): ((object: object) => void)[] {
   const { fields } = lineageOfObject(sample);
+  if (fields.has(key)) return [];
   const name = `${className}.${key}`;
   const to = successorsOf(className, key, report).find((one) => fields.has(one));
+  if (to !== undefined && declared.includes(to) && report.renamed(name) !== name)
+    report.requireUndone(name, `${className}.${to}`);
   const isDropped = report.isDropped(name);
   // A public field may stay, unless it would hide a getter or a method.
   if (

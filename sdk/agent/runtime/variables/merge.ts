@@ -164,7 +164,9 @@ export class Merger {
         get: (key: unknown) => getField(object, key),
         set: (key: unknown, value: unknown) => setField(object, key, value),
       };
-      const before = renameFields(object, base?.fields ?? [], path, this.report);
+      const hasData = (now: unknown, was: unknown): boolean =>
+        this.hasData(now, was) || this.olds.holdsChange(now);
+      const before = renameFields(object, base?.fields ?? [], path, this.report, hasData);
       const added = [...mapOf(fresh.fields)].flatMap(([key, value]) =>
         before.has(key) || typeof value === "function" || (fields.get(key) ?? NONE) !== NONE
           ? []

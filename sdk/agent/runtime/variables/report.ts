@@ -40,6 +40,17 @@ export class Report {
     return this.renames.reduce((now, { from, to }) => (now === from ? to : now), name);
   }
 
+  /**
+   * Called if the actor has data under both names of a rename, which is then skipped. In a rollback, the old code would take the
+   * data of the version that has reused its name for its own. Nothing happens if another rename reverses this one.
+   */
+  requireUndone(from: string, to: string): void {
+    if (!this.isRollback || this.renames.some((one) => one.from === to && one.to === from)) return;
+    throw new Error(
+      `the rename of ${to} to ${from} can't be undone, because the actor has both. Roll back with --restore, or deploy new code`,
+    );
+  }
+
   /** Only the first loss and the first note of each name are told. */
   lose(name: string, reason: "gone" | "class" | "value", detail: string): void {
     if (!this.lost.has(name)) this.lost.set(name, { name, reason, detail });
@@ -62,22 +73,9 @@ export class Report {
   }
 }
 
-/** Returns the error for a rename whose new name has other data. */
-export function nameTaken(from: string, to: string): Error {
-  return new Error(
-    `${from} can't be renamed to ${to}, because the actor has both. Use a migration, or roll back with --restore`,
-  );
-}
-
-/**
- * Renames a key, if it exists. With `maySwap`, the value that has the new name gets the old one. So a version that reuses a
- * renamed name can be rolled back, and deployed again.
- */
-export function renameKey(object: object, { from, to }: Rename, maySwap: boolean): void {
-  const [moved, other] = [from, to].map((key) => Reflect.getOwnPropertyDescriptor(object, key));
-  if (moved === undefined) return;
-  if (other !== undefined && !maySwap) throw nameTaken(from, to);
-  Reflect.deleteProperty(object, from);
-  Reflect.defineProperty(object, to, moved);
-  if (other !== undefined) Reflect.defineProperty(object, from, other);
+/** Renames a key, if it exists and the new one does not. */
+export function renameKey(object: object, { from, to }: Rename): boolean {
+  if (!Object.hasOwn(object, from) || Object.hasOwn(object, to)) return false;
+  Reflect.defineProperty(object, to, Reflect.getOwnPropertyDescriptor(object, from)!);
+  return Reflect.deleteProperty(object, from);
 }

@@ -17,7 +17,7 @@ import { Merger } from "./merge.ts";
 import { migrate, requirePrefix, runOn } from "./migrations.ts";
 import { OldObject, OldObjects } from "./old-objects.ts";
 import { type Chance, parked } from "./program.ts";
-import { nameTaken, type Rename, renameKey, type Report } from "./report.ts";
+import { renameKey, type Report } from "./report.ts";
 import { ValueReader } from "./value-reader.ts";
 import { walk } from "./walk.ts";
 
@@ -43,8 +43,6 @@ export function importVariables(migrations: readonly Migration[], report: Report
 const NO_FILE = "@__NO_SIDE_EFFECTS__";
 
 const isCode = (value: unknown): boolean => typeof value === "function";
-const isCodeBase = (base: unknown): base is OldObject =>
-  base instanceof OldObject && base.kind === contents.CODE;
 
 class Import {
   private readonly reader: ValueReader;
@@ -106,16 +104,14 @@ class Import {
   /** Finds the counterparts of the initial objects, in the variables that have their names after all renames. */
   private pair(variables: readonly OldVariable[]): void {
     const byKey = Object.fromEntries(variables.map((one) => [one.key, one]));
-    // A migration may free the new name first.
-    for (const rename of this.report.renames)
-      if (!Object.hasOwn(byKey, rename.to) || this.maySwap(byKey, rename))
-        renameKey(byKey, rename, true);
+    for (const rename of this.report.renames) renameKey(byKey, rename);
     const entries = Object.entries(byKey);
     const matched = match(new Map(entries.map(([key, { file }]) => [key, file])), this.targets);
     for (const [key, old] of entries) {
       old.target = matched.get(key);
-      if (isCodeBase(old.base)) old.base.name ??= key;
-      if (!isCodeBase(old.base) && this.report.isDropped(key)) old.target = undefined;
+      if (old.base instanceof OldObject && old.base.kind === contents.CODE) old.base.name ??= key;
+      const isData = !(old.base instanceof OldObject && old.base.kind === contents.CODE);
+      if (isData && this.report.isDropped(key)) old.target = undefined;
       old.target?.load();
     }
     this.olds.begin();
@@ -127,11 +123,6 @@ class Import {
       );
       for (const chance of same) this.keepChance(old, chance);
     }
-  }
-
-  /** Whether the variable that has the new name may take the old one. */
-  private maySwap(byKey: Readonly<Record<string, OldVariable>>, { to }: Rename): boolean {
-    return this.report.isRollback || byKey[to]?.isParked === true || isCodeBase(byKey[to]?.base);
   }
 
   /** Lets a part of a first value that came from random numbers count as the actor's. */
@@ -216,14 +207,15 @@ class Import {
     };
     migrate(migrations, ran, report, run, (rename) => {
       if (isMigrating) renameField(data, rename);
-      const holder = [data, code].find((one) => Object.hasOwn(one, rename.from));
-      if (holder === undefined) return;
-      const other = holder === data ? code : data;
-      const isTaken = Object.hasOwn(data, rename.to) || Object.hasOwn(code, rename.to);
-      if (isTaken && !this.maySwap(byKey, rename)) throw nameTaken(rename.from, rename.to);
-      if (!isTaken) Reflect.deleteProperty(byKey, rename.to);
-      renameKey(other, { ...rename, from: rename.to, to: rename.from }, true);
-      for (const one of [holder, byKey]) renameKey(one, rename, true);
+      const names = [rename.from, rename.to];
+      const hasBoth = names.every((key) => Object.hasOwn(data, key));
+      const hasData = (key: string): boolean => isChanged(key) || olds.holdsChange(data[key]);
+      if (hasBoth && data[rename.from] !== data[rename.to] && names.some(hasData))
+        report.requireUndone(rename.from, rename.to);
+      if (Object.hasOwn(data, rename.to) || !(renameKey(data, rename) || renameKey(code, rename)))
+        return;
+      Reflect.deleteProperty(byKey, rename.to);
+      renameKey(byKey, rename);
     });
     if (isMigrating) olds.review();
     return this.assign(

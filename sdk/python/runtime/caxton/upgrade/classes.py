@@ -9,7 +9,6 @@ from typing import Any, cast
 
 from .fields import COMPUTED, REQUIRED, Default, complete_model, fields_of, has_side_values, is_model, private_prefix
 from .files import assigned, files, is_own, mentioned
-from .names import name_taken
 from .retyped import Retyped
 from .shapes import ABSENT, ATOMS, OBJECT, attributes_of, compose, follow, set_attribute, shapes
 
@@ -117,12 +116,19 @@ class Classes:
         self.doubtful.add(cls)
         return cls
 
+    def require_undone(self, old: str, new: str) -> None:
+        """Called if the actor has data under both names of a rename, which is then skipped. In a rollback, the old code would
+        take the data of the version that has reused its name for its own. Nothing happens if another rename reverses this one."""
+        if self._is_rollback and (new, old) not in self._renames:
+            fix = "Roll back with --restore, or deploy new code"
+            raise TypeError(f"the rename of {new} to {old} can't be undone, because the actor has both. {fix}")
+
     def renamed_field(self, cls: type, name: str, present: Container[str]) -> str:
         """Follows renames such as `Cart.items: Cart.lines`, and the rename of a class in its private names."""
         owners = {one.__qualname__ for one in cls.__mro__} | {self._before.get(cls, ("",))[0]}
         for old, new in self._renames:
             (owner, _, field), new_field = old.rpartition("."), new.rpartition(".")[2]
-            if owner and owner in owners and name == field and (name not in present or new_field in present):
+            if owner and owner in owners and name == field and name not in present:
                 name = new_field
             elif new in owners and name.startswith(private_prefix(field)):
                 name = private_prefix(new_field) + name.removeprefix(private_prefix(field))
@@ -214,7 +220,7 @@ class Classes:
         for at, old in enumerate(names):
             name = self.renamed_field(cls, old, fields)
             if name != old and name in names and self.renamed_field(cls, name, fields) == name:
-                raise name_taken(f"{cls.__qualname__}.{old}", f"{cls.__qualname__}.{name}")
+                self.require_undone(f"{cls.__qualname__}.{old}", f"{cls.__qualname__}.{name}")
             has_place = name in fields or name in shape.slots or (shape.has_dict and shape.base is not tuple)
             is_unused = old in self.old_assigned and name not in mentioned and is_own(cls) and not is_stand_in(cls)
             is_gone = (old in old_fields or is_unused) and name not in fields and name not in assigned and not self._is_rollback

@@ -5,7 +5,6 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from .classes import Classes
-from .names import name_taken, rename_key
 from .reader import Reader
 from .records import FORMAT
 
@@ -53,10 +52,10 @@ def import_checked(agent: Any, request: dict[str, Any], pull: Callable[[], bytes
         agent.import_state(state)
         return report
     for old, new in renames:
-        if old in state and new in state and not request.get("isRollback"):
-            raise name_taken(old, new)
-        if old in state:
-            rename_key(state, old, new)
+        if old in state and new not in state:
+            state[new] = state.pop(old)
+        elif old in state and state[old] != state[new]:
+            Classes(renames, [], request.get("isRollback", False)).require_undone(old, new)
     # Asked first, because the hook may keep the dict and change it.
     has_data = {key: type(value) not in (type(None), list, dict, str, int) or bool(value) for key, value in state.items()}
     _Watched.read = set()

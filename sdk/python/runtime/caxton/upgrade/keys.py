@@ -3,7 +3,6 @@
 from typing import Any
 
 from .compare import Base
-from .names import name_taken
 from .shapes import ABSENT, MAPPING, OBJECT, SEQUENCE, attributes_of, entries_of, set_attribute, shapes, split
 
 
@@ -11,33 +10,37 @@ def name_of(path: str) -> str:
     return path.replace("['", ".").replace("']", "").replace("[", ".").replace("]", "")
 
 
-def move_key(base: Base, value: Any, initial: Any, old: str, new: str | None) -> None:
-    """Changes the actor's value and the old initial one alike. The names are without the variable's. None drops."""
+def move_key(base: Base, value: Any, initial: Any, old: str, new: str | None) -> bool:
+    """Changes the actor's value and the old initial one alike. The names are without the variable's. None drops.
+
+    Returns False if the new name is taken, and the actor has data under one of the two."""
     shape = shapes[type(initial)]
     has_parts = shape.kind in (OBJECT, MAPPING, SEQUENCE) or shape.base is tuple
     if not has_parts or shapes[type(value)].kind != shape.kind:
-        return
+        return True
     attributes, items = split(base.content(initial))
     entries = entries_of(items) if shape.kind == MAPPING else dict(enumerate(items))
     fields = entries if shape.kind == MAPPING else attributes
     ours: Any = value if shape.kind == MAPPING else attributes_of(value)
     if old in ours or old in fields:
-        if new is not None and old in ours and new in fields and ours.get(new) is not None:
-            raise name_taken(old, new)
         if new is None or not (new in ours or new in fields):
             for one in {id(value): value, id(initial): initial}.values():
                 _move(one, old, new)
-            moved = fields.pop(old, ABSENT)
-            fields.update({} if new is None or moved is ABSENT else {new: moved})
+            first = fields.pop(old, ABSENT)
+            fields.update({} if new is None or first is ABSENT else {new: first})
             items = [*entries, *entries.values()] if shape.kind == MAPPING else items
             base.replace(initial, [len(attributes), *attributes, *attributes.values(), *items])
-        return
+            return True
+        is_alias = ours.get(old) is ours.get(new)
+        return is_alias or all(base.same(ours.get(key, ABSENT), fields.get(key, ABSENT)) for key in (old, new))
     if shape.kind not in (MAPPING, OBJECT):
         ours = dict(ours) | dict(zip(entries, shape.base.__iter__(value), strict=False))
+    moved = True
     for key, part in (attributes | entries).items():
         start = f"{key}."
         if old.startswith(start) and (new or old).startswith(start) and key in ours:
-            move_key(base, ours[key], part, old.removeprefix(start), new and new.removeprefix(start))
+            moved &= move_key(base, ours[key], part, old.removeprefix(start), new and new.removeprefix(start))
+    return moved
 
 
 def _move(holder: Any, old: str, new: str | None) -> None:

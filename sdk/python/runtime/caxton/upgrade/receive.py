@@ -13,7 +13,6 @@ from .initial import Variable
 from .keys import move_key, name_of
 from .merge import Merge, Place
 from .migrations import Migration, check_order, run
-from .names import name_taken, rename_key
 from .own import GUESSED, OWN
 from .reader import Reader
 from .shapes import ABSENT, COMPOSITE, NAMED, OPAQUE, shapes, split
@@ -133,22 +132,33 @@ class Import:
     def _rename(self, rename: dict[str, Any], base: Base) -> None:
         """The variables of a class or function follow it."""
         old, new = rename["from"], rename["to"]
-        self._move_key(base, old, new)
+        if not self._move_key(base, old, new):
+            self._classes.require_undone(old, new)
         for key in [*(self._old | self._values)]:
             qualified = f"{self._old[key].file}:{key}" if key in self._old and ":" in old and ":" not in key else key
             if qualified == old or qualified.startswith(f"{old}."):
                 name = new + qualified[len(old) :]
-                is_taken = name != key and (name in self._old or name in self._values)
-                if is_taken and not self._is_rollback and not self._old.get(name, _Old()).is_parked:
-                    raise name_taken(key, name)
-                rename_key(self._old, key, name)
-                rename_key(self._values, key, name)
+                if name not in self._old and name not in self._values:
+                    self._old = {name if one == key else one: value for one, value in self._old.items()}
+                    if key in self._values:
+                        self._values[name] = self._values.pop(key)
+                elif self._has_data(base, key) or self._has_data(base, name):
+                    # The names may be aliases.
+                    if self._values.get(key) is not self._values.get(name):
+                        self._classes.require_undone(old, new)
 
-    def _move_key(self, base: Base, old: str, new: str | None) -> None:
+    def _has_data(self, base: Base, key: str) -> bool:
+        first = self._old.get(key, _Old()).base
+        return key in self._values and (first is ABSENT or not base.same(self._values[key], first))
+
+    def _move_key(self, base: Base, old: str, new: str | None) -> bool:
+        moved = True
         for key in self._old.keys() & self._values.keys():
             start = f"{key}."
             if old.startswith(start) and (new or old).startswith(start):
-                move_key(base, self._values[key], self._old[key].base, old.removeprefix(start), new and new.removeprefix(start))
+                names = old.removeprefix(start), new and new.removeprefix(start)
+                moved &= move_key(base, self._values[key], self._old[key].base, *names)
+        return moved
 
     def _assign(self, base: Base) -> None:
         for name in self._drop:
@@ -159,7 +169,7 @@ class Import:
         for key in [key for key in old if f"{key}.".startswith(dropped) or f"{old[key].file}:{key}.".startswith(dropped)]:
             values.pop(key, None)
             report["gone"].append(key)
-        changed = {key for key, value in values.items() if old[key].base is ABSENT or not base.same(value, old[key].base)}
+        changed = {key for key in values if self._has_data(base, key)}
         targets = self._find_targets(old, changed)
         merge = Merge(base)
         results = {
