@@ -439,6 +439,8 @@ const BOOKS = `const book = (ctx) => ctx.state.put("booked", "yes");
     if (text === "free") ctx.state.delete("large");
     if (text === "tick") setInterval(() => book(ctx), ${DAY_MS});
     if (text === "long tick") setInterval(() => ctx.sleep(1).then(() => book(ctx)), ${DAY_MS});
+    if (text === "short tick") setInterval(() => ctx.sleep(1).then(() => book(ctx)), 1000);
+    if (text === "reply") ctx.state.put("begun " + Date.now(), "");
     if (text === "reply") ctx.reply("accepted");
     if (text === "reply" || text === "wait") await ctx.sleep(${DAY_MS}).then(() => book(ctx));
     return ctx.state.getText("booked") ?? "no";
@@ -464,6 +466,7 @@ async function refusedBooking(text: string) {
 test.for([
   ["reply", 1],
   ["long tick", 1],
+  ["short tick", 0],
   ["wait", 0],
 ] as const)(
   "a handler that a quota ends leaves a dead letter unless its sender gets the error: %s",
@@ -475,6 +478,27 @@ test.for([
     expect(lettersIn(driver)).toMatchObject(letters);
   },
 );
+
+test("a retried ask that a quota refuses is a dead letter again", async () => {
+  const driver = await refusedBooking("reply");
+  const agent = "default/books";
+  const resize = (text: string) => {
+    driver.ask(`${agent}/filler`, text);
+    driver.checkpoint();
+  };
+  resize("free");
+  // The retry waits behind this handler, and its first turn is refused.
+  driver.ask(`${agent}/a`, "wait");
+  driver.control({ kind: "dead-letter-retry", seq: 1 });
+  expect(lettersIn(driver)).toEqual([]);
+  resize("fill");
+  driver.restart();
+  for (const ms of [DAY_MS, 1]) {
+    driver.nowMs += ms;
+    driver.tick();
+  }
+  expect(lettersIn(driver)).toMatchObject([{ code: "STORAGE_QUOTA_EXCEEDED" }]);
+});
 
 test("a tick that a quota refuses is repeated before the next one is due", async () => {
   const driver = await refusedBooking("tick");

@@ -163,7 +163,7 @@ export class PartitionUpload {
     const others = this.end === undefined ? await this.#otherBases(base) : [];
     // `adopt` replaces this upload with one that continues that base.
     if (others.some(({ isComplete }) => isComplete)) this.isClosed = true;
-    // The other owner may not have seen this base, and would leave a hole after it. The next attempt is the latest in both.
+    // The other owner may not have seen this base, and would leave a hole after it. The next attempt has the latest time and frames.
     if (others.some((other) => other.atMs >= atMs || other.upTo > upTo)) return;
     // A complete base says that the frames before it are archived, unless it has a gap.
     while (this.isBehind(floor - 1) && !this.isClosed) await wait(CATCH_UP_POLL_MS);

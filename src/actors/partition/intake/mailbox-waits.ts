@@ -9,6 +9,7 @@
  *    repeats for an actor that does not move would fill their streams, and hold up the calls to all other receivers.
  */
 import { MinHeap } from "../../../base/collections/heap.ts";
+import { isMailboxCode } from "../state/quota-use.ts";
 import { receiverOf, type Refusal } from "./admission.ts";
 
 /** Shorter than the time for which a node of a cluster waits for the answer to a send. */
@@ -55,7 +56,7 @@ export class MailboxWaits<R extends WaitingRequest> {
   /** Keeps the request, and returns true, if it must wait: for its mailbox, or behind an earlier request. */
   keeps(request: R, refusal: Refusal | undefined): boolean {
     if (request.waitsUntilMs === undefined) return false;
-    if (refusal === undefined ? this.#receivers === 0 : !isFull(refusal)) return false;
+    if (refusal === undefined ? this.#receivers === 0 : !isMailboxCode(refusal.code)) return false;
     const receiver = receiverOf(request.envelope);
     if (this.#stuck.delete(receiver) && refusal !== undefined) {
       this.#stuck.set(receiver, request.waitsUntilMs);
@@ -85,15 +86,11 @@ export class MailboxWaits<R extends WaitingRequest> {
   #look(receiver: string, waiting: MinHeap<R>, nowMs: number): void {
     for (let first; (first = waiting.peek()) !== undefined;) {
       const refusal = this.#ports.refusalOf(first);
-      if (refusal !== undefined && isFull(refusal)) {
+      if (refusal !== undefined && isMailboxCode(refusal.code)) {
         if (nowMs < first.waitsUntilMs!) return;
         this.#stuck.set(receiver, nowMs + MAILBOX_WAIT_MS);
         while (waiting.size > 0) this.#ports.refuse(waiting.pop()!, refusal);
       } else if (!this.#ports.goOn(waiting.pop()!)) return;
     }
   }
-}
-
-function isFull({ code }: Refusal): boolean {
-  return code === "MAILBOX_FULL" || code === "QUOTA_EXHAUSTED";
 }

@@ -3,7 +3,7 @@ import { ownCopyOf } from "../../../base/bytes.ts";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
 import { agentOf, namespaceOf } from "../../message/address.ts";
-import { FLAG_CLIENT, FLAG_TIMER, FLAG_WANTS_REPLY } from "../../message/envelope-codes.ts";
+import { FLAG_CLIENT, FLAG_TIMER } from "../../message/envelope-codes.ts";
 import { AT_CORRELATION, AT_FLAGS, envelopeFlags, envelopeParts } from "../../message/envelope.ts";
 import { isQuotaCode } from "./quota-use.ts";
 
@@ -34,20 +34,15 @@ export type DeadLetterLimits = Pick<NodeLimits, "deadLettersMax" | "deadLetterBy
  * the operator could do nothing about the failure.
  */
 const ANSWERED_ONLY: ReadonlySet<string> = new Set<ErrorCode>([
-  "REENTRANT_ASK",
   "CALLER_NOT_ALLOWED",
   "AGENT_REFUSED",
   "AGENT_SUSPENDED",
   "ACTOR_QUARANTINED",
 ]);
 
-/** Whether a failure leaves no dead letter. The refusal of a quota leaves none only if the sender of an ask gets it. */
-export function isAnsweredOnly(
-  { code, envelope }: DeadLetterRecord,
-  senderWaits: boolean,
-): boolean {
-  if (ANSWERED_ONLY.has(code)) return true;
-  return isQuotaCode(code) && senderWaits && (envelopeFlags(envelope, 0) & FLAG_WANTS_REPLY) !== 0;
+/** Whether a failure leaves no dead letter. One that a later retry may overcome leaves none only if the sender gets it. */
+export function isAnsweredOnly(code: string, senderWaits: boolean): boolean {
+  return isQuotaCode(code) || code === "REENTRANT_ASK" ? senderWaits : ANSWERED_ONLY.has(code);
 }
 
 /** Whether the message is of a timer whose callback is no longer in the actor's memory. */

@@ -46,7 +46,7 @@ import type { DeadLetterRecord } from "./dead-letter-store.ts";
 import { endFiredTimers, rearmImported } from "./fired-timers.ts";
 import type { MessageQueue } from "./message-queue.ts";
 import type { NamespaceRules, NamespacesControl } from "./namespace-rules.ts";
-import { PendingMessage } from "./pending-message.ts";
+import { FLAG_RETRIED, isAwaited, PendingMessage } from "./pending-message.ts";
 import { ImagePacks } from "./image-packs.ts";
 import { Outbox } from "./outbox.ts";
 import type { LoggedTime } from "./partition-clock.ts";
@@ -225,7 +225,8 @@ export class PartitionState {
     isRetried = false,
     overQuota?: QuotaCode,
   ): Delivery {
-    const flags = envelopeFlags(bytes, offset);
+    const isMarked = isRetried && supports(this.clusterVersion, "quotaKeepsWork");
+    const flags = envelopeFlags(bytes, offset) | (isMarked ? FLAG_RETRIED : 0);
     let rootSeq = 0;
     if ((flags & (FLAG_REPLY | FLAG_FAILURE)) !== 0) {
       const ask = this.awaited(bytes, offset);
@@ -534,16 +535,16 @@ export class PartitionState {
   ): void {
     const { seq, logPosition, bytes, offset, length } = message;
     const envelope = ownCopyOf(bytes, offset, length);
-    this.keepDeadLetter({ seq, logPosition, envelope, code, reason, attempts, atMs });
+    const record = { seq, logPosition, envelope, code, reason, attempts, atMs };
+    this.keepDeadLetter(record, isAwaited(message.flags));
     this.completeClient(rootOf(message), { kind: "failure", code, reason });
   }
 
   /** Stores the dead letter, unless the failure is only reported to the sender of the ask. */
-  keepDeadLetter(record: DeadLetterRecord, hasReplied = false): void {
-    const senderWaits = !(hasReplied && supports(this.clusterVersion, "quotaKeepsWork"));
+  keepDeadLetter(record: DeadLetterRecord, senderWaits: boolean): void {
     // An event keeps the letter with its first reason.
     if (this.deadLetters.get(record.seq) !== undefined) return;
-    if (!isAnsweredOnly(record, senderWaits)) this.deadLetters.add(record);
+    if (!isAnsweredOnly(record.code, senderWaits)) this.deadLetters.add(record);
   }
 
   /** Completes a client's ask with a reply or a failure. Does nothing if the message is not an ask from a client. */

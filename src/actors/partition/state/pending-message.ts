@@ -1,4 +1,5 @@
 import { ownCopyOf } from "../../../base/bytes.ts";
+import { FLAG_WANTS_REPLY } from "../../message/envelope-codes.ts";
 import { AT_CORRELATION } from "../../message/envelope.ts";
 
 /** A reading of the wall clock. Many messages share one, because reading the clock for each of them is slow. */
@@ -8,6 +9,8 @@ export interface Moment {
 
 /** Stands for `isCleared` in the flags of a checkpoint. The flags of an envelope have 16 bits. */
 export const STORED_FLAG_CLEARED = 0x1_0000;
+/** Flag of a message that was a dead letter. Its sender no longer waits for a reply. */
+export const FLAG_RETRIED = 0x2_0000;
 
 /**
  * A message in a mailbox. The message's bytes are in the buffer of its frame, and are copied before this buffer is
@@ -16,7 +19,7 @@ export const STORED_FLAG_CLEARED = 0x1_0000;
 export class PendingMessage {
   /** Number of the message. Messages of a partition are numbered without gaps in the order of acceptance. */
   seq: number;
-  /** Flags of the envelope. */
+  /** Flags of the envelope, and FLAG_RETRIED. */
   readonly flags: number;
   bytes: Buffer;
   offset: number;
@@ -64,6 +67,11 @@ export class PendingMessage {
     this.bytes = copy(this.bytes, this.offset, this.length);
     this.offset = 0;
   }
+}
+
+/** Whether the sender of a message with these flags gets its reply or its failure. */
+export function isAwaited(flags: number): boolean {
+  return (flags & (FLAG_WANTS_REPLY | FLAG_RETRIED)) === FLAG_WANTS_REPLY;
 }
 
 export function correlationOf({ bytes, offset }: PendingMessage): bigint {

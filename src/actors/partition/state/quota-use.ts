@@ -19,6 +19,11 @@ export function isQuotaCode(code: string): code is QuotaCode {
   return code === "ACTOR_QUOTA_EXCEEDED" || code === "STORAGE_QUOTA_EXCEEDED";
 }
 
+/** Whether the code says that a mailbox, or the mailboxes of an agent, have no space for now. */
+export function isMailboxCode(code: string): boolean {
+  return code === "MAILBOX_FULL" || code === "QUOTA_EXHAUSTED";
+}
+
 export function chargeFuel({ meters }: AgentShare, fuel: number): void {
   for (const meter of meters) {
     meter.fuel += fuel;

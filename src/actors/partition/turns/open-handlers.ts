@@ -26,9 +26,9 @@ import { AT_CORRELATION } from "../../message/envelope.ts";
 import { Handler, isHandlingTick, rootOf } from "../state/actor.ts";
 import type { Actor } from "../state/actor.ts";
 import { withLostCallback } from "../state/dead-letter-store.ts";
-import { correlationOf, type PendingMessage } from "../state/pending-message.ts";
+import { correlationOf, isAwaited, type PendingMessage } from "../state/pending-message.ts";
 import type { PartitionState } from "../state/partition-state.ts";
-import { isQuotaCode } from "../state/quota-use.ts";
+import { isMailboxCode, isQuotaCode } from "../state/quota-use.ts";
 import { recordCrash } from "../state/supervision.ts";
 import { keepEvents } from "../state/unhandled-events.ts";
 
@@ -95,7 +95,9 @@ export function failHandler(
   const queued = Iterator.from(actor.answers).filter(({ rootSeq }) => rootSeq === handler.rootSeq);
   keepEvents(state, actor, queued, atMs, `its handler ended first: ${reason}`);
   const { root, replied } = handler;
-  if (envelope) state.keepDeadLetter({ ...root, envelope, code, reason, attempts, atMs }, replied);
+  const hasAnswer = replied && supports(state.clusterVersion, "quotaKeepsWork");
+  const record = envelope && { ...root, envelope, code, reason, attempts, atMs };
+  if (record) state.keepDeadLetter(record, isAwaited(root.flags) && !hasAnswer);
   if (replied) return undefined;
   state.completeClient(root, { kind: "failure", code, reason });
   return { handler, code, reason };
@@ -103,8 +105,9 @@ export function failHandler(
 
 /** Whether a tick has failed only for a full quota or mailbox. The next one may be a month away, so this one must not be skipped. */
 function isRefusedTick(state: PartitionState, code: string): boolean {
-  const isFull = isQuotaCode(code) || code === "QUOTA_EXHAUSTED" || code === "MAILBOX_FULL";
-  return isFull && supports(state.clusterVersion, "quotaKeepsWork");
+  return (
+    (isQuotaCode(code) || isMailboxCode(code)) && supports(state.clusterVersion, "quotaKeepsWork")
+  );
 }
 
 /** Returns the envelope of a failed handler's dead letter, if it gets one. A tick that throws gets none, because its interval goes on. */
@@ -117,8 +120,10 @@ function letterOf(
   const { envelope, flags } = root;
   if (actor.agent.isEphemeral) return undefined;
   if ((flags & FLAG_TIMER) === 0) return envelope;
-  const ticks = isHandlingTick(actor.timers.get(envelope.readBigUInt64LE(AT_CORRELATION)));
-  if (ticks && !isRefusedTick(state, code)) return undefined;
+  const timer = actor.timers.get(envelope.readBigUInt64LE(AT_CORRELATION));
+  // The letters of a short interval would evict all others.
+  const isMissed = isRefusedTick(state, code) && (timer?.everyMs ?? 0) > TICK_RETRY_MS;
+  if (isHandlingTick(timer) && !isMissed) return undefined;
   if (!supports(state.clusterVersion, "handlerLetters")) return undefined;
   // The handler's first turn has used up the callback.
   return actor.hasPromises ? withLostCallback(envelope) : envelope;

@@ -449,7 +449,7 @@ export class Turns {
     const message = batch.messages[i]!;
     const attempts = message.attempts + 1;
     const { attemptsMax } = actor.revision.manifest;
-    // The tick of an interval timer is not retried, because the next tick comes anyway.
+    // The tick of an interval timer has one attempt. `abandonMessage` schedules the next tick.
     const isLast = failure.isFinal === true || attempts >= attemptsMax || isTick(actor, message);
     const text = describeFailedTurn(batch, i, { ...failure, attempts, isLast });
     const level = code === "AGENT_REFUSED" ? LOG_WARN : LOG_ERROR;
