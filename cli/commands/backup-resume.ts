@@ -64,10 +64,11 @@ export function backupResumeCommand(): Command {
         }
         if (erases) await erase(client, erased);
         const report = (await client.backups.resumeServer({ stoppedAtMs, repeatCalls })).report!;
-        const { agents, callsInDoubt, rollouts } = waiting;
+        const { reason, agents, callsInDoubt, rollouts } = waiting;
         const text = stateText(report, waiting.paused ? "Resumed." : undefined);
         printer.sentence(text, {
           ...report,
+          reason,
           agents,
           callsInDoubt,
           rollouts,

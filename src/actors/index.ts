@@ -178,7 +178,7 @@ export type { AgentLimits } from "./agent/manifest.ts";
 export { checkSourceBytes, sourceBytes } from "./deploy/size-refusals.ts";
 export { ArchiveRestore } from "./restore/archive-restore.ts";
 export type { LaterChanges } from "./restore/later-changes.ts";
-export { addLaterErasures } from "./pause/later-erasures.ts";
+export { addLaterErasures } from "./restore/later-erasures.ts";
 export { planFit, type StoresFit } from "./restore/fit-stores.ts";
 export { type StoresLayout, survivingEntries, survivingTimeMs } from "./restore/surviving-data.ts";
 export { isoTime } from "./restore/choose-timeline.ts";

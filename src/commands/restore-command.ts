@@ -24,7 +24,7 @@ import {
   restoreBackup,
 } from "../storage/index.ts";
 import { type ConfigOptions, createProgram, withConfig } from "./program.ts";
-import { applyLaterChanges } from "./restore-later.ts";
+import { applyLaterChanges, unknownChanges } from "./restore-later.ts";
 import { ENGINES, offlineOptions } from "./storage-command.ts";
 import {
   checkUnpublished,
@@ -153,8 +153,9 @@ async function restore(
     );
     later = await origin.later();
   }
-  const applyLater = (records: Map<string, Uint8Array>): void => {
+  const applyLater = (records: Map<string, Uint8Array>): string[] => {
     laterLines = applyLaterChanges(records, later, options.undoRevocations === true);
+    return unknownChanges(later);
   };
   // The backup of a paused server stays paused, unless the operator says otherwise.
   const isPaused = options.paused ?? (file === undefined ? true : undefined);
@@ -229,7 +230,8 @@ async function write(
   entries: AsyncGenerator<BackupEntry>,
   config: Config,
   isPaused: boolean | undefined,
-  applyLater: (records: Map<string, Uint8Array>) => void,
+  /** Returns sentences for the reason of the pause. */
+  applyLater: (records: Map<string, Uint8Array>) => string[],
 ): Promise<void> {
   // The first entry with data follows the search for the cut. So most faults of an archive show before the target is touched.
   let first = await entries.next();
@@ -245,8 +247,8 @@ async function write(
   const edit = (records: Map<string, Uint8Array>): void => {
     const { name, atMs, records: added } = origin.result();
     for (const [key, value] of added) records.set(key, value);
-    applyLater(records);
-    const reason = `restored from ${name} as of ${isoTime(atMs)}`;
+    const warnings = applyLater(records);
+    const reason = [`restored from ${name} as of ${isoTime(atMs)}`, ...warnings].join(". ");
     if (isPaused === true) records.set(PAUSE_RECORD, encodeJson({ atMs: nowMs, reason }));
     if (isPaused === false) records.delete(PAUSE_RECORD);
   };

@@ -1,5 +1,5 @@
 /** Decides what a restore does with the revocations and erasures that followed its moment, and says so. */
-import { addLaterErasures, type LaterChanges, plainAddress } from "../actors/index.ts";
+import { addLaterErasures, isoTime, type LaterChanges, plainAddress } from "../actors/index.ts";
 import { carryRevocations } from "../api/index.ts";
 
 const NAMES_SHOWN_MAX = 20;
@@ -38,8 +38,13 @@ export function applyLaterChanges(
       "These were erased later. Those that existed at the time are back. 'caxton backup resume --erase' erases them again:";
     lines.push([title, ...listed(later.erased.map(plainAddress))].join("\n"));
   }
-  if (!later.isWhole) {
-    lines.push("The archive is damaged after this time, so more may have been revoked or erased");
-  }
-  return lines;
+  return lines.concat(unknownChanges(later));
+}
+
+/** Returns a sentence if later changes are unknown. The restore prints it, and `backup resume` does as a part of the pause's reason. */
+export function unknownChanges(later: LaterChanges | undefined): string[] {
+  if (later?.unknownAfterMs === undefined) return [];
+  return [
+    `A part of the archive after ${isoTime(later.unknownAfterMs)} is damaged or has another key. Erasures and revocations in it are unknown: repeat them yourself`,
+  ];
 }

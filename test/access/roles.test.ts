@@ -192,6 +192,15 @@ describe("the admin of a namespace", () => {
   });
 });
 
+test("names the grants that a new token inherits from a revoked one", async () => {
+  const request = { name: "rotated", role: "viewer", scope: "shop" };
+  await admin.tokens.createToken(request);
+  await admin.access.createGrant({ subject: "token:rotated", role: "reader", scope: "pay" });
+  await admin.tokens.revokeToken({ name: "rotated" });
+  const { warnings } = await admin.tokens.createToken(request);
+  expect(warnings).toEqual([expect.stringContaining("also has the role reader for pay")]);
+});
+
 test("refuses a change that would leave the server without an admin", async () => {
   const bare = await startServerProcess();
   const own = new Callers(bare);

@@ -4,6 +4,8 @@ import * as fs from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { type BaseHead, type BatchHead, RECORDS_TRACK } from "../../src/actors/archive/layout.ts";
+import type { Archive } from "../../src/actors/archive/archive.ts";
+import { marksIn } from "../../src/actors/history/deletion-marks.ts";
 import { TIMELINE_PARENT } from "../../src/actors/archive/timeline-records.ts";
 import { ArchiveRestore } from "../../src/actors/restore/archive-restore.ts";
 import { decodeJson, encodeJson, NODE_RECORD, RECOVERED_RECORD } from "../../src/storage/index.ts";
@@ -316,7 +318,43 @@ test("begins a timeline in an encrypted archive only with its key, or with the l
   expect(await (await archiveAt(folder)).timelines()).toHaveLength(3);
 });
 
+/** Returns the tombstones that a restore writes, and the later changes that it finds. */
+async function restoreOf(archive: Archive, toMs: number) {
+  const wish = { timeline: undefined, toMs, progress: () => undefined };
+  const restore = await ArchiveRestore.open(archive, wish);
+  const records = new Map<string, Uint8Array>();
+  for await (const { head, body } of restore.entries())
+    if (head.kind === "record") records.set(head.key, body);
+  return { marks: marksIn(records), later: await restore.laterChanges(() => undefined) };
+}
+
 describe("while the archive is down", () => {
+  test("restores the tombstones that a restart has kept from the archive", async () => {
+    const folder = linkedFolder();
+    const archive = await archiveAt(folder);
+    const node = await start(folder, ["partitions.count=1"]);
+    for (const agent of ["counter", "other"]) await node.deploy(agent, COUNTER);
+    for (const key of ["once", "twice", "later"]) await count(node, key, 1);
+    await caughtUp(archive);
+    const putBack = await takeAway(folder, node);
+    const erase = (key: string) => node.kernel.erasure.deleteActor(`default/counter/${key}`);
+    for (const key of ["once", "twice"]) await erase(key);
+    await node.kernel.agents.delete("default", "other");
+    const stored = await node.storage.records.list("");
+    const wanted = marksIn(stored.map(({ key, value }) => [key, value]));
+    const duringMs = Date.now();
+    await until(() => Date.now() > duringMs);
+    for (const key of ["twice", "later"]) await erase(key);
+    await node.restart(putBack);
+    await caughtUp(archive);
+
+    const { marks, later } = await restoreOf(archive, duringMs);
+    const positionsOf = (all: typeof marks) =>
+      new Map([...all].map(([id, { positions }]) => [id, positions]));
+    expect(positionsOf(marks)).toEqual(positionsOf(wanted));
+    expect(later.erased).toEqual(["default/counter/later", "default/counter/twice"]);
+  });
+
   test("keeps the log until it is archived", async () => {
     const folder = linkedFolder();
     const archive = await archiveAt(folder);
@@ -345,8 +383,13 @@ describe("while the archive is down", () => {
     const node = await start(folder, ["partitions.count=1", ...NO_HISTORY]);
     await node.deploy("counter", COUNTER);
     await count(node, "a", 5);
+    await count(node, "erased", 1);
+    const beforeMs = Date.now();
     const before = await frameNumbers(await caughtUp(archive), 0);
     const putBack = await takeAway(folder, node);
+    await count(node, "short-lived", 1);
+    for (const key of ["erased", "short-lived"])
+      await node.kernel.erasure.deleteActor(`default/counter/${key}`);
     let total = 0;
     await until(
       async () => (total = (await count(node, "a", 5, "x".repeat(200_000))) || total) >= 400,
@@ -361,6 +404,10 @@ describe("while the archive is down", () => {
     expect((await frameNumbers(reader, 0)).slice(0, before.length)).toEqual(before);
     expect(await archivedTotal(reader, "a", gap!.fromMs)).toBe(5);
     expect(await archivedTotal(reader, "a")).toBe(total);
+    expect((await restoreOf(archive, beforeMs)).later).toMatchObject({
+      erased: ["default/counter/erased"],
+      unknownAfterMs: undefined,
+    });
   });
 });
 

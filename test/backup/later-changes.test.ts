@@ -1,4 +1,5 @@
 /** What a restore does with the revocations and erasures that followed its time. The tests build on each other. */
+import { truncateSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { openArchive } from "../../src/actors/archive/archive.ts";
@@ -10,6 +11,7 @@ import { startServerProcess } from "../support/server.ts";
 import { agentManifest, Callers, OPERATOR_TOKEN, WITH_OPERATOR } from "../support/teams.ts";
 import { until } from "../support/until.ts";
 import { fixtureModule } from "../support/wire.ts";
+import { objectsIn } from "./archive-folder.ts";
 import { restore, toTime } from "./restore-support.ts";
 
 const folder = temporaryFolder();
@@ -127,6 +129,13 @@ test("keeps later revocations, names later erasures, and repeats them on request
     code: "PERMISSION_DENIED",
   });
   expect(await caxton("backup", "resume", "--dry-run")).toContain(said[1]);
+  // A restore to a time after the first erasure must not erase a new actor with that address.
+  const restoreLater = async () => {
+    await archivedNow(1);
+    return restoreTo("after", "--dry-run", ...toTime(laterMs));
+  };
+  await admin.actors.deleteActor({ address: ERASED });
+  expect(await restoreLater()).not.toContain("erased later");
   await caxton("backup", "resume", "--erase", "--yes");
   const { actors } = await admin.actors.listActors({});
   expect(actors.map(({ address }) => address)).toEqual(["default/adder/kept"]);
@@ -134,7 +143,8 @@ test("keeps later revocations, names later erasures, and repeats them on request
   expect(await caxton("backup", "resume", "--dry-run")).not.toContain("erased");
 
   await caxton("auth", "token", "revoke", "stayer", "--even-last");
-  await archivedNow(1);
+  await admin.actors.deleteActor({ address: "default/adder/kept" });
+  expect(await restoreLater()).toMatch(/erases them again:\n {2}default\/adder\/kept\n$/);
 });
 
 test("keeps the revocations of a later timeline, and opens no server by them", async () => {
@@ -148,4 +158,14 @@ test("keeps the revocations of a timeline that began from an earlier time, and n
   const output = await restoreTo("third", "--dry-run", ...toTime(laterMs));
   expect(output).toContain("  token stayer\n");
   expect(output).not.toMatch(/newcomer|role support/);
+});
+
+test("says at the restore and at the resumption that damage hides later changes", async () => {
+  const newest = objectsIn(url).findLast((name) => name.includes("/log/"))!;
+  truncateSync(join(url, newest));
+  const said = /archive after \S+ is damaged .* Erasures and revocations in it are unknown/;
+  expect(await restoreTo("damaged")).toMatch(said);
+  const { caxton, stop } = await start("damaged");
+  onTestFinished(stop);
+  expect(await caxton("backup", "resume", "--erase", "--yes")).toMatch(said);
 });

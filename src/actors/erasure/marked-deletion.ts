@@ -2,16 +2,16 @@
  * Gives each deletion in the log its mark. The mark is written as pending before the entry, and completed from the log
  * afterwards. So any node can complete it if this one is killed in between.
  */
-import { IGNORED_ENTRIES, visitEntries } from "../../storage/frame-entries.ts";
 import type { Log } from "../../storage/index.ts";
 import { scanInTimeOrder, type ScanRange } from "../history/log-scan.ts";
-import { decodeControl, deletedBy } from "../partition/control.ts";
-import { logPosition } from "../partition/state/turn-index.ts";
+import {
+  deletionsInFrame,
+  LATE_MS_MAX,
+  type LoggedDeletion,
+  withDeletion,
+} from "../history/logged-deletions.ts";
 import { type DeletionMark, type DeletionMarks, markIdOf } from "../history/deletion-marks.ts";
 import { isDamage } from "../restore/partition-ends.ts";
-
-/** Log lines and relayed messages get their times up to so long after the turn that has made them. */
-const LATE_MS_MAX = 1000;
 
 export type PendingDeletion = NonNullable<DeletionMark["pending"]>;
 
@@ -87,12 +87,9 @@ export async function restoreMarks(
       mark?.pending === undefined && (mark?.positions[partition] ?? 0) < newest.get(id)!.position;
     const known = (await marks.read()).marks;
     const ids = [...newest.keys()].filter((id) => lacks(known.get(id), id));
-    await marks.change(ids, (mark, id) => {
-      if (!lacks(mark, id)) return mark;
-      const { position, timeMs } = newest.get(id)!;
-      const atMs = Math.max(timeMs + LATE_MS_MAX, mark?.atMs ?? 0);
-      return { atMs, positions: { ...mark?.positions, [partition]: position } };
-    });
+    await marks.change(ids, (mark, id) =>
+      lacks(mark, id) ? withDeletion(mark, newest.get(id)!) : mark,
+    );
   }
 }
 
@@ -109,29 +106,10 @@ async function findEntries(log: Log, id: string, { after }: PendingDeletion) {
   return found;
 }
 
-interface LoggedDeletion {
-  readonly name: string;
-  /** False for the removal of an agent. Another entry follows if the agent is erased. */
-  readonly erases: boolean;
-  readonly partition: number;
-  readonly position: number;
-  readonly timeMs: number;
-}
-
 async function* deletionsIn(
   log: Log,
   ranges: readonly ScanRange[],
 ): AsyncGenerator<LoggedDeletion> {
-  for await (const { header, frame } of scanInTimeOrder(log, ranges)) {
-    const { partition, frameNo, timeMs } = header;
-    const found: LoggedDeletion[] = [];
-    const control = (json: string, entry: number): void => {
-      const name = deletedBy(json);
-      if (name === undefined) return;
-      const erases = decodeControl(json).kind !== "remove";
-      found.push({ name, erases, partition, position: logPosition(frameNo, entry), timeMs });
-    };
-    visitEntries(frame, header, { ...IGNORED_ENTRIES, control });
-    yield* found;
-  }
+  for await (const { header, frame } of scanInTimeOrder(log, ranges))
+    yield* deletionsInFrame(frame, header);
 }

@@ -7,7 +7,13 @@
 import { hash } from "node:crypto";
 import { maxOf } from "../../base/collections/long-lists.ts";
 import { sharingRuns } from "../../base/sharing-runs.ts";
-import { decodeJson, JsonRecord, type Storage } from "../../storage/index.ts";
+import {
+  decodeJson,
+  encodeJson,
+  JsonRecord,
+  type RecordKey,
+  type Storage,
+} from "../../storage/index.ts";
 import { agentOf } from "../message/address.ts";
 
 const PREFIX = "erasure/marks/";
@@ -26,6 +32,8 @@ export interface DeletionMark {
   readonly pending?: { readonly sinceMs: number; readonly after: ByPartition } | undefined;
   /** Number of the round that removes the bytes (see ../erasure/erasure-rounds.ts). Undefined until one has begun. */
   readonly round?: number | undefined;
+  /** Set if the newest deletion repeats one that a restore had undone (see ../restore/later-erasures.ts). */
+  readonly isRepeat?: true | undefined;
 }
 
 type Bucket = Record<string, DeletionMark>;
@@ -52,6 +60,16 @@ export function marksIn(
 ): Map<string, DeletionMark> {
   const buckets = [...records].filter(([key]) => key.startsWith(PREFIX));
   return new Map(buckets.flatMap(([, value]) => Object.entries(decodeJson<Bucket>(value))));
+}
+
+/** Replaces a mark among the values of records. */
+export function setMark(records: Map<string, Uint8Array>, id: string, mark: DeletionMark): void {
+  const value = records.get(keyOf(id));
+  records.set(keyOf(id), encodeJson({ ...(value && decodeJson<Bucket>(value)), [id]: mark }));
+}
+
+function keyOf(id: string): RecordKey {
+  return `${PREFIX}${id.slice(0, 2)}`;
 }
 
 /** The marks of one moment. All addresses are escaped. */
@@ -139,8 +157,8 @@ export class DeletionMarks {
     ids: readonly string[],
     change: (mark: DeletionMark | undefined, id: string) => DeletionMark | undefined,
   ): Promise<void> {
-    for (const [digits, own] of Map.groupBy(ids, (id) => id.slice(0, 2))) {
-      const record = new JsonRecord<Record<string, DeletionMark | undefined>>(`${PREFIX}${digits}`);
+    for (const [key, own] of Map.groupBy(ids, keyOf)) {
+      const record = new JsonRecord<Record<string, DeletionMark | undefined>>(key);
       await record.update(this.#storage, (bucket = {}) => {
         for (const id of own) bucket[id] = change(bucket[id], id);
         return bucket;

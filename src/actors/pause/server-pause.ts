@@ -14,7 +14,7 @@ import { JsonRecord, type NodeIdentity, type Storage } from "../../storage/index
 import type { LaterErasures, Pause, ResumeRequest } from "../contract/pause.ts";
 import { sendNoMinOf } from "../log/node-identity.ts";
 import { type AfterRestore, doubtUntilMs, type Resumption } from "../message/old-work.ts";
-import { dropLaterErasures, readLaterErasures } from "./later-erasures.ts";
+import { dropLaterErasures, readLaterErasures } from "../restore/later-erasures.ts";
 
 const CHECK_MS = 1000;
 const PAUSE_KEY = "node/pause";

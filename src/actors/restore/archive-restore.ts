@@ -22,6 +22,7 @@ import {
   recordsIfIntact,
 } from "./later-changes.ts";
 import { isDamage, undefinedIfDamaged } from "./partition-ends.ts";
+import { namesInCut } from "./restored-names.ts";
 
 /** Times before the cut at which records are read too, in case an agent was changed just after it. */
 const EARLIER_LISTINGS_MS = [1000, 10_000];
@@ -73,7 +74,7 @@ export class ArchiveRestore {
         // Another timeline may be damaged, or have another key.
         const isMeant = (wish.timeline ?? timeline.id) === timeline.id;
         if (isMeant || !(error instanceof CaxtonError)) throw error;
-        timelines.push({ ...timeline, span: undefined });
+        timelines.push({ ...timeline, span: undefined, endDamage: error });
       }
     }
     return new ArchiveRestore(archive, timelines, wish);
@@ -115,7 +116,8 @@ export class ArchiveRestore {
   /** Called after the last entry. */
   laterChanges(progress: (erasures: number) => void): Promise<LaterChanges> {
     const ends = this.#cut.partitions.map(({ end }) => end.frameNo);
-    const moment = { timeline: this.timeline.id, atMs: this.#toMs, ends };
+    const names = () => namesInCut(this.#request(this.#toMs), this.#cut);
+    const moment = { timeline: this.timeline.id, atMs: this.#toMs, ends, names };
     return readLaterChanges(this.#archive, this.#timelines, moment, progress);
   }
 

@@ -12,7 +12,7 @@ import type { ArchiveSpan } from "../archive/timeline-index.ts";
 export interface SpannedTimeline extends ListedTimeline {
   /** Undefined if no time can be restored. */
   readonly span: ArchiveSpan | undefined;
-  /** The error of a damaged object after the span's end. */
+  /** The error of a damaged object after the span's end, or the one that hides the span. */
   readonly endDamage?: CaxtonError | undefined;
 }
 

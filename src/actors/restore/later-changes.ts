@@ -1,13 +1,14 @@
 /** Reads from an archive what followed a restored moment and must not be undone unnoticed: the newest records, and erasures. */
 import { asBuffer } from "../../base/bytes.ts";
+import { minOf } from "../../base/collections/long-lists.ts";
 import { readFrameHeader } from "../../storage/frame-codec.ts";
-import { IGNORED_ENTRIES, visitEntries } from "../../storage/frame-entries.ts";
 import type { Archive } from "../archive/archive.ts";
 import { ArchiveReader } from "../archive/archive-reader.ts";
 import { TimelineIndex } from "../archive/timeline-index.ts";
 import { isKeptId, markIdOf, marksIn } from "../history/deletion-marks.ts";
-import { deletedBy } from "../partition/control.ts";
+import { deletionsInFrame } from "../history/logged-deletions.ts";
 import { sequenceOf } from "../partition/state/turn-index.ts";
+import { listedIds } from "./later-erasures.ts";
 import type { SpannedTimeline } from "./choose-timeline.ts";
 import type { RecordValues } from "./fit-records.ts";
 import { undefinedIfDamaged } from "./partition-ends.ts";
@@ -24,8 +25,8 @@ export interface LaterChanges {
   readonly records: readonly TimelineRecords[];
   /** Escaped addresses of the actors, and names of the agents, that were erased later. Sorted. */
   readonly erased: readonly string[];
-  /** False if damage hides some of the changes. */
-  readonly isWhole: boolean;
+  /** Time after which damage or a missing key hides changes. Undefined if all are known. */
+  readonly unknownAfterMs: number | undefined;
 }
 
 export interface RestoredMoment {
@@ -33,6 +34,8 @@ export interface RestoredMoment {
   readonly atMs: number;
   /** Number of the last restored frame of each partition. */
   readonly ends: readonly number[];
+  /** Yields the names of the restored actors and agents. Reads all restored frames again. */
+  names(): AsyncIterable<Iterable<string>>;
 }
 
 /** `timelines` has the oldest first. */
@@ -45,16 +48,20 @@ export async function readLaterChanges(
   const records: TimelineRecords[] = [];
   /** By the id of the tombstone. Undefined while no frame has shown the name. */
   const names = new Map<string, string | undefined>();
-  let isWhole = true;
+  const knownUntilMs: number[] = [];
   const continuing = continuations(timelines, moment);
-  for (const timeline of timelines.filter(({ span }) => span !== undefined)) {
+  for (const timeline of timelines) {
+    const { span, endDamage, createdAtMs } = timeline;
+    if (endDamage !== undefined) knownUntilMs.push(span?.toMs ?? createdAtMs);
+    if (span === undefined) continue;
     const continues = continuing.has(timeline.id);
     const reader = new ArchiveReader(new TimelineIndex(archive.objects, timeline));
-    const endMs = Math.max(moment.atMs, timeline.span?.toMs ?? 0);
+    const endMs = Math.max(moment.atMs, span.toMs);
     // The records may reach further than the slowest partition.
     const newest = await recordsIfIntact(reader, endMs + YEAR_MS);
-    isWhole &&= newest !== undefined;
-    const listing = newest ?? (await newestIntactRecords(reader, moment.atMs, endMs))?.records;
+    const intact = newest ? undefined : await newestIntactRecords(reader, moment.atMs, endMs);
+    if (newest === undefined) knownUntilMs.push(intact?.atMs ?? createdAtMs);
+    const listing = newest ?? intact?.records;
     if (listing === undefined) continue;
     const first = continues ? undefined : ((await recordsIfIntact(reader, 0)) ?? listing);
     records.push({ first, newest: listing });
@@ -63,8 +70,24 @@ export async function readLaterChanges(
       names.set(id, names.get(id) ?? (await erasedIn(reader, partition, frameNo, id)));
     }
   }
+  if ([...names.values()].includes(undefined)) await addRestoredNames(names, moment);
   const erased = [...names.values()].filter((name) => name !== undefined).sort();
-  return { records, erased, isWhole: isWhole && erased.length === names.size };
+  const unknownAfterMs =
+    knownUntilMs.length === 0 ? undefined : Math.max(moment.atMs, minOf(knownUntilMs));
+  return { records, erased, unknownAfterMs };
+}
+
+/** For tombstones whose frames are in a gap or damaged. If one stays without a name, the restore has brought nothing of it back. */
+async function addRestoredNames(
+  names: Map<string, string | undefined>,
+  moment: RestoredMoment,
+): Promise<void> {
+  for await (const restored of moment.names()) {
+    for (const name of restored) {
+      const id = markIdOf(name);
+      if (names.has(id)) names.set(id, name);
+    }
+  }
 }
 
 /** Returns the ids of the timelines that have had all that the moment has. */
@@ -85,7 +108,10 @@ function* laterTombstones(
   { ends, atMs }: RestoredMoment,
   continues: boolean,
 ): Generator<[id: string, partition: number, frameNo: number]> {
+  const listed = listedIds(records);
   for (const [id, mark] of marksIn(records)) {
+    // The time of a repeat says nothing. The timeline of the first erasure decides.
+    if (!continues && (mark.isRepeat === true || listed.has(id))) continue;
     const later = Object.entries(mark.positions).find(([partition, position]) =>
       continues ? sequenceOf(position) > ends[Number(partition)]! : mark.atMs > atMs,
     );
@@ -100,21 +126,16 @@ async function erasedIn(
   frameNo: number,
   id: string,
 ): Promise<string | undefined> {
-  let found: string | undefined;
-  const control = (json: string): void => {
-    const name = deletedBy(json);
-    if (name !== undefined && markIdOf(name) === id) found = name;
-  };
   try {
     for await (const record of log.scan(partition, frameNo)) {
       const frame = asBuffer(record.frame);
-      visitEntries(frame, readFrameHeader(frame), { ...IGNORED_ENTRIES, control });
-      break;
+      const deletions = deletionsInFrame(frame, readFrameHeader(frame));
+      return deletions.find(({ name }) => markIdOf(name) === id)?.name;
     }
   } catch (error) {
     undefinedIfDamaged(error);
   }
-  return found;
+  return undefined;
 }
 
 export async function recordsAt(reader: ArchiveReader, atMs: number): Promise<RecordValues> {

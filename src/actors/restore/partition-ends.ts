@@ -64,6 +64,10 @@ export interface PartitionEnds {
 }
 
 export interface EndsRequest extends CursorPorts {
+  /** Called with each frame, before it is applied. */
+  readonly visit?: (frame: Buffer, header: FrameHeader) => void;
+  /** The reading stops after this frame. */
+  readonly lastFrameNo?: number;
   /** Of the frames up to this time, only the last is an end. That saves memory. */
   readonly fromMs: number;
   /** The reading stops at the first frame after this time. */
@@ -124,12 +128,13 @@ class EndsReader {
   /** Returns true if it has stopped before the source's last frame. A gap in the frames counts as their end. */
   async read(): Promise<boolean> {
     await this.#begin();
-    const { source, fromMs, untilMs } = this.#request;
+    const { source, fromMs, untilMs, lastFrameNo = Infinity } = this.#request;
     let next = this.#logFloor;
     for await (const record of source.log.scan(this.#partition, next)) {
       if (record.sequence !== next++) break;
       const frame = asBuffer(record.frame);
       const header = readFrameHeader(frame);
+      this.#request.visit?.(frame, header);
       this.#logBytes += frame.length;
       if (record.sequence <= this.#start.stateFrameNo) {
         const turn = ({ revision }: { revision: number }): void =>
@@ -142,6 +147,7 @@ class EndsReader {
       if (isValid) this.#wallMs = sealedMs(header, this.#recovery.state.time.lastNowMs);
       if (this.#wallMs > fromMs || this.#ends.length > 0) this.#listNewest();
       await this.#apply(record.sequence, frame);
+      if (record.sequence === lastFrameNo) return true;
       if (this.#wallMs > untilMs && this.#checkpointFrameNo !== undefined) return true;
     }
     if (this.#checkpointFrameNo !== undefined) return false;

@@ -2,11 +2,11 @@
 import type { Stores } from "../../storage/index.ts";
 import { DeletionMarks, type Deletions, isKeptId, markIdOf } from "../history/deletion-marks.ts";
 import { readProgress } from "../log/erasure-progress.ts";
-import { agentOf, plainAddress } from "../message/address.ts";
-import { receiverOf } from "../partition/intake/admission.ts";
+import { plainAddress } from "../message/address.ts";
 import type { PartitionState } from "../partition/state/partition-state.ts";
 import { sequenceOf } from "../partition/state/turn-index.ts";
 import type { PossibleEnd } from "./partition-ends.ts";
+import { namesIn } from "./restored-names.ts";
 
 /** A partition may have actors that were erased between these times. Their tombstones are gone, so they can't be named. */
 interface UnnamedErasures {
@@ -46,15 +46,5 @@ export class UndoneErasures {
     for (const name of namesIn(state)) {
       if (later.has(markIdOf(name))) this.names.add(plainAddress(name));
     }
-  }
-}
-
-/** A tombstone has only the hash of its name. Yields all names of which an erasure would remove something. */
-function* namesIn({ agents, actors, deadLetters }: PartitionState): Generator<string> {
-  yield* agents.keys();
-  for (const { address } of actors) yield address;
-  for (const { envelope } of deadLetters.values()) {
-    const receiver = receiverOf(envelope);
-    yield* [receiver, agentOf(receiver)];
   }
 }

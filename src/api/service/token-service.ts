@@ -107,6 +107,13 @@ async function createToken(
       ? ["The token never expires, unlike an earlier one with its name."]
       : []),
     ...(endMs < asked ? ["The token expires together with the token that has made it."] : []),
+    // Grants outlive a revocation, because programs change a token by revoking it and creating it again.
+    ...gate.policy
+      .grantsTo([`token:${name}`])
+      .map(
+        ({ subject, role, scope }) =>
+          `The token also has the role ${role} for ${scope}, by a grant to ${subject}. If it should not, revoke that grant or choose another name.`,
+      ),
   ];
   return { secret, token: encode(token), validTokens: valid.length, warnings };
 }
