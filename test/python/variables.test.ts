@@ -206,7 +206,6 @@ describe("names", () => {
 
   const fieldsOf = (...keys: string[]) => keys.map((key) => `${key}: int = 0`).join("; ");
   const CLASS = "from dataclasses import dataclass\n@dataclass\nclass C: FIELDS\no = []";
-  const HOOKS = "def export_state(): return o\ndef import_state(state): o.update(state)";
   test.for([
     ["", "a = 0", "a = b = 0", "global a; a = 5"],
     ["", "a = 0", "a = b = 0", "global b; b = 5"],
@@ -218,18 +217,20 @@ describe("names", () => {
       CLASS.replace("FIELDS", fieldsOf("a", "b")),
       "o.append(C(5))",
     ],
-    ["", `o = dict(a=0)\n${HOOKS}`, `o = dict(a=0, b=0)\n${HOOKS}`, "o['b'] = 5"],
   ])(
     "refuses the rollback of a rename whose name is reused: %#",
     ([owner, older, newer, change]) => {
-      const kind = newer!.includes(HOOKS) ? "hooks" : "variables";
       const back = { ...rename(`${owner}b`, `${owner}a`), isRollback: true };
-      expect(() => actorAfter(newer!, change!).upgrade(older!, back, kind)).toThrow(
-        "can't be undone",
-      );
-      expect(actorAfter(newer!).upgrade(older!, back, kind).lost).toEqual([]);
+      expect(() => actorAfter(newer!, change!).upgrade(older!, back)).toThrow("can't be undone");
+      expect(actorAfter(newer!).upgrade(older!, back).lost).toEqual([]);
     },
   );
+
+  test("rolls back a rename whose two names have one value", () => {
+    const actor = actorAfter("a = b = 0", "global a, b; a = b = 1000.5");
+    actor.upgrade("a = 0", { ...rename("b", "a"), isRollback: true });
+    expect(actor.run("a")).toBe("1000.5");
+  });
 
   test("carries globals that only functions assign, and those of a file that a handler imports", () => {
     const files = (text: string) => ({

@@ -230,7 +230,7 @@ describe("variables", () => {
     ["o.", "const o = { FIELDS };", "", "o.b = 5;"],
     ["o.", "const o = { FIELDS }; delete o.a;", "", "o.a = 5;"],
     ["o.", "const o = { FIELDS };", "[]", "o.b.push(5);"],
-    ["C.", "class C { FIELDS } let o;", "", "o = new C();"],
+    ["C.", "class C { FIELDS } let o;", "", "o = new C(); o.b = 5;"],
   ])(
     "refuse the rollback of a rename whose name is reused: %s %s %s %s",
     async ([owner, top, first, change]) => {
@@ -257,15 +257,19 @@ describe("variables", () => {
     },
   );
 
-  test("refuse the rollback of a renamed key of an export, unless both keys have one value", async () => {
-    const hooks =
-      "export const exportState = () => ({ a, b }); export function importState(s) { a = s.a; }";
-    const code = await build(agent(`let a = 1, b = 1; ${hooks}`, "b++;", "a"));
-    const back = { kind: "hooks", renames: [rename("b", "a")], isRollback: true } as const;
-    const actor = new Running(code);
-    expect(shown(actor.upgrade(code, back))).toBe(1);
-    actor.ask("go");
-    expect(() => actor.upgrade(code, back)).toThrow("can't be undone");
+  test("roll back a rename whose two names have one value, but no odd number of renames", async () => {
+    const top = "let a = 0, b = 0; const o = { a: 0, b: 0 }; class C { a = 0; b = 0; } let c;";
+    const older = await build(agent(top.replaceAll(/[,;] b( =|:) 0/g, ""), "", "[a, o.a, c.a]"));
+    const after = (change: string) => changed(agent(top, `c = new C(); ${change}`, "[a, b, o, c]"));
+    const renames = ["", "o.", "C."].map((owner) => rename(`${owner}b`, `${owner}a`));
+    const equal = await after("a = b = o.a = o.b = c.a = c.b = 5;");
+    expect(shown(equal.upgrade(older, { renames, isRollback: true }))).toEqual([5, 5, 5]);
+    const thrice = {
+      renames: [rename("b", "a"), rename("a", "b"), rename("b", "a")],
+      isRollback: true,
+    };
+    const different = await after("b = 5; a = 7;");
+    expect(() => different.upgrade(older, thrice)).toThrow("can't be undone");
   });
 
   test("are parked at a rollback, with their classes, and return later", async () => {

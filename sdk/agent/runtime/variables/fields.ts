@@ -42,8 +42,8 @@ export function renameFields(
     const [own, other] = [getField(object, key), getField(object, to) ?? NONE];
     const isTaken = before.has(to) || other !== NONE;
     const otherBase = before.has(to) ? (before.get(to) ?? NONE) : NONE;
-    if (isTaken && own !== other && (hasData(own, was) || hasData(other, otherBase)))
-      report!.requireUndone(path + step(key), path + step(to));
+    if (isTaken && !Object.is(own, other) && (hasData(own, was) || hasData(other, otherBase)))
+      report!.refuseReusedName(path + step(key), path + step(to));
     if (before.has(to)) continue;
     moveField(object, key, to);
     if (getField(object, key) === NONE) before.set(to, was).delete(key);

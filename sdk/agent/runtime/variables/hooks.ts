@@ -1,6 +1,5 @@
 /** Checks that `importState` takes over what `exportState` of the old version has returned. */
 import { host } from "../host.ts";
-import { stateText } from "../json.ts";
 import { type Fields, isObject } from "./contents.ts";
 import { joined } from "./frames.ts";
 import { renameKey, type Report } from "./report.ts";
@@ -32,16 +31,7 @@ export function importChecked(
     take();
     return;
   }
-  for (const rename of report.renames) {
-    const { from, to } = rename;
-    // A version may export one value under both names.
-    if (
-      !renameKey(state, rename) &&
-      from in state &&
-      stateText(state[from]) !== stateText(state[to])
-    )
-      report.requireUndone(from, to);
-  }
+  for (const rename of report.renames) renameKey(state, rename);
   const keys = Object.keys(state);
   const unread = new Map(Object.entries(state));
   const settle = (key: string, value: unknown): void => {

@@ -59,8 +59,7 @@ function moving(
   if (fields.has(key)) return [];
   const name = `${className}.${key}`;
   const to = successorsOf(className, key, report).find((one) => fields.has(one));
-  if (to !== undefined && declared.includes(to) && report.renamed(name) !== name)
-    report.requireUndone(name, `${className}.${to}`);
+  const isTaken = to !== undefined && declared.includes(to) && report.renamed(name) !== name;
   const isDropped = report.isDropped(name);
   // A public field may stay, unless it would hide a getter or a method.
   if (
@@ -78,6 +77,8 @@ function moving(
     (object) => {
       const value = getField(object, key);
       if (value === NONE) return;
+      if (isTaken && !Object.is(value, getField(object, to)))
+        report.refuseReusedName(name, `${className}.${to}`);
       setField(object, key, NONE);
       if (to !== undefined && !isDropped) {
         setField(object, to, value);

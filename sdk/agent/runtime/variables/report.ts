@@ -41,13 +41,15 @@ export class Report {
   }
 
   /**
-   * Called if the actor has data under both names of a rename, which is then skipped. In a rollback, the old code would take the
-   * data of the version that has reused its name for its own. Nothing happens if another rename reverses this one.
+   * Called if the two names of a rename have different values. Fails a rollback, whose old code would take the data of a version
+   * that has reused its name for its own. Renames that cancel out do no harm.
    */
-  requireUndone(from: string, to: string): void {
-    if (!this.isRollback || this.renames.some((one) => one.from === to && one.to === from)) return;
+  refuseReusedName(from: string, to: string): void {
+    const count = (old: string, name: string): number =>
+      this.renames.filter((one) => one.from === old && one.to === name).length;
+    if (!this.isRollback || count(from, to) === count(to, from)) return;
     throw new Error(
-      `the rename of ${to} to ${from} can't be undone, because the actor has both. Roll back with --restore, or deploy new code`,
+      `the rename of ${to} to ${from} can't be undone, because the newer code uses ${to} for other data. Deploy a fix, or roll back with --restore`,
     );
   }
 

@@ -210,8 +210,8 @@ class Import {
       const names = [rename.from, rename.to];
       const hasBoth = names.every((key) => Object.hasOwn(data, key));
       const hasData = (key: string): boolean => isChanged(key) || olds.holdsChange(data[key]);
-      if (hasBoth && data[rename.from] !== data[rename.to] && names.some(hasData))
-        report.requireUndone(rename.from, rename.to);
+      if (hasBoth && !Object.is(data[rename.from], data[rename.to]) && names.some(hasData))
+        report.refuseReusedName(rename.from, rename.to);
       if (Object.hasOwn(data, rename.to) || !(renameKey(data, rename) || renameKey(code, rename)))
         return;
       Reflect.deleteProperty(byKey, rename.to);

@@ -124,6 +124,7 @@ async function connectOnce(
     ignoreAuthErrorAbort: true,
     reconnectDelayHandler: () => reconnectDelayMs(clock.watch?.unreachableMs() ?? 0, Math.random()),
   });
+  // Remembers the value before the connection can break.
   maxPayloadOf(connection);
   const watch = new ConnectionWatch(connection, log, observer);
   clock.watch = watch;

@@ -116,12 +116,12 @@ class Classes:
         self.doubtful.add(cls)
         return cls
 
-    def require_undone(self, old: str, new: str) -> None:
-        """Called if the actor has data under both names of a rename, which is then skipped. In a rollback, the old code would
-        take the data of the version that has reused its name for its own. Nothing happens if another rename reverses this one."""
-        if self._is_rollback and (new, old) not in self._renames:
-            fix = "Roll back with --restore, or deploy new code"
-            raise TypeError(f"the rename of {new} to {old} can't be undone, because the actor has both. {fix}")
+    def refuse_reused_name(self, old: str, new: str) -> None:
+        """Called if both names of a rename are in use. Fails a rollback, whose old code would take the data of a version that has
+        reused its name for its own. Renames that cancel out do no harm."""
+        if self._is_rollback and self._renames.count((old, new)) != self._renames.count((new, old)):
+            why = f"the newer code uses {new} for other data. Deploy a fix, or roll back with --restore"
+            raise TypeError(f"the rename of {new} to {old} can't be undone, because {why}")
 
     def renamed_field(self, cls: type, name: str, present: Container[str]) -> str:
         """Follows renames such as `Cart.items: Cart.lines`, and the rename of a class in its private names."""
@@ -220,7 +220,7 @@ class Classes:
         for at, old in enumerate(names):
             name = self.renamed_field(cls, old, fields)
             if name != old and name in names and self.renamed_field(cls, name, fields) == name:
-                self.require_undone(f"{cls.__qualname__}.{old}", f"{cls.__qualname__}.{name}")
+                self.refuse_reused_name(f"{cls.__qualname__}.{old}", f"{cls.__qualname__}.{name}")
             has_place = name in fields or name in shape.slots or (shape.has_dict and shape.base is not tuple)
             is_unused = old in self.old_assigned and name not in mentioned and is_own(cls) and not is_stand_in(cls)
             is_gone = (old in old_fields or is_unused) and name not in fields and name not in assigned and not self._is_rollback

@@ -54,8 +54,6 @@ def import_checked(agent: Any, request: dict[str, Any], pull: Callable[[], bytes
     for old, new in renames:
         if old in state and new not in state:
             state[new] = state.pop(old)
-        elif old in state and state[old] != state[new]:
-            Classes(renames, [], request.get("isRollback", False)).require_undone(old, new)
     # Asked first, because the hook may keep the dict and change it.
     has_data = {key: type(value) not in (type(None), list, dict, str, int) or bool(value) for key, value in state.items()}
     _Watched.read = set()

@@ -3,11 +3,16 @@
 from typing import Any
 
 from .compare import Base
-from .shapes import ABSENT, MAPPING, OBJECT, SEQUENCE, attributes_of, entries_of, set_attribute, shapes, split
+from .shapes import ABSENT, ATOMS, MAPPING, OBJECT, SEQUENCE, attributes_of, entries_of, set_attribute, shapes, split
 
 
 def name_of(path: str) -> str:
     return path.replace("['", ".").replace("']", "").replace("[", ".").replace("]", "")
+
+
+def is_one_value(one: Any, other: Any) -> bool:
+    """Runs no code of the author."""
+    return one is other or (type(one) is type(other) and type(one) in ATOMS and bool(one == other))
 
 
 def move_key(base: Base, value: Any, initial: Any, old: str, new: str | None) -> bool:
@@ -31,8 +36,8 @@ def move_key(base: Base, value: Any, initial: Any, old: str, new: str | None) ->
             items = [*entries, *entries.values()] if shape.kind == MAPPING else items
             base.replace(initial, [len(attributes), *attributes, *attributes.values(), *items])
             return True
-        is_alias = ours.get(old) is ours.get(new)
-        return is_alias or all(base.same(ours.get(key, ABSENT), fields.get(key, ABSENT)) for key in (old, new))
+        is_unchanged = all(base.same(ours.get(key, ABSENT), fields.get(key, ABSENT)) for key in (old, new))
+        return is_unchanged or is_one_value(ours.get(old), ours.get(new))
     if shape.kind not in (MAPPING, OBJECT):
         ours = dict(ours) | dict(zip(entries, shape.base.__iter__(value), strict=False))
     moved = True

@@ -10,7 +10,7 @@ from . import initial
 from .classes import Classes
 from .compare import Base
 from .initial import Variable
-from .keys import move_key, name_of
+from .keys import is_one_value, move_key, name_of
 from .merge import Merge, Place
 from .migrations import Migration, check_order, run
 from .own import GUESSED, OWN
@@ -133,7 +133,7 @@ class Import:
         """The variables of a class or function follow it."""
         old, new = rename["from"], rename["to"]
         if not self._move_key(base, old, new):
-            self._classes.require_undone(old, new)
+            self._classes.refuse_reused_name(old, new)
         for key in [*(self._old | self._values)]:
             qualified = f"{self._old[key].file}:{key}" if key in self._old and ":" in old and ":" not in key else key
             if qualified == old or qualified.startswith(f"{old}."):
@@ -142,10 +142,9 @@ class Import:
                     self._old = {name if one == key else one: value for one, value in self._old.items()}
                     if key in self._values:
                         self._values[name] = self._values.pop(key)
-                elif self._has_data(base, key) or self._has_data(base, name):
-                    # The names may be aliases.
-                    if self._values.get(key) is not self._values.get(name):
-                        self._classes.require_undone(old, new)
+                elif self._is_rollback and not is_one_value(self._values.get(key), self._values.get(name)):
+                    if self._has_data(base, key) or self._has_data(base, name):
+                        self._classes.refuse_reused_name(old, new)
 
     def _has_data(self, base: Base, key: str) -> bool:
         first = self._old.get(key, _Old()).base
