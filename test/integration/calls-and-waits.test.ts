@@ -15,7 +15,7 @@ import {
 
 const code = `
 const DAY_MS = 86_400_000;
-let lock = Promise.resolve(), deadline, limit, kept, version = VERSION;
+let lock = Promise.resolve(), deadline, limit, kept, wake, version = VERSION;
 
 /** Goes through each kind of await before it calls. */
 async function speak(ctx, url) {
@@ -35,6 +35,14 @@ const verbs = {
     if (then === "fail") await ctx.sleep(0).then(() => Promise.reject(new Error("later")));
     return text;
   },
+  worker(ctx, url) {
+    const work = async () => {
+      const done = await new Promise((resolve) => (wake = resolve));
+      await fetch(url, { method: "POST" }).then(done, ({ code }) => ctx.state.put("note", code));
+    };
+    work();
+  },
+  job: () => new Promise((done) => wake(done)).then(() => Promise.reject(new Error("declined"))),
   async abort(ctx, url, how) {
     const ending = new AbortController();
     const response = await fetch(url, { signal: ending.signal });

@@ -6,7 +6,18 @@ const code = `
 import asyncio
 from caxton import AskError
 
-tasks, kept = [], []
+tasks, kept, jobs = [], [], asyncio.Queue()
+
+async def work(ctx, url):
+    done = await jobs.get()
+    try:
+        if url == "sleeps":
+            done.set_result(0)
+            await asyncio.sleep(0.5)
+            return ctx.state.put("note", "slept")
+        done.set_result(await ctx.fetch(url, method="POST"))
+    except AskError as error:
+        ctx.state.put("note", error.code)
 
 async def note(ctx, wait):
     ctx.state.put("note", (await wait).text)
@@ -33,6 +44,14 @@ async def handle(message, ctx):
                 if how != "loop":
                     return event.path
             return "done"
+        case ["worker", url]:
+            tasks.append(asyncio.create_task(work(ctx, url)))
+        case ["job", *wait]:
+            jobs.put_nowait(done := asyncio.Future())
+            await done
+            if wait:
+                await asyncio.sleep(0.001)
+            raise ValueError("declined")
         case ["sleep"]:
             tasks.append(asyncio.create_task(asyncio.sleep(86400)))
         case ["many", url]:
@@ -60,6 +79,12 @@ def import_state(state):
 `;
 
 beforeAll(() => startWaitingAgent({ language: "python", file: "agent.py", code }));
+
+test("the sleep of a worker ends although the handler that has woken it fails", async () => {
+  await ask("python/sleeper", "worker sleeps");
+  await expect(ask("python/sleeper", "job later")).rejects.toMatchObject({ code: "AGENT_FAILED" });
+  await expect.poll(() => ask("python/sleeper", "version")).toBe("1 slept");
+});
 
 testWaits("python");
 

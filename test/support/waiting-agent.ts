@@ -109,7 +109,7 @@ export function testWaits(language: string): void {
     const breakAfter = async (text: string): Promise<IncomingMessage> => {
       const { request, response } = await nextRequest();
       const before = await turns();
-      response.write(text);
+      response.setHeader("etag", "first").write(text);
       await expect.poll(turns).toBeGreaterThan(before);
       response.destroy();
       return request;
@@ -117,11 +117,15 @@ export function testWaits(language: string): void {
     const repeated = ask(`${language}/again`, `get ${base}/head`);
     const { headers } = await breakAfter("");
     const { request, response } = await nextRequest();
-    response.end("whole");
+    response.setHeader("etag", "first").end("whole");
     expect([await repeated, request.headers["idempotency-key"]]).toEqual([
       "whole",
       headers["idempotency-key"],
     ]);
+    const changed = ask(`${language}/again`, `get ${base}/head`);
+    await breakAfter("");
+    (await nextRequest()).response.setHeader("etag", "newer").end("whole");
+    expect(await changed).toBe("OUTCOME_UNKNOWN");
     for (const [method, text] of [
       ["post", ""],
       ["get", "begun"],
@@ -130,6 +134,13 @@ export function testWaits(language: string): void {
       await breakAfter(text);
       expect(await lost).toBe("OUTCOME_UNKNOWN");
     }
+  });
+
+  test("the call of a worker has an unknown outcome if the handler that has woken it fails", async () => {
+    const actor = `${language}/worker`;
+    await ask(actor, `worker ${base}/short`);
+    await expect(ask(actor, "job")).rejects.toMatchObject({ code: "AGENT_FAILED" });
+    await expect.poll(() => ask(actor, "version")).toBe("1 OUTCOME_UNKNOWN");
   });
 
   test("a POST has an unknown outcome if its response breaks and it can't be sent again", async () => {

@@ -2,6 +2,7 @@
 import { REQUEST } from "../../../../src/actors/message/envelope-codes.ts";
 import {
   BODY_HEADER,
+  IDENTITY_HEADERS,
   BODY_URL,
   isIdempotent,
   OWN_HEADERS,
@@ -89,13 +90,21 @@ function parse(message: Uint8Array): HttpMessage {
   };
 }
 
+const identityOf = ({ headers }: HttpMessage): string[] =>
+  IDENTITY_HEADERS.flatMap((name) => headers.get(name)?.map((value) => `${name}: ${value}`) ?? []);
+
 export class Call {
   readonly handler: Handler;
   readonly signal: AbortSignal | null;
   readonly #address: string;
   /** Set while the request may be sent again, because no byte of its response's body has arrived. */
   again:
-    | { readonly request: OutgoingRequest; readonly status: number; attemptsLeft: number }
+    | {
+        readonly request: OutgoingRequest;
+        readonly status: number;
+        readonly identity: readonly string[];
+        attemptsLeft: number;
+      }
     | undefined;
 
   constructor(handler: Handler, server: string, signal: AbortSignal | null) {
@@ -115,6 +124,7 @@ export class Call {
     this.again = {
       request: { ...request, lines },
       status: answer.status,
+      identity: identityOf(answer),
       attemptsLeft: Number(attempts),
     };
     return answer;
@@ -133,7 +143,9 @@ export class Call {
       const isOfNode = failure instanceof TypeError && failure.cause instanceof AskError;
       throw isOfNode && !isIdempotent(again.request.line) ? error : failure;
     });
-    if (answer.status === again.status) return answer;
+    const identity = identityOf(answer);
+    if (answer.status === again.status && again.identity.every((line) => identity.includes(line)))
+      return answer;
     // The program has the head of the first response.
     if (REST_HEADER in answer.own) tellNode(this.handler, `DELETE ${answer.own[REST_HEADER]}`);
     throw error;

@@ -23,6 +23,11 @@ class HandlerEnded(AskError):
         super().__init__("AGENT_FAILED", "this handler has failed: what is left of it can have no effects")
 
 
+def call_ended() -> AskError:
+    """For a task that goes on, and must not take its call for one that has not left."""
+    return AskError("OUTCOME_UNKNOWN", "the call has ended with the handler for which it was made, and may have taken effect")
+
+
 def is_interrupted(error: BaseException) -> bool:
     """Whether a crash or a broken connection has cut a call or a stream, however a package has wrapped the error."""
     return any(isinstance(cause, AskError) and cause.code == "OUTCOME_UNKNOWN" for cause in causes_of(error))

@@ -16,7 +16,7 @@ import _caxton
 
 from . import codes
 from .draft import draft
-from .errors import AskError, HandlerEnded
+from .errors import AskError, HandlerEnded, call_ended
 from .failure import how_failed, release_reserve
 from .http import Response
 from .loop import Loop, milliseconds
@@ -45,6 +45,8 @@ class Handler:
 _running = ContextVar("handler")
 _open: dict[int, Handler] = {}
 _asks: dict[int, tuple[Handler, asyncio.Future]] = {}
+# The calls of tasks whose own handler has ended.
+_calls_of_others: weakref.WeakSet[asyncio.Future] = weakref.WeakSet()
 _lost_events: set[int] = set()
 _own = Handler()
 # The handler to which the host assigns the next effects.
@@ -82,9 +84,10 @@ def act_for(handler: Handler) -> None:
 
 
 def _own_timer(context):
-    handler = context[_running] if context is not None and _running in context else _running.get(None)
+    handler = context[_running] if _running in context else _running.get(None)
     if handler is not None:
         act_for(handler)
+    return _acting
 
 
 loop = Loop(_own_timer)
@@ -136,6 +139,8 @@ def ask(handler: Handler, receiver: bytes, content, timeout: float | None, optio
     number = _caxton.ask(draft(receiver, content, codes.REQUEST, options), milliseconds(timeout) or -1)
     future = _EventFuture(number) if receiver.startswith(b"caxton/event/") else loop.create_future()
     _asks[number] = (_acting, future)
+    if handler is not _acting and receiver.startswith(b"caxton/http/"):
+        _calls_of_others.add(future)
 
     def end_if_cancelled(done):
         if done.cancelled() and _asks.pop(number, None) is not None:
@@ -235,12 +240,14 @@ def _cancel(handler):
         if asker is handler:
             del _asks[number]
             if not future.done():
-                future.set_exception(HandlerEnded())
+                future.set_exception(call_ended() if future in _calls_of_others else HandlerEnded())
                 # Marks it as seen: otherwise asyncio logs it.
                 future.exception()
     for task in asyncio.all_tasks(loop):
         if task.get_context().get(_running) is handler:
             task.cancel()
+    # A task that an earlier handler has left, such as the worker of a queue, must not sleep for ever.
+    loop.set_again(handler, lambda context: _running in context and not context[_running].failed)
 
 
 def run() -> int:

@@ -96,6 +96,12 @@ class Response:
             yield end.decode("utf-8", "replace")
 
 
+def _identity(response: Response) -> dict[str, str]:
+    """Returns the headers that a repeated response must have too: see IDENTITY_HEADERS in src/actors/message/http-parts.ts."""
+    names = ("content-length", "content-range", "content-type", "etag", "last-modified", "location")
+    return {name: response.headers[name] for name in names if name in response.headers}
+
+
 async def fetch(send, drop, url: str, method: str, headers: dict | None, body, json, stream: bool) -> Response:
     """Calls a server. `send` takes an address and a request, and returns something to await: the answer of the node.
     `drop` takes the URL of a response that is not needed any more.
@@ -135,7 +141,7 @@ async def fetch(send, drop, url: str, method: str, headers: dict | None, body, j
                 if isinstance(failure, HandlerEnded) or method.upper() not in ("POST", "PATCH"):
                     raise
                 raise error from None
-            if part.status != status:
+            if part.status != status or not identity.items() <= _identity(part).items():
                 if "caxton-rest" in part.headers:
                     drop(part.headers["caxton-rest"])
                 raise
@@ -143,7 +149,7 @@ async def fetch(send, drop, url: str, method: str, headers: dict | None, body, j
         return part
 
     response = part = await transfer()
-    status = response.status
+    status, identity = response.status, _identity(response)
     if (repeat := response.headers.pop("caxton-repeat", None)) is not None:
         attempts, key = repeat.split(" ")
         attempts_left = int(attempts)

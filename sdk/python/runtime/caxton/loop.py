@@ -17,12 +17,12 @@ def milliseconds(seconds: float) -> int:
 
 
 class _Timer(events.TimerHandle):
-    __slots__ = ("number",)
+    __slots__ = ("number", "owner")
 
 
 class Loop(asyncio.AbstractEventLoop):
     def __init__(self, own_timer):
-        # Called before a timer is set. Makes the host assign it to the right handler.
+        # Called before a timer is set. Makes the host assign it to the right handler, and returns that.
         self._own_timer = own_timer
         self._ready = deque()
         self._idle = deque()
@@ -61,13 +61,22 @@ class Loop(asyncio.AbstractEventLoop):
 
     def call_later(self, delay, callback, *args, context=None):
         # Does not read the clock, because a turn that read it is retried after a failure.
-        self._own_timer(context)
-        self._last_timer += 1
         timer = _Timer(delay, callback, args, self, context)
-        timer.number = self._last_timer
-        self._timers[timer.number] = timer
-        _caxton.timer_set(timer.number, milliseconds(delay))
+        self._set(timer)
         return timer
+
+    def _set(self, timer):
+        timer.owner = self._own_timer(timer.get_context())
+        timer.number = self._last_timer = self._last_timer + 1
+        self._timers[timer.number] = timer
+        _caxton.timer_set(timer.number, milliseconds(timer.when()))
+
+    def set_again(self, owner, is_needed) -> None:
+        """Called when the host has ended the timers of a failed handler. Those that are needed begin their whole delay again."""
+        for timer in [*self._timers.values()]:
+            if timer.owner is owner and is_needed(timer.get_context()):
+                del self._timers[timer.number]
+                self._set(timer)
 
     def call_at(self, when, callback, *args, context=None):
         return self.call_later(when - self.time(), callback, *args, context=context)
