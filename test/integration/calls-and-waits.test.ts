@@ -42,6 +42,13 @@ const verbs = {
     };
     work();
   },
+  async own(ctx, url) {
+    wake(() => {});
+    fetch(url, { method: "POST" }).then((response) => response.text()).catch(({ code }) => (kept = code));
+    await ctx.sleep(1);
+    throw new Error("declined");
+  },
+  kept: () => kept,
   job: () => new Promise((done) => wake(done)).then(() => Promise.reject(new Error("declined"))),
   async abort(ctx, url, how) {
     const ending = new AbortController();
@@ -167,6 +174,12 @@ test.each([
   const key = (await nextRequest()).request.headers["idempotency-key"] as string;
   await ask("typescript/raw", `raw DELETE caxton:call/${sendNoOf(key)}`);
   expect(await cancelled).toBe(code);
+});
+
+test("the own call of a failed handler does not look interrupted, so it is not made again", async () => {
+  await ask("typescript/own", `worker ${base}/short`);
+  await expect(ask("typescript/own", `own ${base}/endless`)).rejects.toThrow("declined");
+  await expect.poll(() => ask("typescript/own", "kept")).toBe("AGENT_FAILED");
 });
 
 testWaits("typescript");

@@ -1,20 +1,22 @@
 /** How the calls and waits of an agent in Python end, and what deployments do to them. */
 import { beforeAll, expect, test } from "vitest";
-import { ask, base, startWaitingAgent, testWaits } from "../support/waiting-agent.ts";
+import { actorOf, ask, base, startWaitingAgent, testWaits } from "../support/waiting-agent.ts";
 
 const code = `
-import asyncio
+import asyncio, contextvars
 from caxton import AskError
 
 tasks, kept, jobs = [], [], asyncio.Queue()
 
+go, stop = asyncio.Event(), asyncio.Event()
+
+async def sleeper():
+    await go.wait()
+    await asyncio.sleep(86400)
+
 async def work(ctx, url):
     done = await jobs.get()
     try:
-        if url == "sleeps":
-            done.set_result(0)
-            await asyncio.sleep(0.5)
-            return ctx.state.put("note", "slept")
         done.set_result(await ctx.fetch(url, method="POST"))
     except AskError as error:
         ctx.state.put("note", error.code)
@@ -46,11 +48,17 @@ async def handle(message, ctx):
             return "done"
         case ["worker", url]:
             tasks.append(asyncio.create_task(work(ctx, url)))
-        case ["job", *wait]:
+        case ["sleepers"]:
+            tasks.extend(asyncio.create_task(sleeper(), context=context) for context in (None, None, contextvars.Context()))
+        case ["wake"]:
+            go.set()
+            await stop.wait()
+            raise ValueError("declined")
+        case ["stop"]:
+            stop.set()
+        case ["job"]:
             jobs.put_nowait(done := asyncio.Future())
             await done
-            if wait:
-                await asyncio.sleep(0.001)
             raise ValueError("declined")
         case ["sleep"]:
             tasks.append(asyncio.create_task(asyncio.sleep(86400)))
@@ -80,10 +88,14 @@ def import_state(state):
 
 beforeAll(() => startWaitingAgent({ language: "python", file: "agent.py", code }));
 
-test("the sleep of a worker ends although the handler that has woken it fails", async () => {
-  await ask("python/sleeper", "worker sleeps");
-  await expect(ask("python/sleeper", "job later")).rejects.toMatchObject({ code: "AGENT_FAILED" });
-  await expect.poll(() => ask("python/sleeper", "version")).toBe("1 slept");
+test("the sleeps of workers go on although the handler that has woken them fails", async () => {
+  const actor = "python/sleepers";
+  await ask(actor, "sleepers");
+  const failed = expect(ask(actor, "wake")).rejects.toMatchObject({ code: "AGENT_FAILED" });
+  await expect.poll(() => actorOf(actor)).toMatchObject({ timers: 3 });
+  await ask(actor, "stop");
+  await failed;
+  expect(await actorOf(actor)).toMatchObject({ timers: 3 });
 });
 
 testWaits("python");

@@ -227,7 +227,7 @@ describe("names", () => {
   );
 
   test("rolls back a rename whose two names have one value", () => {
-    const actor = actorAfter("a = b = 0", "global a, b; a = b = 1000.5");
+    const actor = actorAfter("a = b = 0", "global a, b; a, b = float('1000.5'), float('1000.5')");
     actor.upgrade("a = 0", { ...rename("b", "a"), isRollback: true });
     expect(actor.run("a")).toBe("1000.5");
   });

@@ -69,8 +69,6 @@ export class HandlerEnded extends AskError {
 
 interface Ask {
   readonly handler: Handler;
-  /** True for an HTTP call of code whose own handler has ended, such as the worker of a queue. */
-  readonly isOfOthers: boolean;
   resolve(reply: Message): void;
   reject(error: AskError): void;
 }
@@ -272,10 +270,8 @@ export function ask(
   signal?.throwIfAborted();
   actFor(handler);
   const number = host.ask(to, draft.codes, draft.content, draft.extensions, timeoutMs);
-  const isLeft = handler !== acting || (handler === own && chain.owner?.outcome.kind === "ended");
-  const isOfOthers = isLeft && to.startsWith("caxton/http/");
   const reply = new Promise<Message>((resolve, reject) => {
-    asks.set(number, { handler: acting, isOfOthers, resolve, reject });
+    asks.set(number, { handler: acting, resolve, reject });
   });
   if (signal === undefined || signal === null) return { number, reply };
   const abort = (): void => {
@@ -417,13 +413,7 @@ function cancel(handler: Handler): void {
       waiting.push(one);
     }
   }
-  // Code that goes on must not take its call for one that has not left.
-  const ended =
-    "the call has ended with the handler for which it was made, and may have taken effect";
-  for (const one of waiting) {
-    const goesOn = "isOfOthers" in one && one.isOfOthers;
-    one.reject?.(goesOn ? new AskError("OUTCOME_UNKNOWN", ended) : new HandlerEnded());
-  }
+  for (const one of waiting) one.reject?.(new HandlerEnded());
   runAll(handler.atEnd);
 }
 

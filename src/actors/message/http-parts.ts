@@ -38,7 +38,6 @@ export const REDIRECT_STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 30
 export const URL_HEADER = "caxton-url";
 /** Headers that describe a body. A repeated response must have those of the first one, whose head the agent has already. */
 export const IDENTITY_HEADERS = [
-  "content-length",
   "content-range",
   "content-type",
   "etag",

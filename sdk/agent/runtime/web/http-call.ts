@@ -13,7 +13,15 @@ import {
 } from "../../../../src/actors/message/http-parts.ts";
 import { AskError } from "../ask-error.ts";
 import { draftOf } from "../draft.ts";
-import { ask, atEnd, type Handler, HandlerEnded, requireAlive, tellNode } from "../handlers.ts";
+import {
+  ask,
+  atEnd,
+  chain,
+  type Handler,
+  HandlerEnded,
+  requireAlive,
+  tellNode,
+} from "../handlers.ts";
 import { host } from "../host.ts";
 import { isInterrupted, showCodeInWrappers } from "../interrupted.ts";
 import { joined, newStream } from "./blob.ts";
@@ -43,6 +51,8 @@ interface OutgoingRequest {
   readonly body: readonly Bytes[] | AsyncIterable<Bytes>;
 }
 
+const CALL_ENDED =
+  "the call has ended with the handler for which it was made, and may have taken effect";
 const STATUS_AT = "HTTP/1.1 ".length;
 const STATUS_TEXT_AT = "HTTP/1.1 200 ".length;
 /** Bytes of a body that are sent in one message. The rest of limits.messageBytesMax is for the head. */
@@ -97,6 +107,8 @@ export class Call {
   readonly handler: Handler;
   readonly signal: AbortSignal | null;
   readonly #address: string;
+  /** True if the calling code outlives its own handler, such as the worker of a queue. It goes on if `handler` fails. */
+  readonly #isOfWorker: boolean;
   /** Set while the request may be sent again, because no byte of its response's body has arrived. */
   again:
     | {
@@ -111,6 +123,7 @@ export class Call {
     this.handler = handler;
     this.signal = signal;
     this.#address = `caxton/http/${server}`;
+    this.#isOfWorker = [handler, chain.owner].some((one) => one?.outcome.kind === "ended");
   }
 
   /** Resolves with the first message of the response. */
@@ -163,7 +176,9 @@ export class Call {
         this.signal,
       );
       return parse((await reply).content);
-    } catch (error) {
+    } catch (thrown) {
+      const isCut = this.#isOfWorker && thrown instanceof HandlerEnded;
+      const error = isCut ? new AskError("OUTCOME_UNKNOWN", CALL_ENDED) : thrown;
       if (!(error instanceof AskError) || error instanceof HandlerEnded) throw error;
       if (isInterrupted(error)) showCodeInWrappers();
       throw Object.assign(new TypeError(error.message, { cause: error }), { code: error.code });

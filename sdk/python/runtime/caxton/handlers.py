@@ -45,8 +45,8 @@ class Handler:
 _running = ContextVar("handler")
 _open: dict[int, Handler] = {}
 _asks: dict[int, tuple[Handler, asyncio.Future]] = {}
-# The calls of tasks whose own handler has ended.
-_calls_of_others: weakref.WeakSet[asyncio.Future] = weakref.WeakSet()
+# The calls of tasks that go on if the handler of the call fails.
+_calls_of_workers: weakref.WeakSet[asyncio.Future] = weakref.WeakSet()
 _lost_events: set[int] = set()
 _own = Handler()
 # The handler to which the host assigns the next effects.
@@ -87,7 +87,7 @@ def _own_timer(context):
     handler = context[_running] if _running in context else _running.get(None)
     if handler is not None:
         act_for(handler)
-    return _acting
+    return _acting, handler
 
 
 loop = Loop(_own_timer)
@@ -139,8 +139,8 @@ def ask(handler: Handler, receiver: bytes, content, timeout: float | None, optio
     number = _caxton.ask(draft(receiver, content, codes.REQUEST, options), milliseconds(timeout) or -1)
     future = _EventFuture(number) if receiver.startswith(b"caxton/event/") else loop.create_future()
     _asks[number] = (_acting, future)
-    if handler is not _acting and receiver.startswith(b"caxton/http/"):
-        _calls_of_others.add(future)
+    if _running.get(None) is not _acting and receiver.startswith(b"caxton/http/"):
+        _calls_of_workers.add(future)
 
     def end_if_cancelled(done):
         if done.cancelled() and _asks.pop(number, None) is not None:
@@ -240,14 +240,13 @@ def _cancel(handler):
         if asker is handler:
             del _asks[number]
             if not future.done():
-                future.set_exception(call_ended() if future in _calls_of_others else HandlerEnded())
+                future.set_exception(call_ended() if future in _calls_of_workers else HandlerEnded())
                 # Marks it as seen: otherwise asyncio logs it.
                 future.exception()
     for task in asyncio.all_tasks(loop):
         if task.get_context().get(_running) is handler:
             task.cancel()
-    # A task that an earlier handler has left, such as the worker of a queue, must not sleep for ever.
-    loop.set_again(handler, lambda context: _running in context and not context[_running].failed)
+    loop.set_again(handler)
 
 
 def run() -> int:

@@ -17,12 +17,12 @@ def milliseconds(seconds: float) -> int:
 
 
 class _Timer(events.TimerHandle):
-    __slots__ = ("number", "owner")
+    __slots__ = ("number", "owner", "setter")
 
 
 class Loop(asyncio.AbstractEventLoop):
     def __init__(self, own_timer):
-        # Called before a timer is set. Makes the host assign it to the right handler, and returns that.
+        # Called before a timer is set. Makes the host assign it to the right handler. Returns that one, and the caller's.
         self._own_timer = own_timer
         self._ready = deque()
         self._idle = deque()
@@ -66,16 +66,18 @@ class Loop(asyncio.AbstractEventLoop):
         return timer
 
     def _set(self, timer):
-        timer.owner = self._own_timer(timer.get_context())
+        timer.owner, timer.setter = self._own_timer(timer.get_context())
         timer.number = self._last_timer = self._last_timer + 1
         self._timers[timer.number] = timer
         _caxton.timer_set(timer.number, milliseconds(timer.when()))
 
-    def set_again(self, owner, is_needed) -> None:
-        """Called when the host has ended the timers of a failed handler. Those that are needed begin their whole delay again."""
+    def set_again(self, failed) -> None:
+        """Called when the host ends the timers of a failed handler. Those that other code has set, such as the worker of a queue,
+        begin their whole delay again."""
         for timer in [*self._timers.values()]:
-            if timer.owner is owner and is_needed(timer.get_context()):
-                del self._timers[timer.number]
+            if timer.owner is failed and (timer.setter is None or not timer.setter.failed):
+                # The host may count the old timer until the end of the turn.
+                self._timer_handle_cancelled(timer)
                 self._set(timer)
 
     def call_at(self, when, callback, *args, context=None):
