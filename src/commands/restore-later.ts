@@ -41,10 +41,19 @@ export function applyLaterChanges(
   return lines.concat(unknownChanges(later));
 }
 
-/** Returns a sentence if later changes are unknown. The restore prints it, and `backup resume` does as a part of the pause's reason. */
+/** Returns sentences if later changes are unknown. The restore prints them, and `backup resume` does as a part of the pause's reason. */
 export function unknownChanges(later: LaterChanges | undefined): string[] {
-  if (later?.unknownAfterMs === undefined) return [];
-  return [
-    `A part of the archive after ${isoTime(later.unknownAfterMs)} is damaged or has another key. Erasures and revocations in it are unknown: repeat them yourself`,
-  ];
+  const { unnamed = 0, unknownAfterMs } = later ?? {};
+  const sentences: string[] = [];
+  if (unnamed > 0) {
+    sentences.push(
+      `The archive lacks the names of ${unnamed} of the later erasures. The restored server has no such actors, but waiting messages may create them again`,
+    );
+  }
+  if (unknownAfterMs !== undefined) {
+    sentences.push(
+      `A part of the archive after ${isoTime(unknownAfterMs)} is damaged or has another key. Erasures and revocations in it are unknown: repeat them yourself`,
+    );
+  }
+  return sentences;
 }

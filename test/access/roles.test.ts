@@ -199,6 +199,7 @@ test("names the grants that a new token inherits from a revoked one", async () =
   await admin.tokens.revokeToken({ name: "rotated" });
   const { warnings } = await admin.tokens.createToken(request);
   expect(warnings).toEqual([expect.stringContaining("also has the role reader for pay")]);
+  expect((await admin.tokens.createToken(request)).warnings, "of a rotation").toEqual([]);
 });
 
 test("refuses a change that would leave the server without an admin", async () => {

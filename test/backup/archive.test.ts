@@ -5,7 +5,13 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { type BaseHead, type BatchHead, RECORDS_TRACK } from "../../src/actors/archive/layout.ts";
 import type { Archive } from "../../src/actors/archive/archive.ts";
-import { marksIn } from "../../src/actors/history/deletion-marks.ts";
+import {
+  DeletionMarks,
+  Deletions,
+  markIdOf,
+  marksIn,
+} from "../../src/actors/history/deletion-marks.ts";
+import { logPosition } from "../../src/actors/partition/state/turn-index.ts";
 import { TIMELINE_PARENT } from "../../src/actors/archive/timeline-records.ts";
 import { ArchiveRestore } from "../../src/actors/restore/archive-restore.ts";
 import { decodeJson, encodeJson, NODE_RECORD, RECOVERED_RECORD } from "../../src/storage/index.ts";
@@ -334,6 +340,7 @@ describe("while the archive is down", () => {
     const archive = await archiveAt(folder);
     const node = await start(folder, ["partitions.count=1"]);
     for (const agent of ["counter", "other"]) await node.deploy(agent, COUNTER);
+    const beforeMs = Date.now();
     for (const key of ["once", "twice", "later"]) await count(node, key, 1);
     await caughtUp(archive);
     const putBack = await takeAway(folder, node);
@@ -342,6 +349,7 @@ describe("while the archive is down", () => {
     await node.kernel.agents.delete("default", "other");
     const stored = await node.storage.records.list("");
     const wanted = marksIn(stored.map(({ key, value }) => [key, value]));
+    await count(node, "twice", 1);
     const duringMs = Date.now();
     await until(() => Date.now() > duringMs);
     for (const key of ["twice", "later"]) await erase(key);
@@ -352,7 +360,26 @@ describe("while the archive is down", () => {
     const positionsOf = (all: typeof marks) =>
       new Map([...all].map(([id, { positions }]) => [id, positions]));
     expect(positionsOf(marks)).toEqual(positionsOf(wanted));
+    const once = markIdOf("default/counter/once");
+    expect(marks.get(once)!.atMs).toBe(wanted.get(once)!.atMs);
+    const deletions = new Deletions(marks);
+    const hiddenAt = (timeMs: number) =>
+      ["once", "twice", "later"].filter((key) =>
+        deletions.covers(`default/counter/${key}`, timeMs),
+      );
+    expect([hiddenAt(beforeMs), hiddenAt(duringMs + 1)]).toEqual([["once", "twice"], []]);
     expect(later.erased).toEqual(["default/counter/later", "default/counter/twice"]);
+  });
+
+  test("restores no tombstone of a later erasure that the records have too early", async () => {
+    const folder = testFolder();
+    const archive = await archiveAt(folder);
+    const node = await start(folder, ["partitions.count=1"]);
+    // Changes of the records that were joined in a long outage have the time of the first one.
+    const tombstone = { atMs: Date.now(), positions: { 0: logPosition(1000, 0) } };
+    await new DeletionMarks(node.storage).change([markIdOf("default/counter/a")], () => tombstone);
+    const { toMs } = (await (await caughtUp(archive)).span())!;
+    expect((await restoreOf(archive, toMs)).marks).toEqual(new Map());
   });
 
   test("keeps the log until it is archived", async () => {
@@ -406,6 +433,7 @@ describe("while the archive is down", () => {
     expect(await archivedTotal(reader, "a")).toBe(total);
     expect((await restoreOf(archive, beforeMs)).later).toMatchObject({
       erased: ["default/counter/erased"],
+      unnamed: 1,
       unknownAfterMs: undefined,
     });
   });

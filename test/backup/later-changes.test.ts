@@ -1,17 +1,16 @@
 /** What a restore does with the revocations and erasures that followed its time. The tests build on each other. */
 import { truncateSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { openArchive } from "../../src/actors/archive/archive.ts";
-import { backupSchema } from "../../src/base/config/config-backup.ts";
-import { egressSchema } from "../../src/base/config/config-egress.ts";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { ArchiveRestore } from "../../src/actors/restore/archive-restore.ts";
+import { CaxtonError } from "../../src/base/errors.ts";
 import { removeFolders, temporaryFolder } from "../integration/nats/support.ts";
 import { runCommand } from "../support/command-line.ts";
 import { startServerProcess } from "../support/server.ts";
 import { agentManifest, Callers, OPERATOR_TOKEN, WITH_OPERATOR } from "../support/teams.ts";
 import { until } from "../support/until.ts";
 import { fixtureModule } from "../support/wire.ts";
-import { objectsIn } from "./archive-folder.ts";
+import { archiveAt, objectsIn } from "./archive-folder.ts";
 import { restore, toTime } from "./restore-support.ts";
 
 const folder = temporaryFolder();
@@ -21,6 +20,10 @@ const ERASED = "default/adder/Zoë 1";
 const secrets: Record<string, string> = {};
 let beforeMs: number;
 let laterMs: number;
+/** Timeline 1, where the erased actors live on. */
+let undone: { output: string; isLeaverBack: boolean; atMs: number };
+/** A time on timeline 2, which has erased them again. */
+let repeatedMs: number;
 
 async function start(
   name: string,
@@ -49,11 +52,7 @@ async function start(
 
 async function archivedNow(index: number): Promise<number> {
   const nowMs = Date.now();
-  const archive = await openArchive({
-    ...backupSchema.parse({}),
-    egress: egressSchema.parse({}),
-    url,
-  });
+  const archive = await archiveAt(url);
   await until(async () => {
     const timeline = (await archive.timelines().catch(() => []))[index];
     // Records may include the changes of the next half second.
@@ -69,12 +68,19 @@ async function restoreTo(name: string, ...more: string[]): Promise<string> {
   return output;
 }
 
+async function dryRunOf(index: number, atMs: number): Promise<string> {
+  const { id } = (await (await archiveAt(url)).timelines())[index]!;
+  return restoreTo("dry", "--dry-run", "--timeline", id, ...toTime(atMs));
+}
+
 beforeAll(async () => {
   const { callers, admin, caxton, stop } = await start("original", ARCHIVING);
   for (const agent of ["default/adder", "default/gone", "default/unerased"]) {
     const source = { $case: "module", value: fixtureModule("adder") } as const;
     await admin.deploy({ manifest: agentManifest(agent), source });
   }
+  await admin.ask(ERASED, "1");
+  await admin.actors.deleteActor({ address: ERASED });
   await Promise.all(
     [ERASED, "default/adder/kept", "default/gone/a"].map((to) => admin.ask(to, "5")),
   );
@@ -97,14 +103,20 @@ beforeAll(async () => {
   await stop();
 });
 
+beforeAll(async () => {
+  const output = await restoreTo("undone", "--undo-revocations");
+  const { works, stop } = await start("undone", ARCHIVING);
+  // The timeline begins a moment after the start.
+  await archivedNow(1);
+  undone = { output, isLeaverBack: await works("leaver"), atMs: await archivedNow(1) };
+  await stop();
+});
+
 afterAll(removeFolders);
 
-test("brings revoked access back only on request, and says so", async () => {
-  const output = await restoreTo("undone", "--undo-revocations");
-  expect(output).toContain("are valid again:\n  token leaver\n");
-  const { works, stop } = await start("undone");
-  onTestFinished(stop);
-  expect(await works("leaver")).toBe(true);
+test("brings revoked access back only on request, and says so", () => {
+  expect(undone.output).toContain("are valid again:\n  token leaver\n");
+  expect(undone.isLeaverBack).toBe(true);
 });
 
 test("keeps later revocations, names later erasures, and repeats them on request", async () => {
@@ -131,7 +143,7 @@ test("keeps later revocations, names later erasures, and repeats them on request
   expect(await caxton("backup", "resume", "--dry-run")).toContain(said[1]);
   // A restore to a time after the first erasure must not erase a new actor with that address.
   const restoreLater = async () => {
-    await archivedNow(1);
+    repeatedMs = await archivedNow(2);
     return restoreTo("after", "--dry-run", ...toTime(laterMs));
   };
   await admin.actors.deleteActor({ address: ERASED });
@@ -145,6 +157,8 @@ test("keeps later revocations, names later erasures, and repeats them on request
   await caxton("auth", "token", "revoke", "stayer", "--even-last");
   await admin.actors.deleteActor({ address: "default/adder/kept" });
   expect(await restoreLater()).toMatch(/erases them again:\n {2}default\/adder\/kept\n$/);
+  // This time lacks the erasure that was repeated, although it has an older one of that address.
+  expect(await dryRunOf(1, undone.atMs)).toContain(`  ${ERASED}\n`);
 });
 
 test("keeps the revocations of a later timeline, and opens no server by them", async () => {
@@ -160,12 +174,30 @@ test("keeps the revocations of a timeline that began from an earlier time, and n
   expect(output).not.toMatch(/newcomer|role support/);
 });
 
+test("fails if another timeline can't be reached", async () => {
+  const archive = await archiveAt(url);
+  const timelines = await archive.timelines();
+  vi.spyOn(archive, "timelines").mockResolvedValue(timelines);
+  const error = new CaxtonError("ARCHIVE_UNAVAILABLE");
+  vi.spyOn(archive.objects.bucket, "list").mockRejectedValueOnce(error);
+  const wish = { timeline: timelines[1]!.id, toMs: undone.atMs, progress: () => undefined };
+  await expect(ArchiveRestore.open(archive, wish)).rejects.toBe(error);
+});
+
 test("says at the restore and at the resumption that damage hides later changes", async () => {
-  const newest = objectsIn(url).findLast((name) => name.includes("/log/"))!;
-  truncateSync(join(url, newest));
-  const said = /archive after \S+ is damaged .* Erasures and revocations in it are unknown/;
-  expect(await restoreTo("damaged")).toMatch(said);
+  const archive = await archiveAt(url);
+  const ended = (await archive.timelines())[1]!;
+  truncateSync(
+    join(
+      url,
+      objectsIn(url).findLast((name) => name.includes(`${ended.id}/log/`))!,
+    ),
+  );
+  expect(await dryRunOf(2, repeatedMs)).not.toContain("damaged");
+  const { toMs } = (await archive.reader(ended).span())!;
+  const said = `archive after ${new Date(toMs).toISOString()} is damaged`;
+  expect(await restoreTo("damaged")).toContain(said);
   const { caxton, stop } = await start("damaged");
   onTestFinished(stop);
-  expect(await caxton("backup", "resume", "--erase", "--yes")).toMatch(said);
+  expect(await caxton("backup", "resume", "--erase", "--yes")).toContain(said);
 });

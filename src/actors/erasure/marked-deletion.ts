@@ -3,12 +3,12 @@
  * afterwards. So any node can complete it if this one is killed in between.
  */
 import type { Log } from "../../storage/index.ts";
-import { scanInTimeOrder, type ScanRange } from "../history/log-scan.ts";
+import { scanInTimeOrder } from "../history/log-scan.ts";
 import {
   deletionsInFrame,
   LATE_MS_MAX,
-  type LoggedDeletion,
-  withDeletion,
+  LoggedErasures,
+  withErasure,
 } from "../history/logged-deletions.ts";
 import { type DeletionMark, type DeletionMarks, markIdOf } from "../history/deletion-marks.ts";
 import { isDamage } from "../restore/partition-ends.ts";
@@ -75,20 +75,22 @@ export async function restoreMarks(
   partitions: number,
 ): Promise<void> {
   for (let partition = 0; partition < partitions; partition++) {
-    const newest = new Map<string, LoggedDeletion>();
+    const erasures = new LoggedErasures();
     try {
-      for await (const found of deletionsIn(log, [{ partition, from: 1, to: Infinity }]))
-        if (found.erases) newest.set(markIdOf(found.name), found);
+      const ranges = [{ partition, from: 1, to: Infinity }];
+      for await (const { header, frame } of scanInTimeOrder(log, ranges))
+        erasures.add(frame, header);
     } catch (error) {
       // A damaged partition must not keep the others from opening.
       if (!isDamage(error)) throw error;
     }
+    const { newest } = erasures;
     const lacks = (mark: DeletionMark | undefined, id: string): boolean =>
       mark?.pending === undefined && (mark?.positions[partition] ?? 0) < newest.get(id)!.position;
     const known = (await marks.read()).marks;
     const ids = [...newest.keys()].filter((id) => lacks(known.get(id), id));
     await marks.change(ids, (mark, id) =>
-      lacks(mark, id) ? withDeletion(mark, newest.get(id)!) : mark,
+      lacks(mark, id) ? withErasure(mark, newest.get(id)!) : mark,
     );
   }
 }
@@ -98,18 +100,12 @@ async function findEntries(log: Log, id: string, { after }: PendingDeletion) {
     return { partition: Number(partition), from: last + 1, to: Infinity };
   });
   const found = { positions: new Map<number, number>(), timeMs: 0 };
-  for await (const { name, partition, position, timeMs } of deletionsIn(log, ranges)) {
-    if (!id.startsWith(markIdOf(name))) continue;
-    found.positions.set(partition, position);
-    found.timeMs = timeMs;
+  for await (const { header, frame } of scanInTimeOrder(log, ranges)) {
+    for (const { name, position } of deletionsInFrame(frame, header)) {
+      if (!id.startsWith(markIdOf(name))) continue;
+      found.positions.set(header.partition, position);
+      found.timeMs = header.timeMs;
+    }
   }
   return found;
-}
-
-async function* deletionsIn(
-  log: Log,
-  ranges: readonly ScanRange[],
-): AsyncGenerator<LoggedDeletion> {
-  for await (const { header, frame } of scanInTimeOrder(log, ranges))
-    yield* deletionsInFrame(frame, header);
 }

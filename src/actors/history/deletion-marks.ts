@@ -62,10 +62,14 @@ export function marksIn(
   return new Map(buckets.flatMap(([, value]) => Object.entries(decodeJson<Bucket>(value))));
 }
 
-/** Replaces a mark among the values of records. */
-export function setMark(records: Map<string, Uint8Array>, id: string, mark: DeletionMark): void {
-  const value = records.get(keyOf(id));
-  records.set(keyOf(id), encodeJson({ ...(value && decodeJson<Bucket>(value)), [id]: mark }));
+/** Replaces all tombstones among the values of records. */
+export function replaceTombstones(
+  records: Map<string, Uint8Array>,
+  tombstones: ReadonlyMap<string, DeletionMark>,
+): void {
+  for (const key of records.keys()) if (key.startsWith(PREFIX)) records.set(key, encodeJson({}));
+  for (const [key, bucket] of Map.groupBy(tombstones, ([id]) => keyOf(id)))
+    records.set(key, encodeJson(Object.fromEntries(bucket)));
 }
 
 function keyOf(id: string): RecordKey {

@@ -1,43 +1,78 @@
-/** Finds the deletions in a frame, and makes tombstones of them. */
+/** Finds the deletions in frames, and makes tombstones of them. */
 import type { FrameHeader } from "../../storage/frame-codec.ts";
-import { IGNORED_ENTRIES, visitEntries } from "../../storage/frame-entries.ts";
+import { type EntryVisitor, IGNORED_ENTRIES, visitEntries } from "../../storage/frame-entries.ts";
 import { decodeControl, deletedBy } from "../partition/control.ts";
+import { receiverOf } from "../partition/intake/admission.ts";
 import { logPosition } from "../partition/state/turn-index.ts";
-import type { DeletionMark } from "./deletion-marks.ts";
+import { type DeletionMark, markIdOf } from "./deletion-marks.ts";
 
 /** Log lines and relayed messages get their times up to so long after the turn that has made them. */
 export const LATE_MS_MAX = 1000;
 
 export interface LoggedDeletion {
   readonly name: string;
-  /** False for the removal of an agent. Another entry follows if the agent is erased. */
-  readonly erases: boolean;
-  readonly partition: number;
   readonly position: number;
-  readonly timeMs: number;
 }
 
 export function deletionsInFrame(frame: Buffer, header: FrameHeader): LoggedDeletion[] {
-  const { partition, frameNo, timeMs } = header;
   const found: LoggedDeletion[] = [];
   const control = (json: string, entry: number): void => {
     const name = deletedBy(json);
-    if (name === undefined) return;
-    const erases = decodeControl(json).kind !== "remove";
-    found.push({ name, erases, partition, position: logPosition(frameNo, entry), timeMs });
+    if (name !== undefined) found.push({ name, position: logPosition(header.frameNo, entry) });
   };
   visitEntries(frame, header, { ...IGNORED_ENTRIES, control });
   return found;
 }
 
-/** Returns the tombstone after a deletion that it lacks. It needs another round of erasure. */
-export function withDeletion(
-  mark: DeletionMark | undefined,
-  { partition, position, timeMs }: LoggedDeletion,
+interface LoggedErasure {
+  readonly partition: number;
+  readonly position: number;
+  readonly timeMs: number;
+  /** The time for the tombstone. It must not cover a new actor or agent with the same name. */
+  atMs: number;
+}
+
+/** Collects the erasures in the frames of one partition. */
+export class LoggedErasures {
+  /** By the id of the tombstone. */
+  readonly newest = new Map<string, LoggedErasure>();
+  /** No tombstone covers a later time, so later messages need no hashing. */
+  #coveredMs = 0;
+
+  /** Called with each frame that is not superseded, oldest first. */
+  add(frame: Buffer, header: FrameHeader): void {
+    const { partition, frameNo, timeMs } = header;
+    const reuse = (name: string): void => {
+      const erasure = this.newest.get(markIdOf(name));
+      if (erasure) erasure.atMs = Math.max(erasure.timeMs, Math.min(erasure.atMs, timeMs - 1));
+    };
+    const visitor: EntryVisitor = {
+      ...IGNORED_ENTRIES,
+      accepted: (_flags, _source, _incarnation, _n, _frame, offset, length) => {
+        if (timeMs <= this.#coveredMs) reuse(receiverOf(frame.subarray(offset, offset + length)));
+      },
+      control: (json, entry) => {
+        const [control, name] = [decodeControl(json), deletedBy(json)];
+        if (control.kind === "deploy") reuse(control.agent);
+        // Another entry follows the removal of an agent if the agent is erased.
+        if (name === undefined || control.kind === "remove") return;
+        this.#coveredMs = timeMs + LATE_MS_MAX;
+        const position = logPosition(frameNo, entry);
+        this.newest.set(markIdOf(name), { partition, position, timeMs, atMs: this.#coveredMs });
+      },
+    };
+    visitEntries(frame, header, visitor);
+  }
+}
+
+/** Returns the tombstone after an erasure that it lacks. It needs another round of erasure. */
+export function withErasure(
+  tombstone: DeletionMark | undefined,
+  { partition, position, atMs }: LoggedErasure,
 ): DeletionMark {
   return {
-    atMs: Math.max(timeMs + LATE_MS_MAX, mark?.atMs ?? 0),
-    positions: { ...mark?.positions, [partition]: position },
-    pending: mark?.pending,
+    atMs: Math.max(atMs, tombstone?.atMs ?? 0),
+    positions: { ...tombstone?.positions, [partition]: position },
+    pending: tombstone?.pending,
   };
 }

@@ -1,19 +1,21 @@
 /** Reads one moment of an archive as the entries of a backup. Writes nothing to the archive. */
 import type { BackupEntry } from "../../base/backup-format.ts";
 import { maxOf } from "../../base/collections/long-lists.ts";
-import { CaxtonError } from "../../base/errors.ts";
+import { CaxtonError, hasCode } from "../../base/errors.ts";
 import { encodeJson } from "../../storage/index.ts";
 import type { Archive } from "../archive/archive.ts";
 import { ArchiveReader } from "../archive/archive-reader.ts";
 import type { Timeline, TimelineParent } from "../archive/layout.ts";
 import { type ArchiveSpan, TimelineIndex } from "../archive/timeline-index.ts";
 import { TIMELINE_PARENT_KEY } from "../archive/timeline-records.ts";
+import { marksIn } from "../history/deletion-marks.ts";
 import { copyEntries } from "../history/streams-copy.ts";
 import { PastCode } from "../past/past-code.ts";
 import { findStreams, type StreamsWish } from "./archived-streams.ts";
 import { chooseTimeline, isoTime, type SpannedTimeline } from "./choose-timeline.ts";
 import { cutEntries } from "./cut-entries.ts";
 import { type Cut, type CutRequest, findCut } from "./find-cut.ts";
+import { withoutLaterTombstones } from "./fit-tombstones.ts";
 import {
   type LaterChanges,
   newestIntactRecords,
@@ -47,6 +49,7 @@ export class ArchiveRestore {
   readonly #endDamage: CaxtonError | undefined;
   readonly #archive: Archive;
   readonly #timelines: readonly SpannedTimeline[];
+  readonly #restoredRecords = new Map<string, Uint8Array>();
   #cut: Cut;
   #streamsUntilMs: number | undefined;
 
@@ -73,7 +76,8 @@ export class ArchiveRestore {
       } catch (error) {
         // Another timeline may be damaged, or have another key.
         const isMeant = (wish.timeline ?? timeline.id) === timeline.id;
-        if (isMeant || !(error instanceof CaxtonError)) throw error;
+        if (isMeant || !(error instanceof CaxtonError) || hasCode(error, "ARCHIVE_UNAVAILABLE"))
+          throw error;
         timelines.push({ ...timeline, span: undefined, endDamage: error });
       }
     }
@@ -94,7 +98,10 @@ export class ArchiveRestore {
   async *entries(): AsyncGenerator<BackupEntry> {
     try {
       if (this.#endDamage !== undefined) throw this.#endDamage;
-      yield* this.#entriesAt(this.#toMs, false);
+      for await (const entry of this.#entriesAt(this.#toMs, false)) {
+        if (entry.head.kind === "record") this.#restoredRecords.set(entry.head.key, entry.body);
+        yield entry;
+      }
     } catch (error) {
       if (!isDamage(error)) throw error;
       const workingMs = await this.#latestWorkingMs();
@@ -117,7 +124,8 @@ export class ArchiveRestore {
   laterChanges(progress: (erasures: number) => void): Promise<LaterChanges> {
     const ends = this.#cut.partitions.map(({ end }) => end.frameNo);
     const names = () => namesInCut(this.#request(this.#toMs), this.#cut);
-    const moment = { timeline: this.timeline.id, atMs: this.#toMs, ends, names };
+    const tombstones = marksIn(this.#restoredRecords);
+    const moment = { timeline: this.timeline.id, atMs: this.#toMs, ends, tombstones, names };
     return readLaterChanges(this.#archive, this.#timelines, moment, progress);
   }
 
@@ -159,8 +167,9 @@ export class ArchiveRestore {
         const later = (await this.#reader.recordBases()).find(({ timeMs }) => timeMs > toMs);
         if (later !== undefined) others.push(later.timeMs);
         const listings = await Promise.all(others.map((ms) => recordsIfIntact(this.#reader, ms)));
+        const ends = partitions.map(({ end }) => end.frameNo);
         return [
-          await recordsAt(this.#reader, toMs),
+          withoutLaterTombstones(await recordsAt(this.#reader, toMs), ends),
           ...listings.filter((each) => each !== undefined),
         ];
       },

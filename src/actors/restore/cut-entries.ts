@@ -10,11 +10,11 @@ import { type RevisionRecord, revisionsOf, writeRevision } from "../deploy/agent
 import { NEWEST_ID_KEY, revisionKey } from "../deploy/agent-registry.ts";
 import { blobsOfRevision } from "../deploy/retired-revisions.ts";
 import { replaceCursors, withUndelivered } from "../history/event-cursors.ts";
-import { deletionsInFrame, type LoggedDeletion } from "../history/logged-deletions.ts";
+import { LoggedErasures } from "../history/logged-deletions.ts";
 import type { PastSource } from "../past/source.ts";
 import type { Cut, CutPartition } from "./find-cut.ts";
-import { addListedMarks, addLoggedMarks } from "./fit-marks.ts";
 import { fitRecords, type RecordValues } from "./fit-records.ts";
+import { addTombstones } from "./fit-tombstones.ts";
 import { isDamage, missing } from "./partition-ends.ts";
 import { unlistedAgents } from "./unlisted-agents.ts";
 
@@ -48,16 +48,15 @@ export async function* cutEntries(copy: CutCopy): AsyncGenerator<BackupEntry> {
   const revisions = await revisionsOfCut(source, cut, agents.flatMap(revisionsOf));
   yield* blobEntries(revisions.flatMap(blobsOfRevision));
   const restored: Record<string, number> = {};
-  const deletions: LoggedDeletion[] = [];
+  const erasures = cut.partitions.map(() => new LoggedErasures());
   for (const [partition, each] of cut.partitions.entries()) {
     const checkpoint = { ...each.start, logFloor: each.logFloor };
     const needed = await withUndelivered(source.log, partition, cursors ?? {}, checkpoint);
     Object.assign(restored, needed.cursors);
-    yield* frames(source, partition, { ...each, logFloor: needed.logFloor }, deletions);
+    yield* frames(source, partition, { ...each, logFloor: needed.logFloor }, erasures[partition]!);
   }
   const ends = cut.partitions.map(({ end }) => end.frameNo);
-  addListedMarks(records, listings.slice(1), ends);
-  addLoggedMarks(records, deletions);
+  addTombstones(records, listings.slice(1), erasures, ends);
   if (cursors !== undefined) replaceCursors(records, restored);
   for (const revision of revisions) records.set(revisionKey(revision.id), writeRevision(revision));
   const newest = Number(Buffer.from(records.get(NEWEST_ID_KEY) ?? []).toString());
@@ -115,20 +114,19 @@ export async function revisionsOfCut(
   return revisions;
 }
 
-/** The copy lacks the checkpoints after its start. So the headers of its frames lead a recovery to that start. Adds to `deletions`. */
+/** The copy lacks the checkpoints after its start. So the headers of its frames lead a recovery to that start. Adds to `erasures`. */
 async function* frames(
   source: PastSource,
   partition: number,
   { logFloor, checkpointFrameNo, end }: CutPartition,
-  deletions: LoggedDeletion[],
+  erasures: LoggedErasures,
 ): AsyncGenerator<BackupEntry> {
   if (end.frameNo === 0) return;
   let next = logFloor;
   for await (const { sequence, frame } of source.log.scan(partition, logFloor)) {
     if (sequence !== next++) break;
     const header = readFrameHeader(asBuffer(frame));
-    if (!isSuperseded(header, sequence))
-      for (const each of deletionsInFrame(asBuffer(frame), header)) deletions.push(each);
+    if (!isSuperseded(header, sequence)) erasures.add(asBuffer(frame), header);
     const isLater = sequence > checkpointFrameNo;
     const body = isLater ? withCheckpointFrame(asBuffer(frame), checkpointFrameNo) : frame;
     yield { head: { kind: "frame", partition, sequence }, body };

@@ -5,7 +5,7 @@ import { readFrameHeader } from "../../storage/frame-codec.ts";
 import type { Archive } from "../archive/archive.ts";
 import { ArchiveReader } from "../archive/archive-reader.ts";
 import { TimelineIndex } from "../archive/timeline-index.ts";
-import { isKeptId, markIdOf, marksIn } from "../history/deletion-marks.ts";
+import { type DeletionMark, isKeptId, markIdOf, marksIn } from "../history/deletion-marks.ts";
 import { deletionsInFrame } from "../history/logged-deletions.ts";
 import { sequenceOf } from "../partition/state/turn-index.ts";
 import { listedIds } from "./later-erasures.ts";
@@ -25,6 +25,8 @@ export interface LaterChanges {
   readonly records: readonly TimelineRecords[];
   /** Escaped addresses of the actors, and names of the agents, that were erased later. Sorted. */
   readonly erased: readonly string[];
+  /** Number of further erasures, whose names are unknown. */
+  readonly unnamed: number;
   /** Time after which damage or a missing key hides changes. Undefined if all are known. */
   readonly unknownAfterMs: number | undefined;
 }
@@ -34,6 +36,8 @@ export interface RestoredMoment {
   readonly atMs: number;
   /** Number of the last restored frame of each partition. */
   readonly ends: readonly number[];
+  /** The restored tombstones, by id. */
+  readonly tombstones: ReadonlyMap<string, DeletionMark>;
   /** Yields the names of the restored actors and agents. Reads all restored frames again. */
   names(): AsyncIterable<Iterable<string>>;
 }
@@ -52,20 +56,26 @@ export async function readLaterChanges(
   const continuing = continuations(timelines, moment);
   for (const timeline of timelines) {
     const { span, endDamage, createdAtMs } = timeline;
-    if (endDamage !== undefined) knownUntilMs.push(span?.toMs ?? createdAtMs);
+    const index = new TimelineIndex(archive.objects, timeline);
+    const hiddenAfter = async (ms = createdAtMs): Promise<void> => {
+      // A timeline that ended before the moment hides nothing. The names of its batches can be read without a key.
+      if (Math.max(ms, await index.newestMs()) >= moment.atMs) knownUntilMs.push(ms);
+    };
+    if (endDamage !== undefined) await hiddenAfter(span?.toMs);
     if (span === undefined) continue;
     const continues = continuing.has(timeline.id);
-    const reader = new ArchiveReader(new TimelineIndex(archive.objects, timeline));
+    const reader = new ArchiveReader(index);
     const endMs = Math.max(moment.atMs, span.toMs);
     // The records may reach further than the slowest partition.
     const newest = await recordsIfIntact(reader, endMs + YEAR_MS);
     const intact = newest ? undefined : await newestIntactRecords(reader, moment.atMs, endMs);
-    if (newest === undefined) knownUntilMs.push(intact?.atMs ?? createdAtMs);
+    if (newest === undefined) await hiddenAfter(intact?.atMs);
     const listing = newest ?? intact?.records;
     if (listing === undefined) continue;
     const first = continues ? undefined : ((await recordsIfIntact(reader, 0)) ?? listing);
     records.push({ first, newest: listing });
-    for (const [id, partition, frameNo] of laterTombstones(listing, moment, continues)) {
+    const forkMs = firstForkMs(timelines, timeline);
+    for (const [id, partition, frameNo] of laterTombstones(listing, moment, continues, forkMs)) {
       progress(names.size);
       names.set(id, names.get(id) ?? (await erasedIn(reader, partition, frameNo, id)));
     }
@@ -74,10 +84,10 @@ export async function readLaterChanges(
   const erased = [...names.values()].filter((name) => name !== undefined).sort();
   const unknownAfterMs =
     knownUntilMs.length === 0 ? undefined : Math.max(moment.atMs, minOf(knownUntilMs));
-  return { records, erased, unknownAfterMs };
+  return { records, erased, unnamed: names.size - erased.length, unknownAfterMs };
 }
 
-/** For tombstones whose frames are in a gap or damaged. If one stays without a name, the restore has brought nothing of it back. */
+/** For tombstones whose frames are in a gap or damaged. Misses receivers of messages that wait in an outbox or in a stream of NATS. */
 async function addRestoredNames(
   names: Map<string, string | undefined>,
   moment: RestoredMoment,
@@ -102,16 +112,26 @@ function continuations(
   return ids;
 }
 
+/** Returns the earliest time to which the timeline or one of its ancestors was restored. Infinity if none is known. */
+function firstForkMs(timelines: readonly SpannedTimeline[], timeline?: SpannedTimeline): number {
+  if (timeline?.parent === undefined) return Infinity;
+  const { atMs, timeline: parentId } = timeline.parent;
+  const parent = timelines.find(({ id }) => id === parentId);
+  return Math.min(atMs, firstForkMs(timelines, parent));
+}
+
 /** Yields one frame for each erasure after the moment. Positions can only be compared with those of a continuation. */
 function* laterTombstones(
   records: RecordValues,
-  { ends, atMs }: RestoredMoment,
+  { ends, atMs, tombstones }: RestoredMoment,
   continues: boolean,
+  forkMs: number,
 ): Generator<[id: string, partition: number, frameNo: number]> {
   const listed = listedIds(records);
   for (const [id, mark] of marksIn(records)) {
-    // The time of a repeat says nothing. The timeline of the first erasure decides.
-    if (!continues && (mark.isRepeat === true || listed.has(id))) continue;
+    // Skips the repeat of an erasure that the moment has had. An actor with that address is a new one.
+    const hasFirst = (tombstones.get(id)?.atMs ?? 0) > forkMs;
+    if (!continues && hasFirst && (mark.isRepeat === true || listed.has(id))) continue;
     const later = Object.entries(mark.positions).find(([partition, position]) =>
       continues ? sequenceOf(position) > ends[Number(partition)]! : mark.atMs > atMs,
     );

@@ -11,8 +11,8 @@ import {
   type RecordKey,
   type Storage,
 } from "../../storage/index.ts";
-import type { LaterErasures } from "../contract/pause.ts";
-import { DeletionMarks, markIdOf } from "../history/deletion-marks.ts";
+import type { LaterErasures, Pause } from "../contract/pause.ts";
+import { DeletionMarks, markIdOf, marksIn, replaceTombstones } from "../history/deletion-marks.ts";
 
 const PREFIX = "restore/erasures/" satisfies RecordKey;
 /** Keeps a record below 256 KiB. */
@@ -20,14 +20,24 @@ const PAGE_NAMES_MAX = 250;
 
 type WithRecords = Pick<Storage, "records">;
 
-/** Called by every restore. Pages that the records have already stay only if their server was still paused. */
+/** Called by every restore. Names that the records have already stay only if their server was still paused, and had not erased them. */
 export function addLaterErasures(records: Map<string, Uint8Array>, names: readonly string[]): void {
-  const pages = (): string[] => [...records.keys()].filter((key) => key.startsWith(PREFIX));
-  if (!records.has("node/pause" satisfies RecordKey))
-    for (const key of pages()) records.delete(key);
-  let page = pages().length;
-  for (let at = 0; at < names.length; at += PAGE_NAMES_MAX) {
-    records.set(`${PREFIX}${page++}`, encodeJson(names.slice(at, at + PAGE_NAMES_MAX)));
+  const pause = records.get("node/pause" satisfies RecordKey);
+  const inherited = new Set<string>();
+  if (pause !== undefined) {
+    const { atMs } = decodeJson<Pause>(pause);
+    const tombstones = marksIn(records);
+    for (const name of listedNames(records)) {
+      const tombstone = tombstones.get(markIdOf(name));
+      if (tombstone === undefined || tombstone.atMs < atMs) inherited.add(name);
+      else tombstones.set(markIdOf(name), { ...tombstone, isRepeat: true });
+    }
+    replaceTombstones(records, tombstones);
+  }
+  for (const key of records.keys()) if (key.startsWith(PREFIX)) records.delete(key);
+  const all = [...inherited.union(new Set(names))];
+  for (let at = 0; at < all.length; at += PAGE_NAMES_MAX) {
+    records.set(`${PREFIX}${at / PAGE_NAMES_MAX}`, encodeJson(all.slice(at, at + PAGE_NAMES_MAX)));
   }
 }
 
@@ -40,10 +50,14 @@ export async function readLaterErasures(
   return { names: (await read(page)) ?? [], hasMore: (await read(page + 1)) !== undefined };
 }
 
+function listedNames(records: Iterable<readonly [string, Uint8Array]>): string[] {
+  const pages = [...records].filter(([key]) => key.startsWith(PREFIX));
+  return pages.flatMap(([, value]) => decodeJson<string[]>(value));
+}
+
 /** Returns the ids of the tombstones of the listed names. */
 export function listedIds(records: Iterable<readonly [string, Uint8Array]>): Set<string> {
-  const pages = [...records].filter(([key]) => key.startsWith(PREFIX));
-  return new Set(pages.flatMap(([, value]) => decodeJson<string[]>(value).map(markIdOf)));
+  return new Set(listedNames(records).map(markIdOf));
 }
 
 /** Notes in the tombstones which erasures were repeats. Deletes the last page first, so that the rest stays readable after a crash. */

@@ -108,12 +108,10 @@ async function createToken(
       : []),
     ...(endMs < asked ? ["The token expires together with the token that has made it."] : []),
     // Grants outlive a revocation, because programs change a token by revoking it and creating it again.
-    ...gate.policy
-      .grantsTo([`token:${name}`])
-      .map(
-        ({ subject, role, scope }) =>
-          `The token also has the role ${role} for ${scope}, by a grant to ${subject}. If it should not, revoke that grant or choose another name.`,
-      ),
+    ...(valid.length > 1 ? [] : gate.policy.grantsTo([`token:${name}`])).map(
+      ({ subject, role, scope }) =>
+        `The token also has the role ${role} for ${scope}, by a grant to ${subject}. If it should not, choose another name, or remove the grant with 'caxton auth revoke-grant' or from the setting auth.admins.`,
+    ),
   ];
   return { secret, token: encode(token), validTokens: valid.length, warnings };
 }

@@ -1,8 +1,12 @@
 import { expect, test } from "vitest";
 import { missingEntries } from "../../../../src/actors/deploy/agent-entries.ts";
 import { type AgentRecord, writeAgent } from "../../../../src/actors/deploy/agent-records.ts";
+import { markIdOf, marksIn } from "../../../../src/actors/history/deletion-marks.ts";
 import type { AgentShareInfo } from "../../../../src/actors/partition/queries.ts";
+import { logPosition } from "../../../../src/actors/partition/state/turn-index.ts";
 import { fitRecords } from "../../../../src/actors/restore/fit-records.ts";
+import { addTombstones } from "../../../../src/actors/restore/fit-tombstones.ts";
+import { addLaterErasures, listedIds } from "../../../../src/actors/restore/later-erasures.ts";
 import type { LoggedAgent, PossibleEnd } from "../../../../src/actors/restore/partition-ends.ts";
 import { decodeJson, encodeJson } from "../../../../src/storage/index.ts";
 
@@ -81,4 +85,29 @@ test("takes the namespaces of the cut, and moves cursors of events back to it", 
     ["namespaces", { generation: 3 }],
     ["events/nats/0", { frame: 7 }],
   ]);
+});
+
+function recordOf(name: string, tombstone: object): [string, Uint8Array] {
+  const id = markIdOf(name);
+  return [`erasure/marks/${id.slice(0, 2)}`, encodeJson({ [id]: tombstone })];
+}
+
+test("takes the tombstones of erasures before the cut's frames from later records", () => {
+  const inFrame = (frameNo: number) => ({ atMs: 5, positions: { 0: logPosition(frameNo, 9) } });
+  const listing = new Map([recordOf("a/b/old", inFrame(2)), recordOf("a/b/later", inFrame(8))]);
+  const records = new Map<string, Uint8Array>();
+  addTombstones(records, [listing], [], [7]);
+  expect([...marksIn(records)]).toEqual([[markIdOf("a/b/old"), inFrame(2)]]);
+});
+
+test("takes a name off the list of a paused server that has erased it again", () => {
+  const records = new Map([
+    ["node/pause", encodeJson({ atMs: 100 })],
+    ["restore/erasures/0", encodeJson(["a/b/again", "a/b/earlier", "a/b/never"])],
+    recordOf("a/b/again", { atMs: 101, positions: {} }),
+    recordOf("a/b/earlier", { atMs: 99, positions: {} }),
+  ]);
+  addLaterErasures(records, ["a/b/new"]);
+  expect([...listedIds(records)]).toEqual(["a/b/earlier", "a/b/never", "a/b/new"].map(markIdOf));
+  expect(marksIn(records).get(markIdOf("a/b/again"))).toMatchObject({ isRepeat: true });
 });
