@@ -175,11 +175,11 @@ function addAddressCommands(command: Command): void {
       }),
     );
   withYes(command.command("reset"))
-    .description("drop an actor's memory; keeps its key-value state and mailbox")
+    .description("drop an actor's memory and timers; keeps its key-value state and mailbox")
     .argument(...argument)
     .action((address: string, options: YesOptions, own: Command) =>
       inSession(own, async ({ client, printer }) => {
-        await confirm(`Drop the memory of ${address}?`, options);
+        await confirm(`Drop the memory and the timers of ${address}?`, options);
         const { actor } = await client.actors.resetActor({ address });
         printer.sentence(`${actor!.address} is reset`, actor);
       }),

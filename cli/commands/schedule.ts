@@ -72,7 +72,7 @@ export function scheduleCommand(): Command {
     .action((schedule: ScheduleName, _: object, own: Command) =>
       inSession(own, async ({ client, printer }) => {
         const answer = await client.schedules.triggerSchedule(schedule);
-        printer.sentence(`${answer.schedule!.receiver} has the message`, answer.schedule);
+        printer.sentence(`sent the message to ${answer.schedule!.receiver}`, answer.schedule);
       }),
     );
   return command;

@@ -116,7 +116,7 @@ export class LocalKernel implements RunningKernel {
     const bytesMax = Math.floor(limits.frameBytesMax / 2);
     this.namespaces = new NamespaceAdmin({ ...changes, namespaces, pool, own, bytesMax });
     const isDriver = tasks.runsSingletons;
-    this.quotas = new QuotaAdmin({ registry, namespaces, partitions, own, pool, isDriver });
+    this.quotas = new QuotaAdmin({ partitions, own, pool, isDriver });
     this.#upkeep = new AgentUpkeep({ ...changes, pool, own, checkpointMs: snapshots.intervalMs });
     this.#rolloutDriver = new RolloutDriver(changes);
     this.#slowTurns = new SlowTurns(log, systemClock);

@@ -80,7 +80,7 @@ export const SINCE = {
   eventKeys: 8,
   /** An outside event that was accepted and is not handled becomes a dead letter. */
   eventLetters: 8,
-  /** A quota that ends a retried ask, or a handler that has replied, leaves a dead letter. A refused tick of an interval is repeated. */
+  /** A quota that ends a retried ask, or an open handler, leaves a dead letter. A refused tick of an interval is repeated. */
   quotaKeepsWork: 8,
 } as const;
 

@@ -467,17 +467,14 @@ test.for([
   ["reply", 1],
   ["long tick", 1],
   ["short tick", 0],
-  ["wait", 0],
-] as const)(
-  "a handler that a quota ends leaves a dead letter unless its sender gets the error: %s",
-  async ([text, count]) => {
-    const driver = await refusedBooking(text);
-    const letters = Array.from({ length: count }, () => ({ code: "STORAGE_QUOTA_EXCEEDED" }));
-    expect(lettersIn(driver)).toMatchObject(letters);
-    driver.restart();
-    expect(lettersIn(driver)).toMatchObject(letters);
-  },
-);
+  ["wait", 1],
+] as const)("a handler that a quota ends leaves a dead letter: %s", async ([text, count]) => {
+  const driver = await refusedBooking(text);
+  const letters = Array.from({ length: count }, () => ({ code: "STORAGE_QUOTA_EXCEEDED" }));
+  expect(lettersIn(driver)).toMatchObject(letters);
+  driver.restart();
+  expect(lettersIn(driver)).toMatchObject(letters);
+});
 
 test("a retried ask that a quota refuses is a dead letter again", async () => {
   const driver = await refusedBooking("reply");
@@ -497,7 +494,8 @@ test("a retried ask that a quota refuses is a dead letter again", async () => {
     driver.nowMs += ms;
     driver.tick();
   }
-  expect(lettersIn(driver)).toMatchObject([{ code: "STORAGE_QUOTA_EXCEEDED" }]);
+  const letter = { code: "STORAGE_QUOTA_EXCEEDED" };
+  expect(lettersIn(driver)).toMatchObject([letter, letter]);
 });
 
 test("a tick that a quota refuses is repeated before the next one is due", async () => {

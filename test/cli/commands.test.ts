@@ -157,7 +157,7 @@ describe("with an agent", () => {
       "planned/hour is paused\n",
     );
     expect((await caxton("schedule", "trigger", "default/planned/hour")).stdout).toBe(
-      `${to} has the message\n`,
+      `sent the message to ${to}\n`,
     );
     await expect.poll(async () => (await caxton("state", "get", to, "colour")).stdout).toBe("red");
     expect((await caxton("schedule", "resume", "planned/hour")).stdout).toMatch(

@@ -5,8 +5,10 @@
  * Before cluster version 8, the log can't have the settings. They then apply only to the live state, and a recovery keeps more ids.
  */
 import { supports } from "../../base/cluster-version.ts";
+import { agentOf } from "../message/address.ts";
 import { encodeControl } from "./control.ts";
 import { SMALL_ENTRY_BYTES } from "./frames/open-frame.ts";
+import { receiverOf } from "./intake/admission.ts";
 import type { PartitionProcessor } from "./processor.ts";
 import type { DeadLetterLimits } from "./state/dead-letter-store.ts";
 import { stateSettingsOf } from "./state/state-settings.ts";
@@ -49,7 +51,7 @@ export class OwnerLimits {
 
   /** Called in each round of the worker's loop while the partition is open, before its frame is sealed, and before each retry. */
   evictDeadLetters(): void {
-    const { state, frames } = this.#processor;
+    const { state, frames, ports } = this.#processor;
     const limits = this.deadLetterLimits;
     if (this.#isEvicting || !state.deadLetters.exceeds(limits)) return;
     this.#isEvicting = true;
@@ -57,9 +59,15 @@ export class OwnerLimits {
     frames.whenSpace(SMALL_ENTRY_BYTES, () => {
       this.#isEvicting = false;
       const countMax = Math.floor(frames.writer.freeBytes / EVICTION_BYTES);
-      for (const seq of state.deadLetters.excess(limits, countMax)) {
+      const seqs = state.deadLetters.excess(limits, countMax);
+      const receivers = seqs.map((seq) => receiverOf(state.deadLetters.get(seq)!.envelope));
+      for (const seq of seqs) {
         frames.writer.control(encodeControl({ kind: "dead-letter-drop", seq, isEvicted: true }));
         state.deadLetters.evict(seq);
+      }
+      for (const actors of Map.groupBy(receivers, agentOf).values()) {
+        const text = `evicted the oldest dead letters (${actors.length}), because the partition has more than limits.deadLettersMax or deadLetterBytesMax`;
+        ports.logError(actors[0]!, text);
       }
       this.evictDeadLetters();
     });

@@ -353,6 +353,7 @@ export class PartitionProcessor {
       }
       this.state.time.entryMs = this.clock.elapsedMs();
       this.frames.writer.control(json);
+      if (control.kind === "reset") this.upgrades.reportReset(control.actor);
       if (control.kind === "cluster-version") this.frames.writer.raisesClusterVersion = true;
       const follow = applyControl(this.state, control, (id) => this.ports.revision(id));
       if (CHANGES_QUOTAS.has(control.kind)) this.ports.reviewQuotas(this.state);

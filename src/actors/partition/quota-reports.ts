@@ -12,6 +12,8 @@ export type QuotaQuery =
       /** Another worker ignores the grants. */
       readonly worker: number;
       readonly grants: readonly NamedGrant[];
+      /** Replaces all credits of the worker. Earlier releases send none. */
+      readonly credits?: readonly MailCredit[];
     };
 
 export interface NamedGrant extends Grant {
@@ -27,6 +29,27 @@ export interface WorkerReport {
   /** The worker's partitions. The lists in `uses` have a number for each. */
   readonly partitions: readonly number[];
   readonly uses: readonly ReportedUse[];
+  /** The mailboxes that are not empty, and those with credits. Earlier releases report none. */
+  readonly backlogs?: readonly Backlog[];
+  readonly hasCredits?: boolean;
+  /** The agents that have sent to each other. Empty while the worker has no credits. */
+  readonly sends?: readonly (readonly [sender: string, receiver: string])[];
+}
+
+/** The unhandled messages of an agent in a partition. */
+export interface Backlog {
+  readonly agent: string;
+  readonly partition: number;
+  readonly bytes: number;
+  readonly bytesMax: number;
+}
+
+/** What the actors of one worker may send to an agent's actors in a partition. */
+export interface MailCredit extends Pick<Backlog, "agent" | "partition"> {
+  /** A turn may send while this is positive. */
+  bytes: number;
+  /** The agent itself, and all that it sends to, directly or not. It may be waiting for them. */
+  readonly reaches: readonly string[];
 }
 
 /** The use of an agent or a namespace. Fuel, times and shortages are totals since the worker started. */

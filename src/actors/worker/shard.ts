@@ -152,6 +152,7 @@ export class Shard {
       limits: start.limits,
       shares: this.shares,
       memory: this.quotas.memory,
+      credits: this.quotas.credits,
       reviewQuotas: (state) => this.quotas.review(state),
       mailboxLevels: new MailboxLevels(start.mailboxLevels, start.partitions),
       clock: ports.clock,

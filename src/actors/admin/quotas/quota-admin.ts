@@ -1,10 +1,8 @@
-/** Reports what agents and namespaces use, and runs the keeper of their quotas while there are any. */
+/** Reports what agents and namespaces use, and runs the keeper of their quotas. */
 import { systemClock } from "../../../base/clock.ts";
 import { systemScheduler } from "../../../base/scheduler.ts";
 import { sharingRuns } from "../../../base/sharing-runs.ts";
 import type { QuotaOperations, QuotaUse } from "../../contract/quotas.ts";
-import type { AgentRegistry } from "../../deploy/agent-registry.ts";
-import type { NamespaceRegistry } from "../../deploy/namespace-registry.ts";
 import type { PartitionAccess } from "../../pool/calls/partition-access.ts";
 import type { PartitionCalls } from "../../pool/cluster-port.ts";
 import type { WorkerPool } from "../../pool/worker-pool.ts";
@@ -19,8 +17,6 @@ const WAIT_MS = 2000;
 type UseReader = () => Promise<ReadonlyMap<string, QuotaUse>>;
 
 export interface QuotaAdminPorts {
-  readonly registry: Pick<AgentRegistry, "all" | "revision">;
-  readonly namespaces: Pick<NamespaceRegistry, "all">;
   readonly partitions: PartitionAccess;
   readonly own: PartitionCalls;
   readonly pool: Pick<WorkerPool, "open">;
@@ -37,12 +33,11 @@ export class QuotaAdmin implements QuotaOperations {
   constructor(ports: QuotaAdminPorts) {
     const { partitions, isDriver } = (this.#ports = ports);
     const cluster = through(partitions);
-    const isNeeded = (): boolean => isDriver() && this.#hasQuotas;
     this.keeper = new QuotaKeeper({
       ...cluster,
       partitions: partitions.ids,
       clock: systemClock,
-      isNeeded,
+      isNeeded: isDriver,
     });
     this.#inCluster = readerOf(cluster, partitions.ids);
   }
@@ -58,14 +53,6 @@ export class QuotaAdmin implements QuotaOperations {
       this.#onNode = { partitions, read: readerOf(through(own), pool.open) };
     }
     return this.#onNode.read();
-  }
-
-  get #hasQuotas(): boolean {
-    const { registry, namespaces } = this.#ports;
-    const manifests = registry.all().map(({ revision }) => registry.revision(revision).manifest);
-    return [...namespaces.all, ...manifests].some(
-      ({ quota = {} }) => Object.keys(quota).length > 0,
-    );
   }
 }
 

@@ -95,9 +95,10 @@ export function failHandler(
   const queued = Iterator.from(actor.answers).filter(({ rootSeq }) => rootSeq === handler.rootSeq);
   keepEvents(state, actor, queued, atMs, `its handler ended first: ${reason}`);
   const { root, replied } = handler;
-  const hasAnswer = replied && supports(state.clusterVersion, "quotaKeepsWork");
+  // The earlier turns have taken effect, and the sender may have its reply or a timeout already.
+  const isAnswered = isAwaited(root.flags) && !supports(state.clusterVersion, "quotaKeepsWork");
   const record = envelope && { ...root, envelope, code, reason, attempts, atMs };
-  if (record) state.keepDeadLetter(record, isAwaited(root.flags) && !hasAnswer);
+  if (record) state.keepDeadLetter(record, isAnswered);
   if (replied) return undefined;
   state.completeClient(root, { kind: "failure", code, reason });
   return { handler, code, reason };

@@ -3,6 +3,7 @@ import type { NodeLimits } from "../../../base/config/config-schema.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
 import type { SeededRandom } from "../../../base/random.ts";
 import type { Mail, MailHost, MailPorts } from "../mail/mail.ts";
+import type { MailCredit } from "../quota-reports.ts";
 import type { Actor } from "../state/actor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
@@ -63,6 +64,8 @@ export interface TurnPorts extends MailPorts {
   readonly limits: NodeLimits;
   readonly shares: FairShares;
   readonly memory: MemoryQuotas;
+  /** The worker's credits, by the receiving agent. Agents without any take messages freely. */
+  readonly credits: ReadonlyMap<string, readonly MailCredit[]>;
   readonly executor: TurnExecutor;
   readonly random: SeededRandom;
   /** Called when the new code of an upgraded actor has imported its state. The log entry is not durable yet. */

@@ -25,6 +25,7 @@ import type { Actor, Handler } from "../state/actor.ts";
 import { describeFailedTurn, inputsOfTurn } from "./failed-turn.ts";
 import type { Account } from "./fair-shares.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
+import { HeldTurns } from "./held-turns.ts";
 import { HostFailures } from "./host-failures.ts";
 import { LongTurns } from "./long-turns.ts";
 import type { Mail, SendRouter } from "../mail/mail.ts";
@@ -78,6 +79,7 @@ export class Turns {
   private readonly ready: ReadyQueue;
   private readonly longTurns: LongTurns;
   private readonly growth: StoredGrowth;
+  private readonly held: HeldTurns;
   private needReplay: Actor[] = [];
   private planned = 0;
   /** Value of the partition's `elapsedMs` clock when the batch began. */
@@ -90,6 +92,7 @@ export class Turns {
     this.mail = host.mail;
     this.ready = new ReadyQueue(host.ports.shares, host.crashSuspects);
     this.growth = new StoredGrowth(host.ports.executor, host.state);
+    this.held = new HeldTurns(host);
     this.hostFailures = new HostFailures(host);
     this.longTurns = new LongTurns(host);
     this.counter = { idPrefix: host.state.idPrefix, nextSendNo: 0, freeBytes: 0 };
@@ -160,7 +163,8 @@ export class Turns {
       actor.phase = IDLE;
       return false;
     }
-    const retryAtMs = pressure.waitsUntil(actor);
+    const heldUntilMs = mustUpgrade ? undefined : this.held.waitsUntil(actor, next);
+    const retryAtMs = pressure.waitsUntil(actor) ?? heldUntilMs;
     if (retryAtMs !== undefined) {
       actor.phase = { kind: "backoff", retryAtMs };
       this.host.backOff(actor, retryAtMs);
@@ -202,7 +206,8 @@ export class Turns {
       actor.phase = IDLE;
       return;
     }
-    const isWatched = this.growth.watch(actor);
+    const mayNotGrow = this.growth.watch(actor);
+    const isWatched = this.held.watch(actor) || mayNotGrow;
     if (this.longTurns.tryStart(actor, next)) return;
     const single = actor.handlers.size > 0 || actor.answers.length > 0 || actor.guardedTurns > 0;
     const most = single || isWatched ? 1 : QUANTUM;
@@ -243,6 +248,10 @@ export class Turns {
         continue;
       }
       this.growth.check(batch, i);
+      if (this.held.holds(batch, i)) {
+        this.settleHeld(batch, i);
+        continue;
+      }
       const status = batch.status[i];
       if (batch.long[i] !== undefined) this.longTurns.applied(batch.actors[i]!);
       else chargeFuel(batch.actors[i]!.agent, batch.fuel[i]!);
@@ -275,13 +284,25 @@ export class Turns {
     }
   }
 
-  /** Restores the memory of an actor whose turn was stopped. The turn then starts again on another thread. */
+  /** Restores the memory of an actor whose turn was stopped or is held. A stopped one starts again on another thread. */
   private startAgain(batch: TurnBatch, i: number): void {
     const actor = batch.actors[i]!;
     const continues = batch.handlers[i] !== undefined;
     this.host.ports.shares.charge(actor.agent.name, batch.tookMs[i]!, batch.fuel[i]!, 0, continues);
     chargeFuel(actor.agent, batch.fuel[i]!);
     this.host.ports.executor.rollBack(actor);
+  }
+
+  /** The actor is woken after the batch, and then waits for credit. */
+  private settleHeld(batch: TurnBatch, i: number): void {
+    const actor = batch.actors[i]!;
+    if (batch.long[i] === undefined) this.startAgain(batch, i);
+    else {
+      // The actor already has the memory that the other thread has made.
+      this.host.ports.executor.drop(actor);
+      this.longTurns.applied(actor);
+    }
+    this.host.crashSuspects.postponed(actor);
   }
 
   private settleDone(batch: TurnBatch, i: number): void {

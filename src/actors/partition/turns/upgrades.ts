@@ -206,6 +206,13 @@ export class Upgrades {
     }
   }
 
+  /** Called before an operator's reset, which also ends the timers and waits of the actor. */
+  reportReset(address: string): void {
+    const actor = this.host.state.actorByAddress(address);
+    if (actor === undefined || actor.timers.size + actor.asks.size === 0) return;
+    this.host.ports.logError(address, `reset the actor, which ended its work (${workOf(actor)})`);
+  }
+
   private finish(
     actor: Actor,
     revision: AgentRevision,

@@ -9,6 +9,8 @@ import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../../base/clock.ts";
 import type { Quota } from "../../agent/quota.ts";
 import type {
+  Backlog,
+  MailCredit,
   NamedGrant,
   QuotaQuery,
   ReportedUse,
@@ -42,6 +44,7 @@ interface FuelMark {
 
 export class WorkerQuotas {
   readonly memory: MemoryGate;
+  readonly credits = new Map<string, MailCredit[]>();
   private readonly ports: WorkerQuotasPorts;
   private readonly counts: ActorCounts;
   private readonly meters = new Map<string, Meter<Actor>>();
@@ -137,7 +140,12 @@ export class WorkerQuotas {
   answer(query: QuotaQuery): WorkerReport | undefined {
     this.advance();
     if (query.kind === "quota-use") return this.report(query.isAll);
-    if (query.worker === this.ports.seed) for (const grant of query.grants) this.take(grant);
+    if (query.worker !== this.ports.seed) return undefined;
+    for (const grant of query.grants) this.take(grant);
+    this.credits.clear();
+    const credits = query.credits?.map((credit) => ({ ...credit })) ?? [];
+    for (const [agent, own] of Map.groupBy(credits, (credit) => credit.agent))
+      this.credits.set(agent, own);
     return undefined;
   }
 
@@ -170,7 +178,24 @@ export class WorkerQuotas {
       }
     }
     const partitions = states.map(({ id }) => id);
-    return { worker: this.ports.seed, partitions, uses: [...uses.values()] };
+    return { worker: this.ports.seed, partitions, uses: [...uses.values()], ...this.mail(states) };
+  }
+
+  private mail(
+    states: readonly PartitionState[],
+  ): Pick<WorkerReport, "backlogs" | "sends" | "hasCredits"> {
+    const backlogs: Backlog[] = [];
+    const sends = new Map<string, [string, string]>();
+    for (const { id: partition, agents } of states) {
+      for (const { name, pendingBytes: bytes, revision, sent } of agents.values()) {
+        const bytesMax = revision.manifest.limits.mailboxBytesMax;
+        if (bytes > 0 || this.credits.has(name))
+          backlogs.push({ agent: name, partition, bytes, bytesMax });
+        if (this.credits.size === 0) continue;
+        for (const { agent } of sent.receivers) sends.set(`${name} ${agent}`, [name, agent]);
+      }
+    }
+    return { backlogs, sends: [...sends.values()], hasCredits: this.credits.size > 0 };
   }
 
   /** Returns the meter's use without that of the partitions' actors. */

@@ -1,0 +1,111 @@
+/** Many senders wait for one receiver whose mailbox fills up, on a real shard. */
+import { expect, test } from "vitest";
+import { CreditBook } from "../../../../src/actors/admin/quotas/credit-book.ts";
+import type { WorkerReport } from "../../../../src/actors/partition/quota-reports.ts";
+import { fixture } from "../../../agents/modules.ts";
+import { lettersIn, ShardDriver } from "../../../support/shard-driver.ts";
+
+const wasm = fixture("probe");
+const spec = "limits: {messageBytesMax: 10000, mailboxBytesMax: 40000}";
+const LARGE = "x".repeat(2000);
+
+function shop() {
+  const driver = new ShardDriver(["order", "mail"].map((name) => ({ name, wasm, spec })));
+  driver.control({ kind: "cluster-version", version: 8 });
+  const book = new CreditBook();
+  /** One round of the keeper of quotas. */
+  const round = () => {
+    const query = { kind: "quota-use", partition: 0, isAll: false } as const;
+    const report = driver.query(query) as WorkerReport;
+    const credits = book.divide([report], driver.nowMs);
+    driver.query({
+      kind: "quota-grants",
+      partition: 0,
+      worker: report.worker,
+      grants: [],
+      credits,
+    });
+    driver.nowMs += 500;
+    driver.tick();
+  };
+  const tell = (actor: string, text: string) => {
+    driver.submit(`default/${actor}`, text);
+    driver.settle();
+    round();
+  };
+  const waiting = (actor: string) => {
+    const address = `default/${actor}`;
+    const found = driver.query({ kind: "actor", partition: 0, address });
+    return (found as { mailboxMessages: number }).mailboxMessages;
+  };
+  return { driver, round, tell, waiting };
+}
+
+/** Makes an actor of `to` busy, and sends to it from so many actors of `from` that the last ones are held. */
+function flood({ tell }: ReturnType<typeof shop>, from: string, to: string, count: number): void {
+  tell(`${to}/busy`, "wait 1 3600000");
+  for (let i = 0; i < count; i++)
+    tell(`${from}/k${i}`, `send default/${to}/busy put k${i} ${LARGE}`);
+}
+
+test.for(["runs", "restarts"])(
+  "senders wait for a full mailbox, and no message is lost while the node %s",
+  (how) => {
+    const node = shop();
+    const { driver, round, waiting } = node;
+    flood(node, "order", "mail", 25);
+    expect(waiting("order/k24")).toBe(1);
+    expect(driver.logged.filter((line) => line.includes("waits until default/mail"))).not.toEqual(
+      [],
+    );
+    if (how === "restarts") {
+      // The senders go on when the new owner has its credits.
+      driver.control({ kind: "suspend", agent: "default/order", reason: "" });
+      driver.checkpoint();
+      driver.restart();
+      round();
+      driver.control({ kind: "resume", agent: "default/order" });
+    }
+    driver.nowMs += 3_600_000;
+    for (let i = 0; i < 10; i++) round();
+    expect(driver.ask("default/mail/busy", "list k")?.text?.split(",")).toHaveLength(25);
+    expect(
+      driver.query({ kind: "actor", partition: 0, address: "default/mail/busy" }),
+    ).toMatchObject({
+      turns: 28,
+    });
+    expect(lettersIn(driver)).toEqual([]);
+  },
+);
+
+test("a sender is not held while the receiver waits for its reply", () => {
+  const node = shop();
+  flood(node, "order", "mail", 20);
+  expect(node.waiting("order/k19")).toBe(1);
+  node.tell("mail/other", "ask default/order/k19 3600000 self");
+  for (let i = 0; i < 3; i++) node.round();
+  expect(node.waiting("order/k19")).toBe(0);
+});
+
+test("two agents that have filled each other's mailboxes go on", () => {
+  const node = shop();
+  flood(node, "order", "mail", 20);
+  node.tell("order/busy", "wait 1 3600000");
+  node.tell("mail/greeter", "send default/order/busy self");
+  expect(node.waiting("order/k19")).toBe(1);
+  for (let i = 0; i < 12; i++) node.tell("order/busy", `put own ${LARGE}`);
+  expect(node.waiting("order/k19")).toBe(0);
+});
+
+test("the log of an agent says that its dead letters were evicted", () => {
+  const driver = new ShardDriver([{ name: "mail", wasm }], 1, { deadLettersMax: 1 });
+  for (const text of ["fail one", "fail two"]) driver.ask("default/mail/a", text);
+  expect(driver.logged.filter((line) => line.includes("evicted"))).toHaveLength(1);
+});
+
+test("the log of an agent says that a reset has dropped timers", () => {
+  const driver = new ShardDriver([{ name: "mail", wasm }]);
+  driver.ask("default/mail/a", "timer 1 3600000 payload");
+  driver.control({ kind: "reset", actor: "default/mail/a" });
+  expect(driver.logged.join()).toMatch(/reset the actor.*timers: 1/);
+});
