@@ -8,7 +8,9 @@ test("writes more output than a pipe holds", async () => {
   const wire = new Wire(server.endpoint);
   onTestFinished(() => (wire.close(), server.dispose()));
   await wire.deploy(manifest("echo"), fixtureModule("echo"));
-  const script = '"$0" message ask --to default/echo/a --content "$1" | wc -c';
+  // The reader pauses after the first byte, so the pipe is full when the command has ended its work.
+  const slowly = "{ dd bs=1 count=1; sleep 0.5; cat; }";
+  const script = `"$0" message ask --to default/echo/a --content "$1" | ${slowly} | wc -c`;
   const env = { ...process.env, CAXTON_ENDPOINT: server.endpoint };
   const args = ["-c", script, LAUNCHER, "x".repeat(120_000)];
   expect(Number(spawnSync("sh", args, { env, encoding: "utf8" }).stdout)).toBe(120_000);

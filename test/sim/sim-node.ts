@@ -242,7 +242,9 @@ export class SimNode implements Writer {
   private startWith(start: () => Promise<void>): void {
     this.refreshAgents();
     this.pool.threads.start();
-    if (this.ports.swarm.hasQuotas) this.keepQuotas();
+    const { hasQuotas, mailboxBytesMax } = this.ports.swarm;
+    // Other runs fill no mailbox, and the rounds would only cost time.
+    if (hasQuotas || mailboxBytesMax <= 100_000) this.keepQuotas();
     start().catch((error: unknown) => {
       this.ports.failed(this, ensureError(error));
     });

@@ -338,6 +338,14 @@ describe("variables", () => {
   });
 });
 
+test("timers get no id of the old version's timers after importState", async () => {
+  const hooks = "export const exportState = () => 0; export function importState() {}";
+  const source = agent(hooks, "", "setTimeout(() => {}, 9)");
+  const actor = await changed(source);
+  const before = shown(actor) as number;
+  expect(shown(await upgrade(actor, source, { kind: "hooks" }))).toBeGreaterThan(before);
+});
+
 test("a key that importState neither reads nor exports again is lost", async () => {
   const version = (name: string): string =>
     agent(

@@ -1,5 +1,9 @@
 import { expect, test } from "vitest";
-import { Members, type NodeReport } from "../../../../src/cluster/membership/members.ts";
+import {
+  mayHaveLostRequests,
+  Members,
+  type NodeReport,
+} from "../../../../src/cluster/membership/members.ts";
 
 const QUICK = 900;
 
@@ -48,4 +52,11 @@ test("knows the newest frame of a partition while it is open on no node", () => 
   members.heard({ ...reportOf(1), open: [[0, 7]] }, 0, 0);
   members.heard(reportOf(1), 150, 0);
   expect(members.durable(1)).toEqual([7]);
+});
+
+test("requests may be lost if a node's reports have a gap, or it has started again", () => {
+  const lostAfter = (report: object) =>
+    mayHaveLostRequests({ processId: 1, number: 7 } as never, { processId: 1, ...report } as never);
+  const reports = [{ number: 8 }, { number: 9 }, { number: 8, processId: 2 }];
+  expect(reports.map(lostAfter)).toEqual([false, true, true]);
 });
