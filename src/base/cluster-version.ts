@@ -82,6 +82,8 @@ export const SINCE = {
   eventLetters: 8,
   /** A quota that ends a retried ask, or an open handler, leaves a dead letter. A refused tick of an interval is repeated. */
   quotaKeepsWork: 8,
+  /** Senders need credit for mailboxes that fill up. An earlier node with partition 0 would never renew it. */
+  mailCredits: 8,
 } as const;
 
 export type ClusterFeature = keyof typeof SINCE;

@@ -21,7 +21,7 @@ export async function onMessage(message, ctx) {
   if (deed === "keep") kept.push(new Uint8Array(4e6));
   if (deed === "send") ctx.send(what, "count");
   if (deed === "ask") result = await ctx.ask(what, "count").then((reply) => reply.text, (error) => error.code);
-  ctx.reply(String(result));
+  if (message.wantsReply) ctx.reply(String(result));
 }`;
 
 const keys = (count: number): string[] => Array.from({ length: count }, (_, i) => `k${i}`);
@@ -261,6 +261,27 @@ describe("a cluster", () => {
   afterAll(async () => {
     for (const node of nodes) node.close();
     await cluster.dispose();
+  });
+
+  test("lets senders on other nodes wait for a full mailbox", async () => {
+    const { client } = nodes[0]!;
+    const [out, agent] = ["post/out/a", { namespace: "post", name: "out" }];
+    await nodes[0]!.deploy("post/out", { limits: { mailboxBytesMax: 1_000_000 } });
+    await nodes[0]!.deploy("post/in");
+    await client.agents.suspendAgent(agent);
+    let sent = 8;
+    for (let i = 0; i < sent; i++) await client.send(out, "x".repeat(100_000));
+    const waits = ({ server }: Node) =>
+      server.log().some(({ msg }) => String(msg).includes("waits until post/out"));
+    await until(async () => {
+      await Promise.all(keys(12).map((key) => client.send(`post/in/${key}`, `send ${out}`)));
+      sent += 12;
+      return nodes.filter(waits).length > 1;
+    });
+    await client.agents.resumeAgent(agent);
+    const turns = async () => (await client.actors.getActor({ address: out })).actor!.turns;
+    await expect.poll(turns).toBe(sent);
+    expect(await nodes[0]!.letters("post")).toEqual([]);
   });
 
   test("has one quota for all its nodes, also after it has lost the one with partition 0", async () => {

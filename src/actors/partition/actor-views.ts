@@ -121,6 +121,8 @@ function* waits(actor: Actor, clock: PartitionProcessor["clock"]): Generator<Act
       isRetry ? phase.retryAtMs - servedMs : Infinity,
     );
   }
+  if (actor.creditWait?.message.consumed === false)
+    yield wait("mailbox", actor.creditWait.agent, 0, Infinity);
   for (const { root, rootSeq } of actor.handlers.values()) {
     yield wait("handler", headOf(root.envelope).sender, rootSeq, Infinity);
   }

@@ -219,9 +219,9 @@ export class PartitionProcessor {
   private endBackoffs(servedMs: number): void {
     while (this.backoff.minKey <= servedMs) {
       const actor = this.backoff.pop()!;
-      if (actor.phase.kind !== "backoff" || actor.phase.retryAtMs > servedMs) continue;
-      actor.phase = IDLE;
-      this.turns.wake(actor);
+      const hasEnded = actor.phase.kind === "backoff" && actor.phase.retryAtMs <= servedMs;
+      if (hasEnded) actor.phase = IDLE;
+      if (hasEnded || actor.creditWait?.message.consumed === false) this.turns.wake(actor);
     }
   }
 

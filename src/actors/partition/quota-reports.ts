@@ -12,8 +12,8 @@ export type QuotaQuery =
       /** Another worker ignores the grants. */
       readonly worker: number;
       readonly grants: readonly NamedGrant[];
-      /** Replaces all credits of the worker. Earlier releases send none. */
-      readonly credits?: readonly MailCredit[];
+      /** Earlier releases send none. */
+      readonly mail?: MailGrant;
     };
 
 export interface NamedGrant extends Grant {
@@ -34,6 +34,12 @@ export interface WorkerReport {
   readonly hasCredits?: boolean;
   /** The agents that have sent to each other. Empty while the worker has no credits. */
   readonly sends?: readonly (readonly [sender: string, receiver: string])[];
+}
+
+export interface MailGrant {
+  /** The partitions whose credits these replace. A new keeper may have no report of the others yet. */
+  readonly partitions: readonly number[];
+  readonly credits: readonly MailCredit[];
 }
 
 /** The unhandled messages of an agent in a partition. */

@@ -1,8 +1,8 @@
 /**
  * Divides the free space of mailboxes that are filling up among the workers, whose actors may then send only so much
- * (../../partition/turns/held-turns.ts). Does no I/O.
+ * (../../partition/turns/credit-waits.ts). Does no I/O.
  */
-import type { MailCredit, WorkerReport } from "../../partition/quota-reports.ts";
+import type { Backlog, MailGrant, WorkerReport } from "../../partition/quota-reports.ts";
 
 /** Share of `mailboxBytesMax` from which sends need credit. The rest is for what they send until the first credits arrive. */
 const RATIONED_FROM = 0.25;
@@ -14,12 +14,20 @@ const RATIONED_MS = 10_000;
 export class CreditBook {
   /** The time up to which the mailboxes of an agent in a partition are rationed. */
   readonly #untilMs = new Map<string, number>();
+  /** The newest report that has each partition. So a partition stays rationed while it moves. */
+  readonly #covering = new Map<number, WorkerReport>();
+  readonly #seen = new WeakSet<WorkerReport>();
 
-  /** Returns the credits of each worker. */
-  divide(reports: readonly WorkerReport[], nowMs: number): MailCredit[] {
-    const backlogs = reports.flatMap((report) => report.backlogs ?? []);
-    const keyOf = ({ agent, partition }: Pick<MailCredit, "agent" | "partition">): string =>
-      `${partition} ${agent}`;
+  /** Returns what each worker gets. */
+  divide(reports: readonly WorkerReport[], nowMs: number): MailGrant {
+    const fresh = reports.filter((report) => !this.#seen.has(report));
+    for (const report of fresh) {
+      this.#seen.add(report);
+      for (const partition of report.partitions) this.#covering.set(partition, report);
+    }
+    const backlogs = [...new Set(this.#covering.values())].flatMap((report) =>
+      (report.backlogs ?? []).filter(({ partition }) => this.#covering.get(partition) === report),
+    );
     for (const [key, untilMs] of this.#untilMs) if (untilMs < nowMs) this.#untilMs.delete(key);
     for (const backlog of backlogs) {
       if (backlog.bytes >= RATIONED_FROM * backlog.bytesMax)
@@ -34,14 +42,18 @@ export class CreditBook {
       for (const each of found) for (const [, to] of sends.get(each) ?? []) found.add(to);
       return [...found];
     };
-    return backlogs
+    const credits = backlogs
       .filter((backlog) => this.#untilMs.has(keyOf(backlog)))
-      .map(({ agent, partition, bytes, bytesMax }) => ({
-        agent,
-        partition,
-        // Half of it, because the report lacks what was sent with the last credit.
-        bytes: (CREDIT_UP_TO * bytesMax - bytes) / 2 / reports.length,
-        reaches: reachedFrom(agent),
-      }));
+      .map(({ agent, partition, bytes, bytesMax }) => {
+        // An old report would give the same space again. Even a new one lacks what was sent with the last credit.
+        const share = fresh.includes(this.#covering.get(partition)!) ? 0.5 / reports.length : 0;
+        const free = CREDIT_UP_TO * bytesMax - bytes;
+        return { agent, partition, bytes: free * share, reaches: reachedFrom(agent) };
+      });
+    return { partitions: [...this.#covering.keys()], credits };
   }
+}
+
+function keyOf({ agent, partition }: Backlog): string {
+  return `${partition} ${agent}`;
 }

@@ -22,7 +22,7 @@ export interface QuotaKeeperPorts extends CollectorPorts {
 
 export class QuotaKeeper {
   readonly #ports: QuotaKeeperPorts;
-  readonly #credits = new CreditBook();
+  #credits = new CreditBook();
   #collector: UseCollector | undefined;
   #skipped = 0;
   /** Workers that have not acknowledged their grants yet. */
@@ -39,6 +39,7 @@ export class QuotaKeeper {
   async #round(): Promise<void> {
     const ports = this.#ports;
     if (!ports.isNeeded()) {
+      if (this.#collector !== undefined) this.#credits = new CreditBook();
       this.#collector = undefined;
       return;
     }
@@ -50,17 +51,17 @@ export class QuotaKeeper {
     await collector.collect(ports.partitions);
     const { book } = collector;
     const nowMs = ports.clock.monotonicMs();
-    const credits = this.#credits.divide(book.reports, nowMs);
+    const mail = this.#credits.divide(book.reports, nowMs);
     this.#skipped = QUIET_ROUNDS - 1;
     for (const [report, grants] of book.divide(nowMs)) {
       const { worker, hasCredits = false } = report;
-      if (grants.length + credits.length === 0 && !hasCredits) continue;
+      if (grants.length + mail.credits.length === 0 && !hasCredits) continue;
       this.#skipped = 0;
       const partition = book.contactOf(report);
       if (partition === undefined || this.#granting.has(worker)) continue;
       this.#granting.add(worker);
       void ports
-        .query({ kind: "quota-grants", partition, worker, grants, credits, allowsStale: true })
+        .query({ kind: "quota-grants", partition, worker, grants, mail, allowsStale: true })
         // The next round sends new grants.
         .catch(() => undefined)
         .then(() => this.#granting.delete(worker));

@@ -160,6 +160,14 @@ export function hasPromises({ guestKind = "" }: AgentRevision): boolean {
   return guestKind === "python" || guestKind.startsWith("quickjs");
 }
 
+interface CreditWait {
+  readonly message: PendingMessage;
+  readonly agent: string;
+  readonly partition: number;
+  readonly bytes: number;
+  lookAtMs: number;
+}
+
 export class Actor {
   readonly address: string;
   readonly hash: number;
@@ -239,6 +247,8 @@ export class Actor {
    * of the receiver's address. The wait ends at `untilMs` at the latest.
    */
   waitsFor: { readonly hash: number; readonly untilMs: number } | undefined = undefined;
+  /** Set while the turn of this message lacks credit for the bytes that it sends (see ../turns/credit-waits.ts). */
+  creditWait: CreditWait | undefined = undefined;
   readonly asks = new Map<number, PendingAsk>();
   /** Number of open HTTP requests that only a replay can complete. They leave after the replay. */
   shortRequests = 0;

@@ -7,6 +7,19 @@ const SLASH = 0x2f;
 export class SentCounts {
   readonly receivers: { readonly agent: string; messages: number }[] = [];
 
+  /** Receivers of turns that were undone. */
+  #intended: Set<string> | undefined;
+
+  note(agent: string): void {
+    (this.#intended ??= new Set()).add(agent);
+  }
+
+  /** Yields the agents that the actors have sent to, or wait to send to. */
+  *agents(): Generator<string> {
+    for (const { agent } of this.receivers) yield agent;
+    yield* this.#intended ?? [];
+  }
+
   /** Ignores receivers that are not `deployed`, so the list stays short. Returns the receiver's agent. */
   count(bytes: Buffer, offset: number, deployed: ReadonlyMap<string, unknown>): string {
     const { receiver, extensions } = envelopeParts(bytes, offset);

@@ -25,7 +25,7 @@ import type { Actor, Handler } from "../state/actor.ts";
 import { describeFailedTurn, inputsOfTurn } from "./failed-turn.ts";
 import type { Account } from "./fair-shares.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
-import { HeldTurns } from "./held-turns.ts";
+import { CreditWaits } from "./credit-waits.ts";
 import { HostFailures } from "./host-failures.ts";
 import { LongTurns } from "./long-turns.ts";
 import type { Mail, SendRouter } from "../mail/mail.ts";
@@ -79,7 +79,7 @@ export class Turns {
   private readonly ready: ReadyQueue;
   private readonly longTurns: LongTurns;
   private readonly growth: StoredGrowth;
-  private readonly held: HeldTurns;
+  private readonly credit: CreditWaits;
   private needReplay: Actor[] = [];
   private planned = 0;
   /** Value of the partition's `elapsedMs` clock when the batch began. */
@@ -92,7 +92,7 @@ export class Turns {
     this.mail = host.mail;
     this.ready = new ReadyQueue(host.ports.shares, host.crashSuspects);
     this.growth = new StoredGrowth(host.ports.executor, host.state);
-    this.held = new HeldTurns(host);
+    this.credit = new CreditWaits(host);
     this.hostFailures = new HostFailures(host);
     this.longTurns = new LongTurns(host);
     this.counter = { idPrefix: host.state.idPrefix, nextSendNo: 0, freeBytes: 0 };
@@ -163,11 +163,12 @@ export class Turns {
       actor.phase = IDLE;
       return false;
     }
-    const heldUntilMs = mustUpgrade ? undefined : this.held.waitsUntil(actor, next);
-    const retryAtMs = pressure.waitsUntil(actor) ?? heldUntilMs;
+    const retryAtMs = pressure.waitsUntil(actor);
     if (retryAtMs !== undefined) {
       actor.phase = { kind: "backoff", retryAtMs };
       this.host.backOff(actor, retryAtMs);
+    } else if (!mustUpgrade && this.credit.waits(actor, next)) {
+      actor.phase = IDLE;
     } else if (mustUpgrade && mustRestore(actor)) {
       actor.phase = IDLE;
       upgrades.restore(actor);
@@ -207,7 +208,7 @@ export class Turns {
       return;
     }
     const mayNotGrow = this.growth.watch(actor);
-    const isWatched = this.held.watch(actor) || mayNotGrow;
+    const isWatched = this.credit.watch(actor) || mayNotGrow;
     if (this.longTurns.tryStart(actor, next)) return;
     const single = actor.handlers.size > 0 || actor.answers.length > 0 || actor.guardedTurns > 0;
     const most = single || isWatched ? 1 : QUANTUM;
@@ -248,8 +249,8 @@ export class Turns {
         continue;
       }
       this.growth.check(batch, i);
-      if (this.held.holds(batch, i)) {
-        this.settleHeld(batch, i);
+      if (this.credit.undoes(batch, i)) {
+        this.settleWithoutCredit(batch, i);
         continue;
       }
       const status = batch.status[i];
@@ -284,7 +285,7 @@ export class Turns {
     }
   }
 
-  /** Restores the memory of an actor whose turn was stopped or is held. A stopped one starts again on another thread. */
+  /** Restores the memory of an actor whose turn was stopped or lacks credit. A stopped one starts again on another thread. */
   private startAgain(batch: TurnBatch, i: number): void {
     const actor = batch.actors[i]!;
     const continues = batch.handlers[i] !== undefined;
@@ -294,7 +295,7 @@ export class Turns {
   }
 
   /** The actor is woken after the batch, and then waits for credit. */
-  private settleHeld(batch: TurnBatch, i: number): void {
+  private settleWithoutCredit(batch: TurnBatch, i: number): void {
     const actor = batch.actors[i]!;
     if (batch.long[i] === undefined) this.startAgain(batch, i);
     else {

@@ -7,10 +7,12 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../../base/clock.ts";
+import { supports } from "../../../base/cluster-version.ts";
 import type { Quota } from "../../agent/quota.ts";
 import type {
   Backlog,
   MailCredit,
+  MailGrant,
   NamedGrant,
   QuotaQuery,
   ReportedUse,
@@ -142,11 +144,17 @@ export class WorkerQuotas {
     if (query.kind === "quota-use") return this.report(query.isAll);
     if (query.worker !== this.ports.seed) return undefined;
     for (const grant of query.grants) this.take(grant);
-    this.credits.clear();
-    const credits = query.credits?.map((credit) => ({ ...credit })) ?? [];
-    for (const [agent, own] of Map.groupBy(credits, (credit) => credit.agent))
-      this.credits.set(agent, own);
+    if (query.mail !== undefined) this.takeCredits(query.mail);
     return undefined;
+  }
+
+  private takeCredits({ credits, partitions }: MailGrant): void {
+    const all = [...this.credits.values()].flat();
+    const kept = all.filter(({ partition }) => !partitions.includes(partition));
+    const now = [...kept, ...credits.map((credit) => ({ ...credit }))];
+    this.credits.clear();
+    for (const [agent, own] of Map.groupBy(now, (credit) => credit.agent))
+      this.credits.set(agent, own);
   }
 
   private take(grant: NamedGrant): void {
@@ -186,13 +194,14 @@ export class WorkerQuotas {
   ): Pick<WorkerReport, "backlogs" | "sends" | "hasCredits"> {
     const backlogs: Backlog[] = [];
     const sends = new Map<string, [string, string]>();
-    for (const { id: partition, agents } of states) {
+    for (const { id: partition, agents, clusterVersion } of states) {
+      if (!supports(clusterVersion, "mailCredits")) continue;
       for (const { name, pendingBytes: bytes, revision, sent } of agents.values()) {
         const bytesMax = revision.manifest.limits.mailboxBytesMax;
         if (bytes > 0 || this.credits.has(name))
           backlogs.push({ agent: name, partition, bytes, bytesMax });
         if (this.credits.size === 0) continue;
-        for (const { agent } of sent.receivers) sends.set(`${name} ${agent}`, [name, agent]);
+        for (const agent of sent.agents()) sends.set(`${name} ${agent}`, [name, agent]);
       }
     }
     return { backlogs, sends: [...sends.values()], hasCredits: this.credits.size > 0 };

@@ -17,13 +17,13 @@ function shop() {
   const round = () => {
     const query = { kind: "quota-use", partition: 0, isAll: false } as const;
     const report = driver.query(query) as WorkerReport;
-    const credits = book.divide([report], driver.nowMs);
+    const mail = book.divide([report], driver.nowMs);
     driver.query({
       kind: "quota-grants",
       partition: 0,
       worker: report.worker,
       grants: [],
-      credits,
+      mail,
     });
     driver.nowMs += 500;
     driver.tick();
@@ -41,15 +41,21 @@ function shop() {
   return { driver, round, tell, waiting };
 }
 
-/** Makes an actor of `to` busy, and sends to it from so many actors of `from` that the last ones are held. */
+/** Makes an actor of `to` busy, and sends to it from so many actors of `from` that the last ones wait. */
 function flood({ tell }: ReturnType<typeof shop>, from: string, to: string, count: number): void {
   tell(`${to}/busy`, "wait 1 3600000");
   for (let i = 0; i < count; i++)
     tell(`${from}/k${i}`, `send default/${to}/busy put k${i} ${LARGE}`);
 }
 
-test.for(["runs", "restarts"])(
-  "senders wait for a full mailbox, and no message is lost while the node %s",
+/** Ends the wait of the busy actor, and lets the senders go on. */
+function passAnHour({ driver, round }: ReturnType<typeof shop>): void {
+  driver.nowMs += 3_600_000;
+  for (let i = 0; i < 10; i++) round();
+}
+
+test.for(["on one owner", "over a takeover"])(
+  "senders wait for a full mailbox, and no message is lost %s",
   (how) => {
     const node = shop();
     const { driver, round, waiting } = node;
@@ -58,16 +64,15 @@ test.for(["runs", "restarts"])(
     expect(driver.logged.filter((line) => line.includes("waits until default/mail"))).not.toEqual(
       [],
     );
-    if (how === "restarts") {
-      // The senders go on when the new owner has its credits.
+    if (how === "over a takeover") {
+      // The worker that takes over has its credits before the first turn, and knows no receivers.
       driver.control({ kind: "suspend", agent: "default/order", reason: "" });
       driver.checkpoint();
       driver.restart();
       round();
       driver.control({ kind: "resume", agent: "default/order" });
     }
-    driver.nowMs += 3_600_000;
-    for (let i = 0; i < 10; i++) round();
+    passAnHour(node);
     expect(driver.ask("default/mail/busy", "list k")?.text?.split(",")).toHaveLength(25);
     expect(
       driver.query({ kind: "actor", partition: 0, address: "default/mail/busy" }),
@@ -78,7 +83,7 @@ test.for(["runs", "restarts"])(
   },
 );
 
-test("a sender is not held while the receiver waits for its reply", () => {
+test("a sender does not wait while the receiver waits for its reply", () => {
   const node = shop();
   flood(node, "order", "mail", 20);
   expect(node.waiting("order/k19")).toBe(1);
@@ -95,6 +100,50 @@ test("two agents that have filled each other's mailboxes go on", () => {
   expect(node.waiting("order/k19")).toBe(1);
   for (let i = 0; i < 12; i++) node.tell("order/busy", `put own ${LARGE}`);
   expect(node.waiting("order/k19")).toBe(0);
+});
+
+test("two agents that wait for each other after a takeover go on", () => {
+  const { driver, round, tell, waiting } = shop();
+  const agents = ["order", "mail"];
+  const all = (kind: "suspend" | "resume") => {
+    for (const name of agents) driver.control({ kind, agent: `default/${name}`, reason: "" });
+  };
+  all("suspend");
+  for (const [i, name] of agents.entries())
+    for (let n = 0; n < 15; n++)
+      tell(`${name}/a`, `send default/${agents[1 - i]}/b put k ${LARGE}`);
+  all("resume");
+  for (let i = 0; i < 80; i++) round();
+  expect([waiting("order/a"), waiting("mail/a")]).toEqual([0, 0]);
+});
+
+test("a waiting sender keeps its memory from before the turn, and lets the log be trimmed", () => {
+  const node = shop();
+  const { driver, tell } = node;
+  tell("order/last", "count 5");
+  flood(node, "order", "mail", 20);
+  tell("order/last", `send default/mail/busy put last ${LARGE}`);
+  expect(node.waiting("order/last")).toBe(1);
+  for (let i = 0; i < 2; i++) {
+    driver.checkpoint();
+    tell("order/other", "count 1");
+  }
+  const obstacles = driver.query({ kind: "renewal-obstacles", partition: 0 });
+  expect(JSON.stringify(obstacles)).not.toContain("order/last");
+  passAnHour(node);
+  driver.restart();
+  expect(driver.ask("default/order/last", "count 0")?.text).toBe("5");
+  expect(driver.ask("default/mail/busy", "get last")?.text).toBe(LARGE);
+});
+
+test("a partition gets no credit while its report is old, also after its worker has left it", () => {
+  const backlogs = [{ agent: "default/mail", partition: 3, bytes: 50, bytesMax: 100 }];
+  const report = { worker: 1, partitions: [3], uses: [], backlogs };
+  const book = new CreditBook();
+  const bytesAfter = (each: WorkerReport) =>
+    book.divide([each], 0).credits.map(({ bytes }) => bytes);
+  const left = { ...report, partitions: [], backlogs: [] };
+  expect([report, report, left].map(bytesAfter)).toEqual([[12.5], [0], [0]]);
 });
 
 test("the log of an agent says that its dead letters were evicted", () => {

@@ -1,0 +1,145 @@
+/**
+ * Undoes a turn that sends to an agent whose mailboxes are nearly full, and lets its actor wait for credit. The messages would become
+ * dead letters, and a flood of those would evict each other. back-pressure.ts does not prevent that if many actors send one each.
+ *
+ * 1. The undone turn has no entry in the log, and counts as no attempt. Its message stays first in the mailbox.
+ * 2. The actor waits as an idle one, so it gets images and can leave memory.
+ * 3. No actor waits for a receiver that may be waiting for it, so there is no deadlock.
+ */
+import { uint32At } from "../../../base/bytes.ts";
+import { LOG_WARN } from "../../contract/watch.ts";
+import { agentOf } from "../../message/address.ts";
+import {
+  EFFECT_ASK,
+  EFFECT_ASK_HEADER_BYTES,
+  EFFECT_AT_KIND,
+  EFFECT_AT_NUMBER,
+  EFFECT_SEND,
+  EFFECT_SEND_HEADER_BYTES,
+} from "../../message/effects.ts";
+import { FLAG_CANCEL, TAG_CHAIN } from "../../message/envelope-codes.ts";
+import { envelopeParts, findExtension } from "../../message/envelope.ts";
+import type { MailCredit } from "../quota-reports.ts";
+import type { Actor } from "../state/actor.ts";
+import { isAwaited, type PendingMessage } from "../state/pending-message.ts";
+import { TURN_FAILED, type TurnBatch } from "./turn-batch.ts";
+import type { TurnHost } from "./turn-host.ts";
+
+/** Interval at which a waiting actor checks the credit. The receiver has far more than this to do meanwhile. */
+const LOOK_MS = 500;
+
+export class CreditWaits {
+  readonly #host: TurnHost;
+  /** Actors whose planned turn is checked when it has run. */
+  readonly #watched = new Set<Actor>();
+
+  constructor(host: TurnHost) {
+    this.#host = host;
+  }
+
+  /** Returns whether the actor must wait before its next message. It is then woken later. */
+  waits(actor: Actor, next: PendingMessage | undefined): boolean {
+    const wait = actor.creditWait;
+    if (wait === undefined) return false;
+    if (wait.message !== next || actor.hasLastAnswers) {
+      actor.creditWait = undefined;
+      return false;
+    }
+    const credit = this.#creditOf(wait.agent, wait.partition);
+    if (credit === undefined || !this.#mustWait(actor, credit)) return false;
+    const host = this.#host;
+    const nowMs = host.clock.servedMs();
+    if (wait.lookAtMs <= nowMs) host.backOff(actor, (wait.lookAtMs = nowMs + LOOK_MS));
+    host.crashSuspects.postponed(actor);
+    return true;
+  }
+
+  /** Called before an actor's turns are planned. Returns true if only one may be planned, because it may be undone. */
+  watch(actor: Actor): boolean {
+    const wait = actor.creditWait;
+    if (this.#watched.size > 0) this.#watched.delete(actor);
+    if (wait === undefined) {
+      if (this.#host.ports.credits.size === 0 || !this.#mayNeedCredit(actor)) return false;
+      this.#watched.add(actor);
+      return true;
+    }
+    // Takes the credit in advance, so that other actors can't use it up while the turn runs again.
+    const credit = this.#creditOf(wait.agent, wait.partition);
+    if (credit !== undefined) credit.bytes -= wait.bytes;
+    actor.creditWait = undefined;
+    return true;
+  }
+
+  /** Called for a turn with a result, before that is applied. Takes its credit, or removes its effects and returns true. */
+  undoes(batch: TurnBatch, i: number): boolean {
+    const actor = batch.actors[i]!;
+    if (this.#watched.size === 0 || !this.#watched.delete(actor)) return false;
+    const message = batch.messages[i]!;
+    const isExempt = (message.flags & FLAG_CANCEL) !== 0 || actor.hasLastAnswers;
+    if (batch.status[i] === TURN_FAILED || isExempt) return false;
+    const sends = this.#rationedSends(batch.ring.bytes, batch.ringFrom[i]!, batch.ringTo[i]!);
+    const lacking = sends.entries().find(([credit]) => this.#mustWait(actor, credit));
+    if (lacking === undefined) {
+      for (const [credit, bytes] of sends) credit.bytes -= bytes;
+      return false;
+    }
+    const [{ agent, partition }, bytes] = lacking;
+    const reason = `waits until ${agent} has handled more of its messages (limits.mailboxBytesMax)`;
+    this.#host.ports.logError(actor.address, reason, LOG_WARN);
+    actor.creditWait = { agent, partition, message, bytes, lookAtMs: 0 };
+    actor.agent.sent.note(agent);
+    batch.fail(i, { code: "QUOTA_EXHAUSTED", reason });
+    return true;
+  }
+
+  #mayNeedCredit({ agent: { sent, isEphemeral, metrics } }: Actor): boolean {
+    // An ephemeral actor would lose its memory with the turn.
+    if (isEphemeral) return false;
+    // The receivers of an agent are unknown until it has had a turn on this node.
+    if (metrics === undefined) return true;
+    return sent.agents().some((agent) => this.#host.ports.credits.has(agent));
+  }
+
+  #creditOf(agent: string, partition: number): MailCredit | undefined {
+    return this.#host.ports.credits.get(agent)?.find((each) => each.partition === partition);
+  }
+
+  /** Returns the bytes that the effects need of each credit. */
+  #rationedSends(effects: Buffer, from: number, to: number): Map<MailCredit, number> {
+    const sends = new Map<MailCredit, number>();
+    for (let at = from; at < to; at += uint32At(effects, at)) {
+      const kind = effects[at + EFFECT_AT_KIND];
+      if (kind !== EFFECT_SEND && kind !== EFFECT_ASK) continue;
+      const envelope =
+        at + (kind === EFFECT_ASK ? EFFECT_ASK_HEADER_BYTES : EFFECT_SEND_HEADER_BYTES);
+      const { receiver, extensions } = envelopeParts(effects, envelope);
+      const agent = agentOf(effects.toString("latin1", receiver, extensions));
+      const partition = this.#host.state.destinationOf(uint32At(effects, at + EFFECT_AT_NUMBER));
+      const credit = this.#creditOf(agent, partition);
+      if (credit) sends.set(credit, (sends.get(credit) ?? 0) + uint32At(effects, envelope));
+    }
+    return sends;
+  }
+
+  #mustWait(actor: Actor, { bytes, reaches }: MailCredit): boolean {
+    if (bytes > 0 || askersOf(actor).some((asker) => reaches.includes(asker))) return false;
+    // If the receiver sends to this agent, directly or not, it may be waiting for this actor's mailbox.
+    const own = this.#creditOf(actor.agent.name, this.#host.state.id);
+    return own === undefined || own.bytes > 0 || !reaches.includes(actor.agent.name);
+  }
+}
+
+/** Yields the agents whose asks wait for the actor, directly or through other asks. */
+function* askersOf({ handlers, inbox }: Actor): Generator<string> {
+  for (const { root, replied } of handlers.values())
+    if (!replied && isAwaited(root.flags)) yield* chainOf(root.envelope, 0);
+  for (const { flags, bytes, offset } of inbox) if (isAwaited(flags)) yield* chainOf(bytes, offset);
+}
+
+function* chainOf(bytes: Buffer, offset: number): Generator<string> {
+  const { extensions, content } = envelopeParts(bytes, offset);
+  const chain = findExtension(bytes, extensions, content, TAG_CHAIN) ?? Buffer.alloc(0);
+  // Each link has the number of a handler, the length of its actor's address, and that address.
+  for (let at = 0; at < chain.length; at += 10 + chain.readUInt16LE(at + 8))
+    yield agentOf(chain.toString("latin1", at + 10, at + 10 + chain.readUInt16LE(at + 8)));
+}
