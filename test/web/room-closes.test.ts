@@ -133,7 +133,8 @@ test("a socket outlasts a failed read after its actor has named this node as the
   const { open, at: after } = await Guest.hello(urlOf("moved"), {}).greeting();
   await restart();
   const resume = { secret: open.secret, after };
-  const reads = failReads();
+  // This error alone does not say that the actor may have handled the resumption.
+  const reads = failReads().mockRejectedValue(new CaxtonError("OVERLOADED"));
   expect(await outcomeOf(Guest.hello(urlOf("moved"), { resume }))).toBe(TRY_AGAIN);
   reads.mockRestore();
   // The second sweep begins when the first one has closed the sockets that no node holds.

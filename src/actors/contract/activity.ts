@@ -34,7 +34,7 @@ export interface Activity {
 
 export interface ActorWait {
   readonly kind: "handler" | "reply" | "http" | "timer" | "retry" | "mailbox";
-  /** The sender of a handler's message, the receiver of an HTTP call, or the id of a timer. */
+  /** The sender of a handler's message, the receiver of an HTTP call, the id of a timer, or the agent with a full mailbox. */
   readonly name: string;
   /** Id of the message whose handler waits. Empty if the wait belongs to none. */
   readonly messageId: string;

@@ -34,6 +34,7 @@ export function selects({ prefix, agent }: AddressFilter, address: string): bool
 }
 
 export function statusOf(actor: Actor): ActorStatus {
+  if (actor.phase.kind === "idle" && actor.creditWait?.message.consumed === false) return "backoff";
   if (actor.phase.kind === "idle" && actor.handlers.size > 0) return "open";
   return actor.phase.kind === "running" ? "ready" : actor.phase.kind;
 }

@@ -54,6 +54,8 @@ export interface Backlog {
 export interface MailCredit extends Pick<Backlog, "agent" | "partition"> {
   /** A turn may send while this is positive. */
   bytes: number;
+  /** True if there is no space, and not only no credit left in this round. */
+  readonly isFull: boolean;
   /** The agent itself, and all that it sends to, directly or not. It may be waiting for them. */
   readonly reaches: readonly string[];
 }

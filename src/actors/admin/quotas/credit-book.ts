@@ -48,7 +48,13 @@ export class CreditBook {
         // An old report would give the same space again. Even a new one lacks what was sent with the last credit.
         const share = fresh.includes(this.#covering.get(partition)!) ? 0.5 / reports.length : 0;
         const free = CREDIT_UP_TO * bytesMax - bytes;
-        return { agent, partition, bytes: free * share, reaches: reachedFrom(agent) };
+        return {
+          agent,
+          partition,
+          bytes: free * share,
+          isFull: free <= 0,
+          reaches: reachedFrom(agent),
+        };
       });
     return { partitions: [...this.#covering.keys()], credits };
   }

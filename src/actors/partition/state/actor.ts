@@ -162,6 +162,8 @@ export function hasPromises({ guestKind = "" }: AgentRevision): boolean {
 
 interface CreditWait {
   readonly message: PendingMessage;
+  readonly revision: AgentRevision;
+  readonly flags: object | undefined;
   readonly agent: string;
   readonly partition: number;
   readonly bytes: number;
@@ -437,6 +439,7 @@ export class Actor {
 
   /** Forgets the turns and images from which the actor's memory could be restored. */
   forgetMemory(): void {
+    this.creditWait = undefined;
     this.turns.clear();
     this.image = undefined;
     this.newImage = undefined;
@@ -458,6 +461,12 @@ export class Actor {
     if (this.handlers.size > 0 && !this.revision.manifest.reentrant) return answer;
     if (mustRestore(this) || this.hasLastAnswers) return answer;
     return this.nextInOrder();
+  }
+
+  /** The limit is shared by the agent's actors, so a raised one also holds for those that still run an earlier version. */
+  get mailboxBytesMax(): number {
+    const own = this.revision.manifest.limits.mailboxBytesMax;
+    return Math.max(own, this.agent.revision.manifest.limits.mailboxBytesMax);
   }
 
   get hasLastAnswers(): boolean {

@@ -345,7 +345,9 @@ export class PartitionState {
   isFull(actor: Actor, flags: number, length: number): boolean {
     if ((flags & (ANSWERS | FLAG_CANCEL)) !== 0) return false;
     const { mailboxMessagesMax, mailboxBytesMax } = actor.revision.manifest.limits;
-    if (actor.agent.pendingBytes + length > mailboxBytesMax) return true;
+    const bytes = actor.agent.pendingBytes + length;
+    if (bytes > mailboxBytesMax && !supports(this.clusterVersion, "mailCredits")) return true;
+    if (bytes > mailboxBytesMax && bytes > actor.mailboxBytesMax) return true;
     // While the actor handles messages, the mailbox accepts more messages than its limit. Back-pressure then slows down
     // the senders instead (back-pressure.ts).
     const isEmptied = unavailabilityOf(actor.agent, actor) === undefined;

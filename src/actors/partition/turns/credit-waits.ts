@@ -3,7 +3,7 @@
  * dead letters, and a flood of those would evict each other. back-pressure.ts does not prevent that if many actors send one each.
  *
  * 1. The undone turn has no entry in the log, and counts as no attempt. Its message stays first in the mailbox.
- * 2. The actor waits as an idle one, so it gets images and can leave memory.
+ * 2. The actor waits as an idle one, so it gets snapshots and can leave memory.
  * 3. No actor waits for a receiver that may be waiting for it, so there is no deadlock.
  */
 import { uint32At } from "../../../base/bytes.ts";
@@ -17,7 +17,7 @@ import {
   EFFECT_SEND,
   EFFECT_SEND_HEADER_BYTES,
 } from "../../message/effects.ts";
-import { FLAG_CANCEL, TAG_CHAIN } from "../../message/envelope-codes.ts";
+import { FLAG_CANCEL, FLAG_CLIENT, TAG_CHAIN } from "../../message/envelope-codes.ts";
 import { envelopeParts, findExtension } from "../../message/envelope.ts";
 import type { MailCredit } from "../quota-reports.ts";
 import type { Actor } from "../state/actor.ts";
@@ -30,8 +30,8 @@ const LOOK_MS = 500;
 
 export class CreditWaits {
   readonly #host: TurnHost;
-  /** Actors whose planned turn is checked when it has run. */
-  readonly #watched = new Set<Actor>();
+  /** Actors whose planned turn is checked when it has run, with the wait whose credit they have taken. */
+  readonly #watched = new Map<Actor, Actor["creditWait"]>();
 
   constructor(host: TurnHost) {
     this.#host = host;
@@ -41,15 +41,21 @@ export class CreditWaits {
   waits(actor: Actor, next: PendingMessage | undefined): boolean {
     const wait = actor.creditWait;
     if (wait === undefined) return false;
-    if (wait.message !== next || actor.hasLastAnswers) {
+    // Other code, or other flags, may send elsewhere.
+    const isSameTurn = wait.revision === actor.revision && wait.flags === actor.agent.flags;
+    if (wait.message !== next || !isSameTurn || actor.hasLastAnswers) {
       actor.creditWait = undefined;
       return false;
     }
     const credit = this.#creditOf(wait.agent, wait.partition);
-    if (credit === undefined || !this.#mustWait(actor, credit)) return false;
+    if (credit === undefined || credit.bytes > 0) return false;
     const host = this.#host;
     const nowMs = host.clock.servedMs();
-    if (wait.lookAtMs <= nowMs) host.backOff(actor, (wait.lookAtMs = nowMs + LOOK_MS));
+    // Each new message wakes the actor, and the check reads its whole mailbox.
+    if (wait.lookAtMs <= nowMs) {
+      if (!this.#mustWait(actor, credit)) return false;
+      host.backOff(actor, (wait.lookAtMs = nowMs + LOOK_MS));
+    }
     host.crashSuspects.postponed(actor);
     return true;
   }
@@ -57,15 +63,14 @@ export class CreditWaits {
   /** Called before an actor's turns are planned. Returns true if only one may be planned, because it may be undone. */
   watch(actor: Actor): boolean {
     const wait = actor.creditWait;
-    if (this.#watched.size > 0) this.#watched.delete(actor);
-    if (wait === undefined) {
-      if (this.#host.ports.credits.size === 0 || !this.#mayNeedCredit(actor)) return false;
-      this.#watched.add(actor);
-      return true;
+    if (wait === undefined && !this.#mayNeedCredit(actor)) {
+      if (this.#watched.size > 0) this.#watched.delete(actor);
+      return false;
     }
     // Takes the credit in advance, so that other actors can't use it up while the turn runs again.
-    const credit = this.#creditOf(wait.agent, wait.partition);
-    if (credit !== undefined) credit.bytes -= wait.bytes;
+    const credit = wait && this.#creditOf(wait.agent, wait.partition);
+    if (credit !== undefined) credit.bytes -= wait!.bytes;
+    this.#watched.set(actor, wait);
     actor.creditWait = undefined;
     return true;
   }
@@ -73,11 +78,14 @@ export class CreditWaits {
   /** Called for a turn with a result, before that is applied. Takes its credit, or removes its effects and returns true. */
   undoes(batch: TurnBatch, i: number): boolean {
     const actor = batch.actors[i]!;
-    if (this.#watched.size === 0 || !this.#watched.delete(actor)) return false;
+    if (this.#watched.size === 0) return false;
+    const paid = this.#watched.get(actor);
+    if (!this.#watched.delete(actor)) return false;
     const message = batch.messages[i]!;
     const isExempt = (message.flags & FLAG_CANCEL) !== 0 || actor.hasLastAnswers;
     if (batch.status[i] === TURN_FAILED || isExempt) return false;
     const sends = this.#rationedSends(batch.ring.bytes, batch.ringFrom[i]!, batch.ringTo[i]!);
+    if (paid !== undefined) sends.delete(this.#creditOf(paid.agent, paid.partition)!);
     const lacking = sends.entries().find(([credit]) => this.#mustWait(actor, credit));
     if (lacking === undefined) {
       for (const [credit, bytes] of sends) credit.bytes -= bytes;
@@ -86,18 +94,20 @@ export class CreditWaits {
     const [{ agent, partition }, bytes] = lacking;
     const reason = `waits until ${agent} has handled more of its messages (limits.mailboxBytesMax)`;
     this.#host.ports.logError(actor.address, reason, LOG_WARN);
-    actor.creditWait = { agent, partition, message, bytes, lookAtMs: 0 };
+    const turn = { message, revision: actor.revision, flags: actor.agent.flags };
+    actor.creditWait = { ...turn, agent, partition, bytes, lookAtMs: 0 };
     actor.agent.sent.note(agent);
     batch.fail(i, { code: "QUOTA_EXHAUSTED", reason });
     return true;
   }
 
-  #mayNeedCredit({ agent: { sent, isEphemeral, metrics } }: Actor): boolean {
+  #mayNeedCredit({ agent: { sent, isEphemeral } }: Actor): boolean {
+    const { credits } = this.#host.ports;
     // An ephemeral actor would lose its memory with the turn.
-    if (isEphemeral) return false;
-    // The receivers of an agent are unknown until it has had a turn on this node.
-    if (metrics === undefined) return true;
-    return sent.agents().some((agent) => this.#host.ports.credits.has(agent));
+    if (credits.size === 0 || isEphemeral) return false;
+    // Single turns are slower, so agents that have not sent there yet are watched only while a mailbox is full.
+    if (credits.values().some((own) => own.some(({ isFull }) => isFull))) return true;
+    return sent.agents().some((agent) => credits.has(agent));
   }
 
   #creditOf(agent: string, partition: number): MailCredit | undefined {
@@ -125,7 +135,7 @@ export class CreditWaits {
     if (bytes > 0 || askersOf(actor).some((asker) => reaches.includes(asker))) return false;
     // If the receiver sends to this agent, directly or not, it may be waiting for this actor's mailbox.
     const own = this.#creditOf(actor.agent.name, this.#host.state.id);
-    return own === undefined || own.bytes > 0 || !reaches.includes(actor.agent.name);
+    return own?.isFull !== true || !reaches.includes(actor.agent.name);
   }
 }
 
@@ -133,7 +143,8 @@ export class CreditWaits {
 function* askersOf({ handlers, inbox }: Actor): Generator<string> {
   for (const { root, replied } of handlers.values())
     if (!replied && isAwaited(root.flags)) yield* chainOf(root.envelope, 0);
-  for (const { flags, bytes, offset } of inbox) if (isAwaited(flags)) yield* chainOf(bytes, offset);
+  for (const { flags, bytes, offset } of inbox)
+    if (isAwaited(flags) && (flags & FLAG_CLIENT) === 0) yield* chainOf(bytes, offset);
 }
 
 function* chainOf(bytes: Buffer, offset: number): Generator<string> {

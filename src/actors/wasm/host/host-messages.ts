@@ -245,7 +245,7 @@ export class HostMessages {
         return this.sendToClient(bytes, start, outside, NO_BYTES);
       }
     }
-    if (turn.replayState === undefined) this.checkCredit(hash);
+    if (turn.replayState === undefined) this.checkBacklog(hash);
     const added = this.withTrace(extensions, bytes, start);
     return this.writeMessage(kind, headerBytes, bytes, start, receiver, hash, added);
   }
@@ -263,10 +263,10 @@ export class HostMessages {
    * Fails the turn if the agent has too many unhandled messages in this partition, or if the actor sends to itself and
    * its mailbox is full. The message of the failed turn is retried after a delay.
    */
-  private checkCredit(hash: number): void {
+  private checkBacklog(hash: number): void {
     const { actor } = this.turn;
     const { limits } = this.turn.revision.manifest;
-    if (actor.agent.pendingBytes > limits.mailboxBytesMax) {
+    if (actor.agent.pendingBytes > actor.mailboxBytesMax) {
       const bytes = String(actor.agent.pendingBytes);
       trap("QUOTA_EXHAUSTED", `${actor.agent.name} holds ${bytes} unhandled bytes here`);
     }

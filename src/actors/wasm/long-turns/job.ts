@@ -62,7 +62,8 @@ export function jobOf(turn: LongTurn): LongTurnJob {
       asks: [...actor.asks.keys()],
       timers: [...actor.timers.keys()],
       inboxMessages: actor.inbox.length,
-      pendingBytes: actor.agent.pendingBytes,
+      // The other thread knows only the limit of the actor's own version.
+      pendingBytes: actor.agent.pendingBytes > actor.mailboxBytesMax ? actor.agent.pendingBytes : 0,
       variants: variantsNow(actor),
     },
   };

@@ -10,7 +10,7 @@ const spec = "limits: {messageBytesMax: 10000, mailboxBytesMax: 40000}";
 const LARGE = "x".repeat(2000);
 
 function shop() {
-  const driver = new ShardDriver(["order", "mail"].map((name) => ({ name, wasm, spec })));
+  const driver = new ShardDriver(["order", "mail", "audit"].map((name) => ({ name, wasm, spec })));
   driver.control({ kind: "cluster-version", version: 8 });
   const book = new CreditBook();
   /** One round of the keeper of quotas. */
@@ -102,7 +102,7 @@ test("two agents that have filled each other's mailboxes go on", () => {
   expect(node.waiting("order/k19")).toBe(0);
 });
 
-test("two agents that wait for each other after a takeover go on", () => {
+test("two agents whose first sends wait for each other go on", () => {
   const { driver, round, tell, waiting } = shop();
   const agents = ["order", "mail"];
   const all = (kind: "suspend" | "resume") => {
@@ -117,23 +117,44 @@ test("two agents that wait for each other after a takeover go on", () => {
   expect([waiting("order/a"), waiting("mail/a")]).toEqual([0, 0]);
 });
 
-test("a waiting sender keeps its memory from before the turn, and lets the log be trimmed", () => {
+test("a waiting sender does not keep the log from being trimmed", () => {
   const node = shop();
   const { driver, tell } = node;
   tell("order/last", "count 5");
   flood(node, "order", "mail", 20);
   tell("order/last", `send default/mail/busy put last ${LARGE}`);
-  expect(node.waiting("order/last")).toBe(1);
-  for (let i = 0; i < 2; i++) {
+  const renew = () =>
+    driver.query({ kind: "renew", partition: 0, name: "1", replacesPacks: false });
+  for (let i = 0; i < 3; i++) {
+    renew();
     driver.checkpoint();
-    tell("order/other", "count 1");
   }
-  const obstacles = driver.query({ kind: "renewal-obstacles", partition: 0 });
-  expect(JSON.stringify(obstacles)).not.toContain("order/last");
+  expect(driver.query({ kind: "renewal-obstacles", partition: 0 })).toEqual([]);
+  expect([renew(), node.waiting("order/last")]).toEqual([expect.any(Number), 1]);
   passAnHour(node);
-  driver.restart();
-  expect(driver.ask("default/order/last", "count 0")?.text).toBe("5");
   expect(driver.ask("default/mail/busy", "get last")?.text).toBe(LARGE);
+});
+
+test("a turn that has waited for one receiver also needs credit for another one", () => {
+  const node = shop();
+  node.tell("audit/busy", "wait 1 36000000");
+  for (let i = 0; i < 15; i++) node.tell("audit/busy", `put own ${LARGE}`);
+  flood(node, "order", "mail", 15);
+  node.tell("order/both", "both default/mail/busy default/audit/busy");
+  passAnHour(node);
+  const waiting = ["mail/busy", "order/both", "audit/busy"].map(node.waiting);
+  expect(waiting).toEqual([0, 1, 15]);
+});
+
+test("a raised limit also holds for a receiver that stays on its version", () => {
+  const node = shop();
+  const { driver } = node;
+  flood(node, "order", "mail", 30);
+  const raised = { name: "mail", wasm: fixture("echo"), spec: spec.replace("40000", "400000") };
+  const revision = driver.announce([raised])[0]!;
+  driver.control({ kind: "deploy", agent: "default/mail", revision, resetMemory: false });
+  for (let i = 0; i < 3; i++) node.round();
+  expect([node.waiting("mail/busy"), lettersIn(driver)]).toEqual([30, []]);
 });
 
 test("a partition gets no credit while its report is old, also after its worker has left it", () => {
