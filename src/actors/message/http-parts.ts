@@ -36,14 +36,6 @@ export const REDIRECT_HEADER = "caxton-redirect";
 export const REDIRECT_STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
 /** Header of responses to redirected requests: the URL that the response came from. */
 export const URL_HEADER = "caxton-url";
-/** Headers that describe a body. A repeated response must have those of the first one, whose head the agent has already. */
-export const IDENTITY_HEADERS = [
-  "content-range",
-  "content-type",
-  "etag",
-  "last-modified",
-  "location",
-];
 /** Prefix of the headers that only the gateway may set in a response. */
 export const OWN_HEADERS = "caxton-";
 /** Answer to a request that has ended something. */

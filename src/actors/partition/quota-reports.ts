@@ -1,6 +1,6 @@
 /** The queries with which one node collects the use of all workers, and hands out their parts of the quotas. */
 import type { Quota } from "../agent/quota.ts";
-import type { Grant } from "./state/meter.ts";
+import type { Grant, MailCredit } from "./state/meter.ts";
 
 /** Both concern the whole worker that has the partition. They are answered at once, and change nothing that is logged. */
 export type QuotaQuery =
@@ -48,16 +48,6 @@ export interface Backlog {
   readonly partition: number;
   readonly bytes: number;
   readonly bytesMax: number;
-}
-
-/** What the actors of one worker may send to an agent's actors in a partition. */
-export interface MailCredit extends Pick<Backlog, "agent" | "partition"> {
-  /** A turn may send while this is positive. */
-  bytes: number;
-  /** True if there is no space, and not only no credit left in this round. */
-  readonly isFull: boolean;
-  /** The agent itself, and all that it sends to, directly or not. It may be waiting for them. */
-  readonly reaches: readonly string[];
 }
 
 /** The use of an agent or a namespace. Fuel, times and shortages are totals since the worker started. */

@@ -2,7 +2,6 @@
 import { REQUEST } from "../../../../src/actors/message/envelope-codes.ts";
 import {
   BODY_HEADER,
-  IDENTITY_HEADERS,
   BODY_URL,
   isIdempotent,
   OWN_HEADERS,
@@ -99,6 +98,9 @@ function parse(message: Uint8Array): HttpMessage {
     body: message.subarray(headEnd + EMPTY_LINE_BYTES) as Bytes,
   };
 }
+
+/** Headers that describe a body. A repeated response must have those of the first one, whose head the agent has already. */
+const IDENTITY_HEADERS = ["content-range", "content-type", "etag", "last-modified", "location"];
 
 const identityOf = ({ headers }: HttpMessage): string[] =>
   IDENTITY_HEADERS.flatMap((name) => headers.get(name)?.map((value) => `${name}: ${value}`) ?? []);

@@ -20,6 +20,18 @@ export interface Grant {
   readonly dataBytes: number;
 }
 
+/** What the actors of one worker may send to an agent's actors in a partition. */
+export interface MailCredit {
+  readonly agent: string;
+  readonly partition: number;
+  /** A turn may send while this is positive. */
+  bytes: number;
+  /** True if there is no space, and not only no credit left in this round. */
+  readonly isFull: boolean;
+  /** The agent itself, and all that it sends to, directly or not. It may be waiting for them. */
+  readonly reaches: readonly string[];
+}
+
 export const NO_QUOTA: Quota = {};
 
 /** The type of actors is a parameter, because actors refer to their meters. */

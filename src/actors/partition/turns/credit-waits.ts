@@ -19,8 +19,8 @@ import {
 } from "../../message/effects.ts";
 import { FLAG_CANCEL, FLAG_CLIENT, TAG_CHAIN } from "../../message/envelope-codes.ts";
 import { envelopeParts, findExtension } from "../../message/envelope.ts";
-import type { MailCredit } from "../quota-reports.ts";
 import type { Actor } from "../state/actor.ts";
+import type { MailCredit } from "../state/meter.ts";
 import { isAwaited, type PendingMessage } from "../state/pending-message.ts";
 import { TURN_FAILED, type TurnBatch } from "./turn-batch.ts";
 import type { TurnHost } from "./turn-host.ts";

@@ -11,7 +11,6 @@ import { supports } from "../../../base/cluster-version.ts";
 import type { Quota } from "../../agent/quota.ts";
 import type {
   Backlog,
-  MailCredit,
   MailGrant,
   NamedGrant,
   QuotaQuery,
@@ -19,7 +18,13 @@ import type {
   WorkerReport,
 } from "../../partition/quota-reports.ts";
 import type { Actor } from "../../partition/state/actor.ts";
-import { Meter, NO_QUOTA, ownGrant, SAVED_FUEL_SECONDS } from "../../partition/state/meter.ts";
+import {
+  type MailCredit,
+  Meter,
+  NO_QUOTA,
+  ownGrant,
+  SAVED_FUEL_SECONDS,
+} from "../../partition/state/meter.ts";
 import type { PartitionState } from "../../partition/state/partition-state.ts";
 import type { HostedPartition } from "../hosted-partition.ts";
 import type { WorkerStart } from "../worker-protocol.ts";
