@@ -253,7 +253,7 @@ export class SimNode implements Writer {
   private keepQuotas(): void {
     const { clock, scheduler, pool } = this;
     new QuotaKeeper({
-      ...{ clock, scheduler, isNeeded: () => pool.isReady(0) },
+      ...{ clock, scheduler, isDriver: () => pool.isReady(0) },
       partitions: Array.from({ length: this.ports.swarm.partitions }, (_, id) => id),
       query: (query) => (this.member?.forKernel.calls ?? this).query(query),
     }).start(new Tasks(this.log, { clock, scheduler }));

@@ -188,7 +188,7 @@ const limitsSchema = z
       1,
       4096 * MIB,
       64 * MIB,
-      "Bytes of unhandled messages and open handlers of all actors of the agent in one partition. Durable senders wait when unhandled messages have three quarters of it. Their messages that still exceed it become dead letters.",
+      "Bytes of unhandled messages and open handlers of all actors of the agent in one partition. Durable senders wait when unhandled messages fill three quarters of it. Messages from agents that still exceed it become dead letters.",
     ),
     messageBytesMax: nodeBound("messageBytesMax", "Content of one message."),
     effectsBytesMax: nodeBound("effectsBytesMax", "Effects of one turn."),

@@ -33,7 +33,9 @@ export async function* namesInCut(
     };
     const upToCut: EndsRequest = {
       ...request,
-      ...{ fromMs: Infinity, untilMs: Infinity, lastFrameNo: end.frameNo },
+      fromMs: Infinity,
+      untilMs: Infinity,
+      lastFrameNo: end.frameNo,
       visit: (frame, header) => visitEntries(frame, header, visitor),
     };
     const [{ damage }, state] = await readEnds(upToCut, partition, start);

@@ -97,7 +97,7 @@ class Response:
 
 
 def _identity(response: Response) -> dict[str, str]:
-    """Returns the headers that a repeated response must have too, because they describe the body."""
+    """Returns the headers that a repeated response must have too, as in sdk/agent/runtime/web/http-call.ts."""
     names = ("content-range", "content-type", "etag", "last-modified", "location")
     return {name: response.headers[name] for name in names if name in response.headers}
 

@@ -37,7 +37,7 @@ export class QuotaAdmin implements QuotaOperations {
       ...cluster,
       partitions: partitions.ids,
       clock: systemClock,
-      isNeeded: isDriver,
+      isDriver,
     });
     this.#inCluster = readerOf(cluster, partitions.ids);
   }

@@ -17,7 +17,7 @@ export interface QuotaKeeperPorts extends CollectorPorts {
   readonly partitions: readonly number[];
   readonly clock: Clock;
   /** Whether this node has partition 0. */
-  isNeeded(): boolean;
+  isDriver(): boolean;
 }
 
 export class QuotaKeeper {
@@ -38,7 +38,7 @@ export class QuotaKeeper {
 
   async #round(): Promise<void> {
     const ports = this.#ports;
-    if (!ports.isNeeded()) {
+    if (!ports.isDriver()) {
       if (this.#collector !== undefined) this.#credits = new CreditBook();
       this.#collector = undefined;
       return;

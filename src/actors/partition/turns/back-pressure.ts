@@ -38,10 +38,10 @@ export class BackPressure {
   /** Updates the level of the actor's mailbox. Called when the mailbox or the actor's availability has changed. */
   measure(actor: Actor): void {
     const { inbox, agent, hash } = actor;
-    const { mailboxMessagesMax, mailboxBytesMax } = actor.revision.manifest.limits;
+    const { mailboxMessagesMax } = actor.revision.manifest.limits;
     const fill = Math.max(
       inbox.length / mailboxMessagesMax,
-      agent.heldBytes / (BYTES_SHARE * mailboxBytesMax),
+      agent.heldBytes / (BYTES_SHARE * actor.mailboxBytesMax),
     );
     const mayWait = fill >= 1 && inbox.length > 0 && !unavailabilityOf(agent, actor);
     const level = mayWait ? levelOf(fill) : 0;

@@ -30,8 +30,8 @@ const LOOK_MS = 500;
 
 export class CreditWaits {
   readonly #host: TurnHost;
-  /** Actors whose planned turn is checked when it has run, with the wait whose credit they have taken. */
-  readonly #watched = new Map<Actor, Actor["creditWait"]>();
+  /** Actors whose planned turn is checked when it has run, with the credit that they have taken in advance. */
+  readonly #watched = new Map<Actor, { credit: MailCredit; bytes: number } | undefined>();
 
   constructor(host: TurnHost) {
     this.#host = host;
@@ -70,7 +70,7 @@ export class CreditWaits {
     // Takes the credit in advance, so that other actors can't use it up while the turn runs again.
     const credit = wait && this.#creditOf(wait.agent, wait.partition);
     if (credit !== undefined) credit.bytes -= wait!.bytes;
-    this.#watched.set(actor, wait);
+    this.#watched.set(actor, credit && { credit, bytes: wait!.bytes });
     actor.creditWait = undefined;
     return true;
   }
@@ -85,12 +85,14 @@ export class CreditWaits {
     const isExempt = (message.flags & FLAG_CANCEL) !== 0 || actor.hasLastAnswers;
     if (batch.status[i] === TURN_FAILED || isExempt) return false;
     const sends = this.#rationedSends(batch.ring.bytes, batch.ringFrom[i]!, batch.ringTo[i]!);
-    if (paid !== undefined) sends.delete(this.#creditOf(paid.agent, paid.partition)!);
+    if (paid !== undefined) sends.delete(this.#creditOf(paid.credit.agent, paid.credit.partition)!);
     const lacking = sends.entries().find(([credit]) => this.#mustWait(actor, credit));
     if (lacking === undefined) {
       for (const [credit, bytes] of sends) credit.bytes -= bytes;
       return false;
     }
+    // Otherwise two actors could use up each other's credit in each round, and never send.
+    if (paid !== undefined) paid.credit.bytes += paid.bytes;
     const [{ agent, partition }, bytes] = lacking;
     const reason = `waits until ${agent} has handled more of its messages (limits.mailboxBytesMax)`;
     this.#host.ports.logError(actor.address, reason, LOG_WARN);
@@ -101,13 +103,14 @@ export class CreditWaits {
     return true;
   }
 
-  #mayNeedCredit({ agent: { sent, isEphemeral } }: Actor): boolean {
+  #mayNeedCredit({ agent: { sent, isEphemeral, metrics } }: Actor): boolean {
     const { credits } = this.#host.ports;
     // An ephemeral actor would lose its memory with the turn.
     if (credits.size === 0 || isEphemeral) return false;
     // Single turns are slower, so agents that have not sent there yet are watched only while a mailbox is full.
     if (credits.values().some((own) => own.some(({ isFull }) => isFull))) return true;
-    return sent.agents().some((agent) => credits.has(agent));
+    // The receivers of an agent are unknown until it has had a turn on this node.
+    return metrics === undefined || sent.agents().some((agent) => credits.has(agent));
   }
 
   #creditOf(agent: string, partition: number): MailCredit | undefined {
