@@ -411,6 +411,8 @@ describe("while the archive is down", () => {
     await node.deploy("counter", COUNTER);
     await count(node, "a", 5);
     await count(node, "erased", 1);
+    // The span must have begun.
+    await caughtUp(archive);
     const beforeMs = Date.now();
     const before = await frameNumbers(await caughtUp(archive), 0);
     const putBack = await takeAway(folder, node);

@@ -51,13 +51,16 @@ async function start(
 }
 
 async function archivedNow(index: number): Promise<number> {
-  const nowMs = Date.now();
   const archive = await archiveAt(url);
-  await until(async () => {
+  const endMs = async (): Promise<number> => {
     const timeline = (await archive.timelines().catch(() => []))[index];
-    // Records may include the changes of the next half second.
-    return ((timeline && (await archive.reader(timeline).span()))?.toMs ?? 0) > nowMs + 1000;
-  });
+    return (timeline && (await archive.reader(timeline).span()))?.toMs ?? 0;
+  };
+  // A timeline begins a moment after the start.
+  await until(async () => (await endMs()) > 0);
+  const nowMs = Date.now();
+  // Records may include the changes of the next half second.
+  await until(async () => (await endMs()) > nowMs + 1000);
   return nowMs;
 }
 
@@ -106,8 +109,6 @@ beforeAll(async () => {
 beforeAll(async () => {
   const output = await restoreTo("undone", "--undo-revocations");
   const { works, stop } = await start("undone", ARCHIVING);
-  // The timeline begins a moment after the start.
-  await archivedNow(1);
   undone = { output, isLeaverBack: await works("leaver"), atMs: await archivedNow(1) };
   await stop();
 });
