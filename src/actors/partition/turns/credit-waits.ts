@@ -70,7 +70,7 @@ export class CreditWaits {
     // Takes the credit in advance, so that other actors can't use it up while the turn runs again.
     const credit = wait && this.#creditOf(wait.agent, wait.partition);
     if (credit !== undefined) credit.bytes -= wait!.bytes;
-    this.#watched.set(actor, credit && { credit, bytes: wait!.bytes });
+    this.#watched.set(actor, credit && { credit, bytes: wait.bytes });
     actor.creditWait = undefined;
     return true;
   }
