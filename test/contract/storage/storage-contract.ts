@@ -298,10 +298,16 @@ function trimContract(current: () => Storage, reopen: () => Promise<Storage>): v
 
   test("frames not trimmed stay readable, in this and in other partitions, over a restart", async () => {
     const { log } = current();
+    // After an append with an unknown outcome, all later ones would be refused.
+    const append = async (partition: number, i: number, frame: Uint8Array): Promise<void> => {
+      if ((await log.append(partition, i, frame, 1)).kind === "unknown")
+        await append(partition, i, frame);
+    };
     for (let i = 0; i < 200; i++) {
-      await log.append(0, i, frameOf(`zero ${i}`, 900), 1);
-      if (i < 3) await log.append(1, i, frameOf(`one ${i}`, 200), 1);
+      await append(0, i, frameOf(`zero ${i}`, 900));
+      if (i < 3) await append(1, i, frameOf(`one ${i}`, 200));
     }
+    expect(await log.lastSequence(0)).toBe(200);
     await log.trim(0, 150);
     const check = async (storage: Storage): Promise<void> => {
       const zero = await collect(storage.log.scan(0, 150));
