@@ -18,7 +18,7 @@ export class CreditBook {
   readonly #covering = new Map<number, WorkerReport>();
   readonly #seen = new WeakSet<WorkerReport>();
 
-  /** Returns what each worker gets. */
+  /** Returns the credits for one round. Each worker gets the same ones. */
   divide(reports: readonly WorkerReport[], nowMs: number): MailGrant {
     const fresh = reports.filter((report) => !this.#seen.has(report));
     for (const report of fresh) {

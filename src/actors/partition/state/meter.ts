@@ -20,13 +20,13 @@ export interface Grant {
   readonly dataBytes: number;
 }
 
-/** What the actors of one worker may send to an agent's actors in a partition. */
+/** The number of bytes that one worker may still send to an agent in one partition. */
 export interface MailCredit {
   readonly agent: string;
   readonly partition: number;
   /** A turn may send while this is positive. */
   bytes: number;
-  /** True if there is no space, and not only no credit left in this round. */
+  /** True if the mailboxes have no free space. `bytes` can also be used up while they have some. */
   readonly isFull: boolean;
   /** The agent itself, and all that it sends to, directly or not. It may be waiting for them. */
   readonly reaches: readonly string[];
