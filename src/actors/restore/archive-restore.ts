@@ -15,7 +15,6 @@ import { findStreams, type StreamsWish } from "./archived-streams.ts";
 import { chooseTimeline, isoTime, type SpannedTimeline } from "./choose-timeline.ts";
 import { cutEntries } from "./cut-entries.ts";
 import { type Cut, type CutRequest, findCut } from "./find-cut.ts";
-import { withoutLaterTombstones } from "./fit-tombstones.ts";
 import {
   type LaterChanges,
   newestIntactRecords,
@@ -167,9 +166,8 @@ export class ArchiveRestore {
         const later = (await this.#reader.recordBases()).find(({ timeMs }) => timeMs > toMs);
         if (later !== undefined) others.push(later.timeMs);
         const listings = await Promise.all(others.map((ms) => recordsIfIntact(this.#reader, ms)));
-        const ends = partitions.map(({ end }) => end.frameNo);
         return [
-          withoutLaterTombstones(await recordsAt(this.#reader, toMs), ends),
+          await recordsAt(this.#reader, toMs),
           ...listings.filter((each) => each !== undefined),
         ];
       },

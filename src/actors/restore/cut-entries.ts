@@ -14,7 +14,7 @@ import { LoggedErasures } from "../history/logged-deletions.ts";
 import type { PastSource } from "../past/source.ts";
 import type { Cut, CutPartition } from "./find-cut.ts";
 import { fitRecords, type RecordValues } from "./fit-records.ts";
-import { addTombstones } from "./fit-tombstones.ts";
+import { fitTombstones } from "./fit-tombstones.ts";
 import { isDamage, missing } from "./partition-ends.ts";
 import { unlistedAgents } from "./unlisted-agents.ts";
 
@@ -22,7 +22,7 @@ export interface CutCopy {
   readonly source: PastSource;
   /** Calls `findCut`, and rejects if the cut does not suffice. Called again if the blobs of a start are damaged. */
   find(unusable: ReadonlyMap<string, CaxtonError>): Promise<Cut>;
-  /** Returns the listings for `fitRecords`. */
+  /** Returns the listings for `fitRecords` and `fitTombstones`. */
   listings(cut: Cut): Promise<readonly RecordValues[]>;
   /** The event cursors of the copy of the NATS streams, if there is one. */
   readonly cursors?: Cursors | undefined;
@@ -56,7 +56,7 @@ export async function* cutEntries(copy: CutCopy): AsyncGenerator<BackupEntry> {
     yield* frames(source, partition, { ...each, logFloor: needed.logFloor }, erasures[partition]!);
   }
   const ends = cut.partitions.map(({ end }) => end.frameNo);
-  addTombstones(records, listings.slice(1), erasures, ends);
+  fitTombstones(records, listings.slice(1), erasures, ends);
   if (cursors !== undefined) replaceCursors(records, restored);
   for (const revision of revisions) records.set(revisionKey(revision.id), writeRevision(revision));
   const newest = Number(Buffer.from(records.get(NEWEST_ID_KEY) ?? []).toString());

@@ -10,7 +10,6 @@ import { type AgentRecord, readAgent, writeAgent } from "../deploy/agent-records
 import { AGENT_PREFIX } from "../deploy/agent-registry.ts";
 import { keptOf } from "../deploy/record-changes.ts";
 import { partitionOfCursor } from "../history/event-cursors.ts";
-import { logPosition } from "../partition/state/turn-index.ts";
 import type { CutPartition } from "./find-cut.ts";
 import type { LoggedAgent } from "./partition-ends.ts";
 
@@ -18,9 +17,8 @@ import type { LoggedAgent } from "./partition-ends.ts";
 export type RecordValues = ReadonlyMap<string, Uint8Array>;
 
 const NAMESPACES_KEY: RecordKey = "namespaces";
-const MARKS_PREFIX: RecordKey = "erasure/marks/";
 
-/** `listings` begins with the records that were read next after the cut. Those of other times follow, the best first. The caller adds the revisions. */
+/** `listings` begins with the records that were read next after the cut. Those of other times follow, the best first. The caller adds the revisions, and fits the tombstones. */
 export function fitRecords(
   partitions: readonly Pick<CutPartition, "end">[],
   listings: readonly RecordValues[],
@@ -47,24 +45,19 @@ export function fitRecords(
   if (namespaces !== undefined) records.set(NAMESPACES_KEY, namespaces);
   if (generation === 0) records.delete(NAMESPACES_KEY);
   const ends = partitions.map(({ end }) => end.frameNo);
-  for (const [key, value] of records) records.set(key, withinLogs(key, value, ends));
+  for (const [key, value] of records) records.set(key, cursorWithinLog(key, value, ends));
   return { records, agents };
 }
 
-/** Moves positions back to the ends of the logs, because the restored server writes other frames after them. */
-export function withinLogs(key: string, value: Uint8Array, ends: readonly number[]): Uint8Array {
+/** Moves an event cursor back to the end of its log, because the restored server writes other frames after it. Keeps other records. */
+export function cursorWithinLog(
+  key: string,
+  value: Uint8Array,
+  ends: readonly number[],
+): Uint8Array {
   const end = ends[partitionOfCursor(key) ?? -1];
-  if (end !== undefined) {
-    return encodeJson({ frame: Math.min(decodeJson<{ frame: number }>(value).frame, end) });
-  }
-  if (!key.startsWith(MARKS_PREFIX)) return value;
-  const marks = decodeJson<Record<string, { positions: Record<number, number> }>>(value);
-  for (const { positions } of Object.values(marks)) {
-    for (const partition of Object.keys(positions).map(Number)) {
-      positions[partition] = Math.min(positions[partition]!, logPosition(ends[partition]! + 1, 0));
-    }
-  }
-  return encodeJson(marks);
+  if (end === undefined) return value;
+  return encodeJson({ frame: Math.min(decodeJson<{ frame: number }>(value).frame, end) });
 }
 
 function fitAgent(

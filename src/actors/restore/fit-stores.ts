@@ -28,7 +28,8 @@ import { AGENT_PREFIX, REVISION_PREFIX, revisionKey } from "../deploy/agent-regi
 import { checkpointAsOf, frameAt, newestValidFrame } from "../log/newest-checkpoint.ts";
 import { revisionsOfCut } from "./cut-entries.ts";
 import type { CutPartition } from "./find-cut.ts";
-import { fitRecords, withinLogs } from "./fit-records.ts";
+import { cursorWithinLog, fitRecords } from "./fit-records.ts";
+import { fitTombstones } from "./fit-tombstones.ts";
 import { isDamage } from "./partition-ends.ts";
 import { type StoresLayout, SurvivingData } from "./surviving-data.ts";
 import { UndoneErasures } from "./undone-erasures.ts";
@@ -189,10 +190,13 @@ async function planRecords(
   }
   for (const [name, fitted] of logged) wanted.set(AGENT_PREFIX + name, writeAgent(fitted));
   for (const id of incomplete) wanted.set(revisionKey(id), undefined);
-  for (const [key, value] of values) {
+  const withTombstones = new Map(values);
+  fitTombstones(withTombstones, [], [], ends);
+  for (const [key, value] of withTombstones) {
     // Logs and blobs that lag may still have data that a round of erasure has removed, and may lack the frames that it waits for.
-    const fitted = key === PROGRESS_KEY ? asProgressOfCopy(value) : withinLogs(key, value, ends);
-    if (Buffer.compare(fitted, value) !== 0) wanted.set(key, fitted);
+    const fitted =
+      key === PROGRESS_KEY ? asProgressOfCopy(value) : cursorWithinLog(key, value, ends);
+    if (Buffer.compare(fitted, values.get(key)!) !== 0) wanted.set(key, fitted);
   }
   const revisions = new Map(stored.map(({ key, revision }) => [key, revision]));
   const records = [...wanted].map(([key, value]) => ({

@@ -1,25 +1,34 @@
 /**
- * Gives a cut the tombstones of all its deletions. Without them, the restored server would show the past of erased actors.
+ * Makes the tombstones fit the ends of the logs. A missing one would show the past of an erased actor. That of a later erasure would
+ * hide the past of an actor that is alive.
  *
- * The records of its time may lack some: changes of the records wait in memory while the archive is down. If the node stops, only
- * the next base has them, whereas the frames keep their times.
+ * A cluster lists its records after the cut. Archived changes may have too early a time (see ../archive/upload/record-watch.ts), or too
+ * late a one: they wait in memory while the archive is down, and if the node stops, only the next base has them.
  */
 import { type DeletionMark, marksIn, replaceTombstones } from "../history/deletion-marks.ts";
 import { type LoggedErasures, withErasure } from "../history/logged-deletions.ts";
-import { sequenceOf } from "../partition/state/turn-index.ts";
+import { logPosition, sequenceOf } from "../partition/state/turn-index.ts";
 import type { RecordValues } from "./fit-records.ts";
 
 /**
- * Both sources are needed. An erasure may be older than the cut's frames, and no listing has the first of two erasures that
- * followed each other in an outage.
+ * `listings` are the records of other times. They and the frames are both needed. An erasure may be older than the cut's frames, and
+ * no listing has the first of two erasures that followed each other in an outage.
+ *
+ * The tombstone of a later erasure may have replaced that of an earlier one. So it is dropped only if there are listings to take the
+ * earlier one from. A recovery from one node has none.
  */
-export function addTombstones(
+export function fitTombstones(
   records: Map<string, Uint8Array>,
   listings: readonly RecordValues[],
   logged: readonly LoggedErasures[],
   ends: readonly number[],
 ): void {
-  const tombstones = marksIn(records);
+  const tombstones = new Map<string, DeletionMark>();
+  for (const [id, tombstone] of marksIn(records)) {
+    const beyond = areBeyond(tombstone, ends);
+    const isLater = beyond.length > 0 && !beyond.includes(false);
+    if (!isLater || listings.length === 0) tombstones.set(id, withinLogs(tombstone, ends));
+  }
   const lacks = (id: string, partition: number, position: number): boolean =>
     position > (tombstones.get(id)?.positions[partition] ?? 0);
   for (const [id, listed] of listings.flatMap((each) => [...marksIn(each)])) {
@@ -35,21 +44,13 @@ export function addTombstones(
   replaceTombstones(records, tombstones);
 }
 
-/**
- * For archived records, whose changes may have too early a time (see ../archive/upload/record-watch.ts). The tombstone of a later
- * erasure would hide the past of an actor that is alive in the cut.
- */
-export function withoutLaterTombstones(
-  listing: RecordValues,
-  ends: readonly number[],
-): RecordValues {
-  const kept = [...marksIn(listing)].filter(([, tombstone]) => {
-    const beyond = areBeyond(tombstone, ends);
-    return beyond.length === 0 || beyond.includes(false);
-  });
-  const records = new Map(listing);
-  replaceTombstones(records, new Map(kept));
-  return records;
+/** Moves positions back to the ends of the logs, because the server writes other frames after them. */
+function withinLogs(tombstone: DeletionMark, ends: readonly number[]): DeletionMark {
+  const positions = { ...tombstone.positions };
+  for (const [partition, end] of ends.entries()) {
+    if (sequenceOf(positions[partition] ?? 0) > end) positions[partition] = logPosition(end + 1, 0);
+  }
+  return { ...tombstone, positions };
 }
 
 /** Returns for each entry of the deletion whether it follows the cut. */

@@ -5,7 +5,7 @@ import { markIdOf, marksIn } from "../../../../src/actors/history/deletion-marks
 import type { AgentShareInfo } from "../../../../src/actors/partition/queries.ts";
 import { logPosition } from "../../../../src/actors/partition/state/turn-index.ts";
 import { fitRecords } from "../../../../src/actors/restore/fit-records.ts";
-import { addTombstones } from "../../../../src/actors/restore/fit-tombstones.ts";
+import { fitTombstones } from "../../../../src/actors/restore/fit-tombstones.ts";
 import { addLaterErasures, listedIds } from "../../../../src/actors/restore/later-erasures.ts";
 import type { LoggedAgent, PossibleEnd } from "../../../../src/actors/restore/partition-ends.ts";
 import { decodeJson, encodeJson } from "../../../../src/storage/index.ts";
@@ -96,7 +96,7 @@ test("takes the tombstones of erasures before the cut's frames from later record
   const inFrame = (frameNo: number) => ({ atMs: 5, positions: { 0: logPosition(frameNo, 9) } });
   const listing = new Map([recordOf("a/b/old", inFrame(2)), recordOf("a/b/later", inFrame(8))]);
   const records = new Map<string, Uint8Array>();
-  addTombstones(records, [listing], [], [7]);
+  fitTombstones(records, [listing], [], [7]);
   expect([...marksIn(records)]).toEqual([[markIdOf("a/b/old"), inFrame(2)]]);
 });
 

@@ -23,6 +23,7 @@ import {
 } from "../../../../src/actors/index.ts";
 import { NO_ROUND, readProgress } from "../../../../src/actors/log/erasure-progress.ts";
 import { checkpointAsOf } from "../../../../src/actors/log/newest-checkpoint.ts";
+import { logPosition } from "../../../../src/actors/partition/state/turn-index.ts";
 import { fitStores } from "../../../../src/actors/restore/fit-stores.ts";
 import type { BackupEntry } from "../../../../src/base/backup-format.ts";
 import { loadConfig } from "../../../../src/base/config/config.ts";
@@ -347,6 +348,17 @@ test("names the erased actors and agents that the logs still have", async () => 
     unnamed: [],
   });
   expect((await (await survivor(erased)).plan()).erasures.names).toEqual(new Set());
+});
+
+test("keeps the tombstones of erasures that the logs lack, and moves them to the ends", async () => {
+  const { storage, layout } = await survivor({ ...newA, records: erased.records });
+  const saved = await nodeWith(survivingEntries(storage, layout, () => undefined));
+  await fitStores(storage, layout, log);
+  for (const each of [saved.storage, storage]) {
+    const deletions = await new DeletionMarks(each).read();
+    const position = deletions.positionOf(`default/${actorOf("a")}`, 0);
+    expect(position).toBe(logPosition(newA.frames.length + 1, 0));
+  }
 });
 
 /** The records after a round whose tombstones were dropped. */
