@@ -1,6 +1,11 @@
 /** Finds the deletions in frames, and makes tombstones of them. */
 import type { FrameHeader } from "../../storage/frame-codec.ts";
-import { type EntryVisitor, IGNORED_ENTRIES, visitEntries } from "../../storage/frame-entries.ts";
+import {
+  type EntryVisitor,
+  IGNORED_ENTRIES,
+  namesRevision,
+  visitEntries,
+} from "../../storage/frame-entries.ts";
 import { decodeControl, deletedBy } from "../partition/control.ts";
 import { receiverOf } from "../partition/intake/admission.ts";
 import { logPosition } from "../partition/state/turn-index.ts";
@@ -17,7 +22,7 @@ export interface LoggedDeletion {
 export function deletionsInFrame(frame: Buffer, header: FrameHeader): LoggedDeletion[] {
   const found: LoggedDeletion[] = [];
   const control = (json: string, entry: number): void => {
-    const name = deletedBy(json);
+    const name = deletedBy(decodeControl(json));
     if (name !== undefined) found.push({ name, position: logPosition(header.frameNo, entry) });
   };
   visitEntries(frame, header, { ...IGNORED_ENTRIES, control });
@@ -42,6 +47,8 @@ export class LoggedErasures {
   /** Called with each frame that is not superseded, oldest first. */
   add(frame: Buffer, header: FrameHeader): void {
     const { partition, frameNo, timeMs } = header;
+    // `namesRevision` is true for every frame with a control entry.
+    if (timeMs > this.#coveredMs && !namesRevision(frame)) return;
     const reuse = (name: string): void => {
       const erasure = this.newest.get(markIdOf(name));
       if (erasure) erasure.atMs = Math.max(erasure.timeMs, Math.min(erasure.atMs, timeMs - 1));
@@ -52,7 +59,8 @@ export class LoggedErasures {
         if (timeMs <= this.#coveredMs) reuse(receiverOf(frame.subarray(offset, offset + length)));
       },
       control: (json, entry) => {
-        const [control, name] = [decodeControl(json), deletedBy(json)];
+        const control = decodeControl(json);
+        const name = deletedBy(control);
         if (control.kind === "deploy") reuse(control.agent);
         // Another entry follows the removal of an agent if the agent is erased.
         if (name === undefined || control.kind === "remove") return;

@@ -206,8 +206,7 @@ export function decodeControl(json: string): Control {
 }
 
 /** Returns the actor or the agent that a control entry deletes. */
-export function deletedBy(json: string): string | undefined {
-  const control = decodeControl(json);
+export function deletedBy(control: Control): string | undefined {
   if (control.kind === "delete") return control.actor;
   if (control.kind === "dead-letters-drop") return control.deletedAgent;
   return control.kind === "remove" ? control.agent : undefined;

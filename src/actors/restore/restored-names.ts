@@ -1,7 +1,7 @@
 /** Lists the actors and agents that restored data has. A tombstone has only the hash of its name, and is matched against these. */
 import { IGNORED_ENTRIES, type EntryVisitor, visitEntries } from "../../storage/frame-entries.ts";
 import { agentOf } from "../message/address.ts";
-import { deletedBy } from "../partition/control.ts";
+import { decodeControl, deletedBy } from "../partition/control.ts";
 import { receiverOf } from "../partition/intake/admission.ts";
 import type { PartitionState } from "../partition/state/partition-state.ts";
 import type { Cut, CutRequest } from "./find-cut.ts";
@@ -29,7 +29,7 @@ export async function* namesInCut(
       ...IGNORED_ENTRIES,
       accepted: (_flags, _source, _incarnation, _n, frame, offset, length) =>
         void names.add(receiverOf(frame.subarray(offset, offset + length))),
-      control: (json) => void names.add(deletedBy(json) ?? ""),
+      control: (json) => void names.add(deletedBy(decodeControl(json)) ?? ""),
     };
     const upToCut: EndsRequest = {
       ...request,
