@@ -80,7 +80,7 @@ export async function readLaterChanges(
       names.set(id, names.get(id) ?? (await erasedIn(reader, partition, frameNo, id)));
     }
   }
-  if ([...names.values()].includes(undefined)) await addRestoredNames(names, moment);
+  await addRestoredNames(names, moment);
   const erased = [...names.values()].filter((name) => name !== undefined).sort();
   const unknownAfterMs =
     knownUntilMs.length === 0 ? undefined : Math.max(moment.atMs, minOf(knownUntilMs));
@@ -92,10 +92,13 @@ async function addRestoredNames(
   names: Map<string, string | undefined>,
   moment: RestoredMoment,
 ): Promise<void> {
+  const unnamed = new Set([...names.keys()].filter((id) => names.get(id) === undefined));
+  if (unnamed.size === 0) return;
   for await (const restored of moment.names()) {
     for (const name of restored) {
       const id = markIdOf(name);
-      if (names.has(id)) names.set(id, name);
+      if (unnamed.delete(id)) names.set(id, name);
+      if (unnamed.size === 0) return;
     }
   }
 }
