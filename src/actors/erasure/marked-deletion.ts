@@ -85,13 +85,11 @@ export async function restoreMarks(
       if (!isDamage(error)) throw error;
     }
     const { newest } = erasures;
-    const lacks = (mark: DeletionMark | undefined, id: string): boolean =>
-      mark?.pending === undefined && (mark?.positions[partition] ?? 0) < newest.get(id)!.position;
+    const restored = (mark: DeletionMark | undefined, id: string): DeletionMark =>
+      mark?.pending === undefined ? withErasure(mark, newest.get(id)!) : mark;
     const known = (await marks.read()).marks;
-    const ids = [...newest.keys()].filter((id) => lacks(known.get(id), id));
-    await marks.change(ids, (mark, id) =>
-      lacks(mark, id) ? withErasure(mark, newest.get(id)!) : mark,
-    );
+    const ids = [...newest.keys()].filter((id) => restored(known.get(id), id) !== known.get(id));
+    await marks.change(ids, restored);
   }
 }
 

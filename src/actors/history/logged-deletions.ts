@@ -73,11 +73,13 @@ export class LoggedErasures {
   }
 }
 
-/** Returns the tombstone after an erasure that it lacks. It needs another round of erasure. */
+/** Returns the same tombstone if it has the erasure. Otherwise returns a new one, which needs another round of erasure. */
 export function withErasure(
   tombstone: DeletionMark | undefined,
   { partition, position, atMs }: LoggedErasure,
 ): DeletionMark {
+  if (tombstone !== undefined && position <= (tombstone.positions[partition] ?? 0))
+    return tombstone;
   return {
     atMs: Math.max(atMs, tombstone?.atMs ?? 0),
     positions: { ...tombstone?.positions, [partition]: position },

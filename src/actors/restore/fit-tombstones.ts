@@ -29,17 +29,17 @@ export function fitTombstones(
     const isLater = beyond.length > 0 && !beyond.includes(false);
     if (!isLater || listings.length === 0) tombstones.set(id, withinLogs(tombstone, ends));
   }
-  const lacks = (id: string, partition: number, position: number): boolean =>
-    position > (tombstones.get(id)?.positions[partition] ?? 0);
   for (const [id, listed] of listings.flatMap((each) => [...marksIn(each)])) {
     const { atMs, positions, isRepeat } = listed;
-    const isNewer = Object.entries(positions).some(([key, at]) => lacks(id, Number(key), at));
+    const known = tombstones.get(id);
+    const isNewer = Object.entries(positions).some(
+      ([key, at]) => at > (known?.positions[Number(key)] ?? 0),
+    );
     if (isNewer && !areBeyond(listed, ends).includes(true))
-      tombstones.set(id, { atMs, positions, isRepeat, pending: tombstones.get(id)?.pending });
+      tombstones.set(id, { atMs, positions, isRepeat, pending: known?.pending });
   }
   for (const [id, erasure] of logged.flatMap(({ newest }) => [...newest])) {
-    if (lacks(id, erasure.partition, erasure.position))
-      tombstones.set(id, withErasure(tombstones.get(id), erasure));
+    tombstones.set(id, withErasure(tombstones.get(id), erasure));
   }
   replaceTombstones(records, tombstones);
 }
