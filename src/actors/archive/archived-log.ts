@@ -88,8 +88,7 @@ export class ArchivedLog {
     await this.#index.ends();
     const bases = await this.#index.bases(track);
     const first = Math.max(from, minOf(bases.map(({ floor }) => floor)));
-    const isInBase = bases.some(({ floor, upTo }) => floor <= first && first <= upTo);
-    return isInBase ? first : (bases.find((base) => isInGapBefore(base, first))?.floor ?? first);
+    return Math.max(first, baseFor(bases, first)?.floor ?? first);
   }
 
   /** Yields runs of which each has the frame after the last one of the run before. */
@@ -99,10 +98,10 @@ export class ArchivedLog {
     let isThorough = false;
     for (let next = from; next <= end;) {
       const start = next;
-      const within = bases.findLast(({ floor, upTo }) => floor <= start && start <= upTo);
-      if (within === undefined && bases.some((base) => isInGapBefore(base, start))) return;
-      const runs = within
-        ? this.#runsOfBase(within, start)
+      const base = baseFor(bases, start);
+      if (base !== undefined && start < base.floor) return;
+      const runs = base
+        ? this.#runsOfBase(base, start)
         : this.#runsOfBatches(bases, { track, first: start, last: end }, isThorough);
       for await (const run of runs) {
         if (this.#known.push(run) > KNOWN_RUNS_MAX) this.#known = [run];
@@ -185,8 +184,14 @@ function has({ first, last }: FrameRun, sequence: number): boolean {
   return first <= sequence && sequence <= last;
 }
 
-function isInGapBefore({ gapFrameNo, floor }: ListedBase, sequence: number): boolean {
-  return gapFrameNo > 0 && gapFrameNo < sequence && sequence < floor;
+/** Returns the newest base that has the frame, or else the base after the gap that the frame is in. */
+function baseFor(bases: readonly ListedBase[], sequence: number): ListedBase | undefined {
+  return (
+    bases.findLast(({ floor, upTo }) => floor <= sequence && sequence <= upTo) ??
+    bases.find(
+      ({ gapFrameNo, floor }) => gapFrameNo > 0 && gapFrameNo < sequence && sequence < floor,
+    )
+  );
 }
 
 function missing(track: number, sequence: number): CaxtonError {
