@@ -62,6 +62,8 @@ export class Archiver implements ArchiveOperations {
   #session: UploadSession | undefined;
   #watch: RecordWatch | undefined;
   #cancelTick = (): void => undefined;
+  /** Whether the last batch has left frames waiting. */
+  #isBehind = false;
   #isRefused = false;
   #isStopped = false;
   /** Ticks since the start. Unlike the wall clock, they never jump. */
@@ -94,11 +96,10 @@ export class Archiver implements ArchiveOperations {
     streams?.hurry();
     let areStreamsCopied = streams === undefined;
     const upload = async (): Promise<boolean> => {
-      [this.#due.mark, this.#due.round] = [0, Infinity];
+      this.#due.mark = 0;
       if (this.#session !== undefined) await this.#run("log", () => this.#round());
       if (this.#session === undefined || this.#failing.has("log") || this.#isStopped) return false;
-      // The next round is due at once while frames wait.
-      return this.#due.round > 0 || upload();
+      return !this.#isBehind || upload();
     };
     const copyStreams = async (): Promise<void> => {
       if (streams === undefined) return;
@@ -262,7 +263,8 @@ export class Archiver implements ArchiveOperations {
       const outcome = await session.uploadBatch(mustMark);
       if (outcome === "lost") this.#endSession();
       else if (outcome !== "idle") this.#due.mark = this.#after(quietMs);
-      if (outcome === "behind") this.#due.round = 0;
+      this.#isBehind = outcome === "behind";
+      if (this.#isBehind) this.#due.round = 0;
       // This round was the last one for the partitions that were closed before it. Their next owners upload any rest.
       for (const partition of [...session.partitions.keys(), 0]) {
         if (!open.includes(partition)) this.#forget(partition);
