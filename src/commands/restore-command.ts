@@ -24,7 +24,7 @@ import {
   restoreBackup,
 } from "../storage/index.ts";
 import { type ConfigOptions, createProgram, withConfig } from "./program.ts";
-import { applyLaterChanges, unknownChanges } from "./restore-later.ts";
+import { applyLaterChanges, type LaterReport } from "./restore-later.ts";
 import { ENGINES, offlineOptions } from "./storage-command.ts";
 import {
   checkUnpublished,
@@ -124,7 +124,7 @@ async function restore(
   const read = { blob: 0, frame: 0, record: 0, bytes: 0, logBytes: 0 };
   const unwritten = new Map<string, Uint8Array>();
   let later: LaterChanges | undefined;
-  let laterLines: readonly string[] = [];
+  let report: LaterReport = { lines: [], warnings: [] };
   let waitingLines: readonly string[] = [];
   async function* counted(): AsyncGenerator<BackupEntry> {
     let unpublished: UnpublishedTopics | undefined;
@@ -153,9 +153,9 @@ async function restore(
     );
     later = await origin.later();
   }
-  const applyLater = (records: Map<string, Uint8Array>): string[] => {
-    laterLines = applyLaterChanges(records, later, options.undoRevocations === true);
-    return unknownChanges(later);
+  const applyLater = (records: Map<string, Uint8Array>): readonly string[] => {
+    report = applyLaterChanges(records, later, options.undoRevocations === true);
+    return report.warnings;
   };
   // The backup of a paused server stays paused, unless the operator says otherwise.
   const isPaused = options.paused ?? (file === undefined ? true : undefined);
@@ -173,7 +173,7 @@ async function restore(
       ? [`Would restore ${name} as of ${isoTime(atMs)}`, `Read and checked ${parts}. Wrote nothing`]
       : [`Restored ${name} as of ${isoTime(atMs)}`, startAdvice(options, origin.partitions)];
   const periodLines = missingPeriod(origin.streamsUntilMs(), atMs);
-  lines.push([...waitingLines, ...periodLines, ...laterLines].join("\n"));
+  lines.push([...waitingLines, ...periodLines, ...report.lines, ...report.warnings].join("\n"));
   if (isPaused === true && options.dryRun !== true)
     lines.push("Timers, schedules and HTTP calls wait for 'caxton backup resume'");
   process.stdout.write(printable(`${lines.join("\n")}\n`));
@@ -231,7 +231,7 @@ async function write(
   config: Config,
   isPaused: boolean | undefined,
   /** Returns sentences for the reason of the pause. */
-  applyLater: (records: Map<string, Uint8Array>) => string[],
+  applyLater: (records: Map<string, Uint8Array>) => readonly string[],
 ): Promise<void> {
   // The first entry with data follows the search for the cut. So most faults of an archive show before the target is touched.
   let first = await entries.next();

@@ -10,17 +10,23 @@ function listed(names: readonly string[]): string[] {
   return shown.map((name) => `  ${name}`);
 }
 
-/** Changes the restored records, and returns lines for the operator. `later` is undefined for a backup file. */
+export interface LaterReport {
+  readonly lines: readonly string[];
+  /** Printed after the lines. `backup resume` prints them too, as a part of the pause's reason. */
+  readonly warnings: readonly string[];
+}
+
+/** Changes the restored records, and returns a report for the operator. `later` is undefined for a backup file. */
 export function applyLaterChanges(
   records: Map<string, Uint8Array>,
   later: LaterChanges | undefined,
   undoesRevocations: boolean,
-): string[] {
+): LaterReport {
   addLaterErasures(records, later?.erased ?? []);
   if (later === undefined) {
-    return [
-      "Later changes are undone: deleted actors and revoked tokens are back. Delete and revoke them again",
-    ];
+    const line =
+      "Later changes are undone: deleted actors and revoked tokens are back. Delete and revoke them again";
+    return { lines: [line], warnings: [] };
   }
   const changed = undoesRevocations ? new Map(records) : records;
   const revoked = later.records.flatMap(({ first, newest }) =>
@@ -38,12 +44,10 @@ export function applyLaterChanges(
       "These were erased later. Those that existed at the time are back. 'caxton backup resume --erase' erases them again:";
     lines.push([title, ...listed(later.erased.map(plainAddress))].join("\n"));
   }
-  return lines.concat(unknownChanges(later));
+  return { lines, warnings: unknownChanges(later) };
 }
 
-/** Returns sentences if later changes are unknown. The restore prints them, and `backup resume` does as a part of the pause's reason. */
-export function unknownChanges(later: LaterChanges | undefined): string[] {
-  const { unnamed = 0, unknownAfterMs } = later ?? {};
+function unknownChanges({ unnamed, unknownAfterMs }: LaterChanges): string[] {
   const sentences: string[] = [];
   if (unnamed > 0) {
     sentences.push(
