@@ -8,7 +8,7 @@ import { ArchiveReader } from "../archive/archive-reader.ts";
 import type { Timeline, TimelineParent } from "../archive/layout.ts";
 import { type ArchiveSpan, TimelineIndex } from "../archive/timeline-index.ts";
 import { TIMELINE_PARENT_KEY } from "../archive/timeline-records.ts";
-import { marksIn } from "../history/deletion-marks.ts";
+import { type DeletionMark, marksIn } from "../history/deletion-marks.ts";
 import { copyEntries } from "../history/streams-copy.ts";
 import { PastCode } from "../past/past-code.ts";
 import { findStreams, type StreamsWish } from "./archived-streams.ts";
@@ -48,7 +48,7 @@ export class ArchiveRestore {
   readonly #endDamage: CaxtonError | undefined;
   readonly #archive: Archive;
   readonly #timelines: readonly SpannedTimeline[];
-  readonly #restoredRecords = new Map<string, Uint8Array>();
+  readonly #tombstones = new Map<string, DeletionMark>();
   #cut: Cut;
   #streamsUntilMs: number | undefined;
 
@@ -98,7 +98,10 @@ export class ArchiveRestore {
     try {
       if (this.#endDamage !== undefined) throw this.#endDamage;
       for await (const entry of this.#entriesAt(this.#toMs, false)) {
-        if (entry.head.kind === "record") this.#restoredRecords.set(entry.head.key, entry.body);
+        const { head, body } = entry;
+        if (head.kind === "record")
+          for (const [id, tombstone] of marksIn([[head.key, body]]))
+            this.#tombstones.set(id, tombstone);
         yield entry;
       }
     } catch (error) {
@@ -123,7 +126,7 @@ export class ArchiveRestore {
   laterChanges(progress: (erasures: number) => void): Promise<LaterChanges> {
     const ends = this.#cut.partitions.map(({ end }) => end.frameNo);
     const names = () => namesInCut(this.#request(this.#toMs), this.#cut);
-    const tombstones = marksIn(this.#restoredRecords);
+    const tombstones = this.#tombstones;
     const moment = { timeline: this.timeline.id, atMs: this.#toMs, ends, tombstones, names };
     return readLaterChanges(this.#archive, this.#timelines, moment, progress);
   }
