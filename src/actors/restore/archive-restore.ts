@@ -14,7 +14,7 @@ import { PastCode } from "../past/past-code.ts";
 import { findStreams, type StreamsWish } from "./archived-streams.ts";
 import { chooseTimeline, isoTime, type SpannedTimeline } from "./choose-timeline.ts";
 import { cutEntries } from "./cut-entries.ts";
-import { type Cut, type CutRequest, findCut } from "./find-cut.ts";
+import { type Cut, type CutRequest, endsOf, findCut } from "./find-cut.ts";
 import {
   type LaterChanges,
   newestIntactRecords,
@@ -117,14 +117,14 @@ export class ArchiveRestore {
 
   /** The record from which the restored server begins its own timeline. Complete after the last entry. */
   get parentRecord(): readonly [key: string, value: Uint8Array] {
-    const cut = this.#cut.partitions.map(({ end }) => end.frameNo);
+    const cut = endsOf(this.#cut.partitions);
     const parent: TimelineParent = { timeline: this.timeline.id, atMs: this.#cut.reachedMs, cut };
     return [TIMELINE_PARENT_KEY, encodeJson(parent)];
   }
 
   /** Called after the last entry. */
   laterChanges(progress: (erasures: number) => void): Promise<LaterChanges> {
-    const ends = this.#cut.partitions.map(({ end }) => end.frameNo);
+    const ends = endsOf(this.#cut.partitions);
     const names = () => namesInCut(this.#request(this.#toMs), this.#cut);
     const tombstones = this.#tombstones;
     const moment = { timeline: this.timeline.id, atMs: this.#toMs, ends, tombstones, names };

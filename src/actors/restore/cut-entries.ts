@@ -12,7 +12,7 @@ import { blobsOfRevision } from "../deploy/retired-revisions.ts";
 import { replaceCursors, withUndelivered } from "../history/event-cursors.ts";
 import { LoggedErasures } from "../history/logged-deletions.ts";
 import type { PastSource } from "../past/source.ts";
-import type { Cut, CutPartition } from "./find-cut.ts";
+import { type Cut, type CutPartition, endsOf } from "./find-cut.ts";
 import { fitRecords, type RecordValues } from "./fit-records.ts";
 import { fitTombstones } from "./fit-tombstones.ts";
 import { isDamage, missing } from "./partition-ends.ts";
@@ -55,8 +55,7 @@ export async function* cutEntries(copy: CutCopy): AsyncGenerator<BackupEntry> {
     Object.assign(restored, needed.cursors);
     yield* frames(source, partition, { ...each, logFloor: needed.logFloor }, erasures[partition]!);
   }
-  const ends = cut.partitions.map(({ end }) => end.frameNo);
-  fitTombstones(records, listings.slice(1), erasures, ends);
+  fitTombstones(records, listings.slice(1), erasures, endsOf(cut.partitions));
   if (cursors !== undefined) replaceCursors(records, restored);
   for (const revision of revisions) records.set(revisionKey(revision.id), writeRevision(revision));
   const newest = Number(Buffer.from(records.get(NEWEST_ID_KEY) ?? []).toString());

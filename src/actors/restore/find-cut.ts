@@ -44,6 +44,11 @@ export interface Cut {
   readonly damage: CaxtonError | undefined;
 }
 
+/** Returns the number of the last frame of each partition. */
+export function endsOf(partitions: readonly Pick<CutPartition, "end">[]): number[] {
+  return partitions.map(({ end }) => end.frameNo);
+}
+
 /** `unusable` has the damage of starts, by the hash of their checkpoint. Rejects with the damage if there is no cut at all. */
 export async function findCut(
   request: CutRequest,

@@ -10,7 +10,7 @@ import { type AgentRecord, readAgent, writeAgent } from "../deploy/agent-records
 import { AGENT_PREFIX } from "../deploy/agent-registry.ts";
 import { keptOf } from "../deploy/record-changes.ts";
 import { partitionOfCursor } from "../history/event-cursors.ts";
-import type { CutPartition } from "./find-cut.ts";
+import { type CutPartition, endsOf } from "./find-cut.ts";
 import type { LoggedAgent } from "./partition-ends.ts";
 
 /** Values by key. */
@@ -44,7 +44,7 @@ export function fitRecords(
   );
   if (namespaces !== undefined) records.set(NAMESPACES_KEY, namespaces);
   if (generation === 0) records.delete(NAMESPACES_KEY);
-  const ends = partitions.map(({ end }) => end.frameNo);
+  const ends = endsOf(partitions);
   for (const [key, value] of records) records.set(key, cursorWithinLog(key, value, ends));
   return { records, agents };
 }
