@@ -2,7 +2,6 @@
 import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
-import { Readable } from "node:stream";
 import { expect, onTestFinished, test } from "vitest";
 import type { ArchiveReader } from "../../src/actors/archive/archive-reader.ts";
 import type { Archive } from "../../src/actors/archive/archive.ts";
@@ -10,13 +9,19 @@ import { describeArchive } from "../../src/actors/archive/describe-archive.ts";
 import { expireArchive } from "../../src/actors/archive/expiry.ts";
 import { TimelineIndex } from "../../src/actors/archive/timeline-index.ts";
 import { TIMELINE_PARENT } from "../../src/actors/archive/timeline-records.ts";
-import { ArchiveRestore } from "../../src/actors/index.ts";
 import { EXIT } from "../../src/base/exit-codes.ts";
 import { decodeJson, encodeJson, NODE_RECORD } from "../../src/storage/index.ts";
 import { AgentKernel } from "../support/agent-kernel.ts";
 import { until } from "../support/until.ts";
 import { fixtureModule } from "../support/wire.ts";
-import { archiveAt, caughtUp, newestReader, objectsIn, testFolder } from "./archive-folder.ts";
+import {
+  archiveAt,
+  caughtUp,
+  newestReader,
+  objectsIn,
+  readRestore,
+  testFolder,
+} from "./archive-folder.ts";
 import { startOffline } from "./restore-support.ts";
 
 async function start(more: readonly string[] = []) {
@@ -35,14 +40,7 @@ async function start(more: readonly string[] = []) {
 
 /** Reads all that a restore needs, and returns the time that it reaches. */
 async function restoredMs(archive: Archive, toMs?: number, timeline?: string): Promise<number> {
-  const wish = {
-    timeline,
-    toMs,
-    progress: () => undefined,
-  };
-  const restore = await ArchiveRestore.open(archive, wish);
-  await Readable.from(restore.entries()).toArray();
-  return restore.cut.reachedMs;
+  return (await readRestore(archive, toMs, timeline)).restore.cut.reachedMs;
 }
 
 /** Makes the node begin a timeline, as a restored one does. */

@@ -7,6 +7,7 @@ import type { ArchiveReader } from "../../src/actors/archive/archive-reader.ts";
 import { type Archive, openArchive } from "../../src/actors/archive/archive.ts";
 import { PastCode } from "../../src/actors/past/past-code.ts";
 import { Past } from "../../src/actors/past/past.ts";
+import { ArchiveRestore } from "../../src/actors/restore/archive-restore.ts";
 import { loadConfig } from "../../src/base/config/config.ts";
 import { hasCode } from "../../src/base/errors.ts";
 import { until } from "../support/until.ts";
@@ -32,6 +33,19 @@ export function archiveAt(url: string, sets: readonly string[] = []): Promise<Ar
 
 export async function newestReader(archive: Archive): Promise<ArchiveReader> {
   return archive.reader((await archive.timelines()).at(-1)!);
+}
+
+/** Reads all that a restore needs. Returns the restore, and the records that it writes. */
+export async function readRestore(
+  archive: Archive,
+  toMs?: number,
+  timeline?: string,
+): Promise<{ restore: ArchiveRestore; records: Map<string, Uint8Array> }> {
+  const restore = await ArchiveRestore.open(archive, { timeline, toMs, progress: () => undefined });
+  const records = new Map<string, Uint8Array>();
+  for await (const { head, body } of restore.entries())
+    if (head.kind === "record") records.set(head.key, body);
+  return { restore, records };
 }
 
 /** Waits until the newest timeline has everything up to now. */

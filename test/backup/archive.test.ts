@@ -13,7 +13,6 @@ import {
 } from "../../src/actors/history/deletion-marks.ts";
 import { logPosition } from "../../src/actors/partition/state/turn-index.ts";
 import { TIMELINE_PARENT } from "../../src/actors/archive/timeline-records.ts";
-import { ArchiveRestore } from "../../src/actors/restore/archive-restore.ts";
 import { decodeJson, encodeJson, NODE_RECORD, RECOVERED_RECORD } from "../../src/storage/index.ts";
 import { AgentKernel } from "../support/agent-kernel.ts";
 import { until } from "../support/until.ts";
@@ -26,6 +25,7 @@ import {
   frameNumbers,
   newestReader,
   objectsIn,
+  readRestore,
   testFolder,
 } from "./archive-folder.ts";
 
@@ -326,11 +326,7 @@ test("begins a timeline in an encrypted archive only with its key, or with the l
 
 /** Returns the tombstones that a restore writes, and the later changes that it finds. */
 async function restoreOf(archive: Archive, toMs: number) {
-  const wish = { timeline: undefined, toMs, progress: () => undefined };
-  const restore = await ArchiveRestore.open(archive, wish);
-  const records = new Map<string, Uint8Array>();
-  for await (const { head, body } of restore.entries())
-    if (head.kind === "record") records.set(head.key, body);
+  const { restore, records } = await readRestore(archive, toMs);
   return { marks: marksIn(records), later: await restore.laterChanges(() => undefined) };
 }
 
@@ -496,11 +492,8 @@ test("restores an agent whose record was not uploaded before a restart", async (
   await node.restart();
   putBack();
   await caughtUp(archive);
-  const wish = { timeline: undefined, toMs, progress: () => {} };
-  const heads: unknown[] = [];
-  for await (const { head } of (await ArchiveRestore.open(archive, wish)).entries())
-    heads.push(head);
-  expect(heads).toContainEqual({ kind: "record", key: "agents/default/counter" });
+  const { records } = await readRestore(archive, toMs);
+  expect([...records.keys()]).toContain("agents/default/counter");
 });
 
 test("uploads a blob again with the next base if the archive has lost it", async () => {
