@@ -185,7 +185,8 @@ test("a position that can't be saved is saved as soon as the storage has space",
 });
 
 test("a follower goes on where it stopped, by its name", async () => {
-  await startWithAgent();
+  // A checkpoint would trim the log while no consumer is active or expected.
+  await startWithAgent(60_000);
   const follow = (name: string, got: EmittedEvent[]) =>
     kernel.events.consume(name, {
       deliver: (event) => {
@@ -200,7 +201,7 @@ test("a follower goes on where it stopped, by its name", async () => {
   await end();
   await emit("b");
   await stop();
-  await start();
+  await start(60_000);
   const later: EmittedEvent[] = [];
   const endLater = follow("one", later);
   await until(() => later.length === 1);
