@@ -2,20 +2,14 @@
 import { invariant } from "../../base/assert.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import { agentOf } from "../message/address.ts";
+import { waitsForAsker } from "../message/ask-chain.ts";
 import {
   FLAG_FAILURE,
   FLAG_REPLY,
   FLAG_TIMER,
   FLAG_WANTS_REPLY,
-  TAG_CHAIN,
 } from "../message/envelope-codes.ts";
-import {
-  AT_CORRELATION,
-  envelopeFlags,
-  envelopeParts,
-  findExtension,
-  isClientAsk,
-} from "../message/envelope.ts";
+import { AT_CORRELATION, envelopeFlags, envelopeParts, isClientAsk } from "../message/envelope.ts";
 import type { ClientOutcome } from "../partition/state/client-ids.ts";
 import type { OldActor, OldDeadLetter, OldHandler, OldMessage, OldState } from "./old-state.ts";
 
@@ -85,7 +79,7 @@ export class OldMail {
 
   private refusalOf(actor: OldActor, { flags, envelope }: OldMessage): string | undefined {
     const { reentrant, limits } = this.revision(actor.revision).manifest;
-    if ((flags & FLAG_WANTS_REPLY) !== 0 && !reentrant && awaitsAsker(actor, envelope)) {
+    if ((flags & FLAG_WANTS_REPLY) !== 0 && !reentrant && waitsForAsker(actor, envelope, 0)) {
       return "REENTRANT_ASK";
     }
     if ((flags & (FLAG_REPLY | FLAG_FAILURE | FLAG_TIMER)) !== 0) return undefined;
@@ -145,17 +139,4 @@ export class OldMail {
     if (actor.phase.kind === "quarantined") actor.phase = { kind: "idle" };
     actor.revision = actor.agent.revision;
   }
-}
-
-/** Whether an open handler of the actor is in the chain of handlers that wait for the ask. */
-function awaitsAsker(actor: OldActor, ask: Buffer): boolean {
-  const { extensions, content } = envelopeParts(ask, 0);
-  const chain = findExtension(ask, extensions, content, TAG_CHAIN) ?? Buffer.alloc(0);
-  for (let at = 0; at < chain.length;) {
-    const end = at + 10 + chain.readUInt16LE(at + 8);
-    const isOwn = chain.toString("latin1", at + 10, end) === actor.address;
-    if (isOwn && actor.handlers.has(chain.readDoubleLE(at))) return true;
-    at = end;
-  }
-  return false;
 }

@@ -14,6 +14,7 @@ import { invariant } from "../../../base/assert.ts";
 import { FIRST_CLUSTER_VERSION, supports } from "../../../base/cluster-version.ts";
 import { MinHeap } from "../../../base/collections/heap.ts";
 import { agentOf, hashAddress, partitionOf } from "../../message/address.ts";
+import { waitsForAsker } from "../../message/ask-chain.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import {
   FLAG_CANCEL,
@@ -22,13 +23,11 @@ import {
   FLAG_REPLY,
   FLAG_TIMER,
   FLAG_WANTS_REPLY,
-  TAG_CHAIN,
 } from "../../message/envelope-codes.ts";
 import {
   AT_CORRELATION,
   envelopeFlags,
   envelopeParts,
-  findExtension,
   isClientAsk,
 } from "../../message/envelope.ts";
 import { messageIdPrefix } from "../../message/message-id.ts";
@@ -257,7 +256,7 @@ export class PartitionState {
     if ((flags & FLAG_TIMER) !== 0) {
       rootSeq = this.fire(actor, bytes.readBigUInt64LE(offset + AT_CORRELATION));
     }
-    if (this.isReentrant(actor, flags, bytes, parts.extensions, parts.content)) {
+    if (this.isReentrant(actor, flags, bytes, offset)) {
       return this.orphan(flags, bytes, offset, length, log, "REENTRANT_ASK");
     }
     if (this.isFull(actor, flags, length)) {
@@ -358,24 +357,9 @@ export class PartitionState {
    * Whether a message is an ask that would cause a deadlock. This happens if the receiver has an open handler that
    * waits for the sender of the ask, directly or through other actors.
    */
-  private isReentrant(
-    actor: Actor,
-    flags: number,
-    bytes: Buffer,
-    extensions: number,
-    content: number,
-  ): boolean {
+  private isReentrant(actor: Actor, flags: number, bytes: Buffer, offset: number): boolean {
     if ((flags & FLAG_WANTS_REPLY) === 0 || actor.handlers.size === 0) return false;
-    if (actor.revision.manifest.reentrant) return false;
-    const chain = findExtension(bytes, extensions, content, TAG_CHAIN);
-    if (chain === undefined) return false;
-    for (let at = 0; at < chain.length;) {
-      const length = chain.readUInt16LE(at + 8);
-      const isSelf = actor.hasAddress(chain, at + 10, at + 10 + length);
-      if (isSelf && actor.handlers.has(chain.readDoubleLE(at))) return true;
-      at += 10 + length;
-    }
-    return false;
+    return !actor.revision.manifest.reentrant && waitsForAsker(actor, bytes, offset);
   }
 
   /**

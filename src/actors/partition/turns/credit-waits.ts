@@ -9,6 +9,7 @@
 import { uint32At } from "../../../base/bytes.ts";
 import { LOG_WARN } from "../../contract/watch.ts";
 import { agentOf } from "../../message/address.ts";
+import { askChainOf, type ChainLink } from "../../message/ask-chain.ts";
 import {
   EFFECT_ASK,
   EFFECT_ASK_HEADER_BYTES,
@@ -17,8 +18,8 @@ import {
   EFFECT_SEND,
   EFFECT_SEND_HEADER_BYTES,
 } from "../../message/effects.ts";
-import { FLAG_CANCEL, FLAG_CLIENT, TAG_CHAIN } from "../../message/envelope-codes.ts";
-import { envelopeParts, findExtension } from "../../message/envelope.ts";
+import { FLAG_CANCEL, FLAG_CLIENT } from "../../message/envelope-codes.ts";
+import { envelopeParts } from "../../message/envelope.ts";
 import type { Actor } from "../state/actor.ts";
 import type { MailCredit } from "../state/meter.ts";
 import { isAwaited, type PendingMessage } from "../state/pending-message.ts";
@@ -135,25 +136,18 @@ export class CreditWaits {
   }
 
   #mustWait(actor: Actor, { bytes, reaches }: MailCredit): boolean {
-    if (bytes > 0 || askersOf(actor).some((asker) => reaches.includes(asker))) return false;
+    if (bytes > 0) return false;
+    if (askersOf(actor).some(({ address }) => reaches.includes(agentOf(address)))) return false;
     // If the receiver sends to this agent, directly or not, it may be waiting for this actor's mailbox.
     const own = this.#creditOf(actor.agent.name, this.#host.state.id);
     return own?.isFull !== true || !reaches.includes(actor.agent.name);
   }
 }
 
-/** Yields the agents whose asks wait for the actor, directly or through other asks. */
-function* askersOf({ handlers, inbox }: Actor): Generator<string> {
+/** Yields the handlers whose asks wait for the actor, directly or through other asks. */
+function* askersOf({ handlers, inbox }: Actor): Generator<ChainLink> {
   for (const { root, replied } of handlers.values())
-    if (!replied && isAwaited(root.flags)) yield* chainOf(root.envelope, 0);
+    if (!replied && isAwaited(root.flags)) yield* askChainOf(root.envelope, 0);
   for (const { flags, bytes, offset } of inbox)
-    if (isAwaited(flags) && (flags & FLAG_CLIENT) === 0) yield* chainOf(bytes, offset);
-}
-
-function* chainOf(bytes: Buffer, offset: number): Generator<string> {
-  const { extensions, content } = envelopeParts(bytes, offset);
-  const chain = findExtension(bytes, extensions, content, TAG_CHAIN) ?? Buffer.alloc(0);
-  // Each link has the number of a handler, the length of its actor's address, and that address.
-  for (let at = 0; at < chain.length; at += 10 + chain.readUInt16LE(at + 8))
-    yield agentOf(chain.toString("latin1", at + 10, at + 10 + chain.readUInt16LE(at + 8)));
+    if (isAwaited(flags) && (flags & FLAG_CLIENT) === 0) yield* askChainOf(bytes, offset);
 }

@@ -5,6 +5,7 @@
 import { uint16At, uint32At } from "../../../base/bytes.ts";
 import { ensureError } from "../../../base/errors.ts";
 import { ADDRESS_BYTES_MAX, hashAddress, unescapeAddress } from "../../message/address.ts";
+import { askChainOf, encodeAskChain } from "../../message/ask-chain.ts";
 import {
   EFFECT_ASK,
   EFFECT_ASK_AT_TIMEOUT,
@@ -94,27 +95,16 @@ export class HostMessages {
     return BigInt(number);
   }
 
-  /**
-   * Returns an envelope extension with all handlers that wait for this ask, directly or indirectly. Each handler is
-   * stored as the sequence number of its message and the address of its actor.
-   */
+  /** Returns an envelope extension with all handlers that wait for this ask, directly or indirectly. */
   private chain(): Buffer {
     const { turn } = this;
-    const { root, actor } = this.turn;
-    const parts = envelopeParts(root.envelope, 0);
-    const before = findExtension(root.envelope, parts.extensions, parts.content, TAG_CHAIN);
-    const own = Buffer.allocUnsafe(10 + actor.address.length);
-    own.writeDoubleLE(root.seq, 0);
-    own.writeUInt16LE(actor.address.length, 8);
-    own.write(actor.address, 10, "latin1");
-    const chain = before === undefined ? own : Buffer.concat([before, own]);
-    let links = 0;
-    for (let at = 0; at < chain.length; at += 10 + uint16At(chain, at + 8)) links++;
+    const { root, actor } = turn;
+    const links = [...askChainOf(root.envelope, 0), { rootSeq: root.seq, address: actor.address }];
     // Ignores the limit in a replay, because the node's limit may have changed since the turn ran.
-    if (turn.replayState === undefined && links > turn.askChainMax) {
-      trap("ASK_CHAIN_TOO_LONG", `${String(links)} asks wait for each other`);
+    if (turn.replayState === undefined && links.length > turn.askChainMax) {
+      trap("ASK_CHAIN_TOO_LONG", `${String(links.length)} asks wait for each other`);
     }
-    return extension(TAG_CHAIN, chain);
+    return extension(TAG_CHAIN, encodeAskChain(links));
   }
 
   reply(bytes: Buffer, start: number, length: number): void {
