@@ -316,7 +316,9 @@ function activityOf({ state }: PartitionProcessor): PartitionActivity {
       messagesHandled: share.messagesHandled,
       messagesFailed: share.messagesFailed,
       turnMetrics: share.metrics?.values,
-      sent: share.sent.receivers.map(({ agent, messages }) => [agent, messages]),
+      sent: share.sent.receivers
+        .filter(({ messages }) => messages > 0)
+        .map(({ agent, messages }) => [agent, messages]),
     })),
     deadLetters: [...state.deadLetters.countByAgent],
   };

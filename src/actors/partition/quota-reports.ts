@@ -1,6 +1,7 @@
 /** The queries with which one node collects the use of all workers, and hands out their parts of the quotas. */
 import type { Quota } from "../agent/quota.ts";
-import type { Grant, MailCredit } from "./state/meter.ts";
+import type { MailGrant } from "./state/mail-credits.ts";
+import type { Grant } from "./state/meter.ts";
 
 /** Both concern the whole worker that has the partition. They are answered at once, and change nothing that is logged. */
 export type QuotaQuery =
@@ -34,12 +35,6 @@ export interface WorkerReport {
   readonly hasCredits?: boolean;
   /** The agents that have sent to each other. Empty while the worker has no credits. */
   readonly sends?: readonly (readonly [sender: string, receiver: string])[];
-}
-
-export interface MailGrant {
-  /** The partitions whose credits these replace. A new keeper may have no report of the others yet. */
-  readonly partitions: readonly number[];
-  readonly credits: readonly MailCredit[];
 }
 
 /** The unhandled messages of an agent in a partition. */

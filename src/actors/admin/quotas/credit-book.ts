@@ -2,7 +2,9 @@
  * Divides the free space of mailboxes that are filling up among the workers, whose actors may then send only so much
  * (../../partition/turns/credit-waits.ts). Does no I/O.
  */
-import type { Backlog, MailGrant, WorkerReport } from "../../partition/quota-reports.ts";
+import type { Backlog, WorkerReport } from "../../partition/quota-reports.ts";
+import type { MailGrant } from "../../partition/state/mail-credits.ts";
+import type { QuotaBook } from "./quota-book.ts";
 
 /** Share of `mailboxBytesMax` from which sends need credit. The rest is for what they send until the first credits arrive. */
 const RATIONED_FROM = 0.25;
@@ -14,19 +16,17 @@ const RATIONED_MS = 10_000;
 export class CreditBook {
   /** The time up to which the mailboxes of an agent in a partition are rationed. */
   readonly #untilMs = new Map<string, number>();
-  /** The newest report that has each partition. So a partition stays rationed while it moves. */
-  readonly #covering = new Map<number, WorkerReport>();
-  readonly #seen = new WeakSet<WorkerReport>();
+  /** The reports from which the last round has given credit. */
+  #divided = new Set<WorkerReport>();
 
-  /** Returns the credits for one round. Each worker gets the same ones. */
-  divide(reports: readonly WorkerReport[], nowMs: number): MailGrant {
-    const fresh = reports.filter((report) => !this.#seen.has(report));
-    for (const report of fresh) {
-      this.#seen.add(report);
-      for (const partition of report.partitions) this.#covering.set(partition, report);
-    }
-    const backlogs = [...new Set(this.#covering.values())].flatMap((report) =>
-      (report.backlogs ?? []).filter(({ partition }) => this.#covering.get(partition) === report),
+  /** Returns the credits for one round. Each worker gets the same ones. A partition stays rationed while it moves. */
+  divide({ reports, reportsByPartition }: QuotaBook, nowMs: number): MailGrant {
+    const divided = this.#divided;
+    this.#divided = new Set(reportsByPartition.values());
+    const backlogs = [...this.#divided].flatMap((report) =>
+      (report.backlogs ?? []).filter(
+        ({ partition }) => reportsByPartition.get(partition) === report,
+      ),
     );
     for (const [key, untilMs] of this.#untilMs) if (untilMs < nowMs) this.#untilMs.delete(key);
     for (const backlog of backlogs) {
@@ -46,7 +46,7 @@ export class CreditBook {
       .filter((backlog) => this.#untilMs.has(keyOf(backlog)))
       .map(({ agent, partition, bytes, bytesMax }) => {
         // An old report would give the same space again. Even a new one lacks what was sent with the last credit.
-        const share = fresh.includes(this.#covering.get(partition)!) ? 0.5 / reports.length : 0;
+        const share = divided.has(reportsByPartition.get(partition)!) ? 0 : 0.5 / reports.length;
         const free = CREDIT_UP_TO * bytesMax - bytes;
         return {
           agent,
@@ -56,7 +56,7 @@ export class CreditBook {
           reaches: reachedFrom(agent),
         };
       });
-    return { partitions: [...this.#covering.keys()], credits };
+    return { partitions: [...reportsByPartition.keys()], credits };
   }
 }
 

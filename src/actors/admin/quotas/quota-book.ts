@@ -18,7 +18,7 @@ interface Part {
 }
 
 interface Covering {
-  readonly worker: number;
+  readonly report: WorkerReport;
   readonly uses: ReadonlyMap<string, ReportedUse>;
   /** Position of the partition in the lists of the uses. */
   readonly index: number;
@@ -38,10 +38,10 @@ export class QuotaBook {
     const { worker, partitions } = report;
     const uses = byName(report);
     for (const [index, partition] of partitions.entries()) {
-      this.covering.set(partition, { worker, uses, index });
+      this.covering.set(partition, { report, uses, index });
     }
     this.workers.set(worker, report);
-    const present = new Set(this.covering.values().map((each) => each.worker));
+    const present = new Set(this.covering.values().map((each) => each.report.worker));
     for (const known of this.workers.keys()) if (!present.has(known)) this.workers.delete(known);
   }
 
@@ -49,9 +49,14 @@ export class QuotaBook {
     return [...this.workers.values()];
   }
 
+  /** The newest report that has each partition. */
+  get reportsByPartition(): Map<number, WorkerReport> {
+    return new Map(this.covering.entries().map(([partition, { report }]) => [partition, report]));
+  }
+
   /** Returns a partition through which the report's worker can be reached. */
   contactOf({ worker, partitions }: WorkerReport): number | undefined {
-    return partitions.find((partition) => this.covering.get(partition)!.worker === worker);
+    return partitions.find((partition) => this.covering.get(partition)!.report.worker === worker);
   }
 
   /** Returns the uses of all workers by name. */

@@ -51,7 +51,7 @@ export class QuotaKeeper {
     await collector.collect(ports.partitions);
     const { book } = collector;
     const nowMs = ports.clock.monotonicMs();
-    const mail = this.#credits.divide(book.reports, nowMs);
+    const mail = this.#credits.divide(book, nowMs);
     this.#skipped = QUIET_ROUNDS - 1;
     for (const [report, grants] of book.divide(nowMs)) {
       const { worker, hasCredits = false } = report;

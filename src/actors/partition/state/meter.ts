@@ -20,18 +20,6 @@ export interface Grant {
   readonly dataBytes: number;
 }
 
-/** The number of bytes that one worker may still send to an agent in one partition. */
-export interface MailCredit {
-  readonly agent: string;
-  readonly partition: number;
-  /** A turn may send while this is positive. */
-  bytes: number;
-  /** True if the mailboxes have no free space. `bytes` can also be used up while they have some. */
-  readonly isFull: boolean;
-  /** The agent itself, and all that it sends to, directly or not. It may be waiting for them. */
-  readonly reaches: readonly string[];
-}
-
 export const NO_QUOTA: Quota = {};
 
 /** The type of actors is a parameter, because actors refer to their meters. */

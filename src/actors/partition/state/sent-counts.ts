@@ -7,17 +7,10 @@ const SLASH = 0x2f;
 export class SentCounts {
   readonly receivers: { readonly agent: string; messages: number }[] = [];
 
-  /** Receivers of turns that were undone. */
-  #intended: Set<string> | undefined;
-
+  /** Adds a receiver that an actor waits to send to. */
   note(agent: string): void {
-    (this.#intended ??= new Set()).add(agent);
-  }
-
-  /** Yields the agents that the actors have sent to, or wait to send to. */
-  *agents(): Generator<string> {
-    for (const { agent } of this.receivers) yield agent;
-    yield* this.#intended ?? [];
+    if (!this.receivers.some((each) => each.agent === agent))
+      this.receivers.push({ agent, messages: 0 });
   }
 
   /** Ignores receivers that are not `deployed`, so the list stays short. Returns the receiver's agent. */

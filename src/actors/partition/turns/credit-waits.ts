@@ -21,7 +21,7 @@ import {
 import { FLAG_CANCEL, FLAG_CLIENT } from "../../message/envelope-codes.ts";
 import { envelopeParts } from "../../message/envelope.ts";
 import type { Actor } from "../state/actor.ts";
-import type { MailCredit } from "../state/meter.ts";
+import type { MailCredit, MailCredits } from "../state/mail-credits.ts";
 import { isAwaited, type PendingMessage } from "../state/pending-message.ts";
 import { TURN_FAILED, type TurnBatch } from "./turn-batch.ts";
 import type { TurnHost } from "./turn-host.ts";
@@ -31,11 +31,13 @@ const LOOK_MS = 500;
 
 export class CreditWaits {
   readonly #host: TurnHost;
+  readonly #credits: MailCredits;
   /** Actors whose planned turn is checked when it has run, with the credit that they have taken in advance. */
   readonly #watched = new Map<Actor, { credit: MailCredit; bytes: number } | undefined>();
 
   constructor(host: TurnHost) {
     this.#host = host;
+    this.#credits = host.ports.credits;
   }
 
   /** Returns whether the actor must wait before its next message. It is then woken later. */
@@ -48,7 +50,7 @@ export class CreditWaits {
       actor.creditWait = undefined;
       return false;
     }
-    const credit = this.#creditOf(wait.agent, wait.partition);
+    const credit = this.#credits.of(wait.agent, wait.partition);
     if (credit === undefined || credit.bytes > 0) return false;
     const host = this.#host;
     const nowMs = host.clock.servedMs();
@@ -69,7 +71,7 @@ export class CreditWaits {
       return false;
     }
     // Takes the credit in advance, so that other actors can't use it up while the turn runs again.
-    const credit = wait && this.#creditOf(wait.agent, wait.partition);
+    const credit = wait && this.#credits.of(wait.agent, wait.partition);
     if (credit !== undefined) credit.bytes -= wait!.bytes;
     this.#watched.set(actor, credit && { credit, bytes: wait.bytes });
     actor.creditWait = undefined;
@@ -86,7 +88,8 @@ export class CreditWaits {
     const isExempt = (message.flags & FLAG_CANCEL) !== 0 || actor.hasLastAnswers;
     if (batch.status[i] === TURN_FAILED || isExempt) return false;
     const sends = this.#rationedSends(batch.ring.bytes, batch.ringFrom[i]!, batch.ringTo[i]!);
-    if (paid !== undefined) sends.delete(this.#creditOf(paid.credit.agent, paid.credit.partition)!);
+    if (paid !== undefined)
+      sends.delete(this.#credits.of(paid.credit.agent, paid.credit.partition)!);
     const lacking = sends.entries().find(([credit]) => this.#mustWait(actor, credit));
     if (lacking === undefined) {
       for (const [credit, bytes] of sends) credit.bytes -= bytes;
@@ -105,17 +108,13 @@ export class CreditWaits {
   }
 
   #mayNeedCredit({ agent: { sent, isEphemeral, metrics } }: Actor): boolean {
-    const { credits } = this.#host.ports;
+    const credits = this.#credits;
     // An ephemeral actor would lose its memory with the turn.
-    if (credits.size === 0 || isEphemeral) return false;
+    if (credits.isEmpty || isEphemeral) return false;
     // Single turns are slower, so agents that have not sent there yet are watched only while a mailbox is full.
-    if (credits.values().some((own) => own.some(({ isFull }) => isFull))) return true;
+    if (credits.isAnyFull) return true;
     // The receivers of an agent are unknown until it has had a turn on this node.
-    return metrics === undefined || sent.agents().some((agent) => credits.has(agent));
-  }
-
-  #creditOf(agent: string, partition: number): MailCredit | undefined {
-    return this.#host.ports.credits.get(agent)?.find((each) => each.partition === partition);
+    return metrics === undefined || sent.receivers.some(({ agent }) => credits.has(agent));
   }
 
   /** Returns the bytes that the effects need of each credit. */
@@ -129,7 +128,7 @@ export class CreditWaits {
       const { receiver, extensions } = envelopeParts(effects, envelope);
       const agent = agentOf(effects.toString("latin1", receiver, extensions));
       const partition = this.#host.state.destinationOf(uint32At(effects, at + EFFECT_AT_NUMBER));
-      const credit = this.#creditOf(agent, partition);
+      const credit = this.#credits.of(agent, partition);
       if (credit) sends.set(credit, (sends.get(credit) ?? 0) + uint32At(effects, envelope));
     }
     return sends;
@@ -139,7 +138,7 @@ export class CreditWaits {
     if (bytes > 0) return false;
     if (askersOf(actor).some(({ address }) => reaches.includes(agentOf(address)))) return false;
     // If the receiver sends to this agent, directly or not, it may be waiting for this actor's mailbox.
-    const own = this.#creditOf(actor.agent.name, this.#host.state.id);
+    const own = this.#credits.of(actor.agent.name, this.#host.state.id);
     return own?.isFull !== true || !reaches.includes(actor.agent.name);
   }
 }

@@ -5,7 +5,7 @@ import type { SeededRandom } from "../../../base/random.ts";
 import type { Mail, MailHost, MailPorts } from "../mail/mail.ts";
 import type { Actor } from "../state/actor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
-import type { MailCredit } from "../state/meter.ts";
+import type { MailCredits } from "../state/mail-credits.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
 import type { BackPressure } from "./back-pressure.ts";
 import type { FairShares } from "./fair-shares.ts";
@@ -64,8 +64,7 @@ export interface TurnPorts extends MailPorts {
   readonly limits: NodeLimits;
   readonly shares: FairShares;
   readonly memory: MemoryQuotas;
-  /** The worker's credits, by the receiving agent. Agents without any take messages freely. */
-  readonly credits: ReadonlyMap<string, readonly MailCredit[]>;
+  readonly credits: MailCredits;
   readonly executor: TurnExecutor;
   readonly random: SeededRandom;
   /** Called when the new code of an upgraded actor has imported its state. The log entry is not durable yet. */

@@ -35,7 +35,7 @@ interface ActorData extends Pick<Actor, "address" | "hash" | "stateBytes" | "tim
   readonly asks: readonly number[];
   readonly timers: readonly bigint[];
   readonly inboxMessages: number;
-  readonly pendingBytes: number;
+  readonly agent: Pick<AgentShare, "revision" | "pendingBytes">;
   readonly variants: readonly Variant[];
 }
 
@@ -62,8 +62,7 @@ export function jobOf(turn: LongTurn): LongTurnJob {
       asks: [...actor.asks.keys()],
       timers: [...actor.timers.keys()],
       inboxMessages: actor.inbox.length,
-      // The other thread knows only the limit of the actor's own version.
-      pendingBytes: actor.agent.pendingBytes > actor.mailboxBytesMax ? actor.agent.pendingBytes : 0,
+      agent: { revision: actor.agent.revision, pendingBytes: actor.agent.pendingBytes },
       variants: variantsNow(actor),
     },
   };
@@ -111,9 +110,10 @@ function messageOf({ message }: LongTurnJob): PendingMessage {
 
 /** Creates an actor that is like the original one for the code of its turn. */
 function actorOf({ actor: data, revision }: LongTurnJob): Actor {
-  const share = new AgentShare(revision.agent, revision);
-  share.pendingBytes = data.pendingBytes;
+  const share = new AgentShare(revision.agent, data.agent.revision);
+  share.pendingBytes = data.agent.pendingBytes;
   const actor = new Actor(data.address, data.hash, share, new TurnLog());
+  actor.revision = revision;
   actor.stateBytes = data.stateBytes;
   actor.timersFired = data.timersFired;
   actor.flags = Object.assign(new ActorFlags(), { variants: data.variants });

@@ -11,20 +11,14 @@ import { supports } from "../../../base/cluster-version.ts";
 import type { Quota } from "../../agent/quota.ts";
 import type {
   Backlog,
-  MailGrant,
   NamedGrant,
   QuotaQuery,
   ReportedUse,
   WorkerReport,
 } from "../../partition/quota-reports.ts";
 import type { Actor } from "../../partition/state/actor.ts";
-import {
-  type MailCredit,
-  Meter,
-  NO_QUOTA,
-  ownGrant,
-  SAVED_FUEL_SECONDS,
-} from "../../partition/state/meter.ts";
+import { MailCredits } from "../../partition/state/mail-credits.ts";
+import { Meter, NO_QUOTA, ownGrant, SAVED_FUEL_SECONDS } from "../../partition/state/meter.ts";
 import type { PartitionState } from "../../partition/state/partition-state.ts";
 import type { HostedPartition } from "../hosted-partition.ts";
 import type { WorkerStart } from "../worker-protocol.ts";
@@ -51,7 +45,7 @@ interface FuelMark {
 
 export class WorkerQuotas {
   readonly memory: MemoryGate;
-  readonly credits = new Map<string, MailCredit[]>();
+  readonly credits = new MailCredits();
   private readonly ports: WorkerQuotasPorts;
   private readonly counts: ActorCounts;
   private readonly meters = new Map<string, Meter<Actor>>();
@@ -149,17 +143,8 @@ export class WorkerQuotas {
     if (query.kind === "quota-use") return this.report(query.isAll);
     if (query.worker !== this.ports.seed) return undefined;
     for (const grant of query.grants) this.take(grant);
-    if (query.mail !== undefined) this.takeCredits(query.mail);
+    if (query.mail !== undefined) this.credits.take(query.mail);
     return undefined;
-  }
-
-  private takeCredits({ credits, partitions }: MailGrant): void {
-    const all = [...this.credits.values()].flat();
-    const kept = all.filter(({ partition }) => !partitions.includes(partition));
-    const now = [...kept, ...credits.map((credit) => ({ ...credit }))];
-    this.credits.clear();
-    for (const [agent, own] of Map.groupBy(now, (credit) => credit.agent))
-      this.credits.set(agent, own);
   }
 
   private take(grant: NamedGrant): void {
@@ -205,11 +190,11 @@ export class WorkerQuotas {
         const bytesMax = revision.manifest.limits.mailboxBytesMax;
         if (bytes > 0 || this.credits.has(name))
           backlogs.push({ agent: name, partition, bytes, bytesMax });
-        if (this.credits.size === 0) continue;
-        for (const agent of sent.agents()) sends.set(`${name} ${agent}`, [name, agent]);
+        if (this.credits.isEmpty) continue;
+        for (const { agent } of sent.receivers) sends.set(`${name} ${agent}`, [name, agent]);
       }
     }
-    return { backlogs, sends: [...sends.values()], hasCredits: this.credits.size > 0 };
+    return { backlogs, sends: [...sends.values()], hasCredits: !this.credits.isEmpty };
   }
 
   /** Returns the meter's use without that of the partitions' actors. */

@@ -1,6 +1,7 @@
 /** Many senders wait for one receiver whose mailbox fills up, on a real shard. */
 import { expect, test } from "vitest";
 import { CreditBook } from "../../../../src/actors/admin/quotas/credit-book.ts";
+import { QuotaBook } from "../../../../src/actors/admin/quotas/quota-book.ts";
 import type { WorkerReport } from "../../../../src/actors/partition/quota-reports.ts";
 import { fixture } from "../../../agents/modules.ts";
 import { lettersIn, ShardDriver } from "../../../support/shard-driver.ts";
@@ -9,15 +10,24 @@ const wasm = fixture("probe");
 const spec = "limits: {messageBytesMax: 10000, mailboxBytesMax: 40000}";
 const LARGE = "x".repeat(2000);
 
+/** Returns a function that divides the credits after a report. */
+function keeper() {
+  const [reports, credits] = [new QuotaBook(), new CreditBook()];
+  return (report: WorkerReport, nowMs: number) => {
+    reports.take(report);
+    return credits.divide(reports, nowMs);
+  };
+}
+
 function shop() {
   const driver = new ShardDriver(["order", "mail", "audit"].map((name) => ({ name, wasm, spec })));
   driver.control({ kind: "cluster-version", version: 8 });
-  const book = new CreditBook();
+  const divide = keeper();
   /** One round of the keeper of quotas. */
   const round = () => {
     const query = { kind: "quota-use", partition: 0, isAll: false } as const;
     const report = driver.query(query) as WorkerReport;
-    const mail = book.divide([report], driver.nowMs);
+    const mail = divide(report, driver.nowMs);
     driver.query({
       kind: "quota-grants",
       partition: 0,
@@ -160,9 +170,8 @@ test("a raised limit also holds for a receiver that stays on its version", () =>
 test("a partition gets no credit while its report is old, also after its worker has left it", () => {
   const backlogs = [{ agent: "default/mail", partition: 3, bytes: 50, bytesMax: 100 }];
   const report = { worker: 1, partitions: [3], uses: [], backlogs };
-  const book = new CreditBook();
-  const bytesAfter = (each: WorkerReport) =>
-    book.divide([each], 0).credits.map(({ bytes }) => bytes);
+  const divide = keeper();
+  const bytesAfter = (each: WorkerReport) => divide(each, 0).credits.map(({ bytes }) => bytes);
   const left = { ...report, partitions: [], backlogs: [] };
   expect([report, report, left].map(bytesAfter)).toEqual([[12.5], [0], [0]]);
 });
