@@ -170,7 +170,7 @@ export class ShardOutput {
       address: actor.address,
       level,
       text,
-      rolledBack: turn >= batch.ran || batch.status[turn] === TURN_FAILED,
+      rolledBack: !batch.hasResult(turn) || batch.status[turn] === TURN_FAILED,
       ...traceIdIn(batch, turn),
     }));
     this.postLines(lines, nowMs);

@@ -32,7 +32,7 @@ const LOOK_MS = 500;
 export class CreditWaits {
   readonly #host: TurnHost;
   readonly #credits: MailCredits;
-  /** Actors whose planned turn is checked when it has run, with the credit that they have taken in advance. */
+  /** Actors whose planned turn is checked when it has run, with the credit that they have reserved. */
   readonly #watched = new Map<Actor, { credit: MailCredit; bytes: number } | undefined>();
 
   constructor(host: TurnHost) {
@@ -70,7 +70,7 @@ export class CreditWaits {
       if (this.#watched.size > 0) this.#watched.delete(actor);
       return false;
     }
-    // Takes the credit in advance, so that other actors can't use it up while the turn runs again.
+    // Reserves the credit, so that other actors can't use it up while the turn runs again.
     const credit = wait && this.#credits.of(wait.agent, wait.partition);
     if (credit !== undefined) credit.bytes -= wait!.bytes;
     this.#watched.set(actor, credit && { credit, bytes: wait.bytes });
@@ -82,28 +82,30 @@ export class CreditWaits {
   undoes(batch: TurnBatch, i: number): boolean {
     const actor = batch.actors[i]!;
     if (this.#watched.size === 0) return false;
-    const paid = this.#watched.get(actor);
+    const reserved = this.#watched.get(actor);
     if (!this.#watched.delete(actor)) return false;
+    // The turn may have sent more or less this time, or may be undone again.
+    if (reserved !== undefined) reserved.credit.bytes += reserved.bytes;
     const message = batch.messages[i]!;
     const isExempt = (message.flags & FLAG_CANCEL) !== 0 || actor.hasLastAnswers;
     if (batch.status[i] === TURN_FAILED || isExempt) return false;
     const sends = this.#rationedSends(batch.ring.bytes, batch.ringFrom[i]!, batch.ringTo[i]!);
-    if (paid !== undefined)
-      sends.delete(this.#credits.of(paid.credit.agent, paid.credit.partition)!);
-    const lacking = sends.entries().find(([credit]) => this.#mustWait(actor, credit));
+    // A round may have replaced the credit during a long turn.
+    const granted = reserved && this.#credits.of(reserved.credit.agent, reserved.credit.partition);
+    const lacking = sends
+      .entries()
+      .find(([credit]) => credit !== granted && this.#mustWait(actor, credit));
     if (lacking === undefined) {
       for (const [credit, bytes] of sends) credit.bytes -= bytes;
       return false;
     }
-    // Otherwise two actors could use up each other's credit in each round, and never send.
-    if (paid !== undefined) paid.credit.bytes += paid.bytes;
     const [{ agent, partition }, bytes] = lacking;
     const reason = `waits until ${agent} has handled more of its messages (limits.mailboxBytesMax)`;
     this.#host.ports.logError(actor.address, reason, LOG_WARN);
     const turn = { message, revision: actor.revision, flags: actor.agent.flags };
     actor.creditWait = { ...turn, agent, partition, bytes, lookAtMs: 0 };
     actor.agent.sent.note(agent);
-    batch.fail(i, { code: "QUOTA_EXHAUSTED", reason });
+    batch.undo(i);
     return true;
   }
 

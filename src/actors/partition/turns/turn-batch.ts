@@ -19,7 +19,7 @@ export const TURN_LEFT_OPEN = 1;
 export const TURN_FAILED = 2;
 /**
  * The turn did not run. The same actor had failed or left a handler open earlier in the batch, or there was no space
- * for the turn. The turn's message stays in the mailbox.
+ * for the turn. Or the turn was undone (see credit-waits.ts). The turn's message stays in the mailbox.
  */
 export const TURN_SKIPPED = 3;
 /**
@@ -239,6 +239,12 @@ export class TurnBatch {
     this.removeEffects(i);
     this.status[i] = TURN_POSTPONED;
     this.postponed.set(i, reason);
+  }
+
+  /** Treats a turn that has run as one that has not. The caller restores the actor's memory. */
+  undo(i: number): void {
+    this.removeEffects(i);
+    this.status[i] = TURN_SKIPPED;
   }
 
   /** Marks a turn as failed and removes its effects. */
