@@ -34,7 +34,7 @@ export function selects({ prefix, agent }: AddressFilter, address: string): bool
 }
 
 export function statusOf(actor: Actor): ActorStatus {
-  if (actor.phase.kind === "idle" && actor.creditWait?.message.consumed === false) return "backoff";
+  if (actor.phase.kind === "idle" && actor.creditWait !== undefined) return "backoff";
   if (actor.phase.kind === "idle" && actor.handlers.size > 0) return "open";
   return actor.phase.kind === "running" ? "ready" : actor.phase.kind;
 }
@@ -122,8 +122,7 @@ function* waits(actor: Actor, clock: PartitionProcessor["clock"]): Generator<Act
       isRetry ? phase.retryAtMs - servedMs : Infinity,
     );
   }
-  if (actor.creditWait?.message.consumed === false)
-    yield wait("mailbox", actor.creditWait.agent, 0, Infinity);
+  if (actor.creditWait !== undefined) yield wait("mailbox", actor.creditWait.agent, 0, Infinity);
   for (const { root, rootSeq } of actor.handlers.values()) {
     yield wait("handler", headOf(root.envelope).sender, rootSeq, Infinity);
   }

@@ -221,7 +221,7 @@ export class PartitionProcessor {
       const actor = this.backoff.pop()!;
       const hasEnded = actor.phase.kind === "backoff" && actor.phase.retryAtMs <= servedMs;
       if (hasEnded) actor.phase = IDLE;
-      if (hasEnded || actor.creditWait?.message.consumed === false) this.turns.wake(actor);
+      if (hasEnded || actor.creditWait !== undefined) this.turns.wake(actor);
     }
   }
 

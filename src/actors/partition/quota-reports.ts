@@ -32,8 +32,7 @@ export interface WorkerReport {
   readonly uses: readonly ReportedUse[];
   /** The mailboxes that are not empty, and those with credits. Earlier releases report none. */
   readonly backlogs?: readonly Backlog[];
-  readonly hasCredits?: boolean;
-  /** The agents that have sent to each other. Empty while the worker has no credits. */
+  /** The agents that have sent to each other. Undefined while the worker has no credits. */
   readonly sends?: readonly (readonly [sender: string, receiver: string])[];
 }
 

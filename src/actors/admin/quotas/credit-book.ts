@@ -33,31 +33,39 @@ export class CreditBook {
       if (backlog.bytes >= RATIONED_FROM * backlog.bytesMax)
         this.#untilMs.set(keyOf(backlog), nowMs + RATIONED_MS);
     }
-    const sends = Map.groupBy(
-      reports.flatMap((report) => report.sends ?? []),
-      ([sender]) => sender,
-    );
-    const reachedFrom = (agent: string): string[] => {
-      const found = new Set([agent]);
-      for (const each of found) for (const [, to] of sends.get(each) ?? []) found.add(to);
-      return [...found];
-    };
-    const credits = backlogs
-      .filter((backlog) => this.#untilMs.has(keyOf(backlog)))
-      .map(({ agent, partition, bytes, bytesMax }) => {
-        // An old report would give the same space again. Even a new one lacks what was sent with the last credit.
-        const share = divided.has(reportsByPartition.get(partition)!) ? 0 : 0.5 / reports.length;
-        const free = CREDIT_UP_TO * bytesMax - bytes;
-        return {
-          agent,
-          partition,
-          bytes: free * share,
-          isFull: free <= 0,
-          reaches: reachedFrom(agent),
-        };
-      });
+    const rationed = backlogs.filter((backlog) => this.#untilMs.has(keyOf(backlog)));
+    const reaches = reachedFrom(new Set(rationed.map(({ agent }) => agent)), reports);
+    const credits = rationed.map(({ agent, partition, bytes, bytesMax }) => {
+      // An old report would give the same space again. Even a new one lacks what was sent with the last credit.
+      const share = divided.has(reportsByPartition.get(partition)!) ? 0 : 0.5 / reports.length;
+      const free = CREDIT_UP_TO * bytesMax - bytes;
+      return {
+        agent,
+        partition,
+        bytes: free * share,
+        isFull: free <= 0,
+        reaches: reaches.get(agent)!,
+      };
+    });
     return { partitions: [...reportsByPartition.keys()], credits };
   }
+}
+
+/** Returns for each agent itself and the agents that it sends to, directly or not. */
+function reachedFrom(
+  agents: ReadonlySet<string>,
+  reports: readonly WorkerReport[],
+): Map<string, string[]> {
+  const sends = Map.groupBy(
+    reports.flatMap((report) => report.sends ?? []),
+    ([sender]) => sender,
+  );
+  const reached = (agent: string): string[] => {
+    const found = new Set([agent]);
+    for (const each of found) for (const [, to] of sends.get(each) ?? []) found.add(to);
+    return [...found];
+  };
+  return new Map(agents.values().map((agent) => [agent, reached(agent)]));
 }
 
 function keyOf({ agent, partition }: Backlog): string {

@@ -387,6 +387,7 @@ export class PartitionState {
     if ((message.flags & FLAG_TIMER) !== 0) actor.timersFired--;
     this.pending--;
     message.consumed = true;
+    actor.creditWait = undefined;
     return message;
   }
 

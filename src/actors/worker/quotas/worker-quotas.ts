@@ -179,9 +179,7 @@ export class WorkerQuotas {
     return { worker: this.ports.seed, partitions, uses: [...uses.values()], ...this.mail(states) };
   }
 
-  private mail(
-    states: readonly PartitionState[],
-  ): Pick<WorkerReport, "backlogs" | "sends" | "hasCredits"> {
+  private mail(states: readonly PartitionState[]): Pick<WorkerReport, "backlogs" | "sends"> {
     const backlogs: Backlog[] = [];
     const sends = new Map<string, [string, string]>();
     for (const { id: partition, agents, clusterVersion } of states) {
@@ -194,7 +192,7 @@ export class WorkerQuotas {
         for (const { agent } of sent.receivers) sends.set(`${name} ${agent}`, [name, agent]);
       }
     }
-    return { backlogs, sends: [...sends.values()], hasCredits: !this.credits.isEmpty };
+    return this.credits.isEmpty ? { backlogs } : { backlogs, sends: [...sends.values()] };
   }
 
   /** Returns the meter's use without that of the partitions' actors. */
