@@ -57,6 +57,12 @@ function describe({ kind, name, messageId, untilMs }: Json<Wait>): ComponentChil
         </>
       );
     default:
-      return "Space in the mailbox of a receiver";
+      return name === "" ? (
+        "Space in the mailbox of a receiver"
+      ) : (
+        <>
+          Space in the mailboxes of <code>{name}</code>
+        </>
+      );
   }
 }

@@ -32,7 +32,7 @@ const (
 	ActorStatus_ACTOR_STATUS_READY ActorStatus = 2
 	// A handler is open and waits for a reply or a timer.
 	ActorStatus_ACTOR_STATUS_OPEN ActorStatus = 3
-	// The last attempt failed; it waits before the next one.
+	// It waits before the next attempt, because the last one failed or a receiver has no space.
 	ActorStatus_ACTOR_STATUS_BACKOFF ActorStatus = 4
 	// It handles no messages until it is released or reset.
 	ActorStatus_ACTOR_STATUS_QUARANTINED ActorStatus = 5
@@ -666,7 +666,7 @@ func (x *GetActorResponse) GetWaits() []*Wait {
 type Wait struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  WaitKind               `protobuf:"varint,1,opt,name=kind,proto3,enum=caxton.v1.WaitKind" json:"kind,omitempty"`
-	// The sender of a handler's message, the server of an HTTP call, or the id of a timer.
+	// The sender of a handler's message, the server of an HTTP call, the id of a timer, or the agent that has no space.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// Id of the message whose handler waits. Empty if the wait belongs to none.
 	MessageId string `protobuf:"bytes,3,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`

@@ -28,7 +28,7 @@ export const ActorStatus = {
   READY: "ACTOR_STATUS_READY",
   /** OPEN - A handler is open and waits for a reply or a timer. */
   OPEN: "ACTOR_STATUS_OPEN",
-  /** BACKOFF - The last attempt failed; it waits before the next one. */
+  /** BACKOFF - It waits before the next attempt, because the last one failed or a receiver has no space. */
   BACKOFF: "ACTOR_STATUS_BACKOFF",
   /** QUARANTINED - It handles no messages until it is released or reset. */
   QUARANTINED: "ACTOR_STATUS_QUARANTINED",
@@ -319,7 +319,7 @@ export interface GetActorResponse {
 
 export interface Wait {
   kind: WaitKind;
-  /** The sender of a handler's message, the server of an HTTP call, or the id of a timer. */
+  /** The sender of a handler's message, the server of an HTTP call, the id of a timer, or the agent that has no space. */
   name: string;
   /** Id of the message whose handler waits. Empty if the wait belongs to none. */
   messageId: string;
