@@ -34,6 +34,7 @@ export type DeadLetterLimits = Pick<NodeLimits, "deadLettersMax" | "deadLetterBy
  * the operator could do nothing about the failure.
  */
 const ANSWERED_ONLY: ReadonlySet<string> = new Set<ErrorCode>([
+  "REENTRANT_ASK",
   "CALLER_NOT_ALLOWED",
   "AGENT_REFUSED",
   "AGENT_SUSPENDED",
@@ -42,7 +43,7 @@ const ANSWERED_ONLY: ReadonlySet<string> = new Set<ErrorCode>([
 
 /** Whether a failure leaves no dead letter. One that a later retry may overcome leaves none only if the sender gets it. */
 export function isAnsweredOnly(code: string, senderWaits: boolean): boolean {
-  return isQuotaCode(code) || code === "REENTRANT_ASK" ? senderWaits : ANSWERED_ONLY.has(code);
+  return isQuotaCode(code) ? senderWaits : ANSWERED_ONLY.has(code);
 }
 
 /** Whether the message is of a timer whose callback is no longer in the actor's memory. */

@@ -358,7 +358,7 @@ export class PartitionState {
    * waits for the sender of the ask, directly or through other actors.
    */
   private isReentrant(actor: Actor, flags: number, bytes: Buffer, offset: number): boolean {
-    if ((flags & FLAG_WANTS_REPLY) === 0 || actor.handlers.size === 0) return false;
+    if (!isAwaited(flags) || actor.handlers.size === 0) return false;
     return !actor.revision.manifest.reentrant && waitsForAsker(actor, bytes, offset);
   }
 
