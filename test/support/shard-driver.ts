@@ -509,4 +509,8 @@ function templateOf(code: ConstructorParameters<typeof WasmInstance>[0]): Memory
 }
 
 export const lettersIn = (driver: ShardDriver) =>
-  driver.query({ kind: "dead-letters", partition: 0, prefix: "", after: 0, max: 9 });
+  driver.query({ kind: "dead-letters", partition: 0, prefix: "", after: 0, max: 1000 }) as {
+    id: string;
+    code: string;
+    attempts: number;
+  }[];

@@ -3,7 +3,7 @@ import { supports } from "../../base/cluster-version.ts";
 import { type AgentRevision, hasSameMemory, templateKeyOf } from "../agent/agent-revision.ts";
 import { deployedSchedules } from "./apply-schedule.ts";
 import type { Control } from "./control.ts";
-import { type ControlFollowUp, removeActors, resetActor } from "./control-follow-up.ts";
+import { type ControlFollowUp, clearActor, removeActors, resetActor } from "./control-follow-up.ts";
 import { type Actor, IDLE } from "./state/actor.ts";
 import { AgentShare } from "./state/agent-share.ts";
 import type { PartitionState } from "./state/partition-state.ts";
@@ -139,7 +139,7 @@ export function changeVersion(
     return;
   }
   if (control.kind === "restore") {
-    resetActor(state, actor, "the actor got its state from before an upgrade", follow);
+    clearActor(state, actor, "the actor got its state from before an upgrade", follow);
     applyRestorePoint(state, actor);
     // A manifest that was deployed after the rollback has pinned the bad version in place of the restored one.
     if (actor.pin?.isByManifest === true) {

@@ -31,6 +31,8 @@ export interface ControlFollowUp {
   readonly interrupted: { sender: string; root: RootMessage }[];
   /** Actors with WebSockets whose state was replaced. */
   readonly resetRooms: Actor[];
+  /** Actors whose reset has ended timers or waits, for their logs. */
+  readonly endedWork: { address: string; work: string }[];
   /** Message of a schedule that runs. */
   scheduled: Buffer | undefined;
 }
@@ -48,12 +50,29 @@ export function emptyFollowUp(atMs: number): ControlFollowUp {
     failures: [],
     interrupted: [],
     resetRooms: [],
+    endedWork: [],
     scheduled: undefined,
   };
 }
 
-/** Deletes the actor's memory, and fails its open handlers with this reason. */
+export function workOf({ asks, timers, answers }: Actor): string {
+  return `asks, calls and events: ${asks.size}, timers: ${timers.size}, unhandled answers: ${answers.length}`;
+}
+
+/** Like `clearActor`, and notes the work that ends with the memory. */
 export function resetActor(
+  state: PartitionState,
+  actor: Actor,
+  reason: string,
+  follow: ControlFollowUp,
+): void {
+  if (actor.timers.size + actor.asks.size + actor.answers.length > 0)
+    follow.endedWork.push({ address: actor.address, work: workOf(actor) });
+  clearActor(state, actor, reason, follow);
+}
+
+/** Deletes the actor's memory, and fails its open handlers with this reason. */
+export function clearActor(
   state: PartitionState,
   actor: Actor,
   reason: string,

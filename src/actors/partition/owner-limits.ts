@@ -5,6 +5,7 @@
  * Before cluster version 8, the log can't have the settings. They then apply only to the live state, and a recovery keeps more ids.
  */
 import { supports } from "../../base/cluster-version.ts";
+import { RateLimiter } from "../../base/rate-limiter.ts";
 import { agentOf } from "../message/address.ts";
 import { encodeControl } from "./control.ts";
 import { SMALL_ENTRY_BYTES } from "./frames/open-frame.ts";
@@ -15,10 +16,17 @@ import { stateSettingsOf } from "./state/state-settings.ts";
 
 /** Upper bound for the entry of one eviction. */
 const EVICTION_BYTES = 128;
+/** More lines would displace the failures that explain the letters. */
+const REPORT_EVERY_MS = 1000;
+const EVICTED =
+  "evicted the oldest dead letters, because the partition has more than limits.deadLettersMax or deadLetterBytesMax";
 
 export class OwnerLimits {
   readonly #processor: PartitionProcessor;
   #isEvicting = false;
+  readonly #reportPeriod = new RateLimiter(REPORT_EVERY_MS);
+  /** The agents whose logs have told of an eviction in this period. */
+  readonly #reported = new Set<string>();
   /** The node's limits, or what the partition had when it was opened if that is more. So a smaller node deletes nothing by taking over. */
   deadLetterLimits: DeadLetterLimits = { deadLettersMax: Infinity, deadLetterBytesMax: Infinity };
 
@@ -65,11 +73,18 @@ export class OwnerLimits {
         frames.writer.control(encodeControl({ kind: "dead-letter-drop", seq, isEvicted: true }));
         state.deadLetters.evict(seq);
       }
-      for (const actors of Map.groupBy(receivers, agentOf).values()) {
-        const text = `evicted the oldest dead letters (${actors.length}), because the partition has more than limits.deadLettersMax or deadLetterBytesMax`;
-        ports.logError(actors[0]!, text);
-      }
+      this.#reportEvictions(receivers);
       this.evictDeadLetters();
     });
+  }
+
+  #reportEvictions(receivers: readonly string[]): void {
+    const { ports, clock } = this.#processor;
+    if (this.#reportPeriod.isDue(clock.elapsedMs())) this.#reported.clear();
+    for (const receiver of receivers) {
+      if (this.#reported.has(agentOf(receiver))) continue;
+      this.#reported.add(agentOf(receiver));
+      ports.logError(receiver, EVICTED);
+    }
   }
 }

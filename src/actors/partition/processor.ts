@@ -353,12 +353,13 @@ export class PartitionProcessor {
       }
       this.state.time.entryMs = this.clock.elapsedMs();
       this.frames.writer.control(json);
-      if (control.kind === "reset") this.upgrades.reportReset(control.actor);
       if (control.kind === "cluster-version") this.frames.writer.raisesClusterVersion = true;
       const follow = applyControl(this.state, control, (id) => this.ports.revision(id));
       if (CHANGES_QUOTAS.has(control.kind)) this.ports.reviewQuotas(this.state);
       this.mail.http.changed(this.asksAffectedBy(control));
       this.oldWork.controlled(control, follow.deliveries);
+      for (const { address, work } of follow.endedWork)
+        this.ports.logError(address, `reset the actor, which ended its work (${work})`);
       for (const actor of follow.dropped) this.ports.executor.drop(actor);
       for (const actor of follow.unavailable) this.pressure.measure(actor);
       for (const actor of follow.cancelled) {

@@ -10,6 +10,7 @@
  * 3. An actor whose restore is due begins no new message (see `Actor.next`). Timers alone don't keep such a message waiting.
  * 4. A state that is larger than a frame is written in parts. Only the last part changes the actor.
  */
+import { workOf } from "../control-follow-up.ts";
 import { supports } from "../../../base/cluster-version.ts";
 import { MinHeap } from "../../../base/collections/heap.ts";
 import { TURN_OVERHEAD_BYTES, type UpgradeFields } from "../../../storage/frame-codec.ts";
@@ -206,13 +207,6 @@ export class Upgrades {
     }
   }
 
-  /** Called before an operator's reset, which also ends the timers and waits of the actor. */
-  reportReset(address: string): void {
-    const actor = this.host.state.actorByAddress(address);
-    if (actor === undefined || actor.timers.size + actor.asks.size === 0) return;
-    this.host.ports.logError(address, `reset the actor, which ended its work (${workOf(actor)})`);
-  }
-
   private finish(
     actor: Actor,
     revision: AgentRevision,
@@ -257,8 +251,4 @@ export class Upgrades {
 function losesWork(actor: Actor): boolean {
   const hasWaits = actor.timers.values().some(({ rootSeq }) => rootSeq !== 0);
   return actor.isBusy || (actor.hasPromises && hasWaits);
-}
-
-function workOf({ asks, timers, answers }: Actor): string {
-  return `asks, calls and events: ${asks.size}, timers: ${timers.size}, unhandled answers: ${answers.length}`;
 }

@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { CreditBook } from "../../../../src/actors/admin/quotas/credit-book.ts";
 import { QuotaBook } from "../../../../src/actors/admin/quotas/quota-book.ts";
 import type { WorkerReport } from "../../../../src/actors/partition/quota-reports.ts";
+import { MailCredits } from "../../../../src/actors/partition/state/mail-credits.ts";
 import { fixture } from "../../../agents/modules.ts";
 import { lettersIn, ShardDriver } from "../../../support/shard-driver.ts";
 
@@ -19,9 +20,9 @@ function keeper() {
   };
 }
 
-function shop() {
+function shop(version = 8) {
   const driver = new ShardDriver(["order", "mail", "audit"].map((name) => ({ name, wasm, spec })));
-  driver.control({ kind: "cluster-version", version: 8 });
+  driver.control({ kind: "cluster-version", version });
   const divide = keeper();
   /** One round of the keeper of quotas. */
   const round = () => {
@@ -102,6 +103,20 @@ test("a sender does not wait while the receiver waits for its reply", () => {
   expect(node.waiting("order/k19")).toBe(0);
 });
 
+test("a sender does not wait while the receiver waits for it through another ask", () => {
+  const node = shop();
+  flood(node, "order", "mail", 20);
+  node.tell("mail/other", "ask default/audit/a 3600000 ask default/order/k19 3600000 self");
+  for (let i = 0; i < 3; i++) node.round();
+  expect(node.waiting("order/k19")).toBe(0);
+});
+
+test("no sender waits before cluster version 8, whose other nodes give no credit", () => {
+  const node = shop(7);
+  flood(node, "order", "mail", 20);
+  expect(node.waiting("order/k19")).toBe(0);
+});
+
 test("two agents that have filled each other's mailboxes go on", () => {
   const node = shop();
   flood(node, "order", "mail", 20);
@@ -176,15 +191,20 @@ test("a partition gets no credit while its report is old, also after its worker 
   expect([report, report, left].map(bytesAfter)).toEqual([[12.5], [0], [0]]);
 });
 
-test("the log of an agent says that its dead letters were evicted", () => {
-  const driver = new ShardDriver([{ name: "mail", wasm }], 1, { deadLettersMax: 1 });
-  for (const text of ["fail one", "fail two"]) driver.ask("default/mail/a", text);
-  expect(driver.logged.filter((line) => line.includes("evicted"))).toHaveLength(1);
-});
-
-test("the log of an agent says that a reset has dropped timers", () => {
-  const driver = new ShardDriver([{ name: "mail", wasm }]);
-  driver.ask("default/mail/a", "timer 1 3600000 payload");
-  driver.control({ kind: "reset", actor: "default/mail/a" });
-  expect(driver.logged.join()).toMatch(/reset the actor.*timers: 1/);
+test("a worker keeps its credits for the partitions of which a new keeper has no report", () => {
+  const credit = (partition: number, isFull: boolean) => ({
+    agent: "a",
+    partition,
+    bytes: 0,
+    isFull,
+    reaches: [],
+  });
+  const credits = new MailCredits();
+  credits.take({ partitions: [0, 1], credits: [credit(0, false), credit(1, true)] });
+  credits.take({ partitions: [0], credits: [] });
+  expect([credits.of("a", 0), credits.of("a", 1), credits.isAnyFull]).toEqual([
+    undefined,
+    credit(1, true),
+    true,
+  ]);
 });

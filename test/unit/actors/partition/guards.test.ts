@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { ShardDriver } from "../../../support/shard-driver.ts";
+import { lettersIn, ShardDriver } from "../../../support/shard-driver.ts";
 import { agentBuilder } from "../../../support/wasm-builder.ts";
 
 const module = (name: string) =>
@@ -28,10 +28,7 @@ function stateOf(driver: ShardDriver, address: string): Record<string, string> {
   return Object.fromEntries(found.map(({ key, value }) => [key, Buffer.from(value).toString()]));
 }
 
-const deadLetters = (driver: ShardDriver): string[] => {
-  const query = { kind: "dead-letters", partition: 0, prefix: "", after: 0, max: 10 } as const;
-  return (driver.query(query) as { code: string }[]).map(({ code }) => code);
-};
+const deadLetters = (driver: ShardDriver): string[] => lettersIn(driver).map(({ code }) => code);
 
 describe("messages of another partition", () => {
   function receiver() {

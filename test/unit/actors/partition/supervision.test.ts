@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { Control } from "../../../../src/actors/partition/control.ts";
-import { ShardDriver } from "../../../support/shard-driver.ts";
+import { lettersIn, ShardDriver } from "../../../support/shard-driver.ts";
 
 const fixture = (name: string) =>
   readFileSync(join(import.meta.dirname, "../../../agents/fixtures", name, "agent.wasm"));
@@ -12,9 +12,7 @@ const ONE = "default/shop/one";
 const OTHER = "default/shop/other";
 
 function deadLetters(driver: ShardDriver): { code: string; attempts: number }[] {
-  const query = { kind: "dead-letters", partition: 0, prefix: "", after: 0, max: 1000 } as const;
-  const letters = driver.query(query) as { code: string; attempts: number }[];
-  return letters.map(({ code, attempts }) => ({ code, attempts }));
+  return lettersIn(driver).map(({ code, attempts }) => ({ code, attempts }));
 }
 
 describe("a message that fails", () => {
@@ -60,8 +58,7 @@ describe("a message that fails", () => {
     expect(driver.ask(ONE, "trap", "mine")).toMatchObject({ code: "AGENT_TRAPPED" });
     const revision = driver.announce([mended])[0]!;
     driver.control({ kind: "deploy", agent: "default/shop", revision, resetMemory: true });
-    const query = { kind: "dead-letters", partition: 0, prefix: "", after: 0, max: 1 } as const;
-    const [letter] = driver.query(query) as { id: string }[];
+    const [letter] = lettersIn(driver);
     driver.control({ kind: "dead-letter-retry", seq: Number(letter!.id.split("-")[1]) });
     driver.settle();
     expect(driver.ask(ONE, "trap", "mine")).toMatchObject({ kind: "reply", text: "trap" });
@@ -187,5 +184,31 @@ describe("an actor that sends faster than its receiver handles", () => {
       "202",
     ]);
     expect(deadLetters(driver)).toEqual([]);
+  });
+});
+
+describe("the log of an agent", () => {
+  const mail = { name: "mail", wasm: fixture("probe") };
+
+  test("says once a second that its dead letters were evicted", () => {
+    const driver = new ShardDriver([mail], 1, { deadLettersMax: 1 });
+    const linesAfter = (passedMs: number) => {
+      driver.nowMs += passedMs;
+      driver.ask("default/mail/a", "fail now");
+      return driver.logged.filter((line) => line.includes("evicted")).length;
+    };
+    expect([0, 0, 0, 1000].map(linesAfter)).toEqual([0, 1, 1, 2]);
+  });
+
+  test.for(["reset", "deploy"] as const)("says that a %s has dropped timers", (kind) => {
+    const driver = new ShardDriver([mail]);
+    driver.ask("default/mail/a", "timer 1 3600000 payload");
+    const revision = driver.announce([{ ...mail, wasm: fixture("echo") }])[0]!;
+    driver.control(
+      kind === "reset"
+        ? { kind, actor: "default/mail/a" }
+        : { kind, agent: "default/mail", revision, resetMemory: true },
+    );
+    expect(driver.logged.join()).toMatch(/reset the actor.*timers: 1/);
   });
 });

@@ -15,7 +15,7 @@ import type { FromWorker } from "../../../../../src/actors/worker/worker-protoco
 import { checkpointOf } from "../../../../../src/storage/frame-entries.ts";
 import { freeBytes } from "../../../../../src/base/bytes.ts";
 import type { NodeLimits } from "../../../../../src/base/config/config-schema.ts";
-import { ShardDriver } from "../../../../support/shard-driver.ts";
+import { lettersIn, ShardDriver } from "../../../../support/shard-driver.ts";
 import { fixtureModule } from "../../../../support/wire.ts";
 
 const AGENT = "default/adder";
@@ -45,14 +45,7 @@ const sumOf = (driver: ShardDriver) =>
   Number(driver.ask(actorOf(driver), "0")?.text?.split(" ")[0]);
 
 function lettersOf(driver: ShardDriver): number[] {
-  const letters = driver.query({
-    kind: "dead-letters",
-    partition: 0,
-    prefix: "",
-    after: 0,
-    max: 1000,
-  });
-  return (letters as DeadLetter[]).map(({ id }) => Number(id.split("-")[1]));
+  return lettersIn(driver).map(({ id }) => Number(id.split("-")[1]));
 }
 
 function retry(driver: ShardDriver, ...seqs: number[]): void {

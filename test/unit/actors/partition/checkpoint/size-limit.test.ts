@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { CLUSTER_VERSION } from "../../../../../src/base/cluster-version.ts";
 import { fixture } from "../../../../agents/modules.ts";
-import { ShardDriver } from "../../../../support/shard-driver.ts";
+import { lettersIn, ShardDriver } from "../../../../support/shard-driver.ts";
 
 const ONE = "default/probe/one";
 const REFUSED = "STORAGE_QUOTA_EXCEEDED";
@@ -66,12 +66,5 @@ test("a restart keeps the refusals of the log, and measures the partition again"
   driver.restart();
   expect(driver.ask(other, "get more")?.text).toBe("none");
   expect(driver.ask(ONE, "get more")?.text).toBe("none");
-  const letters = driver.query({
-    kind: "dead-letters",
-    partition: 0,
-    prefix: "",
-    after: 0,
-    max: 9,
-  });
-  expect(letters).toMatchObject([{ code: REFUSED }]);
+  expect(lettersIn(driver)).toMatchObject([{ code: REFUSED }]);
 });
