@@ -2,7 +2,6 @@
 import { describe, expect, test, vi } from "vitest";
 import { PartitionRecovery } from "../../../../../src/actors/partition/checkpoint/recovery.ts";
 import { compileManifest } from "../../../../../src/actors/agent/manifest.ts";
-import type { DeadLetter } from "../../../../../src/actors/contract/kernel.ts";
 import { DeadLetterStore } from "../../../../../src/actors/partition/state/dead-letter-store.ts";
 import { PartitionState } from "../../../../../src/actors/partition/state/partition-state.ts";
 import { PartitionReader } from "../../../../../src/actors/log/partition-reader.ts";
