@@ -109,14 +109,12 @@ export class CreditWaits {
     return true;
   }
 
-  #mayNeedCredit({ agent: { sent, isEphemeral, metrics } }: Actor): boolean {
+  #mayNeedCredit({ agent: { sent, isEphemeral } }: Actor): boolean {
     const credits = this.#credits;
     // An ephemeral actor would lose its memory with the turn.
     if (credits.isEmpty || isEphemeral) return false;
     // Single turns are slower, so agents that have not sent there yet are watched only while a mailbox is full.
-    if (credits.isAnyFull) return true;
-    // The receivers of an agent are unknown until it has had a turn on this node.
-    return metrics === undefined || sent.receivers.some(({ agent }) => credits.has(agent));
+    return credits.isAnyFull || sent.receivers.some(({ agent }) => credits.has(agent));
   }
 
   /** Returns the bytes that the effects need of each credit. */
