@@ -203,6 +203,23 @@ describe("other requests", () => {
   });
 });
 
+test("a body before a reset is complete only if it has a length", async () => {
+  const outcomeWith = async (header: string) => {
+    const origin = await accept((socket) =>
+      socket.once("data", () => {
+        socket.write(`HTTP/1.1 200 OK\r\nconnection: close\r\n${header}\r\nrow1`);
+        socket.resetAndDestroy();
+      }),
+    );
+    return call(`POST ${origin}/`).then(
+      ({ body }) => body,
+      (error: unknown) => (error as CaxtonError).code,
+    );
+  };
+  expect(await outcomeWith("")).toBe("OUTCOME_UNKNOWN");
+  expect(await outcomeWith("content-length: 4\r\n")).toBe("row1");
+});
+
 describe("a POST with an idempotent rule", () => {
   const codeOf = (origin: string, options: Parameters<typeof call>[1] = {}, rest?: string) =>
     call(`POST ${origin}/`, { egress: `{host: "${origin}", idempotent: true}`, ...options }, rest)
