@@ -90,7 +90,7 @@ export class CreditWaits {
     const isExempt = (message.flags & FLAG_CANCEL) !== 0 || actor.hasLastAnswers;
     if (batch.status[i] === TURN_FAILED || isExempt) return false;
     const sends = this.#rationedSends(batch.ring.bytes, batch.ringFrom[i]!, batch.ringTo[i]!);
-    // A round may have replaced the credit during a long turn.
+    // The receiver of the reservation needs no second check. A round may have replaced its credit meanwhile.
     const granted = reserved && this.#credits.of(reserved.credit.agent, reserved.credit.partition);
     const lacking = sends
       .entries()
@@ -109,12 +109,14 @@ export class CreditWaits {
     return true;
   }
 
-  #mayNeedCredit({ agent: { sent, isEphemeral } }: Actor): boolean {
+  #mayNeedCredit({ agent: { sent, isEphemeral, metrics } }: Actor): boolean {
     const credits = this.#credits;
     // An ephemeral actor would lose its memory with the turn.
     if (credits.isEmpty || isEphemeral) return false;
     // Single turns are slower, so agents that have not sent there yet are watched only while a mailbox is full.
-    return credits.isAnyFull || sent.receivers.some(({ agent }) => credits.has(agent));
+    if (credits.isAnyFull) return true;
+    // The receivers of an agent are unknown until it has had a turn on this node, and its backlog would run in one batch.
+    return metrics === undefined || sent.receivers.some(({ agent }) => credits.has(agent));
   }
 
   /** Returns the bytes that the effects need of each credit. */

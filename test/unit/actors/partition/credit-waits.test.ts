@@ -94,6 +94,31 @@ test.for(["on one owner", "over a takeover"])(
   },
 );
 
+test("the backlog of a sender needs credit after a takeover, also if the receiver is not full", () => {
+  const node = shop();
+  const { driver, round, tell } = node;
+  flood(node, "order", "mail", 12);
+  driver.control({ kind: "suspend", agent: "default/order", reason: "" });
+  for (let i = 0; i < 14; i++)
+    tell(`order/late${i}`, `send default/mail/busy put late${i} ${LARGE}`);
+  driver.checkpoint();
+  driver.restart();
+  round();
+  driver.control({ kind: "resume", agent: "default/order" });
+  driver.settle();
+  expect(lettersIn(driver)).toEqual([]);
+  passAnHour(node);
+  expect(driver.ask("default/mail/busy", "list late")?.text?.split(",")).toHaveLength(14);
+});
+
+test("an agent that has not sent there yet needs credit while a mailbox is full", () => {
+  const node = shop();
+  node.tell("audit/a", "self");
+  flood(node, "order", "mail", 20);
+  node.tell("audit/a", `send default/mail/busy put first ${LARGE}`);
+  expect(node.waiting("audit/a")).toBe(1);
+});
+
 test("a sender does not wait while the receiver waits for its reply", () => {
   const node = shop();
   flood(node, "order", "mail", 20);
