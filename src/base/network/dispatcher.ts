@@ -1,17 +1,7 @@
-import { subscribe } from "node:diagnostics_channel";
-import type { LookupFunction, Socket } from "node:net";
+import type { LookupFunction } from "node:net";
 import { type Dispatcher, EnvHttpProxyAgent } from "undici";
+import "./cut-bodies.ts";
 import { type NetworkSettings, trustedAuthorities } from "./network-settings.ts";
-
-// undici takes ECONNRESET for the end of a body that has no length. Such a body is incomplete (RFC 9112, section 8).
-subscribe("undici:client:connected", (message) => {
-  (message as { socket: Socket }).socket.prependListener(
-    "error",
-    (error: NodeJS.ErrnoException) => {
-      if (error.code === "ECONNRESET") error.code = "ECONNABORTED";
-    },
-  );
-});
 
 /**
  * Returns a pool of connections, through the proxy except for the hosts in `noProxy`. `lookup` resolves the names of direct

@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { brotliCompressSync, gzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { CaxtonError } from "../../../../src/base/errors.ts";
+import { openDispatcher } from "../../../../src/base/network/dispatcher.ts";
 import { makeCertificate } from "../../../support/certificates.ts";
 import { until } from "../../../support/until.ts";
 import {
@@ -201,6 +202,21 @@ describe("other requests", () => {
       message: expect.stringContaining("ECONNREFUSED") as string,
     });
   });
+});
+
+test("a body with a length reaches a slow reader although a reset follows it", async () => {
+  const body = "x".repeat(70_000);
+  const reset = Promise.withResolvers<void>();
+  const origin = await accept((socket) =>
+    socket.on("close", reset.resolve).once("data", () => {
+      const head = `HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: ${body.length}`;
+      socket.write(`${head}\r\n\r\n${body}`, () => socket.resetAndDestroy());
+    }),
+  );
+  const dispatcher = openDispatcher({}, 5000);
+  const response = await dispatcher.request({ origin, path: "/", method: "GET" });
+  await Promise.all([reset.promise, dispatcher.close()]);
+  expect(await response.body.text()).toBe(body);
 });
 
 test("a body before a reset is complete only if it has a length", async () => {
