@@ -32,7 +32,7 @@ export interface ControlFollowUp {
   /** Actors with WebSockets whose state was replaced. */
   readonly resetRooms: Actor[];
   /** Actors whose reset has ended timers or waits, for their logs. */
-  readonly endedWork: { address: string; work: string }[];
+  readonly endedWork: { address: string; asks: number; timers: number }[];
   /** Message of a schedule that runs. */
   scheduled: Buffer | undefined;
 }
@@ -55,10 +55,6 @@ export function emptyFollowUp(atMs: number): ControlFollowUp {
   };
 }
 
-export function workOf({ asks, timers, answers }: Actor): string {
-  return `asks, calls and events: ${asks.size}, timers: ${timers.size}, unhandled answers: ${answers.length}`;
-}
-
 /** Like `clearActor`, and notes the work that ends with the memory. */
 export function resetActor(
   state: PartitionState,
@@ -66,9 +62,10 @@ export function resetActor(
   reason: string,
   follow: ControlFollowUp,
 ): void {
-  if (actor.timers.size + actor.asks.size + actor.answers.length > 0)
-    follow.endedWork.push({ address: actor.address, work: workOf(actor) });
+  const [asksBefore, timersBefore] = [actor.asks.size, actor.timers.size];
   clearActor(state, actor, reason, follow);
+  const [asks, timers] = [asksBefore - actor.asks.size, timersBefore - actor.timers.size];
+  if (asks + timers > 0) follow.endedWork.push({ address: actor.address, asks, timers });
 }
 
 /** Deletes the actor's memory, and fails its open handlers with this reason. */

@@ -25,7 +25,7 @@ export class OwnerLimits {
   readonly #processor: PartitionProcessor;
   #isEvicting = false;
   readonly #reportPeriod = new RateLimiter(REPORT_EVERY_MS);
-  /** The agents whose logs have told of an eviction in this period. */
+  /** The agents whose logs have reported an eviction in this period. */
   readonly #reported = new Set<string>();
   /** The node's limits, or what the partition had when it was opened if that is more. So a smaller node deletes nothing by taking over. */
   deadLetterLimits: DeadLetterLimits = { deadLettersMax: Infinity, deadLetterBytesMax: Infinity };

@@ -358,8 +358,10 @@ export class PartitionProcessor {
       if (CHANGES_QUOTAS.has(control.kind)) this.ports.reviewQuotas(this.state);
       this.mail.http.changed(this.asksAffectedBy(control));
       this.oldWork.controlled(control, follow.deliveries);
-      for (const { address, work } of follow.endedWork)
+      for (const { address, asks, timers } of follow.endedWork) {
+        const work = `asks, calls and events: ${asks}, timers: ${timers}`;
         this.ports.logError(address, `reset the actor, which ended its work (${work})`);
+      }
       for (const actor of follow.dropped) this.ports.executor.drop(actor);
       for (const actor of follow.unavailable) this.pressure.measure(actor);
       for (const actor of follow.cancelled) {

@@ -10,7 +10,6 @@
  * 3. An actor whose restore is due begins no new message (see `Actor.next`). Timers alone don't keep such a message waiting.
  * 4. A state that is larger than a frame is written in parts. Only the last part changes the actor.
  */
-import { workOf } from "../control-follow-up.ts";
 import { supports } from "../../../base/cluster-version.ts";
 import { MinHeap } from "../../../base/collections/heap.ts";
 import { TURN_OVERHEAD_BYTES, type UpgradeFields } from "../../../storage/frame-codec.ts";
@@ -251,4 +250,8 @@ export class Upgrades {
 function losesWork(actor: Actor): boolean {
   const hasWaits = actor.timers.values().some(({ rootSeq }) => rootSeq !== 0);
   return actor.isBusy || (actor.hasPromises && hasWaits);
+}
+
+function workOf({ asks, timers, answers }: Actor): string {
+  return `asks, calls and events: ${asks.size}, timers: ${timers.size}, unhandled answers: ${answers.length}`;
 }
