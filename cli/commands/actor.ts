@@ -175,7 +175,9 @@ function addAddressCommands(command: Command): void {
       }),
     );
   withYes(command.command("reset"))
-    .description("drop an actor's memory and timers; keeps its key-value state and mailbox")
+    .description(
+      "drop an actor's memory and the timers of its callbacks; keeps its key-value state and mailbox",
+    )
     .argument(...argument)
     .action((address: string, options: YesOptions, own: Command) =>
       inSession(own, async ({ client, printer }) => {

@@ -17,12 +17,13 @@ subscribe("undici:client:sendHeaders", (message) => {
 
 subscribe("undici:request:headers", (message) => {
   const { request, response } = message as DiagnosticsChannel.RequestHeadersMessage;
-  const { statusCode, headers } = response;
+  const { statusCode } = response;
   // These responses have no body, and their connection may be used again.
   if (statusCode < 200 || statusCode === 204 || statusCode === 304 || request.method === "HEAD")
     return;
   // Names and values alternate.
-  if (headers.some((part, i) => i % 2 === 0 && FRAMING_HEADER.test(part.toString()))) return;
+  const names = (response.headers as readonly Buffer[]).filter((_, i) => i % 2 === 0);
+  if (names.some((name) => FRAMING_HEADER.test(name.toString()))) return;
   sockets.get(request)?.prependListener("error", (error: NodeJS.ErrnoException) => {
     if (error.code === "ECONNRESET") error.code = "ECONNABORTED";
   });

@@ -213,7 +213,10 @@ test("a body with a length reaches a slow reader although a reset follows it", a
       socket.write(`${head}\r\n\r\n${body}`, () => socket.resetAndDestroy());
     }),
   );
-  const dispatcher = openDispatcher({}, 5000);
+  const dispatcher = openDispatcher(
+    { proxy: undefined, noProxy: "*", ca: undefined, proxyLogin: undefined },
+    5000,
+  );
   const response = await dispatcher.request({ origin, path: "/", method: "GET" });
   await Promise.all([reset.promise, dispatcher.close()]);
   expect(await response.body.text()).toBe(body);

@@ -201,7 +201,8 @@ describe("the log of an agent", () => {
   });
 
   test.for(["reset", "deploy"] as const)("says that a %s has dropped timers", (kind) => {
-    const driver = new ShardDriver([mail]);
+    const driver = new ShardDriver([{ ...mail, guestKind: "quickjs" }]);
+    driver.control({ kind: "cluster-version", version: 8 });
     driver.ask("default/mail/a", "timer 1 3600000 payload");
     const revision = driver.announce([{ ...mail, wasm: fixture("echo") }])[0]!;
     driver.control(
