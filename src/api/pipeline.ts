@@ -9,7 +9,7 @@
  * 4. An error leaves only as the caller may see it (see Sight).
  */
 import type { Permission } from "../base/access/permissions.ts";
-import { afterEffect, asCaxtonError, type CaxtonError, ERRORS } from "../base/errors.ts";
+import { afterEffect, asCaxtonError, CaxtonError, ERRORS } from "../base/errors.ts";
 import type { AccessKind, Audit, AuditedAccess, CallOrigin } from "./audit/port.ts";
 import type { Caller } from "./auth/caller.ts";
 import type { Gate } from "./auth/gate.ts";
@@ -120,7 +120,9 @@ export class Pipeline {
     try {
       if (this.gate.version !== version) this.#authorize(access, caller);
     } catch (error) {
-      throw afterEffect(error);
+      const lapse = this.gate.refusalOf(caller);
+      const text = lapse && `${lapse.message} The answer is withheld.`;
+      throw afterEffect(text === undefined ? error : new CaxtonError("PERMISSION_DENIED", text));
     }
     this.#audit.allowed(auditedOf(access, passage, grant), "OK");
   }

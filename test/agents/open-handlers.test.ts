@@ -1,6 +1,10 @@
 /** Handlers that wait: what wakes them, what ends them, and what a failure leaves behind. docs/typescript.md promises it. */
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { AgentKernel } from "../support/agent-kernel.ts";
+import { until } from "../support/until.ts";
 
 let node: AgentKernel;
 
@@ -8,7 +12,7 @@ const ONCE = { attemptsMax: 1, supervision: { restartsMax: 1000 } };
 const REENTRANT = { ...ONCE, reentrant: true };
 
 beforeAll(async () => {
-  node = await AgentKernel.start();
+  node = await AgentKernel.start(["egress.allowedAddresses=127.0.0.1"]);
   await node.deploy("gate", GATE, REENTRANT);
   await node.deploy(
     "notes",
@@ -174,6 +178,57 @@ describe("a handler of a reentrant agent that awaits work of a finished one", ()
     await expect.poll(async () => (await node.deadLetters("work")).length).toBeGreaterThan(0);
     expect(await node.ask("work/late", "use")).toBe("AGENT_FAILED");
   });
+});
+
+test("a message takes effect once if a limit fails the turn of the setTimeout that it awaits", async () => {
+  const source = `let balance = 0;
+    export async function onMessage(m, ctx) {
+      if (m.text === "fill") return void ctx.state.put("old", "x".repeat(900));
+      if (m.text === "free") return void ctx.state.delete("old");
+      if (m.text === "pay") {
+        await new Promise((resolve) => setTimeout(resolve, 1));
+        balance += 10;
+        ctx.state.put("receipt", "x".repeat(200));
+      }
+      return balance;
+    }`;
+  await node.deploy("pay", source, { ...ONCE, limits: { stateBytesMax: 1000 } });
+  await node.ask("pay/a", "fill");
+  expect(await node.ask("pay/a", "pay")).toBe("HANDLER_NEVER_SETTLES");
+  await node.ask("pay/a", "free");
+  await node.restart();
+  const { deadLetters } = node.kernel;
+  const { items } = await deadLetters.list({ namespace: "default", agent: "pay" }, { pageSize: 9 });
+  const [timer, message] = ["STATE_TOO_LARGE", "HANDLER_NEVER_SETTLES"].map((code) =>
+    items.find((letter) => letter.code === code),
+  );
+  expect(message!.reason).toContain("failed with STATE_TOO_LARGE");
+  await expect(deadLetters.retry(timer!.id)).rejects.toMatchObject({
+    code: "DEAD_LETTER_OUTDATED",
+  });
+  await deadLetters.retry(message!.id);
+  expect(await node.ask("pay/a", "get")).toBe("10");
+});
+
+test("a call whose response a worker can't handle has an unknown outcome", async () => {
+  const server = createServer((_, response) => response.end("ok")).listen(0, "127.0.0.1");
+  onTestFinished(() => void server.close());
+  await once(server, "listening");
+  const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const source = `let seen = "";
+    export function onMessage(m, ctx) {
+      if (m.text === "go")
+        fetch("${origin}", { method: "POST" }).then(() => ctx.state.put("receipt", "x".repeat(2000)), (error) => (seen = error.code));
+      return seen;
+    }`;
+  await node.deploy("worker", source, {
+    ...ONCE,
+    egress: [{ host: origin }],
+    limits: { stateBytesMax: 1000 },
+  });
+  await node.ask("worker/a", "go");
+  await until(async () => (await node.ask("worker/a")) !== "");
+  expect(await node.ask("worker/a")).toBe("OUTCOME_UNKNOWN");
 });
 
 describe("a handler that fails", () => {

@@ -16,10 +16,16 @@ const EVENT = Buffer.from(`${RESERVED_NAMESPACE}/event/`);
 /** Returns what the node does with the ask whose envelope begins at `offset`. Undefined if the ask goes to an actor. */
 export function servedByNode(bytes: Buffer, offset: number): "http" | "event" | undefined {
   const { receiver, extensions } = envelopeParts(bytes, offset);
-  const goesTo = (agent: Buffer): boolean => {
-    const end = Math.min(receiver + agent.length, extensions);
-    return bytes.compare(agent, 0, agent.length, receiver, end) === 0;
-  };
-  if (goesTo(HTTP)) return "http";
-  return goesTo(EVENT) ? "event" : undefined;
+  if (beginsWith(HTTP, bytes, receiver, extensions)) return "http";
+  return beginsWith(EVENT, bytes, receiver, extensions) ? "event" : undefined;
+}
+
+/** Whether the reply whose envelope begins at `offset` is an HTTP response, or a part of one. */
+export function isHttpResponse(bytes: Buffer, offset: number): boolean {
+  const { sender, receiver } = envelopeParts(bytes, offset);
+  return beginsWith(HTTP, bytes, sender, receiver);
+}
+
+function beginsWith(prefix: Buffer, bytes: Buffer, from: number, to: number): boolean {
+  return bytes.compare(prefix, 0, prefix.length, from, Math.min(from + prefix.length, to)) === 0;
 }

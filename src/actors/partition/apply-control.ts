@@ -25,7 +25,7 @@ import {
 import { announceRestore, resetRestorePoint } from "./state/restore-point.ts";
 import type { Control, SkipLost } from "./control.ts";
 import { Outbox } from "./state/outbox.ts";
-import { failHandlers } from "./turns/open-handlers.ts";
+import { disableAwaitedTimers, failHandlers } from "./turns/open-handlers.ts";
 import { AGENT_DELETED } from "./state/dead-letter-store.ts";
 import type { PartitionState } from "./state/partition-state.ts";
 import { updateFlags } from "./state/flags/agent-flags.ts";
@@ -216,6 +216,7 @@ function changeActor(
   if (actor === undefined) return;
   switch (control.kind) {
     case "end-handlers":
+      if (control.code === "HANDLER_NEVER_SETTLES") disableAwaitedTimers(state, actor);
       for (const { handler, code, reason } of failHandlers(state, actor, control, control.atMs)) {
         follow.failures.push({ sender: actor.address, root: handler.root, code, reason });
       }

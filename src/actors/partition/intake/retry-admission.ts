@@ -26,7 +26,7 @@ function whyOutdated({ state, upgrades }: TurnHost, envelope: Buffer): string | 
   const needsCallback = share !== undefined && hasPromises(actor?.revision ?? share.revision);
   // Earlier releases have not marked their letters.
   if (hasLostCallback(envelope) || (needsCallback && actor?.hasMemory !== true))
-    return "its actor no longer has the callback of the timer";
+    return "its actor no longer has the callback of the timer, or the handler that waited for it";
   if (actor === undefined) return undefined;
   const id = envelope.readBigUInt64LE(AT_CORRELATION);
   if (mustRestore(actor)) return "its actor is about to get its state from before an upgrade";

@@ -20,11 +20,12 @@ import {
   receiverHash,
 } from "../../message/envelope.ts";
 import { messageIdOf } from "../../message/message-id.ts";
+import { isHttpResponse } from "../../message/served-by-node.ts";
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
 import { type Actor, type RootMessage, rootOf } from "../state/actor.ts";
 import { unavailabilityOf } from "../state/availability.ts";
 import { callerRefusal } from "../state/callers.ts";
-import type { PendingMessage } from "../state/pending-message.ts";
+import { correlationOf, type PendingMessage } from "../state/pending-message.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
 import type { PartitionState, Undeliverable } from "../state/partition-state.ts";
 import type { Mail, MailHost } from "./mail.ts";
@@ -58,6 +59,19 @@ export class FailureMail {
       reason,
     });
     this.mail.acceptOwn(SOURCE_SYSTEM, actor, envelope, () => asks.get(number) === ask);
+  }
+
+  /** Answers the ask of a reply that the actor could not handle. Another code would invite a repeat of an HTTP call that has taken effect. */
+  replaceReply(actor: Actor, reply: PendingMessage, code: string, reason: string): void {
+    const ask = Number(correlationOf(reply));
+    if (isHttpResponse(reply.bytes, reply.offset))
+      this.failAsk(
+        actor,
+        ask,
+        "OUTCOME_UNKNOWN",
+        `the response could not be handled: ${code}: ${reason}`,
+      );
+    else this.failAsk(actor, ask, code, `the reply could not be handled: ${reason}`);
   }
 
   /** Answers an undeliverable message that is not logged. */

@@ -130,11 +130,18 @@ export class DeadLetterStore {
     return Array.from(records, ({ envelope }) => envelope.readBigUInt64LE(AT_CORRELATION));
   }
 
-  /** Called when an actor loses the memory with the callbacks of its timers. A later timer may get the same id. */
-  loseCallbacks(address: string): void {
-    for (const record of this.ofTimers.get(address) ?? [])
+  /**
+   * Keeps the letters of an actor's timers after `afterSeq` from being retried. Called for all of them when the actor loses the memory
+   * with the callbacks, because a later timer may get the same id.
+   */
+  loseCallbacks(address: string, afterSeq = 0): void {
+    const records = this.ofTimers.get(address) ?? new Set();
+    for (const record of records) {
+      if (record.seq <= afterSeq) continue;
       record.envelope = withLostCallback(record.envelope);
-    this.ofTimers.delete(address);
+      records.delete(record);
+    }
+    if (records.size === 0) this.ofTimers.delete(address);
   }
 
   private count(record: DeadLetterRecord, sign: 1 | -1): void {

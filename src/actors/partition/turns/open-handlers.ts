@@ -47,6 +47,8 @@ export const ALL_HANDLERS = 0;
 
 const TICK_RETRY_MS = 60_000;
 
+const NEVER_SETTLES_REASON = "the handler awaits something that no reply and no timer can settle";
+
 const NO_REPLY: HandlerFailure = { code: "NO_REPLY", reason: "the handler ended without a reply" };
 
 /**
@@ -226,6 +228,24 @@ export function isStuck(actor: Actor): boolean {
   // The actor is not stuck if it has a timer that can still fire, or a sleep without end, which the author intended. An
   // interval timer does not count while its tick is being handled, because the next tick comes only after that.
   return actor.timers.values().every(isHandlingTick);
+}
+
+/** Returns why the handlers of a stuck actor end. */
+export function stuckReason({ deadLetters }: PartitionState, actor: Actor): string {
+  const [oldest] = actor.handlers.keys();
+  const lost = actor.lostAnswerSeq > oldest! ? deadLetters.get(actor.lostAnswerSeq) : undefined;
+  if (lost === undefined) return NEVER_SETTLES_REASON;
+  return `${NEVER_SETTLES_REASON}, after a turn that may have continued it failed with ${lost.code} (see its dead letter)`;
+}
+
+/**
+ * Called before the handlers of a stuck actor end. They have probably awaited a timer that has failed since. Its retry would continue
+ * their code, and the retry of their own messages would then do the same work again.
+ */
+export function disableAwaitedTimers(state: PartitionState, actor: Actor): void {
+  const [oldest] = actor.handlers.keys();
+  if (oldest !== undefined && actor.hasPromises && supports(state.clusterVersion, "handlerLetters"))
+    state.deadLetters.loseCallbacks(actor.address, oldest);
 }
 
 /**

@@ -30,8 +30,15 @@ import { HostFailures } from "./host-failures.ts";
 import { LongTurns } from "./long-turns.ts";
 import type { Mail, SendRouter } from "../mail/mail.ts";
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
-import { correlationOf, type PendingMessage } from "../state/pending-message.ts";
-import { abandonMessage, beginHandler, endHandler, isStuck, isTick } from "./open-handlers.ts";
+import type { PendingMessage } from "../state/pending-message.ts";
+import {
+  abandonMessage,
+  beginHandler,
+  endHandler,
+  isStuck,
+  isTick,
+  stuckReason,
+} from "./open-handlers.ts";
 import type { BrokenPromise } from "./open-handlers.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { chargeFuel } from "../state/quota-use.ts";
@@ -49,7 +56,6 @@ import { countUsage, withFuel } from "../state/flags/flag-counting.ts";
 /** Maximum number of messages that an actor handles before the next actor runs. */
 const QUANTUM = 16;
 const PLANNED_PER_BATCH_MAX = 1024;
-const NEVER_SETTLES_REASON = "the handler awaits something that no reply and no timer can settle";
 
 /** A turn that ran and did not fail. */
 interface FinishedTurn {
@@ -429,7 +435,8 @@ export class Turns {
 
   /** Ends the actor's open handlers if nothing can settle them any more. */
   endStuck(actor: Actor): void {
-    if (isStuck(actor)) this.host.endHandlers(actor, "HANDLER_NEVER_SETTLES", NEVER_SETTLES_REASON);
+    if (isStuck(actor))
+      this.host.endHandlers(actor, "HANDLER_NEVER_SETTLES", stuckReason(this.state, actor));
   }
 
   /**
@@ -542,10 +549,8 @@ export class Turns {
       this.mail.failures.answerFailure(message, code, reason);
       this.notifyAsker(actor, broken);
       if (endsHandler) this.mail.cancel(actor, rootSeq);
-      else if ((flags & FLAG_REPLY) !== 0) {
-        const ask = Number(correlationOf(message));
-        this.mail.failures.failAsk(actor, ask, code, `the reply could not be handled: ${reason}`);
-      }
+      else if ((flags & FLAG_REPLY) !== 0)
+        this.mail.failures.replaceReply(actor, message, code, reason);
       if (actor.phase.kind === "backoff") actor.phase = IDLE;
       this.endStuck(actor);
       this.wake(actor);
