@@ -59,7 +59,7 @@ export class OwnerLimits {
 
   /** Called in each round of the worker's loop while the partition is open, before its frame is sealed, and before each retry. */
   evictDeadLetters(): void {
-    const { state, frames, ports } = this.#processor;
+    const { state, frames } = this.#processor;
     const limits = this.deadLetterLimits;
     if (this.#isEvicting || !state.deadLetters.exceeds(limits)) return;
     this.#isEvicting = true;

@@ -206,7 +206,7 @@ describe("other requests", () => {
 
 test("a body with a length reaches a slow reader although a reset follows it", async () => {
   const body = "x".repeat(70_000);
-  const reset = Promise.withResolvers<void>();
+  const reset = Promise.withResolvers();
   const origin = await accept((socket) =>
     socket.on("close", reset.resolve).once("data", () => {
       const head = `HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: ${body.length}`;
