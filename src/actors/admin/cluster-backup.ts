@@ -84,17 +84,15 @@ export class ClusterBackup implements BackupOperations {
     const { log, blobs, records } = storage;
     const list = async (): Promise<RecordValues> =>
       new Map((await records.list("")).map(({ key, value }) => [key, value]));
-    const starts: HistoryStart[] = [];
-    for (let partition = 0; partition < partitions; partition++) {
-      const end = await log.lastSequence(partition);
-      const { stateFrameNo = 0, sha256 } =
-        (await newestCheckpoint(log, blobs, partition, end)) ?? {};
-      starts.push({ stateFrameNo, sha256, timeMs: 0 });
-    }
-    // Listed between the starts and the ends, so it has the tombstones of erasures before the copied frames, and none after the cut.
     const before = await list();
     const ends: number[] = [];
-    for (const partition of starts.keys()) ends.push(await log.lastSequence(partition));
+    const starts: HistoryStart[] = [];
+    for (let partition = 0; partition < partitions; partition++) {
+      ends.push(await log.lastSequence(partition));
+      const checkpoint = await newestCheckpoint(log, blobs, partition, ends[partition]!);
+      const { stateFrameNo = 0, sha256 } = checkpoint ?? {};
+      starts.push({ stateFrameNo, sha256, timeMs: 0 });
+    }
     const cut = await inspector.first("latestCut", { starts, ends });
     const after = await list();
     return cutEntries({

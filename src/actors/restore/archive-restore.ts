@@ -162,6 +162,7 @@ export class ArchiveRestore {
       source: this.#reader,
       find: (unusable) => (unusable.size === 0 ? Promise.resolve(first) : find(unusable)),
       cursors: streams?.copy.cursors,
+      dropsLaterTombstones: true,
       listings: async ({ partitions }) => {
         const lastMs = maxOf(partitions.map(({ end }) => end.wallMs));
         const others = [lastMs + 1, ...EARLIER_LISTINGS_MS.map((ms) => toMs - ms)];

@@ -24,6 +24,7 @@ export interface CutCopy {
   find(unusable: ReadonlyMap<string, CaxtonError>): Promise<Cut>;
   /** Returns the listings for `fitRecords` and `fitTombstones`. */
   listings(cut: Cut): Promise<readonly RecordValues[]>;
+  readonly dropsLaterTombstones?: boolean;
   /** The event cursors of the copy of the NATS streams, if there is one. */
   readonly cursors?: Cursors | undefined;
 }
@@ -55,7 +56,13 @@ export async function* cutEntries(copy: CutCopy): AsyncGenerator<BackupEntry> {
     Object.assign(restored, needed.cursors);
     yield* frames(source, partition, { ...each, logFloor: needed.logFloor }, erasures[partition]!);
   }
-  fitTombstones(records, listings.slice(1), erasures, endsOf(cut.partitions));
+  fitTombstones(
+    records,
+    listings.slice(1),
+    erasures,
+    endsOf(cut.partitions),
+    copy.dropsLaterTombstones,
+  );
   if (cursors !== undefined) replaceCursors(records, restored);
   for (const revision of revisions) records.set(revisionKey(revision.id), writeRevision(revision));
   const newest = Number(Buffer.from(records.get(NEWEST_ID_KEY) ?? []).toString());

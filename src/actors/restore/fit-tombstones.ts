@@ -14,20 +14,21 @@ import type { RecordValues } from "./fit-records.ts";
  * `listings` are the records of other times. They and the frames are both needed. An erasure may be older than the cut's frames, and
  * no listing has the first of two erasures that followed each other in an outage.
  *
- * The tombstone of a later erasure may have replaced that of an earlier one. So it is dropped only if there are listings to take the
- * earlier one from. A recovery from one node has none.
+ * The tombstone of a later erasure may have replaced that of an earlier one, or complete the removal of an agent before the cut. So
+ * it is kept, unless `dropsLater` says that the records should be those of the cut's own time.
  */
 export function fitTombstones(
   records: Map<string, Uint8Array>,
   listings: readonly RecordValues[],
   logged: readonly LoggedErasures[],
   ends: readonly number[],
+  dropsLater = false,
 ): void {
   const tombstones = new Map<string, DeletionMark>();
   for (const [id, tombstone] of marksIn(records)) {
     const beyond = areBeyond(tombstone, ends);
     const isLater = beyond.length > 0 && !beyond.includes(false);
-    if (!isLater || listings.length === 0) tombstones.set(id, withinLogs(tombstone, ends));
+    if (!isLater || !dropsLater) tombstones.set(id, withinLogs(tombstone, ends));
   }
   for (const [id, listed] of listings.flatMap((each) => [...marksIn(each)])) {
     const { atMs, positions, isRepeat } = listed;
