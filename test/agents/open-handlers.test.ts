@@ -210,6 +210,26 @@ test("a message takes effect once if a limit fails the turn of the setTimeout th
   expect(await node.ask("pay/a", "get")).toBe("10");
 });
 
+test("a timer that only another timer awaits can still be retried", async () => {
+  const source = `export function onMessage(m, ctx) {
+      if (m.text === "fill") ctx.state.put("old", "x".repeat(900));
+      if (m.text === "free") ctx.state.delete("old");
+      if (m.text === "go")
+        setTimeout(async () => {
+          await new Promise((resolve) => setTimeout(resolve, 1));
+          ctx.state.put("receipt", "x".repeat(200));
+        });
+      return ctx.state.list().join();
+    }`;
+  await node.deploy("nested", source, { ...ONCE, limits: { stateBytesMax: 1000 } });
+  for (const text of ["fill", "go"]) await node.ask("nested/a", text);
+  await until(async () => (await node.deadLetters("nested")).length === 2);
+  await node.ask("nested/a", "free");
+  const inner = (await node.deadLetters("nested")).find(({ code }) => code === "STATE_TOO_LARGE");
+  await node.kernel.deadLetters.retry(inner!.id);
+  expect(await node.ask("nested/a")).toBe("receipt");
+});
+
 test("a call whose response a worker can't handle has an unknown outcome", async () => {
   const server = createServer((_, response) => response.end("ok")).listen(0, "127.0.0.1");
   onTestFinished(() => void server.close());

@@ -18,6 +18,8 @@ subscribe("undici:client:sendHeaders", (message) => {
 subscribe("undici:request:headers", (message) => {
   const { request, response } = message as DiagnosticsChannel.RequestHeadersMessage;
   const { statusCode } = response;
+  // Node's own fetch publishes here too, and has an object of headers with HTTP/2.
+  if (!Array.isArray(response.headers)) return;
   // These responses have no body, and their connection may be used again.
   if (statusCode < 200 || statusCode === 204 || statusCode === 304 || request.method === "HEAD")
     return;

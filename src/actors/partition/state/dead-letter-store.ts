@@ -46,7 +46,7 @@ export function isAnsweredOnly(code: string, senderWaits: boolean): boolean {
   return isQuotaCode(code) ? senderWaits : ANSWERED_ONLY.has(code);
 }
 
-/** Whether the message is of a timer whose callback is no longer in the actor's memory. */
+/** Whether the message is of a timer whose callback is no longer in the actor's memory, or must not run. */
 export function hasLostCallback(envelope: Buffer): boolean {
   return (envelopeFlags(envelope, 0) & FLAG_CALLBACK_LOST) !== 0;
 }

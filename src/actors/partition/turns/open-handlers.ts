@@ -243,7 +243,8 @@ export function stuckReason({ deadLetters }: PartitionState, actor: Actor): stri
  * their code, and the retry of their own messages would then do the same work again.
  */
 export function disableAwaitedTimers(state: PartitionState, actor: Actor): void {
-  const [oldest] = actor.handlers.keys();
+  // The handler of a timer leaves no letter that could be retried.
+  const oldest = actor.handlers.values().find(({ flags }) => (flags & FLAG_TIMER) === 0)?.rootSeq;
   if (oldest !== undefined && actor.hasPromises && supports(state.clusterVersion, "handlerLetters"))
     state.deadLetters.loseCallbacks(actor.address, oldest);
 }

@@ -1,4 +1,5 @@
 /** Calls of agents to real servers on this machine. */
+import { channel } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type ServerResponse } from "node:http";
@@ -202,6 +203,13 @@ describe("other requests", () => {
       message: expect.stringContaining("ECONNREFUSED") as string,
     });
   });
+});
+
+test("the check for cut bodies passes over responses of HTTP/2", () => {
+  // A subscriber that throws ends the process.
+  const message = { request: { method: "GET" }, response: { statusCode: 200, headers: {} } };
+  expect(channel("undici:request:headers").hasSubscribers).toBe(true);
+  channel("undici:request:headers").publish(message);
 });
 
 test("a body with a length reaches a slow reader although a reset follows it", async () => {
