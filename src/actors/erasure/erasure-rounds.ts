@@ -128,7 +128,9 @@ export class ErasureRounds {
     const waiting = [...marks].filter(
       ([id, { atMs, round = Infinity }]) => !isKeptId(id) && atMs > 0 && round > doneRound,
     );
-    if (waiting.length === 0 && !mustRepeatRound(last)) return undefined;
+    // A restore may have dropped the tombstones for which a copied round began.
+    const isUnfinished = last.stage.kind !== "done" || mustRepeatRound(last);
+    if (waiting.length === 0 && !isUnfinished) return undefined;
     if (Math.abs(nowMs() - last.beganMs) < spacingMs) return undefined;
     const round = last.round + 1;
     await this.#changeUnchanged(waiting, (mark) => ({ ...mark, round }));

@@ -114,6 +114,26 @@ test("a deletion in each second begins a round only after the spacing, and each 
   expect((await marks.read()).marks.size).toBe(0);
 });
 
+test("a copied round is repeated also if the restore has dropped its tombstones", async () => {
+  const storage = { records: recordsInMemory() };
+  const marks = new DeletionMarks(storage);
+  await PROGRESS.write(
+    storage,
+    { ...NO_ROUND, round: 1, dataId: "old", stage: { kind: "flush" } },
+    0,
+  );
+  const ports = {
+    storage,
+    marks,
+    dataId: "new",
+    spacingMs: 0,
+    nowMs: () => HOUR_MS,
+    faultPoint: () => undefined,
+  };
+  await new ErasureRounds(ports as unknown as ErasureRoundsPorts).step(await marks.read());
+  expect(await readProgress(storage)).toMatchObject({ round: 2, dataId: "new" });
+});
+
 test("a round does not end while a backup postpones the deletion of its key", async () => {
   const blobs = new Map([["key", Buffer.from("secret")]]);
   const atFinish: string[][] = [];
