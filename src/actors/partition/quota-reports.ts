@@ -32,8 +32,8 @@ export interface WorkerReport {
   readonly uses: readonly ReportedUse[];
   /** The mailboxes that are not empty, and those with credits. Earlier releases report none. */
   readonly backlogs?: readonly Backlog[];
-  /** The agents that have sent to each other. Undefined while the worker has no credits. */
-  readonly sends?: readonly (readonly [sender: string, receiver: string])[];
+  /** The agents that may be waiting for others, for a reply or for credit. Undefined while the worker has no credits. */
+  readonly waits?: readonly (readonly [sender: string, receiver: string])[];
 }
 
 /** The unhandled messages of an agent in a partition. */

@@ -51,18 +51,18 @@ export class CreditBook {
   }
 }
 
-/** Returns for each agent itself and the agents that it sends to, directly or not. */
+/** Returns for each agent itself and the agents that it may be waiting for, directly or not. */
 function reachedFrom(
   agents: ReadonlySet<string>,
   reports: readonly WorkerReport[],
 ): Map<string, string[]> {
-  const sends = Map.groupBy(
-    reports.flatMap((report) => report.sends ?? []),
+  const waits = Map.groupBy(
+    reports.flatMap((report) => report.waits ?? []),
     ([sender]) => sender,
   );
   const reached = (agent: string): string[] => {
     const found = new Set([agent]);
-    for (const each of found) for (const [, to] of sends.get(each) ?? []) found.add(to);
+    for (const each of found) for (const [, to] of waits.get(each) ?? []) found.add(to);
     return [...found];
   };
   return new Map(agents.values().map((agent) => [agent, reached(agent)]));

@@ -54,8 +54,8 @@ export class QuotaKeeper {
     const mail = this.#credits.divide(book, nowMs);
     this.#skipped = QUIET_ROUNDS - 1;
     for (const [report, grants] of book.divide(nowMs)) {
-      const { worker, sends } = report;
-      const hasCredits = sends !== undefined;
+      const { worker, waits } = report;
+      const hasCredits = waits !== undefined;
       if (grants.length + mail.credits.length === 0 && !hasCredits) continue;
       this.#skipped = 0;
       const partition = book.contactOf(report);

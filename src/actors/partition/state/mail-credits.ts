@@ -8,7 +8,7 @@ export interface MailCredit {
   bytes: number;
   /** True if the mailboxes have no free space. `bytes` can also be used up while they have some. */
   readonly isFull: boolean;
-  /** The agent itself, and all that it sends to, directly or not. It may be waiting for them. */
+  /** The agent itself, and all for whose replies or credit it may be waiting, directly or not. */
   readonly reaches: readonly string[];
 }
 

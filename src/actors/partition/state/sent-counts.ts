@@ -5,16 +5,21 @@ import { envelopeParts } from "../../message/envelope.ts";
 const SLASH = 0x2f;
 
 export class SentCounts {
-  readonly receivers: { readonly agent: string; messages: number }[] = [];
+  readonly receivers: { readonly agent: string; messages: number; isAsked: boolean }[] = [];
 
   /** Adds a receiver that an actor waits to send to. */
   note(agent: string): void {
     if (!this.receivers.some((each) => each.agent === agent))
-      this.receivers.push({ agent, messages: 0 });
+      this.receivers.push({ agent, messages: 0, isAsked: false });
   }
 
   /** Ignores receivers that are not `deployed`, so the list stays short. Returns the receiver's agent. */
-  count(bytes: Buffer, offset: number, deployed: ReadonlyMap<string, unknown>): string {
+  count(
+    bytes: Buffer,
+    offset: number,
+    deployed: ReadonlyMap<string, unknown>,
+    isAsk = false,
+  ): string {
     const { receiver, extensions } = envelopeParts(bytes, offset);
     for (const counted of this.receivers) {
       const { agent } = counted;
@@ -23,10 +28,11 @@ export class SentCounts {
       while (at >= 0 && agent.charCodeAt(at) === bytes[receiver + at]) at--;
       if (at >= 0) continue;
       counted.messages++;
+      counted.isAsked ||= isAsk;
       return agent;
     }
     const agent = agentOf(bytes.toString("latin1", receiver, extensions));
-    if (deployed.has(agent)) this.receivers.push({ agent, messages: 1 });
+    if (deployed.has(agent)) this.receivers.push({ agent, messages: 1, isAsked: isAsk });
     return agent;
   }
 }

@@ -139,7 +139,7 @@ export class CreditWaits {
   #mustWait(actor: Actor, { bytes, reaches }: MailCredit): boolean {
     if (bytes > 0) return false;
     if (askersOf(actor).some(({ address }) => reaches.includes(agentOf(address)))) return false;
-    // If the receiver sends to this agent, directly or not, it may be waiting for this actor's mailbox.
+    // The receiver may be waiting for space in this actor's mailbox.
     const own = this.#credits.of(actor.agent.name, this.#host.state.id);
     return own?.isFull !== true || !reaches.includes(actor.agent.name);
   }

@@ -149,7 +149,7 @@ function applyAsk(
   }
   const ask = state.addAsk(number, actor, rootSeq, deadlineMs);
   if (service !== undefined) return;
-  const receiver = state.agents.get(actor.agent.sent.count(bytes, envelope, state.agents));
+  const receiver = state.agents.get(actor.agent.sent.count(bytes, envelope, state.agents, true));
   if (receiver?.canary !== undefined) {
     const { receiver: from, extensions: to } = envelopeParts(bytes, envelope);
     ask.countTimeout = timeoutCounter(state, receiver, bytes.toString("latin1", from, to));

@@ -179,9 +179,9 @@ export class WorkerQuotas {
     return { worker: this.ports.seed, partitions, uses: [...uses.values()], ...this.mail(states) };
   }
 
-  private mail(states: readonly PartitionState[]): Pick<WorkerReport, "backlogs" | "sends"> {
+  private mail(states: readonly PartitionState[]): Pick<WorkerReport, "backlogs" | "waits"> {
     const backlogs: Backlog[] = [];
-    const sends = new Map<string, [string, string]>();
+    const waits = new Map<string, [string, string]>();
     for (const { id: partition, agents, clusterVersion } of states) {
       if (!supports(clusterVersion, "mailCredits")) continue;
       for (const { name, pendingBytes: bytes, revision, sent } of agents.values()) {
@@ -189,10 +189,13 @@ export class WorkerQuotas {
         if (bytes > 0 || this.credits.has(name))
           backlogs.push({ agent: name, partition, bytes, bytesMax });
         if (this.credits.isEmpty) continue;
-        for (const { agent } of sent.receivers) sends.set(`${name} ${agent}`, [name, agent]);
+        for (const { agent, isAsked } of sent.receivers) {
+          // A send waits only for credit.
+          if (isAsked || this.credits.has(agent)) waits.set(`${name} ${agent}`, [name, agent]);
+        }
       }
     }
-    return this.credits.isEmpty ? { backlogs } : { backlogs, sends: [...sends.values()] };
+    return this.credits.isEmpty ? { backlogs } : { backlogs, waits: [...waits.values()] };
   }
 
   /** Returns the meter's use without that of the partitions' actors. */

@@ -136,6 +136,28 @@ test("a sender does not wait while the receiver waits for it through another ask
   expect(node.waiting("order/k19")).toBe(0);
 });
 
+test("a sender that is asked waits if the receiver only sends to the asker", () => {
+  const node = shop();
+  node.tell("mail/greeter", "send default/audit/tally self");
+  flood(node, "order", "mail", 20);
+  node.tell(
+    "audit/job",
+    `ask default/order/asked 3600000 send default/mail/busy put asked ${LARGE}`,
+  );
+  for (let i = 0; i < 3; i++) node.round();
+  expect(node.waiting("order/asked")).toBe(1);
+});
+
+test("a sender does not wait while the ask of the receiver queues behind its own asker", () => {
+  const node = shop();
+  flood(node, "order", "mail", 20);
+  node.tell("audit/a", "ask default/order/k19 3600000 self");
+  expect(node.waiting("order/k19")).toBe(2);
+  node.tell("mail/other", "ask default/audit/a 3600000 self");
+  for (let i = 0; i < 3; i++) node.round();
+  expect(node.waiting("order/k19")).toBe(0);
+});
+
 test("no sender waits before cluster version 8, whose other nodes give no credit", () => {
   const node = shop(7);
   flood(node, "order", "mail", 20);
