@@ -8,6 +8,7 @@ import type { PartitionProcessor } from "./processor.ts";
 import type { Actor } from "./state/actor.ts";
 import { byAddress } from "./state/actor-index.ts";
 import type { AgentShare } from "./state/agent-share.ts";
+import { creditReason } from "./turns/credit-waits.ts";
 
 const WAITS_MAX = 100;
 
@@ -45,11 +46,12 @@ export function upgradeWaitsFor(actor: Actor): ActorInfo["upgradeWaitsFor"] {
 }
 
 export function actorInfo(processor: PartitionProcessor, actor: Actor): ActorInfo {
-  const { phase } = actor;
+  const { phase, creditWait } = actor;
   return {
     address: actor.address,
     partition: processor.id,
     status: statusOf(actor),
+    ...(creditWait && { reason: creditReason(creditWait.agent) }),
     ...(phase.kind === "quarantined" && { reason: `${phase.code}: ${phase.reason}` }),
     version: actor.revision.version,
     isPinned: actor.pin !== undefined,

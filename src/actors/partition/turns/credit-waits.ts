@@ -21,6 +21,7 @@ import {
 import { FLAG_CANCEL, FLAG_CLIENT } from "../../message/envelope-codes.ts";
 import { envelopeParts } from "../../message/envelope.ts";
 import type { Actor } from "../state/actor.ts";
+import { isCallerAllowed } from "../state/callers.ts";
 import type { MailCredit, MailCredits } from "../state/mail-credits.ts";
 import { isAwaited, type PendingMessage } from "../state/pending-message.ts";
 import { TURN_FAILED, type TurnBatch } from "./turn-batch.ts";
@@ -100,8 +101,7 @@ export class CreditWaits {
       return false;
     }
     const [{ agent, partition }, bytes] = lacking;
-    const reason = `waits until ${agent} has handled more of its messages (limits.mailboxBytesMax)`;
-    this.#host.ports.logError(actor.address, reason, LOG_WARN);
+    this.#host.ports.logError(actor.address, creditReason(agent), LOG_WARN);
     const turn = { message, revision: actor.revision, flags: actor.agent.flags };
     actor.creditWait = { ...turn, agent, partition, bytes, lookAtMs: 0 };
     actor.agent.sent.note(agent);
@@ -121,17 +121,20 @@ export class CreditWaits {
 
   /** Returns the bytes that the effects need of each credit. */
   #rationedSends(effects: Buffer, from: number, to: number): Map<MailCredit, number> {
+    const { state } = this.#host;
     const sends = new Map<MailCredit, number>();
     for (let at = from; at < to; at += uint32At(effects, at)) {
       const kind = effects[at + EFFECT_AT_KIND];
       if (kind !== EFFECT_SEND && kind !== EFFECT_ASK) continue;
       const envelope =
         at + (kind === EFFECT_ASK ? EFFECT_ASK_HEADER_BYTES : EFFECT_SEND_HEADER_BYTES);
-      const { receiver, extensions } = envelopeParts(effects, envelope);
-      const agent = agentOf(effects.toString("latin1", receiver, extensions));
-      const partition = this.#host.state.destinationOf(uint32At(effects, at + EFFECT_AT_NUMBER));
+      const parts = envelopeParts(effects, envelope);
+      const agent = agentOf(effects.toString("latin1", parts.receiver, parts.extensions));
+      const partition = state.destinationOf(uint32At(effects, at + EFFECT_AT_NUMBER));
       const credit = this.#credits.of(agent, partition);
-      if (credit) sends.set(credit, (sends.get(credit) ?? 0) + uint32At(effects, envelope));
+      // A message that will be refused needs no space, and its sender must learn nothing of the receiver.
+      if (credit && isCallerAllowed(state, 0, effects, parts, undefined))
+        sends.set(credit, (sends.get(credit) ?? 0) + uint32At(effects, envelope));
     }
     return sends;
   }
@@ -143,6 +146,10 @@ export class CreditWaits {
     const own = this.#credits.of(actor.agent.name, this.#host.state.id);
     return own?.isFull !== true || !reaches.includes(actor.agent.name);
   }
+}
+
+export function creditReason(receiver: string): string {
+  return `waits until ${receiver} has handled more of its messages (limits.mailboxBytesMax)`;
 }
 
 /** Yields the handlers whose asks wait for the actor, directly or through other asks. */

@@ -69,9 +69,14 @@ test.for(["on one owner", "over a takeover"])(
   "senders wait for a full mailbox, and no message is lost %s",
   (how) => {
     const node = shop();
-    const { driver, round, waiting } = node;
+    const { driver, round } = node;
     flood(node, "order", "mail", 25);
-    expect(waiting("order/k24")).toBe(1);
+    expect(
+      driver.query({ kind: "actor", partition: 0, address: "default/order/k24" }),
+    ).toMatchObject({
+      mailboxMessages: 1,
+      reason: expect.stringContaining("waits until default/mail") as string,
+    });
     expect(driver.logged.filter((line) => line.includes("waits until default/mail"))).not.toEqual(
       [],
     );
@@ -156,6 +161,16 @@ test("a sender does not wait while the ask of the receiver queues behind its own
   node.tell("mail/other", "ask default/audit/a 3600000 self");
   for (let i = 0; i < 3; i++) node.round();
   expect(node.waiting("order/k19")).toBe(0);
+});
+
+test("a sender that the receiver refuses does not wait for it", () => {
+  const node = shop();
+  const closed = { name: "mail", wasm, spec: `{${spec}, callers: [default/order]}` };
+  const revision = node.driver.announce([closed])[0]!;
+  node.driver.control({ kind: "deploy", agent: "default/mail", revision, resetMemory: false });
+  flood(node, "order", "mail", 20);
+  node.tell("audit/a", "send default/mail/busy self");
+  expect([node.waiting("order/k19"), node.waiting("audit/a")]).toEqual([1, 0]);
 });
 
 test("no sender waits before cluster version 8, whose other nodes give no credit", () => {
