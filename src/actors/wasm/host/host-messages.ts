@@ -4,7 +4,7 @@
  */
 import { uint16At, uint32At } from "../../../base/bytes.ts";
 import { ensureError } from "../../../base/errors.ts";
-import { ADDRESS_BYTES_MAX, hashAddress, unescapeAddress } from "../../message/address.ts";
+import { ADDRESS_BYTES_MAX, agentOf, hashAddress, unescapeAddress } from "../../message/address.ts";
 import { askChainOf, encodeAskChain } from "../../message/ask-chain.ts";
 import {
   EFFECT_ASK,
@@ -235,7 +235,8 @@ export class HostMessages {
         return this.sendToClient(bytes, start, outside, NO_BYTES);
       }
     }
-    if (turn.replayState === undefined) this.checkBacklog(hash);
+    if (turn.replayState === undefined)
+      this.checkBacklog(kind, hash, receiver ?? bytes.subarray(at, at + receiverBytes));
     const added = this.withTrace(extensions, bytes, start);
     return this.writeMessage(kind, headerBytes, bytes, start, receiver, hash, added);
   }
@@ -250,13 +251,17 @@ export class HostMessages {
   }
 
   /**
-   * Fails the turn if the agent has too many unhandled messages in this partition, or if the actor sends to itself and
-   * its mailbox is full. The message of the failed turn is retried after a delay.
+   * Fails the turn if the message or its reply would add to the bytes that the agent has too many of in this partition, or if the
+   * actor sends to itself and its mailbox is full. The message of the failed turn is retried after a delay.
    */
-  private checkBacklog(hash: number): void {
+  private checkBacklog(kind: number, hash: number, receiver: Buffer): void {
     const { actor } = this.turn;
     const { limits } = this.turn.revision.manifest;
-    if (actor.agent.pendingBytes > actor.mailboxBytesMax) {
+    const isOver = actor.agent.pendingBytes > actor.mailboxBytesMax;
+    if (
+      isOver &&
+      (kind !== EFFECT_SEND || agentOf(receiver.toString("latin1")) === actor.agent.name)
+    ) {
       const bytes = String(actor.agent.pendingBytes);
       trap("QUOTA_EXHAUSTED", `${actor.agent.name} holds ${bytes} unhandled bytes here`);
     }
