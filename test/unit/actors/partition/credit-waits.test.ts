@@ -165,7 +165,7 @@ test("a sender does not wait while the ask of the receiver queues behind its own
 
 test("a sender that the receiver refuses does not wait for it", () => {
   const node = shop();
-  const closed = { name: "mail", wasm, spec: `{${spec}, callers: [default/order]}` };
+  const closed = { name: "mail", wasm, spec: `${spec}, callers: [default/order]` };
   const revision = node.driver.announce([closed])[0]!;
   node.driver.control({ kind: "deploy", agent: "default/mail", revision, resetMemory: false });
   flood(node, "order", "mail", 20);
