@@ -1,8 +1,12 @@
 /** The backup of a cluster, on the storage of one kernel that does not obey its hold. */
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { Readable } from "node:stream";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { ClusterBackup } from "../../src/actors/admin/cluster-backup.ts";
+import { markIdOf, marksIn } from "../../src/actors/history/deletion-marks.ts";
 import { Inspector, storedSource } from "../../src/actors/index.ts";
+import { verifyBackup } from "../../src/base/backup-format.ts";
 import { systemScheduler } from "../../src/base/scheduler.ts";
 import {
   ClusterHold,
@@ -13,8 +17,9 @@ import {
 } from "../../src/storage/index.ts";
 import { AgentKernel } from "../support/agent-kernel.ts";
 import { fixtureModule } from "../support/wire.ts";
+import { testFolder } from "./archive-folder.ts";
 
-test("fails if data is removed while the backup reads it, and lets the next backup begin", async () => {
+async function start() {
   const node = await AgentKernel.start(["storage.sizeBytesMax=67108864", "partitions.count=1"]);
   onTestFinished(() => node.stop());
   await node.deploy("adder", fixtureModule("adder"));
@@ -37,7 +42,11 @@ test("fails if data is removed while the backup reads it, and lets the next back
     hold: new ClusterHold(new StorageHold(storage), systemScheduler),
     begin: () => ({ kind: "begin", nodeId: "a", version: "0.0.0", atMs: 0, partitions }),
   });
+  return { node, storage, source, backup };
+}
 
+test("fails if data is removed while the backup reads it, and lets the next backup begin", async () => {
+  const { storage, source, backup } = await start();
   const { moduleSha256 } = (await source.revision(1))!;
   const module = (await storage.blobs.get(moduleSha256))!;
   const reading = backup.read();
@@ -49,4 +58,26 @@ test("fails if data is removed while the backup reads it, and lets the next back
   });
   await storage.blobs.put(module);
   expect((await Readable.from(backup.read()).toArray()).length).toBeGreaterThan(3);
+});
+
+test("has the tombstones of the erasures before its cut, and of those just after it", async () => {
+  const { node, storage, backup } = await start();
+  const erase = (key: string) => node.kernel.erasure.deleteActor(`default/adder/${key}`);
+  await node.ask("adder/early", "1");
+  await erase("early");
+  const list = storage.records.list.bind(storage.records);
+  let listings = 0;
+  vi.spyOn(storage.records, "list").mockImplementation(async (prefix) => {
+    // The backup lists all records before it chooses the cut, and afterwards.
+    if (prefix === "" && ++listings === 2) await erase("a");
+    return list(prefix);
+  });
+
+  const file = join(testFolder(), "backup");
+  await writeFile(file, backup.read());
+  const copied = new Map<string, Uint8Array>();
+  for await (const { head, body } of (await verifyBackup(file)).entries())
+    if (head.kind === "record") copied.set(head.key, body);
+  const ids = ["a", "early"].map((key) => markIdOf(`default/adder/${key}`));
+  expect(new Set(marksIn(copied).keys())).toEqual(new Set(ids));
 });

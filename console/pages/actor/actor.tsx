@@ -127,7 +127,7 @@ function Summary({ actor: given }: Json<GetActorResponse>): VNode {
   return (
     <>
       <Facts facts={facts} />
-      {actor.reason && (
+      {actor.status === "quarantined" && (
         <div class="notice bad">
           It handles no messages until it is released.
           <Text text={actor.reason} />

@@ -182,7 +182,7 @@ const limitsSchema = z
       1,
       1_000_000,
       10_000,
-      "Unhandled messages of one actor. When the mailbox is full, clients get `MAILBOX_FULL` and each sending actor waits up to a second after a send. The messages of agents are still accepted.",
+      "Unhandled messages of one actor. When the mailbox is full, clients get `MAILBOX_FULL` and each sending actor waits up to a second after a send. Their messages are still accepted, unless the actor is suspended or quarantined, or sends to itself.",
     ),
     mailboxBytesMax: count(
       1,

@@ -233,7 +233,7 @@ export interface ActorInfo {
   readonly address: string;
   readonly partition: number;
   readonly status: ActorStatus;
-  /** Reason for the quarantine, if the actor is quarantined. */
+  /** Reason for a quarantine, or for a wait for credit. */
   readonly reason?: string;
   /** Agent version that the actor runs. After a deployment, this is an older version until the actor is upgraded. */
   readonly version: string;

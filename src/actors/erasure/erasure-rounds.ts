@@ -15,7 +15,7 @@ import type { Logger } from "../../base/log/log.ts";
 import type { Storage } from "../../storage/index.ts";
 import {
   type ErasureProgress,
-  mustRepeatRound,
+  isUnfinished,
   NO_ROUND,
   PROGRESS,
   type Stage,
@@ -129,8 +129,7 @@ export class ErasureRounds {
       ([id, { atMs, round = Infinity }]) => !isKeptId(id) && atMs > 0 && round > doneRound,
     );
     // A restore may have dropped the tombstones for which a copied round began.
-    const isUnfinished = last.stage.kind !== "done" || mustRepeatRound(last);
-    if (waiting.length === 0 && !isUnfinished) return undefined;
+    if (waiting.length === 0 && !isUnfinished(last)) return undefined;
     if (Math.abs(nowMs() - last.beganMs) < spacingMs) return undefined;
     const round = last.round + 1;
     await this.#changeUnchanged(waiting, (mark) => ({ ...mark, round }));

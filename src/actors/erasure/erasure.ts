@@ -23,7 +23,7 @@ import {
   keptIdOf,
   markIdOf,
 } from "../history/deletion-marks.ts";
-import { type ErasureProgress, mustRepeatRound, readProgress } from "../log/erasure-progress.ts";
+import { type ErasureProgress, isUnfinished, readProgress } from "../log/erasure-progress.ts";
 import { ErasureRounds, type ErasureRoundsPorts } from "./erasure-rounds.ts";
 import { beginMark, completeMark, type MarkPorts } from "./marked-deletion.ts";
 import { archiveDelayMs } from "./archive-reach.ts";
@@ -192,8 +192,7 @@ export class Erasure implements ErasureOperations {
     if (progress.round !== this.#erasedRound)
       await eraseNodeFiles(this.#ports, deletions, progress);
     this.#erasedRound = progress.round;
-    const hasWork =
-      deletions.marks.size > 0 || progress.stage.kind !== "done" || mustRepeatRound(progress);
+    const hasWork = deletions.marks.size > 0 || isUnfinished(progress);
     if (hasWork && this.#ports.isDriver()) await this.#drive(deletions, progress);
     else this.#delays.warning = undefined;
   }

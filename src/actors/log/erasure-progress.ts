@@ -35,9 +35,12 @@ export const NO_ROUND: ErasureProgress = {
   dropped: { round: 0, atMs: 0 },
 };
 
-/** Whether a recovery from one node has asked for another round. Its blobs and files may have bytes that earlier rounds have removed. */
-export function mustRepeatRound({ round, dataId }: ErasureProgress): boolean {
-  return round > 0 && dataId === undefined;
+/**
+ * Whether a round is running, or a recovery from one node has asked for another one. Its blobs and files may have bytes that earlier
+ * rounds have removed.
+ */
+export function isUnfinished({ round, dataId, stage }: ErasureProgress): boolean {
+  return stage.kind !== "done" || (round > 0 && dataId === undefined);
 }
 
 export async function readProgress(storage: Pick<Storage, "records">): Promise<ErasureProgress> {

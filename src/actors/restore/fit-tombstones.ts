@@ -15,7 +15,7 @@ import type { RecordValues } from "./fit-records.ts";
  * no listing has the first of two erasures that followed each other in an outage.
  *
  * The tombstone of a later erasure may have replaced that of an earlier one, or complete the removal of an agent before the cut. So
- * it is kept, unless `dropsLater` says that the records should be those of the cut's own time.
+ * it is kept although it hides too much, unless `dropsLater` says that the records should be those of the cut's own time.
  */
 export function fitTombstones(
   records: Map<string, Uint8Array>,

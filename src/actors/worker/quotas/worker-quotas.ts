@@ -190,8 +190,9 @@ export class WorkerQuotas {
           backlogs.push({ agent: name, partition, bytes, bytesMax });
         if (this.credits.isEmpty) continue;
         for (const { agent, isAsked } of sent.receivers) {
-          // A send waits only for credit.
-          if (isAsked || this.credits.has(agent)) waits.set(`${name} ${agent}`, [name, agent]);
+          // A reentrant handler can wait for an answer to a send. Others wait only for credit.
+          if (isAsked || revision.manifest.reentrant || this.credits.has(agent))
+            waits.set(`${name} ${agent}`, [name, agent]);
         }
       }
     }
