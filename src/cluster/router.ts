@@ -27,7 +27,7 @@ import { supports } from "../base/cluster-version.ts";
 import type { Clock } from "../base/clock.ts";
 import { afterEffect, CaxtonError } from "../base/errors.ts";
 import type { SeededRandom } from "../base/random.ts";
-import type { Scheduler } from "../base/scheduler.ts";
+import { pause, type Scheduler } from "../base/scheduler.ts";
 import { CallOrder } from "./call-order.ts";
 import type { NewestTable } from "./placement/newest-table.ts";
 import type {
@@ -127,7 +127,7 @@ export class Router implements PartitionCalls {
 
   /**
    * Stops repeating messages. Called when the node has ended the calls of its clients. Their next messages go through
-   * other nodes, and a message that is repeated here could arrive after them.
+   * other nodes, and a message that is repeated here could arrive after them. Other calls no longer wait for an owner.
    */
   close(): void {
     this.isClosed = true;
@@ -185,7 +185,8 @@ export class Router implements PartitionCalls {
         if (flight !== undefined) flight.messages--;
       }
       if (!this.isClosed) await this.order.wait(partition, number);
-      if (this.isClosed && isMessage) throw new CaxtonError("NOT_READY");
+      else if (!isMessage && owner !== undefined) await pause(this.ports.scheduler, RETRY_AFTER_MS);
+      if (this.isClosed && (isMessage || owner === undefined)) throw new CaxtonError("NOT_READY");
     }
   }
 

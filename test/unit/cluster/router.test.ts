@@ -61,6 +61,28 @@ test.for([
   },
 );
 
+test("a node that stops repeats a query only after a pause, and not without an owner", async () => {
+  const table: { partitions: { owner: string | undefined }[] } = { partitions: [{ owner: "old" }] };
+  let [nowMs, requests] = [0, 0];
+  const request = () => (requests++, Promise.reject(unavailable(0)));
+  const router = new Router({
+    ...{ self: "entrance", partitions: 1, transport: { request }, placement: { table } },
+    ...{ clock: { monotonicMs: () => nowMs++ }, random: new SeededRandom(1), isAlive: () => true },
+    scheduler: {
+      after: (_ms: number, run: () => void) => {
+        table.partitions[0]!.owner = undefined;
+        setImmediate(run);
+      },
+    },
+    forwarded: () => undefined,
+  } as unknown as RouterPorts);
+  router.close();
+  await expect(router.query({ kind: "agents", partition: 0 })).rejects.toMatchObject({
+    code: "NOT_READY",
+  });
+  expect(requests).toBe(1);
+});
+
 test("a new owner takes no message before an earlier one that waits for the placement", async () => {
   const read = Promise.withResolvers<undefined>();
   const placement = {
