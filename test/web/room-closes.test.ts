@@ -142,3 +142,29 @@ test("a socket outlasts a failed read after its actor has named this node as the
   await until(() => sweeps.mock.calls.filter(([, , allowsStale]) => !allowsStale).length >= 2);
   expect(await outcomeOf(Guest.hello(urlOf("moved"), { resume }))).toBe("resumed");
 });
+
+test("a sweep that ends while the node stops leaves the sockets to their clients", async () => {
+  const { open, at: after } = await Guest.hello(urlOf("stopped"), {}).greeting();
+  const ends = vi.spyOn(HeldSocket.prototype, "end");
+  const listed = await new Promise<{ id: string }[]>((resolve) => {
+    const listing = vi.spyOn(ActorAdmin.prototype, "sockets");
+    listing.mockImplementation(async function (this: ActorAdmin, partition, process) {
+      listing.mockRestore();
+      const found = await this.sockets(partition, process);
+      const draining = new Promise<void>((drained) => {
+        ends.mockImplementationOnce(function (this: HeldSocket) {
+          ends.mockRestore();
+          this.end();
+          drained();
+        });
+      });
+      resolve(found);
+      await draining;
+      return found;
+    });
+  });
+  expect(listed.map(({ id }) => id)).toContain(open.id);
+  await restart();
+  const resume = { secret: open.secret, after };
+  expect(await outcomeOf(Guest.hello(urlOf("stopped"), { resume }))).toBe("resumed");
+});
