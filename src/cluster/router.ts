@@ -186,7 +186,8 @@ export class Router implements PartitionCalls {
       }
       if (!this.isClosed) await this.order.wait(partition, number);
       else if (!isMessage && owner !== undefined) await pause(this.ports.scheduler, RETRY_AFTER_MS);
-      if (this.isClosed && (isMessage || owner === undefined)) throw new CaxtonError("NOT_READY");
+      if (this.isClosed && (isMessage || this.ownerOf(partition) === undefined))
+        throw new CaxtonError("NOT_READY");
     }
   }
 

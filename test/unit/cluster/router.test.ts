@@ -70,7 +70,7 @@ test("a node that stops repeats a query only after a pause, and not without an o
     ...{ clock: { monotonicMs: () => nowMs++ }, random: new SeededRandom(1), isAlive: () => true },
     scheduler: {
       after: (_ms: number, run: () => void) => {
-        table.partitions[0]!.owner = undefined;
+        if (requests === 2) table.partitions[0]!.owner = undefined;
         setImmediate(run);
       },
     },
@@ -80,7 +80,7 @@ test("a node that stops repeats a query only after a pause, and not without an o
   await expect(router.query({ kind: "agents", partition: 0 })).rejects.toMatchObject({
     code: "NOT_READY",
   });
-  expect(requests).toBe(1);
+  expect(requests).toBe(2);
 });
 
 test("a new owner takes no message before an earlier one that waits for the placement", async () => {

@@ -95,7 +95,7 @@ export class SocketSweep {
     const connected = held.filter(({ isConnected }) => isConnected);
     const own = `${outputs.holder}.`;
     const listed = await actors.sockets(partition, this.#owned.has(partition) ? "" : own);
-    // A node that has begun to stop meanwhile no longer holds the sockets that their clients resume elsewhere.
+    // A stopping node has released its sockets, so they would look like orphans. Their clients may still resume them.
     if (this.#api.openCalls.isDraining) return;
     const holders = new Set(listed.map(({ holder }) => holder));
     for (const socket of connected) {
