@@ -4,7 +4,7 @@
  */
 import { uint16At, uint32At } from "../../../base/bytes.ts";
 import { ensureError } from "../../../base/errors.ts";
-import { ADDRESS_BYTES_MAX, agentOf, hashAddress, unescapeAddress } from "../../message/address.ts";
+import { ADDRESS_BYTES_MAX, hashAddress, unescapeAddress } from "../../message/address.ts";
 import { askChainOf, encodeAskChain } from "../../message/ask-chain.ts";
 import {
   EFFECT_ASK,
@@ -235,8 +235,7 @@ export class HostMessages {
         return this.sendToClient(bytes, start, outside, NO_BYTES);
       }
     }
-    if (turn.replayState === undefined)
-      this.checkBacklog(kind, hash, receiver ?? bytes.subarray(at, at + receiverBytes));
+    if (turn.replayState === undefined) this.checkBacklog(kind, hash, bytes, start);
     const added = this.withTrace(extensions, bytes, start);
     return this.writeMessage(kind, headerBytes, bytes, start, receiver, hash, added);
   }
@@ -254,16 +253,16 @@ export class HostMessages {
    * Fails the turn if the message or its reply would add to the bytes that the agent has too many of in this partition, or if the
    * actor sends to itself and its mailbox is full. The message of the failed turn is retried after a delay.
    */
-  private checkBacklog(kind: number, hash: number, receiver: Buffer): void {
+  private checkBacklog(kind: number, hash: number, bytes: Buffer, draft: number): void {
     const { actor } = this.turn;
     const { limits } = this.turn.revision.manifest;
-    const isOver = actor.agent.pendingBytes > actor.mailboxBytesMax;
-    if (
-      isOver &&
-      (kind !== EFFECT_SEND || agentOf(receiver.toString("latin1")) === actor.agent.name)
-    ) {
-      const bytes = String(actor.agent.pendingBytes);
-      trap("QUOTA_EXHAUSTED", `${actor.agent.name} holds ${bytes} unhandled bytes here`);
+    const { name, pendingBytes } = actor.agent;
+    if (pendingBytes > actor.mailboxBytesMax) {
+      const at = draft + DRAFT_HEADER_BYTES;
+      const receiver = bytes.toString("latin1", at, at + uint16At(bytes, draft + 4));
+      // The address may have no key.
+      if (kind !== EFFECT_SEND || `${receiver}/`.startsWith(`${name}/`))
+        trap("QUOTA_EXHAUSTED", `${name} holds ${String(pendingBytes)} unhandled bytes here`);
     }
     if (hash === actor.hash && actor.inbox.length >= limits.mailboxMessagesMax) {
       trap("MAILBOX_FULL", "the actor sends to itself, and its mailbox is full");

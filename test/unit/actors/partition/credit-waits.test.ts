@@ -173,16 +173,19 @@ test("a sender that the receiver refuses does not wait for it", () => {
   expect([node.waiting("order/k19"), node.waiting("audit/a")]).toEqual([1, 0]);
 });
 
-test("an agent that is over its own limit can still send to others", () => {
+test("an agent that is over its own limit can still send to others, but not to itself", () => {
   const { driver, tell } = shop();
   driver.control({ kind: "suspend", agent: "default/order", reason: "" });
+  tell("order/self", "send default/order self");
   for (let i = 0; i < 15; i++) tell("order/a", `send default/mail/a put k${i} ${LARGE}`);
   const lowered = { name: "order", wasm, spec: spec.replace("40000", "10000") };
   const revision = driver.announce([lowered])[0]!;
   driver.control({ kind: "deploy", agent: "default/order", revision, resetMemory: false });
   driver.control({ kind: "resume", agent: "default/order" });
   expect(driver.ask("default/mail/a", "self")?.kind).toBe("reply");
-  expect(driver.logged.filter((line) => line.includes("failed"))).toEqual([]);
+  expect(driver.logged.filter((line) => line.includes("failed"))).toEqual([
+    expect.stringContaining("default/order holds"),
+  ]);
 });
 
 test("no sender waits before cluster version 8, whose other nodes give no credit", () => {
