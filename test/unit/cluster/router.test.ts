@@ -83,6 +83,24 @@ test("a node that stops repeats a query only after a pause, and not without an o
   expect(requests).toBe(2);
 });
 
+test("a query that waits for an owner when its node stops goes to the one that is known by then", async () => {
+  const table: { partitions: { owner: string | undefined }[] } = {
+    partitions: [{ owner: undefined }],
+  };
+  const request = (to: string) => Promise.resolve(to);
+  const router = new Router({
+    ...{ self: "entrance", partitions: 1, transport: { request }, placement: { table } },
+    ...{ clock: systemClock, random: new SeededRandom(1), isAlive: () => true },
+    scheduler: { after: () => () => undefined },
+    forwarded: () => undefined,
+  } as unknown as RouterPorts);
+  const answer = router.query({ kind: "agents", partition: 0 });
+  await microtasks();
+  table.partitions[0]!.owner = "new";
+  router.close();
+  expect(await answer).toBe("new");
+});
+
 test("a new owner takes no message before an earlier one that waits for the placement", async () => {
   const read = Promise.withResolvers<undefined>();
   const placement = {
