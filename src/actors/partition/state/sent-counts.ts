@@ -5,20 +5,20 @@ import { envelopeParts } from "../../message/envelope.ts";
 const SLASH = 0x2f;
 
 export class SentCounts {
-  readonly receivers: { readonly agent: string; messages: number; isAsked: boolean }[] = [];
+  readonly receivers: { readonly agent: string; messages: number; mayWait: boolean }[] = [];
 
   /** Adds a receiver that an actor waits to send to. */
   note(agent: string): void {
     if (!this.receivers.some((each) => each.agent === agent))
-      this.receivers.push({ agent, messages: 0, isAsked: false });
+      this.receivers.push({ agent, messages: 0, mayWait: false });
   }
 
-  /** Ignores receivers that are not `deployed`, so the list stays short. Returns the receiver's agent. */
+  /** Ignores receivers that are not `deployed`, so the list stays short. `mayWait` says that the sender may wait for an answer. Returns the receiver's agent. */
   count(
     bytes: Buffer,
     offset: number,
     deployed: ReadonlyMap<string, unknown>,
-    isAsk = false,
+    mayWait: boolean,
   ): string {
     const { receiver, extensions } = envelopeParts(bytes, offset);
     for (const counted of this.receivers) {
@@ -28,11 +28,11 @@ export class SentCounts {
       while (at >= 0 && agent.charCodeAt(at) === bytes[receiver + at]) at--;
       if (at >= 0) continue;
       counted.messages++;
-      counted.isAsked ||= isAsk;
+      counted.mayWait ||= mayWait;
       return agent;
     }
     const agent = agentOf(bytes.toString("latin1", receiver, extensions));
-    if (deployed.has(agent)) this.receivers.push({ agent, messages: 1, isAsked: isAsk });
+    if (deployed.has(agent)) this.receivers.push({ agent, messages: 1, mayWait });
     return agent;
   }
 }

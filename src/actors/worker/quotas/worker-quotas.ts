@@ -189,10 +189,8 @@ export class WorkerQuotas {
         if (bytes > 0 || this.credits.has(name))
           backlogs.push({ agent: name, partition, bytes, bytesMax });
         if (this.credits.isEmpty) continue;
-        for (const { agent, isAsked } of sent.receivers) {
-          // A reentrant handler can wait for an answer to a send. Others wait only for credit.
-          if (isAsked || revision.manifest.reentrant || this.credits.has(agent))
-            waits.set(`${name} ${agent}`, [name, agent]);
+        for (const { agent, mayWait } of sent.receivers) {
+          if (mayWait || this.credits.has(agent)) waits.set(`${name} ${agent}`, [name, agent]);
         }
       }
     }

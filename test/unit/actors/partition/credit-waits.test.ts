@@ -153,6 +153,20 @@ test("a sender that is asked waits if the receiver only sends to the asker", () 
   expect(node.waiting("order/asked")).toBe(1);
 });
 
+test("a sender that is asked does not wait if a reentrant receiver sends to the asker", () => {
+  const node = shop();
+  const reentrant = { name: "mail", wasm, spec: `${spec}, reentrant: true` };
+  const revision = node.driver.announce([reentrant])[0]!;
+  node.driver.control({ kind: "deploy", agent: "default/mail", revision, resetMemory: false });
+  node.tell("mail/greeter", "send default/audit/tally self");
+  node.driver.control({ kind: "suspend", agent: "default/mail", reason: "" });
+  flood(node, "order", "mail", 20);
+  expect(node.waiting("order/k19")).toBe(1);
+  node.tell("audit/job", "ask default/order/k19 3600000 self");
+  for (let i = 0; i < 3; i++) node.round();
+  expect(node.waiting("order/k19")).toBe(0);
+});
+
 test("a sender does not wait while the ask of the receiver queues behind its own asker", () => {
   const node = shop();
   flood(node, "order", "mail", 20);
