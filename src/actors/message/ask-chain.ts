@@ -13,32 +13,40 @@ export interface ChainLink {
   readonly address: string;
 }
 
-/** Returns the links of the envelope at `offset`. A message that no handler waits for has none. */
-export function askChainOf(bytes: Buffer, offset: number): ChainLink[] {
+const NO_CHAIN = Buffer.alloc(0);
+
+function chainIn(bytes: Buffer, offset: number): Buffer {
   const { extensions, content } = envelopeParts(bytes, offset);
-  const chain = findExtension(bytes, extensions, content, TAG_CHAIN);
-  const links: ChainLink[] = [];
-  for (let at = 0; chain !== undefined && at < chain.length;) {
-    const end = at + AT_ADDRESS + chain.readUInt16LE(at + AT_ADDRESS_BYTES);
-    const address = chain.toString("latin1", at + AT_ADDRESS, end);
-    links.push({ rootSeq: chain.readDoubleLE(at), address });
-    at = end;
-  }
-  return links;
+  return findExtension(bytes, extensions, content, TAG_CHAIN) ?? NO_CHAIN;
 }
 
-/** Returns the value of the extension. */
-export function encodeAskChain(links: readonly ChainLink[]): Buffer {
-  const chain = Buffer.allocUnsafe(
-    links.reduce((bytes, { address }) => bytes + AT_ADDRESS + address.length, 0),
-  );
-  let at = 0;
-  for (const { rootSeq, address } of links) {
-    chain.writeDoubleLE(rootSeq, at);
-    chain.writeUInt16LE(address.length, at + AT_ADDRESS_BYTES);
-    at += AT_ADDRESS + chain.write(address, at + AT_ADDRESS, "latin1");
+function endOfLink(chain: Buffer, at: number): number {
+  return at + AT_ADDRESS + chain.readUInt16LE(at + AT_ADDRESS_BYTES);
+}
+
+/** Yields the links of the envelope at `offset`. A message that no handler waits for has none. */
+export function* askChainOf(bytes: Buffer, offset: number): Generator<ChainLink> {
+  const chain = chainIn(bytes, offset);
+  for (let at = 0; at < chain.length; at = endOfLink(chain, at)) {
+    const address = chain.toString("latin1", at + AT_ADDRESS, endOfLink(chain, at));
+    yield { rootSeq: chain.readDoubleLE(at), address };
   }
-  return chain;
+}
+
+/** Returns the envelope's chain with one more link, as the value of the extension, and the number of its links. */
+export function extendAskChain(
+  envelope: Buffer,
+  { rootSeq, address }: ChainLink,
+): { readonly chain: Buffer; readonly links: number } {
+  const before = chainIn(envelope, 0);
+  const chain = Buffer.allocUnsafe(before.length + AT_ADDRESS + address.length);
+  const own = before.copy(chain);
+  chain.writeDoubleLE(rootSeq, own);
+  chain.writeUInt16LE(address.length, own + AT_ADDRESS_BYTES);
+  chain.write(address, own + AT_ADDRESS, "latin1");
+  let links = 0;
+  for (let at = 0; at < chain.length; at = endOfLink(chain, at)) links++;
+  return { chain, links };
 }
 
 /** Whether an open handler of the receiver waits for the ask at `offset`. */

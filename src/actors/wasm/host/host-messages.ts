@@ -5,7 +5,7 @@
 import { uint16At, uint32At } from "../../../base/bytes.ts";
 import { ensureError } from "../../../base/errors.ts";
 import { ADDRESS_BYTES_MAX, hashAddress, unescapeAddress } from "../../message/address.ts";
-import { askChainOf, encodeAskChain } from "../../message/ask-chain.ts";
+import { extendAskChain } from "../../message/ask-chain.ts";
 import {
   EFFECT_ASK,
   EFFECT_ASK_AT_TIMEOUT,
@@ -99,12 +99,15 @@ export class HostMessages {
   private chain(): Buffer {
     const { turn } = this;
     const { root, actor } = turn;
-    const links = [...askChainOf(root.envelope, 0), { rootSeq: root.seq, address: actor.address }];
+    const { chain, links } = extendAskChain(root.envelope, {
+      rootSeq: root.seq,
+      address: actor.address,
+    });
     // Ignores the limit in a replay, because the node's limit may have changed since the turn ran.
-    if (turn.replayState === undefined && links.length > turn.askChainMax) {
-      trap("ASK_CHAIN_TOO_LONG", `${String(links.length)} asks wait for each other`);
+    if (turn.replayState === undefined && links > turn.askChainMax) {
+      trap("ASK_CHAIN_TOO_LONG", `${String(links)} asks wait for each other`);
     }
-    return extension(TAG_CHAIN, encodeAskChain(links));
+    return extension(TAG_CHAIN, chain);
   }
 
   reply(bytes: Buffer, start: number, length: number): void {
