@@ -8,6 +8,14 @@ import { Router, type RouterPorts } from "../../../src/cluster/router.ts";
 const microtasks = () => new Promise(setImmediate);
 const message = (id: string) => ({ id, receiver: "default/a/b", content: new Uint8Array() });
 
+const routerWith = (table: object, request: unknown, ports: object) =>
+  new Router({
+    ...{ self: "entrance", partitions: 1, transport: { request }, placement: { table } },
+    ...{ clock: systemClock, random: new SeededRandom(1), isAlive: () => true },
+    forwarded: () => undefined,
+    ...ports,
+  } as unknown as RouterPorts);
+
 test("messages wait for those in flight to the previous owner, and follow their repeats", async () => {
   const table = { partitions: [{ owner: "old" }] };
   const timers: (() => void)[] = [];
@@ -17,12 +25,9 @@ test("messages wait for those in flight to the previous owner, and follow their 
     sent.push(`${input.id} to ${to}`);
     return new Promise((_, reject) => failures.push(() => reject(unavailable(0))));
   };
-  const router = new Router({
-    ...{ self: "entrance", partitions: 1, transport: { request }, placement: { table } },
-    ...{ clock: systemClock, random: new SeededRandom(1), isAlive: () => true },
+  const router = routerWith(table, request, {
     scheduler: { after: (_ms: number, run: () => void) => timers.push(run) },
-    forwarded: () => undefined,
-  } as unknown as RouterPorts);
+  });
   const passTime = async () => {
     await microtasks();
     for (const run of timers.splice(0)) run();
@@ -48,12 +53,9 @@ test.for([
     const table: { partitions: { owner: string | undefined }[] } = { partitions: [{ owner }] };
     const request = (to: string) =>
       to === "old" ? Promise.reject(unavailable(0)) : Promise.resolve({ duplicate: true });
-    const router = new Router({
-      ...{ self: "entrance", partitions: 1, transport: { request }, placement: { table } },
-      ...{ clock: systemClock, random: new SeededRandom(1), isAlive: () => true },
+    const router = routerWith(table, request, {
       scheduler: { after: (_ms: number, run: () => void) => setImmediate(run) },
-      forwarded: () => undefined,
-    } as unknown as RouterPorts);
+    });
     const asked = router.ask(message("again"));
     await microtasks();
     table.partitions[0]!.owner = "new";
@@ -65,17 +67,15 @@ test("a node that stops repeats a query only after a pause, and not without an o
   const table: { partitions: { owner: string | undefined }[] } = { partitions: [{ owner: "old" }] };
   let [nowMs, requests] = [0, 0];
   const request = () => (requests++, Promise.reject(unavailable(0)));
-  const router = new Router({
-    ...{ self: "entrance", partitions: 1, transport: { request }, placement: { table } },
-    ...{ clock: { monotonicMs: () => nowMs++ }, random: new SeededRandom(1), isAlive: () => true },
+  const router = routerWith(table, request, {
+    clock: { monotonicMs: () => nowMs++ },
     scheduler: {
       after: (_ms: number, run: () => void) => {
         if (requests === 2) table.partitions[0]!.owner = undefined;
         setImmediate(run);
       },
     },
-    forwarded: () => undefined,
-  } as unknown as RouterPorts);
+  });
   router.close();
   await expect(router.query({ kind: "agents", partition: 0 })).rejects.toMatchObject({
     code: "NOT_READY",
@@ -88,12 +88,9 @@ test("a query that waits for an owner when its node stops goes to the one that i
     partitions: [{ owner: undefined }],
   };
   const request = (to: string) => Promise.resolve(to);
-  const router = new Router({
-    ...{ self: "entrance", partitions: 1, transport: { request }, placement: { table } },
-    ...{ clock: systemClock, random: new SeededRandom(1), isAlive: () => true },
+  const router = routerWith(table, request, {
     scheduler: { after: () => () => undefined },
-    forwarded: () => undefined,
-  } as unknown as RouterPorts);
+  });
   const answer = router.query({ kind: "agents", partition: 0 });
   await microtasks();
   table.partitions[0]!.owner = "new";
