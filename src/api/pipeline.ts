@@ -120,7 +120,7 @@ export class Pipeline {
     try {
       if (this.gate.version !== version) this.#authorize(access, caller);
     } catch (error) {
-      // A revoked token has no rights, but its name may still have the permission. So only the text differs.
+      // A revoked token has no rights, but its name may still have the permission. So the error names the revocation.
       const lapse = this.gate.refusalOf(caller);
       const text = lapse && `${lapse.message} The answer is withheld.`;
       throw afterEffect(text === undefined ? error : new CaxtonError("PERMISSION_DENIED", text));

@@ -5,6 +5,7 @@ import { envelopeParts } from "../../message/envelope.ts";
 const SLASH = 0x2f;
 
 export class SentCounts {
+  /** `mayWait` outlasts deployments, because pinned actors and open handlers do. */
   readonly receivers: { readonly agent: string; messages: number; mayWait: boolean }[] = [];
 
   /** Adds a receiver that an actor waits to send to. */

@@ -115,7 +115,7 @@ export class CreditWaits {
     if (credits.isEmpty || isEphemeral) return false;
     // Single turns are slower, so agents that have not sent there yet are watched only while a mailbox is full.
     if (credits.isAnyFull) return true;
-    // An agent without metrics has had no turn on this owner. Its receivers are unknown, and its first batch has all senders that have waited.
+    // An agent without metrics has had no turn on this owner. Its receivers are unknown, and its first batch has all senders that waited on the previous owner.
     return metrics === undefined || sent.receivers.some(({ agent }) => credits.has(agent));
   }
 

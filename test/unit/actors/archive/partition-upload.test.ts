@@ -1,18 +1,29 @@
-/** Two owners that each write the first base of a partition. */
+/** The first base of a partition, also if two owners each write one. */
 import { pino } from "pino";
 import { expect, test } from "vitest";
 import { type Base, parseBase } from "../../../../src/actors/archive/layout.ts";
 import { UploadSession } from "../../../../src/actors/archive/upload/upload-session.ts";
 import { crcOfFrame } from "../../../../src/storage/frame-codec.ts";
+import { encodeJson } from "../../../../src/storage/index.ts";
 import { ShardDriver } from "../../../support/shard-driver.ts";
 import { fixtureModule } from "../../../support/wire.ts";
 
 const NOW_MS = 1000;
 
-/** Uploads a first base, which lacks the first frames. Another node writes `other` just before its announcement. */
-async function firstBase(other: Partial<Base> & { isComplete?: boolean }, laterFrames = 0) {
-  const driver = new ShardDriver([{ name: "adder", wasm: fixtureModule("adder") }]);
+/**
+ * Uploads a first base. Its checkpoint is after an event, which is published unless the test sets a `cursor` before it.
+ * Another node writes `other` just before the announcement.
+ */
+async function firstBase(
+  other: Partial<Base> & { isComplete?: boolean },
+  { laterFrames = 0, cursor = 1000 } = {},
+) {
+  const driver = new ShardDriver(
+    ["adder", "probe"].map((name) => ({ name, wasm: fixtureModule(name) })),
+  );
   for (let n = 0; n < 5; n++) driver.ask("default/adder/a", "1");
+  const eventFrom = driver.log.get(0)!.length + 1;
+  driver.ask("default/probe/a", "emit news held");
   driver.checkpoint();
   driver.ask("default/adder/a", "1");
   const frames = driver.log.get(0)!;
@@ -24,7 +35,8 @@ async function firstBase(other: Partial<Base> & { isComplete?: boolean }, laterF
     },
   };
   const storage = {
-    engine: "embedded",
+    engine: "jetstream",
+    records: { list: async () => [{ key: "events/nats/0", value: encodeJson({ frame: cursor }) }] },
     log,
     blobs: { get: async (id: string) => driver.blobs.get(id) },
   };
@@ -54,8 +66,14 @@ async function firstBase(other: Partial<Base> & { isComplete?: boolean }, laterF
     await session.partitions.get(0)!.uploadBase();
     return bases.slice(1).find(({ isComplete }) => isComplete);
   };
-  return { completed: await attempt(), attempt, session, tracks, frames };
+  return { completed: await attempt(), attempt, session, tracks, frames, eventFrom };
 }
+
+test("begins a base before its checkpoint only for an event that was not published", async () => {
+  const { completed, eventFrom } = await firstBase({});
+  expect(completed!.floor).toBeGreaterThan(eventFrom);
+  expect((await firstBase({}, { cursor: 0 })).completed).toMatchObject({ floor: eventFrom });
+});
 
 test("begins a first base again if another owner has announced one with a later time", async () => {
   const { completed, attempt } = await firstBase({ atMs: NOW_MS + 500 });
@@ -65,7 +83,7 @@ test("begins a first base again if another owner has announced one with a later 
 
 test("begins a first base again if another owner has announced one with later frames", async () => {
   const upTo = (await firstBase({})).frames.length + 1;
-  const { completed, attempt } = await firstBase({ upTo }, 1);
+  const { completed, attempt } = await firstBase({ upTo }, { laterFrames: 1 });
   expect(completed).toBeUndefined();
   expect(await attempt()).toMatchObject({ upTo, gapFrameNo: 0 });
 });

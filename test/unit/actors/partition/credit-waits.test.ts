@@ -158,6 +158,16 @@ test("a sender that is asked does not wait if a reentrant receiver sends to the 
   const reentrant = { name: "mail", wasm, spec: `${spec}, reentrant: true` };
   const revision = node.driver.announce([reentrant])[0]!;
   node.driver.control({ kind: "deploy", agent: "default/mail", revision, resetMemory: false });
+  // Only the version of the actor that sends is reentrant.
+  node.tell("mail/greeter", "self");
+  node.driver.control({ kind: "pin", agent: "default/mail", actor: "default/mail/greeter" });
+  const plain = node.driver.announce([{ name: "mail", wasm, spec }])[0]!;
+  node.driver.control({
+    kind: "deploy",
+    agent: "default/mail",
+    revision: plain,
+    resetMemory: false,
+  });
   node.tell("mail/greeter", "send default/audit/tally self");
   node.driver.control({ kind: "suspend", agent: "default/mail", reason: "" });
   flood(node, "order", "mail", 20);
