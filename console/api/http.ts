@@ -11,7 +11,9 @@ interface Problem {
   readonly code: string;
   readonly detail: string;
   readonly hint?: string;
+  readonly status?: number;
   readonly retryable?: boolean;
+  readonly noEffect?: boolean;
   readonly findings?: readonly { readonly at: string; readonly message: string }[];
 }
 
@@ -19,12 +21,16 @@ export class ApiError extends Error {
   readonly code: string;
   readonly hint: string;
   readonly isRetryable: boolean;
+  /** Whether this is the result of handling a message. After any other error, an attempt may still take effect, or may have. */
+  readonly isVerdict: boolean;
 
-  constructor({ code, detail, hint = "", retryable = false, findings = [] }: Problem) {
+  constructor(problem: Problem) {
+    const { code, detail, hint = "", status = 0, retryable = false, findings = [] } = problem;
     super([detail, ...findings.map(({ at, message }) => `${at} ${message}`)].join("\n"));
     this.code = code;
     this.hint = hint;
     this.isRetryable = retryable;
+    this.isVerdict = !retryable && problem.noEffect === false && status < 500;
   }
 }
 

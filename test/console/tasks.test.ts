@@ -203,6 +203,27 @@ test("shows a reply as it streams, and what the actor waits for meanwhile", asyn
   await textOf(card(page, "Waits for")).toMatch(/Nothing but its next message/);
 });
 
+test("a second click repeats a message after an error of the node, and sends a new one after a verdict", async () => {
+  const page = await open("actors/shop/cart/clicked");
+  const answers = [
+    { code: "INTERNAL", status: 500, noEffect: false },
+    { code: "PERMISSION_DENIED", status: 403, noEffect: true },
+    { code: "AGENT_FAILED", status: 422, noEffect: false },
+    { code: "AGENT_TRAPPED", status: 422, noEffect: false },
+  ];
+  const ids: string[] = [];
+  await page.route(/messages:ask/, (route) => {
+    const problem = answers[ids.push((route.request().postDataJSON() as { id: string }).id) - 1]!;
+    const json = { ...problem, detail: `Failed with ${problem.code}.`, retryable: false };
+    return route.fulfill({ status: problem.status, contentType: "application/problem+json", json });
+  });
+  for (const { code } of answers) {
+    await page.getByRole("button", { name: "Ask" }).click();
+    await page.getByText(`Failed with ${code}.`).waitFor();
+  }
+  expect(ids.map((id) => id === ids[0])).toEqual([true, true, true, false]);
+});
+
 test("many tabs can wait for replies, although a browser has six connections", async () => {
   const first = await open("");
   const tabs: Page[] = [];
