@@ -36,7 +36,7 @@ export class LogHistory implements HistoryOperations {
   async trace(root: TraceRoot, search: TraceSearch): Promise<Trace & LogReach> {
     const { partitions, marks, inspector } = this.#ports;
     const ranges = await Promise.all(partitions.map((partition) => this.#rangeOf(partition)));
-    const request = { ...search, root, ranges, marks: (await marks.read()).marks };
+    const request = { ...search, root, ranges, marks: new Map((await marks.read()).marks) };
     const trace = await inspector.first("trace", request);
     return { ...trace, reachMs: await this.#reachMs(partitions) };
   }

@@ -89,7 +89,7 @@ export class Erasure implements ErasureOperations {
     // Read second, because a mark is added to `dropped` before it is removed.
     const { dropped } = await readProgress(storage);
     let newestMs = dropped.atMs;
-    for (const { atMs } of deletions.marks.values()) newestMs = Math.max(newestMs, atMs);
+    for (const [, { atMs }] of deletions.marks) newestMs = Math.max(newestMs, atMs);
     return {
       newestMs,
       covers: (address, timeMs) => timeMs <= dropped.atMs || deletions.covers(address, timeMs),

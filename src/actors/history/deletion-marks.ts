@@ -13,6 +13,7 @@ import {
   JsonRecord,
   type RecordKey,
   type Storage,
+  type StoredRecord,
 } from "../../storage/index.ts";
 import { agentOf } from "../message/address.ts";
 
@@ -76,11 +77,45 @@ function keyOf(id: string): RecordKey {
   return `${PREFIX}${id.slice(0, 2)}`;
 }
 
+/** Tombstones by their ids. */
+export interface Tombstones extends Iterable<[string, DeletionMark]> {
+  readonly size: number;
+  has(id: string): boolean;
+  get(id: string): DeletionMark | undefined;
+}
+
+/** Keeps the tombstones of each record apart, so that a deletion costs only the parsing of its own record. */
+class ParsedRecords implements Tombstones {
+  readonly size: number = 0;
+  readonly #byKey = new Map<string, { revision: number; marks: Map<string, DeletionMark> }>();
+
+  constructor(records: readonly StoredRecord[], before: ParsedRecords | undefined) {
+    for (const { key, value, revision } of records) {
+      const known = before && before.#byKey.get(key);
+      const marks = known?.revision === revision ? known.marks : marksIn([[key, value]]);
+      this.#byKey.set(key, { revision, marks });
+      this.size += marks.size;
+    }
+  }
+
+  has(id: string): boolean {
+    return this.get(id) !== undefined;
+  }
+
+  get(id: string): DeletionMark | undefined {
+    return this.#byKey.get(keyOf(id))?.marks.get(id);
+  }
+
+  [Symbol.iterator](): Iterator<[string, DeletionMark]> {
+    return this.#byKey.values().flatMap(({ marks }) => marks);
+  }
+}
+
 /** The marks of one moment. All addresses are escaped. */
 export class Deletions {
-  readonly marks: ReadonlyMap<string, DeletionMark>;
+  readonly marks: Tombstones;
 
-  constructor(marks: ReadonlyMap<string, DeletionMark> = new Map()) {
+  constructor(marks: Tombstones = new Map()) {
     this.marks = marks;
   }
 
@@ -130,7 +165,7 @@ export class Deletions {
 export class DeletionMarks {
   readonly #storage: Pick<Storage, "records">;
   /** The last result of `read`, and the revisions of the records that it was made from. */
-  #last = { revisions: "", deletions: new Deletions() };
+  #last = { revisions: "", parsed: new ParsedRecords([], undefined), deletions: new Deletions() };
 
   constructor(storage: Pick<Storage, "records">) {
     this.#storage = storage;
@@ -151,8 +186,8 @@ export class DeletionMarks {
     const records = await this.#storage.records.list(PREFIX);
     const revisions = records.map(({ key, revision }) => `${key} ${revision}`).join();
     if (revisions !== this.#last.revisions) {
-      const marks = marksIn(records.map(({ key, value }) => [key, value]));
-      this.#last = { revisions, deletions: new Deletions(marks) };
+      const parsed = new ParsedRecords(records, this.#last.parsed);
+      this.#last = { revisions, parsed, deletions: new Deletions(parsed) };
     }
   });
 

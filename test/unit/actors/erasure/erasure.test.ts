@@ -158,3 +158,20 @@ test("a round does not end while a backup postpones the deletion of its key", as
   expect([await step(), await step()]).toEqual(["expire", "done"]);
   expect(atFinish).toEqual([[]]);
 });
+
+test("a deletion parses only the tombstones of its own record, and leaves an earlier reading as it was", async () => {
+  const marks = new DeletionMarks({ records: recordsInMemory() });
+  const ids = Array.from({ length: 2000 }, (_, n) => markIdOf(`default/notes/${n}`));
+  await marks.change(ids, () => ({ atMs: 1, positions: {} }));
+  const before = (await marks.read()).marks;
+  await marks.change([ids[0]!], () => undefined);
+  const after = (await marks.read()).marks;
+  expect([before.size, before.has(ids[0]!), after.size, after.has(ids[0]!)]).toEqual([
+    2000,
+    true,
+    1999,
+    false,
+  ]);
+  expect(new Set(new Map(after).keys())).toEqual(new Set(ids.slice(1)));
+  expect(ids.filter((id) => after.get(id) !== before.get(id)).length).toBeLessThan(50);
+});
