@@ -4,10 +4,12 @@
  * A stream gets one replica at a time, and the next one when all others are complete. So each majority of its servers
  * shares one with each earlier majority, and no acknowledged message is lost.
  */
-import { setTimeout as delay } from "node:timers/promises";
+import { CaxtonError, ensureError } from "../../base/errors.ts";
+import type { Tasks } from "../../base/tasks.ts";
 import type { JetStreamApi } from "./client/jetstream-api.ts";
 
 const RETRY_MS = 10_000;
+const ADDING = "adding replicas to the streams";
 
 export interface AddingReplicas {
   /** True when all streams have had the wanted number. */
@@ -20,17 +22,20 @@ export function startAddingReplicas(
   api: JetStreamApi,
   cluster: string,
   wanted: number,
+  tasks: Tasks,
 ): AddingReplicas {
-  const stopped = new AbortController();
-  const { signal } = stopped;
-  void (async () => {
-    // Ignores errors: the new servers may not have joined yet.
-    while (!signal.aborted && !(await areReplicated(api, cluster, wanted).catch(() => false))) {
-      await delay(RETRY_MS, undefined, { ref: false, signal }).catch(() => undefined);
-    }
-    stopped.abort();
-  })();
-  return { isDone: () => signal.aborted, stop: () => stopped.abort() };
+  let isDone = false;
+  const add = async (): Promise<void> => {
+    isDone = await areReplicated(api, cluster, wanted).catch((cause: unknown) => {
+      // A refusal is expected while the new servers join, so it warns only if it lasts.
+      throw new CaxtonError("STORAGE_UNAVAILABLE", ensureError(cause).message, { cause });
+    });
+    if (isDone) stop();
+  };
+  const end = tasks.every(ADDING, RETRY_MS, add);
+  const stop = (): void => void end();
+  void tasks.run(ADDING, add);
+  return { isDone: () => isDone, stop };
 }
 
 /** Returns the names of all streams of a cluster, also those of the NATS gateway. */

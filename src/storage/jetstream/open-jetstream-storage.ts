@@ -118,7 +118,7 @@ async function openInTime(engine: EngineOptions, durability: Durability): Promis
 }
 
 async function openEngine(engine: EngineOptions, durability: Durability): Promise<Storage> {
-  const { api, subjects, gate, layout, frameBytesMax } = engine;
+  const { api, subjects, gate, layout, frameBytesMax, tasks } = engine;
   const created = await setUpLayout(api, layout);
   const logs = subjects.logStreams(layout.partitions).map(({ stream }) => stream);
   const streams = [...logs, subjects.blobStream, subjects.recordStream];
@@ -128,13 +128,15 @@ async function openEngine(engine: EngineOptions, durability: Durability): Promis
   const lastSequenceAtOpen = (await api.streamInfo(subjects.blobStream)).state.last_seq;
   await writeStopMark(api, subjects, false);
   const { hasOwnServers, replicas } = layout;
-  const adding = hasOwnServers ? startAddingReplicas(api, subjects.cluster, replicas) : undefined;
+  const adding = hasOwnServers
+    ? startAddingReplicas(api, subjects.cluster, replicas, tasks)
+    : undefined;
   const records = new JetStreamRecords({ api, subjects, gate, valueBytesMax: frameBytesMax });
   const blobs = new JetStreamBlobs({ api, subjects, gate, lastSequenceAtOpen });
-  const stopSweep = startSweep(api, subjects, engine.tasks, engine.abandonedMs);
-  const stopLogEndWatch = watchLogEnds(log, layout.partitions, engine.leaderLagMsMax);
+  const stopSweep = startSweep(api, subjects, tasks, engine.abandonedMs);
+  const stopLogEndWatch = watchLogEnds(log, layout.partitions, engine.leaderLagMsMax, tasks);
   const close = async (): Promise<void> => {
-    stopLogEndWatch();
+    void stopLogEndWatch();
     gate.close();
     adding?.stop();
     api.link.prepareClose();
