@@ -35,11 +35,12 @@ import { systemClock } from "./base/clock.ts";
 import { Lifecycle } from "./base/lifecycle.ts";
 import type { Logger } from "./base/log/log.ts";
 import { RecentLog } from "./base/log/recent-log.ts";
+import { readNetworkSettings } from "./base/network/network-settings.ts";
 import { NodeRates, type RateSurroundings } from "./base/rates/node-rates.ts";
 import { systemScheduler } from "./base/scheduler.ts";
 import { stopRequest } from "./base/stop-request.ts";
 import { ServerCertificate } from "./base/tls/server-certificate.ts";
-import { SpanExporter } from "./base/tracing/span-exporter.ts";
+import type { SpanExporter } from "./base/tracing/span-exporter.ts";
 import { ClusterNode, type ClusterOperations } from "./cluster/index.ts";
 import { faultPoint } from "./fault-point.ts";
 import { type OpenedNats, type OpenedStorage, openStorage } from "./storage/index.ts";
@@ -286,7 +287,7 @@ async function startNats(
 
 /** Starts the export of traces. Returns undefined if tracing is off. */
 async function startTracing(
-  { tracing: { endpoint }, node: { id: nodeId } }: Config,
+  { tracing: { endpoint, useProxy }, egress, node: { id: nodeId } }: Config,
   log: Logger,
   metrics: ApiMetrics,
   lifecycle: Lifecycle,
@@ -295,9 +296,12 @@ async function startTracing(
   const counted: ApiMetrics["spansCounted"] = (outcome, spans) => {
     metrics.spansCounted(outcome, spans);
   };
+  const hasSettings = useProxy || egress.caFile !== undefined;
+  const network = hasSettings ? readNetworkSettings(egress, useProxy) : undefined;
+  const { SpanExporter } = await import("./base/tracing/span-exporter.ts");
   return lifecycle.start(
     "tracing",
-    () => new SpanExporter({ endpoint, nodeId, log, counted }),
+    () => new SpanExporter({ endpoint, network, nodeId, log, counted }),
     (exporter) => exporter.stop(),
   );
 }

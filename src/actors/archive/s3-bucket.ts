@@ -44,12 +44,10 @@ export class S3Bucket implements Bucket {
     const { endpoint, accessKeyId, secretAccessKeyFile, timeoutMs } = config;
     [this.#bucket, this.#prefix, this.#timeoutMs] = [bucket, prefix, timeoutMs];
     this.#retriesReads = retriesReads;
-    // The proxy is opt-in: one for agents refuses private addresses, and a bucket's policy may refuse the proxy's.
-    const direct = config.useProxy ? {} : { proxy: "", proxyLoginFile: undefined };
     // A restore may run with a node's settings on a machine that lacks the CA file of its agents.
     const caFile =
       egress.caFile !== undefined && existsSync(egress.caFile) ? egress.caFile : undefined;
-    const network = readNetworkSettings({ ...egress, ...direct, caFile });
+    const network = readNetworkSettings({ ...egress, caFile }, config.useProxy);
     this.#client = new S3Client({
       region: config.region ?? process.env["AWS_REGION"] ?? "us-east-1",
       followRegionRedirects: endpoint === undefined,

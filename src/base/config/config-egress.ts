@@ -63,7 +63,7 @@ export const egressSchema = z
       .default("")
       .meta({
         description:
-          "Proxy for the calls of agents, for issuers and Vault, and with `backup.s3.useProxy` for S3. The proxy resolves the host names, so it also has to refuse private addresses. Empty connects directly.",
+          "Proxy for the calls of agents, for issuers and Vault, and with their `useProxy` for S3 and traces. The proxy resolves the host names, so it also has to refuse private addresses. Empty connects directly.",
       }),
     proxyLoginFile: filePath("File with the login for the proxy, as `user:password`."),
     noProxy: z

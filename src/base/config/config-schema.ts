@@ -225,7 +225,7 @@ const limitsSchema = z
       0,
       1_000_000,
       10_000,
-      "Answered webhooks remembered per partition after dedupWindowMs. Beyond it the oldest are forgotten.",
+      "Answered webhooks remembered per partition after dedupWindowMs. Beyond it the namespace with the most forgets its oldest.",
     ),
     webhookWindowMs: count(
       1000,
@@ -419,6 +419,9 @@ export const configSchema = z.strictObject({
           description:
             "URL of an OpenTelemetry collector. Spans are sent by OTLP over HTTP to /v1/traces below it. Empty disables tracing. The variable OTEL_EXPORTER_OTLP_ENDPOINT also sets it.",
         }),
+      useProxy: z.boolean().default(false).meta({
+        description: "Whether the collector is reached through `egress.proxy`.",
+      }),
       sampleRatio: z
         .number()
         .min(0)
@@ -467,6 +470,7 @@ export interface AgentLogConfig {
 
 export interface TracingConfig {
   readonly endpoint: string;
+  readonly useProxy: boolean;
   readonly sampleRatio: number;
 }
 

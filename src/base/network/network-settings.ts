@@ -39,8 +39,11 @@ export function issuerNetwork(
   return { ...network, ca, proxy: isLoopbackUrl(url) ? "" : network.proxy };
 }
 
-/** Throws INVALID_CONFIG if a file can't be read. */
-export function readNetworkSettings(config: EgressConfig): NetworkSettings {
+/**
+ * Throws INVALID_CONFIG if a file can't be read. For S3 and traces the proxy is opt-in: one for agents refuses private addresses,
+ * and a bucket's policy may refuse the proxy's.
+ */
+export function readNetworkSettings(config: EgressConfig, usesProxy = true): NetworkSettings {
   const read = (setting: "caFile" | "proxyLoginFile"): string | undefined => {
     const file = config[setting];
     try {
@@ -50,5 +53,7 @@ export function readNetworkSettings(config: EgressConfig): NetworkSettings {
     }
   };
   const { proxy, noProxy } = config;
-  return { proxy, noProxy, ca: read("caFile"), proxyLogin: read("proxyLoginFile")?.trimEnd() };
+  const ca = read("caFile");
+  if (!usesProxy) return { proxy: "", noProxy, ca, proxyLogin: undefined };
+  return { proxy, noProxy, ca, proxyLogin: read("proxyLoginFile")?.trimEnd() };
 }

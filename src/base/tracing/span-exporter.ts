@@ -8,9 +8,12 @@
  *    stops. Spans that the collector does not accept in the end are dropped and counted.
  */
 import { setTimeout as delay } from "node:timers/promises";
+import { type Dispatcher, fetch } from "undici";
 import { ensureError, shorten } from "../errors.ts";
 import { withoutUrlKeys } from "../hidden-keys.ts";
 import type { Logger } from "../log/log.ts";
+import { openDispatcher } from "../network/dispatcher.ts";
+import type { NetworkSettings } from "../network/network-settings.ts";
 import { RateLimiter } from "../rate-limiter.ts";
 import { retryAfterMs } from "../retry-after.ts";
 import type { Span, SpanSink } from "./trace.ts";
@@ -40,6 +43,8 @@ export interface SpanExporterOptions {
   readonly endpoint: string;
   /** Variables with headers for the collector. They are no settings, because they hold keys. Default: `process.env`. */
   readonly env?: NodeJS.ProcessEnv;
+  /** Undefined leaves the connections to Node.js, which has variables for a proxy. */
+  readonly network?: NetworkSettings | undefined;
   readonly nodeId: string;
   readonly log: Logger;
   /** Called with the number of spans that were exported or dropped. */
@@ -50,6 +55,7 @@ export class SpanExporter implements SpanSink {
   readonly #options: SpanExporterOptions;
   readonly #url: string;
   readonly #headers: Headers;
+  readonly #route: { readonly dispatcher?: Dispatcher };
   readonly #stopped = new AbortController();
   #waiting: Span[] = [];
   #timer: NodeJS.Timeout | undefined;
@@ -62,6 +68,8 @@ export class SpanExporter implements SpanSink {
     url.pathname = `${url.pathname.replace(/\/+$/, "")}/v1/traces`;
     this.#url = url.href;
     this.#headers = headersOf(options.env ?? process.env, options.log);
+    const { network } = options;
+    this.#route = network ? { dispatcher: openDispatcher(network, REQUEST_TIMEOUT_MS) } : {};
   }
 
   add(span: Span): void {
@@ -79,6 +87,7 @@ export class SpanExporter implements SpanSink {
     this.#stopped.abort();
     await this.#sending;
     await this.#send();
+    await this.#route.dispatcher?.destroy();
   }
 
   #send(): Promise<void> {
@@ -119,6 +128,7 @@ export class SpanExporter implements SpanSink {
   async #post(body: string): Promise<Failure | undefined> {
     try {
       const response = await fetch(this.#url, {
+        ...this.#route,
         method: "POST",
         headers: [...this.#headers, ["content-type", "application/json"]],
         body,

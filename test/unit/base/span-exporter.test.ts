@@ -1,10 +1,19 @@
 import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type IncomingHttpHeaders } from "node:http";
-import type { AddressInfo } from "node:net";
+import { createServer as createTlsServer } from "node:https";
+import { type AddressInfo, connect } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { createLogger } from "../../../src/base/log/log.ts";
+import {
+  type NetworkSettings,
+  readNetworkSettings,
+} from "../../../src/base/network/network-settings.ts";
 import { SpanExporter } from "../../../src/base/tracing/span-exporter.ts";
 import { newSpanId, newTraceId, type Span } from "../../../src/base/tracing/trace.ts";
+import { makeCertificate } from "../../support/certificates.ts";
 import { startCollector } from "../../support/collector.ts";
 
 function span(name: string): Span {
@@ -34,7 +43,7 @@ async function answering(...answers: { status: number; headers?: object; body?: 
   return { endpoint: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, requests };
 }
 
-function exporter(endpoint: string, env: NodeJS.ProcessEnv = {}) {
+function exporter(endpoint: string, env: NodeJS.ProcessEnv = {}, network?: NetworkSettings) {
   const counts = { exported: 0, dropped: 0 };
   const log = createLogger({ level: "silent", format: "json" });
   const complaints: unknown[] = [];
@@ -42,6 +51,7 @@ function exporter(endpoint: string, env: NodeJS.ProcessEnv = {}) {
   const made = new SpanExporter({
     endpoint,
     env,
+    network,
     nodeId: "n",
     log,
     counted: (outcome, spans) => {
@@ -110,4 +120,33 @@ test("without a collector spans are dropped, counted, and complained about once"
   await made.stop();
   expect(counts).toEqual({ exported: 0, dropped: 10_000 });
   expect(complaints).toEqual([{ url: `${collector.endpoint}/v1/traces`, why: expect.any(String) }]);
+});
+
+test.for([false, true])("trusts the node's own authority, with the proxy: %s", async (useProxy) => {
+  const folder = mkdtempSync(join(tmpdir(), "caxton-spans-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const tls = makeCertificate(folder, "collector");
+  const collector = createTlsServer(tls, (_request, response) => response.end());
+  let tunnels = 0;
+  const proxy = createServer().on("connect", (_request, socket) => {
+    tunnels++;
+    socket.write("HTTP/1.1 200 OK\r\n\r\n");
+    const onward = connect(ports[0]!, "127.0.0.1").on("error", () => socket.destroy());
+    socket
+      .on("error", () => onward.destroy())
+      .pipe(onward)
+      .pipe(socket);
+  });
+  const ports: number[] = [];
+  for (const server of [collector, proxy]) {
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    onTestFinished(() => server.close().closeAllConnections());
+    ports.push((server.address() as AddressInfo).port);
+  }
+  const egress = { caFile: tls.certFile, proxy: `http://127.0.0.1:${ports[1]}`, noProxy: "" };
+  const network = readNetworkSettings(egress as never, useProxy);
+  const { made, counts } = exporter(`https://127.0.0.1:${ports[0]}`, {}, network);
+  made.add(span("one"));
+  await made.stop();
+  expect({ ...counts, tunnels }).toEqual({ exported: 1, dropped: 0, tunnels: Number(useProxy) });
 });
