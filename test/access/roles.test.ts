@@ -24,7 +24,8 @@ let admin: CaxtonClient;
 let shop: CaxtonClient;
 
 beforeAll(async () => {
-  server = await startServerProcess({ env: WITH_OPERATOR });
+  const sets = ["limits.subscriptionsMax=100", "limits.inflightBytesMax=1Mi", "workers.count=1"];
+  server = await startServerProcess({ env: WITH_OPERATOR, sets });
   callers = new Callers(server);
   ({ admin } = callers);
   await Promise.all([deployTeam(admin, "pay/ledger"), deployTeam(admin, "shop/cart")]);
@@ -75,7 +76,7 @@ describe("an end user", () => {
   test("can't take the subscriptions of all", async () => {
     const bob = await callers.as("bob", "caller", "shop/cart/{sub}");
     const open = () => bob.messages.subscribeMessages({ repliesFrom: "shop/cart/bob" });
-    const streams = Array.from({ length: 20 }, open);
+    const streams = Array.from({ length: 2 }, open);
     await Promise.all(streams.map(({ opened }) => opened));
     expect(await codeOf(readAll(open()))).toBe("OVERLOADED");
     for (const stream of streams) stream.close();
@@ -265,4 +266,40 @@ test("the command line manages roles and grants", async () => {
   expect(await caxton("auth can-i agents.deploy pay", token)).toBe(`${EXIT.denied} no\n`);
   expect(await caxton("health", token)).toBe("0 ready\n");
   expect(await caxton("top --interval 100ms", token)).toMatch(/^0 AGENT .*\nshop\/cart .*\n$/);
+});
+
+describe("a team", () => {
+  const LEFT = "is left to other namespaces";
+
+  test("leaves subscriptions to another one, however many tokens it has", async () => {
+    const [first, second] = [
+      await callers.as("one", "caller", "shop"),
+      await callers.as("two", "caller", "shop"),
+    ];
+    const open = (client: CaxtonClient) =>
+      client.messages.subscribeMessages({ repliesFrom: "shop/cart/a" });
+    const streams = [first, second].flatMap((client) =>
+      Array.from({ length: 45 }, () => open(client)),
+    );
+    await Promise.all(streams.map(({ opened }) => opened));
+    const ask = (client: CaxtonClient, actor: string) =>
+      client.ask(actor, "hi", { onPart: () => undefined });
+    await expect(ask(second, "shop/cart/a")).rejects.toThrow(LEFT);
+    expect(await codeOf(ask(await callers.as("auditor", "caller", "pay"), "pay/ledger/a"))).toBe(
+      "OK",
+    );
+    expect(await codeOf(ask(admin, "shop/cart/a"))).toBe("OK");
+    for (const stream of streams) stream.close();
+    await expect.poll(() => codeOf(ask(second, "shop/cart/a"))).toBe("OK");
+  });
+
+  test("leaves space for messages in flight to another one", async () => {
+    const large = (word: string) => `${word} ${"x".repeat(100_000)}`;
+    const asks = Array.from({ length: 10 }, () => admin.ask("shop/cart/stuck", large("wait")));
+    await expect(Promise.race(asks)).rejects.toThrow(LEFT);
+    expect(await codeOf(admin.ask("pay/ledger/large", large("hi")))).toBe("OK");
+    await admin.actors.deleteActor({ address: "shop/cart/stuck" });
+    await Promise.allSettled(asks);
+    expect(await codeOf(admin.ask("shop/cart/large", large("hi")))).toBe("OK");
+  });
 });

@@ -1,12 +1,7 @@
 /** Methods of the API as functions, independent of gRPC and REST. */
 import type { Subscriber } from "../../actors/index.ts";
-import { CaxtonError } from "../../base/errors.ts";
-import type { Rights } from "../auth/rights.ts";
 import type { ApiContext, CallInfo } from "../request.ts";
-
-const SUBSCRIBE_RETRY_AFTER_MS = 1000;
-const TEAM_SHARE = 1 / 2;
-const END_USER_SHARE = 1 / 50;
+import { SubscriptionShares } from "./subscription-shares.ts";
 
 export type UnaryMethod<Q, A> = (request: Q, call: CallInfo) => Promise<A>;
 
@@ -65,23 +60,13 @@ export interface StreamSource<Q, A, F, E> {
 
 export function streamOf<Q, A, F, E>(
   source: StreamSource<Q, A, F, E>,
-  { config, gate }: ApiContext,
+  api: ApiContext,
 ): StreamMethod<Q, A> {
-  let open = 0;
-  const openBy = new Map<string, number>();
+  const shares = new SubscriptionShares(api);
   const encode = rememberLast((event: E) => source.encode(event));
   return (request, reader, call) => {
-    const { subscriberBytesMax, subscriptionsMax } = config.current.limits;
-    if (open >= subscriptionsMax) {
-      const text = `${open} subscriptions are open; limits.subscriptionsMax is ${subscriptionsMax}.`;
-      throw new CaxtonError("OVERLOADED", text, { retryAfterMs: SUBSCRIBE_RETRY_AFTER_MS });
-    }
-    const { subject } = call.caller;
-    const own = openBy.get(subject) ?? 0;
-    if (own >= subscriptionsMax * shareOf(gate.rightsOf(call.caller))) {
-      const text = `${subject} has ${own} open subscriptions, which is its share of limits.subscriptionsMax.`;
-      throw new CaxtonError("OVERLOADED", text, { retryAfterMs: SUBSCRIBE_RETRY_AFTER_MS });
-    }
+    const { subscriberBytesMax } = api.config.current.limits;
+    const holder = shares.admit(call.caller);
     const filter = source.filterOf(request, call);
     const earlier = source.earlier(filter, request).map((event) => source.encode(event));
     const ports = { filter, encode, bytesOf: (event: E) => source.bytesOf(event) };
@@ -89,24 +74,13 @@ export function streamOf<Q, A, F, E>(
     const resumeToken = source.resumeToken?.(request);
     const leave = source.subscribe(subscriber, request);
     if (leave === undefined) return { earlier, leave };
-    open++;
-    openBy.set(subject, own + 1);
+    shares.count(holder, 1);
     const leaveOnce = (): void => {
-      open--;
-      const left = openBy.get(subject)! - 1;
-      if (left > 0) openBy.set(subject, left);
-      else openBy.delete(subject);
+      shares.count(holder, -1);
       leave();
     };
     return { earlier, leave: () => subscriber.left(leaveOnce), resumeToken };
   };
-}
-
-/** Returns the share of all subscriptions that one caller may have, so that it can't lock out the others. */
-function shareOf(rights: Rights): number {
-  const scopes = [...rights.scopesOf("contents.read"), ...rights.scopesOf("messages.send")];
-  if (scopes.some(({ namespace }) => namespace === undefined)) return 1;
-  return scopes.every(({ key }) => key !== undefined) ? END_USER_SHARE : TEAM_SHARE;
 }
 
 /**

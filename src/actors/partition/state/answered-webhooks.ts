@@ -2,10 +2,11 @@
  * Remembers the replies to webhooks, after the ids of other clients are forgotten. Services send a webhook again for days if
  * they have got no answer.
  *
- * Part of the partition's state. The number and the size of the replies are limited. Beyond a limit the oldest are forgotten,
- * because strangers may send webhooks. Failures are not remembered, so that a webhook is handled when it is repeated.
+ * Part of the partition's state. The number and the size of the replies are limited. Beyond a limit, the namespace that has the
+ * most forgets its oldest, because strangers may send webhooks. Failures are not remembered, so that a webhook is handled when it is repeated.
  * A reply whose status asks the sender to try again is a failure too.
  */
+import { namespaceOf } from "../../message/address.ts";
 import { findHeader } from "../../message/envelope.ts";
 import { STATUS_HEADER, STREAM_STATUS_HEADER } from "../../message/web-headers.ts";
 import type { ClientEntry } from "./client-ids.ts";
@@ -20,8 +21,15 @@ export function isKeyOfWebhook(key: string): boolean {
   return clientIn(key) === WEBHOOK_CLIENT;
 }
 
+interface NamespaceShare {
+  /** The oldest first. */
+  readonly entries: Set<ClientEntry>;
+  bytes: number;
+}
+
 export class AnsweredWebhooks {
   private readonly entries = new Map<string, ClientEntry>();
+  private readonly shares = new Map<string, NamespaceShare>();
   private bytes = 0;
   private countMax = Infinity;
   private bytesMax = Infinity;
@@ -44,16 +52,32 @@ export class AnsweredWebhooks {
   /** Called when the id of a client's message expires. Keeps the entry if it is the reply to a webhook. */
   keep(entry: ClientEntry): void {
     if (!isKeyOfWebhook(entry.key) || !isFinal(entry)) return;
+    this.forget(entry);
     this.entries.set(entry.key, entry);
+    const namespace = namespaceOf(entry.key);
+    const share = this.shares.get(namespace) ?? { entries: new Set(), bytes: 0 };
+    this.shares.set(namespace, share);
+    share.entries.add(entry);
+    share.bytes += bytesOf(entry);
     this.bytes += bytesOf(entry);
-    for (const oldest of this.entries.values()) {
-      if (this.entries.size <= this.countMax && this.bytes <= this.bytesMax) return;
-      this.forget(oldest);
-    }
+    while (this.bytes > this.bytesMax) this.evict(({ bytes }) => bytes);
+    while (this.entries.size > this.countMax) this.evict(({ entries }) => entries.size);
   }
 
-  forget(entry: ClientEntry): void {
-    if (this.entries.delete(entry.key)) this.bytes -= bytesOf(entry);
+  private evict(measure: (share: NamespaceShare) => number): void {
+    const largest = this.shares.values().reduce((a, b) => (measure(b) > measure(a) ? b : a));
+    this.forget(largest.entries.values().next().value!);
+  }
+
+  forget({ key }: ClientEntry): void {
+    const entry = this.entries.get(key);
+    if (entry === undefined) return;
+    this.entries.delete(key);
+    const share = this.shares.get(namespaceOf(key))!;
+    share.entries.delete(entry);
+    share.bytes -= bytesOf(entry);
+    this.bytes -= bytesOf(entry);
+    if (share.entries.size === 0) this.shares.delete(namespaceOf(key));
   }
 
   expire(nowMs: number): void {

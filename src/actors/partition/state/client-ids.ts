@@ -13,6 +13,7 @@
  * 4. The next id of a series replaces the earlier one, whose client has its result (see id-series.ts). A late copy of the earlier
  *    message is recognised by its lower number, for at least as long as its own entry would have been kept.
  */
+import { isOverShare } from "../../../base/reserved-share.ts";
 import { namespaceOf } from "../../message/address.ts";
 import { AnsweredWebhooks } from "./answered-webhooks.ts";
 import {
@@ -53,8 +54,6 @@ interface NamespaceUse {
 }
 
 const ENTRY_BYTES = 64;
-/** Share of each limit that is left to the namespaces that use less than this share. */
-const RESERVED_SHARE = 0.1;
 
 export class ClientIds {
   readonly routed = new RoutedSends();
@@ -133,11 +132,12 @@ export class ClientIds {
 
   /** Whether only the reserved space is left, and the namespace has too many ids to get any of it. */
   isOverShare(namespace: string): boolean {
-    const isOver = (all: number, own: number, max: number): boolean =>
-      all >= max * (1 - RESERVED_SHARE) && own >= max * RESERVED_SHARE;
     const { count = 0, bytes = 0 } = this.used.get(namespace) ?? {};
     const { clientIdsMax, clientIdBytesMax } = this.settings;
-    return isOver(this.size, count, clientIdsMax) || isOver(this.bytes, bytes, clientIdBytesMax);
+    return (
+      isOverShare(this.size, count, clientIdsMax) ||
+      isOverShare(this.bytes, bytes, clientIdBytesMax)
+    );
   }
 
   private count(key: string, count: number, bytes: number): void {

@@ -3,7 +3,7 @@
  *
  * Owns the messages of clients that are in flight, and the batches that are sent to the workers.
  * 1. A message's request ends exactly once: with its result, at its deadline, or when its partition is lost.
- * 2. The bytes in flight to one worker are limited (limits.inflightBytesMax). Further messages are refused.
+ * 2. The bytes in flight to one worker are limited (limits.inflightBytesMax), with a share for small namespaces. Further messages are refused.
  * 3. A partition answers a query when everything in the answer is durable, and a change when the change is durable.
  * 4. The answer to a query includes every change that any node acknowledged before the query, unless it sets `allowsStale`.
  */
@@ -18,7 +18,14 @@ import { CaxtonError } from "../../../base/errors.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
 import { ERRORS } from "../../../base/errors.ts";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
-import { agentOf, escapeAddress, hashAddressText, partitionOf } from "../../message/address.ts";
+import { isOverShare } from "../../../base/reserved-share.ts";
+import {
+  agentOf,
+  escapeAddress,
+  hashAddressText,
+  namespaceOf,
+  partitionOf,
+} from "../../message/address.ts";
 import {
   ASK_TIMEOUT_DEFAULT_MS,
   type AskInput,
@@ -46,9 +53,16 @@ const RETRY_AFTER_MS = 100;
 const DESTINATIONS_MAX = 10_000;
 const CLIENT_NAME = /^[^/\0]{1,128}$/;
 
+interface NamespaceUse {
+  readonly name: string;
+  /** By worker. */
+  readonly bytesInFlight: (number | undefined)[];
+}
+
 interface Request {
   readonly partition: number;
   readonly worker: number;
+  readonly namespace: NamespaceUse;
   readonly bytes: number;
   readonly id: string;
   /** Undefined for a send. */
@@ -60,6 +74,7 @@ interface Request {
 interface Destination {
   readonly receiver: string;
   readonly partition: number;
+  readonly namespace: NamespaceUse;
 }
 
 export interface LocalPartitionsPorts {
@@ -74,6 +89,7 @@ export interface LocalPartitionsPorts {
   checkChange(agent: string, control: Control): Promise<void>;
   /** Reads the records of the agents again, so that the workers know all revisions. */
   refreshAgents(): Promise<void>;
+  hasAgentsOutside(namespace: string): boolean;
   /** Called when a change of an agent or of a schedule is durable. */
   agentChanged(partition: number): void;
 }
@@ -92,6 +108,8 @@ export class LocalPartitions implements PartitionCalls {
    * work for a small message.
    */
   private readonly destinations = new Map<string, Destination>();
+  /** The namespaces of the cached destinations and of the requests. */
+  private readonly namespaces = new Map<string, NamespaceUse>();
   private lastRequestId = 0;
   accepted = 0;
 
@@ -166,7 +184,7 @@ export class LocalPartitions implements PartitionCalls {
    * Checks a message and encodes it for its partition. Throws INVALID_ARGUMENT, INVALID_ADDRESS or MESSAGE_TOO_LARGE.
    */
   prepare(input: SendInput, flags = 0) {
-    const { receiver, partition } = this.destinationOf(input.receiver);
+    const { receiver, partition, namespace } = this.destinationOf(input.receiver);
     const { messageBytesMax } = this.ports.limits;
     if (input.content.length > messageBytesMax) {
       throw new CaxtonError(
@@ -201,7 +219,7 @@ export class LocalPartitions implements PartitionCalls {
         `The message's fields besides its content have ${String(fieldsBytes)} bytes, the maximum is ${max}.`,
       );
     }
-    return { id, partition, envelope };
+    return { id, partition, namespace, envelope };
   }
 
   private destinationOf(text: string): Destination {
@@ -209,10 +227,19 @@ export class LocalPartitions implements PartitionCalls {
     if (known !== undefined) return known;
     const receiver = escapeAddress(text);
     const partition = partitionOf(hashAddressText(receiver), this.ports.partitions);
-    const destination = { receiver, partition };
-    if (this.destinations.size === DESTINATIONS_MAX) this.destinations.clear();
+    if (this.destinations.size === DESTINATIONS_MAX) this.clearDestinations();
+    const name = namespaceOf(receiver);
+    const namespace = this.namespaces.get(name) ?? { name, bytesInFlight: [] };
+    this.namespaces.set(name, namespace);
+    const destination = { receiver, partition, namespace };
     this.destinations.set(text, destination);
     return destination;
+  }
+
+  private clearDestinations(): void {
+    this.destinations.clear();
+    for (const { name, bytesInFlight } of this.namespaces.values())
+      if (!bytesInFlight.some(Boolean)) this.namespaces.delete(name);
   }
 
   /** A message with a timeout is an ask. A refusal rejects the promise like any other failure. */
@@ -223,12 +250,24 @@ export class LocalPartitions implements PartitionCalls {
   ): Promise<SendResult | AskResult> {
     return new Promise((resolve, reject) => {
       const wantsReply = timeoutMs !== undefined;
-      const { id, partition, envelope } = this.prepare(input, wantsReply ? FLAG_WANTS_REPLY : 0);
-      const worker = this.reserve(partition, envelope.length);
+      const { id, partition, namespace, envelope } = this.prepare(
+        input,
+        wantsReply ? FLAG_WANTS_REPLY : 0,
+      );
+      const worker = this.reserve(partition, namespace, envelope.length);
       const requestId = ++this.lastRequestId;
       const timer = wantsReply ? this.startTimeout(requestId, partition, id, timeoutMs) : undefined;
       const bytes = envelope.length;
-      this.requests.set(requestId, { partition, worker, bytes, id, timer, resolve, reject });
+      this.requests.set(requestId, {
+        partition,
+        worker,
+        namespace,
+        bytes,
+        id,
+        timer,
+        resolve,
+        reject,
+      });
       this.batches.openFor(worker).add(partition, {
         requestId,
         chosenId: ticket === undefined && input.id !== undefined,
@@ -243,20 +282,21 @@ export class LocalPartitions implements PartitionCalls {
   }
 
   /** Counts the bytes as in flight, and returns the partition's worker. Throws if the partition accepts no message now. */
-  private reserve(partition: number, bytes: number): number {
+  private reserve(partition: number, namespace: NamespaceUse, bytes: number): number {
     const refusal = this.ports.health.messageRefusal(partition);
     if (refusal !== undefined) throw refusal;
     const worker = this.ports.pool.workerOf(partition);
     const inFlight = this.bytesInFlight[worker] ?? 0;
     const max = this.ports.limits.inflightBytesMax;
-    if (inFlight + bytes > max) {
-      throw new CaxtonError(
-        "OVERLOADED",
-        `${String(inFlight)} bytes are in flight; limits.inflightBytesMax is ${String(max)}.`,
-        { retryAfterMs: RETRY_AFTER_MS },
-      );
+    const own = namespace.bytesInFlight[worker] ?? 0;
+    if (inFlight + bytes > max)
+      throw overloaded(`${inFlight} bytes are in flight; limits.inflightBytesMax is ${max}.`);
+    if (isOverShare(inFlight + bytes, own, max) && this.ports.hasAgentsOutside(namespace.name)) {
+      const text = `${own} bytes are in flight to the namespace ${namespace.name}. The rest of limits.inflightBytesMax is left to other namespaces.`;
+      throw overloaded(text);
     }
     this.bytesInFlight[worker] = inFlight + bytes;
+    namespace.bytesInFlight[worker] = own + bytes;
     return worker;
   }
 
@@ -283,6 +323,7 @@ export class LocalPartitions implements PartitionCalls {
     this.requests.delete(requestId);
     clearTimeout(request.timer);
     this.bytesInFlight[request.worker]! -= request.bytes;
+    request.namespace.bytesInFlight[request.worker]! -= request.bytes;
     return request;
   }
 
@@ -342,4 +383,8 @@ function refusalError(code: ErrorCode, reason: string): CaxtonError {
     reason,
     ERRORS[code].retryable ? { retryAfterMs: RETRY_AFTER_MS } : {},
   );
+}
+
+function overloaded(text: string): CaxtonError {
+  return new CaxtonError("OVERLOADED", text, { retryAfterMs: RETRY_AFTER_MS });
 }

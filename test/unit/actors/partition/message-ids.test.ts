@@ -185,6 +185,27 @@ test.each([
   expect(["a", "b", "c"].map((id) => ask("1", id)?.duplicate)).toEqual([false, true, true]);
 });
 
+test.for([{ webhookIdsMax: 4 }, { clientIdBytesMax: 2400 }])(
+  "a flood of webhooks does not push out those of another namespace: %j",
+  (limit) => {
+    const webhooks = new AnsweredWebhooks();
+    webhooks.configure({ ...UNLIMITED, ...limit });
+    const names = { flags: 0, id: "1", sender: ADDER, receiver: "http" };
+    const envelope = encodeEnvelope({ ...names, content: Buffer.alloc(100) });
+    const keep = (namespace: string, id: number): string => {
+      const key = [`${namespace}/hooks/a`, "http", id].join("\0");
+      const outcome = { kind: "reply", envelope } as const;
+      webhooks.keep({ key, digest: 1, wantsReply: true, keptFromMs: 0, frame: 1, outcome });
+      return key;
+    };
+    const quiet = keep("pay", 0);
+    const flood = Array.from({ length: 20 }, (_, id) => keep("shop", id));
+    const kept = [...webhooks.values()].map(({ key }) => key);
+    expect(kept.length).toBeLessThan(5);
+    expect(kept).toEqual([quiet, ...flood.slice(1 - kept.length)]);
+  },
+);
+
 test("an idle partition forgets the failure of a webhook", () => {
   const driver = new ShardDriver([
     { name: "probe", wasm: module("probe"), spec: "attemptsMax: 1" },

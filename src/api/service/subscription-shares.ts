@@ -1,0 +1,72 @@
+/** Divides limits.subscriptionsMax, so that neither a caller nor a team can lock out the others. */
+import { CaxtonError } from "../../base/errors.ts";
+import { isOverShare } from "../../base/reserved-share.ts";
+import type { Caller } from "../auth/caller.ts";
+import type { ApiContext } from "../request.ts";
+
+const RETRY_AFTER_MS = 1000;
+const TEAM_SHARE = 1 / 2;
+const END_USER_SHARE = 1 / 50;
+
+/** The caller and the namespaces for which a subscription counts. A caller with a grant for `*` has no namespaces. */
+interface Holder {
+  readonly subject: string;
+  readonly namespaces: readonly string[];
+}
+
+export class SubscriptionShares {
+  readonly #api: Pick<ApiContext, "config" | "gate" | "kernel">;
+  #open = 0;
+  readonly #bySubject = new Map<string, number>();
+  readonly #byNamespace = new Map<string, number>();
+
+  constructor(api: Pick<ApiContext, "config" | "gate" | "kernel">) {
+    this.#api = api;
+  }
+
+  /** Throws OVERLOADED if the caller may not open another subscription. */
+  admit(caller: Caller): Holder {
+    const { config, gate, kernel } = this.#api;
+    const { subscriptionsMax: max } = config.current.limits;
+    if (this.#open >= max)
+      throw overloaded(`${this.#open} subscriptions are open; limits.subscriptionsMax is ${max}.`);
+    const { subject } = caller;
+    const rights = gate.rightsOf(caller);
+    const scopes = [...rights.scopesOf("contents.read"), ...rights.scopesOf("messages.send")];
+    if (scopes.some(({ namespace }) => namespace === undefined)) return { subject, namespaces: [] };
+    const own = this.#bySubject.get(subject) ?? 0;
+    const share = scopes.every(({ key }) => key !== undefined) ? END_USER_SHARE : TEAM_SHARE;
+    if (own >= max * share) {
+      const text = `${subject} has ${own} open subscriptions, which is its share of limits.subscriptionsMax.`;
+      throw overloaded(text);
+    }
+    const namespaces = [...new Set(scopes.map(({ namespace }) => namespace!))];
+    const large = namespaces.find((name) =>
+      isOverShare(this.#open, this.#byNamespace.get(name) ?? 0, max),
+    );
+    const isOther = ({ namespace }: { namespace: string }): boolean =>
+      !namespaces.includes(namespace);
+    if (large !== undefined && kernel.agents.manifests().some(isOther)) {
+      const text = `The callers of the namespace ${large} have ${this.#byNamespace.get(large)} open subscriptions. The rest of limits.subscriptionsMax is left to other namespaces.`;
+      throw overloaded(text);
+    }
+    return { subject, namespaces };
+  }
+
+  /** Called with 1 when a subscription has begun, and with -1 when it has ended. */
+  count({ subject, namespaces }: Holder, change: 1 | -1): void {
+    this.#open += change;
+    add(this.#bySubject, subject, change);
+    for (const name of namespaces) add(this.#byNamespace, name, change);
+  }
+}
+
+function add(counts: Map<string, number>, name: string, change: number): void {
+  const count = (counts.get(name) ?? 0) + change;
+  if (count > 0) counts.set(name, count);
+  else counts.delete(name);
+}
+
+function overloaded(text: string): CaxtonError {
+  return new CaxtonError("OVERLOADED", text, { retryAfterMs: RETRY_AFTER_MS });
+}
