@@ -296,8 +296,9 @@ async function startTracing(
   const counted: ApiMetrics["spansCounted"] = (outcome, spans) => {
     metrics.spansCounted(outcome, spans);
   };
-  const hasSettings = useProxy || egress.caFile !== undefined;
-  const network = hasSettings ? readNetworkSettings(egress, useProxy) : undefined;
+  // A CA file for agents must not take the spans off a proxy that Node.js has from the environment.
+  const usesCa = egress.caFile !== undefined && process.env["NODE_USE_ENV_PROXY"] !== "1";
+  const network = useProxy || usesCa ? readNetworkSettings(egress, useProxy) : undefined;
   const { SpanExporter } = await import("./base/tracing/span-exporter.ts");
   return lifecycle.start(
     "tracing",

@@ -13,7 +13,6 @@ interface Problem {
   readonly hint?: string;
   readonly status?: number;
   readonly retryable?: boolean;
-  readonly noEffect?: boolean;
   readonly findings?: readonly { readonly at: string; readonly message: string }[];
 }
 
@@ -21,7 +20,7 @@ export class ApiError extends Error {
   readonly code: string;
   readonly hint: string;
   readonly isRetryable: boolean;
-  /** Whether this is the result of handling a message. After any other error, an attempt may still take effect, or may have. */
+  /** Whether a message has ended with this error. After any other error it may still wait, or may have succeeded. */
   readonly isVerdict: boolean;
 
   constructor(problem: Problem) {
@@ -30,7 +29,7 @@ export class ApiError extends Error {
     this.code = code;
     this.hint = hint;
     this.isRetryable = retryable;
-    this.isVerdict = !retryable && problem.noEffect === false && status < 500;
+    this.isVerdict = status === 422 || status === 410 || code === "NO_REPLY";
   }
 }
 

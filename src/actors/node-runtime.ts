@@ -135,7 +135,7 @@ export class NodeRuntime {
         registry.checkChange(agent, control);
       },
       refreshAgents: () => this.announcer.refresh(),
-      hasAgentsOutside: (name) => registry.all().some(({ namespace }) => namespace !== name),
+      hasAgentsOutside: (name) => registry.hasAgentsOutside(name),
       agentChanged: (partition) => this.#schedules.check(partition),
     }));
     this.#schedules = new ScheduleRunner({ own, tasks, ...TIME });

@@ -1,4 +1,4 @@
-/** The rule by which namespaces share a bound whose excess is refused. It applies only while several namespaces have agents. */
+/** The rule by which namespaces share a bound whose excess is refused. Callers apply it only while another namespace has agents. */
 
 /** Share of a bound that is left to the namespaces that use less than this share. */
 const RESERVED_SHARE = 0.1;

@@ -129,6 +129,17 @@ describe("a stream", () => {
     void ended.then((each) => (code = each));
     await expect.poll(() => code, { timeout: 10_000 }).toBe("PERMISSION_DENIED");
   });
+
+  test("that withholds an answer names the revocation of the token", async () => {
+    const client = await callers.as("leaver", "caller", "shop");
+    const asked = client.ask("shop/cart/leaver", "wait").catch(String);
+    const state = { address: "shop/cart/leaver", key: "event" };
+    await until(async () => (await codeOf(admin.state.getState(state))) === "OK");
+    await admin.tokens.revokeToken({ name: "leaver" });
+    const path = Buffer.from((await admin.state.getState(state)).entry!.value).toString();
+    await fetch(`http://127.0.0.1:${server.restPort}${path}`, { method: "POST" });
+    expect(await asked).toMatch(/revoked.* The answer is withheld/);
+  });
 });
 
 test("a viewer gets no contents, and a reader does", async () => {
@@ -276,6 +287,9 @@ describe("a team", () => {
       await callers.as("one", "caller", "shop"),
       await callers.as("two", "caller", "shop"),
     ];
+    const auditor = await callers.as("auditor", "caller", "pay");
+    for (const name of ["one", "two", "auditor"])
+      await admin.access.createGrant({ subject: `token:${name}`, role: "caller", scope: "common" });
     const open = (client: CaxtonClient) =>
       client.messages.subscribeMessages({ repliesFrom: "shop/cart/a" });
     const streams = [first, second].flatMap((client) =>
@@ -285,9 +299,7 @@ describe("a team", () => {
     const ask = (client: CaxtonClient, actor: string) =>
       client.ask(actor, "hi", { onPart: () => undefined });
     await expect(ask(second, "shop/cart/a")).rejects.toThrow(LEFT);
-    expect(await codeOf(ask(await callers.as("auditor", "caller", "pay"), "pay/ledger/a"))).toBe(
-      "OK",
-    );
+    expect(await codeOf(ask(auditor, "pay/ledger/a"))).toBe("OK");
     expect(await codeOf(ask(admin, "shop/cart/a"))).toBe("OK");
     for (const stream of streams) stream.close();
     await expect.poll(() => codeOf(ask(second, "shop/cart/a"))).toBe("OK");

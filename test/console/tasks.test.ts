@@ -206,10 +206,11 @@ test("shows a reply as it streams, and what the actor waits for meanwhile", asyn
 test("a second click repeats a message after an error of the node, and sends a new one after a verdict", async () => {
   const page = await open("actors/shop/cart/clicked");
   const answers = [
-    { code: "INTERNAL", status: 500, noEffect: false },
-    { code: "PERMISSION_DENIED", status: 403, noEffect: true },
-    { code: "AGENT_FAILED", status: 422, noEffect: false },
-    { code: "AGENT_TRAPPED", status: 422, noEffect: false },
+    { code: "INTERNAL", status: 500 },
+    { code: "AGENT_SUSPENDED", status: 409 },
+    { code: "PERMISSION_DENIED", status: 403 },
+    { code: "AGENT_FAILED", status: 422 },
+    { code: "AGENT_TRAPPED", status: 422 },
   ];
   const ids: string[] = [];
   await page.route(/messages:ask/, (route) => {
@@ -221,7 +222,7 @@ test("a second click repeats a message after an error of the node, and sends a n
     await page.getByRole("button", { name: "Ask" }).click();
     await page.getByText(`Failed with ${code}.`).waitFor();
   }
-  expect(ids.map((id) => id === ids[0])).toEqual([true, true, true, false]);
+  expect(ids.map((id) => id === ids[0])).toEqual([true, true, true, true, false]);
 });
 
 test("many tabs can wait for replies, although a browser has six connections", async () => {

@@ -115,6 +115,10 @@ export class AgentRegistry {
     return [...this.agents.values()].map(({ value }) => value);
   }
 
+  hasAgentsOutside(namespace: string): boolean {
+    return this.agents.values().some(({ value }) => value.namespace !== namespace);
+  }
+
   /** A text that changes with each write of an agent's record, also if the record gets an earlier value again. */
   get changeMark(): string {
     return [...this.agents].map(([name, { revision }]) => `${name} ${revision}`).join();

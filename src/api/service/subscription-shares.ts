@@ -1,4 +1,5 @@
 /** Divides limits.subscriptionsMax, so that neither a caller nor a team can lock out the others. */
+import { minOf } from "../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { isOverShare } from "../../base/reserved-share.ts";
 import type { Caller } from "../auth/caller.ts";
@@ -41,13 +42,12 @@ export class SubscriptionShares {
       throw overloaded(text);
     }
     const namespaces = [...new Set(scopes.map(({ namespace }) => namespace!))];
-    const large = namespaces.find((name) =>
-      isOverShare(this.#open, this.#byNamespace.get(name) ?? 0, max),
-    );
+    // One small namespace is enough, because several teams may have grants for a common one.
+    const least = minOf(namespaces.map((name) => this.#byNamespace.get(name) ?? 0));
     const isOther = ({ namespace }: { namespace: string }): boolean =>
       !namespaces.includes(namespace);
-    if (large !== undefined && kernel.agents.manifests().some(isOther)) {
-      const text = `The callers of the namespace ${large} have ${this.#byNamespace.get(large)} open subscriptions. The rest of limits.subscriptionsMax is left to other namespaces.`;
+    if (isOverShare(this.#open, least, max) && kernel.agents.manifests().some(isOther)) {
+      const text = `${this.#open} subscriptions are open. The rest of limits.subscriptionsMax is left to other namespaces.`;
       throw overloaded(text);
     }
     return { subject, namespaces };

@@ -63,7 +63,7 @@ export const egressSchema = z
       .default("")
       .meta({
         description:
-          "Proxy for the calls of agents, for issuers and Vault, and with their `useProxy` for S3 and traces. The proxy resolves the host names, so it also has to refuse private addresses. Empty connects directly.",
+          "Proxy for the calls of agents, for issuers and Vault, with `backup.s3.useProxy` for S3, and with `tracing.useProxy` for traces. The proxy resolves the host names, so it also has to refuse private addresses. Empty connects directly.",
       }),
     proxyLoginFile: filePath("File with the login for the proxy, as `user:password`."),
     noProxy: z
@@ -78,7 +78,7 @@ export const egressSchema = z
           "Hosts that are called without the proxy, separated by commas. A name also stands for the names below it, and may have a port.",
       }),
     caFile: filePath(
-      "File with certificate authorities that are trusted besides the usual ones, PEM: for the calls of agents, for issuers, Vault and S3.",
+      "File with certificate authorities that are trusted besides the usual ones, PEM: for the calls of agents, for issuers, Vault, S3 and traces.",
     ),
     secretsDirectory: filePath(
       "Directory with a file for each secret that manifests may use. A file in a folder with the name of a namespace is for that namespace only. Changed files are used at once. Variables such as CAXTON_SECRET_OPENAI also set secrets.",

@@ -3,7 +3,7 @@
  * they have got no answer.
  *
  * Part of the partition's state. The number and the size of the replies are limited. Beyond a limit, the namespace that has the
- * most forgets its oldest, because strangers may send webhooks. Failures are not remembered, so that a webhook is handled when it is repeated.
+ * most forgets its oldest, because anonymous callers may send webhooks. Failures are not remembered, so that a webhook is handled when it is repeated.
  * A reply whose status asks the sender to try again is a failure too.
  */
 import { namespaceOf } from "../../message/address.ts";
@@ -64,8 +64,12 @@ export class AnsweredWebhooks {
     while (this.entries.size > this.countMax) this.evict(({ entries }) => entries.size);
   }
 
+  /** The name decides between equal namespaces, because a checkpoint does not keep their order. */
   private evict(measure: (share: NamespaceShare) => number): void {
-    const largest = this.shares.values().reduce((a, b) => (measure(b) > measure(a) ? b : a));
+    const [, largest] = this.shares.entries().reduce((a, b) => {
+      const excess = measure(b[1]) - measure(a[1]);
+      return excess > 0 || (excess === 0 && b[0] < a[0]) ? b : a;
+    });
     this.forget(largest.entries.values().next().value!);
   }
 

@@ -160,7 +160,7 @@ test("a sender that is asked does not wait if a reentrant receiver sends to the 
   node.driver.control({ kind: "deploy", agent: "default/mail", revision, resetMemory: false });
   // Only the version of the actor that sends is reentrant.
   node.tell("mail/greeter", "self");
-  node.driver.control({ kind: "pin", agent: "default/mail", actor: "default/mail/greeter" });
+  node.driver.control({ kind: "pin", actor: "default/mail/greeter" });
   const plain = node.driver.announce([{ name: "mail", wasm, spec }])[0]!;
   node.driver.control({
     kind: "deploy",

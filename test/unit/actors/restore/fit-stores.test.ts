@@ -389,7 +389,7 @@ test("repeats a round of erasure although its tombstones are gone", async () => 
 test("restores the tombstones that the records lack", async () => {
   const { storage, totals } = await survivor({ ...erased, records: withoutB.records });
   await totals();
-  const positionsIn = (marks: ReadonlyMap<string, DeletionMark>) =>
+  const positionsIn = (marks: Iterable<[string, DeletionMark]>) =>
     new Map([...marks].map(([id, { positions }]) => [id, positions]));
   const wanted = positionsIn(marksIn(erased.records));
   expect(wanted.size).toBe(3);
