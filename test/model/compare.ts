@@ -14,6 +14,8 @@ export interface Compared {
   readonly page: Page | undefined;
   /** Numbers of the versions, by their hashes. */
   readonly versions: ReadonlyMap<string, number>;
+  /** The stable version and the canary from before the operation. */
+  readonly earlier: readonly (number | undefined)[];
   /** Whether a node with a lower limit may have evicted dead letters. */
   readonly mayEvict: boolean;
   readonly waitMsMax: number;
@@ -91,7 +93,7 @@ async function compareLetters({ nodes, model, mayEvict }: Compared): Promise<voi
 }
 
 async function compareVersion(compared: Compared, key: string): Promise<void> {
-  const { nodes, model, page, versions } = compared;
+  const { nodes, model, page, versions, earlier } = compared;
   const own = model.actors.get(key)!;
   const { actor } = await nodes.client.actors.getActor({ address: addressOf(key) });
   const version = versions.get(actor!.version)!;
@@ -103,7 +105,9 @@ async function compareVersion(compared: Compared, key: string): Promise<void> {
     : own.version === model.canary
       ? [model.canary]
       : [model.stable, model.canary];
-  const allowed = own.before === undefined ? [own.version, ...newest] : newest;
+  // A socket that a revert has brought back is closed seconds later, which may be just before a deployment.
+  const unasked = [own.version, ...(hadTurns ? earlier : []), ...newest];
+  const allowed = own.before === undefined ? unasked : newest;
   expect(allowed, `version of ${key}`).toContain(version);
   if (own.before !== undefined) {
     const { entry } = await nodes.client.state.getState({

@@ -101,6 +101,7 @@ class Run {
     if (this.#model.isSuspended && !WHILE_SUSPENDED.has(operation.kind)) return;
     const nodes = this.#nodes;
     this.#mayEvict = nodes.hasAny("few dead letters");
+    const earlier = [this.#model.stable, this.#model.canary];
     await this.#apply(operation);
     const [model, page] = [this.#model, this.#page];
     // A page connects again when its actor is gone.
@@ -108,7 +109,7 @@ class Run {
     nodes.rotate();
     const mayEvict = this.#mayEvict || nodes.hasAny("few dead letters");
     const waitMsMax = this.#waitMsMax;
-    await compare({ nodes, model, page, versions: this.#versions, mayEvict, waitMsMax });
+    await compare({ nodes, model, page, versions: this.#versions, earlier, mayEvict, waitMsMax });
   }
 
   /** Compares the variables too, which a restart rebuilds by replay. */
