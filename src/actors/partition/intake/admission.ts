@@ -102,8 +102,8 @@ export function refusalOf(
     return { code: "QUOTA_EXHAUSTED", reason: `${share.name} holds ${max} unhandled bytes here.` };
   }
   if (isRemembered && !hasSpaceForId(state, share, processor.clock.servedMs())) {
-    const count = String(state.clients.size);
-    return { code: "DEDUP_WINDOW_FULL", reason: `${count} client message ids are remembered.` };
+    const reason = `${state.clients.size} client message ids are remembered, with their replies.`;
+    return { code: "DEDUP_WINDOW_FULL", reason };
   }
   return undefined;
 }
@@ -114,7 +114,7 @@ function hasSpaceForId(
   { namespace }: AgentShare,
   servedMs: number,
 ): boolean {
-  if (!clients.hasSpace(servedMs)) return false;
+  if (!clients.hasSpace(servedMs) && !clients.hasReserve(namespace)) return false;
   return (
     !clients.isOverShare(namespace) ||
     agents.values().every((other) => other.namespace === namespace)

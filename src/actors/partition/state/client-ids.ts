@@ -7,13 +7,14 @@
  * 1. An id is kept for `dedupWindowMs` after the message was accepted. The id of an ask is kept as long after its
  *    outcome, because a client that has lost its connection meanwhile repeats the ask to get the outcome.
  * 2. The reply to a webhook is kept for longer (see answered-webhooks.ts).
- * 3. The number of ids and their total size are limited. When a limit is reached, messages with new ids are refused.
+ * 3. The number of ids and their total size are limited. When a limit is reached, messages with new ids are refused, except within the reserve of small namespaces.
  *    Nothing else depends on the limits. A recovery dates ids by their frames, so it may have more ids than live processing had,
  *    and can't know which of them had expired.
  * 4. The next id of a series replaces the earlier one, whose client has its result (see id-series.ts). A late copy of the earlier
  *    message is recognised by its lower number, for at least as long as its own entry would have been kept.
  */
-import { isOverShare } from "../../../base/reserved-share.ts";
+import { sum } from "../../../base/collections/long-lists.ts";
+import { fitsReserve, isOverShare } from "../../../base/reserved-share.ts";
 import { namespaceOf } from "../../message/address.ts";
 import { AnsweredWebhooks } from "./answered-webhooks.ts";
 import {
@@ -138,6 +139,17 @@ export class ClientIds {
       isOverShare(this.size, count, clientIdsMax) ||
       isOverShare(this.bytes, bytes, clientIdBytesMax)
     );
+  }
+
+  /**
+   * Whether a small namespace finds space although `hasSpace` is false. Replies count only after their asks were accepted, so a
+   * large namespace can exceed the limit of bytes.
+   */
+  hasReserve(namespace: string): boolean {
+    const { clientIdsMax, clientIdBytesMax } = this.settings;
+    const fits = (bytes: number): boolean => fitsReserve(bytes, clientIdBytesMax);
+    if (this.size >= clientIdsMax || !fits(this.used.get(namespace)?.bytes ?? 0)) return false;
+    return fits(sum(Array.from(this.used.values(), ({ bytes }) => bytes).filter(fits)));
   }
 
   private count(key: string, count: number, bytes: number): void {

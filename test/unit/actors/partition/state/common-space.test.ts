@@ -3,6 +3,8 @@ import { expect, test } from "vitest";
 import { encodeEnvelope } from "../../../../../src/actors/message/envelope.ts";
 import { DeadLetterStore } from "../../../../../src/actors/partition/state/dead-letter-store.ts";
 import { clientIdsWith } from "../../../../support/client-ids.ts";
+import { ShardDriver } from "../../../../support/shard-driver.ts";
+import { fixtureModule } from "../../../../support/wire.ts";
 
 test.each([
   ["number", 3, Infinity],
@@ -51,4 +53,16 @@ test("the last tenth of the client ids is left to namespaces that have few", () 
   expect([ids.size, ids.isOverShare("small"), ids.hasSpace(0)]).toEqual([90, false, true]);
   ids.expire(1000);
   expect(ids.isOverShare("flood")).toBe(false);
+});
+
+test("replies that exceed the bytes of the client ids leave the last tenth to small namespaces", () => {
+  const wasm = fixtureModule("echo");
+  const agents = ["shop", "pay", "post"].map((namespace) => ({ name: `${namespace}/echo`, wasm }));
+  const driver = new ShardDriver(agents, 1, { clientIdBytesMax: 65_536 });
+  let id = 0;
+  const ask = (namespace: string, bytes: number) =>
+    driver.ask(`${namespace}/echo/a`, "x".repeat(bytes), `id-${++id}`)?.kind;
+  expect([ask("shop", 100_000), ask("shop", 1)]).toEqual(["reply", "refused"]);
+  expect([ask("pay", 4000), ask("post", 4000)]).toEqual(["reply", "reply"]);
+  expect([ask("pay", 1), ask("post", 1)]).toEqual(["refused", "refused"]);
 });
