@@ -1,14 +1,24 @@
-/** Folders below `parent`, from the ground up: each may import itself and the ones before it. */
-const layers = (parent, folders) =>
-  folders.slice(0, -1).map((folder, index) => ({
+/** Folders below `parent`, from the ground up: each may import itself, the ones before it, and the files in `exceptions`. */
+const layers = (parent, folders, exceptions = []) => [
+  ...folders.slice(0, -1).map((folder, index) => ({
     name: `${parent}/${folder}-imports-nothing-above-it`,
     severity: "error",
     from: { path: `^${parent}/${folder}/`, pathNot: inner(parent, folder, folders) },
     to: {
       path: folders.slice(index + 1).map((above) => `^${parent}/${above}/`),
-      pathNot: folders.slice(0, index + 1).map((below) => `^${parent}/${below}/`),
+      pathNot: [
+        ...folders.slice(0, index + 1).map((below) => `^${parent}/${below}/`),
+        ...exceptions.map((file) => `^${parent}/${file}$`),
+      ],
     },
-  }));
+  })),
+  {
+    name: `each-folder-of-${parent}-is-listed-as-a-layer`,
+    severity: "error",
+    from: { path: `^${parent}/[^/]+/`, pathNot: folders.map((each) => `^${parent}/${each}/`) },
+    to: {},
+  },
+];
 
 /** A folder may stand in the list before or after the one that it lies in. */
 const inner = (parent, folder, folders) =>
@@ -38,6 +48,7 @@ const ACTORS = [
   "log",
   "pool",
   "history",
+  "outputs",
   "deploy",
   "past",
   "archive",
@@ -52,12 +63,14 @@ const ACTORS = [
 /** The files directly in src/api, such as request.ts, stand between these two lists. */
 const API_BELOW = ["http", "auth", "audit", "metrics"];
 const API_ABOVE = [
+  "advice",
   "service",
   "json",
   "json-rpc",
   "mcp",
   "a2a",
-  "rest",
+  // The routes of agents and the REST API share a server, and import each other.
+  "(rest|web)",
   "console",
   "grpc",
   "nats",
@@ -80,9 +93,9 @@ const entryPoints = TOP.filter((folder) => folder !== "base" && folder !== "gen"
 
 module.exports = {
   forbidden: [
-    ...layers("src", TOP),
-    ...layers("src/actors", ACTORS),
-    ...layers("src/api", [...API_BELOW, ...API_ABOVE]),
+    ...layers("src", [...TOP, "commands"]),
+    ...layers("src/actors", ACTORS, ["outputs/recent-outputs.ts"]),
+    ...layers("src/api", [...API_BELOW, ...API_ABOVE], ["web/agent-hosts.ts"]),
     ...layers("src/storage/jetstream", JETSTREAM),
     ...entryPoints,
     {
