@@ -95,7 +95,7 @@ module.exports = {
   forbidden: [
     ...layers("src", [...TOP, "commands"]),
     ...layers("src/actors", ACTORS, ["outputs/recent-outputs.ts"]),
-    ...layers("src/api", [...API_BELOW, ...API_ABOVE], ["web/agent-hosts.ts"]),
+    ...layers("src/api", [...API_BELOW, ...API_ABOVE]),
     ...layers("src/storage/jetstream", JETSTREAM),
     ...entryPoints,
     {

@@ -35,7 +35,11 @@ import { systemClock } from "./base/clock.ts";
 import { Lifecycle } from "./base/lifecycle.ts";
 import type { Logger } from "./base/log/log.ts";
 import { RecentLog } from "./base/log/recent-log.ts";
-import { readNetworkSettings } from "./base/network/network-settings.ts";
+import {
+  FROM_ENVIRONMENT,
+  readNetworkSettings,
+  usesEnvironmentProxy,
+} from "./base/network/network-settings.ts";
 import { NodeRates, type RateSurroundings } from "./base/rates/node-rates.ts";
 import { systemScheduler } from "./base/scheduler.ts";
 import { stopRequest } from "./base/stop-request.ts";
@@ -296,9 +300,8 @@ async function startTracing(
   const counted: ApiMetrics["spansCounted"] = (outcome, spans) => {
     metrics.spansCounted(outcome, spans);
   };
-  // A CA file for agents must not take the spans off a proxy that Node.js has from the environment.
-  const usesCa = egress.caFile !== undefined && process.env["NODE_USE_ENV_PROXY"] !== "1";
-  const network = useProxy || usesCa ? readNetworkSettings(egress, useProxy) : undefined;
+  const own = readNetworkSettings(egress, useProxy);
+  const network = !useProxy && usesEnvironmentProxy() ? { ...FROM_ENVIRONMENT, ca: own.ca } : own;
   const { SpanExporter } = await import("./base/tracing/span-exporter.ts");
   return lifecycle.start(
     "tracing",

@@ -20,7 +20,7 @@ export class ApiError extends Error {
   readonly code: string;
   readonly hint: string;
   readonly isRetryable: boolean;
-  /** Whether a message has ended with this error. After any other error it may still wait, or may have succeeded. */
+  /** Whether a message has certainly ended with this error. After others it may still wait, or may have succeeded. */
   readonly isVerdict: boolean;
 
   constructor(problem: Problem) {

@@ -129,8 +129,10 @@ describe("a stream", () => {
     void ended.then((each) => (code = each));
     await expect.poll(() => code, { timeout: 10_000 }).toBe("PERMISSION_DENIED");
   });
+});
 
-  test("that withholds an answer names the revocation of the token", async () => {
+describe("an ask", () => {
+  test("whose answer is withheld names the revocation of its token", async () => {
     const client = await callers.as("leaver", "caller", "shop");
     const asked = client.ask("shop/cart/leaver", "wait").catch(String);
     const state = { address: "shop/cart/leaver", key: "event" };

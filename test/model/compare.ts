@@ -106,8 +106,9 @@ async function compareVersion(compared: Compared, key: string): Promise<void> {
       ? [model.canary]
       : [model.stable, model.canary];
   // A socket that a revert has brought back is closed seconds later, which may be just before a deployment.
-  const unasked = [own.version, ...(hadTurns ? earlier : []), ...newest];
-  const allowed = own.before === undefined ? unasked : newest;
+  const replaced = earlier.filter((each) => each !== model.stable && each !== model.canary);
+  const withoutMessage = [own.version, ...(hadTurns ? replaced : []), ...newest];
+  const allowed = own.before === undefined ? withoutMessage : newest;
   expect(allowed, `version of ${key}`).toContain(version);
   if (own.before !== undefined) {
     const { entry } = await nodes.client.state.getState({

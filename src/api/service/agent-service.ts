@@ -19,7 +19,7 @@ import { UpgradePreview } from "../../gen/caxton/v1/agent.ts";
 import { getActivity } from "./activity.ts";
 import { logSource } from "./agent-log.ts";
 import type { ApiContext, CallInfo } from "../request.ts";
-import { urlOfAgent } from "../web/agent-hosts.ts";
+import { urlOfAgent } from "../agent-hosts.ts";
 import { checkedSource } from "./deploy-source.ts";
 import { encodeAgent, encodeStage } from "./encode.ts";
 import { type Methods, streamOf } from "./method.ts";

@@ -7,7 +7,7 @@ import { calledOrigin } from "../http/protected-resource.ts";
 import type { ApiContext } from "../request.ts";
 import { MethodNotAllowed, unescaped } from "../rest/router.ts";
 import { refusal } from "../service/validate.ts";
-import { agentAtHost } from "./agent-hosts.ts";
+import { agentAtHost } from "../agent-hosts.ts";
 
 const PREFIX = "/agents/";
 const ROUTES_HINT =

@@ -36,7 +36,7 @@ export const NODE_ERRORS = define({
     retryable: true,
     effect: "never",
     text: "The table of client message ids is full.",
-    hint: "Retry later, or raise limits.clientIdsMax, or clientIdBytesMax if replies are large. Sends without ids need no space.",
+    hint: "Retry later, or raise limits.clientIdsMax, or limits.clientIdBytesMax if replies are large. Sends without ids need no space.",
   },
   NODE_NOT_FOUND: {
     grpc: "NOT_FOUND",

@@ -23,6 +23,12 @@ export const FROM_ENVIRONMENT: NetworkSettings = {
   proxyLogin: undefined,
 };
 
+/** Whether Node.js was told to send its own `fetch` through `https_proxy`. */
+export function usesEnvironmentProxy(): boolean {
+  const { NODE_USE_ENV_PROXY: variable, NODE_OPTIONS: options = "" } = process.env;
+  return variable === "1" || options.includes("--use-env-proxy");
+}
+
 /** Returns the certificates of all trusted authorities. Undefined leaves them to Node.js. */
 export function trustedAuthorities({ ca }: NetworkSettings): string[] | undefined {
   return ca === undefined ? undefined : [...getCACertificates("default"), ca];

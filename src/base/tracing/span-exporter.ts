@@ -43,8 +43,7 @@ export interface SpanExporterOptions {
   readonly endpoint: string;
   /** Variables with headers for the collector. They are no settings, because they hold keys. Default: `process.env`. */
   readonly env?: NodeJS.ProcessEnv;
-  /** Undefined leaves the connections to Node.js, which has variables for a proxy. */
-  readonly network?: NetworkSettings | undefined;
+  readonly network: NetworkSettings;
   readonly nodeId: string;
   readonly log: Logger;
   /** Called with the number of spans that were exported or dropped. */
@@ -55,7 +54,7 @@ export class SpanExporter implements SpanSink {
   readonly #options: SpanExporterOptions;
   readonly #url: string;
   readonly #headers: Headers;
-  readonly #route: { readonly dispatcher?: Dispatcher };
+  readonly #dispatcher: Dispatcher;
   readonly #stopped = new AbortController();
   #waiting: Span[] = [];
   #timer: NodeJS.Timeout | undefined;
@@ -68,8 +67,7 @@ export class SpanExporter implements SpanSink {
     url.pathname = `${url.pathname.replace(/\/+$/, "")}/v1/traces`;
     this.#url = url.href;
     this.#headers = headersOf(options.env ?? process.env, options.log);
-    const { network } = options;
-    this.#route = network ? { dispatcher: openDispatcher(network, REQUEST_TIMEOUT_MS) } : {};
+    this.#dispatcher = openDispatcher(options.network, REQUEST_TIMEOUT_MS);
   }
 
   add(span: Span): void {
@@ -87,7 +85,7 @@ export class SpanExporter implements SpanSink {
     this.#stopped.abort();
     await this.#sending;
     await this.#send();
-    await this.#route.dispatcher?.destroy();
+    await this.#dispatcher.destroy();
   }
 
   #send(): Promise<void> {
@@ -128,7 +126,7 @@ export class SpanExporter implements SpanSink {
   async #post(body: string): Promise<Failure | undefined> {
     try {
       const response = await fetch(this.#url, {
-        ...this.#route,
+        dispatcher: this.#dispatcher,
         method: "POST",
         headers: [...this.#headers, ["content-type", "application/json"]],
         body,

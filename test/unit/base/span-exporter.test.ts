@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { createLogger } from "../../../src/base/log/log.ts";
 import {
+  FROM_ENVIRONMENT,
   type NetworkSettings,
   readNetworkSettings,
 } from "../../../src/base/network/network-settings.ts";
@@ -43,7 +44,11 @@ async function answering(...answers: { status: number; headers?: object; body?: 
   return { endpoint: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, requests };
 }
 
-function exporter(endpoint: string, env: NodeJS.ProcessEnv = {}, network?: NetworkSettings) {
+function exporter(
+  endpoint: string,
+  env: NodeJS.ProcessEnv = {},
+  network: NetworkSettings = { ...FROM_ENVIRONMENT, proxy: "" },
+) {
   const counts = { exported: 0, dropped: 0 };
   const log = createLogger({ level: "silent", format: "json" });
   const complaints: unknown[] = [];

@@ -7,14 +7,14 @@
  * 1. An id is kept for `dedupWindowMs` after the message was accepted. The id of an ask is kept as long after its
  *    outcome, because a client that has lost its connection meanwhile repeats the ask to get the outcome.
  * 2. The reply to a webhook is kept for longer (see answered-webhooks.ts).
- * 3. The number of ids and their total size are limited. When a limit is reached, messages with new ids are refused, except within the reserve of small namespaces.
+ * 3. The number of ids and their total size are limited. When a limit is reached, messages with new ids are refused (but see `hasReserve`).
  *    Nothing else depends on the limits. A recovery dates ids by their frames, so it may have more ids than live processing had,
  *    and can't know which of them had expired.
  * 4. The next id of a series replaces the earlier one, whose client has its result (see id-series.ts). A late copy of the earlier
  *    message is recognised by its lower number, for at least as long as its own entry would have been kept.
  */
 import { sum } from "../../../base/collections/long-lists.ts";
-import { fitsReserve, isOverShare } from "../../../base/reserved-share.ts";
+import { isOverShare, RESERVED_SHARE } from "../../../base/reserved-share.ts";
 import { namespaceOf } from "../../message/address.ts";
 import { AnsweredWebhooks } from "./answered-webhooks.ts";
 import {
@@ -55,6 +55,8 @@ interface NamespaceUse {
 }
 
 const ENTRY_BYTES = 64;
+/** Share of the limit of bytes that all namespaces together may have in reserves, and so beyond the limit. */
+const RESERVES_SHARE_MAX = 0.5;
 
 export class ClientIds {
   readonly routed = new RoutedSends();
@@ -147,9 +149,10 @@ export class ClientIds {
    */
   hasReserve(namespace: string): boolean {
     const { clientIdsMax, clientIdBytesMax } = this.settings;
-    const fits = (bytes: number): boolean => fitsReserve(bytes, clientIdBytesMax);
-    if (this.size >= clientIdsMax || !fits(this.used.get(namespace)?.bytes ?? 0)) return false;
-    return fits(sum(Array.from(this.used.values(), ({ bytes }) => bytes).filter(fits)));
+    const ownMax = clientIdBytesMax * RESERVED_SHARE;
+    if (this.size >= clientIdsMax || (this.used.get(namespace)?.bytes ?? 0) >= ownMax) return false;
+    const reserved = Array.from(this.used.values(), ({ bytes }) => Math.min(bytes, ownMax));
+    return sum(reserved) < clientIdBytesMax * RESERVES_SHARE_MAX;
   }
 
   private count(key: string, count: number, bytes: number): void {

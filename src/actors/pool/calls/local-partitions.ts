@@ -53,7 +53,7 @@ const RETRY_AFTER_MS = 100;
 const DESTINATIONS_MAX = 10_000;
 const CLIENT_NAME = /^[^/\0]{1,128}$/;
 
-interface NamespaceUse {
+interface NamespaceLoad {
   readonly name: string;
   /** By worker. */
   readonly bytesInFlight: (number | undefined)[];
@@ -62,7 +62,7 @@ interface NamespaceUse {
 interface Request {
   readonly partition: number;
   readonly worker: number;
-  readonly namespace: NamespaceUse;
+  readonly namespace: NamespaceLoad;
   readonly bytes: number;
   readonly id: string;
   /** Undefined for a send. */
@@ -74,7 +74,7 @@ interface Request {
 interface Destination {
   readonly receiver: string;
   readonly partition: number;
-  readonly namespace: NamespaceUse;
+  readonly namespace: NamespaceLoad;
 }
 
 export interface LocalPartitionsPorts {
@@ -109,7 +109,7 @@ export class LocalPartitions implements PartitionCalls {
    */
   private readonly destinations = new Map<string, Destination>();
   /** The namespaces of the cached destinations and of the requests. */
-  private readonly namespaces = new Map<string, NamespaceUse>();
+  private readonly namespaces = new Map<string, NamespaceLoad>();
   private lastRequestId = 0;
   accepted = 0;
 
@@ -282,7 +282,7 @@ export class LocalPartitions implements PartitionCalls {
   }
 
   /** Counts the bytes as in flight, and returns the partition's worker. Throws if the partition accepts no message now. */
-  private reserve(partition: number, namespace: NamespaceUse, bytes: number): number {
+  private reserve(partition: number, namespace: NamespaceLoad, bytes: number): number {
     const refusal = this.ports.health.messageRefusal(partition);
     if (refusal !== undefined) throw refusal;
     const worker = this.ports.pool.workerOf(partition);

@@ -57,12 +57,15 @@ test("the last tenth of the client ids is left to namespaces that have few", () 
 
 test("replies that exceed the bytes of the client ids leave the last tenth to small namespaces", () => {
   const wasm = fixtureModule("echo");
-  const agents = ["shop", "pay", "post"].map((namespace) => ({ name: `${namespace}/echo`, wasm }));
+  const small = ["a", "b", "c", "d", "e", "f"];
+  const agents = ["shop", ...small].map((namespace) => ({ name: `${namespace}/echo`, wasm }));
   const driver = new ShardDriver(agents, 1, { clientIdBytesMax: 65_536 });
   let id = 0;
   const ask = (namespace: string, bytes: number) =>
     driver.ask(`${namespace}/echo/a`, "x".repeat(bytes), `id-${++id}`)?.kind;
   expect([ask("shop", 100_000), ask("shop", 1)]).toEqual(["reply", "refused"]);
-  expect([ask("pay", 4000), ask("post", 4000)]).toEqual(["reply", "reply"]);
-  expect([ask("pay", 1), ask("post", 1)]).toEqual(["refused", "refused"]);
+  expect([ask("a", 4000), ask("a", 4000), ask("a", 1)]).toEqual(["reply", "reply", "refused"]);
+  // The reserves of all namespaces are limited too.
+  const outcomes = small.slice(1).map((namespace) => ask(namespace, 7000));
+  expect(outcomes).toEqual(["reply", "reply", "reply", "refused", "refused"]);
 });

@@ -1,8 +1,8 @@
 /** The host names at whose root an agent's routes are served: `<name>.<namespace>.<domain>`, and those that the operator maps. */
-import { agentHostsOf, LOCAL_DOMAIN } from "../../base/config/config-rest.ts";
-import { itemsOf } from "../../base/config/setting-types.ts";
-import { hostPort } from "../../base/host-port.ts";
-import type { ApiContext } from "../request.ts";
+import { agentHostsOf, LOCAL_DOMAIN } from "../base/config/config-rest.ts";
+import { itemsOf } from "../base/config/setting-types.ts";
+import { hostPort } from "../base/host-port.ts";
+import type { ApiContext } from "./request.ts";
 
 const BELOW_DOMAIN = /^([a-z0-9-]+)\.([a-z0-9-]+)\.(.+)$/;
 
