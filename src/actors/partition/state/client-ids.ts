@@ -55,7 +55,7 @@ interface NamespaceUse {
 }
 
 const ENTRY_BYTES = 64;
-/** Share of the limit of bytes that all namespaces together may have in reserves, and so beyond the limit. */
+/** No reserve is given once the namespaces use this share of the limit of bytes, each counted up to its own reserve. */
 const RESERVES_SHARE_MAX = 0.5;
 
 export class ClientIds {
