@@ -94,6 +94,7 @@ const entryPoints = TOP.filter((folder) => folder !== "base" && folder !== "gen"
 module.exports = {
   forbidden: [
     ...layers("src", [...TOP, "commands"]),
+    // The pool answers queries for outputs, and imports their types.
     ...layers("src/actors", ACTORS, ["outputs/recent-outputs.ts"]),
     ...layers("src/api", [...API_BELOW, ...API_ABOVE]),
     ...layers("src/storage/jetstream", JETSTREAM),

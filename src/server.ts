@@ -35,11 +35,7 @@ import { systemClock } from "./base/clock.ts";
 import { Lifecycle } from "./base/lifecycle.ts";
 import type { Logger } from "./base/log/log.ts";
 import { RecentLog } from "./base/log/recent-log.ts";
-import {
-  FROM_ENVIRONMENT,
-  readNetworkSettings,
-  usesEnvironmentProxy,
-} from "./base/network/network-settings.ts";
+import { tracingNetwork } from "./base/network/network-settings.ts";
 import { NodeRates, type RateSurroundings } from "./base/rates/node-rates.ts";
 import { systemScheduler } from "./base/scheduler.ts";
 import { stopRequest } from "./base/stop-request.ts";
@@ -300,8 +296,7 @@ async function startTracing(
   const counted: ApiMetrics["spansCounted"] = (outcome, spans) => {
     metrics.spansCounted(outcome, spans);
   };
-  const own = readNetworkSettings(egress, useProxy);
-  const network = !useProxy && usesEnvironmentProxy() ? { ...FROM_ENVIRONMENT, ca: own.ca } : own;
+  const network = tracingNetwork(egress, useProxy);
   const { SpanExporter } = await import("./base/tracing/span-exporter.ts");
   return lifecycle.start(
     "tracing",

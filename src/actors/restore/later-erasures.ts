@@ -65,7 +65,9 @@ export async function dropLaterErasures(storage: WithRecords): Promise<void> {
   const pages = await storage.records.list(PREFIX);
   const listed = listedIds(pages.map(({ key, value }) => [key, value]));
   const marks = new DeletionMarks(storage);
-  const repeats = [...(await marks.read()).marks].flatMap(([id]) => (listed.has(id) ? id : []));
+  const repeats = Array.from((await marks.read()).marks, ([id]) => id).filter((id) =>
+    listed.has(id),
+  );
   await marks.change(repeats, (mark) => mark && { ...mark, isRepeat: true });
   for (let page = pages.length - 1; page >= 0; page--) {
     await storage.records.delete(`${PREFIX}${page}`, null);

@@ -24,7 +24,7 @@ export const FROM_ENVIRONMENT: NetworkSettings = {
 };
 
 /** Whether Node.js was told to send its own `fetch` through `https_proxy`. */
-export function usesEnvironmentProxy(): boolean {
+function usesEnvironmentProxy(): boolean {
   const { NODE_USE_ENV_PROXY: variable, NODE_OPTIONS: options = "" } = process.env;
   return variable === "1" || options.includes("--use-env-proxy");
 }
@@ -32,6 +32,12 @@ export function usesEnvironmentProxy(): boolean {
 /** Returns the certificates of all trusted authorities. Undefined leaves them to Node.js. */
 export function trustedAuthorities({ ca }: NetworkSettings): string[] | undefined {
   return ca === undefined ? undefined : [...getCACertificates("default"), ca];
+}
+
+/** Returns the settings for the collector of traces. Throws like `readNetworkSettings`. */
+export function tracingNetwork(config: EgressConfig, usesProxy: boolean): NetworkSettings {
+  const own = readNetworkSettings(config, usesProxy);
+  return !usesProxy && usesEnvironmentProxy() ? { ...FROM_ENVIRONMENT, ca: own.ca } : own;
 }
 
 /** Returns the settings for an OpenID provider. `ownCa` is the text of its `caFile`. */
