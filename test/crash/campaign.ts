@@ -131,6 +131,8 @@ const RECORDS_PER_DEPLOY = 4;
 const KILL_MS_MAX = 120_000;
 const LOOK_MS = 20;
 const QUIET_LOOKS = 100;
+/** Number of lines of the server's log that a failure shows. */
+const LOG_LINES = 30;
 
 export interface Kill {
   readonly point: Point;
@@ -495,7 +497,13 @@ class Campaign {
     try {
       // The server may already be killed, because recovery passes some of the fault points.
       this.#awaits += (await unlessLost(openHandlers(wire))) ?? 0;
-      return await run(server, wire);
+      const result = await run(server, wire);
+      // No request may have noticed it.
+      if (server.log().some(({ msg }) => msg === "worker failed")) throw new Error("A worker failed.");
+      return result;
+    } catch (error) {
+      console.error(`The server's log:\n${server.lines.slice(-LOG_LINES).join("\n")}`);
+      throw error;
     } finally {
       wire.close();
       await server.dispose();
