@@ -499,7 +499,8 @@ class Campaign {
       this.#awaits += (await unlessLost(openHandlers(wire))) ?? 0;
       const result = await run(server, wire);
       // No request may have noticed it.
-      if (server.log().some(({ msg }) => msg === "worker failed")) throw new Error("A worker failed.");
+      if (server.log().some(({ msg }) => msg === "worker failed"))
+        throw new Error("A worker failed.");
       return result;
     } catch (error) {
       console.error(`The server's log:\n${server.lines.slice(-LOG_LINES).join("\n")}`);

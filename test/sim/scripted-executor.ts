@@ -14,7 +14,6 @@ import {
   LONG_TURN_FUEL,
   TURN_DONE,
   TURN_LEFT_OPEN,
-  TURN_SKIPPED,
   TurnBatch,
 } from "../../src/actors/partition/turns/turn-batch.ts";
 import type {
@@ -107,8 +106,7 @@ export class ScriptedExecutor implements TurnExecutor {
       if (batch.ring.freeBytes < actor.revision.manifest.limits.effectsBytesMax) return;
       if (actor.stoppedInBatch === batch.number || batch.counters[i]!.freeBytes <= 0) {
         this.ports.coverage.hit("turn skipped");
-        batch.status[i] = TURN_SKIPPED;
-        batch.ringFrom[i] = batch.ringTo[i] = batch.ring.cursor;
+        batch.skip(i);
       } else if (batch.long[i] !== undefined) {
         const memory = batch.takeResult(i);
         if (memory !== undefined) setLive(actor, new ScriptedMemory(memory as Memory));

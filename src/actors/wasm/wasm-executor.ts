@@ -20,12 +20,7 @@ import {
   replayHandlers,
   replayedHandler,
 } from "../partition/turns/open-handlers.ts";
-import {
-  LONG_TURN_FUEL,
-  TURN_DONE,
-  TURN_LEFT_OPEN,
-  TURN_SKIPPED,
-} from "../partition/turns/turn-batch.ts";
+import { LONG_TURN_FUEL, TURN_DONE, TURN_LEFT_OPEN } from "../partition/turns/turn-batch.ts";
 import type {
   ReplayImport,
   ReplayResult,
@@ -195,8 +190,7 @@ export class WasmExecutor implements TurnExecutor {
         // are busy.
         (actor.live === undefined && !this.memories.makeSpace(revision) && i > 0)
       ) {
-        batch.status[i] = TURN_SKIPPED;
-        batch.ringFrom[i] = batch.ringTo[i] = batch.ring.cursor;
+        batch.skip(i);
         batch.ran = i + 1;
         continue;
       }

@@ -266,8 +266,8 @@ export class Actor {
    */
   guardedTurns = 0;
   /**
-   * Number of the last batch in which a turn of the actor failed or left a handler open. The actor's later turns in the
-   * same batch are skipped.
+   * Number of the last batch in which a turn of the actor was skipped, failed or left a handler open. The actor's later
+   * turns in the same batch are skipped.
    */
   stoppedInBatch = 0;
   /** Number of the last batch after which the actor's phase was updated. */

@@ -21,7 +21,7 @@ export const TURN_FAILED = 2;
  * The turn did not run. The same actor had failed or left a handler open earlier in the batch, or there was no space
  * for the turn. Or the turn was undone (see credit-waits.ts). The turn's message stays in the mailbox.
  */
-export const TURN_SKIPPED = 3;
+const TURN_SKIPPED = 3;
 /**
  * The turn used LONG_TURN_FUEL and was stopped. It starts again on another thread (see long-turns.ts), with the memory
  * that the actor had before.
@@ -239,6 +239,13 @@ export class TurnBatch {
     this.removeEffects(i);
     this.status[i] = TURN_POSTPONED;
     this.postponed.set(i, reason);
+  }
+
+  /** Leaves out a turn, and with it the actor's later turns in the batch, which would overtake it. */
+  skip(i: number): void {
+    this.status[i] = TURN_SKIPPED;
+    this.ringFrom[i] = this.ringTo[i] = this.ring.cursor;
+    this.actors[i]!.stoppedInBatch = this.number;
   }
 
   /** Treats a turn that has run as one that has not. The caller restores the actor's memory. */

@@ -178,6 +178,20 @@ describe("images", () => {
     expect(driver.reads).toBe(0);
   });
 
+  test("make space for a new actor without running its second message before its first", () => {
+    const driver = new ShardDriver([adder], 1, { liveActorsMax: 2 });
+    // The second batch exceeds the limit. In the third, actor 3 finds space only for its second message.
+    for (const keys of [
+      [0, 1],
+      [2, 0, 1],
+      [2, 3, 3],
+    ]) {
+      for (const key of keys) driver.submit(address(key), "1");
+      driver.settle();
+    }
+    expect(driver.ask(address(3), "1")?.text).toBe("3 3");
+  });
+
   test("bring back actors that had to leave for their bytes", () => {
     const driver = new ShardDriver([adder], 1, { liveActorBytesMax: 1024 * 1024 });
     for (let round = 1; round <= 3; round++) {
