@@ -74,6 +74,7 @@ export type { FlagName, FlagReport } from "./contract/flags.ts";
 export type { Following, Output, OutputOperations, OutputReader } from "./contract/outputs.ts";
 export {
   LENGTH_HEADER,
+  HTTP_STATUS,
   INTERRUPTED_HEADER,
   RESUME_HEADER,
   SOCKET_PREFIX,

@@ -84,6 +84,8 @@ export const SINCE = {
   quotaKeepsWork: 8,
   /** Senders need credit for mailboxes that fill up. An earlier node with partition 0 would never renew it. */
   mailCredits: 8,
+  /** A checkpoint has the receipts of webhooks. */
+  webhookReceipts: 8,
 } as const;
 
 export type ClusterFeature = keyof typeof SINCE;

@@ -7,6 +7,7 @@ export const SOCKET_PREFIX = "socket:";
 
 /** Header of a reply, or of the first part of a stream. */
 export const STATUS_HEADER = "http-status";
+export const HTTP_STATUS = /^[2-5]\d\d$/;
 export const isServerError = (status: string | undefined): boolean => /^5\d\d$/.test(status ?? "");
 /** Header of a reply to HEAD: the length of the body that GET would have. */
 export const LENGTH_HEADER = "http-length";

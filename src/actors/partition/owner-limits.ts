@@ -6,7 +6,7 @@
  */
 import { supports } from "../../base/cluster-version.ts";
 import { RateLimiter } from "../../base/rate-limiter.ts";
-import { agentOf } from "../message/address.ts";
+import { agentOf, escapeAddress } from "../message/address.ts";
 import { encodeControl } from "./control.ts";
 import { SMALL_ENTRY_BYTES } from "./frames/open-frame.ts";
 import { receiverOf } from "./intake/admission.ts";
@@ -20,6 +20,8 @@ const EVICTION_BYTES = 128;
 const REPORT_EVERY_MS = 1000;
 const EVICTED =
   "evicted the oldest dead letters, because the partition has more than limits.deadLettersMax or deadLetterBytesMax";
+const FORGOTTEN =
+  "forgot the ids of the namespace's oldest webhooks before limits.webhookWindowMs had passed: raise limits.clientIdBytesMax";
 
 export class OwnerLimits {
   readonly #processor: PartitionProcessor;
@@ -27,6 +29,7 @@ export class OwnerLimits {
   readonly #reportPeriod = new RateLimiter(REPORT_EVERY_MS);
   /** The agents whose logs have reported an eviction in this period. */
   readonly #reported = new Set<string>();
+  readonly #webhookReports = new RateLimiter(REPORT_EVERY_MS);
   /** The node's limits, or what the partition had when it was opened if that is more. So a smaller node deletes nothing by taking over. */
   deadLetterLimits: DeadLetterLimits = { deadLettersMax: Infinity, deadLetterBytesMax: Infinity };
 
@@ -45,6 +48,8 @@ export class OwnerLimits {
       deadLetterBytesMax: Math.max(ports.limits.deadLetterBytesMax, bytes),
     };
     this.applySettings();
+    // The owner of that time has reported what the recovery has repeated.
+    state.clients.webhooks.receipts.forgotten.clear();
   }
 
   /** Called when the partition is opened, and when its cluster version has risen. */
@@ -57,7 +62,25 @@ export class OwnerLimits {
     else processor.state.clients.configure(settings);
   }
 
-  /** Called in each round of the worker's loop while the partition is open, before its frame is sealed, and before each retry. */
+  /** Called in each round of the worker's loop while the partition is open, before its frame is sealed. */
+  step(): void {
+    this.evictDeadLetters();
+    this.#reportForgottenWebhooks();
+  }
+
+  #reportForgottenWebhooks(): void {
+    const { state, ports, clock } = this.#processor;
+    const { forgotten } = state.clients.webhooks.receipts;
+    if (forgotten.size === 0 || !this.#webhookReports.isDue(clock.elapsedMs())) return;
+    for (const { name, namespace, revision } of state.agents.values()) {
+      // A receipt does not name its actor, and a line of the log needs one.
+      if (forgotten.has(namespace) && revision.manifest.http.length > 0)
+        ports.logError(escapeAddress(name), FORGOTTEN);
+    }
+    forgotten.clear();
+  }
+
+  /** Also called before each retry. */
   evictDeadLetters(): void {
     const { state, frames } = this.#processor;
     const limits = this.deadLetterLimits;

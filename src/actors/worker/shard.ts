@@ -478,7 +478,7 @@ export class Shard {
     this.finishClosing();
     this.quotas.memory.step();
     for (const { processor, phase } of this.partitions.values()) {
-      if (phase === "open") processor.ownerLimits.evictDeadLetters();
+      if (phase === "open") processor.ownerLimits.step();
     }
     this.groups.submit();
     this.output.flush();

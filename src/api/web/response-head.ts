@@ -8,6 +8,7 @@ import {
   GATEWAY_HEADERS,
   HEADER_NAME,
   HEADER_VALUE,
+  HTTP_STATUS,
   type HttpRoute,
   type Message,
   STATUS_HEADER,
@@ -54,7 +55,7 @@ export function headOf(
 ): ResponseHead {
   const { contentType } = reply;
   const { [STATUS_HEADER]: statusText = "200", traceparent: _, ...given } = reply.headers;
-  if (!/^[2-5]\d\d$/.test(statusText)) throw notAllowed("status", statusText);
+  if (!HTTP_STATUS.test(statusText)) throw notAllowed("status", statusText);
   const status = Number(statusText);
   const isText = contentType.startsWith("text/") && !contentType.includes(";");
   const isOwnHost = asked.base === "";

@@ -225,7 +225,7 @@ const limitsSchema = z
       0,
       1_000_000,
       10_000,
-      "Answered webhooks remembered per partition after dedupWindowMs. Beyond it the namespace with the most forgets its oldest.",
+      "Whole answers to webhooks remembered per partition after dedupWindowMs. Of older ones only the status is kept. With 0, nothing is.",
     ),
     webhookWindowMs: count(
       1000,

@@ -35,7 +35,7 @@ import { readFlags } from "./flag-checkpoint.ts";
 /**
  * Oldest version that this version reads. Version 4 has no HTTP requests, version 5 has no schedules, version 6 has no
  * short requests, version 7 has no cluster version, version 8 has no rollouts, pins, restore points and flags,
- * version 9 has no namespaces, and version 10 has no settings.
+ * version 9 has no namespaces, and version 10 has no settings and receipts.
  */
 export const VERSION_MIN = 4;
 
@@ -67,8 +67,20 @@ class CheckpointReader {
     this.rest();
     if (this.version >= 9) readFlags(reader, agents, actors);
     if (this.version >= 10) this.namespaces();
+    if (this.version >= 11) this.receipts();
     reader.end();
     return log;
+  }
+
+  private receipts(): void {
+    const { reader, state } = this;
+    reader.list(() => {
+      const [namespace, count, newestSeconds] = [reader.latin1(), reader.u32(), reader.u32()];
+      const stored = reader.block();
+      if (!state.keepsClientIds) return;
+      const slots = Buffer.from(stored);
+      state.clients.webhooks.receipts.blocks.push({ namespace, slots, count, newestSeconds });
+    });
   }
 
   private namespaces(): void {

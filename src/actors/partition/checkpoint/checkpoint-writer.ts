@@ -132,8 +132,19 @@ class CheckpointWriter {
     this.rest();
     if (this.has("rollouts")) writeFlags(writer, agents, actors);
     if (this.has("namespaces")) this.namespaces();
+    if (this.has("webhookReceipts")) this.receipts();
     const { logFloor, oldestTurn, revisions } = this;
     return { content: writer.content(), logFloor, packs: this.packs, oldestTurn, revisions };
+  }
+
+  private receipts(): void {
+    const { writer } = this;
+    writer.list(this.state.clients.webhooks.receipts.blocks, (block) => {
+      writer.latin1(block.namespace);
+      writer.u32(block.count);
+      writer.u32(block.newestSeconds);
+      writer.block(block.slots);
+    });
   }
 
   private namespaces(): void {

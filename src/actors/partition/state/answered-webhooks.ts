@@ -3,19 +3,26 @@
  * they have got no answer.
  *
  * Part of the partition's state. The number and the size of the replies are limited. Beyond a limit, the namespace that has the
- * most forgets its oldest, because anonymous callers may send webhooks. Failures are not remembered, so that a webhook is handled when it is repeated.
- * A reply whose status asks the sender to try again is a failure too.
+ * most keeps only a receipt of its oldest (see webhook-receipts.ts), because anonymous callers may send webhooks.
+ * Failures are not remembered, so that a webhook is handled when it is repeated. A reply whose status asks the sender to try
+ * again is a failure too.
  */
+import { ERRORS } from "../../../base/errors.ts";
+import { largestShare } from "../../../base/reserved-share.ts";
 import { namespaceOf } from "../../message/address.ts";
-import { findHeader } from "../../message/envelope.ts";
-import { STATUS_HEADER, STREAM_STATUS_HEADER } from "../../message/web-headers.ts";
+import { FLAG_REPLY } from "../../message/envelope-codes.ts";
+import { encodeEnvelope, findHeader } from "../../message/envelope.ts";
+import { HTTP_STATUS, STATUS_HEADER, STREAM_STATUS_HEADER } from "../../message/web-headers.ts";
 import type { ClientEntry } from "./client-ids.ts";
-import { clientIn, isErased, isKeyOfAgent } from "./client-message.ts";
+import { clientIn, isErased, isKeyOfAgent, receiverIn, UNKNOWN_DIGEST } from "./client-message.ts";
 import type { StateSettings } from "./state-settings.ts";
+import { WebhookReceipts } from "./webhook-receipts.ts";
 
 /** Client name of all callers that use the HTTP route of an agent without a token. */
 export const WEBHOOK_CLIENT = "http";
 const TRY_AGAIN = /^(408|429|5\d\d)$/;
+/** Header of an answer that is made from a receipt, and so lacks the body and the headers of the first one. */
+const STATUS_ONLY_HEADER = "caxton-status-only";
 
 export function isKeyOfWebhook(key: string): boolean {
   return clientIn(key) === WEBHOOK_CLIENT;
@@ -28,6 +35,7 @@ interface NamespaceShare {
 }
 
 export class AnsweredWebhooks {
+  readonly receipts = new WebhookReceipts();
   private readonly entries = new Map<string, ClientEntry>();
   private readonly shares = new Map<string, NamespaceShare>();
   private bytes = 0;
@@ -37,12 +45,28 @@ export class AnsweredWebhooks {
 
   configure({ webhookIdsMax, clientIdBytesMax, webhookWindowMs }: StateSettings): void {
     this.countMax = webhookIdsMax;
-    this.bytesMax = clientIdBytesMax / 4;
+    this.bytesMax = this.receipts.bytesMax = clientIdBytesMax / 4;
     this.windowMs = webhookWindowMs;
   }
 
   get(key: string): ClientEntry | undefined {
     return this.entries.size === 0 ? undefined : this.entries.get(key);
+  }
+
+  /** Returns a stand-in for the entry of a webhook that has only a receipt. */
+  fromReceipt(key: string): ClientEntry | undefined {
+    if (this.receipts.blocks.length === 0 || !isKeyOfWebhook(key)) return undefined;
+    const status = this.receipts.statusOf(key);
+    if (status === undefined) return undefined;
+    const envelope = encodeEnvelope(
+      { flags: FLAG_REPLY, id: "receipt", sender: receiverIn(key), receiver: WEBHOOK_CLIENT },
+      {
+        content: new Uint8Array(),
+        headers: { [STATUS_HEADER]: String(status), [STATUS_ONLY_HEADER]: "true" },
+      },
+    );
+    const outcome = { kind: "reply", envelope } as const;
+    return { key, digest: UNKNOWN_DIGEST, wantsReply: true, keptFromMs: 0, frame: 0, outcome };
   }
 
   values(): IterableIterator<ClientEntry> {
@@ -51,7 +75,7 @@ export class AnsweredWebhooks {
 
   /** Called when the id of a client's message expires. Keeps the entry if it is the reply to a webhook. */
   keep(entry: ClientEntry): void {
-    if (!isKeyOfWebhook(entry.key) || !isFinal(entry)) return;
+    if (this.countMax === 0 || !isKeyOfWebhook(entry.key) || !isFinal(entry)) return;
     this.forget(entry);
     this.entries.set(entry.key, entry);
     const namespace = namespaceOf(entry.key);
@@ -64,13 +88,10 @@ export class AnsweredWebhooks {
     while (this.entries.size > this.countMax) this.evict(({ entries }) => entries.size);
   }
 
-  /** The name decides between equal namespaces, because a checkpoint does not keep their order. */
   private evict(measure: (share: NamespaceShare) => number): void {
-    const [, largest] = this.shares.entries().reduce((a, b) => {
-      const excess = measure(b[1]) - measure(a[1]);
-      return excess > 0 || (excess === 0 && b[0] < a[0]) ? b : a;
-    });
-    this.forget(largest.entries.values().next().value!);
+    const oldest = largestShare(this.shares, measure).entries.values().next().value!;
+    this.forget(oldest);
+    this.receipts.add(oldest.key, statusOf(oldest), oldest.keptFromMs);
   }
 
   forget({ key }: ClientEntry): void {
@@ -85,6 +106,7 @@ export class AnsweredWebhooks {
   }
 
   expire(nowMs: number): void {
+    this.receipts.expire(nowMs - this.windowMs);
     if (this.entries.size === 0) return;
     for (const entry of this.entries.values()) {
       if (entry.keptFromMs + this.windowMs > nowMs) return;
@@ -93,16 +115,27 @@ export class AnsweredWebhooks {
   }
 
   forgetAgent(agent: string): void {
+    this.receipts.forgetAgent(agent);
     for (const entry of this.entries.values())
       if (isKeyOfAgent(entry.key, agent)) this.forget(entry);
   }
 }
 
 /** A repeat of a webhook must not bring the data of a deleted actor back, so its failure is final too. */
-function isFinal({ key, outcome }: ClientEntry): boolean {
-  if (outcome?.kind !== "reply") return isErased(key);
-  const header = (name: string): string | undefined => findHeader(outcome.envelope, 0, name);
-  return !TRY_AGAIN.test(header(STATUS_HEADER) ?? header(STREAM_STATUS_HEADER) ?? "");
+function isFinal(entry: ClientEntry): boolean {
+  if (entry.outcome?.kind !== "reply") return isErased(entry.key);
+  return !TRY_AGAIN.test(statusIn(entry.outcome.envelope));
+}
+
+function statusIn(reply: Buffer): string {
+  return findHeader(reply, 0, STATUS_HEADER) ?? findHeader(reply, 0, STREAM_STATUS_HEADER) ?? "200";
+}
+
+/** Returns the status with which the sender was answered. */
+function statusOf({ outcome }: ClientEntry): number {
+  if (outcome?.kind !== "reply") return ERRORS.ACTOR_DELETED.http;
+  const status = statusIn(outcome.envelope);
+  return HTTP_STATUS.test(status) ? Number(status) : ERRORS.AGENT_FAILED.http;
 }
 
 function bytesOf({ key, outcome }: ClientEntry): number {

@@ -60,11 +60,11 @@ const RESERVES_SHARE_MAX = 0.5;
 
 export class ClientIds {
   readonly routed = new RoutedSends();
+  readonly webhooks = new AnsweredWebhooks();
   /** Entries in the order of `keptFromMs`, except for asks that are still pending after their window. */
   private readonly entries = new Map<string, ClientEntry>();
   private readonly series = new SeriesTable();
   private readonly superseded = new SupersededAsks();
-  private readonly webhooks = new AnsweredWebhooks();
   /** None of `entries` expires before this time. A look at the oldest entry has to skip all that were deleted before it. */
   private expiresFromMs = 0;
   private bytes = 0;
@@ -96,7 +96,8 @@ export class ClientIds {
       this.series.find(key, place) ??
       (this.isSuperseded({ place }) ? this.superseded.get(key) : undefined) ??
       this.find(key) ??
-      (this.hasErased ? this.find(erasedKeyOf(key)) : undefined);
+      (this.hasErased ? this.find(erasedKeyOf(key)) : undefined) ??
+      this.webhooks.fromReceipt(key);
     return entry ?? (this.hasUnscoped ? this.entries.get(unscopedKeyOf(key)) : undefined);
   }
 

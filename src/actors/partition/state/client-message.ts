@@ -102,6 +102,11 @@ export function erasedKeyOf(key: string): string {
   );
 }
 
+/** Returns 16 bytes that are the same for a key and for its erased form. */
+export function hashOfKey(key: string): Buffer {
+  return Buffer.from((isErased(key) ? key : erasedKeyOf(key)).slice(-ERASED_LENGTH), "base64");
+}
+
 export function isErased(key: string): boolean {
   return key.charAt(key.indexOf(SEPARATOR) - 1) === "/";
 }

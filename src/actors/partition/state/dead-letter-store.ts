@@ -1,4 +1,5 @@
 /** The dead letters of a partition. The store has no limits: the owner chooses the letters to evict, and logs them. */
+import { largestShare } from "../../../base/reserved-share.ts";
 import { ownCopyOf } from "../../../base/bytes.ts";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
@@ -97,20 +98,20 @@ export class DeadLetterStore {
 
   /**
    * Returns the `seq` of the letters to evict, at most `countMax`. Each is the oldest letter of the namespace that then has the
-   * most. The name decides between equal namespaces.
+   * most.
    */
   excess({ deadLettersMax, deadLetterBytesMax }: DeadLetterLimits, countMax: number): number[] {
-    const namespaces = Array.from(this.shares, ([name, { records, bytes }]) => {
-      return { name, count: records.size, bytes, oldest: records.values() };
-    });
+    const namespaces = new Map(
+      Array.from(this.shares, ([name, { records, bytes }]) => {
+        return [name, { count: records.size, bytes, oldest: records.values() }];
+      }),
+    );
     const seqs: number[] = [];
     let { bytes } = this;
     while (seqs.length < countMax) {
       const measure = bytes > deadLetterBytesMax ? "bytes" : "count";
       if (measure === "count" && this.size - seqs.length <= deadLettersMax) break;
-      const largest = namespaces.reduce((a, b) =>
-        b[measure] > a[measure] || (b[measure] === a[measure] && b.name < a.name) ? b : a,
-      );
+      const largest = largestShare(namespaces, (share) => share[measure]);
       const { seq, envelope } = largest.oldest.next().value!;
       largest.count--;
       largest.bytes -= envelope.length;

@@ -2,9 +2,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { encodeEnvelope } from "../../../../src/actors/message/envelope.ts";
+import { encodeEnvelope, findHeader } from "../../../../src/actors/message/envelope.ts";
 import { AnsweredWebhooks } from "../../../../src/actors/partition/state/answered-webhooks.ts";
 import { seriesPlaceOf } from "../../../../src/actors/partition/state/id-series.ts";
+import { CLUSTER_VERSION } from "../../../../src/base/cluster-version.ts";
 import { ShardDriver, type Told } from "../../../support/shard-driver.ts";
 import { seriesPrefix } from "../../../support/series.ts";
 import { UNLIMITED } from "../../../../src/actors/partition/state/state-settings.ts";
@@ -160,6 +161,7 @@ test.each([
 ])("the reply to a webhook is remembered for days, over a restart from %s", (_, save) => {
   const probe = { name: "probe", wasm: module("probe"), spec: "attemptsMax: 1" };
   const driver = new ShardDriver([adder, probe], 1, { webhookIdsMax: 2 });
+  driver.control({ kind: "cluster-version", version: CLUSTER_VERSION });
   const ask = (text: string, id: string, client = "http", to = ADDER) =>
     said(driver, to, text, { id, client, wantsReply: true });
   const fail = () => ask("trap", "failing", "http", "default/probe/one");
@@ -182,7 +184,94 @@ test.each([
   expect(ask("5", "hook")).toMatchObject({ duplicate: false });
   for (const id of ["a", "b", "c"]) ask("1", id);
   pass(1);
-  expect(["a", "b", "c"].map((id) => ask("1", id)?.duplicate)).toEqual([false, true, true]);
+  save(driver);
+  driver.restart();
+  const repeats = ["a", "b", "c"].map((id) => ask("1", id)!);
+  expect(repeats.map(({ duplicate }) => duplicate)).toEqual([true, true, true]);
+  expect(repeats.map(({ text }) => text === "")).toEqual([true, false, false]);
+  pass(3.1);
+  expect(ask("1", "a")).toMatchObject({ duplicate: false });
+});
+
+describe("receipts of webhooks", () => {
+  const keyOf = (agent: string, id: number) => [`${agent}/a`, "http", `id/${id}`].join("\0");
+  const DELETED = { kind: "failure", code: "ACTOR_DELETED", reason: "" } as const;
+  function webhooksWith(clientIdBytesMax: number, webhookIdsMax = 1) {
+    const ids = clientIdsWith(10, clientIdBytesMax, 100, {
+      webhookIdsMax,
+      webhookWindowMs: DAY_MS,
+    });
+    let nowMs = 0;
+    const answer = (key: string, headers = {}): void => {
+      const names = { flags: 0, id: "1", sender: ADDER, receiver: "http" };
+      const envelope = encodeEnvelope({ ...names, headers, content: Buffer.alloc(1) });
+      ids.accept({ key, digest: 1, wantsReply: true }, nowMs, 1);
+      ids.complete(key, { kind: "reply", envelope }, nowMs);
+      ids.expire((nowMs += 101));
+    };
+    const statusOf = (key: string) => {
+      const outcome = ids.get(key)?.outcome;
+      return outcome?.kind === "reply" ? findHeader(outcome.envelope, 0, "http-status") : undefined;
+    };
+    return { ids, answer, statusOf };
+  }
+
+  test("recognise as many ids as the manual says, and no other", () => {
+    const { ids, answer, statusOf } = webhooksWith((32 * 1024 * 1024) / 10);
+    const keys = Array.from({ length: 34_000 }, (_, id) => keyOf(`shop/hooks${id % 1000}`, id));
+    for (const key of [...keys, keyOf("shop/last", 0)]) answer(key);
+    expect(keys.filter((key) => statusOf(key) !== "200")).toEqual([]);
+    expect(keys.filter((key) => ids.get(`${key}0.`) !== undefined)).toEqual([]);
+    expect(ids.webhooks.receipts.forgotten.size).toBe(0);
+  });
+
+  test.each([
+    [{ "http-status": "202" }, "202"],
+    [{ "http-stream-status": "404" }, "404"],
+    [{ "http-status": "0" }, "422"],
+    [{ "http-status": "503" }, undefined],
+  ])("keep the status of %j as %s", (headers, status) => {
+    const { answer, statusOf } = webhooksWith(65_536);
+    answer(keyOf("shop/hooks", 0), headers);
+    answer(keyOf("shop/hooks", 1));
+    expect(statusOf(keyOf("shop/hooks", 0))).toBe(status);
+  });
+
+  test("are not kept if webhookIdsMax is 0", () => {
+    const { ids, answer } = webhooksWith(65_536, 0);
+    answer(keyOf("shop/hooks", 0));
+    expect(ids.get(keyOf("shop/hooks", 0))).toBeUndefined();
+  });
+
+  test("outlast their actor, but not their agent", () => {
+    const { ids, answer, statusOf } = webhooksWith(65_536);
+    const keys = [keyOf("shop/gone", 0), keyOf("shop/hooks", 1), keyOf("shop/hooks", 2)];
+    for (const key of keys) answer(key);
+    ids.eraseActor("shop/hooks/a", DELETED, 400);
+    answer(keyOf("shop/other", 3));
+    ids.forgetAgent("shop/gone");
+    expect(keys.map(statusOf)).toEqual([undefined, "200", "410"]);
+  });
+
+  test("of a quiet namespace outlast the flood of another", () => {
+    const { ids, answer, statusOf } = webhooksWith(256 * 1024);
+    for (const id of [0, 1]) answer(keyOf("pay/hooks", id));
+    for (let id = 0; id < 3000; id++) answer(keyOf("shop/hooks", id));
+    const asked = [keyOf("pay/hooks", 0), keyOf("shop/hooks", 0), keyOf("shop/hooks", 2000)];
+    expect(asked.map(statusOf)).toEqual(["200", undefined, "200"]);
+    expect([...ids.webhooks.receipts.forgotten]).toEqual(["shop"]);
+  });
+
+  test("are reported in the agent's log when they are forgotten early", () => {
+    const hooks = { ...adder, spec: "http: [{path: /hook, public: true}]" };
+    const driver = new ShardDriver([hooks], 1, { webhookIdsMax: 1, clientIdBytesMax: 65_536 });
+    for (let id = 0; id < 1000; id++) {
+      if (id === 700) expect(driver.logged).toEqual([]);
+      if (id % 100 === 0) driver.nowMs += 121_000;
+      said(driver, ADDER, "1", { id: String(id), client: "http", wantsReply: true });
+    }
+    expect(driver.logged).toEqual([expect.stringContaining("raise limits.clientIdBytesMax")]);
+  });
 });
 
 test.for([{ webhookIdsMax: 4 }, { clientIdBytesMax: 2400 }])(
