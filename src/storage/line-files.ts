@@ -4,8 +4,8 @@
  *
  * Owns the files of its folder and the lines that wait to be written.
  * 1. The two files of a name have at most `bytesMax` bytes, and all files together at most `totalBytesMax`. If a name
- *    has too many bytes, its oldest lines are deleted. If all files together have too many, the files of the name that
- *    was written least recently are deleted.
+ *    has too many bytes, its oldest lines are deleted. If all files together have too many, the namespace that has the
+ *    most loses the files of the name that was written least recently.
  * 2. Callers never wait for the disk. If the disk is too slow, lines are dropped and counted.
  * 3. Lines are not synced. A crash of the process loses no line that was written, but a crash of the machine may.
  * 4. A write that ended early damages only one line, because the next write starts a new line.
@@ -23,7 +23,9 @@ import {
 } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { sum } from "../base/collections/long-lists.ts";
 import { ensureError } from "../base/errors.ts";
+import { largestShare } from "../base/reserved-share.ts";
 
 const PENDING_BYTES_MAX = 8 * 1024 * 1024;
 const FILE_NAME = /^([a-z0-9-]+)\.([a-z0-9-]+)(\.old)?\.jsonl$/;
@@ -173,12 +175,16 @@ export class LineFiles {
   }
 
   async #enforceTotal(written: string): Promise<void> {
-    let total = 0;
-    for (const { current, old } of this.#files.values()) total += current + old;
-    for (const [name, { current, old }] of this.#files) {
-      if (total <= this.#options.totalBytesMax || name === written) return;
-      await this.#delete(name);
-      total -= current + old;
+    while (sum(Array.from(this.#files.values(), bytesOnDisk)) > this.#options.totalBytesMax) {
+      const byNamespace = Map.groupBy(this.#files, ([name]) => name.slice(0, name.indexOf("/")));
+      // The name that was just written stays. It is the last one of its namespace.
+      for (const [namespace, [oldest]] of byNamespace)
+        if (oldest![0] === written) byNamespace.delete(namespace);
+      if (byNamespace.size === 0) return;
+      const largest = largestShare(byNamespace, (own) =>
+        sum(own.map(([, files]) => bytesOnDisk(files))),
+      );
+      await this.#delete(largest[0]![0]);
     }
   }
 
@@ -222,6 +228,10 @@ function linesOf(content: Buffer): string[] {
     at = end + 1;
   }
   return lines;
+}
+
+function bytesOnDisk({ current, old }: Files): number {
+  return current + old;
 }
 
 function bytesOf(line: string): number {

@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { WebSocket as PlainSocket } from "ws";
 import { type Close, connect, type Room, type RoomOptions } from "../../sdk/browser/caxton.ts";
+import { splitAgent } from "../../src/actors/message/address.ts";
 import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
 import { until } from "../support/until.ts";
 
@@ -86,7 +87,7 @@ export function deployRoom(
   const manifest = JSON.stringify({
     apiVersion: "caxton/v1",
     kind: "Agent",
-    metadata: { name },
+    metadata: name.includes("/") ? splitAgent(name) : { name },
     spec,
   });
   const value = { language: "typescript", files: { "index.ts": CODE + addedCode } };

@@ -8,7 +8,10 @@
  * 3. The instances in the list and in the pool together stay within the worker's limits, as long as actors can be
  *    evicted. The number of instances is limited, too, because the operating system limits how many memories a process
  *    can map. V8 ends the process at that limit.
+ * 4. A namespace that uses little of the limits gives way only if those that use more can't.
  */
+import { Counts } from "../../base/collections/counts.ts";
+import { RESERVED_SHARE } from "../../base/reserved-share.ts";
 import type { Actor } from "../partition/state/actor.ts";
 import { countMemory } from "../partition/state/quota-use.ts";
 import type { WasmInstance } from "./instance.ts";
@@ -56,6 +59,7 @@ const EARLY_EVICTION_BYTES = 1024 * 1024;
  */
 const UNCOUNTED_PAGES_MAX = 8;
 const UNCOUNTED_STEP_BYTES = 256 * 1024;
+const NONE: ReadonlySet<string> = new Set();
 
 export class LiveInstances {
   private readonly bounds: LiveInstanceBounds;
@@ -66,6 +70,8 @@ export class LiveInstances {
   private readonly expectedBytes = new WeakMap<LoadedModule, number>();
   /** Bytes of all instances in the list. */
   private bytes = 0;
+  private readonly actorsByNamespace = new Counts();
+  private readonly bytesByNamespace = new Counts();
   /**
    * The present limit for the bytes of the instances. A relief lowers it, because the process then needs more memory for
    * other things than expected. It rises again while actors get memory, up to `bounds.bytesMax`.
@@ -93,9 +99,10 @@ export class LiveInstances {
       if (this.garbageBytes > this.bounds.bytesMax * GARBAGE_SHARE) this.collectGarbage();
       instance.place = this.actors.push(actor) - 1;
       instance.countedBytes = 0;
+      this.actorsByNamespace.add(actor.agent.namespace, 1);
       this.bytesMax = Math.min(this.bounds.bytesMax, this.bytesMax + usedBytes * RISE_SHARE);
     }
-    this.bytes += usedBytes - instance.countedBytes;
+    if (usedBytes !== instance.countedBytes) this.count(actor, usedBytes - instance.countedBytes);
     instance.countedBytes = usedBytes;
     countMemory(actor, instance.memoryBytes);
   }
@@ -126,8 +133,14 @@ export class LiveInstances {
       (last.live as WasmInstance).place = instance.place;
     }
     instance.place = -1;
-    this.bytes -= instance.countedBytes;
+    this.actorsByNamespace.add(actor.agent.namespace, -1);
+    this.count(actor, -instance.countedBytes);
     this.garbageBytes += instance.countedBytes;
+  }
+
+  private count({ agent }: Actor, bytes: number): void {
+    this.bytes += bytes;
+    this.bytesByNamespace.add(agent.namespace, bytes);
   }
 
   /** Drops the actor's memory, and keeps its instance for another actor. */
@@ -165,12 +178,34 @@ export class LiveInstances {
   }
 
   private evictFor(loaded: LoadedModule, memoryBytes: number): boolean {
+    if (this.hasSpace(loaded, memoryBytes)) return true;
+    const { actorsByNamespace, bytesByNamespace } = this;
+    const names = [...actorsByNamespace.names()];
+    const small = new Set(
+      names.filter(
+        (name) =>
+          actorsByNamespace.of(name) <= this.bounds.actorsMax * RESERVED_SHARE &&
+          bytesByNamespace.of(name) <= this.bytesMax * RESERVED_SHARE,
+      ),
+    );
+    const isMixed = small.size > 0 && small.size < names.length;
+    return (
+      (isMixed && this.evictExcept(small, loaded, memoryBytes)) ||
+      this.evictExcept(NONE, loaded, memoryBytes)
+    );
+  }
+
+  private evictExcept(
+    spared: ReadonlySet<string>,
+    loaded: LoadedModule,
+    memoryBytes: number,
+  ): boolean {
     const { pool } = this;
     for (let looks = 2 * this.actors.length; !this.hasSpace(loaded, memoryBytes); looks--) {
       if (pool.count > 1 || (pool.count === 1 && !pool.has(loaded, memoryBytes))) {
         this.clearPool();
       } else if (looks <= 0 || this.actors.length === 0) return false;
-      else this.letNextLeave((left) => left === loaded && pool.count === 0);
+      else this.letNextLeave((left) => left === loaded && pool.count === 0, spared);
     }
     return true;
   }
@@ -235,9 +270,10 @@ export class LiveInstances {
     globalThis.gc?.();
   }
 
-  private letNextLeave(isPooled: (loaded: LoadedModule) => boolean): void {
+  private letNextLeave(isPooled: (loaded: LoadedModule) => boolean, spared = NONE): void {
     if (this.hand >= this.actors.length) this.hand = 0;
-    if (!this.tryLeave(this.actors[this.hand]!, isPooled)) this.hand++;
+    const actor = this.actors[this.hand]!;
+    if (spared.has(actor.agent.namespace) || !this.tryLeave(actor, isPooled)) this.hand++;
   }
 
   private tryLeave(actor: Actor, isPooled: (loaded: LoadedModule) => boolean): boolean {

@@ -1,4 +1,5 @@
 /** Divides limits.subscriptionsMax, so that neither a caller nor a team can lock out the others. */
+import { Counts } from "../../base/collections/counts.ts";
 import { minOf } from "../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { isOverShare } from "../../base/reserved-share.ts";
@@ -18,8 +19,8 @@ interface Holder {
 export class SubscriptionShares {
   readonly #api: Pick<ApiContext, "config" | "gate" | "kernel">;
   #open = 0;
-  readonly #bySubject = new Map<string, number>();
-  readonly #byNamespace = new Map<string, number>();
+  readonly #bySubject = new Counts();
+  readonly #byNamespace = new Counts();
 
   constructor(api: Pick<ApiContext, "config" | "gate" | "kernel">) {
     this.#api = api;
@@ -35,7 +36,7 @@ export class SubscriptionShares {
     const rights = gate.rightsOf(caller);
     const scopes = [...rights.scopesOf("contents.read"), ...rights.scopesOf("messages.send")];
     if (scopes.some(({ namespace }) => namespace === undefined)) return { subject, namespaces: [] };
-    const own = this.#bySubject.get(subject) ?? 0;
+    const own = this.#bySubject.of(subject);
     const share = scopes.every(({ key }) => key !== undefined) ? END_USER_SHARE : TEAM_SHARE;
     if (own >= max * share) {
       const text = `${subject} has ${own} open subscriptions, which is its share of limits.subscriptionsMax.`;
@@ -43,7 +44,7 @@ export class SubscriptionShares {
     }
     const namespaces = [...new Set(scopes.map(({ namespace }) => namespace!))];
     // One small namespace is enough, because several teams may have grants for a common one.
-    const least = minOf(namespaces.map((name) => this.#byNamespace.get(name) ?? 0));
+    const least = minOf(namespaces.map((name) => this.#byNamespace.of(name)));
     const isOther = ({ namespace }: { namespace: string }): boolean =>
       !namespaces.includes(namespace);
     if (isOverShare(this.#open, least, max) && kernel.agents.manifests().some(isOther)) {
@@ -56,15 +57,9 @@ export class SubscriptionShares {
   /** Called with 1 when a subscription has begun, and with -1 when it has ended. */
   count({ subject, namespaces }: Holder, change: 1 | -1): void {
     this.#open += change;
-    add(this.#bySubject, subject, change);
-    for (const name of namespaces) add(this.#byNamespace, name, change);
+    this.#bySubject.add(subject, change);
+    for (const name of namespaces) this.#byNamespace.add(name, change);
   }
-}
-
-function add(counts: Map<string, number>, name: string, change: number): void {
-  const count = (counts.get(name) ?? 0) + change;
-  if (count > 0) counts.set(name, count);
-  else counts.delete(name);
 }
 
 function overloaded(text: string): CaxtonError {

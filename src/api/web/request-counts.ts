@@ -2,6 +2,7 @@
  * Counts the requests of each route against `requestsMax`. A request counts until the agent replies, also when its sender no longer
  * waits, so strangers can't fill a mailbox. It also counts while its response streams.
  */
+import { Counts } from "../../base/collections/counts.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { RouteTarget } from "./find-route.ts";
 
@@ -14,12 +15,12 @@ const RETRY_AFTER_MS = 1000;
 
 export class RequestCounts {
   /** By agent and route. */
-  readonly #counts = new Map<string, number>();
+  readonly #counts = new Counts();
 
   /** Throws OVERLOADED if the route can't take another request. */
   check(target: RouteTarget): void {
     const { requestsMax } = target.route;
-    const counted = this.#counts.get(nameOf(target)) ?? 0;
+    const counted = this.#counts.of(nameOf(target));
     if (counted < requestsMax) return;
     const text = `${target.agent} has ${counted} requests of this route, requestsMax is ${requestsMax}.`;
     throw new CaxtonError("OVERLOADED", text, { retryAfterMs: RETRY_AFTER_MS });
@@ -29,12 +30,8 @@ export class RequestCounts {
   take(target: RouteTarget): () => void {
     this.check(target);
     const name = nameOf(target);
-    this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1);
-    const forget = (): void => {
-      const left = this.#counts.get(name)! - 1;
-      if (left > 0) this.#counts.set(name, left);
-      else this.#counts.delete(name);
-    };
+    this.#counts.add(name, 1);
+    const forget = (): void => this.#counts.add(name, -1);
     return target.route.public ? () => void setTimeout(forget, COUNTED_AFTER_MS).unref() : forget;
   }
 }

@@ -95,7 +95,7 @@ export const retentionSchema = z
       MIB,
       1024 * GIB,
       256 * MIB,
-      "Size of all agents' log lines on disk. Beyond it the lines of the agent with the oldest last line are deleted.",
+      "Size of all agents' log lines on disk. Beyond it the namespace with the most loses the lines of its agent with the oldest last line.",
     ),
   })
   .prefault({});

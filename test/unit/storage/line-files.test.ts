@@ -66,6 +66,13 @@ test.each([
   expect(kept.length).toBeGreaterThanOrEqual(50);
 });
 
+test("the many names of one namespace don't displace the older one of another", async () => {
+  const files = await open(1000, 2000);
+  await append(files, "pay/a", numbered(0, 10));
+  for (const name of ["a", "b", "c", "d"]) await append(files, `shop/${name}`, numbered(0, 80));
+  expect(files.names).toEqual(["pay/a", "shop/c", "shop/d"]);
+});
+
 test("of all names together those not written for longest go", async () => {
   const files = await open(1000, 2000);
   await append(files, "default/a", numbered(0, 80));

@@ -110,15 +110,13 @@ export function refusalOf(
 
 /** One namespace can't take the last of the space while other namespaces have agents. */
 function hasSpaceForId(
-  { clients, agents }: PartitionState,
+  state: PartitionState,
   { namespace }: AgentShare,
   servedMs: number,
 ): boolean {
+  const { clients } = state;
   if (!clients.hasSpace(servedMs) && !clients.hasReserve(namespace)) return false;
-  return (
-    !clients.isOverShare(namespace) ||
-    agents.values().every((other) => other.namespace === namespace)
-  );
+  return !clients.isOverShare(namespace) || !state.hasAgentsOutside(namespace);
 }
 
 /** Refusal of an ask whose id a later one of its series has replaced, and whose reply had no space. */

@@ -175,6 +175,10 @@ export class PartitionState {
     return bytes;
   }
 
+  hasAgentsOutside(namespace: string): boolean {
+    return this.agents.values().some((share) => share.namespace !== namespace);
+  }
+
   setNamespaces({ generation, rules }: Omit<NamespacesControl, "kind">): void {
     this.namespaces = new Map(rules);
     this.namespaceGeneration = generation;

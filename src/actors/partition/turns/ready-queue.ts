@@ -7,6 +7,7 @@ import type { Actor } from "../state/actor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
 import { hasFuel } from "../state/quota-use.ts";
 import type { Account, FairShares } from "./fair-shares.ts";
+import type { OutboxShares } from "./outbox-shares.ts";
 import type { CrashGuard } from "./turn-host.ts";
 
 interface Lane {
@@ -21,9 +22,15 @@ export class ReadyQueue {
   private lanes = new Map<string, Lane>();
   private readonly order = new Queue<Lane>();
   private readonly suspects: Pick<CrashGuard, "tried">;
+  private readonly outbox: Pick<OutboxShares, "holds">;
   length = 0;
 
-  constructor(shares: FairShares, suspects: Pick<CrashGuard, "tried">) {
+  constructor(
+    shares: FairShares,
+    suspects: Pick<CrashGuard, "tried">,
+    outbox: Pick<OutboxShares, "holds">,
+  ) {
+    this.outbox = outbox;
     this.suspects = suspects;
     this.shares = shares;
   }
@@ -53,9 +60,11 @@ export class ReadyQueue {
     for (const lane of this.lanes.values()) (this.isHeld(lane) ? held : ready).push(lane.account);
   }
 
-  /** Whether the agent waits for the fuel of a quota. */
+  /** Whether the agent waits for the fuel of a quota, or for space in the outboxes. */
   private isHeld({ agent }: Lane): boolean {
-    return !hasFuel(agent) && agent.name !== this.suspects.tried?.name;
+    return (
+      (!hasFuel(agent) || this.outbox.holds(agent)) && agent.name !== this.suspects.tried?.name
+    );
   }
 
   /** Removes and returns the next actor whose agent may run in this batch. */

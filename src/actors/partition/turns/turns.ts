@@ -42,6 +42,7 @@ import {
 import type { BrokenPromise } from "./open-handlers.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { chargeFuel } from "../state/quota-use.ts";
+import { OutboxShares } from "./outbox-shares.ts";
 import { ReadyQueue } from "./ready-queue.ts";
 import { StoredGrowth } from "./stored-growth.ts";
 import { type AppliedEffects, applyEffects } from "./turn-effects.ts";
@@ -82,6 +83,7 @@ export class Turns {
   private readonly frames: FramePipeline;
   private readonly mail: Mail;
   private readonly counter: SendCounter;
+  private readonly outbox: OutboxShares;
   private readonly ready: ReadyQueue;
   private readonly longTurns: LongTurns;
   private readonly growth: StoredGrowth;
@@ -96,7 +98,8 @@ export class Turns {
     this.state = host.state;
     this.frames = host.frames;
     this.mail = host.mail;
-    this.ready = new ReadyQueue(host.ports.shares, host.crashSuspects);
+    this.outbox = new OutboxShares(host.state, host.ports.limits.outboxBytesMax);
+    this.ready = new ReadyQueue(host.ports.shares, host.crashSuspects, this.outbox);
     this.growth = new StoredGrowth(host.ports.executor, host.state);
     this.credit = new CreditWaits(host);
     this.hostFailures = new HostFailures(host);
@@ -123,10 +126,8 @@ export class Turns {
   }
 
   private get mayRun(): boolean {
-    const { frames, state } = this;
-    if (frames.isQuiescing) return false;
-    const { outboxBytesMax } = this.host.ports.limits;
-    return frames.hasSpace(SMALL_ENTRY_BYTES) && state.outboxBytes <= outboxBytesMax;
+    const { frames } = this;
+    return !frames.isQuiescing && frames.hasSpace(SMALL_ENTRY_BYTES) && !this.outbox.isFull;
   }
 
   // --- Before the batch ---------------------------------------------------------------------------------
@@ -248,6 +249,7 @@ export class Turns {
     this.state.nextSendNo = Math.max(this.state.nextSendNo, this.counter.nextSendNo);
     const { shares } = this.host.ports;
     const { wallMs } = this.host.ports.moment();
+    this.outbox.beginBatch();
     for (let i = from; i < ran; i++) {
       if (batch.isTooLong(i)) this.startAgain(batch, i);
       if (!batch.hasResult(i)) {
@@ -277,6 +279,7 @@ export class Turns {
       else if (accepted !== undefined) metrics.countLatency(wallMs - accepted.wallMs);
       if (status === TURN_DONE || status === TURN_LEFT_OPEN) this.settleDone(batch, i);
       else if (status === TURN_FAILED) this.settleFailed(batch, i);
+      this.outbox.charge(agent);
     }
     for (let i = from; i < to; i++) {
       const actor = batch.actors[i]!;

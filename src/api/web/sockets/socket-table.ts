@@ -4,8 +4,10 @@
  * Owns their limits, their one timer, and their entries among the open calls and the watched streams. A socket is in the table from
  * before its actor hears of it, and until its end has been reported. So a socket of this process that is not here is closed.
  */
-import { SOCKET_LIMITS } from "../../../actors/index.ts";
+import { namespaceOf, SOCKET_LIMITS } from "../../../actors/index.ts";
+import { Counts } from "../../../base/collections/counts.ts";
 import { CaxtonError } from "../../../base/errors.ts";
+import { isOverShare } from "../../../base/reserved-share.ts";
 import type { ApiContext } from "../../request.ts";
 import { HeldSocket, type Release, type SocketFacts } from "./held-socket.ts";
 import type { CloseSender } from "./socket-events.ts";
@@ -19,7 +21,8 @@ export class SocketTable {
   readonly #byId = new Map<string, HeldSocket>();
   /** Functions that end the watch of a socket's rights. */
   readonly #watches = new Map<HeldSocket, () => void>();
-  readonly #countByRoute = new Map<string, number>();
+  readonly #byRoute = new Counts();
+  readonly #byNamespace = new Counts();
   #isTicking = false;
   #lastNumber = 0;
 
@@ -69,15 +72,20 @@ export class SocketTable {
     };
     if (this.#byId.size >= socketsMax)
       refuse(`The node has ${socketsMax} WebSockets (api.socketsMax).`);
-    if ((this.#countByRoute.get(routeNameOf(facts)) ?? 0) >= max)
+    if (this.#byRoute.of(routeNameOf(facts)) >= max)
       refuse(`This route has ${max} WebSockets on the node (sockets.max).`);
+    const own = namespaceOf(facts.agent);
+    const isOther = ({ namespace }: { namespace: string }): boolean => namespace !== own;
+    const isOver = isOverShare(this.#byId.size, this.#byNamespace.of(own), socketsMax);
+    if (isOver && this.#api.kernel.agents.manifests().some(isOther))
+      refuse(
+        `The node has ${this.#byId.size} WebSockets. The rest of api.socketsMax is left to other namespaces.`,
+      );
   }
 
   #count(facts: Pick<SocketFacts, "agent" | "route">, change: number): void {
-    const name = routeNameOf(facts);
-    const count = (this.#countByRoute.get(name) ?? 0) + change;
-    if (count > 0) this.#countByRoute.set(name, count);
-    else this.#countByRoute.delete(name);
+    this.#byRoute.add(routeNameOf(facts), change);
+    this.#byNamespace.add(namespaceOf(facts.agent), change);
   }
 
   readonly #release: Release = (socket, close) => {

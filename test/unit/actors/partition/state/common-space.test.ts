@@ -1,6 +1,8 @@
 /** One namespace can't use up what all namespaces of a partition have in common. */
 import { expect, test } from "vitest";
+import { hashAddressText, partitionOf } from "../../../../../src/actors/message/address.ts";
 import { encodeEnvelope } from "../../../../../src/actors/message/envelope.ts";
+import type { AgentShareInfo } from "../../../../../src/actors/partition/queries.ts";
 import { DeadLetterStore } from "../../../../../src/actors/partition/state/dead-letter-store.ts";
 import { clientIdsWith } from "../../../../support/client-ids.ts";
 import { ShardDriver } from "../../../../support/shard-driver.ts";
@@ -68,4 +70,40 @@ test("replies that exceed the bytes of the client ids leave the last tenth to sm
   // The reserves of all namespaces are limited too.
   const outcomes = small.slice(1).map((namespace) => ask(namespace, 7000));
   expect(outcomes).toEqual(["reply", "reply", "reply", "refused", "refused"]);
+});
+
+test("the new actors of one namespace don't unload the few of another", () => {
+  const wasm = fixtureModule("adder");
+  const driver = new ShardDriver(
+    [
+      { name: "pay/a", wasm },
+      { name: "shop/a", wasm },
+    ],
+    1,
+    { liveActorsMax: 20 },
+  );
+  driver.ask("pay/a/k", "1");
+  for (let key = 0; key < 100; key++) driver.ask(`shop/a/${key}`, "1");
+  const shares = driver.query({ kind: "agents", partition: 0 }) as AgentShareInfo[];
+  const [pay, shop] = shares.map(({ memoryBytes }) => memoryBytes);
+  expect(shop).toBe(19 * pay!);
+});
+
+test("a namespace runs while the messages of another wait for a partition", () => {
+  const wasm = fixtureModule("sequence");
+  const agents = [
+    { name: "sequence", wasm },
+    { name: "pay/sequence", wasm },
+  ];
+  const driver = new ShardDriver(agents, 2, { outboxBytesMax: 10_000 });
+  const forward = (n: number) =>
+    driver.ask(driver.addressIn(0, "sequence"), `a ${n} ${driver.addressIn(1, "sequence")}`);
+  let sent = 0;
+  while (sent < 1000 && forward(sent + 1) !== undefined) sent++;
+  expect(sent).toBeLessThan(1000);
+  const keys = Array.from({ length: 20 }, (_, key) => `pay/sequence/${key}`);
+  const pay = keys.find((address) => partitionOf(hashAddressText(address), 2) === 0)!;
+  expect(driver.ask(pay, "b 1")?.text).toBe("1");
+  driver.handle({ kind: "acknowledged", source: 0, destination: 1, n: sent });
+  expect(forward(sent + 2)?.text).toBe(String(sent + 2));
 });
