@@ -11,8 +11,8 @@ interface Problem {
   readonly code: string;
   readonly detail: string;
   readonly hint?: string;
-  readonly status?: number;
   readonly retryable?: boolean;
+  readonly verdict?: boolean;
   readonly findings?: readonly { readonly at: string; readonly message: string }[];
 }
 
@@ -24,12 +24,12 @@ export class ApiError extends Error {
   readonly isVerdict: boolean;
 
   constructor(problem: Problem) {
-    const { code, detail, hint = "", status = 0, retryable = false, findings = [] } = problem;
+    const { code, detail, hint = "", retryable = false, verdict = false, findings = [] } = problem;
     super([detail, ...findings.map(({ at, message }) => `${at} ${message}`)].join("\n"));
     this.code = code;
     this.hint = hint;
     this.isRetryable = retryable;
-    this.isVerdict = status === 422 || status === 410 || code === "NO_REPLY";
+    this.isVerdict = verdict;
   }
 }
 

@@ -5,7 +5,9 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { Browser, BrowserContextOptions, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { problemOf } from "../../src/api/rest/problem.ts";
 import { packageFile } from "../../src/base/assets.ts";
+import { CaxtonError } from "../../src/base/errors.ts";
 import { startChromium } from "../support/chromium.ts";
 import { consolePages, settled } from "../support/console.ts";
 import { LAUNCHER, type ServerProcess, startServerProcess } from "../support/server.ts";
@@ -206,19 +208,19 @@ test("shows a reply as it streams, and what the actor waits for meanwhile", asyn
 test("a second click repeats a message after an error of the node, and sends a new one after a verdict", async () => {
   const page = await open("actors/shop/cart/clicked");
   const answers = [
-    { code: "INTERNAL", status: 500 },
-    { code: "AGENT_SUSPENDED", status: 409 },
-    { code: "PERMISSION_DENIED", status: 403 },
-    { code: "AGENT_FAILED", status: 422 },
-    { code: "AGENT_TRAPPED", status: 422 },
-  ];
+    "INTERNAL",
+    "AGENT_SUSPENDED",
+    "PERMISSION_DENIED",
+    "AGENT_FAILED",
+    "AGENT_TRAPPED",
+  ] as const;
   const ids: string[] = [];
   await page.route(/messages:ask/, (route) => {
-    const problem = answers[ids.push((route.request().postDataJSON() as { id: string }).id) - 1]!;
-    const json = { ...problem, detail: `Failed with ${problem.code}.`, retryable: false };
-    return route.fulfill({ status: problem.status, contentType: "application/problem+json", json });
+    const code = answers[ids.push((route.request().postDataJSON() as { id: string }).id) - 1]!;
+    const json = problemOf(new CaxtonError(code, `Failed with ${code}.`), TRACE_ID);
+    return route.fulfill({ status: json.status, contentType: "application/problem+json", json });
   });
-  for (const { code } of answers) {
+  for (const code of answers) {
     await page.getByRole("button", { name: "Ask" }).click();
     await page.getByText(`Failed with ${code}.`).waitFor();
   }

@@ -114,7 +114,8 @@ export function testWaits(language: string): void {
       response.destroy();
       return request;
     };
-    const repeated = ask(`${language}/again`, `get ${base}/head`);
+    // The text of the failure quotes the URL, which must not pass for the name of a limit.
+    const repeated = ask(`${language}/again`, `get ${base}/(egress.timeoutMs)`);
     const { headers } = await breakAfter("");
     const { request, response } = await nextRequest();
     response.setHeader("etag", "first").end("whole");

@@ -5,13 +5,16 @@ export class AskError extends Error {
    * agent does not catch the error, the agent's own message is rejected for good too.
    */
   readonly isTerminal: boolean;
+  /** Value of FAILURE_HEADER, if the failure of an HTTP call has it (see src/actors/message/http-parts.ts). */
+  declare readonly facts?: string;
 
-  constructor(code: string, reason: string) {
+  constructor(code: string, reason: string, facts?: string) {
     const isTerminal = code === "AGENT_REFUSED";
     // The text of a refusal is for the first caller, however many agents pass it on.
     super(isTerminal ? reason : `${code}: ${reason}`);
     this.name = "AskError";
     this.code = code;
     this.isTerminal = isTerminal;
+    if (facts !== undefined) this.facts = facts;
   }
 }

@@ -18,7 +18,7 @@ import {
   SLEEP_TIMER_ID_MIN,
   WANTED_TIMERS_CONFIG,
 } from "../../../src/actors/message/envelope-codes.ts";
-import { CALL_URL } from "../../../src/actors/message/http-parts.ts";
+import { CALL_URL, FAILURE_HEADER } from "../../../src/actors/message/http-parts.ts";
 import { host } from "./host.ts";
 import { log } from "./log.ts";
 import type { IncomingMessage } from "./message.ts";
@@ -299,7 +299,10 @@ export function answered(message: IncomingMessage): void {
   if (waiting === undefined) return;
   asks.delete(message.correlation);
   if ((message.flags & FLAG_FAILURE) === 0) waiting.resolve(message);
-  else waiting.reject(new AskError(message.errorCode ?? "AGENT_FAILED", message.text));
+  else {
+    const { errorCode = "AGENT_FAILED", text } = message;
+    waiting.reject(new AskError(errorCode, text, message.header(FAILURE_HEADER)));
+  }
 }
 
 /** Converts a delay to a number, because programs in JavaScript may pass a string. Other values count as 0. */

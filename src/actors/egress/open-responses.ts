@@ -9,7 +9,8 @@
  * 3. At most `idleMax` responses stay open without being counted. The agent that has most of them loses its oldest one.
  */
 import { asBuffer } from "../../base/bytes.ts";
-import { asCaxtonError, CaxtonError } from "../../base/errors.ts";
+import { asCaxtonError, CaxtonError, hasCode } from "../../base/errors.ts";
+import { factsOf, HttpFailure } from "../message/http-failure.ts";
 import type { Answer } from "./sender/gateway-protocol.ts";
 import type { GatewayThread } from "./sender/gateway-thread.ts";
 import { HEAD_END } from "./http-message.ts";
@@ -92,7 +93,7 @@ export class OpenResponses {
     const response = this.#open.get(id);
     if (response === undefined || response.isRead) {
       const message = "The rest of the response is lost: its connection was closed.";
-      throw new CaxtonError("OUTCOME_UNKNOWN", message);
+      throw new HttpFailure("OUTCOME_UNKNOWN", message, ["broken"]);
     }
     response.isRead = true;
     clearTimeout(response.timer);
@@ -111,7 +112,9 @@ export class OpenResponses {
       return answer.response;
     } catch (error) {
       this.#finish(response, signal.aborted ? "cancelled" : asCaxtonError(error).code);
-      throw response.evicted ?? error;
+      if (response.evicted !== undefined) throw response.evicted;
+      if (!hasCode(error, "OUTCOME_UNKNOWN") || factsOf(error).includes("timeout")) throw error;
+      throw new HttpFailure(error.code, error.message, ["broken"]);
     }
   }
 

@@ -3,15 +3,13 @@
  * that may have left never fails with a code that invites a repeat, whatever its rule says.
  */
 import { CaxtonError } from "../../base/errors.ts";
-import { codeOfFailure, isIdempotent } from "../message/http-parts.ts";
+import { codeOfFailure, factsOf, HttpFailure } from "../message/http-failure.ts";
+import { isIdempotent } from "../message/http-parts.ts";
 import { type EgressRule, ruleFor } from "./egress-rules.ts";
 import { type HttpRequest, nameOf } from "./http-message.ts";
 
 /** Says whether the server from before a restore may have sent a request, and with which id. */
 export type SentByOldServer = "same id" | "other id" | undefined;
-
-/** The Python SDK lets the clients of models make their own retries only if the message has this text. */
-const REPEATS_ALLOWED = "(idempotent: true)";
 
 interface FailedCall {
   readonly request: HttpRequest;
@@ -29,13 +27,15 @@ export function failureOf(
   const code = codeOfFailure(error.code, request.method, mayHaveLeft || sent !== undefined);
   if (code !== "OUTCOME_UNKNOWN" || isIdempotent(request.method)) return error;
   let { message } = error;
+  const facts = [...factsOf(error)];
   if (code !== error.code) {
     message = `${nameOf(request)} may have been sent before, and could not be sent again: ${message}`;
   }
   if (sent === undefined && ruleFor(rules, request.method, request.url)?.idempotent === true) {
-    message = `${message.replace(/\.$/, "")}. Its rule allows repeats ${REPEATS_ALLOWED}, but the node has given up.`;
+    message = `${message.replace(/\.$/, "")}. Its rule allows repeats (idempotent: true), but the node has given up.`;
+    facts.push("idempotent");
   }
-  return new CaxtonError("OUTCOME_UNKNOWN", message);
+  return new HttpFailure("OUTCOME_UNKNOWN", message, facts);
 }
 
 /** Whether the service may have got the request from the old server, and could not tell that this one is a repeat. */

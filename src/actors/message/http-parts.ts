@@ -10,8 +10,8 @@
  *    parts of this reply. The agent gets one message when all has been sent.
  * 5. An agent that needs no more asks to DELETE the URL.
  * 6. The response has the header REPEAT_HEADER if it has no byte of the body yet and the request may be repeated. Its value is
- *    the number of attempts that are left, a space and the Idempotency-Key. If the first read then fails with OUTCOME_UNKNOWN,
- *    the agent can send the request again with this key.
+ *    the number of attempts that are left, a space and the Idempotency-Key. If the first read then fails with the fact
+ *    "broken", the agent can send the request again with this key.
  *
  * Requests:
  * 1. The agent asks the node to POST the first part of the body to BODY_URL. The reply has a URL in the header BODY_HEADER.
@@ -20,7 +20,6 @@
  *
  * An agent that no longer waits for a response or another reply asks the node to DELETE CALL_URL with the number of its ask.
  */
-import type { ErrorCode } from "../../base/errors.ts";
 
 export const PARTS_HEADER = "caxton-parts";
 export const PIPED = "piped";
@@ -36,6 +35,15 @@ export const REDIRECT_HEADER = "caxton-redirect";
 export const REDIRECT_STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
 /** Header of responses to redirected requests: the URL that the response came from. */
 export const URL_HEADER = "caxton-url";
+/** Header in the envelope of a call's failure: its facts, with spaces between them. Nodes of earlier releases do not set it. */
+export const FAILURE_HEADER = "caxton-failure";
+/**
+ * Facts by which an SDK decides on a retry. Only the presence of a fact may allow a retry, because the header can be missing.
+ * - "broken": the rest of a response is lost, and no limit of the node has ended the read.
+ * - "timeout": egress.timeoutMs has passed.
+ * - "idempotent": the outcome of a POST or PATCH is unknown, and its rule allows retries.
+ */
+export type FailureFact = "broken" | "timeout" | "idempotent";
 /** Prefix of the headers that only the gateway may set in a response. */
 export const OWN_HEADERS = "caxton-";
 /** Answer to a request that has ended something. */
@@ -53,19 +61,6 @@ export function cancelledAskOf(request: Buffer): number | undefined {
 /** Whether a method, or the request that begins with this text, has the same effect when sent twice (RFC 9110, section 9.2.2). */
 export function isIdempotent(start: string): boolean {
   return !start.startsWith("POST") && !start.startsWith("PATCH");
-}
-
-/** Codes that tell an agent that the server has not handled its request. */
-export const NOT_HANDLED: ReadonlySet<ErrorCode> = new Set([
-  "HTTP_CALL_FAILED",
-  "EGRESS_DENIED",
-  "SECRET_NOT_FOUND",
-  "SECRET_NOT_SHARED",
-]);
-
-/** Returns the code that the agent gets for a failed request. `start` is its method, or a text that begins with it. */
-export function codeOfFailure(code: ErrorCode, start: string, mayHaveLeft: boolean): ErrorCode {
-  return mayHaveLeft && NOT_HANDLED.has(code) && !isIdempotent(start) ? "OUTCOME_UNKNOWN" : code;
 }
 
 /** Returns the number of bytes at the end with which an incomplete character begins (UTF-8). */

@@ -31,6 +31,10 @@ export interface ErrorDefinition {
   readonly isPassing?: true;
   /** Needed only where the default of `effectOf` for the status does not fit. */
   readonly effect?: Effect;
+  /** Set if an agent's POST or PATCH has had no effect, although a request with an idempotent method may have had one. */
+  readonly postEffect?: "none";
+  /** Set if a message with this id has certainly ended. After other errors it may still wait, or may have succeeded. */
+  readonly isVerdict?: true;
   /** Description of what happened. Clients get this text. */
   readonly text: string;
   /** Advice on what the client or the operator can do about the error. */

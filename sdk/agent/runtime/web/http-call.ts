@@ -3,6 +3,7 @@ import { REQUEST } from "../../../../src/actors/message/envelope-codes.ts";
 import {
   BODY_HEADER,
   BODY_URL,
+  type FailureFact,
   isIdempotent,
   OWN_HEADERS,
   PARTS_HEADER,
@@ -105,6 +106,12 @@ const IDENTITY_HEADERS = ["content-range", "content-type", "etag", "last-modifie
 const identityOf = ({ headers }: HttpMessage): string[] =>
   IDENTITY_HEADERS.flatMap((name) => headers.get(name)?.map((value) => `${name}: ${value}`) ?? []);
 
+/** Takes an error of `Call.send`. */
+function hasFact(error: unknown, fact: FailureFact): boolean {
+  const cause = error instanceof TypeError ? error.cause : undefined;
+  return cause instanceof AskError && cause.facts?.split(" ").includes(fact) === true;
+}
+
 export class Call {
   readonly handler: Handler;
   readonly signal: AbortSignal | null;
@@ -148,10 +155,7 @@ export class Call {
   /** Sends the request again after its response was lost. Rejects with `error` if this is not allowed or does not help. */
   async repeat(error: unknown): Promise<HttpMessage> {
     const { again } = this;
-    const { code, message } = error as { readonly code?: unknown; readonly message: string };
-    // The message names the setting if a limit of the node has ended the response.
-    if (again === undefined || code !== "OUTCOME_UNKNOWN" || message.includes("(egress."))
-      throw error;
+    if (again === undefined || !hasFact(error, "broken")) throw error;
     if (--again.attemptsLeft === 0) this.again = undefined;
     const answer = await this.#transfer(again.request).catch((failure: unknown) => {
       // The node does not know that the first request has arrived.

@@ -6,6 +6,9 @@ from collections.abc import Iterator
 class AskError(Exception):
     """An ask got no reply. `code` says why, such as ASK_TIMEOUT: see docs/errors.md."""
 
+    # The facts of a failed HTTP call: see FailureFact in src/actors/message/http-parts.ts.
+    _facts: tuple[str, ...] = ()
+
     def __init__(self, code: str, reason: str):
         # The text of a refusal is for the first caller, however many agents pass it on.
         super().__init__(reason if code == "AGENT_REFUSED" else f"{code}: {reason}")

@@ -214,7 +214,10 @@ def answered(message, number: int, is_failure: bool) -> None:
     if future is None or future.done():
         return
     if is_failure:
-        future.set_exception(AskError(message._error_code, message.text))
+        error = AskError(message._error_code, message.text)
+        if facts := message.headers.get("caxton-failure"):
+            error._facts = tuple(facts.split(" "))
+        future.set_exception(error)
     else:
         future.set_result(message)
 

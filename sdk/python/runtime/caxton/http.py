@@ -131,8 +131,7 @@ async def fetch(send, drop, url: str, method: str, headers: dict | None, body, j
         try:
             part = await exchange(read_lines)
         except AskError as error:
-            # The message names the setting if a limit of the node has ended the response.
-            if attempts_left == 0 or error.code != "OUTCOME_UNKNOWN" or "(egress." in str(error):
+            if attempts_left == 0 or "broken" not in error._facts:
                 raise
             try:
                 part = await transfer()

@@ -3,6 +3,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { invariant } from "../../../base/assert.ts";
 import { asCaxtonError } from "../../../base/errors.ts";
 import { collectWhenIdle } from "../../../base/idle-collection.ts";
+import { factsOf } from "../../message/http-failure.ts";
 import type {
   FromGatewayThread,
   GatewayThreadStart,
@@ -37,7 +38,7 @@ async function run(no: number, work: Work): Promise<void> {
     );
   } catch (error) {
     const { code, message } = asCaxtonError(error);
-    post({ no, kind: "failed", code, message });
+    post({ no, kind: "failed", code, message, facts: factsOf(error) });
   }
   open.delete(no);
 }

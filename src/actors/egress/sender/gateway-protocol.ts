@@ -9,6 +9,7 @@
  *   → end                 the rest of a response is no longer needed
  */
 import type { ErrorCode } from "../../../base/errors.ts";
+import type { FailureFact } from "../../message/http-parts.ts";
 import type { EgressConfig } from "../../../base/config/config-egress.ts";
 import type { EgressRule } from "../egress-rules.ts";
 import type { HttpRequest } from "../http-message.ts";
@@ -68,7 +69,12 @@ export type ToGatewayThread =
 export type FromGatewayThread = { readonly no: number } & (
   | Answer
   | Repeat
-  | { readonly kind: "failed"; readonly code: ErrorCode; readonly message: string }
+  | {
+      readonly kind: "failed";
+      readonly code: ErrorCode;
+      readonly message: string;
+      readonly facts: readonly FailureFact[];
+    }
   | { readonly kind: "piece"; readonly bytes: Uint8Array }
 );
 

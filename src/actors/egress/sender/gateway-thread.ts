@@ -6,6 +6,7 @@ import { Worker } from "node:worker_threads";
 import { entryFile } from "../../../base/assets.ts";
 import { CaxtonError, ensureError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
+import { HttpFailure } from "../../message/http-failure.ts";
 import { isIdempotent } from "../../message/http-parts.ts";
 import type {
   Answer,
@@ -97,7 +98,8 @@ export class GatewayThread {
     // The work may have been cancelled.
     if (work === undefined) return;
     if (message.kind === "piece") work.piped?.(message.bytes);
-    else if (message.kind === "failed") work.reject(new CaxtonError(message.code, message.message));
+    else if (message.kind === "failed")
+      work.reject(new HttpFailure(message.code, message.message, message.facts));
     else work.resolve(message);
   }
 

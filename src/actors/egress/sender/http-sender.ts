@@ -12,7 +12,8 @@ import { failureReason } from "../network/failure-reason.ts";
 import type { Answer, Attempt, GatewayThreadStart, Read, Repeat } from "./gateway-protocol.ts";
 import { headerOf, type HttpResponse, sendRequest } from "./http-client.ts";
 import { namespaceOf } from "../../message/address.ts";
-import { isIdempotent, NOT_HANDLED } from "../../message/http-parts.ts";
+import { codeOfFailure, HttpFailure } from "../../message/http-failure.ts";
+import { type FailureFact, isIdempotent } from "../../message/http-parts.ts";
 import { allowingRule, type HttpRequest, nameOf } from "../http-message.ts";
 import { ACCEPT_ENCODING, readMore, readStart, type ResponseBody } from "./http-response.ts";
 import { ReachableAddresses } from "../network/reachable-addresses.ts";
@@ -50,6 +51,9 @@ interface OpenResponse {
 /** A failure that another attempt would not cure. */
 class FinalError extends Error {}
 
+/** The end of egress.timeoutMs. */
+class LateError extends FinalError {}
+
 export class HttpSender {
   readonly #timeoutMs: number;
   readonly #addresses: ReachableAddresses;
@@ -81,16 +85,17 @@ export class HttpSender {
       // Secrets that can't be read now count as a failed connection.
       const isRefusal = error instanceof CaxtonError && !hasCode(thrown, "HTTP_CALL_FAILED");
       // The target of a redirect is refused after the request has left.
-      if (isRefusal && !(hasLeft && NOT_HANDLED.has(error.code))) {
+      if (isRefusal && codeOfFailure(error.code, request.method, hasLeft) === error.code) {
         throw new CaxtonError(error.code, why);
       }
       const isFinal = isRefusal || attempt.attemptsLeft === 0 || error instanceof FinalError;
       if (hasLeft && (isFinal || !attempt.isRepeatable)) {
         const message = `${nameOf(request)} was sent, but its response was lost: ${why}`;
-        throw new CaxtonError("OUTCOME_UNKNOWN", message);
+        throw new HttpFailure("OUTCOME_UNKNOWN", message, factsOfCause(error));
       }
       if (!isFinal) return { kind: "repeat", afterMs: 0, hasLeft };
-      throw new CaxtonError("HTTP_CALL_FAILED", `${nameOf(request)} failed: ${why}`);
+      const message = `${nameOf(request)} failed: ${why}`;
+      throw new HttpFailure("HTTP_CALL_FAILED", message, factsOfCause(error));
     }
   }
 
@@ -101,7 +106,8 @@ export class HttpSender {
   async read(read: Read, piped: (bytes: Uint8Array) => void, signal: AbortSignal): Promise<Answer> {
     const { rest } = read;
     const open = this.#open.get(rest);
-    if (open === undefined) throw lostRest("an agent's request", "the connection is closed");
+    if (open === undefined)
+      throw lostRest("an agent's request", new Error("the connection is closed"));
     const { body, status, request } = open;
     const end = (): void => body.end();
     signal.addEventListener("abort", end);
@@ -117,7 +123,7 @@ export class HttpSender {
       return answerOf(status, message, isLast ? undefined : rest);
     } catch (error) {
       this.#open.delete(rest);
-      throw lostRest(request, failureReason(ensureError(error)));
+      throw lostRest(request, ensureError(error));
     } finally {
       signal.removeEventListener("abort", end);
     }
@@ -125,17 +131,17 @@ export class HttpSender {
 
   /**
    * Waits for `work`, which gets something from a server. After egress.timeoutMs it calls `end`, which has to end the work,
-   * and rejects with a FinalError. The time begins again when the work calls `progress`.
+   * and rejects with a LateError. The time begins again when the work calls `progress`.
    */
   async #inTime<T>(
     missing: string,
     work: (progress: () => void) => Promise<T>,
-    end: (late: FinalError) => void,
+    end: (late: LateError) => void,
   ): Promise<T> {
     const timeoutMs = this.#timeoutMs;
-    let late: FinalError | undefined;
+    let late: LateError | undefined;
     const timer = setTimeout(() => {
-      late = new FinalError(`no ${missing} came within ${timeoutMs} ms (egress.timeoutMs)`);
+      late = new LateError(`no ${missing} came within ${timeoutMs} ms (egress.timeoutMs)`);
       end(late);
     }, timeoutMs);
     try {
@@ -234,11 +240,13 @@ export class HttpSender {
   }
 }
 
-function lostRest(request: string, why: string): CaxtonError {
-  return new CaxtonError(
-    "OUTCOME_UNKNOWN",
-    `The rest of the response to ${request} is lost: ${why}`,
-  );
+function factsOfCause(cause: Error): FailureFact[] {
+  return cause instanceof LateError ? ["timeout"] : [];
+}
+
+function lostRest(request: string, cause: Error): CaxtonError {
+  const message = `The rest of the response to ${request} is lost: ${failureReason(cause)}`;
+  return new HttpFailure("OUTCOME_UNKNOWN", message, factsOfCause(cause));
 }
 
 function answerOf(status: number, message: Buffer, rest: string | undefined): Answer {

@@ -46,7 +46,13 @@ export class FailureMail {
   }
 
   /** Answers an open ask of the actor with a failure. */
-  failAsk(actor: Actor, number: number, code: string, reason: string): void {
+  failAsk(
+    actor: Actor,
+    number: number,
+    code: string,
+    reason: string,
+    headers: Readonly<Record<string, string>> = {},
+  ): void {
     const { asks } = this.state;
     const ask = asks.get(number);
     const envelope = failureEnvelope({
@@ -57,6 +63,7 @@ export class FailureMail {
       correlation: BigInt(number),
       code,
       reason,
+      headers,
     });
     this.mail.acceptOwn(SOURCE_SYSTEM, actor, envelope, () => asks.get(number) === ask);
   }
@@ -204,6 +211,7 @@ function failureEnvelope(
     correlation: bigint;
     code: string;
     reason: string;
+    headers?: Readonly<Record<string, string>>;
   },
 ): Buffer {
   const { code, reason, ...rest } = fields;

@@ -8,7 +8,8 @@ import {
   findExtension,
   isClientAsk,
 } from "../../message/envelope.ts";
-import { codeOfFailure } from "../../message/http-parts.ts";
+import { codeOfFailure } from "../../message/http-failure.ts";
+import { FAILURE_HEADER, type FailureFact } from "../../message/http-parts.ts";
 import { shortenRequests } from "../../message/logged-requests.ts";
 import { isOldCall } from "../../message/old-work.ts";
 import { HTTP_CONTENT_TYPE } from "../../message/served-by-node.ts";
@@ -27,7 +28,12 @@ export type HttpResult =
       /** Number of another ask that the request cancels. */
       readonly cancelled?: number | undefined;
     }
-  | { readonly kind: "failed"; readonly code: string; readonly reason: string }
+  | {
+      readonly kind: "failed";
+      readonly code: string;
+      readonly reason: string;
+      readonly facts?: readonly FailureFact[];
+    }
   | { readonly kind: "cancelled" };
 
 const CANCELLED = "The agent has cancelled the call.";
@@ -76,7 +82,9 @@ export class HttpMail {
     if (ask?.request === undefined) return;
     const { actor, request } = ask;
     if (result.kind === "failed") {
-      this.mail.failures.failAsk(actor, number, result.code, result.reason);
+      const { code, reason, facts = [] } = result;
+      const headers = facts.length === 0 ? {} : { [FAILURE_HEADER]: facts.join(" ") };
+      this.mail.failures.failAsk(actor, number, code, reason, headers);
       return;
     }
     if (result.kind === "cancelled") {

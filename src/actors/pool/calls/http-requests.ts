@@ -23,6 +23,7 @@ import type { SentByOldServer } from "../../egress/unknown-outcome.ts";
 import type { WorkerPool } from "../worker-pool.ts";
 import type { Control } from "../../partition/control.ts";
 import { keyOfCall } from "../../log/node-identity.ts";
+import { factsOf } from "../../message/http-failure.ts";
 import { type AfterRestore, isFromBefore, isMarkedAsOld } from "../../message/old-work.ts";
 
 export interface HttpRequestsOptions {
@@ -169,7 +170,9 @@ export class HttpRequests {
         this.#open.delete(keyOf(message));
         return;
       }
-      request.result = signal.aborted ? { kind: "cancelled" } : { kind: "failed", code, reason };
+      request.result = signal.aborted
+        ? { kind: "cancelled" }
+        : { kind: "failed", code, reason, facts: factsOf(thrown) };
     }
     if (this.#open.get(keyOf(message)) === request) this.#respond(partition, ask, request.result);
   }

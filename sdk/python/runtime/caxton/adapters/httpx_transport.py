@@ -102,11 +102,11 @@ async def _in_time[T](httpx: ModuleType, request: Any, answer: Awaitable[T]) -> 
     except HandlerEnded:
         raise
     except AskError as error:
-        may_repeat = request.method in _SAFE_TO_REPEAT or "(idempotent: true)" in str(error)
+        may_repeat = request.method in _SAFE_TO_REPEAT or "idempotent" in error._facts
         if error.code == "OUTCOME_UNKNOWN" and not may_repeat:
             _lost.set(str(error).removeprefix(f"{error.code}: "))
         kinds = {"OUTCOME_UNKNOWN": httpx.ReadError, "HTTP_REQUEST_INVALID": httpx.LocalProtocolError}
-        kind = httpx.ReadTimeout if "(egress.timeoutMs)" in str(error) else kinds.get(error.code, httpx.ConnectError)
+        kind = httpx.ReadTimeout if "timeout" in error._facts else kinds.get(error.code, httpx.ConnectError)
         raise kind(str(error)) from error
 
 
