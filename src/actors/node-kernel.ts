@@ -145,7 +145,7 @@ export class LocalKernel implements RunningKernel {
     this.flags = new FlagAdmin({ ...shared, controller });
     this.schedules = new ScheduleAdmin(partitions, systemClock);
     this.node = new NodeAdmin(
-      { ...options, pause: this.#runtime.pause, erasure, tasks },
+      { ...options, pause: this.#runtime.pause, erasure },
       pool,
       own,
       health,

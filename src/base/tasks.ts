@@ -53,6 +53,14 @@ interface Failure {
   readonly warnedMs: number;
 }
 
+/** The instances that have not stopped, by logger. All parts of a node share a logger, and each node of a process has its own. */
+const instances = new WeakMap<TaskLog, Set<Tasks>>();
+
+/** Returns the warnings of all tasks of the node with this logger. */
+export function taskWarnings(log: TaskLog): string[] {
+  return [...(instances.get(log) ?? [])].flatMap(({ warnings }) => warnings);
+}
+
 export class Tasks {
   /** Whether this node runs the singletons now. */
   runsSingletons = (): boolean => true;
@@ -66,9 +74,11 @@ export class Tasks {
   readonly #intervalsMs = new Map<string, number>();
   #isStopped = false;
 
+  /** `log` must be the node's logger, not a child of it, or the node's status lacks the warnings. */
   constructor(log: TaskLog, time: TaskTime = BACKGROUND) {
     this.#log = log;
     this.#time = time;
+    instances.set(log, (instances.get(log) ?? new Set<Tasks>()).add(this));
   }
 
   /** Runs `work` again and again, with `intervalMs` before each run. Returns a function that ends that, and awaits a run in flight. */
@@ -136,6 +146,7 @@ export class Tasks {
 
   async stop(): Promise<void> {
     this.#isStopped = true;
+    instances.get(this.#log)!.delete(this);
     for (const { cancel } of this.#timers) cancel?.();
     if (this.#running.size === 0) return;
     const ends = Array.from(this.#running.values(), ({ end }) => end);

@@ -7,7 +7,7 @@ import { maxOf } from "../../base/collections/long-lists.ts";
 import type { Config, NodeLimits } from "../../base/config/config-schema.ts";
 import { hasCode } from "../../base/errors.ts";
 import type { NodeRates, RatesReport } from "../../base/rates/node-rates.ts";
-import type { Tasks } from "../../base/tasks.ts";
+import { type TaskLog, taskWarnings } from "../../base/tasks.ts";
 import { VERSION } from "../../base/version.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import type { Storage } from "../../storage/index.ts";
@@ -53,7 +53,7 @@ export interface NodeAdminOptions {
   readonly limits?: () => NodeLimits;
   readonly rates?: NodeRates;
   readonly pause: Pick<ServerPause, "pause">;
-  readonly tasks: Pick<Tasks, "warnings">;
+  readonly log: TaskLog;
   readonly erasure?: { readonly warning: string | undefined };
 }
 
@@ -71,14 +71,14 @@ export class NodeAdmin implements NodeOperations {
   private readonly nodeRates: NodeRates | undefined;
   private readonly pause: NodeAdminOptions["pause"];
   private readonly erasure: NodeAdminOptions["erasure"];
-  private readonly tasks: NodeAdminOptions["tasks"];
+  private readonly log: TaskLog;
   private readonly startedAtMs = systemClock.wallMs();
   private readonly counts = new CountSums(COUNTED.length);
   /** Turns of each agent, in the format of `TurnMetrics.values`. */
   private readonly turns = new Map<string, CountSums>();
 
   constructor(
-    { config, storage, limits, rates, pause, erasure, tasks }: NodeAdminOptions,
+    { config, storage, limits, rates, pause, erasure, log }: NodeAdminOptions,
     pool: WorkerPool,
     partitions: PartitionCalls,
     health: NodeHealth,
@@ -87,7 +87,7 @@ export class NodeAdmin implements NodeOperations {
     this.config = config;
     this.pause = pause;
     this.erasure = erasure;
-    this.tasks = tasks;
+    this.log = log;
     this.storage = storage;
     this.limits = limits ?? (() => config.limits);
     this.nodeRates = rates;
@@ -158,7 +158,7 @@ export class NodeAdmin implements NodeOperations {
         paused,
         this.erasure?.warning,
         this.divergence,
-        ...this.tasks.warnings,
+        ...taskWarnings(this.log),
       ].filter((text) => text !== undefined),
       workers: Math.min(this.config.workers.count, this.config.partitions.count),
       partitions,

@@ -72,7 +72,7 @@ export class ServerCertificate {
     const watched = await WatchedFiles.open({ files, make, config, log });
     const opened = new ServerCertificate(options.files, watched, log);
     opened.check();
-    opened.#tasks.every("checking the certificate", DAY_MS, () => opened.check());
+    opened.#tasks.every(`checking ${section}.cert`, DAY_MS, () => opened.check());
     return opened;
   }
 

@@ -58,7 +58,8 @@ export class WatchedFiles<T> {
   static async open<T>(options: WatchedFilesOptions<T>): Promise<WatchedFiles<T>> {
     const opened = new WatchedFiles(options, await readAll(options.files));
     options.config?.onReload(() => void opened.#reload());
-    opened.#tasks.every("reading files that may change", CHECK_MS, () => opened.#check());
+    const name = `reading ${Object.keys(options.files).join(", ")}`;
+    opened.#tasks.every(name, CHECK_MS, () => opened.#check());
     return opened;
   }
 

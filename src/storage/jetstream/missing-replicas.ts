@@ -14,7 +14,6 @@ const ADDING = "adding replicas to the streams";
 export interface AddingReplicas {
   /** True when all streams have had the wanted number. */
   readonly isDone: () => boolean;
-  readonly stop: () => void;
 }
 
 /** Starts in the background, and ends when all streams have the wanted number. */
@@ -30,12 +29,11 @@ export function startAddingReplicas(
       // A refusal is expected while the new servers join, so it warns only if it lasts.
       throw new CaxtonError("STORAGE_UNAVAILABLE", ensureError(cause).message, { cause });
     });
-    if (isDone) stop();
+    if (isDone) void end();
   };
   const end = tasks.every(ADDING, RETRY_MS, add);
-  const stop = (): void => void end();
   void tasks.run(ADDING, add);
-  return { isDone: () => isDone, stop };
+  return { isDone: () => isDone };
 }
 
 /** Returns the names of all streams of a cluster, also those of the NATS gateway. */

@@ -134,11 +134,10 @@ async function openEngine(engine: EngineOptions, durability: Durability): Promis
   const records = new JetStreamRecords({ api, subjects, gate, valueBytesMax: frameBytesMax });
   const blobs = new JetStreamBlobs({ api, subjects, gate, lastSequenceAtOpen });
   const stopSweep = startSweep(api, subjects, tasks, engine.abandonedMs);
-  const stopLogEndWatch = watchLogEnds(log, layout.partitions, engine.leaderLagMsMax, tasks);
+  watchLogEnds(log, layout.partitions, engine.leaderLagMsMax, tasks);
   const close = async (): Promise<void> => {
-    void stopLogEndWatch();
+    void tasks.stop();
     gate.close();
-    adding?.stop();
     api.link.prepareClose();
     try {
       await Promise.all([log.close(), blobs.close(), stopSweep()]);

@@ -6,14 +6,14 @@
 import type { Tasks } from "../../../base/tasks.ts";
 import type { Log } from "../../port.ts";
 
-/** Starts the checks, the first one after `periodMs`. Returns a function that stops them. */
+/** Starts the checks, the first one after `periodMs`. */
 export function watchLogEnds(
   log: Pick<Log, "lastSequence">,
   partitions: number,
   periodMs: number,
   tasks: Tasks,
-): () => Promise<void> {
-  return tasks.every("checking the ends of the logs", periodMs, async () => {
+): void {
+  tasks.every("checking the ends of the logs", periodMs, async () => {
     // If frames stay missing, `lastSequence` itself stops all writes.
     const checks = Array.from({ length: partitions }, (_, each) => log.lastSequence(each));
     // Waits for all checks, so that the next run can't overlap one of them.
