@@ -3,7 +3,8 @@ import { decodeJson, encodeJson, JsonRecord, type Log, type Storage } from "../.
 import type { Cursors } from "../contract/events.ts";
 import { sequenceOf } from "../partition/state/turn-index.ts";
 import { eventsOf } from "./emitted-events.ts";
-import { scanInTimeOrder, type ScanRange } from "./log-scan.ts";
+import { readLog, type ScanRange } from "../log/read-log.ts";
+import { scanInTimeOrder } from "./log-scan.ts";
 
 const CURSOR_PREFIX = "events/";
 
@@ -42,10 +43,7 @@ export async function findUndelivered(
 ): Promise<{ readonly floor: number; readonly passed: number }> {
   let floor = Infinity;
   let passed = range.to;
-  for await (const { header, frame } of scanInTimeOrder(
-    log,
-    range.from > range.to ? [] : [range],
-  )) {
+  for await (const { header, frame } of scanInTimeOrder(log, [range])) {
     for (const { messagePosition } of eventsOf(frame, header)) {
       floor = Math.min(floor, header.frameNo, sequenceOf(messagePosition));
       passed = Math.min(passed, header.frameNo - 1);
@@ -83,13 +81,9 @@ async function keptBefore(
   from: number,
   floor: number,
 ): Promise<number> {
-  if (from >= floor) return floor;
-  let first = floor;
-  let next = 0;
-  for await (const { sequence } of log.scan(partition, from)) {
-    if (sequence >= floor) break;
-    if (sequence !== next) first = sequence;
-    next = sequence + 1;
+  let first = Math.min(from, floor);
+  for await (const read of readLog(log, { partition, from, to: floor - 1 })) {
+    if (read.isGap) first = read.last + 1;
   }
-  return next === floor ? first : floor;
+  return first;
 }

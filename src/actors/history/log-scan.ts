@@ -1,9 +1,8 @@
 /** Reads the valid frames of the log while the node keeps working. */
 import { setImmediate as yieldThread } from "node:timers/promises";
-import { asBuffer } from "../../base/bytes.ts";
-import { isSuperseded, readFrameHeader } from "../../storage/frame-codec.ts";
 import type { FrameHeader } from "../../storage/frame-codec.ts";
 import type { Log } from "../../storage/index.ts";
+import { type LogGap, readLog, type ScanRange } from "../log/read-log.ts";
 
 /** Number of bytes after which a scan lets other work on its thread run. */
 const YIELD_BYTES = 256 * 1024;
@@ -18,32 +17,22 @@ export interface ScannedFrame {
   readonly previous: number;
 }
 
-/** Yields the valid frames from `from` to `to`, as far as the log still has them. */
+/** Yields the valid frames of the range, as far as the log still has them. */
 async function* scan(
   log: Pick<Log, "scan">,
-  partition: number,
-  from: number,
-  to: number,
+  range: ScanRange,
+  onGap: ((gap: LogGap) => void) | undefined,
 ): AsyncGenerator<ScannedFrame, undefined> {
-  let [previous, read] = [0, 0];
-  for await (const { sequence, frame: bytes } of log.scan(partition, from)) {
-    if (sequence > to) return;
-    const frame = asBuffer(bytes);
-    const header = readFrameHeader(frame);
-    // The log may be trimmed before and during the scan.
-    if (sequence !== read + 1) previous = sequence - 1;
-    read = sequence;
-    if (isSuperseded(header, sequence)) continue;
-    yield { header, frame, previous };
-    previous = sequence;
+  let previous = range.from - 1;
+  for await (const read of readLog(log, range)) {
+    if (read.isGap) {
+      previous = read.last;
+      onGap?.(read);
+    } else if (read.isValid) {
+      yield { header: read.header, frame: read.frame, previous };
+      previous = read.sequence;
+    }
   }
-}
-
-export interface ScanRange {
-  readonly partition: number;
-  readonly from: number;
-  /** Number of the last frame in the range. */
-  readonly to: number;
 }
 
 /**
@@ -53,8 +42,9 @@ export interface ScanRange {
 export async function* scanInTimeOrder(
   log: Pick<Log, "scan">,
   ranges: readonly ScanRange[],
+  onGap?: (gap: LogGap) => void,
 ): AsyncGenerator<ScannedFrame, undefined> {
-  const scans = ranges.map(({ partition, from, to }) => scan(log, partition, from, to));
+  const scans = ranges.map((range) => scan(log, range, onGap));
   try {
     const heads = await Promise.all(scans.map(async (frames) => (await frames.next()).value));
     for (let bytes = 0; ;) {

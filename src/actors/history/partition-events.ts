@@ -16,6 +16,7 @@ import type { Log } from "../../storage/index.ts";
 import { eventsOf, type FrameEvent } from "./emitted-events.ts";
 import type { EventConsumer } from "../contract/events.ts";
 import { eventIdOf } from "./event-ids.ts";
+import type { LogGap } from "../log/read-log.ts";
 import { scanInTimeOrder } from "./log-scan.ts";
 import { offsetOf, sequenceOf } from "../partition/state/turn-index.ts";
 import { AT_RECEIVER_BYTES, ENVELOPE_HEADER_BYTES, envelopeParts } from "../message/envelope.ts";
@@ -174,8 +175,7 @@ export class PartitionEvents {
     const { log } = this.ports;
     const to = await log.lastSequence(this.partition);
     const range = { partition: this.partition, from: this.cursor + 1, to };
-    for await (const { header, frame, previous } of scanInTimeOrder(log, [range])) {
-      if (this.cursor > 0 && previous > this.cursor) this.warnOfGap(header.frameNo);
+    for await (const { frame } of scanInTimeOrder(log, [range], (gap) => this.warnOfGap(gap))) {
       await this.deliverFrame(frameEventsOf(frame));
       if (this.isStopped()) return;
     }
@@ -183,10 +183,11 @@ export class PartitionEvents {
     this.cursor = Math.max(this.cursor, to);
   }
 
-  private warnOfGap(found: number): void {
+  private warnOfGap({ last }: LogGap): void {
     const { partition, cursor } = this;
+    if (cursor === 0) return;
     this.ports.logger.warn(
-      { partition, cursor, found },
+      { partition, cursor, found: last + 1 },
       "skipped events that are no longer in the log",
     );
   }

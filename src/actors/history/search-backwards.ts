@@ -1,7 +1,8 @@
 /** Finds a recent trace without reading a long log. A trace is built forwards, so each round begins further back. */
 import { maxOf } from "../../base/collections/long-lists.ts";
 import type { Trace } from "../contract/history.ts";
-import type { ScannedFrame, ScanRange } from "./log-scan.ts";
+import type { ScanRange } from "../log/read-log.ts";
+import type { ScannedFrame } from "./log-scan.ts";
 
 /** Factor by which each round goes further back. */
 const WIDENING = 4;

@@ -145,8 +145,7 @@ export class ArchivedSource implements PastSource {
         continue;
       }
       // The caller sees the hole.
-      yield afterHole;
-      return;
+      next = afterHole.sequence;
     }
   }
 

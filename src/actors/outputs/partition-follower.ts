@@ -12,6 +12,7 @@ import { pause, type Scheduler } from "../../base/scheduler.ts";
 import type { Log } from "../../storage/index.ts";
 import type { DeletionMarks } from "../history/deletion-marks.ts";
 import { scanInTimeOrder } from "../history/log-scan.ts";
+import type { LogGap } from "../log/read-log.ts";
 import { sequenceOf } from "../partition/state/turn-index.ts";
 import { endOfFrame, type LoggedOutput, outputsOf } from "./frame-outputs.ts";
 import { fail, type Member, positionOf, ReaderGroup } from "./reader-group.ts";
@@ -167,20 +168,15 @@ export class PartitionFollower {
     failAll(deleted, new CaxtonError("RESUME_TOKEN_EXPIRED"));
     const oldest = group.members.reduce((min, each) => Math.min(min, each.position), Infinity);
     const from = sequenceOf(oldest + 1);
-    let read = from - 1;
-    const expire = (through: number): void => {
-      const lacking = group.members.filter((each) => positionOf(each) < endOfFrame(through));
+    const expire = ({ last }: LogGap): void => {
+      const lacking = group.members.filter((each) => positionOf(each) < endOfFrame(last));
       failAll(lacking, new CaxtonError("RESUME_TOKEN_EXPIRED"));
     };
-    const ranges = from > to ? [] : [{ partition, from, to }];
-    for await (const { header, frame, previous } of scanInTimeOrder(log, ranges)) {
-      if (previous > read) expire(previous);
+    for await (const { header, frame } of scanInTimeOrder(log, [{ partition, from, to }], expire)) {
       for (const output of outputsOf(frame)) group.deliver(output);
-      read = header.frameNo;
-      group.position = endOfFrame(read);
+      group.position = endOfFrame(header.frameNo);
       if (group.isEmpty) return;
     }
-    if (read < to) expire(to);
     if (scan.held === undefined) return;
     for (const output of scan.held) group.deliver(output);
     group.position = this.#live.position;

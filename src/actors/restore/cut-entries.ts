@@ -1,9 +1,7 @@
 /** Reads the data of a consistent cut as the entries of a backup: blobs, then frames, then records. */
 import type { BackupEntry } from "../../base/backup-format.ts";
-import { asBuffer } from "../../base/bytes.ts";
 import { maxOf } from "../../base/collections/long-lists.ts";
 import type { CaxtonError } from "../../base/errors.ts";
-import { isSuperseded, readFrameHeader } from "../../storage/frame-codec.ts";
 import { withCheckpointFrame } from "../../storage/index.ts";
 import type { Cursors } from "../contract/events.ts";
 import { type RevisionRecord, revisionsOf, writeRevision } from "../deploy/agent-records.ts";
@@ -11,6 +9,7 @@ import { NEWEST_ID_KEY, revisionKey } from "../deploy/agent-registry.ts";
 import { blobsOfRevision } from "../deploy/retired-revisions.ts";
 import { replaceCursors, withUndelivered } from "../history/event-cursors.ts";
 import { LoggedErasures } from "../history/logged-deletions.ts";
+import { readLog } from "../log/read-log.ts";
 import type { PastSource } from "../past/source.ts";
 import { type Cut, type CutPartition, endsOf } from "./find-cut.ts";
 import { fitRecords, type RecordValues } from "./fit-records.ts";
@@ -127,16 +126,13 @@ async function* frames(
   { logFloor, checkpointFrameNo, end }: CutPartition,
   erasures: LoggedErasures,
 ): AsyncGenerator<BackupEntry> {
-  if (end.frameNo === 0) return;
-  let next = logFloor;
-  for await (const { sequence, frame } of source.log.scan(partition, logFloor)) {
-    if (sequence !== next++) break;
-    const header = readFrameHeader(asBuffer(frame));
-    if (!isSuperseded(header, sequence)) erasures.add(asBuffer(frame), header);
+  for await (const read of readLog(source.log, { partition, from: logFloor, to: end.frameNo })) {
+    if (read.isGap)
+      throw missing(`A frame from ${logFloor} to ${end.frameNo} in partition ${partition}`);
+    const { sequence, frame } = read;
+    if (read.isValid) erasures.add(frame, read.header);
     const isLater = sequence > checkpointFrameNo;
-    const body = isLater ? withCheckpointFrame(asBuffer(frame), checkpointFrameNo) : frame;
+    const body = isLater ? withCheckpointFrame(frame, checkpointFrameNo) : frame;
     yield { head: { kind: "frame", partition, sequence }, body };
-    if (sequence === end.frameNo) return;
   }
-  throw missing(`A frame from ${logFloor} to ${end.frameNo} in partition ${partition}`);
 }

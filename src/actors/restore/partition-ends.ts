@@ -4,12 +4,7 @@
  */
 import { asBuffer } from "../../base/bytes.ts";
 import { CaxtonError, ERRORS } from "../../base/errors.ts";
-import {
-  FRAME_FLAG_EPOCH,
-  type FrameHeader,
-  isSuperseded,
-  readFrameHeader,
-} from "../../storage/frame-codec.ts";
+import { FRAME_FLAG_EPOCH, type FrameHeader } from "../../storage/frame-codec.ts";
 import {
   checkpointOf,
   IGNORED_ENTRIES,
@@ -18,6 +13,7 @@ import {
 } from "../../storage/frame-entries.ts";
 import type { FlagOverrides } from "../agent/flags.ts";
 import type { AgentRecord } from "../deploy/agent-records.ts";
+import { readLog } from "../log/read-log.ts";
 import { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
 import type { PartitionState } from "../partition/state/partition-state.ts";
 import { type CursorPorts, revisionsIn } from "../past/partition-cursor.ts";
@@ -129,11 +125,10 @@ class EndsReader {
   async read(): Promise<boolean> {
     await this.#begin();
     const { source, fromMs, untilMs, lastFrameNo = Infinity } = this.#request;
-    let next = this.#logFloor;
-    for await (const record of source.log.scan(this.#partition, next)) {
-      if (record.sequence !== next++) break;
-      const frame = asBuffer(record.frame);
-      const header = readFrameHeader(frame);
+    const range = { partition: this.#partition, from: this.#logFloor, to: Infinity };
+    for await (const record of readLog(source.log, range)) {
+      if (record.isGap) break;
+      const { frame, header, isValid } = record;
       this.#request.visit?.(frame, header);
       this.#logBytes += frame.length;
       if (record.sequence <= this.#start.stateFrameNo) {
@@ -143,7 +138,6 @@ class EndsReader {
         continue;
       }
       // A superseded epoch frame changes nothing, and may be older than the frames before it.
-      const isValid = !isSuperseded(header, record.sequence);
       if (isValid) this.#wallMs = sealedMs(header, this.#recovery.state.time.lastNowMs);
       if (this.#wallMs > fromMs || this.#ends.length > 0) this.#listNewest();
       await this.#apply(record.sequence, frame);

@@ -14,7 +14,8 @@ import type { Logger } from "../../../base/log/log.ts";
 import { crcOfFrame, readFrameHeader } from "../../../storage/frame-codec.ts";
 import type { Storage } from "../../../storage/index.ts";
 import { readCursors, withUndelivered } from "../../history/event-cursors.ts";
-import { newestCheckpoint } from "../../log/newest-checkpoint.ts";
+import { frameAt, newestCheckpoint } from "../../log/newest-checkpoint.ts";
+import { readLog } from "../../log/read-log.ts";
 import {
   logFloorOfCheckpoint,
   packsOfCheckpoint,
@@ -194,22 +195,23 @@ export class PartitionUpload {
   async #read(from: number, to: number, bytesMax: number): Promise<FrameBlock[]> {
     if (from > to || bytesMax <= 0) return [];
     const blocks = new FrameBlocks(this.partition);
-    let next = from;
-    for await (const { sequence, frame } of this.#ports.storage.log.scan(this.partition, from)) {
-      // A base may have moved `end` meanwhile.
-      if (sequence > from && next === from) this.#isBroken = this.end!.frameNo === from - 1;
-      if (sequence !== next++) break;
-      blocks.add(sequence, frame);
-      if (sequence === to || blocks.bytes >= bytesMax) break;
+    const range = { partition: this.partition, from, to: Infinity };
+    for await (const read of readLog(this.#ports.storage.log, range)) {
+      if (read.isGap) {
+        // A base may have moved `end` meanwhile.
+        if (read.first === from) this.#isBroken = this.end!.frameNo === from - 1;
+        break;
+      }
+      blocks.add(read.sequence, read.frame);
+      if (read.sequence === to || blocks.bytes >= bytesMax) break;
     }
     return blocks.take();
   }
 
   async #timeOf(frameNo: number): Promise<number> {
-    for await (const { frame } of this.#ports.storage.log.scan(this.partition, frameNo)) {
-      return readFrameHeader(asBuffer(frame)).timeMs;
-    }
-    throw this.#gone("a frame");
+    const frame = await frameAt(this.#ports.storage.log, this.partition, frameNo);
+    if (frame === undefined) throw this.#gone("a frame");
+    return readFrameHeader(frame).timeMs;
   }
 
   #gone(what: string): CaxtonError {

@@ -1,9 +1,8 @@
 /** The job that reads a stretch of a partition's history once, and divides it among the namespaces. */
-import { asBuffer } from "../../../base/bytes.ts";
 import { sum } from "../../../base/collections/long-lists.ts";
-import { readFrameHeader } from "../../../storage/frame-codec.ts";
 import { EntryCursor, namesRevision } from "../../../storage/frame-entries.ts";
 import type { ExcerptPart, ExcerptParts, ExcerptRequest } from "../../log/excerpts.ts";
+import { type FoundFrame, readLog } from "../../log/read-log.ts";
 import type { PartitionState } from "../../partition/state/partition-state.ts";
 import type { PendingMessage } from "../../partition/state/pending-message.ts";
 import { offsetOf, sequenceOf } from "../../partition/state/turn-index.ts";
@@ -26,15 +25,12 @@ export async function* excerpts(
   const { source, code } = ports;
   const recovery = await recoveryAt(SortingRecovery, ports, partition, start.sha256);
   const division = new Division(ports, recovery, request);
-  let next = start.stateFrameNo + 1;
-  for await (const record of source.log.scan(partition, next)) {
-    if (record.sequence !== next) break;
-    const frame = asBuffer(record.frame);
-    if (namesRevision(frame)) for (const id of revisionsIn(frame)) await code.fetch(id);
-    division.apply(next, frame);
-    if (++next > lastFrameNo) break;
+  const range = { partition, from: start.stateFrameNo + 1, to: lastFrameNo };
+  for await (const read of readLog(source.log, range)) {
+    if (read.isGap) throw noLongerKept(`A frame of partition ${partition}`);
+    if (namesRevision(read.frame)) for (const id of revisionsIn(read.frame)) await code.fetch(id);
+    division.apply(read);
   }
-  if (next <= lastFrameNo) throw noLongerKept(`A frame of partition ${partition}`);
   yield await division.finish();
 }
 
@@ -61,10 +57,9 @@ class Division {
     }
   }
 
-  apply(frameNo: number, bytes: Buffer): void {
+  apply({ sequence: frameNo, frame: bytes, header }: FoundFrame): void {
     const recovery = this.#recovery;
     const { state } = recovery;
-    const header = readFrameHeader(bytes);
     if (!recovery.beginFrame(frameNo, bytes, header)) return;
     this.#lastMs = header.timeMs;
     const frame: ExcerptFrame = { ...state.time, frameNo, timeMs: header.timeMs };

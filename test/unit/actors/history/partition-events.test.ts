@@ -6,7 +6,10 @@ import { FrameWriter } from "../../../../src/storage/frame-codec.ts";
 import type { Log } from "../../../../src/storage/index.ts";
 
 /** Returns the warnings of a delivery after frame 4. `frameNos` has the number in the header of each stored frame. */
-async function warningsOf(frameNos: Readonly<Record<number, number>>): Promise<string[]> {
+async function warningsOf(
+  frameNos: Readonly<Record<number, number>>,
+  end?: number,
+): Promise<string[]> {
   const header = { flags: 0, partition: 0, epoch: 1, incarnation: 1, previousCrc: 0 };
   const times = { timeMs: 0, elapsedMs: 0, wallMs: 0 };
   const records = Object.entries(frameNos).map(([sequence, frameNo]) => {
@@ -19,7 +22,7 @@ async function warningsOf(frameNos: Readonly<Record<number, number>>): Promise<s
     return { sequence: Number(sequence), frame };
   });
   const log = {
-    lastSequence: async () => records.at(-1)!.sequence,
+    lastSequence: async () => end ?? records.at(-1)!.sequence,
     scan: () => records,
   } as unknown as Log;
   const warnings: string[] = [];
@@ -40,6 +43,12 @@ async function warningsOf(frameNos: Readonly<Record<number, number>>): Promise<s
 
 test("warns of frames that were trimmed before their events were delivered", async () => {
   expect(await warningsOf({ 6: 6, 7: 7 })).toEqual([
+    "skipped events that are no longer in the log",
+  ]);
+});
+
+test("warns if the frames up to the end of a scan were trimmed", async () => {
+  expect(await warningsOf({ 5: 5, 8: 8 }, 7)).toEqual([
     "skipped events that are no longer in the log",
   ]);
 });
