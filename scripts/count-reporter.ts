@@ -10,7 +10,8 @@ import type { Reporter, SerializedError, TestCase, TestModule, Vitest } from "vi
 export interface Count {
   readonly passed: number;
   readonly failed: number;
-  readonly skipped: number;
+  /** The tests that were skipped and may be, each with its reason. */
+  readonly skipped: readonly string[];
   /** Printed again behind the summary. */
   readonly failures: readonly string[];
 }
@@ -18,10 +19,18 @@ export interface Count {
 const FAILURE_LINES_MAX = 20;
 const DIFF_LINES_MAX = 10;
 const FAILURE_LINE_CHARS_MAX = 300;
-const MAY_BE_SKIPPED =
-  process.env["SUITES_SKIPS"] === "none"
-    ? []
-    : readFileSync(join(import.meta.dirname, "../test/skipped-tests.txt"), "utf8").split("\n");
+
+/** The tests that a machine may skip, each with the comment that begins its paragraph. */
+export const SKIP_REASONS: ReadonlyMap<string, string> = new Map(
+  readFileSync(join(import.meta.dirname, "../test/skipped-tests.txt"), "utf8")
+    .trim()
+    .split("\n\n")
+    .map((paragraph) => paragraph.split("\n"))
+    .flatMap(([comment, ...names]) => names.map((name) => [name, comment!.slice(2)] as const)),
+);
+
+const maySkip = (test: TestCase): boolean =>
+  process.env["SUITES_SKIPS"] !== "none" && SKIP_REASONS.has(nameOf(test));
 
 export default class CountReporter implements Reporter {
   #file = "";
@@ -35,9 +44,8 @@ export default class CountReporter implements Reporter {
     const inState = (state: string): TestCase[] =>
       tests.filter((test) => test.result().state === state);
     // A file that fails while it prepares its tests skips them, and is reported anyway.
-    const unlisted = inState("skipped").filter(
-      (test) => test.module.ok() && !MAY_BE_SKIPPED.includes(nameOf(test)),
-    );
+    const skips = inState("skipped").filter((test) => test.module.ok());
+    const unlisted = skips.filter((test) => !maySkip(test));
     const failures = [
       ...inState("failed").map((test) =>
         failure(
@@ -49,13 +57,10 @@ export default class CountReporter implements Reporter {
       ...unhandled.map((error) => failure("outside any test", [error])),
       ...unlisted.map(
         (test) =>
-          `${nameOf(test)}\n    It was skipped. Only the tests of test/skipped-tests.txt may be, and none at night.`,
+          `${skipText(test)}\n    It was skipped. Only the tests of test/skipped-tests.txt may be, and none at night.`,
       ),
     ];
-    const [passed, skipped] = [
-      inState("passed").length,
-      inState("skipped").length - unlisted.length,
-    ];
+    const [passed, skipped] = [inState("passed").length, skips.filter(maySkip).map(skipText)];
     writeFileSync(
       this.#file,
       JSON.stringify({ passed, failed: failures.length, skipped, failures } satisfies Count),
@@ -65,6 +70,12 @@ export default class CountReporter implements Reporter {
 
 function nameOf({ module, fullName }: TestCase): string {
   return `${module.relativeModuleId} > ${fullName.replaceAll(" > ", " ")}`;
+}
+
+function skipText(test: TestCase): string {
+  const { note } = test.result() as { readonly note?: string };
+  const needs = SKIP_REASONS.get(nameOf(test));
+  return [nameOf(test), needs && `Needs: ${needs}`, note].filter(Boolean).join("\n    ");
 }
 
 function preparationFailures(module: TestModule): string[] {

@@ -4,7 +4,8 @@
  * A suite that uses one core runs beside another one, and its output is printed when it has ended.
  * Every suite has a budget. A suite that exceeds it is marked in the summary; one that exceeds it four times over is
  * killed and fails. The last line is "N passed, N failed": a static check counts as one, a vitest suite as its tests.
- * A skipped test fails unless test/skipped-tests.txt lists it. A suite in which no test has passed fails too.
+ * A skipped test fails unless test/skipped-tests.txt lists it; the summary then names it. With SUITES_SKIPS=none, it always fails.
+ * A suite in which no test has passed fails too.
  * If the variable SUITES_TALLY names a file, the summary also has the suites of earlier runs with the same file.
  */
 import { spawn, spawnSync } from "node:child_process";
@@ -25,7 +26,7 @@ import { OTHER_FORMATS, RELEASES } from "../test/upgrade/versions.ts";
 import type { Count } from "./count-reporter.ts";
 import { filesOf, GROUPS, type Suite, SUITES } from "./suite-lists.ts";
 
-const NOTHING: Count = { passed: 0, failed: 0, skipped: 0, failures: [] };
+const NOTHING: Count = { passed: 0, failed: 0, skipped: [], failures: [] };
 const NAME_CHARS = 20;
 
 /** How much slower than the budgets assume a machine may be. */
@@ -184,7 +185,7 @@ async function runShown(suite: Suite): Promise<{ readonly count: Count; readonly
     `${(tookMs / 1000).toFixed(1)} s of ${suite.budgetS} s${isOver ? " OVER" : ""}`.padStart(22),
     `${count.passed} passed`.padStart(13),
     `${count.failed} failed`.padStart(11),
-    `${count.skipped} skipped`.padStart(12),
+    `${count.skipped.length} skipped`.padStart(12),
   ].join("");
   return { count, row };
 }
@@ -237,6 +238,10 @@ const failures = results.flatMap(({ count }) => count.failures);
 const sum = (counts: readonly number[]) => counts.reduce((total, each) => total + each, 0);
 const passed = sum(results.map(({ count }) => count.passed));
 const failed = sum(results.map(({ count }) => count.failed));
-const failedLines = failures.map((failure) => `FAILED ${failure}\n`);
-console.log(`\n${rows.join("\n")}\n\n${failedLines.join("")}${passed} passed, ${failed} failed`);
+const skipped = results.flatMap(({ count }) => count.skipped);
+const lines = [
+  ...skipped.map((test) => `SKIPPED ${test}\n`),
+  ...failures.map((test) => `FAILED ${test}\n`),
+];
+console.log(`\n${rows.join("\n")}\n\n${lines.join("")}${passed} passed, ${failed} failed`);
 process.exitCode = failed > 0 ? 1 : 0;

@@ -1,6 +1,7 @@
 /** Checks that no test is forgotten, and that CI runs what docs/guarantees.md gives as evidence. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { SKIP_REASONS } from "../../scripts/count-reporter.ts";
 import { filesOf, GROUPS, type Suite, SUITES } from "../../scripts/suite-lists.ts";
 import { listFiles, readText } from "./files.ts";
 
@@ -48,6 +49,15 @@ test("CI runs every test file that the guarantees cite, also through its folder"
   });
   expect(cited).toContain("test/crash/crash.test.ts");
   expect(cited.filter((file) => !ciFiles.includes(file))).toEqual([]);
+});
+
+test("the night, which fails for any skip, runs the files that the guarantees link and that CI may skip", () => {
+  const skippable = [...SKIP_REASONS.keys()].map((name) => name.split(" > ")[0]!);
+  const linked = skippable.filter((file) => guarantees.includes(file));
+  const atNight = filesIn(nightly);
+  expect(linked).toContain("test/cluster-cases/power-loss.test.ts");
+  expect(linked.filter((file) => !atNight.includes(file))).toEqual([]);
+  expect(readText(".ci/nightly")).toContain("SUITES_SKIPS=none");
 });
 
 test("CI has a short run of every command that the guarantees cite", () => {
