@@ -11,6 +11,7 @@ import {
   withErasure,
 } from "../history/logged-deletions.ts";
 import { type DeletionMark, type DeletionMarks, markIdOf } from "../history/deletion-marks.ts";
+import { logPosition } from "../partition/state/turn-index.ts";
 import { isDamage } from "../restore/partition-ends.ts";
 
 export type PendingDeletion = NonNullable<DeletionMark["pending"]>;
@@ -39,7 +40,7 @@ export async function beginMark(
 }
 
 /**
- * Writes the positions of the entries to the mark. Drops a new mark if the log has none.
+ * Writes the positions of the entries to the mark. Drops a new mark if the log has none, and has not been trimmed.
  * Nothing that the deleted actors have made has a time after `quietFromMs`.
  */
 export async function completeMark(
@@ -98,7 +99,14 @@ async function findEntries(log: Log, id: string, { after }: PendingDeletion) {
     return { partition: Number(partition), from: last + 1, to: Infinity };
   });
   const found = { positions: new Map<number, number>(), timeMs: 0 };
-  for await (const { header, frame } of scanInTimeOrder(log, ranges)) {
+  const scanned: Record<number, number> = { ...after };
+  for await (const { header, frame, previous } of scanInTimeOrder(log, ranges)) {
+    // The entry may have been in trimmed frames. Without a mark, the archive would keep the past for good.
+    if (previous > scanned[header.partition]!) {
+      found.positions.set(header.partition, logPosition(previous + 1, 0));
+      found.timeMs = header.timeMs;
+    }
+    scanned[header.partition] = header.frameNo;
     for (const { name, position } of deletionsInFrame(frame, header)) {
       if (!id.startsWith(markIdOf(name))) continue;
       found.positions.set(header.partition, position);

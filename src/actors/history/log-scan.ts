@@ -21,13 +21,13 @@ export interface ScannedFrame {
 async function* scan(
   log: Pick<Log, "scan">,
   range: ScanRange,
-  onGap: ((gap: LogGap) => void) | undefined,
+  onGap: ((gap: LogGap, range: ScanRange) => void) | undefined,
 ): AsyncGenerator<ScannedFrame, undefined> {
   let previous = range.from - 1;
   for await (const read of readLog(log, range)) {
     if (read.isGap) {
       previous = read.last;
-      onGap?.(read);
+      onGap?.(read, range);
     } else if (read.isValid) {
       yield { header: read.header, frame: read.frame, previous };
       previous = read.sequence;
@@ -42,7 +42,7 @@ async function* scan(
 export async function* scanInTimeOrder(
   log: Pick<Log, "scan">,
   ranges: readonly ScanRange[],
-  onGap?: (gap: LogGap) => void,
+  onGap?: (gap: LogGap, range: ScanRange) => void,
 ): AsyncGenerator<ScannedFrame, undefined> {
   const scans = ranges.map((range) => scan(log, range, onGap));
   try {

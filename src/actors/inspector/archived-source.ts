@@ -144,7 +144,7 @@ export class ArchivedSource implements PastSource {
         [relistedAt, this.#listed] = [next, undefined];
         continue;
       }
-      // The caller sees the hole.
+      // The caller sees the gap.
       next = afterHole.sequence;
     }
   }

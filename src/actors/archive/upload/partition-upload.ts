@@ -195,6 +195,7 @@ export class PartitionUpload {
   async #read(from: number, to: number, bytesMax: number): Promise<FrameBlock[]> {
     if (from > to || bytesMax <= 0) return [];
     const blocks = new FrameBlocks(this.partition);
+    // The range is open, because only a later frame shows that the next one was trimmed.
     const range = { partition: this.partition, from, to: Infinity };
     for await (const read of readLog(this.#ports.storage.log, range)) {
       if (read.isGap) {

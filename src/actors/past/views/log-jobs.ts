@@ -4,11 +4,12 @@ import { hasCode } from "../../../base/errors.ts";
 import type { StateChange, Trace, TraceRoot, TraceSearch } from "../../contract/history.ts";
 import { type DeletionMark, Deletions } from "../../history/deletion-marks.ts";
 import { type ScannedFrame, scanInTimeOrder } from "../../history/log-scan.ts";
-import type { ScanRange } from "../../log/read-log.ts";
+import type { LogGap, ScanRange } from "../../log/read-log.ts";
 import { MessageTrace } from "../../history/message-trace.ts";
 import { type Search, searchBackwards } from "../../history/search-backwards.ts";
 import { type LoggedRestore, StateHistory } from "../../history/state-history.ts";
 import { keysThatDiffer } from "../../partition/replacement/replacement.ts";
+import { noLongerKept } from "../past-code.ts";
 import type { Past } from "../past.ts";
 import { Pace } from "./pace.ts";
 
@@ -40,12 +41,14 @@ export async function* trace(past: Past, request: TraceRequest): AsyncGenerator<
   const search: Search = async (wanted, seen) => {
     const fill = async (pass: MessageTrace): Promise<Trace> => {
       const { events } = pass;
-      for await (const frame of storedFrames(past, ranges, wanted)) {
+      let complete = true;
+      const skipped = (): void => void (complete = false);
+      for await (const frame of storedFrames(past, ranges, wanted, skipped)) {
         seen?.(frame);
         pass.add(frame);
         if (pass.isFull || systemClock.monotonicMs() > endMs) return { events, complete: false };
       }
-      return { events, complete: true };
+      return { events, complete };
     };
     const first = new MessageTrace(options);
     const found = await fill(first);
@@ -75,7 +78,10 @@ export async function* stateChanges(
   const history = new StateHistory(address, prefix, position, (each) => {
     if (each.frame >= after.frame) logged.push(each);
   });
-  for await (const scanned of storedFrames(past, [range], [wholeLog(range)])) {
+  const skipped = (): never => {
+    throw noLongerKept("A part of the log that was being read");
+  };
+  for await (const scanned of storedFrames(past, [range], [wholeLog(range)], skipped)) {
     history.add(scanned);
     for (const each of logged.splice(0)) {
       const changes = "position" in each ? await restoredState(past, address, each) : [each];
@@ -118,11 +124,12 @@ function wholeLog({ partition }: StoredRange): ScanRange {
   return { partition, from: 1, to: Infinity };
 }
 
-/** `wanted` has a range for each of `stored`, in the same order. */
+/** `wanted` has a range for each of `stored`, in the same order. `skipped` is called if a trim overtakes the scan. */
 async function* storedFrames(
   past: Past,
   stored: readonly StoredRange[],
   wanted: readonly ScanRange[],
+  skipped: () => void,
 ): AsyncGenerator<ScannedFrame> {
   const pace = new Pace(past);
   const ranges = wanted.map(({ partition, from, to }, i) => ({
@@ -130,7 +137,10 @@ async function* storedFrames(
     from: Math.max(from, stored[i]!.first),
     to,
   }));
-  for await (const frame of scanInTimeOrder(past.ports.source.log, ranges)) {
+  const onGap = ({ first }: LogGap, { from }: ScanRange): void => {
+    if (first > from) skipped();
+  };
+  for await (const frame of scanInTimeOrder(past.ports.source.log, ranges, onGap)) {
     yield frame;
     await pace.isDue();
   }

@@ -8,6 +8,7 @@ import {
   ErasureRounds,
   type ErasureRoundsPorts,
 } from "../../../../src/actors/erasure/erasure-rounds.ts";
+import { beginMark, completeMark } from "../../../../src/actors/erasure/marked-deletion.ts";
 import { NO_ROUND, PROGRESS, readProgress } from "../../../../src/actors/log/erasure-progress.ts";
 import {
   type DeletionMark,
@@ -20,6 +21,7 @@ import { StorageHold } from "../../../../src/storage/storage-hold.ts";
 import { recordsInMemory } from "../../../support/records-in-memory.ts";
 import type { Query } from "../../../../src/actors/partition/queries.ts";
 import { ShardDriver } from "../../../support/shard-driver.ts";
+import { fixtureModule } from "../../../support/wire.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -174,4 +176,31 @@ test("a deletion parses only the tombstones of its own record, and leaves an ear
   ]);
   expect(new Set(new Map(after).keys())).toEqual(new Set(ids.slice(1)));
   expect(ids.filter((id) => after.get(id) !== before.get(id)).length).toBeLessThan(50);
+});
+
+test.each([
+  ["keeps the mark of a deletion whose entry was trimmed", true],
+  ["drops the mark of a deletion that has not reached the log", false],
+])("a node that finds a pending mark %s", async (_, isDeleted) => {
+  const driver = new ShardDriver([{ name: "adder", wasm: fixtureModule("adder") }]);
+  const actor = "default/adder/a";
+  driver.ask(actor, "1");
+  const frames = driver.log.get(0)!;
+  let first = 1;
+  const log = {
+    lastSequence: () => Promise.resolve(frames.length),
+    async *scan(_: number, from: number) {
+      for (let sequence = Math.max(from, first); sequence <= frames.length; sequence++)
+        yield { sequence, frame: frames[sequence - 1]! };
+    },
+  } as unknown as Storage["log"];
+  const marks = new DeletionMarks({ records: recordsInMemory() });
+  const ports = { log, marks, nowMs: () => driver.nowMs };
+  const pending = await beginMark(ports, markIdOf(actor), [0]);
+  if (isDeleted) driver.control({ kind: "delete", actor });
+  driver.settle();
+  driver.checkpoint();
+  if (isDeleted) first = frames.length;
+  await completeMark(ports, markIdOf(actor), pending);
+  expect((await marks.read()).of(actor).length > 0).toBe(isDeleted);
 });
