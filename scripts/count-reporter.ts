@@ -10,7 +10,7 @@ import type { Reporter, SerializedError, TestCase, TestModule, Vitest } from "vi
 export interface Count {
   readonly passed: number;
   readonly failed: number;
-  /** The tests that were skipped and may be, each with its reason. */
+  /** The allowed skips, each with its reason. */
   readonly skipped: readonly string[];
   /** Printed again behind the summary. */
   readonly failures: readonly string[];

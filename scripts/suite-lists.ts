@@ -268,6 +268,13 @@ const NIGHTLY: readonly Suite[] = [
     cores: 1,
     tests: { project: "cluster-cases", only: ["test/cluster-cases/power-loss.test.ts"] },
   },
+  // CI skips them without strace or root.
+  {
+    name: "file-system",
+    budgetS: 120,
+    cores: 1,
+    tests: { project: "unit", only: ["test/unit/storage/embedded/crash.test.ts", "test/unit/storage/other-users.test.ts"] },
+  },
   // Downloads HAProxy and nginx if the machine has none.
   { name: "proxies", budgetS: 90, cores: 2, tests: usual("proxies") },
   // Tests the benchmarks, not the product.

@@ -42,18 +42,19 @@ const SHORT_RUNS: Readonly<Record<string, string>> = {
   upgrade: "upgrade",
 };
 
-test("CI runs every test file that the guarantees cite, also through its folder", () => {
-  const cited = captures(guarantees, /[(`](?:\.\.\/)?(test\/[^)`#\s]+)/g).flatMap((path) => {
-    const inFolder = testFiles.filter((file) => file.startsWith(join(path, "/")));
-    return inFolder.length > 0 ? inFolder : [path];
-  });
-  expect(cited).toContain("test/crash/crash.test.ts");
-  expect(cited.filter((file) => !ciFiles.includes(file))).toEqual([]);
+const citedFiles = captures(guarantees, /[(`](?:\.\.\/)?(test\/[^)`#\s]+)/g).flatMap((path) => {
+  const inFolder = testFiles.filter((file) => file.startsWith(join(path, "/")));
+  return inFolder.length > 0 ? inFolder : [path];
 });
 
-test("the night, which fails for any skip, runs the files that the guarantees link and that CI may skip", () => {
+test("CI runs every test file that the guarantees cite, also through its folder", () => {
+  expect(citedFiles).toContain("test/crash/crash.test.ts");
+  expect(citedFiles.filter((file) => !ciFiles.includes(file))).toEqual([]);
+});
+
+test("the night runs every cited test that CI may skip", () => {
   const skippable = [...SKIP_REASONS.keys()].map((name) => name.split(" > ")[0]!);
-  const linked = skippable.filter((file) => guarantees.includes(file));
+  const linked = skippable.filter((file) => citedFiles.includes(file));
   const atNight = filesIn(nightly);
   expect(linked).toContain("test/cluster-cases/power-loss.test.ts");
   expect(linked.filter((file) => !atNight.includes(file))).toEqual([]);
