@@ -274,7 +274,7 @@ function problemSchema(): Json {
       traceId: text,
       retryable: { type: "boolean" },
       noEffect: { type: "boolean" },
-      verdict: { type: "boolean" },
+      final: { type: "boolean" },
       retryAfterMs: { type: "integer" },
     },
     required: ["type", "title", "status", "detail", "code", "traceId", "retryable"],

@@ -12,7 +12,7 @@ interface Problem {
   readonly detail: string;
   readonly hint?: string;
   readonly retryable?: boolean;
-  readonly verdict?: boolean;
+  readonly final?: boolean;
   readonly findings?: readonly { readonly at: string; readonly message: string }[];
 }
 
@@ -21,15 +21,15 @@ export class ApiError extends Error {
   readonly hint: string;
   readonly isRetryable: boolean;
   /** Whether a message has certainly ended with this error. After others it may still wait, or may have succeeded. */
-  readonly isVerdict: boolean;
+  readonly isFinal: boolean;
 
   constructor(problem: Problem) {
-    const { code, detail, hint = "", retryable = false, verdict = false, findings = [] } = problem;
+    const { code, detail, hint = "", retryable = false, final = false, findings = [] } = problem;
     super([detail, ...findings.map(({ at, message }) => `${at} ${message}`)].join("\n"));
     this.code = code;
     this.hint = hint;
     this.isRetryable = retryable;
-    this.isVerdict = verdict;
+    this.isFinal = final;
   }
 }
 

@@ -36,7 +36,7 @@ export function SendForm({ address }: { readonly address: string }): VNode {
         await deliver(verb, messageOf(address, id, text), setOutcome, signal);
         unanswered.current = null;
       } catch (error) {
-        if (asApiError(error).isVerdict) unanswered.current = null;
+        if (asApiError(error).isFinal) unanswered.current = null;
         setOutcome((last) => ({ ...last, id, state: "No answer for" }));
         throw error;
       } finally {

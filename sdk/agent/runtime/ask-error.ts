@@ -15,6 +15,7 @@ export class AskError extends Error {
     this.name = "AskError";
     this.code = code;
     this.isTerminal = isTerminal;
-    if (facts !== undefined) this.facts = facts;
+    // Not enumerable, so that it stays out of what programs print and store.
+    if (facts !== undefined) Object.defineProperty(this, "facts", { value: facts, configurable: true });
   }
 }

@@ -180,8 +180,12 @@ export class BinaryReader {
     return items;
   }
 
+  get isAtEnd(): boolean {
+    return this.at === this.bytes.length;
+  }
+
   end(): void {
-    invariant(this.at === this.bytes.length, "all bytes are read");
+    invariant(this.isAtEnd, "all bytes are read");
   }
 
   private advance(bytes: number): number {

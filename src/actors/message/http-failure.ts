@@ -17,6 +17,6 @@ export function factsOf(thrown: unknown): readonly FailureFact[] {
 
 /** Returns the code that the agent gets for a failed request. `start` is its method, or a text that begins with it. */
 export function codeOfFailure(code: ErrorCode, start: string, mayHaveLeft: boolean): ErrorCode {
-  const deniesEffect = (ERRORS[code].postEffect ?? effectOf(code)) !== "possible";
+  const deniesEffect = (ERRORS[code].effectOfPost ?? effectOf(code)) !== "possible";
   return mayHaveLeft && deniesEffect && !isIdempotent(start) ? "OUTCOME_UNKNOWN" : code;
 }

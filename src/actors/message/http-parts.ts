@@ -35,11 +35,11 @@ export const REDIRECT_HEADER = "caxton-redirect";
 export const REDIRECT_STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
 /** Header of responses to redirected requests: the URL that the response came from. */
 export const URL_HEADER = "caxton-url";
-/** Header in the envelope of a call's failure: its facts, with spaces between them. Nodes of earlier releases do not set it. */
+/** Header in the envelope of a call's failure: a space-separated list of its facts, which may be empty. */
 export const FAILURE_HEADER = "caxton-failure";
 /**
- * Facts by which an SDK decides on a retry. Only the presence of a fact may allow a retry, because the header can be missing.
- * - "broken": the rest of a response is lost, and no limit of the node has ended the read.
+ * Facts by which an SDK decides on a retry. Nodes and logs of earlier releases lack the header, and the SDKs read the text then.
+ * - "broken": the rest of a response is lost. The request may be sent again if its response had REPEAT_HEADER.
  * - "timeout": egress.timeoutMs has passed.
  * - "idempotent": the outcome of a POST or PATCH is unknown, and its rule allows retries.
  */

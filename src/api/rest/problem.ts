@@ -19,13 +19,13 @@ export interface Problem {
   readonly traceId: string;
   readonly retryable: boolean;
   readonly noEffect: boolean;
-  readonly verdict?: true;
+  readonly final?: true;
   readonly retryAfterMs?: number;
 }
 
 /** `rule` describes the request, if the error is in a request. Its findings then get the names that JSON uses. */
 export function problemOf(error: CaxtonError, traceId: string, rule?: HttpRule): Problem {
-  const { http, hint, isVerdict } = ERRORS[error.code];
+  const { http, hint, isFinal } = ERRORS[error.code];
   return {
     type: `urn:caxton:error:${error.code}`,
     title: STATUS_CODES[http] ?? String(http),
@@ -37,7 +37,7 @@ export function problemOf(error: CaxtonError, traceId: string, rule?: HttpRule):
     ...(error.findingsOmitted > 0 && { findingsOmitted: error.findingsOmitted }),
     traceId,
     ...retryFactsOf(error),
-    ...(isVerdict && { verdict: true }),
+    ...(isFinal && { final: true }),
     ...(error.retryAfterMs !== undefined && { retryAfterMs: error.retryAfterMs }),
   };
 }

@@ -32,9 +32,9 @@ export interface ErrorDefinition {
   /** Needed only where the default of `effectOf` for the status does not fit. */
   readonly effect?: Effect;
   /** Set if an agent's POST or PATCH has had no effect, although a request with an idempotent method may have had one. */
-  readonly postEffect?: "none";
-  /** Set if a message with this id has certainly ended. After other errors it may still wait, or may have succeeded. */
-  readonly isVerdict?: true;
+  readonly effectOfPost?: "none";
+  /** Set if the code alone says that a retry with the same message id fails again. After other errors the message may still wait. */
+  readonly isFinal?: true;
   /** Description of what happened. Clients get this text. */
   readonly text: string;
   /** Advice on what the client or the operator can do about the error. */

@@ -259,7 +259,7 @@ export const REQUEST_ERRORS = define({
     grpc: "ALREADY_EXISTS",
     http: 422,
     retryable: false,
-    isVerdict: true,
+    isFinal: true,
     text: "Another message has the same id.",
     hint: "Give each message its own id, also an ask and a send. Clients that number their messages need different client names.",
   },

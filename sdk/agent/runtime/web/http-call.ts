@@ -3,7 +3,6 @@ import { REQUEST } from "../../../../src/actors/message/envelope-codes.ts";
 import {
   BODY_HEADER,
   BODY_URL,
-  type FailureFact,
   isIdempotent,
   OWN_HEADERS,
   PARTS_HEADER,
@@ -106,10 +105,13 @@ const IDENTITY_HEADERS = ["content-range", "content-type", "etag", "last-modifie
 const identityOf = ({ headers }: HttpMessage): string[] =>
   IDENTITY_HEADERS.flatMap((name) => headers.get(name)?.map((value) => `${name}: ${value}`) ?? []);
 
-/** Takes an error of `Call.send`. */
-function hasFact(error: unknown, fact: FailureFact): boolean {
+/** Whether `Call.send` has failed with the fact "broken". */
+function isBroken(error: unknown): boolean {
   const cause = error instanceof TypeError ? error.cause : undefined;
-  return cause instanceof AskError && cause.facts?.split(" ").includes(fact) === true;
+  if (!(cause instanceof AskError)) return false;
+  // A failure from an earlier release has no facts. Its text names the setting if a limit has ended the response.
+  if (cause.facts === undefined) return cause.code === "OUTCOME_UNKNOWN" && !cause.message.includes("(egress.");
+  return cause.facts.split(" ").includes("broken");
 }
 
 export class Call {
@@ -155,7 +157,7 @@ export class Call {
   /** Sends the request again after its response was lost. Rejects with `error` if this is not allowed or does not help. */
   async repeat(error: unknown): Promise<HttpMessage> {
     const { again } = this;
-    if (again === undefined || !hasFact(error, "broken")) throw error;
+    if (again === undefined || !isBroken(error)) throw error;
     if (--again.attemptsLeft === 0) this.again = undefined;
     const answer = await this.#transfer(again.request).catch((failure: unknown) => {
       // The node does not know that the first request has arrived.

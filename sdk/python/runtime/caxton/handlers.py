@@ -215,8 +215,13 @@ def answered(message, number: int, is_failure: bool) -> None:
         return
     if is_failure:
         error = AskError(message._error_code, message.text)
-        if facts := message.headers.get("caxton-failure"):
-            error._facts = tuple(facts.split(" "))
+        if (facts := message.headers.get("caxton-failure")) is not None:
+            error._facts = tuple(facts.split())
+        # A failure from an earlier release has no facts. Its text names the setting if a limit has ended the call.
+        elif "(egress.timeoutMs)" in message.text:
+            error._facts = ("timeout",)
+        elif error.code == "OUTCOME_UNKNOWN" and "(egress." not in message.text:
+            error._facts = ("broken",)
         future.set_exception(error)
     else:
         future.set_result(message)

@@ -83,7 +83,7 @@ export class HttpMail {
     const { actor, request } = ask;
     if (result.kind === "failed") {
       const { code, reason, facts = [] } = result;
-      const headers = facts.length === 0 ? {} : { [FAILURE_HEADER]: facts.join(" ") };
+      const headers = { [FAILURE_HEADER]: facts.join(" ") };
       this.mail.failures.failAsk(actor, number, code, reason, headers);
       return;
     }

@@ -44,7 +44,7 @@ test.concurrent("the words of a URL do not change the facts", async () => {
 });
 
 // Never change the texts in parentheses. Agents are stored as wasm with their SDK, and earlier SDKs search the message for
-// "(egress.", "(egress.timeoutMs)" and "(idempotent: true)" to decide whether they send a request again.
+// "(egress." and "(egress.timeoutMs)" to decide whether they send a request again.
 describe.concurrent("a failure has its facts, and the text that earlier SDKs read", () => {
   test("after the time limit", async () => {
     const through = startGateway({ allowedAddresses: "127.0.0.1", timeoutMs: 2000 });
