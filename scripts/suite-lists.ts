@@ -273,7 +273,10 @@ const NIGHTLY: readonly Suite[] = [
     name: "file-system",
     budgetS: 120,
     cores: 1,
-    tests: { project: "unit", only: ["test/unit/storage/embedded/crash.test.ts", "test/unit/storage/other-users.test.ts"] },
+    tests: {
+      project: "unit",
+      only: ["test/unit/storage/embedded/crash.test.ts", "test/unit/storage/other-users.test.ts"],
+    },
   },
   // Downloads HAProxy and nginx if the machine has none.
   { name: "proxies", budgetS: 90, cores: 2, tests: usual("proxies") },

@@ -177,14 +177,13 @@ export class LineFiles {
   async #enforceTotal(written: string): Promise<void> {
     while (sum(Array.from(this.#files.values(), bytesOnDisk)) > this.#options.totalBytesMax) {
       const byNamespace = Map.groupBy(this.#files, ([name]) => name.slice(0, name.indexOf("/")));
-      // The name that was just written stays. It is the last one of its namespace.
-      for (const [namespace, [oldest]] of byNamespace)
-        if (oldest![0] === written) byNamespace.delete(namespace);
-      if (byNamespace.size === 0) return;
       const largest = largestShare(byNamespace, (own) =>
         sum(own.map(([, files]) => bytesOnDisk(files))),
       );
-      await this.#delete(largest[0]![0]);
+      const [oldest] = largest[0]!;
+      // The next write under another name deletes it.
+      if (oldest === written) return;
+      await this.#delete(oldest);
     }
   }
 

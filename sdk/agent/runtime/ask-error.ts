@@ -16,6 +16,7 @@ export class AskError extends Error {
     this.code = code;
     this.isTerminal = isTerminal;
     // Not enumerable, so that it stays out of what programs print and store.
-    if (facts !== undefined) Object.defineProperty(this, "facts", { value: facts, configurable: true });
+    if (facts !== undefined)
+      Object.defineProperty(this, "facts", { value: facts, configurable: true });
   }
 }

@@ -48,8 +48,6 @@ export class OwnerLimits {
       deadLetterBytesMax: Math.max(ports.limits.deadLetterBytesMax, bytes),
     };
     this.applySettings();
-    // The owner of that time has reported what the recovery has repeated.
-    state.clients.webhooks.receipts.forgotten.clear();
   }
 
   /** Called when the partition is opened, and when its cluster version has risen. */
@@ -80,7 +78,7 @@ export class OwnerLimits {
     forgotten.clear();
   }
 
-  /** Also called before each retry. */
+  /** Called by `step`, and before each retry of a dead letter. */
   evictDeadLetters(): void {
     const { state, frames } = this.#processor;
     const limits = this.deadLetterLimits;

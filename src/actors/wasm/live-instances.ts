@@ -81,6 +81,8 @@ export class LiveInstances {
   private garbageBytes = 0;
   /** Index at which the next search for an actor to evict begins. */
   private hand = 0;
+  /** Evictions that spare no namespace after the large ones had no idle actor. Each such search scans all actors. */
+  private unsparedEvictions = 0;
   /** The module for which `makeSpace` is due when the worker is idle. */
   private awaited: LoadedModule | undefined;
 
@@ -188,11 +190,11 @@ export class LiveInstances {
           bytesByNamespace.of(name) <= this.bytesMax * RESERVED_SHARE,
       ),
     );
-    const isMixed = small.size > 0 && small.size < names.length;
-    return (
-      (isMixed && this.evictExcept(small, loaded, memoryBytes)) ||
-      this.evictExcept(NONE, loaded, memoryBytes)
-    );
+    if (small.size > 0 && small.size < names.length && --this.unsparedEvictions < 0) {
+      if (this.evictExcept(small, loaded, memoryBytes)) return true;
+      this.unsparedEvictions = this.actors.length * RESERVED_SHARE;
+    }
+    return this.evictExcept(NONE, loaded, memoryBytes);
   }
 
   private evictExcept(

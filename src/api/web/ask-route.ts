@@ -1,6 +1,7 @@
 /** Asks the actor of a route, and makes a response of its reply or of the stream that it writes or names. */
 import {
   type Message,
+  oneTimeId,
   RESUME_HEADER,
   STOP_HEADER,
   STREAM_MS_HEADER,
@@ -122,6 +123,7 @@ export class RouteAsker {
     const asked = this.#api.kernel.messages.ask({
       ...message,
       ...offer,
+      id: message.id ?? oneTimeId(),
       timeoutMs: COUNTED_MS_MAX,
     });
     return (exchange.asking = asked.then(({ reply }) => reply));

@@ -225,13 +225,13 @@ const limitsSchema = z
       0,
       1_000_000,
       10_000,
-      "Whole answers to webhooks remembered per partition after dedupWindowMs. Of older ones only the status is kept. With 0, nothing is.",
+      "Whole answers to webhooks remembered per partition after dedupWindowMs. Older ones leave a receipt with their status. 0 keeps neither answers nor receipts.",
     ),
     webhookWindowMs: count(
       1000,
       30 * DAY_MS,
       4 * DAY_MS,
-      "Time for which an answered webhook is remembered. Its sender gets the same answer again.",
+      "Time for which an answered webhook is remembered. A retry of it has no effect.",
     ),
     deadLettersMax: count(
       1,

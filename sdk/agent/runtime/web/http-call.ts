@@ -110,7 +110,8 @@ function isBroken(error: unknown): boolean {
   const cause = error instanceof TypeError ? error.cause : undefined;
   if (!(cause instanceof AskError)) return false;
   // A failure from an earlier release has no facts. Its text names the setting if a limit has ended the response.
-  if (cause.facts === undefined) return cause.code === "OUTCOME_UNKNOWN" && !cause.message.includes("(egress.");
+  if (cause.facts === undefined)
+    return cause.code === "OUTCOME_UNKNOWN" && !cause.message.includes("(egress.");
   return cause.facts.split(" ").includes("broken");
 }
 

@@ -67,7 +67,7 @@ class CheckpointReader {
     this.rest();
     if (this.version >= 9) readFlags(reader, agents, actors);
     if (this.version >= 10) this.namespaces();
-    if (this.version >= 11) this.receipts();
+    if (this.version >= 11 && !reader.isAtEnd) this.receipts();
     reader.end();
     return log;
   }

@@ -16,6 +16,7 @@ import type { Outbox } from "../state/outbox.ts";
 import { PENDING_RESTORES } from "../state/restore-point.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { sequenceOf } from "../state/turn-index.ts";
+import { isFull } from "../state/webhook-receipts.ts";
 import { writeFlags } from "./flag-checkpoint.ts";
 
 export const CHECKPOINT_MAGIC = 0x31504b43; // "CKP1"
@@ -139,11 +140,14 @@ class CheckpointWriter {
 
   private receipts(): void {
     const { writer } = this;
-    writer.list(this.state.clients.webhooks.receipts.blocks, (block) => {
+    const { blocks } = this.state.clients.webhooks.receipts;
+    if (blocks.length === 0) return;
+    writer.list(blocks, (block) => {
       writer.latin1(block.namespace);
       writer.u32(block.count);
       writer.u32(block.newestSeconds);
-      writer.block(block.slots);
+      if (isFull(block)) writer.constantBlock(block.slots);
+      else writer.block(block.slots);
     });
   }
 

@@ -7,6 +7,7 @@
  * Failures are not remembered, so that a webhook is handled when it is repeated. A reply whose status asks the sender to try
  * again is a failure too.
  */
+import { randomUUID } from "node:crypto";
 import { ERRORS } from "../../../base/errors.ts";
 import { largestShare } from "../../../base/reserved-share.ts";
 import { namespaceOf } from "../../message/address.ts";
@@ -14,7 +15,14 @@ import { FLAG_REPLY } from "../../message/envelope-codes.ts";
 import { encodeEnvelope, findHeader } from "../../message/envelope.ts";
 import { HTTP_STATUS, STATUS_HEADER, STREAM_STATUS_HEADER } from "../../message/web-headers.ts";
 import type { ClientEntry } from "./client-ids.ts";
-import { clientIn, isErased, isKeyOfAgent, receiverIn, UNKNOWN_DIGEST } from "./client-message.ts";
+import {
+  clientIn,
+  idIn,
+  isErased,
+  isKeyOfAgent,
+  receiverIn,
+  UNKNOWN_DIGEST,
+} from "./client-message.ts";
 import type { StateSettings } from "./state-settings.ts";
 import { WebhookReceipts } from "./webhook-receipts.ts";
 
@@ -23,6 +31,16 @@ export const WEBHOOK_CLIENT = "http";
 const TRY_AGAIN = /^(408|429|5\d\d)$/;
 /** Header of an answer that is made from a receipt, and so lacks the body and the headers of the first one. */
 const STATUS_ONLY_HEADER = "caxton-status-only";
+
+const ONE_TIME_SUFFIX = "cac0de00";
+
+/**
+ * Returns the id for a request whose sender has given none, and so can't repeat it. Page views would otherwise displace the
+ * answers to webhooks. It is a UUID, as in earlier releases.
+ */
+export function oneTimeId(): string {
+  return randomUUID().slice(0, -ONE_TIME_SUFFIX.length) + ONE_TIME_SUFFIX;
+}
 
 export function isKeyOfWebhook(key: string): boolean {
   return clientIn(key) === WEBHOOK_CLIENT;
@@ -76,6 +94,7 @@ export class AnsweredWebhooks {
   /** Called when the id of a client's message expires. Keeps the entry if it is the reply to a webhook. */
   keep(entry: ClientEntry): void {
     if (this.countMax === 0 || !isKeyOfWebhook(entry.key) || !isFinal(entry)) return;
+    if (idIn(entry.key).endsWith(ONE_TIME_SUFFIX)) return;
     this.forget(entry);
     this.entries.set(entry.key, entry);
     const namespace = namespaceOf(entry.key);

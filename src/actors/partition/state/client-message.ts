@@ -53,7 +53,7 @@ export function clientKeyOf(bytes: Buffer, offset: number, state?: KeyContext): 
   const route = `${findHeader(bytes, offset, "http-method") ?? ""} ${path}`;
   const routed = key + SEPARATOR + hash("sha256", route, "base64").slice(0, ROUTE_LENGTH);
   // An id from before cluster version 2 has no route. It holds for all routes until it expires.
-  const isEarlier = state.clients.get(routed) === undefined && state.clients.get(key) !== undefined;
+  const isEarlier = state.clients.get(key) !== undefined && state.clients.get(routed) === undefined;
   return isEarlier ? key : routed;
 }
 
@@ -127,6 +127,10 @@ export function withoutReceiver(key: string): string {
 
 export function receiverIn(key: string): string {
   return key.slice(0, key.indexOf(SEPARATOR));
+}
+
+export function idIn(key: string): string {
+  return key.split(SEPARATOR, 3)[2] ?? "";
 }
 
 /** Returns the name of the client in the key. */

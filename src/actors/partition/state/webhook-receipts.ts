@@ -6,24 +6,29 @@
  * Beyond the limit, the namespace that has the most forgets its oldest block.
  */
 import { crc32 } from "node:zlib";
+import { sum } from "../../../base/collections/long-lists.ts";
 import { largestShare } from "../../../base/reserved-share.ts";
 import { agentOf, namespaceOf } from "../../message/address.ts";
 import { hashOfKey, receiverIn } from "./client-message.ts";
 
-/** A slot begins with the hash of the key. A new id is taken for a repeat if that and the agent's checksum are equal. */
+/** The first 12 bytes of a slot identify a webhook: a hash of its key, and a checksum of its agent. */
 const AT_AGENT = 8;
 const AT_SECONDS = 12;
 /** A slot is free if its status is 0. */
 const AT_STATUS = 16;
 const SLOT_BYTES = 18;
-const SLOTS = 1024;
-const BLOCK_BYTES = SLOTS * SLOT_BYTES;
+const SLOTS_MIN = 1024;
+/** The first slot of a search comes from 16 bits. */
+const SLOTS_MAX = 0x10000;
+/** A search reads each block of its namespace, so the blocks grow with the limit. */
+const BLOCKS_MAX = 256;
 /** Fuller tables need long probes. */
-const RECEIPTS_MAX = (SLOTS * 3) / 4;
+const FILL_MAX = 0.75;
 
 export interface ReceiptBlock {
   readonly namespace: string;
-  readonly slots: Buffer;
+  /** Not changed once the block is full, because a checkpoint may still copy it. */
+  slots: Buffer;
   count: number;
   newestSeconds: number;
 }
@@ -52,8 +57,11 @@ export class WebhookReceipts {
   add(key: string, status: number, keptFromMs: number): void {
     const [namespace, identity] = [namespaceOf(key), identityOf(key)];
     let block = this.blocks.findLast((each) => each.namespace === namespace);
-    if (block === undefined || block.count >= RECEIPTS_MAX) {
-      block = { namespace, slots: Buffer.alloc(BLOCK_BYTES), count: 0, newestSeconds: 0 };
+    if (block === undefined || isFull(block)) {
+      const wanted = Math.floor(this.bytesMax / BLOCKS_MAX / SLOT_BYTES);
+      const slots = Math.min(Math.max(wanted, SLOTS_MIN), SLOTS_MAX);
+      this.#makeSpace(slots * SLOT_BYTES);
+      block = { namespace, slots: Buffer.alloc(slots * SLOT_BYTES), count: 0, newestSeconds: 0 };
       this.blocks.push(block);
     }
     const at = slotOf(block.slots, identity);
@@ -63,14 +71,15 @@ export class WebhookReceipts {
     block.slots.writeUInt16LE(status, at + AT_STATUS);
     block.count++;
     block.newestSeconds = Math.max(block.newestSeconds, seconds);
-    while (this.blocks.length > Math.max(1, this.bytesMax / BLOCK_BYTES)) this.#evict();
   }
 
-  #evict(): void {
-    const shares = Map.groupBy(this.blocks, ({ namespace }) => namespace);
-    const oldest = largestShare(shares, (blocks) => blocks.length)[0]!;
-    this.blocks.splice(this.blocks.indexOf(oldest), 1);
-    this.forgotten.add(oldest.namespace);
+  #makeSpace(bytes: number): void {
+    while (this.blocks.length > 0 && bytesOf(this.blocks) + bytes > this.bytesMax) {
+      const shares = Map.groupBy(this.blocks, ({ namespace }) => namespace);
+      const oldest = largestShare(shares, bytesOf)[0]!;
+      this.blocks.splice(this.blocks.indexOf(oldest), 1);
+      this.forgotten.add(oldest.namespace);
+    }
   }
 
   expire(untilMs: number): void {
@@ -83,13 +92,22 @@ export class WebhookReceipts {
   /** The slots stay in use, because a free one would end the probes for others. */
   forgetAgent(agent: string): void {
     const checksum = crc32(agent);
-    for (const { namespace, slots } of this.blocks) {
-      if (namespace !== namespaceOf(agent)) continue;
-      for (let at = 0; at < BLOCK_BYTES; at += SLOT_BYTES) {
+    for (const block of this.blocks) {
+      if (block.namespace !== namespaceOf(agent)) continue;
+      const slots = (block.slots = Buffer.from(block.slots));
+      for (let at = 0; at < slots.length; at += SLOT_BYTES) {
         if (slots.readUInt32LE(at + AT_AGENT) === checksum) slots.writeUInt32LE(0, at + AT_SECONDS);
       }
     }
   }
+}
+
+export function isFull({ slots, count }: ReceiptBlock): boolean {
+  return count * SLOT_BYTES >= slots.length * FILL_MAX;
+}
+
+function bytesOf(blocks: readonly ReceiptBlock[]): number {
+  return sum(blocks.map(({ slots }) => slots.length));
 }
 
 function identityOf(key: string): Buffer {
@@ -101,7 +119,7 @@ function identityOf(key: string): Buffer {
 /** Returns the offset of the slot that has the identity, or of the free one that would take it. */
 function slotOf(slots: Buffer, identity: Buffer): number {
   for (let slot = identity.readUInt16LE(0); ; slot++) {
-    const at = (slot % SLOTS) * SLOT_BYTES;
+    const at = (slot * SLOT_BYTES) % slots.length;
     if (slots.readUInt16LE(at + AT_STATUS) === 0) return at;
     // One byte rules out most slots, without the cost of a call.
     if (slots[at + 2] === identity[2] && identity.compare(slots, at, at + AT_SECONDS) === 0)

@@ -244,7 +244,7 @@ export class FairShares {
 
   /**
    * Decides which agents `mayRun` in the next batch. `ready` has the agents with ready actors, and `held` those whose
-   * ready actors wait for a quota. An agent may occur several times.
+   * ready actors wait for a quota or for the outboxes. An agent may occur several times.
    */
   choose(ready: readonly Account[], held: readonly Account[]): void {
     this.batch++;

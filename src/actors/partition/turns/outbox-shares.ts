@@ -2,20 +2,30 @@
  * Divides `limits.outboxBytesMax`. While another partition is slow to accept one namespace's messages, the other namespaces
  * of this partition go on.
  *
- * An outbox does not know the senders of its messages. So a namespace is charged with all that it has added since the outboxes
- * were last nearly empty.
+ * An outbox does not know the senders of its messages. So the counting begins when the outboxes are half full, and each
+ * namespace may then add a tenth of the limit. The counts of an outbox end when it has delivered a counted message.
  */
 import { Counts } from "../../../base/collections/counts.ts";
-import { isOverShare, RESERVED_SHARE } from "../../../base/reserved-share.ts";
+import { RESERVED_SHARE } from "../../../base/reserved-share.ts";
 import type { AgentShare } from "../state/agent-share.ts";
+import type { Outbox } from "../state/outbox.ts";
 import type { PartitionState } from "../state/partition-state.ts";
+
+/** Leaves space for several namespaces, and for the batch in which each exceeds its share. */
+const COUNTED_FROM_SHARE = 0.5;
+
+interface Added {
+  /** Number of the first counted message. */
+  readonly firstN: number;
+  readonly byNamespace: Counts;
+  /** Size of the outbox after the last counted turn. */
+  outboxBytes: number;
+}
 
 export class OutboxShares {
   readonly #state: PartitionState;
   readonly #bytesMax: number;
-  /** Undefined while the outboxes are nearly empty, which spares the usual turn all counting. */
-  #added: Counts | undefined;
-  #countedBytes = 0;
+  readonly #added = new Map<Outbox, Added>();
 
   constructor(state: PartitionState, bytesMax: number) {
     this.#state = state;
@@ -26,26 +36,45 @@ export class OutboxShares {
     return this.#state.outboxBytes > this.#bytesMax;
   }
 
+  get #isCounting(): boolean {
+    return this.#state.outboxBytes > this.#bytesMax * COUNTED_FROM_SHARE;
+  }
+
   /** Called before the turns of a batch are applied. */
   beginBatch(): void {
-    this.#countedBytes = this.#state.outboxBytes;
-    if (this.#countedBytes < this.#bytesMax * RESERVED_SHARE) this.#added = undefined;
-    else this.#added ??= new Counts();
+    if (!this.#isCounting) {
+      if (this.#added.size > 0) this.#added.clear();
+      return;
+    }
+    for (const outbox of this.#state.outboxes.values()) {
+      const { firstN, byNamespace } = this.#undelivered(outbox) ?? {
+        firstN: outbox.newestN + 1,
+        byNamespace: new Counts(),
+      };
+      this.#added.set(outbox, { firstN, byNamespace, outboxBytes: outbox.bytes });
+    }
   }
 
   /** Called after a turn was applied. */
   charge({ namespace }: AgentShare): void {
-    if (this.#added === undefined) return;
-    const { outboxBytes } = this.#state;
-    this.#added.add(namespace, outboxBytes - this.#countedBytes);
-    this.#countedBytes = outboxBytes;
+    if (this.#added.size === 0) return;
+    for (const [{ bytes }, added] of this.#added) {
+      added.byNamespace.add(namespace, bytes - added.outboxBytes);
+      added.outboxBytes = bytes;
+    }
   }
 
   /** Whether the agent's turns have to wait. */
-  holds({ namespace }: AgentShare): boolean {
-    if (this.#added === undefined) return false;
-    const state = this.#state;
-    const isOver = isOverShare(state.outboxBytes, this.#added.of(namespace), this.#bytesMax);
-    return isOver && state.hasAgentsOutside(namespace);
+  isOverShare({ namespace }: AgentShare): boolean {
+    if (this.#added.size === 0 || !this.#isCounting) return false;
+    let own = 0;
+    for (const outbox of this.#added.keys())
+      own += this.#undelivered(outbox)?.byNamespace.of(namespace) ?? 0;
+    return own >= this.#bytesMax * RESERVED_SHARE && this.#state.hasAgentsOutside(namespace);
+  }
+
+  #undelivered(outbox: Outbox): Added | undefined {
+    const added = this.#added.get(outbox);
+    return added !== undefined && outbox.firstN <= added.firstN ? added : undefined;
   }
 }

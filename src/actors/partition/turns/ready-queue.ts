@@ -22,13 +22,13 @@ export class ReadyQueue {
   private lanes = new Map<string, Lane>();
   private readonly order = new Queue<Lane>();
   private readonly suspects: Pick<CrashGuard, "tried">;
-  private readonly outbox: Pick<OutboxShares, "holds">;
+  private readonly outbox: Pick<OutboxShares, "isOverShare">;
   length = 0;
 
   constructor(
     shares: FairShares,
     suspects: Pick<CrashGuard, "tried">,
-    outbox: Pick<OutboxShares, "holds">,
+    outbox: Pick<OutboxShares, "isOverShare">,
   ) {
     this.outbox = outbox;
     this.suspects = suspects;
@@ -63,7 +63,8 @@ export class ReadyQueue {
   /** Whether the agent waits for the fuel of a quota, or for space in the outboxes. */
   private isHeld({ agent }: Lane): boolean {
     return (
-      (!hasFuel(agent) || this.outbox.holds(agent)) && agent.name !== this.suspects.tried?.name
+      (!hasFuel(agent) || this.outbox.isOverShare(agent)) &&
+      agent.name !== this.suspects.tried?.name
     );
   }
 

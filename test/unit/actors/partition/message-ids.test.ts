@@ -3,7 +3,10 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { encodeEnvelope, findHeader } from "../../../../src/actors/message/envelope.ts";
-import { AnsweredWebhooks } from "../../../../src/actors/partition/state/answered-webhooks.ts";
+import {
+  AnsweredWebhooks,
+  oneTimeId,
+} from "../../../../src/actors/partition/state/answered-webhooks.ts";
 import { seriesPlaceOf } from "../../../../src/actors/partition/state/id-series.ts";
 import { CLUSTER_VERSION } from "../../../../src/base/cluster-version.ts";
 import { ShardDriver, type Told } from "../../../support/shard-driver.ts";
@@ -235,6 +238,14 @@ describe("receipts of webhooks", () => {
     answer(keyOf("shop/hooks", 0), headers);
     answer(keyOf("shop/hooks", 1));
     expect(statusOf(keyOf("shop/hooks", 0))).toBe(status);
+  });
+
+  test("and answers are not displaced by requests without an id", () => {
+    const { ids, answer } = webhooksWith(65_536);
+    answer(keyOf("shop/hooks", 0));
+    answer(["shop/pages/a", "http", oneTimeId(), "route"].join("\0"));
+    expect([...ids.values()].map(({ key }) => key)).toEqual([keyOf("shop/hooks", 0)]);
+    expect(ids.webhooks.receipts.blocks).toEqual([]);
   });
 
   test("are not kept if webhookIdsMax is 0", () => {

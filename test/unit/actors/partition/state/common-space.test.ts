@@ -89,21 +89,27 @@ test("the new actors of one namespace don't unload the few of another", () => {
   expect(shop).toBe(19 * pay!);
 });
 
-test("a namespace runs while the messages of another wait for a partition", () => {
+test("a namespace runs and sends while the messages of another wait for a partition", () => {
   const wasm = fixtureModule("sequence");
   const agents = [
     { name: "sequence", wasm },
     { name: "pay/sequence", wasm },
   ];
-  const driver = new ShardDriver(agents, 2, { outboxBytesMax: 10_000 });
-  const forward = (n: number) =>
-    driver.ask(driver.addressIn(0, "sequence"), `a ${n} ${driver.addressIn(1, "sequence")}`);
+  const driver = new ShardDriver(agents, 4, { outboxBytesMax: 10_000 });
+  const forward = (from: string, partition: number) =>
+    driver.ask(from, `a 1 ${driver.addressIn(partition, "sequence")}`) !== undefined;
+  const acknowledge = (destination: number) =>
+    driver.handle({ kind: "acknowledged", source: 0, destination, n: 1000 });
+  const shop = driver.addressIn(0, "sequence");
   let sent = 0;
-  while (sent < 1000 && forward(sent + 1) !== undefined) sent++;
+  while (sent < 1000 && forward(shop, 1)) sent++;
   expect(sent).toBeLessThan(1000);
   const keys = Array.from({ length: 20 }, (_, key) => `pay/sequence/${key}`);
-  const pay = keys.find((address) => partitionOf(hashAddressText(address), 2) === 0)!;
-  expect(driver.ask(pay, "b 1")?.text).toBe("1");
-  driver.handle({ kind: "acknowledged", source: 0, destination: 1, n: sent });
-  expect(forward(sent + 2)?.text).toBe(String(sent + 2));
+  const pay = keys.find((address) => partitionOf(hashAddressText(address), 4) === 0)!;
+  for (let count = 0; count < sent; count++) {
+    expect(forward(pay, 2)).toBe(true);
+    acknowledge(2);
+  }
+  acknowledge(1);
+  expect(forward(shop, 1)).toBe(true);
 });
