@@ -7,7 +7,7 @@ import { type Attempt, BatchingNode, LIMITS } from "./batching-node.ts";
 import type { Client, Connection } from "./driver.ts";
 import { type Behaviours, countOf, range, type Scene, subscribed } from "./scene.ts";
 import { escapeAddress } from "../../src/actors/message/address.ts";
-import { isSeriesOfReceiver } from "../../src/actors/partition/state/id-series.ts";
+import { isSeriesOfReceiver, seriesPlaceOf } from "../../src/actors/partition/state/id-series.ts";
 
 const OFTEN = { ...PATIENTLY, interval: 5 };
 
@@ -49,7 +49,7 @@ export const OVERLAPS: Behaviours = {
     const series = ids.slice(0, 2).map((id) => /^cx\.[0-9a-f]{24}\./.exec(id)![0]);
     expect(ids).toEqual([1, 2].flatMap((n) => series.map((prefix) => `${prefix}${n}`)));
     const keys = receivers.map((receiver, i) => `${escapeAddress(receiver)}\0client\0${ids[i]}`);
-    expect(keys.map(isSeriesOfReceiver)).toEqual([true, true]);
+    expect(keys.map((key) => isSeriesOfReceiver(key, seriesPlaceOf(key)!))).toEqual([true, true]);
     expect(node.streams).toEqual([]);
   },
 

@@ -117,7 +117,9 @@ export function placeIn(
   key: string,
 ): SeriesPlace | undefined {
   const place = supports(clusterVersion, "idSeries") ? seriesPlaceOf(key) : undefined;
-  return place && (isSeriesOfReceiver(key) || key === withoutReceiver(key)) ? place : undefined;
+  return place && (isSeriesOfReceiver(key, place) || key === withoutReceiver(key))
+    ? place
+    : undefined;
 }
 
 /** Returns the key under which a series keeps its number when its receiver is deleted. No actor has this address. */

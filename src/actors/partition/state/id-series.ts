@@ -21,6 +21,7 @@ export interface SeriesEntry extends ClientEntry {
 const IN_SERIES = /\0[^\0]*\0cx\.[0-9a-f]{24}\.[1-9]\d{0,14}$/y;
 const SERIES_DIGITS = 24;
 const HASH_DIGITS = 8;
+const HEX_DIGITS = "0123456789abcdef";
 const EXPIRY_STEP_MS = 1000;
 
 /** Returns undefined if the id in the key of a client's message is not of a series. */
@@ -37,16 +38,21 @@ export function seriesPlaceOf(key: string): SeriesPlace | undefined {
  * Whether the series of the key is one for the key's receiver. Otherwise a program has passed on the id of another message,
  * and nothing is known about the earlier ids.
  */
-export function isSeriesOfReceiver(key: string): boolean {
+export function isSeriesOfReceiver(key: string, { series }: SeriesPlace): boolean {
+  // Loops, because lastIndexOf and parseInt are calls into V8's runtime, and this runs for each message.
   const end = key.indexOf("\0");
-  const isEscaped = key.lastIndexOf("~", end) >= 0;
+  const tilde = key.indexOf("~");
+  const isEscaped = tilde >= 0 && tilde < end;
   const address = isEscaped ? Buffer.from(plainAddress(key.slice(0, end))).toString("latin1") : key;
   let hash = FNV_OFFSET;
   for (let at = 0, length = isEscaped ? address.length : end; at < length; at++) {
     hash = Math.imul(hash ^ address.charCodeAt(at), FNV_PRIME);
   }
-  const digitsAt = key.lastIndexOf(".") - SERIES_DIGITS;
-  return hash >>> 0 === parseInt(key.slice(digitsAt, digitsAt + HASH_DIGITS), 16);
+  const digitsAt = end + series.length - SERIES_DIGITS;
+  for (let at = digitsAt + HASH_DIGITS - 1; at >= digitsAt; at--, hash >>>= 4) {
+    if (key[at] !== HEX_DIGITS[hash & 0xf]) return false;
+  }
+  return true;
 }
 
 export class SeriesTable {
