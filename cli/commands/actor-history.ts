@@ -51,7 +51,7 @@ async function printHistory(
       else if (end !== undefined) {
         blocks.flush();
         if (printer.isTable && blocks.isEmpty)
-          note(failed ? "Nothing has failed." : "There are no turns.");
+          note(failed ? "The history has no failures." : "There are no turns.");
         const side = since === undefined ? "earlier" : "later";
         if (end.limited) note(`There are ${side} steps: use --limit, --since or --to.`);
         note(reachText(end.reach!));

@@ -8,6 +8,7 @@ import { PartBuilder } from "../../src/actors/past/excerpts/part-builder.ts";
 import { PastCode } from "../../src/actors/past/past-code.ts";
 import { Past } from "../../src/actors/past/past.ts";
 import { storedSource } from "../../src/actors/past/stored-source.ts";
+import { rangeEnd, rangeStart } from "../../src/actors/past/views/step-range.ts";
 import { systemScheduler } from "../../src/base/scheduler.ts";
 import { AgentKernel } from "../support/agent-kernel.ts";
 
@@ -119,6 +120,14 @@ test("shows nothing before the bounds", async () => {
   expect(await codeAt({ kind: "position", position: position - 1 })).toBe("HISTORY_UNAVAILABLE");
   expect(await codeAt({ kind: "message", id: "m249" })).toBe("POINT_NOT_FOUND");
   expect(await codeAt({ kind: "turn", turn: 452 })).toBe("POINT_NOT_FOUND");
+});
+
+test("does not show a part of a handler as the whole", async () => {
+  const { position } = await (await openPast()).open(ADDRESS, { kind: "turn", turn: 420 });
+  const past = await openPast({ position, timeMs: 0 });
+  const point = { kind: "message", id: "m420" } as const;
+  const start = rangeStart(past, await rangeEnd(past, { address: ADDRESS, until: point }), point);
+  await expect(Array.fromAsync(start)).rejects.toThrow("began before the history");
 });
 
 test("says where frames with turns of the actor are missing, and passes other gaps", async () => {

@@ -138,7 +138,7 @@ export class AgentAdmin implements AgentOperations {
     const times = await controller.alone(async () => {
       const isGone = registry.find(namespace, name) === undefined;
       // An erasure can be repeated, and can follow a deletion without one.
-      if (isGone && erases && (await erasure.hasMarked(agent)))
+      if (isGone && erases && (await erasure.hasRemainsOfAgent(agent)))
         return erasure.deleteAgent(agent, true, () => controller.reconcile(agent));
       const record = registry.get(namespace, name);
       return erasure.deleteAgent(agent, erases, () => controller.remove(record));

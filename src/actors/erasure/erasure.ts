@@ -146,10 +146,12 @@ export class Erasure implements ErasureOperations {
     return erases && pending ? this.#times : { erasedByMs: 0, archiveErasedByMs: 0 };
   }
 
-  /** Whether the agent was deleted so recently that the server still has its past. */
-  async hasMarked(agent: string): Promise<boolean> {
+  /** Whether the server still has the past of a deleted agent, or its dead letters, which outlast the history. */
+  async hasRemainsOfAgent(agent: string): Promise<boolean> {
     const { marks } = await this.#ports.marks.read();
-    return marks.has(markIdOf(agent)) || marks.has(keptIdOf(agent));
+    if (marks.has(markIdOf(agent)) || marks.has(keptIdOf(agent))) return true;
+    const letters = this.#ports.partitions.ids.map((each) => this.#letters(each, `${agent}/`, 1));
+    return (await Promise.all(letters)).flat().length > 0;
   }
 
   /** A deletion may have to wait for a round that has just begun. */
@@ -160,20 +162,16 @@ export class Erasure implements ErasureOperations {
   }
 
   async #hasRemains(address: string, partition: number): Promise<boolean> {
-    const { marks, partitions } = this.#ports;
-    const deletions = await marks.read();
+    const deletions = await this.#ports.marks.read();
     // An agent that was deleted without erasure has left the traces and log lines of its actors.
     if (deletions.of(address).length > 0 || deletions.marks.has(keptIdOf(agentOf(address))))
       return true;
-    const query = {
-      kind: "dead-letters",
-      partition,
-      prefix: address,
-      after: 0,
-      max: 1000,
-    } as const;
-    const letters = await partitions.query<DeadLetter[]>(query);
+    const letters = await this.#letters(partition, address, 1000);
     return letters.some(({ message }) => message.receiver === address);
+  }
+
+  #letters(partition: number, prefix: string, max: number): Promise<DeadLetter[]> {
+    return this.#ports.partitions.query({ kind: "dead-letters", partition, prefix, after: 0, max });
   }
 
   get #roundMs(): number {

@@ -81,8 +81,14 @@ async function* firstOfHandler(
     const { copy, isOldest } = await openNear(past, end.address, end.turn - turns);
     const handlers = [...(copy.actor?.handlers.values() ?? [])];
     const isOpen = handlers.some(({ root }) => isIts(root.envelope));
-    if (isOldest || !isOpen) return (yield* positionsOf(past, copy, end, isFirst, 1))[0]!;
+    if (!isOpen) return (yield* positionsOf(past, copy, end, isFirst, 1))[0]!;
     await copy.close();
+    if (isOldest) {
+      const text = `The handler of the message ${id} began before the history.`;
+      throw new CaxtonError("HISTORY_UNAVAILABLE", text, {
+        hint: "Begin at 'earliest' to see its later turns.",
+      });
+    }
   }
 }
 

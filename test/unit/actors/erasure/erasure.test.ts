@@ -62,6 +62,17 @@ test("an agent that was deleted without erasure begins no round, and its mark ex
   expect(existsSync(copy)).toBe(true);
 });
 
+test("a deleted agent can be erased as long as it has dead letters", async () => {
+  const driver = new ShardDriver([]);
+  driver.relay(1, 1, "default/notes/a", "secret");
+  driver.settle();
+  const { ports } = await nodeWith(markIdOf("default/other"));
+  const partitions = { ids: [0], query: (query: Query) => Promise.resolve(driver.query(query)) };
+  const erasure = new Erasure({ ...ports, partitions, nowMs: () => 0 } as unknown as ErasurePorts);
+  expect(await erasure.hasRemainsOfAgent("default/notes")).toBe(true);
+  expect(await erasure.hasRemainsOfAgent("default/note")).toBe(false);
+});
+
 test("a round removes the copy from before an upgrade, but not that of a later upgrade", async () => {
   const { copy, startAt } = await nodeWith(markIdOf("default/notes/a"));
   await startAt(1);
