@@ -61,6 +61,7 @@ const project = (
     teardownTimeout: 10_000,
     maxWorkers: options.maxWorkers,
     isolate: options.isolate ?? true,
+    setupFiles: ["test/support/after-each-file.ts"],
     // A wait ends when it is so; on a busy machine the usual second is no sign that it won't be.
     expect: { poll: { timeout: 30_000, interval: 20 } },
     environment: "node" as const,
