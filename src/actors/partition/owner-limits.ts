@@ -72,7 +72,10 @@ export class OwnerLimits {
     if (forgotten.size === 0 || !this.#webhookReports.isDue(clock.elapsedMs())) return;
     for (const { name, namespace, revision } of state.agents.values()) {
       // A receipt does not name its actor, and a line of the log needs one.
-      if (forgotten.has(namespace) && revision.manifest.http.length > 0)
+      if (
+        forgotten.has(namespace) &&
+        revision.manifest.http.some((route) => route.idHeader ?? route.signature)
+      )
         ports.logError(escapeAddress(name), FORGOTTEN);
     }
     forgotten.clear();

@@ -17,7 +17,8 @@ const AT_SECONDS = 12;
 /** A slot is free if its status is 0. */
 const AT_STATUS = 16;
 const SLOT_BYTES = 18;
-const SLOTS_MIN = 1024;
+/** The blocks of a namespace begin small and double, so that a few receipts take little from the others. */
+const SLOTS_MIN = 16;
 /** The first slot of a search comes from 16 bits. */
 const SLOTS_MAX = 0x10000;
 /** A search reads each block of its namespace, so the blocks grow with the limit. */
@@ -58,7 +59,8 @@ export class WebhookReceipts {
     const [namespace, identity] = [namespaceOf(key), identityOf(key)];
     let block = this.blocks.findLast((each) => each.namespace === namespace);
     if (block === undefined || isFull(block)) {
-      const wanted = Math.floor(this.bytesMax / BLOCKS_MAX / SLOT_BYTES);
+      const ownBytes = bytesOf(this.blocks.filter((each) => each.namespace === namespace));
+      const wanted = Math.floor(Math.min(ownBytes, this.bytesMax / BLOCKS_MAX) / SLOT_BYTES);
       const slots = Math.min(Math.max(wanted, SLOTS_MIN), SLOTS_MAX);
       this.#makeSpace(slots * SLOT_BYTES);
       block = { namespace, slots: Buffer.alloc(slots * SLOT_BYTES), count: 0, newestSeconds: 0 };

@@ -264,6 +264,13 @@ describe("receipts of webhooks", () => {
     expect(keys.map(statusOf)).toEqual([undefined, "200", "410"]);
   });
 
+  test("of many namespaces with a few each fit the smallest limit", () => {
+    const { ids, answer } = webhooksWith(65_536);
+    const keys = Array.from({ length: 400 }, (_, id) => keyOf(`team${id % 20}/hooks`, id));
+    for (const key of keys) answer(key);
+    expect(keys.filter((key) => ids.get(key) === undefined)).toEqual([]);
+  });
+
   test("of a quiet namespace outlast the flood of another", () => {
     const { ids, answer, statusOf } = webhooksWith(256 * 1024);
     for (const id of [0, 1]) answer(keyOf("pay/hooks", id));
@@ -274,14 +281,14 @@ describe("receipts of webhooks", () => {
   });
 
   test("are reported in the agent's log when they are forgotten early", () => {
-    const hooks = { ...adder, spec: "http: [{path: /hook, public: true}]" };
+    const hooks = { ...adder, spec: "http: [{path: /hook, public: true, idHeader: id}]" };
     const driver = new ShardDriver([hooks], 1, { webhookIdsMax: 1, clientIdBytesMax: 65_536 });
     for (let id = 0; id < 1000; id++) {
-      if (id === 700) expect(driver.logged).toEqual([]);
+      if (id === 600) expect(driver.logged).toEqual([]);
       if (id % 100 === 0) driver.nowMs += 121_000;
       said(driver, ADDER, "1", { id: String(id), client: "http", wantsReply: true });
     }
-    expect(driver.logged).toEqual([expect.stringContaining("raise limits.clientIdBytesMax")]);
+    expect(driver.logged[0]).toContain("raise limits.clientIdBytesMax");
   });
 });
 
