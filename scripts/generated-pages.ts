@@ -115,7 +115,7 @@ function errorsPage(): string {
     "Every failure has one of these codes. In gRPC, the trailer `caxton-error-bin` has a `caxton.v1.ErrorDetail` with code, message, hint, findings and trace id. For some errors it also says how long to wait before a retry.",
     "**retry** says whether the same call may succeed later. **effect** says whether the failed call may have changed something: `possible`, `none` for this attempt, or `never` if no earlier attempt with the same message id was accepted either. Errors carry both facts as `retryable` and `noEffect`. Use these fields: `noEffect` is false, whatever the code, if an ask fails after its message was accepted.",
     table(["code", "gRPC", "HTTP", "exit", "retry", "effect", "what", "how to fix"], rows),
-    `After a **final** error, a retry with the same message id fails again, and a new id is a new message: ${finals.map(([name]) => code(name)).join(", ")}.`,
+    `A **final** error has ended its message. For \`limits.dedupWindowMs\`, a retry with its id gets the same error, unless its dead letter is retried: ${finals.map(([name]) => code(name)).join(", ")}.`,
     "A client library has one more code. `DATA_LOSS` means that an actor has replied, but [parts of the reply](streaming.md) are missing. Ask again with the same id to get the reply.",
     "## Exit codes of `caxton`",
     table(["exit code", "meaning"], exits),

@@ -86,7 +86,10 @@ export function addTraceCommand(message: Command): void {
         }
         if (answer.searchedFromMs !== undefined)
           note(`searched back to ${exactTimeText(answer.searchedFromMs)}`);
-        else if (!answer.complete) note("incomplete: stopped at the timeout or at 1,000 events");
+        else if (!answer.complete)
+          note(
+            "incomplete: stopped at the timeout or at 1,000 events, or the log was trimmed meanwhile",
+          );
       }),
     );
 }

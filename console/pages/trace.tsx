@@ -50,8 +50,8 @@ function Extent({ searchedFromMs, complete }: Json<TraceMessageResponse>): VNode
     </p>
   ) : (
     <p class="notice">
-      The search has stopped at its timeout or at 1,000 events, so messages may be missing. The
-      command below takes a longer --timeout.
+      The search has stopped at its timeout or at 1,000 events, or the log was trimmed meanwhile, so
+      messages may be missing. The command below takes a longer --timeout.
     </p>
   );
 }

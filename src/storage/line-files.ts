@@ -5,7 +5,7 @@
  * Owns the files of its folder and the lines that wait to be written.
  * 1. The two files of a name have at most `bytesMax` bytes, and all files together at most `totalBytesMax`. If a name
  *    has too many bytes, its oldest lines are deleted. If all files together have too many, the namespace that has the
- *    most loses the files of the name that was written least recently.
+ *    most loses the files of the name that was written least recently. The name that is being written stays until the next write of another.
  * 2. Callers never wait for the disk. If the disk is too slow, lines are dropped and counted.
  * 3. Lines are not synced. A crash of the process loses no line that was written, but a crash of the machine may.
  * 4. A write that ended early damages only one line, because the next write starts a new line.

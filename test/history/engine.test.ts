@@ -127,7 +127,10 @@ test("does not show a part of a handler as the whole", async () => {
   const past = await openPast({ position, timeMs: 0 });
   const point = { kind: "message", id: "m420" } as const;
   const start = rangeStart(past, await rangeEnd(past, { address: ADDRESS, until: point }), point);
-  await expect(Array.fromAsync(start)).rejects.toThrow("began before the history");
+  const run = async () => {
+    while (!(await start.next()).done);
+  };
+  await expect(run()).rejects.toThrow("began before the history");
 });
 
 test("says where frames with turns of the actor are missing, and passes other gaps", async () => {

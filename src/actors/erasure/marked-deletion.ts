@@ -11,7 +11,6 @@ import {
   withErasure,
 } from "../history/logged-deletions.ts";
 import { type DeletionMark, type DeletionMarks, markIdOf } from "../history/deletion-marks.ts";
-import { logPosition } from "../partition/state/turn-index.ts";
 import { isDamage } from "../restore/partition-ends.ts";
 
 export type PendingDeletion = NonNullable<DeletionMark["pending"]>;
@@ -40,7 +39,8 @@ export async function beginMark(
 }
 
 /**
- * Writes the positions of the entries to the mark. Drops a new mark if the log has none, and has not been trimmed.
+ * Writes the positions of the entries to the mark. Drops a new mark if the log has none. If they may have been trimmed, the
+ * mark stays without positions: it then hides nothing, but lets the operator repeat the deletion.
  * Nothing that the deleted actors have made has a time after `quietFromMs`.
  */
 export async function completeMark(
@@ -54,7 +54,7 @@ export async function completeMark(
   await marks.change([id], (mark) => {
     const other = mark?.pending?.sinceMs === pending.sinceMs ? undefined : mark?.pending;
     if (found.positions.size === 0) {
-      return mark === undefined || (mark.atMs === 0 && !other)
+      return mark === undefined || (mark.atMs === 0 && !other && !found.hasGap)
         ? undefined
         : { ...mark, pending: other };
     }
@@ -98,15 +98,9 @@ async function findEntries(log: Log, id: string, { after }: PendingDeletion) {
   const ranges = Object.entries(after).map(([partition, last]) => {
     return { partition: Number(partition), from: last + 1, to: Infinity };
   });
-  const found = { positions: new Map<number, number>(), timeMs: 0 };
-  const scanned: Record<number, number> = { ...after };
-  for await (const { header, frame, previous } of scanInTimeOrder(log, ranges)) {
-    // The entry may have been in trimmed frames. Without a mark, the archive would keep the past for good.
-    if (previous > scanned[header.partition]!) {
-      found.positions.set(header.partition, logPosition(previous + 1, 0));
-      found.timeMs = header.timeMs;
-    }
-    scanned[header.partition] = header.frameNo;
+  const found = { positions: new Map<number, number>(), timeMs: 0, hasGap: false };
+  const onGap = (): void => void (found.hasGap = true);
+  for await (const { header, frame } of scanInTimeOrder(log, ranges, onGap)) {
     for (const { name, position } of deletionsInFrame(frame, header)) {
       if (!id.startsWith(markIdOf(name))) continue;
       found.positions.set(header.partition, position);

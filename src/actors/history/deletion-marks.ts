@@ -25,7 +25,7 @@ const KEPT_SUFFIX = "-kept";
 export type ByPartition = Readonly<Record<number, number>>;
 
 export interface DeletionMark {
-  /** Time of the newest deletion. 0 if none is known to be in the log yet. */
+  /** Time of the newest deletion. 0 if none is known to be in the log. Such a mark hides nothing, and gets no round. */
   readonly atMs: number;
   /** Log positions of the entries of the newest deletion. */
   readonly positions: ByPartition;

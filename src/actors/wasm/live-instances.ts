@@ -237,6 +237,7 @@ export class LiveInstances {
    * regularly.
    */
   sweep(): void {
+    this.unsparedEvictions = 0;
     this.clearPool();
     const poolBytesMax = this.bounds.bytesMax * POOL_SHARE;
     const isPooled = (): boolean => this.pool.bytes < poolBytesMax;

@@ -123,7 +123,7 @@ export class RouteAsker {
     const asked = this.#api.kernel.messages.ask({
       ...message,
       ...offer,
-      id: message.id ?? oneTimeId(),
+      id: message.id ?? oneTimeId(message.receiver),
       timeoutMs: COUNTED_MS_MAX,
     });
     return (exchange.asking = asked.then(({ reply }) => reply));

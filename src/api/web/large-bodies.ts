@@ -17,6 +17,7 @@ import {
   PAGE_BYTES,
   PART_BYTES_DEFAULT,
   PART_BYTES_HEADER,
+  oneTimeId,
 } from "../../actors/index.ts";
 import { SINCE, supports } from "../../base/cluster-version.ts";
 import { CaxtonError } from "../../base/errors.ts";
@@ -146,7 +147,11 @@ class Upload {
     const { content } = this.#request;
     const part = this.#part(at, content.subarray(at, at + partBytes));
     this.#hasBegun = true;
-    const { reply } = await this.#api.kernel.messages.ask({ ...part, timeoutMs: route.timeoutMs });
+    const { reply } = await this.#api.kernel.messages.ask({
+      ...part,
+      id: oneTimeId(part.receiver),
+      timeoutMs: route.timeoutMs,
+    });
     const next = Number(reply.headers[BODY_AT_HEADER]);
     if (next === at + part.content.length || (next === 0 && at > 0)) return next;
     this.#hasBegun = false;

@@ -33,7 +33,7 @@ export interface ErrorDefinition {
   readonly effect?: Effect;
   /** Set if an agent's POST or PATCH has had no effect, although a request with an idempotent method may have had one. */
   readonly effectOfPost?: "none";
-  /** Set if the code alone says that a retry with the same message id fails again. After other errors the message may still wait. */
+  /** Set if the code alone says that the message has ended, so that a prompt retry with its id gets the same error. After other errors the message may still wait. */
   readonly isFinal?: true;
   /** Description of what happened. Clients get this text. */
   readonly text: string;

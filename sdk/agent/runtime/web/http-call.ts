@@ -187,7 +187,7 @@ export class Call {
       return parse((await reply).content);
     } catch (thrown) {
       const isCut = this.#isOfWorker && thrown instanceof HandlerEnded;
-      const error = isCut ? new AskError("OUTCOME_UNKNOWN", CALL_ENDED) : thrown;
+      const error = isCut ? new AskError("OUTCOME_UNKNOWN", CALL_ENDED, "") : thrown;
       if (!(error instanceof AskError) || error instanceof HandlerEnded) throw error;
       if (isInterrupted(error)) showCodeInWrappers();
       throw Object.assign(new TypeError(error.message, { cause: error }), { code: error.code });

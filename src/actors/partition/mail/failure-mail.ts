@@ -20,6 +20,7 @@ import {
   receiverHash,
 } from "../../message/envelope.ts";
 import { messageIdOf } from "../../message/message-id.ts";
+import { FAILURE_HEADER } from "../../message/http-parts.ts";
 import { isHttpResponse } from "../../message/served-by-node.ts";
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
 import { type Actor, type RootMessage, rootOf } from "../state/actor.ts";
@@ -77,6 +78,7 @@ export class FailureMail {
         ask,
         "OUTCOME_UNKNOWN",
         `the response could not be handled: ${code}: ${reason}`,
+        { [FAILURE_HEADER]: "" },
       );
     else this.failAsk(actor, ask, code, `the reply could not be handled: ${reason}`);
   }

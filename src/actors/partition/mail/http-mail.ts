@@ -164,6 +164,6 @@ export class HttpMail {
       // Departures are not recorded for ephemeral actors.
       code = codeOfFailure(code, start, request.mayHaveLeft || actor.agent.isEphemeral || isOld);
     }
-    this.mail.failures.failAsk(actor, number, code, reason);
+    this.mail.failures.failAsk(actor, number, code, reason, { [FAILURE_HEADER]: "" });
   }
 }

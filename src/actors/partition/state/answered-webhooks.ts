@@ -8,9 +8,10 @@
  * again is a failure too.
  */
 import { randomUUID } from "node:crypto";
+import { crc32 } from "node:zlib";
 import { ERRORS } from "../../../base/errors.ts";
 import { largestShare } from "../../../base/reserved-share.ts";
-import { namespaceOf } from "../../message/address.ts";
+import { escapeAddress, namespaceOf } from "../../message/address.ts";
 import { FLAG_REPLY } from "../../message/envelope-codes.ts";
 import { encodeEnvelope, findHeader } from "../../message/envelope.ts";
 import { HTTP_STATUS, STATUS_HEADER, STREAM_STATUS_HEADER } from "../../message/web-headers.ts";
@@ -32,14 +33,30 @@ const TRY_AGAIN = /^(408|429|5\d\d)$/;
 /** Header of an answer that is made from a receipt, and so lacks the body and the headers of the first one. */
 const STATUS_ONLY_HEADER = "caxton-status-only";
 
-const ONE_TIME_SUFFIX = "cac0de00";
+const UUID_LENGTH = 36;
+const CHECKSUM_LENGTH = 8;
 
 /**
- * Returns the id for a request whose sender has given none, and so can't repeat it. Page views would otherwise displace the
- * answers to webhooks. It is a UUID, as in earlier releases.
+ * Returns the id for a request whose sender has given none, and so can't retry it. Page views would otherwise displace the
+ * answers to webhooks. It is a UUID that ends with a checksum, which no longer fits if an agent passes the id on to another actor.
  */
-export function oneTimeId(): string {
-  return randomUUID().slice(0, -ONE_TIME_SUFFIX.length) + ONE_TIME_SUFFIX;
+export function oneTimeId(receiver: string): string {
+  return withChecksum(randomUUID(), escapeAddress(receiver));
+}
+
+function withChecksum(id: string, receiver: string): string {
+  const start = id.slice(0, UUID_LENGTH - CHECKSUM_LENGTH);
+  return (
+    start +
+    crc32(receiver + start)
+      .toString(16)
+      .padStart(CHECKSUM_LENGTH, "0")
+  );
+}
+
+/** Whether the sender may send the message of this key again for days. */
+function mayBeRetried(key: string): boolean {
+  return isKeyOfWebhook(key) && idIn(key) !== withChecksum(idIn(key), receiverIn(key));
 }
 
 export function isKeyOfWebhook(key: string): boolean {
@@ -73,7 +90,7 @@ export class AnsweredWebhooks {
 
   /** Returns a stand-in for the entry of a webhook that has only a receipt. */
   fromReceipt(key: string): ClientEntry | undefined {
-    if (this.receipts.blocks.length === 0 || !isKeyOfWebhook(key)) return undefined;
+    if (this.receipts.blocks.length === 0 || !mayBeRetried(key)) return undefined;
     const status = this.receipts.statusOf(key);
     if (status === undefined) return undefined;
     const envelope = encodeEnvelope(
@@ -93,8 +110,7 @@ export class AnsweredWebhooks {
 
   /** Called when the id of a client's message expires. Keeps the entry if it is the reply to a webhook. */
   keep(entry: ClientEntry): void {
-    if (this.countMax === 0 || !isKeyOfWebhook(entry.key) || !isFinal(entry)) return;
-    if (idIn(entry.key).endsWith(ONE_TIME_SUFFIX)) return;
+    if (this.countMax === 0 || !mayBeRetried(entry.key) || !isFinal(entry)) return;
     this.forget(entry);
     this.entries.set(entry.key, entry);
     const namespace = namespaceOf(entry.key);

@@ -19,7 +19,6 @@ const AT_STATUS = 16;
 const SLOT_BYTES = 18;
 /** The blocks of a namespace begin small and double, so that a few receipts take little from the others. */
 const SLOTS_MIN = 16;
-/** The first slot of a search comes from 16 bits. */
 const SLOTS_MAX = 0x10000;
 /** A search reads each block of its namespace, so the blocks grow with the limit. */
 const BLOCKS_MAX = 256;
@@ -120,11 +119,11 @@ function identityOf(key: string): Buffer {
 
 /** Returns the offset of the slot that has the identity, or of the free one that would take it. */
 function slotOf(slots: Buffer, identity: Buffer): number {
-  for (let slot = identity.readUInt16LE(0); ; slot++) {
+  for (let slot = identity.readUInt32LE(0) % (slots.length / SLOT_BYTES); ; slot++) {
     const at = (slot * SLOT_BYTES) % slots.length;
     if (slots.readUInt16LE(at + AT_STATUS) === 0) return at;
     // One byte rules out most slots, without the cost of a call.
-    if (slots[at + 2] === identity[2] && identity.compare(slots, at, at + AT_SECONDS) === 0)
+    if (slots[at + 4] === identity[4] && identity.compare(slots, at, at + AT_SECONDS) === 0)
       return at;
   }
 }

@@ -9,7 +9,6 @@ import { MessageTrace } from "../../history/message-trace.ts";
 import { type Search, searchBackwards } from "../../history/search-backwards.ts";
 import { type LoggedRestore, StateHistory } from "../../history/state-history.ts";
 import { keysThatDiffer } from "../../partition/replacement/replacement.ts";
-import { noLongerKept } from "../past-code.ts";
 import type { Past } from "../past.ts";
 import { Pace } from "./pace.ts";
 
@@ -75,11 +74,15 @@ export async function* stateChanges(
   let [frame, ordinal] = [0, 0];
   const { position } = await past.ports.bounds(address);
   const logged: (StateChange | LoggedRestore)[] = [];
-  const history = new StateHistory(address, prefix, position, (each) => {
-    if (each.frame >= after.frame) logged.push(each);
-  });
-  const skipped = (): never => {
-    throw noLongerKept("A part of the log that was being read");
+  const begin = (): StateHistory =>
+    new StateHistory(address, prefix, position, (each) => {
+      if (each.frame >= after.frame) logged.push(each);
+    });
+  let history = begin();
+  // The list then begins after the gap, like the reach that the caller reads afterwards.
+  const skipped = (): void => {
+    found.length = 0;
+    history = begin();
   };
   for await (const scanned of storedFrames(past, [range], [wholeLog(range)], skipped)) {
     history.add(scanned);

@@ -388,7 +388,7 @@ export interface TraceMessageRequest {
 export interface TraceMessageResponse {
   /** In the order of the log; at most 1,000. */
   events: TraceEvent[];
-  /** The whole log was searched: neither the time nor the number of events ran out. */
+  /** The whole log was searched: neither the time nor the number of events ran out, and no trim overtook the search. */
   complete: boolean;
   /** A code from docs/errors.md, if the events lack versions and HTTP requests because the turns could not run again. */
   replayFailure: string;

@@ -190,28 +190,37 @@ test("a deletion parses only the tombstones of its own record, and leaves an ear
 });
 
 test.each([
-  ["keeps the mark of a deletion whose entry was trimmed", true],
-  ["drops the mark of a deletion that has not reached the log", false],
-])("a node that finds a pending mark %s", async (_, isDeleted) => {
+  [
+    "stays, and hides nothing, if its entry may have been trimmed",
+    true,
+    [{ atMs: 0, positions: {} }],
+  ],
+  ["is dropped if the whole log lacks its entry", false, []],
+])("the tombstone of an interrupted deletion %s", async (_, isTrimmed, expected) => {
   const driver = new ShardDriver([{ name: "adder", wasm: fixtureModule("adder") }]);
   const actor = "default/adder/a";
-  driver.ask(actor, "1");
   const frames = driver.log.get(0)!;
-  let first = 1;
   const log = {
     lastSequence: () => Promise.resolve(frames.length),
-    async *scan(_: number, from: number) {
-      for (let sequence = Math.max(from, first); sequence <= frames.length; sequence++)
-        yield { sequence, frame: frames[sequence - 1]! };
-    },
+    scan: (_: number, from: number) =>
+      frames.map((frame, at) => ({ frame, sequence: at + 1 })).slice(isTrimmed ? -1 : from - 1),
   } as unknown as Storage["log"];
   const marks = new DeletionMarks({ records: recordsInMemory() });
   const ports = { log, marks, nowMs: () => driver.nowMs };
   const pending = await beginMark(ports, markIdOf(actor), [0]);
-  if (isDeleted) driver.control({ kind: "delete", actor });
-  driver.settle();
+  driver.ask(actor, "1");
   driver.checkpoint();
-  if (isDeleted) first = frames.length;
   await completeMark(ports, markIdOf(actor), pending);
-  expect((await marks.read()).of(actor).length > 0).toBe(isDeleted);
+  expect((await marks.read()).of(actor)).toEqual(expected);
+});
+
+test("a tombstone without positions erases nothing, and waits for the deletion to be repeated", async () => {
+  const { storage, marks, copy, startAt } = await nodeWith(markIdOf("default/notes/a"), {
+    atMs: 0,
+    positions: {},
+  });
+  for (const hours of [1, 2, 100]) await startAt(hours);
+  expect((await marks.read()).marks.size).toBe(1);
+  expect((await readProgress(storage)).round).toBe(0);
+  expect(existsSync(copy)).toBe(true);
 });

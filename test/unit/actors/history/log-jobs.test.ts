@@ -4,12 +4,12 @@ import { stateChanges, trace } from "../../../../src/actors/past/views/log-jobs.
 import { ShardDriver } from "../../../support/shard-driver.ts";
 import { fixtureModule } from "../../../support/wire.ts";
 
-const ACTOR = "default/adder/a";
+const ACTOR = "default/sequence/a";
 
 /** Returns a past whose scans lack one frame. */
 function pastWithout(missing: number) {
-  const driver = new ShardDriver([{ name: "adder", wasm: fixtureModule("adder") }]);
-  for (let id = 0; id < 5; id++) driver.ask(ACTOR, "1", `id-${id}`);
+  const driver = new ShardDriver([{ name: "sequence", wasm: fixtureModule("sequence") }]);
+  for (let id = 0; id < 5; id++) driver.ask(ACTOR, `a ${id}`, `id-${id}`);
   const frames = driver.log.get(0)!;
   async function* scan(_: number, from: number) {
     for (let sequence = from; sequence <= frames.length; sequence++)
@@ -30,9 +30,16 @@ test.each([
   expect(value).toMatchObject({ complete });
 });
 
-test("a list of state changes fails if the log is trimmed while it is read", async () => {
-  const { past, range } = pastWithout(3);
-  const after = { frame: 0, ordinal: 0 };
-  const changes = stateChanges(past, { address: ACTOR, prefix: "", pageSize: 10, after, range });
-  await expect(changes.next()).rejects.toMatchObject({ code: "HISTORY_UNAVAILABLE" });
+test("a list of state changes begins after frames that were trimmed while it was read", async () => {
+  const framesWithout = async (missing: number) => {
+    const { past, range } = pastWithout(missing);
+    const after = { frame: 0, ordinal: 0 };
+    const request = { address: ACTOR, prefix: "", pageSize: 10, after, range };
+    for await (const { items } of stateChanges(past, request))
+      return items.map(({ frame }) => frame);
+    return [];
+  };
+  const all = await framesWithout(0);
+  expect(all).toHaveLength(5);
+  expect(await framesWithout(all[2]!)).toEqual(all.slice(3));
 });

@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { escapeAddress } from "../../../../src/actors/message/address.ts";
 import { encodeEnvelope, findHeader } from "../../../../src/actors/message/envelope.ts";
 import {
   AnsweredWebhooks,
@@ -243,9 +244,13 @@ describe("receipts of webhooks", () => {
   test("and answers are not displaced by requests without an id", () => {
     const { ids, answer } = webhooksWith(65_536);
     answer(keyOf("shop/hooks", 0));
-    answer(["shop/pages/a", "http", oneTimeId(), "route"].join("\0"));
+    const id = oneTimeId("shop/pages/a b");
+    answer([escapeAddress("shop/pages/a b"), "http", id, "route"].join("\0"));
     expect([...ids.values()].map(({ key }) => key)).toEqual([keyOf("shop/hooks", 0)]);
     expect(ids.webhooks.receipts.blocks).toEqual([]);
+    const passedOn = ["shop/hooks/a", "http", id].join("\0");
+    answer(passedOn);
+    expect(ids.get(passedOn)).toBeDefined();
   });
 
   test("are not kept if webhookIdsMax is 0", () => {
