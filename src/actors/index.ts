@@ -36,7 +36,7 @@ export type { AgentRefusal } from "./message/agent-refusal.ts";
 export type { NamespaceInfo } from "./contract/namespaces.ts";
 export { rolloutWarnings } from "./agent/rollout-findings.ts";
 export { GATEWAY_HEADERS, HEADER_NAME, HEADER_VALUE, SECRET_NAME } from "./egress/egress-rules.ts";
-export { oneTimeId, WEBHOOK_CLIENT } from "./partition/state/answered-webhooks.ts";
+export { requestIdOf, WEBHOOK_CLIENT } from "./partition/state/answered-webhooks.ts";
 export type { RunningKernel } from "./node-kernel.ts";
 export { startKernel } from "./start-kernel.ts";
 export { type Tool, toolMessage } from "./agent/tools.ts";

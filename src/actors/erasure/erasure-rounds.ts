@@ -191,8 +191,9 @@ export class ErasureRounds {
     const oldest = await oldestArchived(this.#ports, partitions.ids).catch(() => [0]);
     // Messages of the actor are in the logs of all partitions, but only its own shows its past in the archive.
     const spent = erased.filter(
-      ([, { positions, pending }]) =>
+      ([, { positions, pending, isUnsure }]) =>
         pending === undefined &&
+        !isUnsure &&
         Object.entries(positions).every(([id, at]) => sequenceOf(at) <= (oldest[Number(id)] ?? 0)),
     );
     if (spent.length === 0) return;

@@ -116,7 +116,7 @@ export class Erasure implements ErasureOperations {
     const pending = await beginMark(this.#markPorts, markIdOf(actor), [partition]);
     await partitions.control(partition, { kind: "delete", actor });
     this.#ports.faultPoint("erasure.before-mark");
-    await completeMark(this.#markPorts, markIdOf(actor), pending);
+    if (!(await completeMark(this.#markPorts, markIdOf(actor), pending))) throw trimmedTooEarly();
     return { existed, ...this.#times };
   }
 
@@ -142,7 +142,8 @@ export class Erasure implements ErasureOperations {
       : undefined;
     await remove();
     if (erases) await partitions.controlAll({ kind: "dead-letters-drop", deletedAgent: agent });
-    if (pending !== undefined) await completeMark(this.#markPorts, id, pending).catch(unlessFull);
+    const isSure = pending && (await completeMark(this.#markPorts, id, pending).catch(unlessFull));
+    if (erases && isSure === false) throw trimmedTooEarly();
     return erases && pending ? this.#times : { erasedByMs: 0, archiveErasedByMs: 0 };
   }
 
@@ -164,8 +165,9 @@ export class Erasure implements ErasureOperations {
   async #hasRemains(address: string, partition: number): Promise<boolean> {
     const deletions = await this.#ports.marks.read();
     // An agent that was deleted without erasure has left the traces and log lines of its actors.
-    if (deletions.of(address).length > 0 || deletions.marks.has(keptIdOf(agentOf(address))))
-      return true;
+    const ofAgent = [markIdOf, keptIdOf].map((idOf) => deletions.marks.get(idOf(agentOf(address))));
+    const isOfDeleted = ofAgent.some((mark) => mark && (mark.atMs > 0 || mark.pending));
+    if (isOfDeleted || deletions.marks.has(markIdOf(address))) return true;
     const letters = await this.#letters(partition, address, 1000);
     return letters.some(({ message }) => message.receiver === address);
   }
@@ -196,7 +198,7 @@ export class Erasure implements ErasureOperations {
   }
 
   async #drive(deletions: Deletions, before: ErasureProgress): Promise<void> {
-    const { nowMs, checkpointMs, isClustered } = this.#ports;
+    const { nowMs, checkpointMs, isClustered, log } = this.#ports;
     for (const [id, { pending }] of deletions.marks) {
       if (
         pending === undefined ||
@@ -205,7 +207,12 @@ export class Erasure implements ErasureOperations {
         continue;
       // After the restart of the only node, all that is made is of a new actor with this address.
       const hasRestarted = !isClustered && pending.sinceMs < this.#startedMs;
-      await completeMark(this.#markPorts, id, pending, hasRestarted ? this.#startedMs : nowMs());
+      const quietFromMs = hasRestarted ? this.#startedMs : nowMs();
+      if (!(await completeMark(this.#markPorts, id, pending, quietFromMs)) && !isKeptId(id))
+        log.warn(
+          { sinceMs: pending.sinceMs },
+          "left an interrupted deletion unfinished: repeat it",
+        );
     }
     await this.#dropKeptMarks(deletions);
     const { round, beganMs } = before;
@@ -231,4 +238,10 @@ export class Erasure implements ErasureOperations {
     );
     await marks.change(ids, (mark) => (isSpent(mark) ? undefined : mark));
   }
+}
+
+function trimmedTooEarly(): CaxtonError {
+  const text =
+    "The deletion has taken effect, but the log was trimmed before its erasure was recorded.";
+  return new CaxtonError("OVERLOADED", text, { hint: "Repeat the deletion.", isAfterEffect: true });
 }

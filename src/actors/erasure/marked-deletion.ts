@@ -11,6 +11,7 @@ import {
   withErasure,
 } from "../history/logged-deletions.ts";
 import { type DeletionMark, type DeletionMarks, markIdOf } from "../history/deletion-marks.ts";
+import type { LogGap, ScanRange } from "../log/read-log.ts";
 import { isDamage } from "../restore/partition-ends.ts";
 
 export type PendingDeletion = NonNullable<DeletionMark["pending"]>;
@@ -39,8 +40,8 @@ export async function beginMark(
 }
 
 /**
- * Writes the positions of the entries to the mark. Drops a new mark if the log has none. If they may have been trimmed, the
- * mark stays without positions: it then hides nothing, but lets the operator repeat the deletion.
+ * Writes the positions of the entries to the mark. Drops a new mark if the log has none. Resolves with false if entries may have
+ * been trimmed: the deletion then has to be repeated.
  * Nothing that the deleted actors have made has a time after `quietFromMs`.
  */
 export async function completeMark(
@@ -48,23 +49,24 @@ export async function completeMark(
   id: string,
   pending: PendingDeletion,
   quietFromMs = nowMs(),
-): Promise<void> {
+): Promise<boolean> {
   const found = await findEntries(log, id, pending);
+  const isUnsure = found.trimmed.some((partition) => !found.positions.has(partition)) || undefined;
   const atMs = found.timeMs + Math.max(0, Math.min(quietFromMs - found.timeMs, LATE_MS_MAX));
   await marks.change([id], (mark) => {
     const other = mark?.pending?.sinceMs === pending.sinceMs ? undefined : mark?.pending;
     if (found.positions.size === 0) {
-      return mark === undefined || (mark.atMs === 0 && !other && !found.hasGap)
-        ? undefined
-        : { ...mark, pending: other };
+      const kept = mark && { ...mark, pending: other, isUnsure: isUnsure ?? mark.isUnsure };
+      return kept?.atMs === 0 && !other && !kept.isUnsure ? undefined : kept;
     }
     const positions = { ...mark?.positions };
     for (const [partition, position] of found.positions) {
       positions[partition] = Math.max(position, positions[partition] ?? 0);
     }
-    return { atMs: Math.max(atMs, mark?.atMs ?? 0), positions, pending: other };
+    return { atMs: Math.max(atMs, mark?.atMs ?? 0), positions, pending: other, isUnsure };
   });
   await marks.read();
+  return !isUnsure;
 }
 
 /**
@@ -98,8 +100,8 @@ async function findEntries(log: Log, id: string, { after }: PendingDeletion) {
   const ranges = Object.entries(after).map(([partition, last]) => {
     return { partition: Number(partition), from: last + 1, to: Infinity };
   });
-  const found = { positions: new Map<number, number>(), timeMs: 0, hasGap: false };
-  const onGap = (): void => void (found.hasGap = true);
+  const found = { positions: new Map<number, number>(), timeMs: 0, trimmed: [] as number[] };
+  const onGap = (_: LogGap, { partition }: ScanRange): void => void found.trimmed.push(partition);
   for await (const { header, frame } of scanInTimeOrder(log, ranges, onGap)) {
     for (const { name, position } of deletionsInFrame(frame, header)) {
       if (!id.startsWith(markIdOf(name))) continue;

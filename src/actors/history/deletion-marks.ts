@@ -31,6 +31,8 @@ export interface DeletionMark {
   readonly positions: ByPartition;
   /** Set while a deletion is being logged. Its entries come after the frames `after`. */
   readonly pending?: { readonly sinceMs: number; readonly after: ByPartition } | undefined;
+  /** Set if the entry of a deletion may have been trimmed before it was found. The mark stays, so that a repeat is accepted. */
+  readonly isUnsure?: true | undefined;
   /** Number of the round that removes the bytes (see ../erasure/erasure-rounds.ts). Undefined until one has begun. */
   readonly round?: number | undefined;
   /** Set if the newest deletion repeats one that a restore had undone (see ../restore/later-erasures.ts). */

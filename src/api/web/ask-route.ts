@@ -1,7 +1,7 @@
 /** Asks the actor of a route, and makes a response of its reply or of the stream that it writes or names. */
 import {
   type Message,
-  oneTimeId,
+  requestIdOf,
   RESUME_HEADER,
   STOP_HEADER,
   STREAM_MS_HEADER,
@@ -123,7 +123,7 @@ export class RouteAsker {
     const asked = this.#api.kernel.messages.ask({
       ...message,
       ...offer,
-      id: message.id ?? oneTimeId(message.receiver),
+      id: requestIdOf(message),
       timeoutMs: COUNTED_MS_MAX,
     });
     return (exchange.asking = asked.then(({ reply }) => reply));

@@ -17,7 +17,7 @@ import {
   PAGE_BYTES,
   PART_BYTES_DEFAULT,
   PART_BYTES_HEADER,
-  oneTimeId,
+  requestIdOf,
 } from "../../actors/index.ts";
 import { SINCE, supports } from "../../base/cluster-version.ts";
 import { CaxtonError } from "../../base/errors.ts";
@@ -149,7 +149,7 @@ class Upload {
     this.#hasBegun = true;
     const { reply } = await this.#api.kernel.messages.ask({
       ...part,
-      id: oneTimeId(part.receiver),
+      id: requestIdOf(part),
       timeoutMs: route.timeoutMs,
     });
     const next = Number(reply.headers[BODY_AT_HEADER]);

@@ -37,11 +37,24 @@ const UUID_LENGTH = 36;
 const CHECKSUM_LENGTH = 8;
 
 /**
- * Returns the id for a request whose sender has given none, and so can't retry it. Page views would otherwise displace the
- * answers to webhooks. It is a UUID that ends with a checksum, which no longer fits if an agent passes the id on to another actor.
+ * Returns the message id for an HTTP request. A sender that has given none can't retry it, and page views must not displace the
+ * answers to webhooks. So it gets a one-time id: a UUID that ends with a checksum of its start and the receiver.
  */
-export function oneTimeId(receiver: string): string {
-  return withChecksum(randomUUID(), escapeAddress(receiver));
+export function requestIdOf({
+  id,
+  receiver,
+}: {
+  readonly id?: string;
+  readonly receiver: string;
+}): string {
+  const address = escapeAddress(receiver);
+  if (id === undefined) return withChecksum(randomUUID(), address);
+  // An agent may have given a one-time id to a service, which now calls back with it.
+  return isOneTime(id, address) ? `${id}.` : id;
+}
+
+function isOneTime(id: string, receiver: string): boolean {
+  return id.length === UUID_LENGTH && id === withChecksum(id, receiver);
 }
 
 function withChecksum(id: string, receiver: string): string {
@@ -56,7 +69,7 @@ function withChecksum(id: string, receiver: string): string {
 
 /** Whether the sender may send the message of this key again for days. */
 function mayBeRetried(key: string): boolean {
-  return isKeyOfWebhook(key) && idIn(key) !== withChecksum(idIn(key), receiverIn(key));
+  return isKeyOfWebhook(key) && !isOneTime(idIn(key), receiverIn(key));
 }
 
 export function isKeyOfWebhook(key: string): boolean {

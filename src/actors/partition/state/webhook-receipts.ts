@@ -19,7 +19,6 @@ const AT_STATUS = 16;
 const SLOT_BYTES = 18;
 /** The blocks of a namespace begin small and double, so that a few receipts take little from the others. */
 const SLOTS_MIN = 16;
-const SLOTS_MAX = 0x10000;
 /** A search reads each block of its namespace, so the blocks grow with the limit. */
 const BLOCKS_MAX = 256;
 /** Fuller tables need long probes. */
@@ -60,7 +59,7 @@ export class WebhookReceipts {
     if (block === undefined || isFull(block)) {
       const ownBytes = bytesOf(this.blocks.filter((each) => each.namespace === namespace));
       const wanted = Math.floor(Math.min(ownBytes, this.bytesMax / BLOCKS_MAX) / SLOT_BYTES);
-      const slots = Math.min(Math.max(wanted, SLOTS_MIN), SLOTS_MAX);
+      const slots = Math.max(wanted, SLOTS_MIN);
       this.#makeSpace(slots * SLOT_BYTES);
       block = { namespace, slots: Buffer.alloc(slots * SLOT_BYTES), count: 0, newestSeconds: 0 };
       this.blocks.push(block);

@@ -86,7 +86,7 @@ async function* firstOfHandler(
     if (isOldest) {
       const text = `The handler of the message ${id} began before the history.`;
       throw new CaxtonError("HISTORY_UNAVAILABLE", text, {
-        hint: "For its later turns, use --since earliest and --to with its id.",
+        hint: "For its later turns, choose the range from 'earliest' to its id.",
       });
     }
   }

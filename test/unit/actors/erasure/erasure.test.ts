@@ -193,7 +193,7 @@ test.each([
   [
     "stays, and hides nothing, if its entry may have been trimmed",
     true,
-    [{ atMs: 0, positions: {} }],
+    [{ atMs: 0, positions: {}, isUnsure: true }],
   ],
   ["is dropped if the whole log lacks its entry", false, []],
 ])("the tombstone of an interrupted deletion %s", async (_, isTrimmed, expected) => {
@@ -203,14 +203,18 @@ test.each([
   const log = {
     lastSequence: () => Promise.resolve(frames.length),
     scan: (_: number, from: number) =>
-      frames.map((frame, at) => ({ frame, sequence: at + 1 })).slice(isTrimmed ? -1 : from - 1),
+      frames
+        .map((frame, at) => ({ frame, sequence: at + 1 }))
+        .slice(Math.max(from - 1, isTrimmed ? frames.length - 1 : 0)),
   } as unknown as Storage["log"];
   const marks = new DeletionMarks({ records: recordsInMemory() });
   const ports = { log, marks, nowMs: () => driver.nowMs };
   const pending = await beginMark(ports, markIdOf(actor), [0]);
   driver.ask(actor, "1");
   driver.checkpoint();
-  await completeMark(ports, markIdOf(actor), pending);
+  expect(await completeMark(ports, markIdOf(actor), pending)).toBe(!isTrimmed);
+  // A repeat that does not reach the log changes nothing.
+  await completeMark(ports, markIdOf(actor), await beginMark(ports, markIdOf(actor), [0]));
   expect((await marks.read()).of(actor)).toEqual(expected);
 });
 

@@ -6,7 +6,7 @@ import { escapeAddress } from "../../../../src/actors/message/address.ts";
 import { encodeEnvelope, findHeader } from "../../../../src/actors/message/envelope.ts";
 import {
   AnsweredWebhooks,
-  oneTimeId,
+  requestIdOf,
 } from "../../../../src/actors/partition/state/answered-webhooks.ts";
 import { seriesPlaceOf } from "../../../../src/actors/partition/state/id-series.ts";
 import { CLUSTER_VERSION } from "../../../../src/base/cluster-version.ts";
@@ -244,13 +244,15 @@ describe("receipts of webhooks", () => {
   test("and answers are not displaced by requests without an id", () => {
     const { ids, answer } = webhooksWith(65_536);
     answer(keyOf("shop/hooks", 0));
-    const id = oneTimeId("shop/pages/a b");
+    const id = requestIdOf({ receiver: "shop/pages/a b" });
     answer([escapeAddress("shop/pages/a b"), "http", id, "route"].join("\0"));
     expect([...ids.values()].map(({ key }) => key)).toEqual([keyOf("shop/hooks", 0)]);
     expect(ids.webhooks.receipts.blocks).toEqual([]);
-    const passedOn = ["shop/hooks/a", "http", id].join("\0");
-    answer(passedOn);
-    expect(ids.get(passedOn)).toBeDefined();
+    for (const receiver of ["shop/hooks/a", "shop/pages/a b"]) {
+      const passedOn = [escapeAddress(receiver), "http", requestIdOf({ id, receiver })].join("\0");
+      answer(passedOn);
+      expect(ids.get(passedOn)).toBeDefined();
+    }
   });
 
   test("are not kept if webhookIdsMax is 0", () => {
