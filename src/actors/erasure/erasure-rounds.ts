@@ -184,16 +184,17 @@ export class ErasureRounds {
     save: (next: ErasureProgress) => Promise<boolean>,
   ): Promise<void> {
     const doneRound = progress.round - (progress.stage.kind === "done" ? 0 : 1);
-    const erased = [...marks].filter(([, { round = Infinity }]) => round <= doneRound);
+    const erased = [...marks].filter(
+      ([, { round = Infinity, isUnsure }]) => round <= doneRound && !isUnsure,
+    );
     if (erased.length === 0) return;
     const { partitions } = this.#ports;
     // An archive that is down keeps the marks, and does not delay the next round.
     const oldest = await oldestArchived(this.#ports, partitions.ids).catch(() => [0]);
     // Messages of the actor are in the logs of all partitions, but only its own shows its past in the archive.
     const spent = erased.filter(
-      ([, { positions, pending, isUnsure }]) =>
+      ([, { positions, pending }]) =>
         pending === undefined &&
-        !isUnsure &&
         Object.entries(positions).every(([id, at]) => sequenceOf(at) <= (oldest[Number(id)] ?? 0)),
     );
     if (spent.length === 0) return;
@@ -201,6 +202,8 @@ export class ErasureRounds {
     for (const [, mark] of spent)
       [round, atMs] = [Math.max(round, mark.round!), Math.max(atMs, mark.atMs)];
     if (!(await save({ ...progress, dropped: { round, atMs } }))) return;
-    await this.#changeUnchanged(spent, (mark) => (mark.pending === undefined ? undefined : mark));
+    await this.#changeUnchanged(spent, (mark) =>
+      mark.pending === undefined && !mark.isUnsure ? undefined : mark,
+    );
   }
 }

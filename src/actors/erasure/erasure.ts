@@ -116,7 +116,8 @@ export class Erasure implements ErasureOperations {
     const pending = await beginMark(this.#markPorts, markIdOf(actor), [partition]);
     await partitions.control(partition, { kind: "delete", actor });
     this.#ports.faultPoint("erasure.before-mark");
-    if (!(await completeMark(this.#markPorts, markIdOf(actor), pending))) throw trimmedTooEarly();
+    if (!(await completeMark(this.#markPorts, markIdOf(actor), pending)))
+      throw trimmedTooEarly(written);
     return { existed, ...this.#times };
   }
 
@@ -143,7 +144,7 @@ export class Erasure implements ErasureOperations {
     await remove();
     if (erases) await partitions.controlAll({ kind: "dead-letters-drop", deletedAgent: agent });
     const isSure = pending && (await completeMark(this.#markPorts, id, pending).catch(unlessFull));
-    if (erases && isSure === false) throw trimmedTooEarly();
+    if (erases && isSure === false) throw trimmedTooEarly(agent);
     return erases && pending ? this.#times : { erasedByMs: 0, archiveErasedByMs: 0 };
   }
 
@@ -240,8 +241,7 @@ export class Erasure implements ErasureOperations {
   }
 }
 
-function trimmedTooEarly(): CaxtonError {
-  const text =
-    "The deletion has taken effect, but the log was trimmed before its erasure was recorded.";
-  return new CaxtonError("OVERLOADED", text, { hint: "Repeat the deletion.", isAfterEffect: true });
+function trimmedTooEarly(name: string): CaxtonError {
+  const text = `${name} was deleted, but not erased: the log was trimmed before that was recorded. Repeat the deletion.`;
+  return new CaxtonError("OVERLOADED", text, { isAfterEffect: true });
 }

@@ -56,14 +56,26 @@ export async function completeMark(
   await marks.change([id], (mark) => {
     const other = mark?.pending?.sinceMs === pending.sinceMs ? undefined : mark?.pending;
     if (found.positions.size === 0) {
-      const kept = mark && { ...mark, pending: other, isUnsure: isUnsure ?? mark.isUnsure };
-      return kept?.atMs === 0 && !other && !kept.isUnsure ? undefined : kept;
+      const kept = {
+        atMs: 0,
+        positions: {},
+        ...mark,
+        pending: other,
+        ...(isUnsure && { isUnsure }),
+      };
+      return kept.atMs === 0 && !other && !kept.isUnsure ? undefined : kept;
     }
     const positions = { ...mark?.positions };
     for (const [partition, position] of found.positions) {
       positions[partition] = Math.max(position, positions[partition] ?? 0);
     }
-    return { atMs: Math.max(atMs, mark?.atMs ?? 0), positions, pending: other, isUnsure };
+    const isWhole = Object.keys(pending.after).every((each) => found.positions.has(Number(each)));
+    return {
+      atMs: Math.max(atMs, mark?.atMs ?? 0),
+      positions,
+      pending: other,
+      isUnsure: isWhole ? undefined : (isUnsure ?? mark?.isUnsure),
+    };
   });
   await marks.read();
   return !isUnsure;

@@ -25,13 +25,13 @@ const KEPT_SUFFIX = "-kept";
 export type ByPartition = Readonly<Record<number, number>>;
 
 export interface DeletionMark {
-  /** Time of the newest deletion. 0 if none is known to be in the log. Such a mark hides nothing, and gets no round. */
+  /** Time of the newest deletion. 0 if none is known to be in the log. Such a tombstone hides nothing, and gets no round. */
   readonly atMs: number;
   /** Log positions of the entries of the newest deletion. */
   readonly positions: ByPartition;
   /** Set while a deletion is being logged. Its entries come after the frames `after`. */
   readonly pending?: { readonly sinceMs: number; readonly after: ByPartition } | undefined;
-  /** Set if the entry of a deletion may have been trimmed before it was found. The mark stays, so that a repeat is accepted. */
+  /** Set if the entry of a deletion may have been trimmed before it was found. No round drops the tombstone, so that a repeat is accepted. */
   readonly isUnsure?: true | undefined;
   /** Number of the round that removes the bytes (see ../erasure/erasure-rounds.ts). Undefined until one has begun. */
   readonly round?: number | undefined;
