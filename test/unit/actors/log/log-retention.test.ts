@@ -28,6 +28,10 @@ test("keeps checkpoints, their packs and their frames for keepMs after they were
   expect([...scene.blobs].sort()).toEqual(["b", "c", "c110", "c160", "c60"]);
 });
 
+test("lists the start of the log before the first checkpoint, so that a kill after that loses no history", async () => {
+  expect(await scene.listed()).toEqual([0]);
+});
+
 test("an idle node that has restarted deletes what expires", async () => {
   scene.policy.keepMs = 30;
   await scene.checkpoint(10, ["a"]);
@@ -114,7 +118,10 @@ test("a former owner deletes nothing that the next owner lists", async () => {
 });
 
 test("keeps only frames, and writes no record, while older nodes may run", async () => {
+  retention.stop();
+  scene = new Scene();
   scene.policy.keepsStates = false;
+  await scene.start();
   await scene.checkpoint(10, ["a"]);
   await scene.checkpoint(20, ["b"]);
   expect([await scene.listed(), [...scene.blobs], scene.firstFrame]).toEqual([
