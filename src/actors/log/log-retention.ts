@@ -354,6 +354,8 @@ export class LogRetention {
     if (changes === saved.changes) return "saved";
     const listed = revisionsOfStarts(kept);
     const isNeeded = saved.revision > 0 || (this.#keepsAny && this.#ports.policy().keepsStates);
+    // Stays due: a new cluster raises its version after it has opened partitions, usually before their first checkpoint.
+    if (!isNeeded && history.newest === undefined) return "saved";
     try {
       const revision = isNeeded
         ? await historyRecord(partition).write(storage, kept.record, saved.revision)

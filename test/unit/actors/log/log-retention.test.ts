@@ -29,7 +29,20 @@ test("keeps checkpoints, their packs and their frames for keepMs after they were
 });
 
 test("lists the start of the log before the first checkpoint, so that a kill after that loses no history", async () => {
-  expect(await scene.listed()).toEqual([0]);
+  scene.blobs.add("c10");
+  const checkpoint = { sha256: "c10", stateFrameNo: 10, timeMs: 10, logFloor: 11, revisions: [] };
+  scene.newest = { ...checkpoint, blobs: [["c10", 10]], logBytesBefore: 1, revisionsBefore: [] };
+  retention.stop();
+  expect((await scene.start()).usage.sinceMs).toBe(0);
+});
+
+test("lists the start of the log when a new cluster begins to keep history", async () => {
+  retention.stop();
+  scene = new Scene();
+  scene.policy.keepsStates = false;
+  await scene.start();
+  scene.policy.keepsStates = true;
+  await expect.poll(() => scene.listed()).toEqual([0]);
 });
 
 test("an idle node that has restarted deletes what expires", async () => {
