@@ -1444,7 +1444,7 @@ type TraceMessageResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In the order of the log; at most 1,000.
 	Events []*TraceEvent `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
-	// The whole log was searched: neither the time nor the number of events ran out.
+	// The whole log was searched: neither the time nor the number of events ran out, and no trim overtook the search.
 	Complete bool `protobuf:"varint,2,opt,name=complete,proto3" json:"complete,omitempty"`
 	// A code from docs/errors.md, if the events lack versions and HTTP requests because the turns could not run again.
 	ReplayFailure string `protobuf:"bytes,3,opt,name=replay_failure,json=replayFailure,proto3" json:"replay_failure,omitempty"`
