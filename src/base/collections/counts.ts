@@ -15,4 +15,8 @@ export class Counts {
   names(): MapIterator<string> {
     return this.#counts.keys();
   }
+
+  [Symbol.iterator](): MapIterator<[name: string, count: number]> {
+    return this.#counts.entries();
+  }
 }

@@ -1,8 +1,9 @@
 /** The dead letters of a partition. The store has no limits: the owner chooses the letters to evict, and logs them. */
-import { largestShare } from "../../../base/reserved-share.ts";
 import { ownCopyOf } from "../../../base/bytes.ts";
+import { Counts } from "../../../base/collections/counts.ts";
 import type { NodeLimits } from "../../../base/config/config-schema.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
+import { largestShare } from "../../../base/reserved-share.ts";
 import { agentOf, namespaceOf } from "../../message/address.ts";
 import { FLAG_CLIENT, FLAG_TIMER } from "../../message/envelope-codes.ts";
 import { AT_CORRELATION, AT_FLAGS, envelopeFlags, envelopeParts } from "../../message/envelope.ts";
@@ -62,8 +63,8 @@ export class DeadLetterStore {
   private readonly records = new Map<number, DeadLetterRecord>();
   bytes = 0;
   /** Bytes by the agent and by the namespace of the receiver. */
-  private readonly bytesByName = new Map<string, number>();
-  readonly countByAgent = new Map<string, number>();
+  private readonly bytesByName = new Counts();
+  readonly countByAgent = new Counts();
   /** The records that count for each namespace in an eviction, oldest first, and their bytes. */
   private readonly shares = new Map<string, { records: Set<DeadLetterRecord>; bytes: number }>();
   private countsForSenders = false;
@@ -83,7 +84,7 @@ export class DeadLetterStore {
 
   /** `name` is an agent or a namespace. */
   bytesOf(name: string): number {
-    return this.bytesByName.get(name) ?? 0;
+    return this.bytesByName.of(name);
   }
 
   add(record: DeadLetterRecord): void {
@@ -152,14 +153,8 @@ export class DeadLetterStore {
     const agent = agentOf(address);
     const namespace = namespaceOf(agent);
     this.bytes += sign * envelope.length;
-    const count = (this.countByAgent.get(agent) ?? 0) + sign;
-    if (count === 0) this.countByAgent.delete(agent);
-    else this.countByAgent.set(agent, count);
-    for (const name of [agent, namespace]) {
-      const bytes = this.bytesOf(name) + sign * envelope.length;
-      if (bytes === 0) this.bytesByName.delete(name);
-      else this.bytesByName.set(name, bytes);
-    }
+    this.countByAgent.add(agent, sign);
+    for (const name of [agent, namespace]) this.bytesByName.add(name, sign * envelope.length);
     this.countShare(record, sign);
     if ((envelopeFlags(envelope, 0) & FLAG_TIMER) === 0 || hasLostCallback(envelope)) return;
     const timers = this.ofTimers.get(address) ?? new Set();
