@@ -352,10 +352,10 @@ export class LogRetention {
     const { partition, saved, kept } = history;
     const { changes } = kept;
     if (changes === saved.changes) return "saved";
-    const listed = revisionsOfStarts(kept);
     const isNeeded = saved.revision > 0 || (this.#keepsAny && this.#ports.policy().keepsStates);
     // Stays due: a new cluster raises its version after it has opened partitions, usually before their first checkpoint.
     if (!isNeeded && history.newest === undefined) return "saved";
+    const listed = revisionsOfStarts(kept);
     try {
       const revision = isNeeded
         ? await historyRecord(partition).write(storage, kept.record, saved.revision)
