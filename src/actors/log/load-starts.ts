@@ -46,8 +46,7 @@ export async function loadStarts(
   const blobs = last && (isCurrent ? newest?.blobs : await blobsOf(storage, last));
   if (record === undefined || last === undefined || blobs === undefined) {
     const kept = fromOldestFrame(oldest, newest);
-    // The record has to precede the first checkpoint. Without it, readers and the next owner know no start before that one.
-    if (record !== undefined || newest === undefined) kept.changes++;
+    if (record !== undefined) kept.changes++;
     return kept;
   }
   const { replacedAtMs: _, ...unreplaced } = last;

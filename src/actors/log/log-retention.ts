@@ -101,7 +101,7 @@ export class LogRetention {
       new NamespaceShares(ports.shares, {
         ...ports,
         keptOf: (partition) => this.#histories.get(partition)?.kept,
-        changed: () => this.#applyInBackground(),
+        changed: () => this.applyInBackground(),
       });
   }
 
@@ -156,6 +156,16 @@ export class LogRetention {
   release(): Promise<void> {
     this.#mustRelease = true;
     return this.#apply();
+  }
+
+  /** Applies the current policy. A failure is reported, and tried again later. */
+  applyInBackground(): void {
+    void this.#ports.tasks.attempt("deleting old history", () =>
+      this.#apply().catch((error: unknown) => {
+        this.#applyLater();
+        throw error;
+      }),
+    );
   }
 
   stop(): void {
@@ -347,14 +357,18 @@ export class LogRetention {
     ports.faultPoint("blob.after-delete");
   }
 
+  /** The first record precedes the next checkpoint. Without it, readers and the next owner know no start before that one. */
+  #isRecordDue({ kept, saved }: History): boolean {
+    const isMissing = saved.revision === 0 && this.#ports.policy().keepsStates;
+    return isMissing || kept.changes !== saved.changes;
+  }
+
   async #save(history: History): Promise<"saved" | "conflict" | "no space"> {
     const { storage } = this.#ports;
     const { partition, saved, kept } = history;
     const { changes } = kept;
-    if (changes === saved.changes) return "saved";
-    const isNeeded = saved.revision > 0 || (this.#keepsAny && this.#ports.policy().keepsStates);
-    // Stays due: a new cluster raises its version after it has opened partitions, usually before their first checkpoint.
-    if (!isNeeded && history.newest === undefined) return "saved";
+    if (!this.#isRecordDue(history)) return "saved";
+    const isNeeded = saved.revision > 0 || this.#ports.policy().keepsStates;
     const listed = revisionsOfStarts(kept);
     try {
       const revision = isNeeded
@@ -389,24 +403,16 @@ export class LogRetention {
   #applyLater(): void {
     this.#cancelTimer();
     const { scheduler } = this.#ports;
-    const waits = [...this.#histories.values()].map(({ kept, saved, trimmedBelow }) => {
+    const waits = [...this.#histories.values()].map((history) => {
+      const { kept, trimmedBelow } = history;
       if (trimmedBelow < kept.logFloor) return HELD_RETRY_MS;
       const hasOlder = kept.starts.length > 1 || kept.excerpts.length > 0;
-      const isSettled = !hasOlder && kept.changes === saved.changes;
+      const isSettled = !hasOlder && !this.#isRecordDue(history);
       return isSettled ? Infinity : Math.min(CHECK_MS, this.#expiresInMs(kept));
     });
     const waitMs = minOf(waits);
     if (waitMs === Infinity || this.#isStopped) return;
-    this.#cancelTimer = scheduler.after(Math.max(1, waitMs), () => this.#applyInBackground());
-  }
-
-  #applyInBackground(): void {
-    void this.#ports.tasks.attempt("deleting old history", () =>
-      this.#apply().catch((error: unknown) => {
-        this.#applyLater();
-        throw error;
-      }),
-    );
+    this.#cancelTimer = scheduler.after(Math.max(1, waitMs), () => this.applyInBackground());
   }
 }
 

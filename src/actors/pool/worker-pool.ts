@@ -161,8 +161,11 @@ export class WorkerPool implements HostedPartitions {
   }
 
   raiseClusterVersion(version: number): void {
+    const isNew = version !== this.clusterVersion;
     this.clusterVersion = version;
     this.threads.set({ kind: "cluster-version", version });
+    // The version decides what the history keeps, and a new cluster raises it after it has opened partitions.
+    if (isNew) this.retention.applyInBackground();
   }
 
   probe(): void {

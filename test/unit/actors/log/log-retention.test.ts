@@ -40,8 +40,9 @@ test("lists the start of the log when a new cluster begins to keep history", asy
   retention.stop();
   scene = new Scene();
   scene.policy.keepsStates = false;
-  await scene.start();
+  retention = await scene.start();
   scene.policy.keepsStates = true;
+  retention.applyInBackground();
   await expect.poll(() => scene.listed()).toEqual([0]);
 });
 
