@@ -305,7 +305,12 @@ const NIGHTLY: readonly Suite[] = [
     ...script("mutants"),
     needsHistory: true,
   },
-  { name: "model-long", budgetS: 14_400, cores: 1, ...script("more-rounds", `model 300 ${SEED}`) },
+  ...[0, 1].map((half): Suite => ({
+    name: `model-long-${half + 1}`,
+    budgetS: 7200,
+    cores: 1,
+    ...script("more-rounds", `model 150 ${Number(SEED) + 150 * half}`),
+  })),
   { name: "sim-long", budgetS: 3000, cores: 1, ...script("sim", `--seeds 2000 --seed ${SEED}`) },
   ...["embedded", "jetstream"].map((storage): Suite => ({
     name: `crash-${storage}`,
@@ -343,5 +348,6 @@ export const GROUPS: ReadonlyMap<string, readonly Suite[]> = new Map([
   ["test", TEST],
   ["ci", CI],
   ["slow", SLOW],
+  ["model-long", NIGHTLY.filter(({ name }) => name.startsWith("model-long-"))],
   ["nightly", NIGHTLY],
 ]);
