@@ -235,7 +235,12 @@ describe.concurrent("on one node", () => {
   });
 
   test.for(["/endless", "/gigabyte"])("%s fills only its actor", async (path, { expect }) => {
-    const { detail } = await refusal(call(path.slice(1), base + path));
+    const flood = async (): Promise<string> => {
+      const reply = await call(path.slice(1), base + path);
+      // On a busy machine, the response's time can end before the memory is full.
+      return reply.endsWith("(egress.timeoutMs)") ? flood() : reply;
+    };
+    const { detail } = await refusal(flood());
     expect(detail).toMatchObject({
       code: "AGENT_FAILED",
       message: expect.stringContaining("out of memory (see limits.memoryPagesMax)") as string,
