@@ -11,11 +11,12 @@ import {
   startKernel,
 } from "../../src/actors/index.ts";
 import { loadConfig } from "../../src/base/config/config.ts";
-import { openEmbeddedStorage } from "../../src/storage/index.ts";
+import { openEmbeddedStorage, type Storage } from "../../src/storage/index.ts";
 
 export interface JoinedKernel {
   readonly kernel: RunningKernel;
   readonly host: PartitionHost;
+  readonly storage: Storage;
 }
 
 /** Starts a kernel. `clusterOf` returns the parts of the cluster that matter to the test. */
@@ -53,6 +54,6 @@ export async function storageForKernels(): Promise<Start> {
       }),
     });
     kernels.push(kernel);
-    return { kernel, host };
+    return { kernel, host, storage };
   };
 }

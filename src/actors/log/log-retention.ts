@@ -160,7 +160,7 @@ export class LogRetention {
 
   /** Applies the current policy. A failure is reported, and tried again later. */
   applyInBackground(): void {
-    void this.#ports.tasks.attempt("deleting old history", () =>
+    void this.#ports.tasks.attempt("updating the history", () =>
       this.#apply().catch((error: unknown) => {
         this.#applyLater();
         throw error;
@@ -357,21 +357,25 @@ export class LogRetention {
     ports.faultPoint("blob.after-delete");
   }
 
-  /** The first record precedes the next checkpoint. Without it, readers and the next owner know no start before that one. */
-  #isRecordDue({ kept, saved }: History): boolean {
-    const isMissing = saved.revision === 0 && this.#ports.policy().keepsStates;
-    return isMissing || kept.changes !== saved.changes;
+  /** A record that exists is always kept up to date. */
+  #needsRecord({ saved }: History): boolean {
+    return saved.revision > 0 || (this.#keepsAny && this.#ports.policy().keepsStates);
+  }
+
+  /** The first record is due at once: without it, readers and the next owner know no start before the newest checkpoint. */
+  #isSaveDue(history: History): boolean {
+    const { kept, saved } = history;
+    return kept.changes !== saved.changes || (saved.revision === 0 && this.#needsRecord(history));
   }
 
   async #save(history: History): Promise<"saved" | "conflict" | "no space"> {
     const { storage } = this.#ports;
     const { partition, saved, kept } = history;
     const { changes } = kept;
-    if (!this.#isRecordDue(history)) return "saved";
-    const isNeeded = saved.revision > 0 || this.#ports.policy().keepsStates;
+    if (!this.#isSaveDue(history)) return "saved";
     const listed = revisionsOfStarts(kept);
     try {
-      const revision = isNeeded
+      const revision = this.#needsRecord(history)
         ? await historyRecord(partition).write(storage, kept.record, saved.revision)
         : 0;
       if (revision === undefined) return "conflict";
@@ -407,7 +411,7 @@ export class LogRetention {
       const { kept, trimmedBelow } = history;
       if (trimmedBelow < kept.logFloor) return HELD_RETRY_MS;
       const hasOlder = kept.starts.length > 1 || kept.excerpts.length > 0;
-      const isSettled = !hasOlder && !this.#isRecordDue(history);
+      const isSettled = !hasOlder && !this.#isSaveDue(history);
       return isSettled ? Infinity : Math.min(CHECK_MS, this.#expiresInMs(kept));
     });
     const waitMs = minOf(waits);

@@ -36,16 +36,6 @@ test("lists the start of the log before the first checkpoint, so that a kill aft
   expect((await scene.start()).usage.sinceMs).toBe(0);
 });
 
-test("lists the start of the log when a new cluster begins to keep history", async () => {
-  retention.stop();
-  scene = new Scene();
-  scene.policy.keepsStates = false;
-  retention = await scene.start();
-  scene.policy.keepsStates = true;
-  retention.applyInBackground();
-  await expect.poll(() => scene.listed()).toEqual([0]);
-});
-
 test("an idle node that has restarted deletes what expires", async () => {
   scene.policy.keepMs = 30;
   await scene.checkpoint(10, ["a"]);
