@@ -235,9 +235,11 @@ describe.concurrent("on one node", () => {
   });
 
   test.for(["/endless", "/gigabyte"])("%s fills only its actor", async (path, { expect }) => {
+    let attempts = 0;
     const flood = async (): Promise<string> => {
+      attempts++;
       const reply = await call(path.slice(1), base + path);
-      // On a busy machine, the response's time can end before the memory is full.
+      // On a busy machine, the response can time out before the memory is full.
       return reply.endsWith("(egress.timeoutMs)") ? flood() : reply;
     };
     const { detail } = await refusal(flood());
@@ -245,7 +247,7 @@ describe.concurrent("on one node", () => {
       code: "AGENT_FAILED",
       message: expect.stringContaining("out of memory (see limits.memoryPagesMax)") as string,
     });
-    await expect.poll(() => closed).toContain(`GET ${path}`);
+    await expect.poll(() => closed.filter((each) => each === `GET ${path}`)).toHaveLength(attempts);
   });
 
   test("an agent that stops reading loses the connection", async ({ expect }) => {
