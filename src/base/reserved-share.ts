@@ -5,10 +5,18 @@ export const RESERVED_SHARE = 0.1;
 
 /**
  * For a bound whose excess is refused: whether only the reserved part is left, and the namespace uses too much to get any of it.
- * Callers apply it only while another namespace has agents.
+ * Callers apply it only while `hasAgentsOutside` holds.
  */
 export function isOverShare(all: number, own: number, max: number): boolean {
   return all >= max * (1 - RESERVED_SHARE) && own >= max * RESERVED_SHARE;
+}
+
+/** Whether anybody could use what is reserved. */
+export function hasAgentsOutside(
+  agents: Iterable<{ readonly namespace: string }>,
+  ...own: readonly string[]
+): boolean {
+  return Iterator.from(agents).some(({ namespace }) => !own.includes(namespace));
 }
 
 /**

@@ -10,6 +10,7 @@
 import { invariant } from "../../base/assert.ts";
 import { maxOf } from "../../base/collections/long-lists.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
+import { hasAgentsOutside } from "../../base/reserved-share.ts";
 import type { Storage } from "../../storage/index.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import { referencesOfHistory } from "../log/kept-starts.ts";
@@ -116,7 +117,8 @@ export class AgentRegistry {
   }
 
   hasAgentsOutside(namespace: string): boolean {
-    return this.agents.values().some(({ value }) => value.namespace !== namespace);
+    const records = this.agents.values().map(({ value }) => value);
+    return hasAgentsOutside(records, namespace);
   }
 
   /** A text that changes with each write of an agent's record, also if the record gets an earlier value again. */

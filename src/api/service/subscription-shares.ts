@@ -2,7 +2,7 @@
 import { Counts } from "../../base/collections/counts.ts";
 import { minOf } from "../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../base/errors.ts";
-import { isOverShare } from "../../base/reserved-share.ts";
+import { hasAgentsOutside, isOverShare } from "../../base/reserved-share.ts";
 import type { Caller } from "../auth/caller.ts";
 import type { ApiContext } from "../request.ts";
 
@@ -45,9 +45,10 @@ export class SubscriptionShares {
     const namespaces = [...new Set(scopes.map(({ namespace }) => namespace!))];
     // One small namespace is enough, because several teams may have grants for a common one.
     const least = minOf(namespaces.map((name) => this.#byNamespace.of(name)));
-    const isOther = ({ namespace }: { namespace: string }): boolean =>
-      !namespaces.includes(namespace);
-    if (isOverShare(this.#open, least, max) && kernel.agents.manifests().some(isOther)) {
+    if (
+      isOverShare(this.#open, least, max) &&
+      hasAgentsOutside(kernel.agents.manifests(), ...namespaces)
+    ) {
       const text = `${this.#open} subscriptions are open. The rest of limits.subscriptionsMax is left to other namespaces.`;
       throw overloaded(text);
     }

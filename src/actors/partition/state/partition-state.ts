@@ -13,6 +13,7 @@ import { ownCopyOf } from "../../../base/bytes.ts";
 import { invariant } from "../../../base/assert.ts";
 import { FIRST_CLUSTER_VERSION, supports } from "../../../base/cluster-version.ts";
 import { MinHeap } from "../../../base/collections/heap.ts";
+import { hasAgentsOutside } from "../../../base/reserved-share.ts";
 import { agentOf, hashAddress, partitionOf } from "../../message/address.ts";
 import { waitsForAsker } from "../../message/ask-chain.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
@@ -176,7 +177,7 @@ export class PartitionState {
   }
 
   hasAgentsOutside(namespace: string): boolean {
-    return this.agents.values().some((share) => share.namespace !== namespace);
+    return hasAgentsOutside(this.agents.values(), namespace);
   }
 
   setNamespaces({ generation, rules }: Omit<NamespacesControl, "kind">): void {

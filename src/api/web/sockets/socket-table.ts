@@ -7,7 +7,7 @@
 import { namespaceOf, SOCKET_LIMITS } from "../../../actors/index.ts";
 import { Counts } from "../../../base/collections/counts.ts";
 import { CaxtonError } from "../../../base/errors.ts";
-import { isOverShare } from "../../../base/reserved-share.ts";
+import { hasAgentsOutside, isOverShare } from "../../../base/reserved-share.ts";
 import type { ApiContext } from "../../request.ts";
 import { HeldSocket, type Release, type SocketFacts } from "./held-socket.ts";
 import type { CloseSender } from "./socket-events.ts";
@@ -75,9 +75,8 @@ export class SocketTable {
     if (this.#byRoute.of(routeNameOf(facts)) >= max)
       refuse(`This route has ${max} WebSockets on the node (sockets.max).`);
     const own = namespaceOf(facts.agent);
-    const isOther = ({ namespace }: { namespace: string }): boolean => namespace !== own;
     const isOver = isOverShare(this.#byId.size, this.#byNamespace.of(own), socketsMax);
-    if (isOver && this.#api.kernel.agents.manifests().some(isOther))
+    if (isOver && hasAgentsOutside(this.#api.kernel.agents.manifests(), own))
       refuse(
         `The node has ${this.#byId.size} WebSockets. The rest of api.socketsMax is left to other namespaces.`,
       );
