@@ -14,7 +14,7 @@ export function isOverShare(all: number, own: number, max: number): boolean {
 /** Whether anybody could use what is reserved. */
 export function hasAgentsOutside(
   agents: Iterable<{ readonly namespace: string }>,
-  ...own: readonly string[]
+  own: readonly string[],
 ): boolean {
   return Iterator.from(agents).some(({ namespace }) => !own.includes(namespace));
 }

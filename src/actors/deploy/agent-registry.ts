@@ -118,7 +118,7 @@ export class AgentRegistry {
 
   hasAgentsOutside(namespace: string): boolean {
     const records = this.agents.values().map(({ value }) => value);
-    return hasAgentsOutside(records, namespace);
+    return hasAgentsOutside(records, [namespace]);
   }
 
   /** A text that changes with each write of an agent's record, also if the record gets an earlier value again. */

@@ -47,7 +47,7 @@ export class SubscriptionShares {
     const least = minOf(namespaces.map((name) => this.#byNamespace.of(name)));
     if (
       isOverShare(this.#open, least, max) &&
-      hasAgentsOutside(kernel.agents.manifests(), ...namespaces)
+      hasAgentsOutside(kernel.agents.manifests(), namespaces)
     ) {
       const text = `${this.#open} subscriptions are open. The rest of limits.subscriptionsMax is left to other namespaces.`;
       throw overloaded(text);

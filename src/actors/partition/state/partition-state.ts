@@ -177,7 +177,7 @@ export class PartitionState {
   }
 
   hasAgentsOutside(namespace: string): boolean {
-    return hasAgentsOutside(this.agents.values(), namespace);
+    return hasAgentsOutside(this.agents.values(), [namespace]);
   }
 
   setNamespaces({ generation, rules }: Omit<NamespacesControl, "kind">): void {

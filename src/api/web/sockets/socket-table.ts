@@ -76,7 +76,7 @@ export class SocketTable {
       refuse(`This route has ${max} WebSockets on the node (sockets.max).`);
     const own = namespaceOf(facts.agent);
     const isOver = isOverShare(this.#byId.size, this.#byNamespace.of(own), socketsMax);
-    if (isOver && hasAgentsOutside(this.#api.kernel.agents.manifests(), own))
+    if (isOver && hasAgentsOutside(this.#api.kernel.agents.manifests(), [own]))
       refuse(
         `The node has ${this.#byId.size} WebSockets. The rest of api.socketsMax is left to other namespaces.`,
       );
