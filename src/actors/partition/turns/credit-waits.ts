@@ -149,7 +149,7 @@ export class CreditWaits {
 }
 
 export function creditReason(receiver: string): string {
-  return `waits until ${receiver} has handled more of its messages (limits.mailboxBytesMax)`;
+  return `waits until ${receiver} has handled more of its messages (spec.limits.mailboxBytesMax)`;
 }
 
 /** Yields the handlers whose asks wait for the actor, directly or through other asks. */
