@@ -106,7 +106,7 @@ function addNamedCommands(command: Command): void {
   withYes(command.command("delete"))
     .description("delete an agent, its actors and their state")
     .argument(...argument)
-    .option("--erase", "also erase dead letters to it, and its history, logs and events")
+    .option("--erase", "also erase its history, log lines, events and dead letters to it")
     .action((text: string, options: YesOptions & { erase?: true }, own: Command) =>
       inSession(own, async ({ client, printer }) => {
         await confirm(`Delete ${text}, its actors and all their state?`, options);

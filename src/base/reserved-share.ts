@@ -11,7 +11,7 @@ export function isOverShare(all: number, own: number, max: number): boolean {
   return all >= max * (1 - RESERVED_SHARE) && own >= max * RESERVED_SHARE;
 }
 
-/** Whether anybody could use what is reserved. */
+/** Whether a namespace outside `own` has agents, and so could use the reserved part. */
 export function hasAgentsOutside(
   agents: Iterable<{ readonly namespace: string }>,
   own: readonly string[],

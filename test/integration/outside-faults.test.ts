@@ -75,6 +75,7 @@ const ANSWERS: Readonly<Record<string, string>> = {
 /** Its first part is too long for a name in DNS. So the answer does not depend on a network. */
 const UNKNOWN_HOST = `https://${"a".repeat(64)}.example`;
 const FLOOD = Buffer.alloc(100_000, "x");
+const FLOODS_MAX = 4;
 
 const folder = mkdtempSync(join(tmpdir(), "caxton-faults-"));
 const closing: (() => void)[] = [];
@@ -236,11 +237,11 @@ describe.concurrent("on one node", () => {
 
   test.for(["/endless", "/gigabyte"])("%s fills only its actor", async (path, { expect }) => {
     let attempts = 0;
-    const flood = async (): Promise<string> => {
-      attempts++;
-      const reply = await call(path.slice(1), base + path);
+    const flood = async (): Promise<never> => {
+      const reply = await call(`${path.slice(1)}-${++attempts}`, base + path);
       // On a busy machine, the response can time out before the memory is full.
-      return reply.endsWith("(egress.timeoutMs)") ? flood() : reply;
+      if (attempts < FLOODS_MAX && reply.endsWith("(egress.timeoutMs)")) return flood();
+      throw new Error(`the agent has replied: ${reply}`);
     };
     const { detail } = await refusal(flood());
     expect(detail).toMatchObject({

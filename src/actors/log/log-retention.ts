@@ -158,7 +158,7 @@ export class LogRetention {
     return this.#apply();
   }
 
-  /** Applies the current policy. A failure is reported, and tried again later. */
+  /** Called when something other than a checkpoint may have made work due. A failure is reported, and tried again later. */
   applyInBackground(): void {
     void this.#ports.tasks.attempt("updating the history", () =>
       this.#apply().catch((error: unknown) => {
@@ -362,7 +362,10 @@ export class LogRetention {
     return saved.revision > 0 || (this.#keepsAny && this.#ports.policy().keepsStates);
   }
 
-  /** The first record is due at once: without it, readers and the next owner know no start before the newest checkpoint. */
+  /**
+   * The first record does not wait for a change: without it, the history begins at the newest checkpoint. If `keepMs` rises from 0
+   * while the node runs, it follows the next checkpoint.
+   */
   #isSaveDue(history: History): boolean {
     const { kept, saved } = history;
     return kept.changes !== saved.changes || (saved.revision === 0 && this.#needsRecord(history));

@@ -73,14 +73,14 @@ export const AGENT_ERRORS = define({
     // An earlier attempt may still wait for space.
     effect: "none",
     text: "The actor's mailbox is full.",
-    hint: "Retry after the delay in the details, or raise limits.mailboxMessagesMax in its manifest.",
+    hint: "Retry after the delay in the details, or raise spec.limits.mailboxMessagesMax in its manifest.",
   },
   QUOTA_EXHAUSTED: {
     grpc: "RESOURCE_EXHAUSTED",
     http: 429,
     retryable: true,
     effect: "never",
-    text: "The agent's unhandled messages have reached limits.mailboxBytesMax.",
+    text: "The agent's unhandled messages have reached spec.limits.mailboxBytesMax.",
     hint: "Slow the senders down or raise the limit in its manifest.",
   },
   ASK_TIMEOUT: {
