@@ -59,14 +59,16 @@ test("calls wait while the leader is replaced, and `cluster watch` and `cluster 
 
 test("after a majority has crashed, its partitions are unavailable until the last node takes them", async () => {
   const cluster = await startCluster();
-  const client = clientOf(cluster.node("a"));
-  const { partitions } = await spreadOver(client, IDS);
+  const { leader, partitions } = await spreadOver(clientOf(cluster.node("a")), IDS);
+  // A leader that has been slow keeps its lease for long enough to take the partitions at once.
+  const last = without(leader)[0]!;
+  const client = clientOf(cluster.node(last));
   await addToAll(client, "k", 1);
   const actors = actorsOf("adder", "k");
-  const own = actors.filter((_, partition) => partitions[partition]!.owner === "a");
+  const own = actors.filter((_, partition) => partitions[partition]!.owner === last);
   const lost = actors.filter((actor) => !own.includes(actor));
 
-  await Promise.all([cluster.kill("b"), cluster.kill("c")]);
+  await Promise.all(without(last).map((id) => cluster.kill(id)));
   const unavailable = { code: "PARTITION_UNAVAILABLE", retryable: true };
   for (const actor of lost) {
     await expect(client.ask(actor, "1", { timeoutMs: 2000 })).rejects.toMatchObject(unavailable);
