@@ -105,7 +105,7 @@ export { socketIn, type StoredSocket } from "./partition/state/socket-keys.ts";
 export type { PartitionQuery } from "./pool/cluster-port.ts";
 export type { IsDeleted } from "./contract/erasure.ts";
 export type { LastingEffect, ReplacementResult } from "./contract/replacements.ts";
-export type { EmittedEvent } from "./contract/events.ts";
+export type { EmittedEvent, EventConsumer } from "./contract/events.ts";
 export type {
   CopiedMessage,
   EarlierStream,

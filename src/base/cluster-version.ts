@@ -86,6 +86,8 @@ export const SINCE = {
   mailCredits: 8,
   /** A checkpoint has the receipts of webhooks. */
   webhookReceipts: 8,
+  /** The node trims the topic stream, which refuses messages when it is full. */
+  topicsTrimmed: 8,
 } as const;
 
 export type ClusterFeature = keyof typeof SINCE;

@@ -59,6 +59,8 @@ export class PartitionEvents {
   failure: string | undefined;
   /** Number of the oldest frame with a message whose handler emitted an undelivered event. */
   private lowestMessageFrame = Infinity;
+  /** Ids of the delivered events in the frame after the cursor. A retry may last for longer than receivers remember ids. */
+  private readonly delivered = new Set<string>();
   private wake: () => void = () => undefined;
   private stopped = false;
   private readonly running: Promise<void>;
@@ -201,7 +203,7 @@ export class PartitionEvents {
     );
     // Starts to deliver the events of a frame in order, without waiting for each one. The next frame waits until all of
     // them are delivered.
-    const delivered = events.map(async ({ topic, content, isOldWork }, n) => {
+    const deliveries = events.map(async ({ topic, content, isOldWork }, n) => {
       const address = addresses[n];
       if (address === undefined) return;
       const id = eventIdOf(
@@ -209,6 +211,7 @@ export class PartitionEvents {
         { partition: this.partition, frameNo, index: n },
         restoredAtS,
       );
+      if (this.delivered.has(id)) return;
       await consumer.deliver({
         id,
         address,
@@ -217,8 +220,12 @@ export class PartitionEvents {
         atMs,
         isOldWork: isOldWork || isFromBefore,
       });
+      this.delivered.add(id);
     });
-    await Promise.all(delivered);
+    // No delivery of this attempt may overlap the next one.
+    await Promise.allSettled(deliveries);
+    await Promise.all(deliveries);
+    this.delivered.clear();
     this.failure = undefined;
     this.cursor = Math.max(this.cursor, frameNo);
   }

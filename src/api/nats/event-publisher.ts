@@ -1,10 +1,15 @@
 /**
- * Publishes events of agents to the event stream. Each event has an id, so that JetStream drops repeated events within
+ * Publishes events of agents to the event stream, and to their topics. Each event has an id, so that JetStream drops repeated events within
  * its duplicate window.
  */
 import type { JetStreamClient } from "@nats-io/jetstream";
-import { headers as newHeaders, type NatsConnection } from "@nats-io/transport-node";
-import { type EmittedEvent, keyOfEvent, topicOwnerOf } from "../../actors/index.ts";
+import { headers as newHeaders, type MsgHdrs, type NatsConnection } from "@nats-io/transport-node";
+import {
+  type EmittedEvent,
+  type EventConsumer,
+  keyOfEvent,
+  topicOwnerOf,
+} from "../../actors/index.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { eventSubjectOf, topicSubjectOf } from "../../base/nats/subjects.ts";
 import { maxPayloadOf } from "../../base/nats/max-payload.ts";
@@ -32,19 +37,48 @@ export interface EventPublisherPorts {
   hasKeys(): boolean;
 }
 
-export async function publishEvent(
-  { connection, jetstream, log, proofs, ...ports }: EventPublisherPorts,
-  { id, address, topic, content, atMs, isOldWork }: EmittedEvent,
-): Promise<void> {
-  const headers = newHeaders();
-  headers.set(MESSAGE_ID_HEADER, id);
-  headers.set("Caxton-Topic", oneLine(topic));
-  headers.set(SENDER_HEADER, address);
-  headers.set("Caxton-Time", new Date(atMs).toISOString());
-  if (isOldWork) headers.set("Caxton-Old-Work", "true");
-  const bytesMax = maxPayloadOf(connection) - HEADER_BYTES_MAX - topic.length * 3;
-  const fits = content.length <= bytesMax;
-  if (!fits) {
+interface EventMessage {
+  readonly headers: MsgHdrs;
+  readonly body: Uint8Array;
+}
+
+export class EventPublisher implements EventConsumer {
+  readonly #ports: EventPublisherPorts;
+  /** The newest topic message in flight of each actor. */
+  readonly #newest = new Map<string, Promise<void>>();
+
+  constructor(ports: EventPublisherPorts) {
+    this.#ports = ports;
+  }
+
+  async deliver(event: EmittedEvent): Promise<void> {
+    const { address, topic } = event;
+    const message = this.#messageOf(event);
+    const emitted = this.#publish(eventSubjectOf(address), message);
+    if (!this.#ports.publishesTopic(address, topic)) return emitted;
+    // A full topic stream may refuse one message and take the next, so each waits for the actor's previous one.
+    const previous = this.#newest.get(address) ?? Promise.resolve();
+    const published = Promise.all([emitted, previous]).then(() =>
+      this.#publishOnTopic(event, message),
+    );
+    this.#newest.set(address, published);
+    try {
+      await published;
+    } finally {
+      if (this.#newest.get(address) === published) this.#newest.delete(address);
+    }
+  }
+
+  #messageOf({ id, address, topic, content, atMs, isOldWork }: EmittedEvent): EventMessage {
+    const { connection, log } = this.#ports;
+    const headers = newHeaders();
+    headers.set(MESSAGE_ID_HEADER, id);
+    headers.set("Caxton-Topic", oneLine(topic));
+    headers.set(SENDER_HEADER, address);
+    headers.set("Caxton-Time", new Date(atMs).toISOString());
+    if (isOldWork) headers.set("Caxton-Old-Work", "true");
+    const bytesMax = maxPayloadOf(connection) - HEADER_BYTES_MAX - topic.length * 3;
+    if (content.length <= bytesMax) return { headers, body: content };
     // Publishes the event without its content. The server would refuse the content every time, and all later events
     // would wait.
     headers.set(ERROR_TEXT_HEADER, `${content.length} bytes are more than the NATS server takes`);
@@ -52,19 +86,27 @@ export async function publishEvent(
       { id, address, bytes: content.length },
       "published an event without its content: it is too large",
     );
+    return { headers, body: new Uint8Array() };
   }
-  const body = fits ? content : new Uint8Array();
-  const options = { headers, timeout: PUBLISH_TIMEOUT_MS };
-  await jetstream.publish(eventSubjectOf(address), body, options);
-  if (!ports.publishesTopic(address, topic)) return;
-  // A client of another topic could guess the id and use it first. The stream would then drop this message.
-  if (ports.isClosed(topicOwnerOf(topic)))
-    headers.set(MESSAGE_ID_HEADER, proofs.streamIdOf(address, id));
-  const key = keyOfEvent(id, atMs);
-  // A restored cluster begins with the first cluster version, while its subscribers know the old events by their keys.
-  if (isOldWork || ports.hasKeys()) headers.set(EVENT_KEY_HEADER, key);
-  proofs.sign(topicSubjectOf(topic), headers, body);
-  // If this second publish fails, the event is published to both streams again, and each stream drops its own
-  // duplicate.
-  await jetstream.publish(topicSubjectOf(topic), body, options);
+
+  /** If this fails, the event is published to both streams again, and each stream drops its own duplicate. */
+  #publishOnTopic(
+    { id, address, topic, atMs, isOldWork }: EmittedEvent,
+    message: EventMessage,
+  ): Promise<void> {
+    const ports = this.#ports;
+    const { headers, body } = message;
+    // A client of another topic could guess the id and use it first. The stream would then drop this message.
+    if (ports.isClosed(topicOwnerOf(topic)))
+      headers.set(MESSAGE_ID_HEADER, ports.proofs.streamIdOf(address, id));
+    const key = keyOfEvent(id, atMs);
+    // A restored cluster begins with the first cluster version, while its subscribers know the old events by their keys.
+    if (isOldWork || ports.hasKeys()) headers.set(EVENT_KEY_HEADER, key);
+    ports.proofs.sign(topicSubjectOf(topic), headers, body);
+    return this.#publish(topicSubjectOf(topic), message);
+  }
+
+  async #publish(subject: string, { headers, body }: EventMessage): Promise<void> {
+    await this.#ports.jetstream.publish(subject, body, { headers, timeout: PUBLISH_TIMEOUT_MS });
+  }
 }

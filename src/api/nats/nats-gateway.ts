@@ -25,7 +25,7 @@ import { AskService, type AskServicePorts } from "./ask-service.ts";
 import { ClientAccess } from "./client-access.ts";
 import { DeadLetters } from "./dead-letters.ts";
 import { eraseStreams } from "./erase-streams.ts";
-import { publishEvent } from "./event-publisher.ts";
+import { EventPublisher } from "./event-publisher.ts";
 import { KnownLetters } from "./known-letters.ts";
 import { untilAnswered } from "./outages.ts";
 import { SendConsumers } from "./send-consumers.ts";
@@ -96,21 +96,20 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
   const deadLetters = new DeadLetters({ connection, jetstream: js, knownLetters, log, isClosed });
   const ports = { ...shared, api, clients, proofs, deadLetters, knownLetters };
   const stopRequests = await serveRequests(options, ports);
-  const overflow = new TopicOverflow({ jsm, log }, subjects.topicStream);
+  const { sendStuckMs: stuckMs, topicAgeMs: ageMs } = sizes;
+  const overflow = new TopicOverflow({ jsm, log, ageMs }, subjects.topicStream);
   const topics = new Topics({ ...ports, origin, overflow });
   const publishesTopic = topics.publishes.bind(topics);
   const hasKeys = (): boolean => supports(clusterVersionOf(api), "eventKeys");
-  const publisher = { ...ports, connection, isClosed, publishesTopic, hasKeys };
-  const stopEvents = kernel.events.consume(EVENT_CONSUMER, {
-    deliver: (event) => publishEvent(publisher, event),
-  });
+  const publisher = new EventPublisher({ ...ports, connection, isClosed, publishesTopic, hasKeys });
+  const stopEvents = kernel.events.consume(EVENT_CONSUMER, publisher);
   kernel.erasure.eraseWith((isDeleted) =>
     eraseStreams({ jetstream: js, jsm, subjects }, isDeleted),
   );
   const stream = sendStreamOf(jsm, subjects);
-  const { sendStuckMs: stuckMs } = sizes;
+  const isTrimmedByAll = (): boolean => supports(clusterVersionOf(api), "topicsTrimmed");
   const topicConsumer = new TopicConsumer(
-    { ...ports, jsm, topics, overflow, tasks: kernel.tasks },
+    { ...ports, jsm, topics, overflow, ageMs, isTrimmedByAll, tasks: kernel.tasks },
     subjects.topicStream,
   );
   const unwatch = kernel.messages.watchPartitions((open) => {

@@ -7,7 +7,6 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import {
-  DiscardPolicy,
   jetstream,
   type JetStreamClient,
   type JetStreamManager,
@@ -123,7 +122,6 @@ export class StreamsRestore {
       ...wanted,
       subjects: [subject],
       subject_transform: { src: subject, dest: ">" },
-      discard: DiscardPolicy.New,
       first_seq: range.first,
       duplicate_window: nanos(DUPLICATE_WINDOW_MS),
       metadata: { ...wanted.metadata, ...earlierMetadata(earlier) },

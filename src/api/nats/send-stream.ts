@@ -4,14 +4,13 @@ import {
   AckPolicy,
   DeliverPolicy,
   type JetStreamManager,
-  type SeqMsgRequest,
   type StoredMsg,
 } from "@nats-io/jetstream";
 import { nanos, nuid } from "@nats-io/transport-node";
 import type { EarlierStream } from "../../actors/index.ts";
 import { minOf } from "../../base/collections/long-lists.ts";
 import type { GatewaySubjects } from "../../base/nats/subjects.ts";
-import { limitsOf, originOf } from "./streams.ts";
+import { bytesMaxOf, findMessage, originOf, type StreamQuery } from "./streams.ts";
 
 export interface SendStream {
   readonly name: string;
@@ -54,13 +53,6 @@ export function isPositionIn(state: SendStreamState, incarnation: number, seenS:
   return incarnation === state.incarnation || (state.adoptedFirstS ?? Infinity) <= seenS;
 }
 
-/** Query for a message. The type of the client library lacks the fields for searches. */
-interface StreamQuery {
-  readonly seq?: number;
-  readonly start_time?: string;
-  readonly next_by_subj?: string;
-}
-
 /** Time without activity after which JetStream deletes a consumer. Needed for consumers of killed nodes. */
 const INACTIVE_MS = 60_000;
 
@@ -68,8 +60,7 @@ export function sendStreamOf(
   jsm: JetStreamManager,
   { sendStream: name, sentTo }: GatewaySubjects,
 ): SendStream {
-  const find = (query: StreamQuery): Promise<StoredMsg | null> =>
-    jsm.streams.getMessage(name, query as SeqMsgRequest);
+  const find = (query: StreamQuery): Promise<StoredMsg | null> => findMessage(jsm, name, query);
   const firstOfSubject = async (subject: string, seconds: number): Promise<number> => {
     const start_time = new Date(seconds * 1000).toISOString();
     let query: StreamQuery = { start_time, next_by_subj: subject };
@@ -92,7 +83,7 @@ export function sendStreamOf(
         earlier: origin.earlier.map((each) => ({ ...each, incarnation: incarnationOf(each) })),
         first,
         last,
-        isHalfFull: bytes > limitsOf(info).bytes / 2,
+        isHalfFull: bytes > bytesMaxOf(info) / 2,
       };
       if (origin.isCertain || messages === 0) return state;
       return { ...state, adoptedFirstS: Math.floor(Date.parse(first_ts) / 1000) };

@@ -7,6 +7,7 @@ import {
   JetStreamApiError,
   type JetStreamManager,
   RetentionPolicy,
+  type SeqMsgRequest,
   StorageType,
   type StoredMsg,
   type StreamConfig,
@@ -95,15 +96,9 @@ export function originOf({ created, config: { name, metadata = {} } }: StreamInf
   };
 }
 
-/** An operator may remove a limit while the node runs. NATS then reports 0 or -1. */
-export function limitsOf({ config }: StreamInfo): {
-  readonly bytes: number;
-  readonly ageMs: number;
-} {
-  return {
-    bytes: config.max_bytes > 0 ? config.max_bytes : Infinity,
-    ageMs: config.max_age > 0 ? config.max_age / 1e6 : Infinity,
-  };
+/** An operator may remove the limit while the node runs. NATS then reports -1. */
+export function bytesMaxOf({ config }: StreamInfo): number {
+  return config.max_bytes > 0 ? config.max_bytes : Infinity;
 }
 
 export function earlierMetadata(earlier: readonly EarlierStream[]): Record<string, string> {
@@ -117,7 +112,7 @@ export async function setUpStreams(
   jsm: JetStreamManager,
   options: GatewayStreamOptions,
 ): Promise<void> {
-  for (const wanted of wantedStreams(options)) await setUp(jsm, wanted, options.hasOwnServers);
+  for (const wanted of wantedStreams(options)) await setUp(jsm, wanted, options);
 }
 
 export function wantedStreams(options: GatewayStreamOptions): Wanted[] {
@@ -158,9 +153,8 @@ export function wantedStreams(options: GatewayStreamOptions): Wanted[] {
         republish: { src: TOPIC_SUBJECTS, dest: STORED_TOPIC_SUBJECTS },
       }),
       retention: RetentionPolicy.Limits,
-      discard: DiscardPolicy.Old,
+      discard: DiscardPolicy.New,
       max_bytes: options.topicBytesMax,
-      max_age: nanos(options.topicAgeMs),
     },
     {
       ...common,
@@ -173,7 +167,11 @@ export function wantedStreams(options: GatewayStreamOptions): Wanted[] {
   ];
 }
 
-async function setUp(jsm: JetStreamManager, wanted: Wanted, hasOwnServers: boolean): Promise<void> {
+async function setUp(
+  jsm: JetStreamManager,
+  wanted: Wanted,
+  { hasOwnServers, subjects }: GatewayStreamOptions,
+): Promise<void> {
   const existing = await infoOf(jsm, wanted.name);
   const info = existing ?? (await create(jsm, wanted));
   const { config: found } = info;
@@ -196,6 +194,8 @@ async function setUp(jsm: JetStreamManager, wanted: Wanted, hasOwnServers: boole
     ...wanted,
     metadata: { ...found.metadata, [key]: created },
     ...(hasOwnServers && { num_replicas: found.num_replicas }),
+    // `trimTopics` changes this when no node of an earlier release is left.
+    ...(wanted.name === subjects.topicStream && { discard: found.discard }),
   };
   if (isDeepStrictEqual(config, found)) return;
   await jsm.streams.update(wanted.name, config).catch((error: unknown) => {
@@ -230,8 +230,22 @@ export function firstFrom(
   name: string,
   seq: number,
 ): Promise<StoredMsg | null> {
-  const query = { seq, next_by_subj: ">" };
-  return jsm.streams.getMessage(name, query);
+  return findMessage(jsm, name, { seq, next_by_subj: ">" });
+}
+
+/** The client library's type of a query lacks the fields for searches. */
+export interface StreamQuery {
+  readonly seq?: number;
+  readonly start_time?: string;
+  readonly next_by_subj?: string;
+}
+
+export function findMessage(
+  jsm: JetStreamManager,
+  name: string,
+  query: StreamQuery,
+): Promise<StoredMsg | null> {
+  return jsm.streams.getMessage(name, query as SeqMsgRequest);
 }
 
 /** Explains a refusal of the stream. Other errors are returned unchanged, such as that of servers without a leader. */

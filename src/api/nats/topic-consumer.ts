@@ -6,7 +6,7 @@
  * 2. Reading starts at the oldest message that was not acknowledged. A message that is in flight or settled is not
  *    delivered again. While a message waits, the progress behind it is saved in the JetStream consumer.
  * 3. The number and the size of the messages in flight are limited. At the limit, nothing more is read.
- * 4. A message that would wait until the stream deletes it becomes a dead letter.
+ * 4. Only settled messages are trimmed. A message that waits for too long becomes a dead letter.
  */
 import { isDeepStrictEqual } from "node:util";
 import {
@@ -32,10 +32,10 @@ import { rethrow } from "./outages.ts";
 import { type ConsumerPorts, StreamConsumer } from "./stream-consumer.ts";
 import type { TopicOverflow } from "./topic-overflow.ts";
 import { TopicProgress } from "./topic-progress.ts";
+import { type TopicRetentionPorts, trimTopics } from "./topic-retention.ts";
 import type { Topics } from "./topics.ts";
 
-export interface TopicConsumerPorts extends ConsumerPorts {
-  readonly jsm: JetStreamManager;
+export interface TopicConsumerPorts extends ConsumerPorts, TopicRetentionPorts {
   readonly topics: Topics;
   readonly knownLetters: Pick<KnownLetters, "refresh">;
   readonly overflow: TopicOverflow;
@@ -78,10 +78,7 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
     const keepAlive = (): void => {
       for (const message of this.inFlight.values()) message.working();
     };
-    const checkSpace = (): Promise<void> => {
-      const oldest = this.isActive ? minOf(this.inFlight.keys()) : Infinity;
-      return ports.overflow.check(oldest, this.isActive && this.waiting.size > 0).catch(rethrow);
-    };
+    const checkSpace = (): Promise<void> => this.checkSpace().catch(rethrow);
     this.endTasks = [
       ports.tasks.every("checking the space in the topic stream", SAVE_EVERY_MS, checkSpace),
       ports.tasks.every("extending the deadlines of topic messages", ACK_WAIT_MS / 3, keepAlive),
@@ -176,6 +173,15 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
     // Without an old consumer, nothing says which of the deleted messages were read.
     this.next = found[old] === undefined ? Math.max(1, info.state.first_seq) : floor + 1;
     return name;
+  }
+
+  private async checkSpace(): Promise<void> {
+    if (!this.isActive) return;
+    const { ports } = this;
+    const settledOf = async (stream: StreamInfo): Promise<number> =>
+      (await savedProgress(ports.jsm, stream)).floor;
+    const info = await trimTopics(ports, this.streamName, settledOf);
+    ports.overflow.check(info, minOf(this.inFlight.keys()), this.waiting.size > 0);
   }
 
   private async save(): Promise<void> {

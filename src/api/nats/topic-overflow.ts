@@ -1,28 +1,31 @@
 /**
- * The topic stream deletes its oldest messages when it is full or they are too old, also those that are not settled. Decides which
- * waiting messages become dead letters before that. Otherwise one subscriber could make all others lose messages.
+ * Decides which waiting messages of the topic stream become dead letters: those that fill the stream, and those that are too old.
+ * Otherwise one subscriber could stop all topics for ever.
  */
-import type { JetStreamManager, JsMsg, StreamInfo, StreamState } from "@nats-io/jetstream";
+import type { JetStreamManager, JsMsg, StreamInfo } from "@nats-io/jetstream";
 import type { Logger } from "../../base/log/log.ts";
-import { limitsOf } from "./streams.ts";
+import { bytesMaxOf } from "./streams.ts";
 
-/** Shares of the stream's size and age from which a message may soon be deleted. */
+export interface TopicOverflowPorts {
+  readonly jsm: JetStreamManager;
+  readonly log: Logger;
+  readonly ageMs: number;
+}
+
+/** Shares of the stream's size and age from which a message may no longer wait. */
 const FULL_SHARE = 0.9;
 const AGE_SHARE = 0.95;
-/** Number of checks that an abandonment may take to have an effect, because deliveries are retried with delays. */
-const CHECKS_AHEAD = 3;
 /** Share of the waiting messages that may become dead letters after one check. */
 const ABANDONED_SHARE = 0.25;
 
 export class TopicOverflow {
-  readonly #ports: { readonly jsm: JetStreamManager; readonly log: Logger };
+  readonly #ports: TopicOverflowPorts;
   readonly #stream: string;
   /** Agents that have accepted nothing since they refused a message. */
   readonly #refusing = new Set<string>();
   #abandoned = { agents: new Set<string>(), upTo: 0, beforeMs: 0 };
-  #previous: StreamState | undefined;
 
-  constructor(ports: { readonly jsm: JetStreamManager; readonly log: Logger }, stream: string) {
+  constructor(ports: TopicOverflowPorts, stream: string) {
     this.#ports = ports;
     this.#stream = stream;
   }
@@ -38,20 +41,20 @@ export class TopicOverflow {
     this.#refusing.delete(agent);
   }
 
-  /** Called every second, with the oldest message that is not settled. `isWaiting` says that an agent has refused one. */
-  async check(oldest: number, isWaiting: boolean): Promise<void> {
-    const previous = this.#previous;
-    this.#previous = undefined;
+  /**
+   * Called every second with the trimmed stream, and with the oldest message that is not settled. `isWaiting` says that an agent
+   * has refused one.
+   */
+  check(info: StreamInfo, oldest: number, isWaiting: boolean): void {
     // Abandoned messages don't wait, so the decision must be checked until they are settled.
     if (!isWaiting && oldest > this.#abandoned.upTo) return;
-    const { jsm, log } = this.#ports;
-    const info = await jsm.streams.info(this.#stream);
-    const { last_seq: last } = (this.#previous = info.state);
-    const isEndangered = previous !== undefined && isSoonDeleted(oldest, info, previous);
-    const upTo = isEndangered ? oldest + Math.floor((last - oldest) * ABANDONED_SHARE) : 0;
-    const beforeMs = Date.now() - limitsOf(info).ageMs * AGE_SHARE;
+    const { log, ageMs } = this.#ports;
+    const { bytes, last_seq: last } = info.state;
+    const isFull = bytes >= bytesMaxOf(info) * FULL_SHARE;
+    const upTo = isFull ? oldest + Math.floor((last - oldest) * ABANDONED_SHARE) : 0;
+    const beforeMs = Date.now() - ageMs * AGE_SHARE;
     this.#abandoned = { agents: new Set(this.#refusing), upTo, beforeMs };
-    if (isEndangered) log.warn({ upTo }, "topic messages waited too long");
+    if (isFull) log.warn({ upTo }, "topic messages waited too long");
   }
 
   /** Called when reading has skipped messages. Erasures leave gaps too, though rarely at the stream's beginning. */
@@ -60,17 +63,4 @@ export class TopicOverflow {
     if ((await jsm.streams.info(this.#stream)).state.first_seq > to)
       log.error({ from, to }, "lost topic messages: they were deleted or erased unread");
   }
-}
-
-/** The stream tells only its whole size, not that of the settled messages before `seq`, which it deletes first. */
-function isSoonDeleted(seq: number, info: StreamInfo, previous: StreamState): boolean {
-  const { state } = info;
-  if (state.last_seq === previous.last_seq) return false;
-  const comingBytes = CHECKS_AHEAD * Math.max(0, state.bytes - previous.bytes);
-  if (state.bytes + comingBytes < limitsOf(info).bytes * FULL_SHARE) return false;
-  const settled = seq - state.first_seq;
-  const deleted = state.first_seq - previous.first_seq;
-  return (
-    settled <= CHECKS_AHEAD * deleted || (settled * state.bytes) / state.messages <= comingBytes
-  );
 }

@@ -1,4 +1,4 @@
-/** An operator may remove the limits of a stream. NATS then reports `max_age` 0 and `max_bytes` -1. */
+/** An operator may remove the limit of a stream. NATS then reports `max_bytes` -1. */
 import type { JetStreamManager, JsMsg } from "@nats-io/jetstream";
 import { expect, test } from "vitest";
 import { sendStreamOf } from "../../../src/api/nats/send-stream.ts";
@@ -6,10 +6,10 @@ import { TopicOverflow } from "../../../src/api/nats/topic-overflow.ts";
 import type { Logger } from "../../../src/base/log/log.ts";
 import type { GatewaySubjects } from "../../../src/base/nats/subjects.ts";
 
-const HOUR_NS = 3600e9;
+const HOUR_MS = 3_600_000;
 
 /** Has a stream that grows by a message of 100 bytes with each request. */
-function growing(config: { max_age: number; max_bytes: number }): JetStreamManager {
+function growing(config: { max_bytes: number }): JetStreamManager {
   let n = 0;
   const state = () => ({ first_seq: 1, last_seq: ++n, messages: n, bytes: 100 * n });
   const info = async () => ({ created: "", config, state: state() });
@@ -17,24 +17,27 @@ function growing(config: { max_age: number; max_bytes: number }): JetStreamManag
 }
 
 test.each([
-  [{ max_age: 0, max_bytes: 1e6 }, true],
-  [{ max_age: 2 * HOUR_NS, max_bytes: -1 }, true],
-  [{ max_age: HOUR_NS, max_bytes: -1 }, false],
-  [{ max_age: 0, max_bytes: 300 }, false],
-])("only a limit that is set ends the wait of a topic message: %j", async (config, mayWait) => {
-  const log = { warn: () => undefined } as unknown as Logger;
-  const overflow = new TopicOverflow({ jsm: growing(config), log }, "topics");
-  const message = { seq: 1, time: new Date(Date.now() - HOUR_NS / 1e6) } as JsMsg;
-  overflow.mayWait(message, "default/a");
-  await overflow.check(1, true);
-  await overflow.check(1, true);
-  expect(overflow.mayWait(message, "default/a")).toBe(mayWait);
-});
+  [1e6, 2 * HOUR_MS, true],
+  [-1, 2 * HOUR_MS, true],
+  [-1, HOUR_MS, false],
+  [110, 2 * HOUR_MS, false],
+])(
+  "only a limit that is reached ends the wait of a topic message: %i bytes, %i ms",
+  async (max_bytes, ageMs, mayWait) => {
+    const log = { warn: () => undefined } as unknown as Logger;
+    const jsm = growing({ max_bytes });
+    const overflow = new TopicOverflow({ jsm, log, ageMs }, "topics");
+    const message = { seq: 1, time: new Date(Date.now() - HOUR_MS) } as JsMsg;
+    overflow.mayWait(message, "default/a");
+    overflow.check(await jsm.streams.info("topics"), 1, true);
+    expect(overflow.mayWait(message, "default/a")).toBe(mayWait);
+  },
+);
 
 test.each([
   [-1, false],
   [150, true],
 ])("a send stream is half full only if it has a limit: %i", async (max_bytes, isHalfFull) => {
-  const stream = sendStreamOf(growing({ max_age: 0, max_bytes }), {} as GatewaySubjects);
+  const stream = sendStreamOf(growing({ max_bytes }), {} as GatewaySubjects);
   expect(await stream.state()).toMatchObject({ isHalfFull });
 });
