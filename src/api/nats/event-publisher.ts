@@ -46,21 +46,28 @@ export class EventPublisher implements EventConsumer {
   readonly #ports: EventPublisherPorts;
   /** The newest topic message in flight of each actor. */
   readonly #newest = new Map<string, Promise<void>>();
+  /** Ids of the events that lack only their topic message. Subscribers of events would hear each retry. */
+  readonly #emitted = new Set<string>();
 
   constructor(ports: EventPublisherPorts) {
     this.#ports = ports;
   }
 
   async deliver(event: EmittedEvent): Promise<void> {
-    const { address, topic } = event;
+    const { id, address, topic } = event;
     const message = this.#messageOf(event);
-    const emitted = this.#publish(eventSubjectOf(address), message);
+    const emitted = this.#emitted.delete(id)
+      ? Promise.resolve()
+      : this.#publish(eventSubjectOf(address), message);
     if (!this.#ports.publishesTopic(address, topic)) return emitted;
     // A full topic stream may refuse one message and take the next, so each waits for the actor's previous one.
-    const previous = this.#newest.get(address) ?? Promise.resolve();
-    const published = Promise.all([emitted, previous]).then(() =>
-      this.#publishOnTopic(event, message),
-    );
+    const previous = this.#newest.get(address);
+    const published = emitted.then(async () => {
+      this.#emitted.add(id);
+      await previous;
+      await this.#publishOnTopic(event, message);
+      this.#emitted.delete(id);
+    });
     this.#newest.set(address, published);
     try {
       await published;
@@ -89,7 +96,6 @@ export class EventPublisher implements EventConsumer {
     return { headers, body: new Uint8Array() };
   }
 
-  /** If this fails, the event is published to both streams again, and each stream drops its own duplicate. */
   #publishOnTopic(
     { id, address, topic, atMs, isOldWork }: EmittedEvent,
     message: EventMessage,

@@ -96,8 +96,8 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
   const deadLetters = new DeadLetters({ connection, jetstream: js, knownLetters, log, isClosed });
   const ports = { ...shared, api, clients, proofs, deadLetters, knownLetters };
   const stopRequests = await serveRequests(options, ports);
-  const { sendStuckMs: stuckMs, topicAgeMs: ageMs } = sizes;
-  const overflow = new TopicOverflow({ jsm, log, ageMs }, subjects.topicStream);
+  const { stuckMs, topicAgeMs: ageMs } = sizes;
+  const overflow = new TopicOverflow({ jsm, log, ageMs, stuckMs }, subjects.topicStream);
   const topics = new Topics({ ...ports, origin, overflow });
   const publishesTopic = topics.publishes.bind(topics);
   const hasKeys = (): boolean => supports(clusterVersionOf(api), "eventKeys");

@@ -35,8 +35,8 @@ import {
 
 export interface StreamSizes {
   readonly sendBytesMax: number;
-  /** Time for which a message may prevent the trimming of a half-full send stream. */
-  readonly sendStuckMs: number;
+  /** Time for which a receiver may prevent the trimming of a stream that fills up. */
+  readonly stuckMs: number;
   readonly eventBytesMax: number;
   readonly eventAgeMs: number;
   readonly topicBytesMax: number;
@@ -48,7 +48,7 @@ const MIB = 1024 * 1024;
 
 export const STREAM_SIZES: StreamSizes = {
   sendBytesMax: 256 * MIB,
-  sendStuckMs: 30_000,
+  stuckMs: 30_000,
   eventBytesMax: 256 * MIB,
   eventAgeMs: 7 * 86_400_000,
   topicBytesMax: 256 * MIB,
@@ -194,7 +194,7 @@ async function setUp(
     ...wanted,
     metadata: { ...found.metadata, [key]: created },
     ...(hasOwnServers && { num_replicas: found.num_replicas }),
-    // `trimTopics` changes this when no node of an earlier release is left.
+    // `stopOwnDeletion` changes this when no node of an earlier release is left.
     ...(wanted.name === subjects.topicStream && { discard: found.discard }),
   };
   if (isDeepStrictEqual(config, found)) return;

@@ -32,7 +32,7 @@ import { rethrow } from "./outages.ts";
 import { type ConsumerPorts, StreamConsumer } from "./stream-consumer.ts";
 import type { TopicOverflow } from "./topic-overflow.ts";
 import { TopicProgress } from "./topic-progress.ts";
-import { type TopicRetentionPorts, trimTopics } from "./topic-retention.ts";
+import { stopOwnDeletion, type TopicRetentionPorts, trimTopics } from "./topic-retention.ts";
 import type { Topics } from "./topics.ts";
 
 export interface TopicConsumerPorts extends ConsumerPorts, TopicRetentionPorts {
@@ -80,7 +80,7 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
     };
     const checkSpace = (): Promise<void> => this.checkSpace().catch(rethrow);
     this.endTasks = [
-      ports.tasks.every("checking the space in the topic stream", SAVE_EVERY_MS, checkSpace),
+      ports.tasks.every("draining the topic stream", SAVE_EVERY_MS, checkSpace),
       ports.tasks.every("extending the deadlines of topic messages", ACK_WAIT_MS / 3, keepAlive),
       ports.tasks.every(SAVING, SAVE_EVERY_MS, () => this.save()),
       ports.tasks.every("noting subscriptions", SAVE_EVERY_MS, () =>
@@ -181,7 +181,10 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
     const settledOf = async (stream: StreamInfo): Promise<number> =>
       (await savedProgress(ports.jsm, stream)).floor;
     const info = await trimTopics(ports, this.streamName, settledOf);
-    ports.overflow.check(info, minOf(this.inFlight.keys()), this.waiting.size > 0);
+    const backlog = ports.overflow.check(info, minOf(this.inFlight.keys()), this.waiting.size > 0);
+    await stopOwnDeletion(ports, info);
+    // If this lasts, the node's status has it as a warning.
+    if (backlog !== undefined) throw new CaxtonError("OVERLOADED", backlog);
   }
 
   private async save(): Promise<void> {

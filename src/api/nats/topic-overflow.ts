@@ -1,6 +1,6 @@
 /**
- * Decides which waiting messages of the topic stream become dead letters: those that fill the stream, and those that are too old.
- * Otherwise one subscriber could stop all topics for ever.
+ * Decides which waiting messages of a stuck subscriber become dead letters: those that fill the topic stream, and those that are
+ * too old. Otherwise it could stop all topics for ever. A subscriber that is only slow makes the publishers wait.
  */
 import type { JetStreamManager, JsMsg, StreamInfo } from "@nats-io/jetstream";
 import type { Logger } from "../../base/log/log.ts";
@@ -10,6 +10,7 @@ export interface TopicOverflowPorts {
   readonly jsm: JetStreamManager;
   readonly log: Logger;
   readonly ageMs: number;
+  readonly stuckMs: number;
 }
 
 /** Shares of the stream's size and age from which a message may no longer wait. */
@@ -21,9 +22,9 @@ const ABANDONED_SHARE = 0.25;
 export class TopicOverflow {
   readonly #ports: TopicOverflowPorts;
   readonly #stream: string;
-  /** Agents that have accepted nothing since they refused a message. */
-  readonly #refusing = new Set<string>();
-  #abandoned = { agents: new Set<string>(), upTo: 0, beforeMs: 0 };
+  /** Agents that have accepted nothing since they refused a message, with the time of that refusal. */
+  readonly #refusing = new Map<string, number>();
+  #abandoned = { upTo: 0, beforeMs: 0 };
 
   constructor(ports: TopicOverflowPorts, stream: string) {
     this.#ports = ports;
@@ -32,9 +33,9 @@ export class TopicOverflow {
 
   /** Called when an agent can't accept a message now. Returns false if the message must become a dead letter. */
   mayWait({ seq, time }: JsMsg, agent: string): boolean {
-    const { agents, upTo, beforeMs } = this.#abandoned;
-    this.#refusing.add(agent);
-    return !agents.has(agent) || (seq > upTo && time.getTime() >= beforeMs);
+    const { upTo, beforeMs } = this.#abandoned;
+    if (!this.#refusing.has(agent)) this.#refusing.set(agent, performance.now());
+    return !this.#isStuck(agent) || (seq > upTo && time.getTime() >= beforeMs);
   }
 
   accepted(agent: string): void {
@@ -43,18 +44,28 @@ export class TopicOverflow {
 
   /**
    * Called every second with the trimmed stream, and with the oldest message that is not settled. `isWaiting` says that an agent
-   * has refused one.
+   * has refused one. Returns a text for the operator while a subscriber is stuck or the stream is almost full.
    */
-  check(info: StreamInfo, oldest: number, isWaiting: boolean): void {
-    // Abandoned messages don't wait, so the decision must be checked until they are settled.
-    if (!isWaiting && oldest > this.#abandoned.upTo) return;
+  check(info: StreamInfo, oldest: number, isWaiting: boolean): string | undefined {
     const { log, ageMs } = this.#ports;
+    // Abandoned messages don't wait, so the decision lasts until they are settled.
+    if (!isWaiting && oldest > this.#abandoned.upTo) this.#refusing.clear();
+    const stuck = [...this.#refusing.keys()].filter((agent) => this.#isStuck(agent));
     const { bytes, last_seq: last } = info.state;
     const isFull = bytes >= bytesMaxOf(info) * FULL_SHARE;
-    const upTo = isFull ? oldest + Math.floor((last - oldest) * ABANDONED_SHARE) : 0;
-    const beforeMs = Date.now() - ageMs * AGE_SHARE;
-    this.#abandoned = { agents: new Set(this.#refusing), upTo, beforeMs };
-    if (isFull) log.warn({ upTo }, "topic messages waited too long");
+    const mustFree = isFull && stuck.length > 0 && oldest <= last;
+    const upTo = mustFree ? oldest + Math.floor((last - oldest) * ABANDONED_SHARE) : 0;
+    this.#abandoned = { upTo, beforeMs: Date.now() - ageMs * AGE_SHARE };
+    if (mustFree) log.warn({ upTo }, "topic messages waited too long");
+    if (stuck.length > 0)
+      return `Topics wait for subscribers that accept nothing: ${stuck.join(", ")}.`;
+    return isFull
+      ? "The stream is almost full: the publishers are faster than the subscribers."
+      : undefined;
+  }
+
+  #isStuck(agent: string): boolean {
+    return performance.now() - (this.#refusing.get(agent) ?? Infinity) >= this.#ports.stuckMs;
   }
 
   /** Called when reading has skipped messages. Erasures leave gaps too, though rarely at the stream's beginning. */

@@ -29,10 +29,17 @@ export async function trimTopics(
     info = await streams.info(name);
     upTo = purged > 0 ? lastInExcess(info) : 0;
   }
-  // Earlier releases let JetStream delete, and set that at each start.
-  const deletesItself = info.config.discard !== DiscardPolicy.New || info.config.max_age > 0;
-  if (!deletesItself || !ports.isTrimmedByAll()) return info;
-  return streams.update(name, { discard: DiscardPolicy.New, max_age: 0 });
+  return info;
+}
+
+/** Earlier releases let JetStream delete, and set that at each start. Called after a trim, so that the stream has free space. */
+export async function stopOwnDeletion(
+  ports: TopicRetentionPorts,
+  { config }: StreamInfo,
+): Promise<void> {
+  const deletes = config.discard !== DiscardPolicy.New || config.max_age > 0;
+  if (!deletes || !ports.isTrimmedByAll()) return;
+  await ports.jsm.streams.update(config.name, { discard: DiscardPolicy.New, max_age: 0 });
 }
 
 /** Estimates the last message to delete, as the stream tells only its whole size. Returns 0 if half of it is free. */

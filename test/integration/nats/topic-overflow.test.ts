@@ -1,4 +1,4 @@
-/** Topic messages that a subscriber does not accept become dead letters before they would be lost. */
+/** Topic messages that a subscriber does not accept become dead letters before they stop the stream for ever. */
 import { jetstream } from "@nats-io/jetstream";
 import { expect, onTestFinished, test } from "vitest";
 import {
@@ -18,7 +18,7 @@ async function withStuckSubscriber(sizes: { topicBytesMax?: number; topicAgeMs?:
     directory: directory.path,
     server,
     partitions: 1,
-    sizes,
+    sizes: { ...sizes, stuckMs: 300 },
     log,
   });
   const client = await connectAs(server, "client");
@@ -39,7 +39,7 @@ async function withStuckSubscriber(sizes: { topicBytesMax?: number; topicAgeMs?:
   return { letters, publish, node, lines };
 }
 
-test("a waiting message becomes a dead letter before newer ones push it out of the stream", async () => {
+test("a waiting message becomes a dead letter when it and newer ones fill the stream", async () => {
   const { letters, publish, node } = await withStuckSubscriber({ topicBytesMax: 1024 * 1024 });
   await node.deploy("adder", "{subscribe: [feed]}");
   // These are settled, and need no space.

@@ -17,6 +17,7 @@ import { listeningLog } from "./support.ts";
 const POLL = { timeout: 30_000 };
 const STREAM = "CAXTON_test_TOPICS";
 const SMALL = { topicBytesMax: 1024 * 1024 };
+const TINY_MAILBOX = "{subscribe: [feed], limits: {mailboxMessagesMax: 1}}";
 
 /** About a hundred of these fill the small stream. */
 const large = (n: number) => `feed ${`${n}`.padStart(10_000, "0")}`;
@@ -76,8 +77,7 @@ test("a full stream refuses messages, and the subscriber gets all that it has ac
 });
 
 test("trims no message that a subscriber lacks", async () => {
-  const spec = "{subscribe: [feed], limits: {mailboxMessagesMax: 1}}";
-  const { first, start, stop, info, publish, received } = await withSubscriber(SMALL, spec);
+  const { first, start, stop, info, publish, received } = await withSubscriber(SMALL, TINY_MAILBOX);
   await first.kernel.agents.suspend("default", "sequence", "to be full");
   await stop();
   for (let n = 1; n <= 5; n++) await publish(large(n), "other");
@@ -94,10 +94,17 @@ test("trims no message that a subscriber lacks", async () => {
 });
 
 test("an old message is deleted only when it is settled", async () => {
-  const { start, stop, info, publish, received } = await withSubscriber({ topicAgeMs: 1 });
+  const { first, start, stop, info, publish, received } = await withSubscriber(
+    { topicAgeMs: 1, stuckMs: 3_600_000 },
+    TINY_MAILBOX,
+  );
+  await first.kernel.agents.suspend("default", "sequence", "to be full");
   await stop();
   for (const n of [1, 2, 3]) await publish(`feed ${n}`);
-  await start();
+  const { kernel } = await start();
+  await expect.poll(async () => (await info()).state.first_seq, POLL).toBeGreaterThan(1);
+  expect((await info()).state).toMatchObject({ first_seq: 2, messages: 2 });
+  await kernel.agents.resume("default", "sequence");
   await expect.poll(received, POLL).toBe(inOrder(3));
   await expect.poll(async () => (await info()).state.messages, POLL).toBe(0);
 });
@@ -113,7 +120,8 @@ test("a young message stays when older ones are deleted", async () => {
   };
   await storeNext();
   const youngMs = await storeNext();
-  vi.spyOn(Date, "now").mockReturnValue(youngMs + 1000);
+  const now = vi.spyOn(Date, "now").mockReturnValue(youngMs + 1000);
+  onTestFinished(() => now.mockRestore());
   const ports = { jsm, ageMs: 1000, isTrimmedByAll: () => true };
   const { state } = await trimTopics(ports, STREAM, () => Promise.resolve(2));
   expect(state).toMatchObject({ first_seq: 2, messages: 1 });
@@ -140,7 +148,10 @@ test("the stream of an earlier release refuses from the cluster version on in wh
 test("an agent's message that the stream refuses waits, and is neither overtaken nor makes others repeat", async () => {
   const { first, connection, jsm, logged, received } = await withSubscriber({});
   await first.deploy("probe", "{publish: [feed]}");
-  const heard: string[] = [];
+  const [heard, events]: [string[], string[]] = [[], []];
+  connection.subscribe("caxton.v1.events.default.probe.x", {
+    callback: (_error, message) => void events.push(message.string()),
+  });
   connection.subscribe("caxton.v1.topic.feed", {
     callback: (_error, message) => void heard.push(message.string()),
   });
@@ -157,5 +168,7 @@ test("an agent's message that the stream refuses waits, and is neither overtaken
   await jsm.streams.update(STREAM, { max_msg_size: -1 });
   await expect.poll(received, POLL).toBe(inOrder(3));
   await connection.flush();
+  expect(events).toEqual(["feed 1", large(2), "feed 3"]);
+  // On a server that is not the node's own, subscribers also hear the refused attempts.
   expect(heard.filter((text) => text !== large(2))).toEqual(["feed 1", "feed 3"]);
 });

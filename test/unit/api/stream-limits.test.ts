@@ -1,6 +1,6 @@
 /** An operator may remove the limit of a stream. NATS then reports `max_bytes` -1. */
 import type { JetStreamManager, JsMsg } from "@nats-io/jetstream";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { sendStreamOf } from "../../../src/api/nats/send-stream.ts";
 import { TopicOverflow } from "../../../src/api/nats/topic-overflow.ts";
 import type { Logger } from "../../../src/base/log/log.ts";
@@ -26,13 +26,34 @@ test.each([
   async (max_bytes, ageMs, mayWait) => {
     const log = { warn: () => undefined } as unknown as Logger;
     const jsm = growing({ max_bytes });
-    const overflow = new TopicOverflow({ jsm, log, ageMs }, "topics");
+    const overflow = new TopicOverflow({ jsm, log, ageMs, stuckMs: 0 }, "topics");
     const message = { seq: 1, time: new Date(Date.now() - HOUR_MS) } as JsMsg;
     overflow.mayWait(message, "default/a");
     overflow.check(await jsm.streams.info("topics"), 1, true);
     expect(overflow.mayWait(message, "default/a")).toBe(mayWait);
   },
 );
+
+test("a full topic stream ends only the wait of a subscriber that has accepted nothing for a while", async () => {
+  const now = vi.spyOn(performance, "now").mockReturnValue(0);
+  onTestFinished(() => now.mockRestore());
+  const log = { warn: () => undefined } as unknown as Logger;
+  const jsm = growing({ max_bytes: 110 });
+  const overflow = new TopicOverflow({ jsm, log, ageMs: HOUR_MS, stuckMs: 30_000 }, "topics");
+  const message = { seq: 1, time: new Date() } as JsMsg;
+  const mayWait = () => ["a/slow", "a/stuck"].map((agent) => overflow.mayWait(message, agent));
+  const info = await jsm.streams.info("topics");
+  mayWait();
+  now.mockReturnValue(29_000);
+  expect(overflow.check(info, 1, true)).toContain("almost full");
+  overflow.accepted("a/slow");
+  expect(mayWait()).toEqual([true, true]);
+  now.mockReturnValue(30_000);
+  expect(overflow.check(info, 1, true)).toContain("accept nothing: a/stuck.");
+  expect(mayWait()).toEqual([true, false]);
+  overflow.accepted("a/stuck");
+  expect(mayWait()).toEqual([true, true]);
+});
 
 test.each([
   [-1, false],
