@@ -46,7 +46,10 @@ export class EventPublisher implements EventConsumer {
   readonly #ports: EventPublisherPorts;
   /** The newest topic message in flight of each actor. */
   readonly #newest = new Map<string, Promise<void>>();
-  /** Ids of the events that lack only their topic message. Subscribers of events would hear each retry. */
+  /**
+   * Ids of the events that lack only their topic message. A retry skips their event, or subscribers would get it twice. A partition
+   * that moves meanwhile leaves those of one frame here.
+   */
   readonly #emitted = new Set<string>();
 
   constructor(ports: EventPublisherPorts) {

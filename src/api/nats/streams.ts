@@ -194,7 +194,7 @@ async function setUp(
     ...wanted,
     metadata: { ...found.metadata, [key]: created },
     ...(hasOwnServers && { num_replicas: found.num_replicas }),
-    // `stopOwnDeletion` changes this when no node of an earlier release is left.
+    // `disableJetStreamDeletion` changes this when no node of an earlier release is left.
     ...(wanted.name === subjects.topicStream && { discard: found.discard }),
   };
   if (isDeepStrictEqual(config, found)) return;

@@ -6,7 +6,7 @@
  * 2. Reading starts at the oldest message that was not acknowledged. A message that is in flight or settled is not
  *    delivered again. While a message waits, the progress behind it is saved in the JetStream consumer.
  * 3. The number and the size of the messages in flight are limited. At the limit, nothing more is read.
- * 4. Only settled messages are trimmed. A message that waits for too long becomes a dead letter.
+ * 4. Only settled messages are trimmed. Those of a stuck subscriber become dead letters (see topic-overflow.ts).
  */
 import { isDeepStrictEqual } from "node:util";
 import {
@@ -32,7 +32,11 @@ import { rethrow } from "./outages.ts";
 import { type ConsumerPorts, StreamConsumer } from "./stream-consumer.ts";
 import type { TopicOverflow } from "./topic-overflow.ts";
 import { TopicProgress } from "./topic-progress.ts";
-import { stopOwnDeletion, type TopicRetentionPorts, trimTopics } from "./topic-retention.ts";
+import {
+  disableJetStreamDeletion,
+  type TopicRetentionPorts,
+  trimTopics,
+} from "./topic-retention.ts";
 import type { Topics } from "./topics.ts";
 
 export interface TopicConsumerPorts extends ConsumerPorts, TopicRetentionPorts {
@@ -181,8 +185,8 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
     const settledOf = async (stream: StreamInfo): Promise<number> =>
       (await savedProgress(ports.jsm, stream)).floor;
     const info = await trimTopics(ports, this.streamName, settledOf);
-    const backlog = ports.overflow.check(info, minOf(this.inFlight.keys()), this.waiting.size > 0);
-    await stopOwnDeletion(ports, info);
+    const backlog = ports.overflow.check(info, minOf(this.inFlight.keys()));
+    await disableJetStreamDeletion(ports, info);
     // If this lasts, the node's status has it as a warning.
     if (backlog !== undefined) throw new CaxtonError("OVERLOADED", backlog);
   }

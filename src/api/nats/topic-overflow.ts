@@ -18,12 +18,14 @@ const FULL_SHARE = 0.9;
 const AGE_SHARE = 0.95;
 /** Share of the waiting messages that may become dead letters after one check. */
 const ABANDONED_SHARE = 0.25;
+/** Time without a refusal after which no message waits for an agent, because a waiting one is retried far more often. */
+const FORGET_MS = 60_000;
 
 export class TopicOverflow {
   readonly #ports: TopicOverflowPorts;
   readonly #stream: string;
-  /** Agents that have accepted nothing since they refused a message, with the time of that refusal. */
-  readonly #refusing = new Map<string, number>();
+  /** Agents that have accepted nothing since they refused a message, with the times of their first and last refusals. */
+  readonly #refusing = new Map<string, { readonly firstMs: number; readonly lastMs: number }>();
   #abandoned = { upTo: 0, beforeMs: 0 };
 
   constructor(ports: TopicOverflowPorts, stream: string) {
@@ -34,7 +36,8 @@ export class TopicOverflow {
   /** Called when an agent can't accept a message now. Returns false if the message must become a dead letter. */
   mayWait({ seq, time }: JsMsg, agent: string): boolean {
     const { upTo, beforeMs } = this.#abandoned;
-    if (!this.#refusing.has(agent)) this.#refusing.set(agent, performance.now());
+    const lastMs = performance.now();
+    this.#refusing.set(agent, { firstMs: this.#refusing.get(agent)?.firstMs ?? lastMs, lastMs });
     return !this.#isStuck(agent) || (seq > upTo && time.getTime() >= beforeMs);
   }
 
@@ -43,13 +46,14 @@ export class TopicOverflow {
   }
 
   /**
-   * Called every second with the trimmed stream, and with the oldest message that is not settled. `isWaiting` says that an agent
-   * has refused one. Returns a text for the operator while a subscriber is stuck or the stream is almost full.
+   * Called every second with the trimmed stream, and with the oldest message that is not settled. Returns a text for the
+   * operator while a subscriber is stuck or the stream is almost full.
    */
-  check(info: StreamInfo, oldest: number, isWaiting: boolean): string | undefined {
+  check(info: StreamInfo, oldest: number): string | undefined {
     const { log, ageMs } = this.#ports;
-    // Abandoned messages don't wait, so the decision lasts until they are settled.
-    if (!isWaiting && oldest > this.#abandoned.upTo) this.#refusing.clear();
+    for (const [agent, { lastMs }] of this.#refusing) {
+      if (performance.now() - lastMs > FORGET_MS) this.#refusing.delete(agent);
+    }
     const stuck = [...this.#refusing.keys()].filter((agent) => this.#isStuck(agent));
     const { bytes, last_seq: last } = info.state;
     const isFull = bytes >= bytesMaxOf(info) * FULL_SHARE;
@@ -59,13 +63,13 @@ export class TopicOverflow {
     if (mustFree) log.warn({ upTo }, "topic messages waited too long");
     if (stuck.length > 0)
       return `Topics wait for subscribers that accept nothing: ${stuck.join(", ")}.`;
-    return isFull
-      ? "The stream is almost full: the publishers are faster than the subscribers."
-      : undefined;
+    return isFull ? "The stream is almost full." : undefined;
   }
 
   #isStuck(agent: string): boolean {
-    return performance.now() - (this.#refusing.get(agent) ?? Infinity) >= this.#ports.stuckMs;
+    return (
+      performance.now() - (this.#refusing.get(agent)?.firstMs ?? Infinity) >= this.#ports.stuckMs
+    );
   }
 
   /** Called when reading has skipped messages. Erasures leave gaps too, though rarely at the stream's beginning. */

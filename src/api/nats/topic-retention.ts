@@ -33,7 +33,7 @@ export async function trimTopics(
 }
 
 /** Earlier releases let JetStream delete, and set that at each start. Called after a trim, so that the stream has free space. */
-export async function stopOwnDeletion(
+export async function disableJetStreamDeletion(
   ports: TopicRetentionPorts,
   { config }: StreamInfo,
 ): Promise<void> {

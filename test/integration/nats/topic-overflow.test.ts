@@ -61,6 +61,13 @@ test("waiting messages become dead letters when a deployment ends the subscripti
   await expect
     .poll(() => lines().map(({ msg }) => msg), POLL)
     .toContain("topic messages can't be accepted now");
+  // The task's failure becomes a warning in the node's status if it lasts.
+  await expect
+    .poll(
+      () => JSON.stringify(lines().filter(({ task }) => task === "draining the topic stream")),
+      POLL,
+    )
+    .toContain("accept nothing: default/sequence.");
   await node.deploy("sequence", "{limits: {mailboxMessagesMax: 1}}");
   await expect.poll(() => letters, POLL).toEqual(["TOPIC_NOT_ALLOWED feed 2"]);
 });

@@ -29,7 +29,7 @@ test.each([
     const overflow = new TopicOverflow({ jsm, log, ageMs, stuckMs: 0 }, "topics");
     const message = { seq: 1, time: new Date(Date.now() - HOUR_MS) } as JsMsg;
     overflow.mayWait(message, "default/a");
-    overflow.check(await jsm.streams.info("topics"), 1, true);
+    overflow.check(await jsm.streams.info("topics"), 1);
     expect(overflow.mayWait(message, "default/a")).toBe(mayWait);
   },
 );
@@ -45,14 +45,17 @@ test("a full topic stream ends only the wait of a subscriber that has accepted n
   const info = await jsm.streams.info("topics");
   mayWait();
   now.mockReturnValue(29_000);
-  expect(overflow.check(info, 1, true)).toContain("almost full");
+  expect(overflow.check(info, 1)).toContain("almost full");
   overflow.accepted("a/slow");
   expect(mayWait()).toEqual([true, true]);
   now.mockReturnValue(30_000);
-  expect(overflow.check(info, 1, true)).toContain("accept nothing: a/stuck.");
+  expect(overflow.check(info, 1)).toContain("accept nothing: a/stuck.");
   expect(mayWait()).toEqual([true, false]);
   overflow.accepted("a/stuck");
   expect(mayWait()).toEqual([true, true]);
+  // Agents that were deleted meanwhile accept nothing, but refuse nothing either.
+  now.mockReturnValue(91_000);
+  expect(overflow.check(info, 1)).toBe("The stream is almost full.");
 });
 
 test.each([
