@@ -21,11 +21,18 @@ const ABANDONED_SHARE = 0.25;
 /** Time without a refusal after which no message waits for an agent, because a waiting one is retried far more often. */
 const FORGET_MS = 60_000;
 
+interface Refusals {
+  readonly firstMs: number;
+  readonly lastMs: number;
+  /** Size of the smallest content that was refused. */
+  readonly bytes: number;
+}
+
 export class TopicOverflow {
   readonly #ports: TopicOverflowPorts;
   readonly #stream: string;
-  /** Agents that have accepted nothing since they refused a message, with the times of their first and last refusals. */
-  readonly #refusing = new Map<string, { readonly firstMs: number; readonly lastMs: number }>();
+  /** Agents that have made no space since they refused a message. */
+  readonly #refusing = new Map<string, Refusals>();
   #abandoned = { upTo: 0, beforeMs: 0 };
 
   constructor(ports: TopicOverflowPorts, stream: string) {
@@ -34,15 +41,17 @@ export class TopicOverflow {
   }
 
   /** Called when an agent can't accept a message now. Returns false if the message must become a dead letter. */
-  mayWait({ seq, time }: JsMsg, agent: string): boolean {
+  mayWait({ seq, time, data }: JsMsg, agent: string): boolean {
     const { upTo, beforeMs } = this.#abandoned;
     const lastMs = performance.now();
-    this.#refusing.set(agent, { firstMs: this.#refusing.get(agent)?.firstMs ?? lastMs, lastMs });
+    const { firstMs = lastMs, bytes = Infinity } = this.#refusing.get(agent) ?? {};
+    this.#refusing.set(agent, { firstMs, lastMs, bytes: Math.min(bytes, data.length) });
     return !this.#isStuck(agent) || (seq > upTo && time.getTime() >= beforeMs);
   }
 
-  accepted(agent: string): void {
-    this.#refusing.delete(agent);
+  /** A smaller message than the refused ones may fit into a mailbox that nobody empties. */
+  accepted({ data }: JsMsg, agent: string): void {
+    if (data.length >= (this.#refusing.get(agent)?.bytes ?? 0)) this.#refusing.delete(agent);
   }
 
   /**
@@ -61,8 +70,7 @@ export class TopicOverflow {
     const upTo = mustFree ? oldest + Math.floor((last - oldest) * ABANDONED_SHARE) : 0;
     this.#abandoned = { upTo, beforeMs: Date.now() - ageMs * AGE_SHARE };
     if (mustFree) log.warn({ upTo }, "topic messages waited too long");
-    if (stuck.length > 0)
-      return `Topics wait for subscribers that accept nothing: ${stuck.join(", ")}.`;
+    if (stuck.length > 0) return `Topics wait for subscribers that are stuck: ${stuck.join(", ")}.`;
     return isFull ? "The stream is almost full." : undefined;
   }
 

@@ -100,7 +100,7 @@ export class Topics {
       try {
         if (api.pipeline.pass(access, call) > 0)
           return await this.fail(message, owner, new CaxtonError("RATE_EXCEEDED"));
-        this.ports.overflow.accepted(owner);
+        this.ports.overflow.accepted(sent, owner);
         this.passed.add(sent);
       } catch (error) {
         const refused = api.pipeline.refuse(access, call, error);
@@ -202,7 +202,7 @@ export class Topics {
       if (isRestored || headerOf(headersIn(sent), OLD_WORK_HEADER) !== undefined)
         input.headers = { ...input.headers, [OLD_WORK_HEADER]: "true" };
       const { duplicate } = await api.kernel.messages.send(input);
-      this.ports.overflow.accepted(agent);
+      this.ports.overflow.accepted(sent, agent);
       if (!duplicate) api.metrics.messageAccepted();
       return "settled";
     } catch (error) {

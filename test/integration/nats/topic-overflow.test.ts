@@ -67,7 +67,7 @@ test("waiting messages become dead letters when a deployment ends the subscripti
       () => JSON.stringify(lines().filter(({ task }) => task === "draining the topic stream")),
       POLL,
     )
-    .toContain("accept nothing: default/sequence.");
+    .toContain("are stuck: default/sequence.");
   await node.deploy("sequence", "{limits: {mailboxMessagesMax: 1}}");
   await expect.poll(() => letters, POLL).toEqual(["TOPIC_NOT_ALLOWED feed 2"]);
 });

@@ -27,7 +27,11 @@ test.each([
     const log = { warn: () => undefined } as unknown as Logger;
     const jsm = growing({ max_bytes });
     const overflow = new TopicOverflow({ jsm, log, ageMs, stuckMs: 0 }, "topics");
-    const message = { seq: 1, time: new Date(Date.now() - HOUR_MS) } as JsMsg;
+    const message = {
+      seq: 1,
+      data: new Uint8Array(10),
+      time: new Date(Date.now() - HOUR_MS),
+    } as JsMsg;
     overflow.mayWait(message, "default/a");
     overflow.check(await jsm.streams.info("topics"), 1);
     expect(overflow.mayWait(message, "default/a")).toBe(mayWait);
@@ -40,18 +44,19 @@ test("a full topic stream ends only the wait of a subscriber that has accepted n
   const log = { warn: () => undefined } as unknown as Logger;
   const jsm = growing({ max_bytes: 110 });
   const overflow = new TopicOverflow({ jsm, log, ageMs: HOUR_MS, stuckMs: 30_000 }, "topics");
-  const message = { seq: 1, time: new Date() } as JsMsg;
+  const message = { seq: 1, data: new Uint8Array(10), time: new Date() } as JsMsg;
   const mayWait = () => ["a/slow", "a/stuck"].map((agent) => overflow.mayWait(message, agent));
   const info = await jsm.streams.info("topics");
   mayWait();
   now.mockReturnValue(29_000);
   expect(overflow.check(info, 1)).toContain("almost full");
-  overflow.accepted("a/slow");
+  overflow.accepted(message, "a/slow");
+  overflow.accepted({ data: new Uint8Array(9) } as JsMsg, "a/stuck");
   expect(mayWait()).toEqual([true, true]);
   now.mockReturnValue(30_000);
-  expect(overflow.check(info, 1)).toContain("accept nothing: a/stuck.");
+  expect(overflow.check(info, 1)).toContain("are stuck: a/stuck.");
   expect(mayWait()).toEqual([true, false]);
-  overflow.accepted("a/stuck");
+  overflow.accepted(message, "a/stuck");
   expect(mayWait()).toEqual([true, true]);
   // Agents that were deleted meanwhile accept nothing, but refuse nothing either.
   now.mockReturnValue(91_000);
