@@ -48,7 +48,7 @@ export class EventPublisher implements EventConsumer {
   readonly #newest = new Map<string, Promise<void>>();
   /**
    * Ids of the events that lack only their topic message. A retry skips their event, or subscribers would get it twice. A partition
-   * that moves meanwhile leaves those of one frame here.
+   * that moves meanwhile leaves the ids of its current frame in the set.
    */
   readonly #emitted = new Set<string>();
 

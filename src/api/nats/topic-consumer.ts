@@ -6,7 +6,7 @@
  * 2. Reading starts at the oldest message that was not acknowledged. A message that is in flight or settled is not
  *    delivered again. While a message waits, the progress behind it is saved in the JetStream consumer.
  * 3. The number and the size of the messages in flight are limited. At the limit, nothing more is read.
- * 4. Only settled messages are trimmed. Those of a stuck subscriber become dead letters (see topic-overflow.ts).
+ * 4. Only settled messages are trimmed. The waiting messages of a stuck subscriber become dead letters (see topic-overflow.ts).
  */
 import { isDeepStrictEqual } from "node:util";
 import {

@@ -1,6 +1,6 @@
 /**
  * Decides which waiting messages of a stuck subscriber become dead letters: those that fill the topic stream, and those that are
- * too old. Otherwise it could stop all topics for ever. A subscriber that is only slow makes the publishers wait.
+ * too old. Otherwise it could stop all topics for ever. Other subscribers make the publishers wait.
  */
 import type { JetStreamManager, JsMsg, StreamInfo } from "@nats-io/jetstream";
 import type { Logger } from "../../base/log/log.ts";
@@ -18,7 +18,7 @@ const FULL_SHARE = 0.9;
 const AGE_SHARE = 0.95;
 /** Share of the waiting messages that may become dead letters after one check. */
 const ABANDONED_SHARE = 0.25;
-/** Time without a refusal after which no message waits for an agent, because a waiting one is retried far more often. */
+/** Time without a refusal after which an agent is forgotten. A waiting message is retried every 2 s. */
 const FORGET_MS = 60_000;
 
 interface Refusals {
@@ -31,7 +31,7 @@ interface Refusals {
 export class TopicOverflow {
   readonly #ports: TopicOverflowPorts;
   readonly #stream: string;
-  /** Agents that have made no space since they refused a message. */
+  /** Agents that have refused a message, and have accepted none at least as large since. */
   readonly #refusing = new Map<string, Refusals>();
   #abandoned = { upTo: 0, beforeMs: 0 };
 
@@ -49,7 +49,7 @@ export class TopicOverflow {
     return !this.#isStuck(agent) || (seq > upTo && time.getTime() >= beforeMs);
   }
 
-  /** A smaller message than the refused ones may fit into a mailbox that nobody empties. */
+  /** Called when an agent has accepted a message. One that is smaller than the refused ones may fit a mailbox that is never emptied. */
   accepted({ data }: JsMsg, agent: string): void {
     if (data.length >= (this.#refusing.get(agent)?.bytes ?? 0)) this.#refusing.delete(agent);
   }

@@ -38,7 +38,7 @@ test.each([
   },
 );
 
-test("a full topic stream ends only the wait of a subscriber that has accepted nothing for a while", async () => {
+test("a full topic stream ends only the wait of a subscriber that is stuck", async () => {
   const now = vi.spyOn(performance, "now").mockReturnValue(0);
   onTestFinished(() => now.mockRestore());
   const log = { warn: () => undefined } as unknown as Logger;
