@@ -163,12 +163,16 @@ test("an agent's message that the stream refuses waits, and is neither overtaken
       contentType: "text/plain",
       content: bytes(`emit feed ${text}`),
     });
-  await Promise.all(["feed 1", large(2), "feed 3"].map(emit));
+  // Messages that have waited run in batches, so the large event shares its frame with its neighbours.
+  const texts = Array.from({ length: 60 }, (_, i) => (i === 44 ? large(45) : `feed ${i + 1}`));
+  await first.kernel.agents.suspend("default", "probe", "to collect messages");
+  for (const text of texts) await emit(text);
+  await first.kernel.agents.resume("default", "probe");
   await expect.poll(logged, POLL).toContain("delayed event delivery, trying again");
   await jsm.streams.update(STREAM, { max_msg_size: -1 });
-  await expect.poll(received, POLL).toBe(inOrder(3));
+  await expect.poll(received, POLL).toBe(inOrder(60));
   await connection.flush();
-  expect(events).toEqual(["feed 1", large(2), "feed 3"]);
+  expect(events).toEqual(texts);
   // On a server that is not the node's own, subscribers also hear the refused attempts.
-  expect(heard.filter((text) => text !== large(2))).toEqual(["feed 1", "feed 3"]);
+  expect(heard.filter((text) => text !== large(45))).toEqual(texts.toSpliced(44, 1));
 });
