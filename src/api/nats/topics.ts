@@ -202,9 +202,8 @@ export class Topics {
       if (isRestored || headerOf(headersIn(sent), OLD_WORK_HEADER) !== undefined)
         input.headers = { ...input.headers, [OLD_WORK_HEADER]: "true" };
       const { duplicate } = await api.kernel.messages.send(input);
-      if (duplicate) return "settled";
       this.ports.overflow.accepted(sent, agent);
-      api.metrics.messageAccepted();
+      if (!duplicate) api.metrics.messageAccepted();
       return "settled";
     } catch (error) {
       return this.fail(published, agent, error);
