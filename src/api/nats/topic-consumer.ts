@@ -183,7 +183,7 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
     if (!this.isActive) return;
     const { ports } = this;
     const settledOf = async (stream: StreamInfo): Promise<number> =>
-      (await savedProgress(ports.jsm, stream)).floor;
+      settledUpTo(await findConsumers(ports.jsm, stream));
     const info = await trimTopics(ports, this.streamName, settledOf);
     const backlog = ports.overflow.check(info, minOf(this.inFlight.keys()));
     await disableJetStreamDeletion(ports, info);
@@ -207,7 +207,7 @@ export async function savedProgress(
   stream: StreamInfo,
 ): Promise<{ readonly floor: number; readonly metadata: Record<string, string> }> {
   const found = (await findConsumers(jsm, stream)).filter((info) => info !== undefined);
-  const floor = maxOf(found.map(floorOf), 0);
+  const floor = settledUpTo(found);
   const progress = new TopicProgress();
   for (const { config } of found) progress.merge(config.metadata, floor);
   return { floor, metadata: progress.metadata() };
@@ -254,6 +254,10 @@ function findConsumers(
     }
   };
   return Promise.all(CONSUMERS.map(find));
+}
+
+function settledUpTo(consumers: readonly (ConsumerInfo | undefined)[]): number {
+  return maxOf(consumers.filter((info) => info !== undefined).map(floorOf), 0);
 }
 
 /**

@@ -1,6 +1,6 @@
 /**
  * Decides which waiting messages of a stuck subscriber become dead letters: those that fill the topic stream, and those that are
- * too old. Otherwise it could stop all topics for ever. Other subscribers make the publishers wait.
+ * too old. A stuck subscriber could otherwise stop all topics for ever. Other subscribers make the publishers wait.
  */
 import type { JetStreamManager, JsMsg, StreamInfo } from "@nats-io/jetstream";
 import type { Logger } from "../../base/log/log.ts";
@@ -16,7 +16,7 @@ export interface TopicOverflowPorts {
 /** Shares of the stream's size and age from which a message may no longer wait. */
 const FULL_SHARE = 0.9;
 const AGE_SHARE = 0.95;
-/** Share of the waiting messages that may become dead letters after one check. */
+/** Share of the messages from the oldest unsettled one on that may become dead letters after one check. */
 const ABANDONED_SHARE = 0.25;
 /** Time without a refusal after which an agent is forgotten. A waiting message is retried every 2 s. */
 const FORGET_MS = 60_000;
@@ -49,7 +49,7 @@ export class TopicOverflow {
     return !this.#isStuck(agent) || (seq > upTo && time.getTime() >= beforeMs);
   }
 
-  /** Called when an agent has accepted a message. One that is smaller than the refused ones may fit a mailbox that is never emptied. */
+  /** Called when an agent has accepted a message. A message smaller than the refused ones may fit a mailbox that is never emptied. */
   accepted({ data }: JsMsg, agent: string): void {
     if (data.length >= (this.#refusing.get(agent)?.bytes ?? 0)) this.#refusing.delete(agent);
   }
