@@ -93,6 +93,12 @@ groups:
         annotations:
           summary: New dead letters on {{ $labels.instance }}
           description: "'caxton dead-letter list' shows the messages and the reasons. Retry them when the cause is fixed."
+      - alert: CaxtonNatsDeadLetters
+        expr: increase(caxton_nats_dead_letters_added_total[15m]) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: Messages of NATS clients or topics were refused on {{ $labels.instance }}
+          description: The stream of refused messages has the newest ones, with the reasons. See docs/nats.md.
       - alert: CaxtonFallsBehind
         expr: deriv(caxton_mailbox_messages[10m]) > 0 and caxton_mailbox_messages > 10000
         for: 10m

@@ -4,6 +4,7 @@ export {
   escapeKey,
   escapePrefix,
   namespaceOf,
+  parseAddress,
   partitionOfReceiver,
   plainAddress,
   unescapeAddress,
@@ -38,6 +39,7 @@ export { rolloutWarnings } from "./agent/rollout-findings.ts";
 export { GATEWAY_HEADERS, HEADER_NAME, HEADER_VALUE, SECRET_NAME } from "./egress/egress-rules.ts";
 export { requestIdOf, WEBHOOK_CLIENT } from "./partition/state/answered-webhooks.ts";
 export type { RunningKernel } from "./node-kernel.ts";
+export { isMailboxCode } from "./partition/state/quota-use.ts";
 export { startKernel } from "./start-kernel.ts";
 export { type Tool, toolMessage } from "./agent/tools.ts";
 export type {

@@ -140,6 +140,16 @@ export interface StreamOffset {
   readonly storedS: number;
 }
 
+/** Selects the messages that wait for space in the mailbox of a stuck receiver, and those of its agent that wait for the same reason. */
+export interface StuckMessages {
+  /** Number of the last message. */
+  readonly upTo: number;
+  /** Escaped address. */
+  readonly receiver: string;
+  /** If false, only messages to suspended or quarantined actors are selected. */
+  readonly isHung: boolean;
+}
+
 /**
  * Receives the messages of the NATS stream that clients publish to. The gateway that reads the stream calls these
  * methods. A partition ignores messages that it has already seen, so the gateway may deliver a message more than once.
@@ -178,8 +188,8 @@ export interface Ingress {
    * Records that a refused message needs no further processing. Called when the dead letter of the message is durable.
    */
   deadLettered(partition: number, n: number): void;
-  /** Refuses the messages up to number `n` that are still waiting to be accepted. */
-  abandon(partition: number, n: number): void;
+  /** Refuses waiting messages, because the stream can't be trimmed while they wait. */
+  abandon(partition: number, stuck: StuckMessages): void;
 }
 
 export type AgentStatus = "running" | "suspended";

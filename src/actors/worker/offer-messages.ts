@@ -25,7 +25,7 @@ export function offerStreamed(
     partitions.get(partition)?.stream.offer({ n, storedS, chosenId, envelope });
   }
   for (const { partition, n } of disposed) partitions.get(partition)?.stream.dispose(n);
-  for (const { partition, n } of abandoned) partitions.get(partition)?.stream.abandon(n);
+  for (const stuck of abandoned) partitions.get(stuck.partition)?.stream.abandon(stuck);
 }
 
 export function httpOf(partitions: Partitions, { partition }: { readonly partition: number }) {

@@ -21,6 +21,7 @@ import type {
   DurableCheckpoint,
 } from "../partition/checkpoint/durable-checkpoint.ts";
 import type { AgentRefusal } from "../message/agent-refusal.ts";
+import type { StuckMessages } from "../contract/kernel.ts";
 import type { Packed } from "./packed-bytes.ts";
 import type { NodeLimits, SnapshotConfig } from "../../base/config/config-schema.ts";
 import { CaxtonError, ensureError, type ErrorCode } from "../../base/errors.ts";
@@ -209,8 +210,8 @@ export interface StreamMessages {
   readonly bytes: Uint8Array;
   /** Refused messages whose dead letters are durable. */
   readonly disposed: readonly { readonly partition: number; readonly n: number }[];
-  /** For each of these partitions, the number `n` up to which the partition must refuse its waiting messages. */
-  readonly abandoned: readonly { readonly partition: number; readonly n: number }[];
+  /** Waiting messages that the partitions must refuse. */
+  readonly abandoned: readonly (StuckMessages & { readonly partition: number })[];
 }
 
 /** Tells the worker that a client no longer waits for an answer. */

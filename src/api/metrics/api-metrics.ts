@@ -93,6 +93,11 @@ export class ApiMetrics implements KernelWatcher {
     help: "Checkpoints at which a standby on this node had recovered a state that differs from that of the partition's owner.",
     registers: [this.#registry],
   });
+  readonly #natsDeadLetters = new Counter({
+    name: "caxton_nats_dead_letters_added_total",
+    help: "Sends and topic messages that NATS had stored, and that this node has moved to the stream of refused messages.",
+    registers: [this.#registry],
+  });
   readonly #clockJumps = new Counter({
     name: "caxton_clock_jumps_total",
     help: "How often the system clock was set by a second or more. This changes the time that agents read, but no timers or deadlines.",
@@ -153,6 +158,10 @@ export class ApiMetrics implements KernelWatcher {
 
   messageAccepted(count = 1): void {
     this.#newlyAccepted += count;
+  }
+
+  natsDeadLetterAdded(): void {
+    this.#natsDeadLetters.inc();
   }
 
   activated(tookMs: number): void {

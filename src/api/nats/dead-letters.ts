@@ -2,8 +2,13 @@
  * Stores a dead letter for each message that a stream had accepted and the kernel refused. Also publishes the error to
  * the client, if the headers of the message request that.
  */
-import type { JetStreamClient, JsMsg } from "@nats-io/jetstream";
-import { headers as newHeaders, type MsgHdrs, type NatsConnection } from "@nats-io/transport-node";
+import type { JetStreamClient, JetStreamManager, JsMsg } from "@nats-io/jetstream";
+import {
+  headers as newHeaders,
+  Match,
+  type MsgHdrs,
+  type NatsConnection,
+} from "@nats-io/transport-node";
 import { type CaxtonError, type ErrorCode, ERRORS, shortenMiddle } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import {
@@ -13,6 +18,7 @@ import {
   USER_ERROR_ROOT,
 } from "../../base/nats/subjects.ts";
 import { maxPayloadOf } from "../../base/nats/max-payload.ts";
+import type { ApiContext } from "../request.ts";
 import { errorRootOf } from "./client-subjects.ts";
 import {
   ERROR_CODE_HEADER,
@@ -25,11 +31,15 @@ import {
   OWN_ID_HEADER,
 } from "./envelope-headers.ts";
 import type { KnownLetters } from "./known-letters.ts";
+import { rethrow } from "./outages.ts";
 import { PROOF_HEADER } from "./sender-proofs.ts";
+import { bytesMaxOf } from "./streams.ts";
 
 export interface DeadLetterPorts {
   readonly connection: NatsConnection;
   readonly jetstream: JetStreamClient;
+  readonly jsm: JetStreamManager;
+  readonly api: Pick<ApiContext, "metrics">;
   readonly knownLetters: KnownLetters;
   readonly log: Logger;
   /** Returns true if only clients with a grant may read the dead letters of a namespace. */
@@ -50,16 +60,25 @@ export interface Refused {
   readonly namespace: string;
   /** Client name of the user that has sent the message. Undefined for shared clients and agents. */
   readonly user?: string | undefined;
+  /** For a topic message, the agent that does not get it. */
+  readonly subscriber?: string | undefined;
 }
 
 /** Space for the headers that a dead letter adds. */
 const HEADER_BYTES_MAX = 8192;
+const SUBSCRIBER_HEADER = "Caxton-Subscriber";
 
 export class DeadLetters {
   private readonly ports: DeadLetterPorts;
+  private readonly stream: string;
+  private stored = 0;
+  /** Value of `stored` at the last report. */
+  private reported = 0;
+  private evictedUpTo = 0;
 
-  constructor(ports: DeadLetterPorts) {
+  constructor(ports: DeadLetterPorts, stream: string) {
     this.ports = ports;
+    this.stream = stream;
   }
 
   /** Stores a dead letter and publishes the error. Resolves when the dead letter is durable. */
@@ -70,8 +89,8 @@ export class DeadLetters {
 
   /** Stores the original message with the reason for its refusal. */
   private async store(refused: Refused): Promise<void> {
-    const { sent, headers: given, subject, id, letterId, error, namespace } = refused;
-    const { connection, jetstream, knownLetters, log } = this.ports;
+    const { sent, headers: given, subject, id, letterId, error, namespace, subscriber } = refused;
+    const { connection, jetstream, knownLetters, log, api } = this.ports;
     const headers = newHeaders();
     let bytes = sent.data.length + HEADER_BYTES_MAX;
     for (const [name, values] of given ?? []) {
@@ -79,10 +98,12 @@ export class DeadLetters {
       if (!name.startsWith("Nats-") && name !== PROOF_HEADER) headers.set(name, value);
       bytes += name.length + Buffer.byteLength(value);
     }
+    headers.delete(SUBSCRIBER_HEADER, Match.IgnoreCase);
     headers.set(ERROR_CODE_HEADER, error.code);
     const text = oneLine(shortenMiddle(error.message, 1000));
     headers.set(ERROR_TEXT_HEADER, text);
     headers.set("Caxton-Subject", subject);
+    if (subscriber !== undefined) headers.set(SUBSCRIBER_HEADER, subscriber);
     headers.set(MESSAGE_ID_HEADER, letterId);
     headers.set(OWN_ID_HEADER, oneLine(id));
     log.warn({ subject, id, code: error.code, reason: error.message }, "dead letter");
@@ -90,7 +111,22 @@ export class DeadLetters {
     if (!fits) headers.set("Caxton-Content-Bytes", String(sent.data.length));
     const to = DEAD_LETTER_SUBJECT + (this.ports.isClosed(namespace) ? `.${namespace}` : "");
     knownLetters.add(letterId, error.code, text);
-    await jetstream.publish(to, fits ? sent.data : "", { headers });
+    const ack = await jetstream.publish(to, fits ? sent.data : "", { headers });
+    if (!ack.duplicate) api.metrics.natsDeadLetterAdded();
+    this.stored++;
+  }
+
+  /** Called every second. JetStream deletes the oldest letters without telling anybody. */
+  async reportEvictions(): Promise<void> {
+    const { stream, ports, stored } = this;
+    if (stored === this.reported) return;
+    const info = await ports.jsm.streams.info(stream).catch(rethrow);
+    const { bytes, first_seq: first } = info.state;
+    // Erasures and operators delete letters too, but leave space.
+    const isFull = bytes + maxPayloadOf(ports.connection) >= bytesMaxOf(info);
+    if (isFull && first - 1 > this.evictedUpTo)
+      ports.log.error({ stream, upTo: first - 1 }, "evicted the oldest dead letters of NATS");
+    [this.evictedUpTo, this.reported] = [first - 1, stored];
   }
 
   /** Publishes an error to the subject that the message names, if any. */

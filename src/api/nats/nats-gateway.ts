@@ -33,6 +33,7 @@ import { sendStreamOf } from "./send-stream.ts";
 import { SenderProofs } from "./sender-proofs.ts";
 import type { ConsumerPorts } from "./stream-consumer.ts";
 import { originOf, setUpStreams, STREAM_SIZES, type StreamSizes } from "./streams.ts";
+import { StuckReceivers } from "./stuck-receivers.ts";
 import { TopicConsumer } from "./topic-consumer.ts";
 import { TopicOverflow } from "./topic-overflow.ts";
 import { Topics } from "./topics.ts";
@@ -62,6 +63,7 @@ export interface NatsGateway {
 export const EVENT_CONSUMER = "nats";
 const ASK_DRAIN_MS = 5000;
 const FLUSH_MS = 1000;
+const REPORT_EVERY_MS = 1000;
 const WARN_EVERY_MS = 10_000;
 /**
  * Timeout of requests to the JetStream API. It is short, because a server that has just started may miss the first
@@ -93,12 +95,16 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
   const isClosed = clients.isClosed.bind(clients);
   const shared = consumerPorts(connection, api, js);
   const knownLetters = new KnownLetters({ ...shared, jsm }, subjects.deadLetterStream);
-  const deadLetters = new DeadLetters({ connection, jetstream: js, knownLetters, log, isClosed });
+  const deadLetters = new DeadLetters(
+    { ...shared, connection, jsm, api, knownLetters, isClosed },
+    subjects.deadLetterStream,
+  );
   const ports = { ...shared, api, clients, proofs, deadLetters, knownLetters };
   const stopRequests = await serveRequests(options, ports);
-  const { stuckMs, topicAgeMs: ageMs } = sizes;
-  const overflow = new TopicOverflow({ jsm, log, ageMs, stuckMs }, subjects.topicStream);
-  const topics = new Topics({ ...ports, origin, overflow });
+  const { topicAgeMs: ageMs } = sizes;
+  const stuck = new StuckReceivers({ ...sizes, kernel });
+  const overflow = new TopicOverflow({ jsm, log, ageMs, stuck }, subjects.topicStream);
+  const topics = new Topics({ ...ports, origin, overflow, stuck });
   const publishesTopic = topics.publishes.bind(topics);
   const hasKeys = (): boolean => supports(clusterVersionOf(api), "eventKeys");
   const publisher = new EventPublisher({ ...ports, connection, isClosed, publishesTopic, hasKeys });
@@ -119,15 +125,19 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
     topics.namespacesChanged();
     void options.clients?.check();
   });
-  const consumers = [new SendConsumers({ ...ports, stream, partitions, stuckMs }), topicConsumer];
+  const sends = { stream, partitions, stuck: new StuckReceivers({ ...sizes, kernel }) };
+  const consumers = [new SendConsumers({ ...ports, ...sends }), topicConsumer];
   for (const consumer of consumers) consumer.start();
+  const endReports = kernel.tasks.every("checking the dead letters of NATS", REPORT_EVERY_MS, () =>
+    deadLetters.reportEvictions(),
+  );
   void resetOnReconnect(connection, consumers);
   return {
     stop: async () => {
       unwatch();
       unwatchNamespaces();
       await stopEvents();
-      await Promise.all([stopRequests(), ...consumers.map((each) => each.stop())]);
+      await Promise.all([stopRequests(), endReports(), ...consumers.map((each) => each.stop())]);
       // Sends the buffered messages. The timeout is necessary because `flush` never resolves if no server is reachable.
       await withTimeout(
         FLUSH_MS,

@@ -35,12 +35,12 @@ export interface SendConsumerPorts extends ConsumerPorts {
   admit(message: JsMsg, id: string, isOldWork: boolean): AdmittedSend | number;
 }
 
-interface InFlight {
+export interface InFlight {
   readonly message: JsMsg;
   readonly partition: number;
   readonly bytes: number;
   readonly user: string | undefined;
-  /** Set if the gateway itself refuses the message. */
+  /** Set when the gateway or the kernel has refused the message. */
   refusal?: Promise<CaxtonError>;
 }
 
@@ -83,11 +83,9 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
   }
 
   /** Oldest message in flight. Undefined if no message is in flight. */
-  get oldest(): { readonly n: number; readonly partition: number } | undefined {
-    if (this.inFlight.size === 0) return undefined;
+  get oldest(): InFlight | undefined {
     // Takes the lowest number, not the first key: after a rewind, older messages are added after newer ones.
-    const n = minOf(this.inFlight.keys());
-    return { n, partition: this.inFlight.get(n)!.partition };
+    return this.inFlight.get(minOf(this.inFlight.keys()));
   }
 
   /**
@@ -109,7 +107,7 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
       if (this.consumer !== consumer) return 0;
       if (!found.includes(true)) this.markRead(last);
     }
-    return Math.min(last, this.readUpTo, (this.oldest?.n ?? Infinity) - 1);
+    return Math.min(last, this.readUpTo, (this.oldest?.message.seq ?? Infinity) - 1);
   }
 
   settled(settled: readonly number[]): void {
@@ -120,7 +118,8 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
   refused(n: number, error: CaxtonError): void {
     const found = this.inFlight.get(n);
     if (found === undefined) return;
-    void Promise.resolve(found.refusal ?? error).then((why) => this.deadLetter(n, found, why));
+    found.refusal ??= Promise.resolve(error);
+    void found.refusal.then((why) => this.deadLetter(n, found, why));
   }
 
   /**

@@ -5,20 +5,22 @@
  * 1. The stream keeps each message until it is settled. In a cluster, each node reads the messages of its own partitions,
  *    and the owner of partition 0 trims the stream for all.
  * 2. A message that waits for space in a mailbox keeps all later messages in the stream. If the stream is half full and
- *    the message has waited for `stuckMs`, the message becomes a dead letter, because other agents need the space.
+ *    the receiver is stuck, its messages become dead letters, because other agents need the space.
  */
 import type { IngressListener } from "../../actors/index.ts";
 import { minOf } from "../../base/collections/long-lists.ts";
-import type { CaxtonError } from "../../base/errors.ts";
+import { CaxtonError } from "../../base/errors.ts";
+import { addressOf } from "../../base/nats/subjects.ts";
 import { type AdmissionPorts, admitSend } from "./admit-send.ts";
 import { rethrow } from "./outages.ts";
-import { SendConsumer, type SendConsumerPorts } from "./send-consumer.ts";
+import { type InFlight, SendConsumer, type SendConsumerPorts } from "./send-consumer.ts";
 import { isPositionIn, type SendStreamState } from "./send-stream.ts";
+import type { StuckReceivers } from "./stuck-receivers.ts";
 
 export interface SendConsumersPorts
   extends Omit<SendConsumerPorts, "ingress" | "admit">, AdmissionPorts {
   readonly partitions: number;
-  readonly stuckMs: number;
+  readonly stuck: StuckReceivers;
 }
 
 /**
@@ -38,7 +40,8 @@ export class SendConsumers implements IngressListener {
   private open: ReadonlySet<number> = new Set();
   private needsTrim = true;
   private trimmedUpTo = 0;
-  private oldest = { n: 0, sinceMs: 0 };
+  /** The oldest message in flight at the last trim. */
+  private oldest: InFlight | undefined;
 
   constructor(ports: SendConsumersPorts) {
     this.ports = ports;
@@ -101,22 +104,21 @@ export class SendConsumers implements IngressListener {
 
   private async trim(): Promise<void> {
     // Other nodes don't report what they have settled.
-    if (this.isAlone && !this.needsTrim && this.oldest.n === 0) return;
+    if (this.isAlone && !this.needsTrim && this.oldest === undefined) return;
     // Clears the flag before trimming, because messages that are settled meanwhile set it again.
     this.needsTrim = false;
     const { stream } = this.ports;
     try {
       const state = await stream.state();
-      const { first, last, isHalfFull } = state;
       if (this.open.has(0)) {
         const floor = await this.floor(state);
         if (floor > this.trimmedUpTo) {
           await stream.trim(floor);
           this.trimmedUpTo = floor;
         }
-        if (floor < last) this.needsTrim = true;
+        if (floor < state.last) this.needsTrim = true;
       }
-      this.abandonIfStuck(isHalfFull, first, last);
+      await this.abandonIfStuck(state);
     } catch (error) {
       this.needsTrim = true;
       rethrow(error);
@@ -141,15 +143,25 @@ export class SendConsumers implements IngressListener {
     return (await this.ports.stream.hasAfter(partition, floor)) ? floor : state.last;
   }
 
-  private abandonIfStuck(isHalfFull: boolean, first: number, last: number): void {
-    const inFlight = this.consumers.flatMap(({ oldest }) => (oldest === undefined ? [] : [oldest]));
-    const [oldest] = inFlight.sort((a, b) => a.n - b.n);
-    const nowMs = performance.now();
-    if (oldest?.n !== this.oldest.n) this.oldest = { n: oldest?.n ?? 0, sinceMs: nowMs };
-    if (oldest === undefined || !isHalfFull) return;
-    if (nowMs - this.oldest.sinceMs < this.ports.stuckMs) return;
-    const upTo = Math.max(oldest.n, first + Math.floor((last - first) / 2));
-    this.ports.log.warn({ partition: oldest.partition, upTo }, "messages waited too long");
-    this.ingress.abandon(oldest.partition, upTo);
+  private async abandonIfStuck({ isHalfFull, first, last }: SendStreamState): Promise<void> {
+    const { stuck, log } = this.ports;
+    const backlog = await stuck.check();
+    const inFlight = this.consumers.flatMap(({ oldest }) => oldest ?? []);
+    const [oldest] = inFlight.sort((a, b) => a.message.seq - b.message.seq);
+    const { oldest: before } = this;
+    this.oldest = oldest;
+    if (before !== undefined && before !== oldest && before.refusal === undefined)
+      stuck.progressed(addressOf(before.message.subject));
+    if (oldest === undefined || oldest.refusal !== undefined) return;
+    const { partition, message } = oldest;
+    const receiver = addressOf(message.subject);
+    const stall = stuck.waits(receiver);
+    if (stall !== undefined && isHalfFull) {
+      const upTo = Math.max(message.seq, first + Math.floor((last - first) / 2));
+      log.warn({ receiver, stall, upTo }, "messages waited too long");
+      this.ingress.abandon(partition, { upTo, receiver, isHung: stall === "hung" });
+    }
+    // If this lasts, the node's status has it as a warning.
+    if (backlog !== undefined) throw new CaxtonError("OVERLOADED", backlog);
   }
 }

@@ -35,8 +35,10 @@ import {
 
 export interface StreamSizes {
   readonly sendBytesMax: number;
-  /** Time for which a receiver may prevent the trimming of a stream that fills up. */
+  /** Time for which a suspended or quarantined receiver may prevent the trimming of a stream that fills up. */
   readonly stuckMs: number;
+  /** The same for any other receiver that makes no progress. Longer than a handler waits for an LLM. */
+  readonly hungMs: number;
   readonly eventBytesMax: number;
   readonly eventAgeMs: number;
   readonly topicBytesMax: number;
@@ -49,6 +51,7 @@ const MIB = 1024 * 1024;
 export const STREAM_SIZES: StreamSizes = {
   sendBytesMax: 256 * MIB,
   stuckMs: 30_000,
+  hungMs: 600_000,
   eventBytesMax: 256 * MIB,
   eventAgeMs: 7 * 86_400_000,
   topicBytesMax: 256 * MIB,

@@ -75,7 +75,7 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
   constructor(ports: TopicConsumerPorts, streamName: string) {
     super(ports, streamName, "topics");
     this.lanes = new DeliveryLanes(ports.scheduler, async ({ message, served }) => {
-      const outcome = await ports.topics.deliver(message, served);
+      const outcome = await ports.topics.deliver(message, served, this.waiting.has(message.seq));
       if (outcome === "retry") this.waiting.add(message.seq);
       return outcome;
     });
@@ -185,7 +185,7 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
     const settledOf = async (stream: StreamInfo): Promise<number> =>
       settledUpTo(await findConsumers(ports.jsm, stream));
     const info = await trimTopics(ports, this.streamName, settledOf);
-    const backlog = ports.overflow.check(info, minOf(this.inFlight.keys()));
+    const backlog = await ports.overflow.check(info, minOf(this.inFlight.keys()));
     await disableJetStreamDeletion(ports, info);
     // If this lasts, the node's status has it as a warning.
     if (backlog !== undefined) throw new CaxtonError("OVERLOADED", backlog);

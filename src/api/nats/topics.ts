@@ -39,11 +39,13 @@ import type { DeliveryOutcome } from "./delivery-lanes.ts";
 import type { KnownLetters } from "./known-letters.ts";
 import { PastSubscriptions } from "./past-subscriptions.ts";
 import { STREAM_SIZES, type StreamOrigin } from "./streams.ts";
+import type { StuckReceivers } from "./stuck-receivers.ts";
 import type { TopicOverflow } from "./topic-overflow.ts";
 
 export interface TopicPorts extends AdmissionPorts {
   readonly origin: StreamOrigin;
   readonly overflow: TopicOverflow;
+  readonly stuck: StuckReceivers;
   readonly deadLetters: DeadLetters;
   readonly knownLetters: Pick<KnownLetters, "errorOf">;
   readonly log: Logger;
@@ -55,6 +57,7 @@ interface TopicMessage {
   readonly topic: string;
   /** Client name of a user, or the escaped address of an actor. Undefined for a shared client. */
   readonly publisher: string | undefined;
+  readonly hasWaited: boolean;
 }
 
 /** Key of the actor that gets the messages of its agent's subscriptions. */
@@ -85,11 +88,11 @@ export class Topics {
   }
 
   /** Skips the agents in `served`, and adds those for which the message is settled now. */
-  async deliver(sent: JsMsg, served: Set<string>): Promise<DeliveryOutcome> {
+  async deliver(sent: JsMsg, served: Set<string>, hasWaited: boolean): Promise<DeliveryOutcome> {
     const { api, clients, proofs, knownLetters } = this.ports;
     const [topic, headers] = [topicOf(sent.subject), headersIfValid(sent)];
     const publisher = proofs.senderOf(sent.subject, headers, sent.data);
-    const message = { sent, topic, publisher };
+    const message = { sent, topic, publisher, hasWaited };
     if (publisher === undefined && !this.passed.has(sent)) {
       const traceparent = headerOf(headers, "traceparent");
       // A dead letter has no agent here, and belongs to the namespace of the topic.
@@ -98,13 +101,14 @@ export class Topics {
       if (earlier !== undefined) return this.refuse(message, owner, earlier);
       const { access, call } = clients.topicMessageOf(clients.shared, topic, traceparent);
       try {
-        if (api.pipeline.pass(access, call) > 0)
-          return await this.fail(message, owner, new CaxtonError("RATE_EXCEEDED"));
-        this.ports.overflow.accepted(sent, owner);
+        if (api.pipeline.pass(access, call) > 0) return this.wait(sent);
         this.passed.add(sent);
       } catch (error) {
         const refused = api.pipeline.refuse(access, call, error);
-        return refused.catch(() => this.fail(message, owner, error));
+        const why = asCaxtonError(error);
+        return refused.catch(() =>
+          isRefusal(why.code) ? this.refuse(message, owner, why) : this.wait(sent, why),
+        );
       }
     }
     const current = this.subscribers(topic);
@@ -115,7 +119,7 @@ export class Topics {
     const outcomes = await Promise.all(
       agents.map((agent) =>
         past.includes(agent)
-          ? this.fail(message, agent, unsubscribed(agent))
+          ? this.refuse(message, agent, unsubscribed(agent))
           : this.send(message, agent),
       ),
     );
@@ -178,13 +182,13 @@ export class Topics {
   }
 
   private async send(published: TopicMessage, agent: string): Promise<DeliveryOutcome> {
-    const { api, clients, knownLetters } = this.ports;
-    const { sent, topic, publisher } = published;
+    const { api, clients, knownLetters, overflow, stuck } = this.ports;
+    const { sent, topic, publisher, hasWaited } = published;
     const id = this.idOf(published, agent);
     const earlier = knownLetters.errorOf(letterIdOf(id, published));
     if (earlier !== undefined) return this.refuse(published, agent, earlier);
+    const receiver = `${agent}/${SUBSCRIBER_KEY}`;
     try {
-      const receiver = `${agent}/${SUBSCRIBER_KEY}`;
       const message = messageOf({ receiver, content: sent.data, headers: headersIn(sent) });
       // A publisher may have copied the headers of a request.
       const passed = Object.entries(message.headers).filter(([name]) => !isNodeHeader(name));
@@ -202,27 +206,20 @@ export class Topics {
       if (isRestored || headerOf(headersIn(sent), OLD_WORK_HEADER) !== undefined)
         input.headers = { ...input.headers, [OLD_WORK_HEADER]: "true" };
       const { duplicate } = await api.kernel.messages.send(input);
-      this.ports.overflow.accepted(sent, agent);
+      if (hasWaited) stuck.progressed(receiver);
       if (!duplicate) api.metrics.messageAccepted();
       return "settled";
-    } catch (error) {
-      return this.fail(published, agent, error);
+    } catch (thrown) {
+      const error = asCaxtonError(thrown);
+      const mayWait = !isRefusal(error.code) && overflow.mayWait(sent, receiver, error.code);
+      return mayWait ? this.wait(sent, error) : this.refuse(published, agent, error);
     }
   }
 
-  /** Refuses the message, unless a retry may succeed. */
-  private async fail(
-    published: TopicMessage,
-    agent: string,
-    thrown: unknown,
-  ): Promise<DeliveryOutcome> {
-    const { sent } = published;
-    const error = asCaxtonError(thrown);
-    if (!isRefusal(error.code) && this.ports.overflow.mayWait(sent, agent)) {
-      this.noteSubscriptions(sent.time.getTime());
-      return error.code === "RATE_EXCEEDED" ? "retry" : this.retry(error);
-    }
-    return this.refuse(published, agent, error);
+  /** Without an error, the message waits for a rate limit. */
+  private wait(sent: JsMsg, error?: CaxtonError): DeliveryOutcome {
+    this.noteSubscriptions(sent.time.getTime());
+    return error === undefined ? "retry" : this.retry(error);
   }
 
   /** Stores a dead letter for the readers of the agent's namespace. */
@@ -246,6 +243,7 @@ export class Topics {
         ...refused,
         namespace: namespaceOf(agent),
         user: userOf(published),
+        subscriber: agent.endsWith("/") ? undefined : agent,
       });
       return "settled";
     } catch (failed) {

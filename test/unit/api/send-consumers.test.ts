@@ -15,7 +15,8 @@ async function trimmedUpTo(position: { incarnation: number; floor: number }): Pr
     hasAfter: async (partition: number, n: number) => partition === 1 && n < 5,
     trim: async (upTo: number) => void (trimmed = upTo),
   };
-  const ports = { api: { kernel: { messages, tasks } }, stream, partitions: 2 };
+  const stuck = { check: async () => undefined };
+  const ports = { api: { kernel: { messages, tasks } }, stream, partitions: 2, stuck };
   Object.assign(new SendConsumers(ports as unknown as SendConsumersPorts), { open: new Set([0]) });
   await trim();
   return trimmed;

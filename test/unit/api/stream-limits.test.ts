@@ -1,7 +1,8 @@
 /** An operator may remove the limit of a stream. NATS then reports `max_bytes` -1. */
 import type { JetStreamManager, JsMsg } from "@nats-io/jetstream";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { sendStreamOf } from "../../../src/api/nats/send-stream.ts";
+import type { StuckReceivers } from "../../../src/api/nats/stuck-receivers.ts";
 import { TopicOverflow } from "../../../src/api/nats/topic-overflow.ts";
 import type { Logger } from "../../../src/base/log/log.ts";
 import type { GatewaySubjects } from "../../../src/base/nats/subjects.ts";
@@ -26,42 +27,16 @@ test.each([
   async (max_bytes, ageMs, mayWait) => {
     const log = { warn: () => undefined } as unknown as Logger;
     const jsm = growing({ max_bytes });
-    const overflow = new TopicOverflow({ jsm, log, ageMs, stuckMs: 0 }, "topics");
-    const message = {
-      seq: 1,
-      data: new Uint8Array(10),
-      time: new Date(Date.now() - HOUR_MS),
-    } as JsMsg;
-    overflow.mayWait(message, "default/a");
-    overflow.check(await jsm.streams.info("topics"), 1);
-    expect(overflow.mayWait(message, "default/a")).toBe(mayWait);
+    const stuck = {
+      waits: () => "stopped",
+      check: async () => undefined,
+    } as unknown as StuckReceivers;
+    const overflow = new TopicOverflow({ jsm, log, ageMs, stuck }, "topics");
+    const message = { seq: 1, time: new Date(Date.now() - HOUR_MS) } as JsMsg;
+    await overflow.check(await jsm.streams.info("topics"), 1);
+    expect(overflow.mayWait(message, "default/a/default", "MAILBOX_FULL")).toBe(mayWait);
   },
 );
-
-test("a full topic stream ends only the wait of a subscriber that is stuck", async () => {
-  const now = vi.spyOn(performance, "now").mockReturnValue(0);
-  onTestFinished(() => now.mockRestore());
-  const log = { warn: () => undefined } as unknown as Logger;
-  const jsm = growing({ max_bytes: 110 });
-  const overflow = new TopicOverflow({ jsm, log, ageMs: HOUR_MS, stuckMs: 30_000 }, "topics");
-  const message = { seq: 1, data: new Uint8Array(10), time: new Date() } as JsMsg;
-  const mayWait = () => ["a/slow", "a/stuck"].map((agent) => overflow.mayWait(message, agent));
-  const info = await jsm.streams.info("topics");
-  mayWait();
-  now.mockReturnValue(29_000);
-  expect(overflow.check(info, 1)).toContain("almost full");
-  overflow.accepted(message, "a/slow");
-  overflow.accepted({ data: new Uint8Array(9) } as JsMsg, "a/stuck");
-  expect(mayWait()).toEqual([true, true]);
-  now.mockReturnValue(30_000);
-  expect(overflow.check(info, 1)).toContain("are stuck: a/stuck.");
-  expect(mayWait()).toEqual([true, false]);
-  overflow.accepted(message, "a/stuck");
-  expect(mayWait()).toEqual([true, true]);
-  // Agents that were deleted meanwhile accept nothing, but refuse nothing either.
-  now.mockReturnValue(91_000);
-  expect(overflow.check(info, 1)).toBe("The stream is almost full.");
-});
 
 test.each([
   [-1, false],

@@ -13,8 +13,12 @@ import { Queue } from "../../../base/collections/queue.ts";
 import { ERRORS } from "../../../base/errors.ts";
 import { ACCEPTED_OVERHEAD_BYTES, ACCEPTED_REMEMBERED } from "../../../storage/frame-codec.ts";
 import { receiverOf, type Refusal, refusalOf, reuseOf } from "./admission.ts";
-import type { StreamOffset } from "../../contract/kernel.ts";
+import type { StreamOffset, StuckMessages } from "../../contract/kernel.ts";
+import { agentOf } from "../../message/address.ts";
+import { receiverAt } from "../mail/over-quota.ts";
+import { unavailabilityOf } from "../state/availability.ts";
 import { clientMessageOf } from "../state/client-message.ts";
+import { isMailboxCode } from "../state/quota-use.ts";
 import { CONTROL_OVERHEAD_BYTES, type PartitionProcessor } from "../processor.ts";
 
 export interface StreamedMessage extends StreamOffset {
@@ -102,13 +106,15 @@ export class StreamIntake {
     }
   }
 
-  /** Refuses waiting messages up to number `upTo`, because the stream can't be trimmed while they wait. */
-  abandon(upTo: number): void {
+  /** Refuses waiting messages, because the stream can't be trimmed while they wait. */
+  abandon(stuck: StuckMessages): void {
     this.followBegin();
+    const { processor } = this;
     for (const [receiver, lane] of this.lanes) {
-      for (let next = lane.peek(); next !== undefined && next.n <= upTo; next = lane.peek()) {
-        const refusal = refusalOf(this.processor, next.envelope!, next.chosenId);
-        if (refusal === undefined) break;
+      for (let next = lane.peek(); next !== undefined && next.n <= stuck.upTo; next = lane.peek()) {
+        const envelope = next.envelope!;
+        const refusal = refusalOf(processor, envelope, next.chosenId);
+        if (refusal === undefined || !isStuck(processor, envelope, refusal, stuck)) break;
         lane.shift();
         this.ports.refused(next.n, refusal);
       }
@@ -284,6 +290,19 @@ export class StreamIntake {
       this.ports.settled(settled, accepted);
     });
   }
+}
+
+function isStuck(
+  { state }: PartitionProcessor,
+  envelope: Buffer,
+  { code }: Refusal,
+  { receiver, isHung }: StuckMessages,
+): boolean {
+  const { share, actor } = receiverAt(state, envelope, 0);
+  if (!isMailboxCode(code) || share?.name !== agentOf(receiver)) return false;
+  if (unavailabilityOf(share, actor) !== undefined) return true;
+  // The actors of an agent share the limit of bytes, but each has its own limit of messages.
+  return isHung && (code === "QUOTA_EXHAUSTED" || receiverOf(envelope) === receiver);
 }
 
 /**

@@ -13,6 +13,7 @@ import type {
   IngressListener,
   StreamOffset,
   StreamPosition,
+  StuckMessages,
 } from "../../contract/kernel.ts";
 import type { PartitionCalls } from "../cluster-port.ts";
 import type { LocalPartitions } from "./local-partitions.ts";
@@ -36,7 +37,7 @@ interface Batch {
   readonly packer: Packer;
   readonly messages: PackedStreamed[];
   readonly disposed: Numbered[];
-  readonly abandoned: Numbered[];
+  readonly abandoned: (StuckMessages & { readonly partition: number })[];
 }
 
 export class IngressRouter implements Ingress {
@@ -99,8 +100,8 @@ export class IngressRouter implements Ingress {
     this.batchFor(partition).disposed.push({ partition, n });
   }
 
-  abandon(partition: number, n: number): void {
-    this.batchFor(partition).abandoned.push({ partition, n });
+  abandon(partition: number, stuck: StuckMessages): void {
+    this.batchFor(partition).abandoned.push({ partition, ...stuck });
   }
 
   private batchFor(partition: number): Batch {

@@ -1,0 +1,178 @@
+/** The messages of a stuck receiver become dead letters before they stop a stream for ever. Those of a slow one never do. */
+import { jetstream } from "@nats-io/jetstream";
+import { headers as newHeaders } from "@nats-io/transport-node";
+import { describe, expect, onTestFinished, test } from "vitest";
+import type { StreamSizes } from "../../../src/api/nats/streams.ts";
+import {
+  connectAs,
+  newDirectory,
+  startDoorNode,
+  startDoorServer,
+} from "../../support/gateway-node.ts";
+import { bytes } from "../../support/wire.ts";
+import { listeningLog } from "./support.ts";
+
+const POLL = { timeout: 30_000 };
+const MIB = 1024 * 1024;
+const SMALL = { topicBytesMax: MIB, sendBytesMax: MIB };
+const TINY_MAILBOX = "{subscribe: [feed], limits: {mailboxMessagesMax: 1}}";
+const FEED = "topic.feed";
+const OPEN_FOR_AN_HOUR = "wait 1 3600000";
+
+async function withProbe(sizes: Partial<StreamSizes>, spec = TINY_MAILBOX, sets: string[] = []) {
+  const [directory, server] = [newDirectory(), await startDoorServer()];
+  const { log, lines } = listeningLog();
+  const options = { directory: directory.path, server, partitions: 1, log, sets };
+  const node = await startDoorNode({ ...options, sizes: { stuckMs: 300, ...sizes } });
+  const client = await connectAs(server, "client");
+  onTestFinished(async () => {
+    await Promise.all([client.close(), node.stop()]);
+    await server.dispose();
+    directory.remove();
+  });
+  await node.deploy("probe", spec);
+  await node.deploy("adder");
+  const [letters, subscribers]: [string[], (string | undefined)[]] = [[], []];
+  client.subscribe("caxton.v1.events.dead-letter", {
+    callback: (_error, { headers, data }) => {
+      letters.push(`${headers?.get("Caxton-Error-Code")} ${Buffer.from(data).toString()}`);
+      subscribers.push(headers?.get("Caxton-Subscriber"));
+    },
+  });
+  const publish = (subject: string, text: string, headers = newHeaders()) =>
+    jetstream(client).publish(`caxton.v1.${subject}`, text, { headers });
+  return {
+    node,
+    lines,
+    letters,
+    subscribers,
+    publish,
+    suspend: () => node.kernel.agents.suspend("default", "probe", "to be full"),
+    /** Fills 95 % of a small stream with messages that are settled at once. */
+    fill: async (subject: string) => {
+      for (let n = 0; n < 10; n++) await publish(subject, "0".repeat(99_500));
+    },
+    /** Waits for three more checks that report the text. Such a report becomes a warning in the node's status if it lasts. */
+    reported: async (text: string) => {
+      const count = () => lines().filter((line) => JSON.stringify(line).includes(text)).length;
+      const before = count();
+      await expect.poll(count, POLL).toBeGreaterThanOrEqual(before + 3);
+    },
+  };
+}
+
+describe.each([
+  ["topic", FEED, "topic.other"],
+  ["send", "send.default.probe.default", "send.default.adder.a"],
+])("in a full %s stream", (_name, subject, other) => {
+  test("the messages of a busy receiver wait, until it is suspended", async () => {
+    const { letters, publish, fill, reported, suspend } = await withProbe(SMALL);
+    for (const text of [OPEN_FOR_AN_HOUR, "count 1", "count 2"]) await publish(subject, text);
+    await fill(other);
+    await reported("default/probe/default (busy)");
+    expect(letters).toEqual([]);
+    await suspend();
+    await expect.poll(() => letters, POLL).toEqual(["MAILBOX_FULL count 2"]);
+  });
+
+  test("the messages of a receiver that hangs become dead letters", async () => {
+    const { letters, publish, fill } = await withProbe({ ...SMALL, hungMs: 300 });
+    for (const text of [OPEN_FOR_AN_HOUR, "count 1", "count 2"]) await publish(subject, text);
+    await fill(other);
+    await expect.poll(() => letters, POLL).toEqual(["MAILBOX_FULL count 2"]);
+  });
+
+  test("a message that never fits the mailbox becomes a dead letter", async () => {
+    const spec = "{subscribe: [feed], limits: {mailboxBytesMax: 2000, messageBytesMax: 2000}}";
+    const { letters, publish, fill } = await withProbe({ ...SMALL, hungMs: 300 }, spec);
+    await publish(subject, "x".repeat(2000));
+    await fill(other);
+    await expect.poll(() => letters, POLL).toEqual([`QUOTA_EXHAUSTED ${"x".repeat(2000)}`]);
+  });
+
+  test("messages that wait for the table of ids never become dead letters", async () => {
+    const sets = ["limits.clientIdsMax=1", "limits.dedupWindowMs=3600000"];
+    const { node, letters, publish, fill, reported } = await withProbe(
+      { ...SMALL, hungMs: 300 },
+      "{subscribe: [feed]}",
+      sets,
+    );
+    const content = { contentType: "text/plain", content: bytes("1") };
+    await node.kernel.messages.send({ receiver: "default/adder/a", id: "first", ...content });
+    const headers = newHeaders();
+    headers.set("Caxton-Message-Id", "second");
+    await publish(subject, "count 1", headers);
+    await fill(other);
+    await reported(subject === FEED ? "The stream is almost full" : "default/probe/default");
+    expect(letters).toEqual([]);
+  });
+});
+
+test("only the messages of the receiver that the stream waits for become dead letters", async () => {
+  const { node, letters, lines, publish, fill } = await withProbe({ ...SMALL, hungMs: 300 });
+  await node.deploy("sequence", "{limits: {mailboxMessagesMax: 1}}");
+  await node.kernel.agents.suspend("default", "sequence", "to be full");
+  for (const key of ["a", "b"]) {
+    for (const text of [OPEN_FOR_AN_HOUR, "count 1", `echo ${key}`])
+      await publish(`send.default.probe.${key}`, text);
+  }
+  for (const n of [1, 2]) await publish("send.default.sequence.a", `feed ${n}`);
+  await fill("send.default.adder.a");
+  const order = ["echo a", "echo b", "feed 2"].map((text) => `MAILBOX_FULL ${text}`);
+  await expect.poll(() => letters, POLL).toEqual(order);
+  const judged = lines().flatMap(({ msg, receiver }) =>
+    msg === "messages waited too long" ? receiver : [],
+  );
+  expect([...new Set(judged)]).toEqual([
+    "default/probe/a",
+    "default/probe/b",
+    "default/sequence/a",
+  ]);
+});
+
+test("a subscriber's dead letter names it, and other subscribers get the message", async () => {
+  const { node, letters, subscribers, publish, suspend } = await withProbe({ topicAgeMs: 5000 });
+  await node.deploy("sequence", "{subscribe: [feed]}");
+  await suspend();
+  for (const n of [1, 2]) await publish(FEED, `feed ${n}`);
+  // The message is as old as the stream allows.
+  await expect.poll(() => letters, POLL).toEqual(["MAILBOX_FULL feed 2"]);
+  expect(subscribers).toEqual(["default/probe"]);
+  const { value } = await node.kernel.actors.getState("default/sequence/default", "feed");
+  expect(Buffer.from(value).toString()).toBe("2 2 3 0");
+});
+
+test("waiting messages become dead letters when a deployment ends the subscription", async () => {
+  const { letters, publish, node, suspend, reported } = await withProbe({});
+  await suspend();
+  for (const n of [1, 2]) await publish(FEED, `feed ${n}`);
+  await reported("default/probe/default (stopped)");
+  await node.deploy("probe", "{limits: {mailboxMessagesMax: 1}}");
+  await expect.poll(() => letters, POLL).toEqual(["TOPIC_NOT_ALLOWED feed 2"]);
+});
+
+test("the node logs when the stream of dead letters deletes its oldest ones", async () => {
+  const { lines, letters, fill } = await withProbe({ deadLetterBytesMax: 1.5 * MIB });
+  const evictions = () => lines().filter(({ msg }) => String(msg).startsWith("evicted the oldest"));
+  await fill("send.default.nobody.a");
+  await expect.poll(() => letters.length, POLL).toBe(10);
+  expect(evictions()).toEqual([]);
+  await fill("send.default.nobody.a");
+  await expect.poll(() => evictions().at(-1), POLL).toMatchObject({ level: 50, upTo: 5 });
+});
+
+test("events that fill the log don't stop their own subscriber for ever", async () => {
+  const sets = ["storage.sizeBytesMax=16777216"];
+  const { node, letters } = await withProbe({ topicBytesMax: 8 * MIB }, "{publish: [feed]}", sets);
+  await node.deploy("probe-c", TINY_MAILBOX);
+  const send = (receiver: string, text: string) =>
+    node.kernel.messages.send({ receiver, contentType: "text/plain", content: bytes(text) });
+  for (const text of [OPEN_FOR_AN_HOUR, "count 1"]) await send("default/probe-c/default", text);
+  const emit = () => send("default/probe/x", `emit feed ${"0".repeat(100_000)}`);
+  const flood = async () => {
+    for (;;) await emit();
+  };
+  await expect(flood()).rejects.toMatchObject({ code: "STORAGE_FULL" });
+  await expect.poll(() => letters[0], POLL).toMatch(/^STORAGE_FULL/);
+  await expect.poll(() => emit().then(() => "accepted"), { timeout: 60_000 }).toBe("accepted");
+});
