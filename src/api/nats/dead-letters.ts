@@ -39,7 +39,7 @@ export interface DeadLetterPorts {
   readonly connection: NatsConnection;
   readonly jetstream: JetStreamClient;
   readonly jsm: JetStreamManager;
-  readonly api: Pick<ApiContext, "metrics">;
+  readonly api: Pick<ApiContext, "metrics" | "kernel">;
   readonly knownLetters: KnownLetters;
   readonly log: Logger;
   /** Returns true if only clients with a grant may read the dead letters of a namespace. */
@@ -66,9 +66,11 @@ export interface Refused {
 
 /** Space for the headers that a dead letter adds. */
 const HEADER_BYTES_MAX = 8192;
+const REPORT_EVERY_MS = 1000;
 const SUBSCRIBER_HEADER = "Caxton-Subscriber";
 
 export class DeadLetters {
+  readonly stop: () => Promise<void>;
   private readonly ports: DeadLetterPorts;
   private readonly stream: string;
   private stored = 0;
@@ -79,6 +81,12 @@ export class DeadLetters {
   constructor(ports: DeadLetterPorts, stream: string) {
     this.ports = ports;
     this.stream = stream;
+    const report = (): Promise<void> => this.reportEvictions();
+    this.stop = ports.api.kernel.tasks.every(
+      "checking the dead letters of NATS",
+      REPORT_EVERY_MS,
+      report,
+    );
   }
 
   /** Stores a dead letter and publishes the error. Resolves when the dead letter is durable. */
@@ -116,8 +124,8 @@ export class DeadLetters {
     this.stored++;
   }
 
-  /** Called every second. JetStream deletes the oldest letters without telling anybody. */
-  async reportEvictions(): Promise<void> {
+  /** JetStream deletes the oldest letters without a notification. */
+  private async reportEvictions(): Promise<void> {
     const { stream, ports, stored } = this;
     if (stored === this.reported) return;
     const info = await ports.jsm.streams.info(stream).catch(rethrow);

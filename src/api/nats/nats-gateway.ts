@@ -63,7 +63,6 @@ export interface NatsGateway {
 export const EVENT_CONSUMER = "nats";
 const ASK_DRAIN_MS = 5000;
 const FLUSH_MS = 1000;
-const REPORT_EVERY_MS = 1000;
 const WARN_EVERY_MS = 10_000;
 /**
  * Timeout of requests to the JetStream API. It is short, because a server that has just started may miss the first
@@ -95,10 +94,8 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
   const isClosed = clients.isClosed.bind(clients);
   const shared = consumerPorts(connection, api, js);
   const knownLetters = new KnownLetters({ ...shared, jsm }, subjects.deadLetterStream);
-  const deadLetters = new DeadLetters(
-    { ...shared, connection, jsm, api, knownLetters, isClosed },
-    subjects.deadLetterStream,
-  );
+  const letterPorts = { ...shared, connection, jsm, api, knownLetters, isClosed };
+  const deadLetters = new DeadLetters(letterPorts, subjects.deadLetterStream);
   const ports = { ...shared, api, clients, proofs, deadLetters, knownLetters };
   const stopRequests = await serveRequests(options, ports);
   const { topicAgeMs: ageMs } = sizes;
@@ -128,16 +125,17 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
   const sends = { stream, partitions, stuck: new StuckReceivers({ ...sizes, kernel }) };
   const consumers = [new SendConsumers({ ...ports, ...sends }), topicConsumer];
   for (const consumer of consumers) consumer.start();
-  const endReports = kernel.tasks.every("checking the dead letters of NATS", REPORT_EVERY_MS, () =>
-    deadLetters.reportEvictions(),
-  );
   void resetOnReconnect(connection, consumers);
   return {
     stop: async () => {
       unwatch();
       unwatchNamespaces();
       await stopEvents();
-      await Promise.all([stopRequests(), endReports(), ...consumers.map((each) => each.stop())]);
+      await Promise.all([
+        stopRequests(),
+        deadLetters.stop(),
+        ...consumers.map((each) => each.stop()),
+      ]);
       // Sends the buffered messages. The timeout is necessary because `flush` never resolves if no server is reachable.
       await withTimeout(
         FLUSH_MS,
