@@ -74,10 +74,8 @@ const USER_INFO_TIMEOUT_MS = 2000;
 export async function startNatsGateway(options: NatsGatewayOptions): Promise<NatsGateway> {
   const { connection, api, cluster, replicas } = options;
   const { kernel, log } = api;
-  const {
-    partitions: { count: partitions },
-    storage,
-  } = api.config.current;
+  const { storage } = api.config.current;
+  const { count: partitions } = api.config.current.partitions;
   const hasOwnServers = storage.nats.managed;
   const subjects = gatewaySubjectsOf(cluster);
   const apiPrefix = apiPrefixOf(storage.nats);
