@@ -9,7 +9,6 @@ import { hashAddressText, partitionOf } from "../../src/actors/message/address.t
 import type { StreamPosition } from "../../src/actors/contract/kernel.ts";
 import { FLAG_CLIENT } from "../../src/actors/message/envelope-codes.ts";
 import { encodeEnvelope } from "../../src/actors/message/envelope.ts";
-import { receiverOf } from "../../src/actors/partition/intake/admission.ts";
 import type { FromWorker } from "../../src/actors/worker/worker-protocol.ts";
 import { Packer } from "../../src/actors/worker/packed-bytes.ts";
 import type { SeededRandom } from "../../src/base/random.ts";
@@ -306,9 +305,6 @@ export class SimStreamReader {
   }
 
   private post(partition: number, { messages = [], disposed = [], abandoned = [] }: Parts): void {
-    const receivers = (): string[] => [
-      ...new Set(this.stream.messages.map(({ envelope }) => receiverOf(envelope))),
-    ];
     const packer = new Packer();
     const packed = messages.map(({ n, storedS, ownId, envelope }) => {
       const chosenId = ownId !== undefined;
@@ -319,9 +315,11 @@ export class SimStreamReader {
       messages: packed,
       bytes: packer.finish(),
       disposed: disposed.map((n) => ({ partition, n })),
-      abandoned: abandoned.flatMap((upTo) =>
-        receivers().map((receiver) => ({ partition, upTo, receiver, isHung: true })),
-      ),
+      abandoned: abandoned.map((upTo) => ({
+        partition,
+        upTo,
+        limits: { stoppedMs: 0, hungMs: 0 },
+      })),
     });
   }
 

@@ -12,6 +12,8 @@ import type {
   ListedSocket,
   Page,
   PageRequest,
+  Stall,
+  StallLimits,
   StateEntry,
 } from "../contract/kernel.ts";
 import { addressFilter } from "../pool/calls/partition-access.ts";
@@ -47,6 +49,11 @@ export class ActorAdmin implements ActorOperations {
   async waits(address: string): Promise<ActorWait[]> {
     const query = { kind: "waits", ...this.locate(address) } as const;
     return (await this.partitions.query<ActorWait[] | undefined>(query)) ?? [];
+  }
+
+  stall(address: string, limits: StallLimits): Promise<Stall | undefined> {
+    const partition = this.partitions.of(address);
+    return this.partitions.query({ kind: "stall", partition, address, limits, allowsStale: true });
   }
 
   sockets(partition: number, process = "", allowsStale = false): Promise<ListedSocket[]> {

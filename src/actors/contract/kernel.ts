@@ -140,14 +140,14 @@ export interface StreamOffset {
   readonly storedS: number;
 }
 
-/** Selects the messages that wait for space in the mailbox of a stuck receiver, and those of its agent that wait for the same reason. */
-export interface StuckMessages {
-  /** Number of the last message. */
-  readonly upTo: number;
-  /** Escaped address. */
-  readonly receiver: string;
-  /** If false, only messages to suspended or quarantined actors are selected. */
-  readonly isHung: boolean;
+/** State of a receiver that makes no progress. "stopped" means suspended or quarantined. "busy" becomes "hung" with time. */
+export type Stall = "stopped" | "busy" | "hung";
+
+export interface StallLimits {
+  /** Time after which a suspended or quarantined receiver is stuck. */
+  readonly stoppedMs: number;
+  /** Time without progress after which any other receiver is stuck. */
+  readonly hungMs: number;
 }
 
 /**
@@ -188,8 +188,11 @@ export interface Ingress {
    * Records that a refused message needs no further processing. Called when the dead letter of the message is durable.
    */
   deadLettered(partition: number, n: number): void;
-  /** Refuses waiting messages, because the stream can't be trimmed while they wait. */
-  abandon(partition: number, stuck: StuckMessages): void;
+  /**
+   * Checks all receivers for which messages wait, and refuses the messages up to number `upTo` of the stuck ones. Called every
+   * second while messages wait.
+   */
+  abandon(partition: number, upTo: number, limits: StallLimits): void;
 }
 
 export type AgentStatus = "running" | "suspended";
@@ -604,6 +607,8 @@ export interface ActorOperations {
   list(filter: ActorFilter, page: FilteredPageRequest<ActorInfo>): Promise<Page<ActorInfo>>;
   get(address: string): Promise<ActorInfo>;
   waits(address: string): Promise<ActorWait[]>;
+  /** Called every second while a message of a NATS stream waits for the actor, with its escaped address. Undefined if it makes progress, or its node can't tell. */
+  stall(address: string, limits: StallLimits): Promise<Stall | undefined>;
   release(address: string): Promise<ActorInfo>;
   reset(address: string): Promise<ActorInfo>;
   getState(address: string, key: string): Promise<StateEntry>;

@@ -45,8 +45,6 @@ export interface LaterErasures {
 }
 
 export interface PauseOperations {
-  /** As this node knows it. */
-  readonly isPaused: boolean;
   /** Lists no work unless the server is paused, and no erasures without a page or after a resumption. */
   report(erasuresPage?: number): Promise<PauseReport>;
   /** Ends the pause on all nodes. A later call changes only the treatment of old work. */

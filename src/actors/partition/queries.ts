@@ -13,6 +13,7 @@ import type {
   OutdatedActors,
   OutdatedReason,
   PartitionStatus,
+  StallLimits,
   StateEntry,
   StreamPosition,
   SupervisorNode,
@@ -81,6 +82,13 @@ type Question =
   | ActorsQuery
   /** Requests an `ActorWait` for each thing that the actor waits for. Nodes of earlier releases answer with undefined. */
   | { readonly kind: "waits"; readonly partition: number; readonly address: string }
+  /** Requests the actor's `Stall`. Nodes of earlier releases answer with undefined. */
+  | {
+      readonly kind: "stall";
+      readonly partition: number;
+      readonly address: string;
+      readonly limits: StallLimits;
+    }
   /** Counts for a rollout that a caller has got no reply of the actor in time. Nodes of earlier releases ignore it. */
   | { readonly kind: "timed-out"; readonly partition: number; readonly address: string }
   /** Requests a `PartitionActivity`. Nodes of earlier releases answer with undefined. */
@@ -204,6 +212,7 @@ type StateQuery = Exclude<
       | "renew"
       | "renewal-obstacles"
       | "rehearse"
+      | "stall"
       | (QuotaQuery | ReplacementQuery)["kind"];
   }
 >;

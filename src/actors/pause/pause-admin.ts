@@ -36,10 +36,6 @@ export class PauseAdmin implements PauseOperations {
     [this.#pause, this.#partitions, this.#clock] = [pause, partitions, clock];
   }
 
-  get isPaused(): boolean {
-    return this.#pause.pause !== undefined;
-  }
-
   async report(erasuresPage?: number): Promise<PauseReport> {
     const erasures =
       erasuresPage === undefined ? undefined : await this.#pause.laterErasures(erasuresPage);

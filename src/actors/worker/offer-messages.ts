@@ -25,7 +25,11 @@ export function offerStreamed(
     partitions.get(partition)?.stream.offer({ n, storedS, chosenId, envelope });
   }
   for (const { partition, n } of disposed) partitions.get(partition)?.stream.dispose(n);
-  for (const stuck of abandoned) partitions.get(stuck.partition)?.stream.abandon(stuck);
+  for (const { partition, upTo, limits } of abandoned) {
+    const hosted = partitions.get(partition);
+    // No receiver can make progress while the log is full.
+    if (hosted?.phase === "open") hosted.stream.abandon(upTo, limits);
+  }
 }
 
 export function httpOf(partitions: Partitions, { partition }: { readonly partition: number }) {

@@ -310,7 +310,14 @@ export class Shard {
       this.answer(requestId, this.quotas.answer(query));
       return;
     }
-    const { processor, checkpointer } = this.partition(query.partition);
+    const { processor, checkpointer, stream, phase } = this.partition(query.partition);
+    if (query.kind === "stall") {
+      this.answer(
+        requestId,
+        phase === "open" ? stream.stalls.check(query.address, query.limits) : undefined,
+      );
+      return;
+    }
     if (query.kind === "replaceable" || query.kind === "replace") {
       processor.replacements.answer(query, (value) => this.answer(requestId, value));
       return;

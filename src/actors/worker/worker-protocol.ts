@@ -21,7 +21,7 @@ import type {
   DurableCheckpoint,
 } from "../partition/checkpoint/durable-checkpoint.ts";
 import type { AgentRefusal } from "../message/agent-refusal.ts";
-import type { StuckMessages } from "../contract/kernel.ts";
+import type { StallLimits } from "../contract/kernel.ts";
 import type { Packed } from "./packed-bytes.ts";
 import type { NodeLimits, SnapshotConfig } from "../../base/config/config-schema.ts";
 import { CaxtonError, ensureError, type ErrorCode } from "../../base/errors.ts";
@@ -210,8 +210,14 @@ export interface StreamMessages {
   readonly bytes: Uint8Array;
   /** Refused messages whose dead letters are durable. */
   readonly disposed: readonly { readonly partition: number; readonly n: number }[];
-  /** Waiting messages that the partitions must refuse. */
-  readonly abandoned: readonly (StuckMessages & { readonly partition: number })[];
+  readonly abandoned: readonly Abandonment[];
+}
+
+/** See `Ingress.abandon`. */
+export interface Abandonment {
+  readonly partition: number;
+  readonly upTo: number;
+  readonly limits: StallLimits;
 }
 
 /** Tells the worker that a client no longer waits for an answer. */

@@ -33,7 +33,6 @@ import { sendStreamOf } from "./send-stream.ts";
 import { SenderProofs } from "./sender-proofs.ts";
 import type { ConsumerPorts } from "./stream-consumer.ts";
 import { originOf, setUpStreams, STREAM_SIZES, type StreamSizes } from "./streams.ts";
-import { StuckReceivers } from "./stuck-receivers.ts";
 import { TopicConsumer } from "./topic-consumer.ts";
 import { TopicOverflow } from "./topic-overflow.ts";
 import { Topics } from "./topics.ts";
@@ -96,10 +95,10 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
   const deadLetters = new DeadLetters(letterPorts, subjects.deadLetterStream);
   const ports = { ...shared, api, clients, proofs, deadLetters, knownLetters };
   const stopRequests = await serveRequests(options, ports);
-  const { topicAgeMs: ageMs } = sizes;
-  const stuck = new StuckReceivers({ ...sizes, kernel });
-  const overflow = new TopicOverflow({ jsm, log, ageMs, stuck }, subjects.topicStream);
-  const topics = new Topics({ ...ports, origin, overflow, stuck });
+  const { stall, topicAgeMs: ageMs } = sizes;
+  const { actors } = kernel;
+  const overflow = new TopicOverflow({ jsm, log, ageMs, stall, actors }, subjects.topicStream);
+  const topics = new Topics({ ...ports, origin, overflow });
   const publishesTopic = topics.publishes.bind(topics);
   const hasKeys = (): boolean => supports(clusterVersionOf(api), "eventKeys");
   const publisher = new EventPublisher({ ...ports, connection, isClosed, publishesTopic, hasKeys });
@@ -120,8 +119,7 @@ export async function startNatsGateway(options: NatsGatewayOptions): Promise<Nat
     topics.namespacesChanged();
     void options.clients?.check();
   });
-  const sends = { stream, partitions, stuck: new StuckReceivers({ ...sizes, kernel }) };
-  const consumers = [new SendConsumers({ ...ports, ...sends }), topicConsumer];
+  const consumers = [new SendConsumers({ ...ports, stream, partitions, stall }), topicConsumer];
   for (const consumer of consumers) consumer.start();
   void resetOnReconnect(connection, consumers);
   return {

@@ -35,13 +35,19 @@ export interface SendConsumerPorts extends ConsumerPorts {
   admit(message: JsMsg, id: string, isOldWork: boolean): AdmittedSend | number;
 }
 
-export interface InFlight {
+interface InFlight {
   readonly message: JsMsg;
   readonly partition: number;
   readonly bytes: number;
   readonly user: string | undefined;
-  /** Set when the gateway or the kernel has refused the message. */
+  /** Set if the gateway itself refuses the message. */
   refusal?: Promise<CaxtonError>;
+}
+
+interface OldestMessage {
+  readonly n: number;
+  readonly partition: number;
+  readonly subject: string;
 }
 
 const IN_FLIGHT_MAX = 4096;
@@ -83,9 +89,12 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
   }
 
   /** Oldest message in flight. Undefined if no message is in flight. */
-  get oldest(): InFlight | undefined {
+  get oldest(): OldestMessage | undefined {
+    if (this.inFlight.size === 0) return undefined;
     // Takes the lowest number, not the first key: after a rewind, older messages are added after newer ones.
-    return this.inFlight.get(minOf(this.inFlight.keys()));
+    const n = minOf(this.inFlight.keys());
+    const { partition, message } = this.inFlight.get(n)!;
+    return { n, partition, subject: message.subject };
   }
 
   /**
@@ -107,7 +116,7 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
       if (this.consumer !== consumer) return 0;
       if (!found.includes(true)) this.markRead(last);
     }
-    return Math.min(last, this.readUpTo, (this.oldest?.message.seq ?? Infinity) - 1);
+    return Math.min(last, this.readUpTo, (this.oldest?.n ?? Infinity) - 1);
   }
 
   settled(settled: readonly number[]): void {
@@ -118,8 +127,7 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
   refused(n: number, error: CaxtonError): void {
     const found = this.inFlight.get(n);
     if (found === undefined) return;
-    found.refusal ??= Promise.resolve(error);
-    void found.refusal.then((why) => this.deadLetter(n, found, why));
+    void Promise.resolve(found.refusal ?? error).then((why) => this.deadLetter(n, found, why));
   }
 
   /**

@@ -7,20 +7,19 @@
  * 2. A message that waits for space in a mailbox keeps all later messages in the stream. If the stream is half full and
  *    the receiver is stuck, its messages become dead letters, because other agents need the space.
  */
-import type { IngressListener } from "../../actors/index.ts";
+import { type IngressListener, isStuck, type StallLimits } from "../../actors/index.ts";
 import { minOf } from "../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { addressOf } from "../../base/nats/subjects.ts";
 import { type AdmissionPorts, admitSend } from "./admit-send.ts";
 import { rethrow } from "./outages.ts";
-import { type InFlight, SendConsumer, type SendConsumerPorts } from "./send-consumer.ts";
+import { SendConsumer, type SendConsumerPorts } from "./send-consumer.ts";
 import { isPositionIn, type SendStreamState } from "./send-stream.ts";
-import type { StuckReceivers } from "./stuck-receivers.ts";
 
 export interface SendConsumersPorts
   extends Omit<SendConsumerPorts, "ingress" | "admit">, AdmissionPorts {
   readonly partitions: number;
-  readonly stuck: StuckReceivers;
+  readonly stall: StallLimits;
 }
 
 /**
@@ -40,8 +39,8 @@ export class SendConsumers implements IngressListener {
   private open: ReadonlySet<number> = new Set();
   private needsTrim = true;
   private trimmedUpTo = 0;
-  /** The oldest message in flight at the last trim. */
-  private oldest: InFlight | undefined;
+  /** Number of the oldest message in flight at the last trim, or 0. */
+  private oldestN = 0;
 
   constructor(ports: SendConsumersPorts) {
     this.ports = ports;
@@ -104,7 +103,7 @@ export class SendConsumers implements IngressListener {
 
   private async trim(): Promise<void> {
     // Other nodes don't report what they have settled.
-    if (this.isAlone && !this.needsTrim && this.oldest === undefined) return;
+    if (this.isAlone && !this.needsTrim && this.oldestN === 0) return;
     // Clears the flag before trimming, because messages that are settled meanwhile set it again.
     this.needsTrim = false;
     const { stream } = this.ports;
@@ -144,24 +143,21 @@ export class SendConsumers implements IngressListener {
   }
 
   private async abandonIfStuck({ isHalfFull, first, last }: SendStreamState): Promise<void> {
-    const { stuck, log } = this.ports;
-    const backlog = await stuck.check();
-    const inFlight = this.consumers.flatMap(({ oldest }) => oldest ?? []);
-    const [oldest] = inFlight.sort((a, b) => a.message.seq - b.message.seq);
-    const { oldest: before } = this;
-    this.oldest = oldest;
-    if (before !== undefined && before !== oldest && before.refusal === undefined)
-      stuck.progressed(addressOf(before.message.subject));
-    if (oldest === undefined || oldest.refusal !== undefined) return;
-    const { partition, message } = oldest;
-    const receiver = addressOf(message.subject);
-    const stall = stuck.waits(receiver);
-    if (stall !== undefined && isHalfFull) {
-      const upTo = Math.max(message.seq, first + Math.floor((last - first) / 2));
-      log.warn({ receiver, stall, upTo }, "messages waited too long");
-      this.ingress.abandon(partition, { upTo, receiver, isHung: stall === "hung" });
-    }
+    const { api, stall: limits } = this.ports;
+    const inFlight = this.consumers.flatMap(({ oldest }) => oldest ?? []).sort((a, b) => a.n - b.n);
+    const [oldest] = inFlight;
+    const [before, half] = [this.oldestN, first + Math.floor((last - first) / 2)];
+    this.oldestN = oldest?.n ?? 0;
+    if (oldest === undefined) return;
+    const receiver = addressOf(oldest.subject);
+    // The oldest message changes each second while its receiver gets dead letters.
+    const mustAsk = isHalfFull || oldest.n === before;
+    const stall = mustAsk ? await api.kernel.actors.stall(receiver, limits) : undefined;
+    // Dead letters free space only if the oldest message is among them. Another node may have older ones.
+    const upTo = isHalfFull && isStuck(stall) && oldest.n <= half ? half : 0;
+    for (const { partition } of inFlight) this.ingress.abandon(partition, upTo, limits);
     // If this lasts, the node's status has it as a warning.
-    if (backlog !== undefined) throw new CaxtonError("OVERLOADED", backlog);
+    if (stall !== undefined)
+      throw new CaxtonError("OVERLOADED", `Messages wait for ${receiver} (${stall}).`);
   }
 }

@@ -14,7 +14,7 @@ import {
   type StreamInfo,
 } from "@nats-io/jetstream";
 import { nanos } from "@nats-io/transport-node";
-import type { EarlierStream } from "../../actors/index.ts";
+import type { EarlierStream, StallLimits } from "../../actors/index.ts";
 import {
   isOutage,
   lacksSpace,
@@ -35,10 +35,8 @@ import {
 
 export interface StreamSizes {
   readonly sendBytesMax: number;
-  /** Time for which a suspended or quarantined receiver may prevent the trimming of a stream that fills up. */
-  readonly stuckMs: number;
-  /** The same for any other receiver that makes no progress. Longer than a handler waits for an LLM. */
-  readonly hungMs: number;
+  /** Time for which a receiver may prevent the trimming of a stream that fills up. */
+  readonly stall: StallLimits;
   readonly eventBytesMax: number;
   readonly eventAgeMs: number;
   readonly topicBytesMax: number;
@@ -50,8 +48,8 @@ const MIB = 1024 * 1024;
 
 export const STREAM_SIZES: StreamSizes = {
   sendBytesMax: 256 * MIB,
-  stuckMs: 30_000,
-  hungMs: 600_000,
+  // A handler may wait some minutes for an LLM.
+  stall: { stoppedMs: 30_000, hungMs: 600_000 },
   eventBytesMax: 256 * MIB,
   eventAgeMs: 7 * 86_400_000,
   topicBytesMax: 256 * MIB,

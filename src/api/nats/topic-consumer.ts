@@ -75,7 +75,7 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
   constructor(ports: TopicConsumerPorts, streamName: string) {
     super(ports, streamName, "topics");
     this.lanes = new DeliveryLanes(ports.scheduler, async ({ message, served }) => {
-      const outcome = await ports.topics.deliver(message, served, this.waiting.has(message.seq));
+      const outcome = await ports.topics.deliver(message, served);
       if (outcome === "retry") this.waiting.add(message.seq);
       return outcome;
     });
@@ -85,6 +85,7 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
     const checkSpace = (): Promise<void> => this.checkSpace().catch(rethrow);
     this.endTasks = [
       ports.tasks.every("draining the topic stream", SAVE_EVERY_MS, checkSpace),
+      ports.tasks.every("delivering topic messages", SAVE_EVERY_MS, () => this.checkSubscribers()),
       ports.tasks.every("extending the deadlines of topic messages", ACK_WAIT_MS / 3, keepAlive),
       ports.tasks.every(SAVING, SAVE_EVERY_MS, () => this.save()),
       ports.tasks.every("noting subscriptions", SAVE_EVERY_MS, () =>
@@ -185,10 +186,16 @@ export class TopicConsumer extends StreamConsumer<TopicConsumerPorts> {
     const settledOf = async (stream: StreamInfo): Promise<number> =>
       settledUpTo(await findConsumers(ports.jsm, stream));
     const info = await trimTopics(ports, this.streamName, settledOf);
-    const backlog = await ports.overflow.check(info, minOf(this.inFlight.keys()));
+    const isFull = ports.overflow.checkSpace(info, minOf(this.inFlight.keys()));
     await disableJetStreamDeletion(ports, info);
     // If this lasts, the node's status has it as a warning.
-    if (backlog !== undefined) throw new CaxtonError("OVERLOADED", backlog);
+    if (isFull) throw new CaxtonError("OVERLOADED", "The stream is almost full.");
+  }
+
+  private async checkSubscribers(): Promise<void> {
+    const late = await this.ports.overflow.checkSubscribers();
+    if (late.length > 0)
+      throw new CaxtonError("OVERLOADED", `Messages wait for ${late.join(", ")}.`);
   }
 
   private async save(): Promise<void> {

@@ -3,17 +3,23 @@
  * too old. A stuck subscriber could otherwise stop all topics for ever. Other subscribers make the publishers wait.
  */
 import type { JetStreamManager, JsMsg, StreamInfo } from "@nats-io/jetstream";
-import { isMailboxCode } from "../../actors/index.ts";
+import {
+  isMailboxCode,
+  isStuck,
+  type NodeKernel,
+  type Stall,
+  type StallLimits,
+} from "../../actors/index.ts";
 import { type ErrorCode, ERRORS } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { bytesMaxOf } from "./streams.ts";
-import type { StuckReceivers } from "./stuck-receivers.ts";
 
 export interface TopicOverflowPorts {
   readonly jsm: JetStreamManager;
   readonly log: Logger;
   readonly ageMs: number;
-  readonly stuck: StuckReceivers;
+  readonly stall: StallLimits;
+  readonly actors: Pick<NodeKernel["actors"], "stall">;
 }
 
 /** Shares of the stream's size and age from which a message may no longer wait. */
@@ -21,10 +27,22 @@ const FULL_SHARE = 0.9;
 const AGE_SHARE = 0.95;
 /** Share of the messages from the oldest unsettled one on that may become dead letters after one check. */
 const ABANDONED_SHARE = 0.25;
+/** Time without a refusal after which a subscriber is forgotten. A waiting message is retried every 2 s. */
+const FORGET_MS = 10_000;
+
+interface Refusals {
+  readonly code: ErrorCode;
+  /** Time of the first refusal with this code since the last acceptance. */
+  sinceMs: number;
+  lastMs: number;
+  stall?: Stall | undefined;
+}
 
 export class TopicOverflow {
   readonly #ports: TopicOverflowPorts;
   readonly #stream: string;
+  /** By the address of the subscribing actor. */
+  readonly #refusing = new Map<string, Refusals>();
   /** Number of the last message that must make space. */
   #upTo = 0;
 
@@ -33,25 +51,55 @@ export class TopicOverflow {
     this.#stream = stream;
   }
 
-  /** Called when a receiver can't accept a message now. Returns false if the message must become a dead letter. */
+  /** Called when a subscriber can't accept a message now. Returns false if the message must become a dead letter. */
   mayWait({ seq, time }: JsMsg, receiver: string, code: ErrorCode): boolean {
-    const { stuck, ageMs } = this.#ports;
-    // Outages and a full table of ids end by themselves, and all receivers wait for them.
-    if (ERRORS[code].retryable && !isMailboxCode(code) && code !== "STORAGE_FULL") return true;
-    if (stuck.waits(receiver, code) === undefined) return true;
-    return seq > this.#upTo && Date.now() - time.getTime() <= ageMs * AGE_SHARE;
+    const [known, lastMs] = [this.#refusing.get(receiver), performance.now()];
+    const isSameCause =
+      known !== undefined && (known.code === code || [known.code, code].every(isMailboxCode));
+    const refusals = isSameCause ? known : { code, sinceMs: lastMs, lastMs };
+    refusals.lastMs = lastMs;
+    this.#refusing.set(receiver, refusals);
+    if (!this.#isStuck(refusals)) return true;
+    return seq > this.#upTo && Date.now() - time.getTime() <= this.#ports.ageMs * AGE_SHARE;
   }
 
-  /**
-   * Called every second with the trimmed stream, and with the oldest message that is not settled. Returns a text for the
-   * operator while a subscriber makes no progress or the stream is almost full.
-   */
-  async check(info: StreamInfo, oldest: number): Promise<string | undefined> {
+  /** Called when a subscriber has accepted a message. */
+  accepted(receiver: string): void {
+    const refusals = this.#refusing.get(receiver);
+    if (refusals !== undefined) refusals.sinceMs = performance.now();
+  }
+
+  /** Called every second with the trimmed stream, and with the oldest message that is not settled. Returns whether it is almost full. */
+  checkSpace(info: StreamInfo, oldest: number): boolean {
     const { bytes, last_seq: last } = info.state;
     const isFull = bytes >= bytesMaxOf(info) * FULL_SHARE;
     const mustFree = isFull && oldest <= last;
     this.#upTo = mustFree ? oldest + Math.floor((last - oldest) * ABANDONED_SHARE) : 0;
-    return (await this.#ports.stuck.check()) ?? (isFull ? "The stream is almost full." : undefined);
+    return isFull;
+  }
+
+  /** Called every second. Returns the subscribers that make no progress, each with the reason. */
+  async checkSubscribers(): Promise<string[]> {
+    const { actors, stall: limits } = this.#ports;
+    const checks = Array.from(this.#refusing, async ([receiver, refusals]) => {
+      const { code, sinceMs, lastMs } = refusals;
+      if (performance.now() - lastMs > FORGET_MS) this.#refusing.delete(receiver);
+      else if (isMailboxCode(code)) {
+        refusals.stall = await actors.stall(receiver, limits).catch(() => undefined);
+        if (refusals.stall !== undefined) return [`${receiver} (${refusals.stall})`];
+      } else if (lastMs - sinceMs >= limits.stoppedMs) return [`${receiver} (${code})`];
+      return [];
+    });
+    return (await Promise.all(checks)).flat();
+  }
+
+  #isStuck({ code, sinceMs, lastMs, stall }: Refusals): boolean {
+    const { stoppedMs, hungMs } = this.#ports.stall;
+    if (isMailboxCode(code)) return isStuck(stall);
+    // A full log stops all turns, and the events that fill it may need space in the stream.
+    if (code === "STORAGE_FULL") return lastMs - sinceMs >= stoppedMs;
+    // Outages end and ids expire, but a quota may stay exceeded.
+    return !ERRORS[code].retryable && lastMs - sinceMs >= hungMs;
   }
 
   /** Called when reading has skipped messages. Erasures leave gaps too, though rarely at the stream's beginning. */

@@ -39,13 +39,11 @@ import type { DeliveryOutcome } from "./delivery-lanes.ts";
 import type { KnownLetters } from "./known-letters.ts";
 import { PastSubscriptions } from "./past-subscriptions.ts";
 import { STREAM_SIZES, type StreamOrigin } from "./streams.ts";
-import type { StuckReceivers } from "./stuck-receivers.ts";
 import type { TopicOverflow } from "./topic-overflow.ts";
 
 export interface TopicPorts extends AdmissionPorts {
   readonly origin: StreamOrigin;
   readonly overflow: TopicOverflow;
-  readonly stuck: StuckReceivers;
   readonly deadLetters: DeadLetters;
   readonly knownLetters: Pick<KnownLetters, "errorOf">;
   readonly log: Logger;
@@ -57,7 +55,6 @@ interface TopicMessage {
   readonly topic: string;
   /** Client name of a user, or the escaped address of an actor. Undefined for a shared client. */
   readonly publisher: string | undefined;
-  readonly hasWaited: boolean;
 }
 
 /** Key of the actor that gets the messages of its agent's subscriptions. */
@@ -88,15 +85,14 @@ export class Topics {
   }
 
   /** Skips the agents in `served`, and adds those for which the message is settled now. */
-  async deliver(sent: JsMsg, served: Set<string>, hasWaited: boolean): Promise<DeliveryOutcome> {
+  async deliver(sent: JsMsg, served: Set<string>): Promise<DeliveryOutcome> {
     const { api, clients, proofs, knownLetters } = this.ports;
     const [topic, headers] = [topicOf(sent.subject), headersIfValid(sent)];
     const publisher = proofs.senderOf(sent.subject, headers, sent.data);
-    const message = { sent, topic, publisher, hasWaited };
+    const message = { sent, topic, publisher };
     if (publisher === undefined && !this.passed.has(sent)) {
       const traceparent = headerOf(headers, "traceparent");
-      // A dead letter has no agent here, and belongs to the namespace of the topic.
-      const owner = `${topicOwnerOf(topic)}/`;
+      const owner = ownerOf(message);
       const earlier = knownLetters.errorOf(letterIdOf(this.idOf(message, owner), message));
       if (earlier !== undefined) return this.refuse(message, owner, earlier);
       const { access, call } = clients.topicMessageOf(clients.shared, topic, traceparent);
@@ -182,8 +178,8 @@ export class Topics {
   }
 
   private async send(published: TopicMessage, agent: string): Promise<DeliveryOutcome> {
-    const { api, clients, knownLetters, overflow, stuck } = this.ports;
-    const { sent, topic, publisher, hasWaited } = published;
+    const { api, clients, knownLetters, overflow } = this.ports;
+    const { sent, topic, publisher } = published;
     const id = this.idOf(published, agent);
     const earlier = knownLetters.errorOf(letterIdOf(id, published));
     if (earlier !== undefined) return this.refuse(published, agent, earlier);
@@ -206,7 +202,7 @@ export class Topics {
       if (isRestored || headerOf(headersIn(sent), OLD_WORK_HEADER) !== undefined)
         input.headers = { ...input.headers, [OLD_WORK_HEADER]: "true" };
       const { duplicate } = await api.kernel.messages.send(input);
-      if (hasWaited) stuck.progressed(receiver);
+      overflow.accepted(receiver);
       if (!duplicate) api.metrics.messageAccepted();
       return "settled";
     } catch (thrown) {
@@ -243,7 +239,7 @@ export class Topics {
         ...refused,
         namespace: namespaceOf(agent),
         user: userOf(published),
-        subscriber: agent.endsWith("/") ? undefined : agent,
+        subscriber: agent === ownerOf(published) ? undefined : agent,
       });
       return "settled";
     } catch (failed) {
@@ -270,6 +266,11 @@ export class Topics {
     }
     return "retry";
   }
+}
+
+/** Stands for the agent of a dead letter that no subscriber has got to see. Such a letter belongs to the namespace of the topic. */
+function ownerOf({ topic }: TopicMessage): string {
+  return `${topicOwnerOf(topic)}/`;
 }
 
 function unsubscribed(agent: string): CaxtonError {

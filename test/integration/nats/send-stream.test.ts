@@ -62,7 +62,7 @@ test("what is done with is trimmed, also where most partitions got nothing", asy
 });
 
 test("who waits for long while others fill the stream becomes a dead letter", async () => {
-  const sizes = { sendBytesMax: 128 * 1024, stuckMs: 300 };
+  const sizes = { sendBytesMax: 128 * 1024, stall: { stoppedMs: 300, hungMs: 300 } };
   node = await startDoorNode({ directory: directory.path, server, partitions: 1, sizes });
   await node.deploy("adder");
   await node.deploy("sequence", "{limits: {mailboxMessagesMax: 1}}");
@@ -104,7 +104,7 @@ test("a stream that was made anew is read from its beginning", async () => {
 });
 
 test("keeps its position if an earlier release knew the stream by another time of creation", async () => {
-  const sizes = { stuckMs: 3_600_000 };
+  const sizes = { stall: { stoppedMs: 3_600_000, hungMs: 3_600_000 } };
   node = await startDoorNode({ directory: directory.path, server, partitions: 2, sizes });
   await node.deploy("sequence");
   // A waiting message keeps the later ones in the stream.

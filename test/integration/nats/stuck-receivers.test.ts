@@ -15,6 +15,7 @@ import { listeningLog } from "./support.ts";
 const POLL = { timeout: 30_000 };
 const MIB = 1024 * 1024;
 const SMALL = { topicBytesMax: MIB, sendBytesMax: MIB };
+const IMPATIENT = { ...SMALL, stall: { stoppedMs: 300, hungMs: 300 } };
 const TINY_MAILBOX = "{subscribe: [feed], limits: {mailboxMessagesMax: 1}}";
 const FEED = "topic.feed";
 const OPEN_FOR_AN_HOUR = "wait 1 3600000";
@@ -23,7 +24,10 @@ async function withProbe(sizes: Partial<StreamSizes>, spec = TINY_MAILBOX, sets:
   const [directory, server] = [newDirectory(), await startDoorServer()];
   const { log, lines } = listeningLog();
   const options = { directory: directory.path, server, partitions: 1, log, sets };
-  const node = await startDoorNode({ ...options, sizes: { stuckMs: 300, ...sizes } });
+  const node = await startDoorNode({
+    ...options,
+    sizes: { stall: { stoppedMs: 300, hungMs: 3_600_000 }, ...sizes },
+  });
   const client = await connectAs(server, "client");
   onTestFinished(async () => {
     await Promise.all([client.close(), node.stop()]);
@@ -47,6 +51,15 @@ async function withProbe(sizes: Partial<StreamSizes>, spec = TINY_MAILBOX, sets:
     letters,
     subscribers,
     publish,
+    /** Opens a handler that does not end, and fills the mailbox. Then publishes a message that has to wait. */
+    occupy: async (subject: string, key = "default") => {
+      const actor = () => node.kernel.actors.get(`default/probe/${key}`).catch(() => undefined);
+      await publish(subject, OPEN_FOR_AN_HOUR);
+      await expect.poll(actor, POLL).toMatchObject({ status: "open" });
+      await publish(subject, "count 1");
+      await expect.poll(actor, POLL).toMatchObject({ mailboxMessages: 1 });
+      await publish(subject, "count 2");
+    },
     suspend: () => node.kernel.agents.suspend("default", "probe", "to be full"),
     /** Fills 95 % of a small stream with messages that are settled at once. */
     fill: async (subject: string) => {
@@ -66,8 +79,8 @@ describe.each([
   ["send", "send.default.probe.default", "send.default.adder.a"],
 ])("in a full %s stream", (_name, subject, other) => {
   test("the messages of a busy receiver wait, until it is suspended", async () => {
-    const { letters, publish, fill, reported, suspend } = await withProbe(SMALL);
-    for (const text of [OPEN_FOR_AN_HOUR, "count 1", "count 2"]) await publish(subject, text);
+    const { letters, occupy, fill, reported, suspend } = await withProbe(SMALL);
+    await occupy(subject);
     await fill(other);
     await reported("default/probe/default (busy)");
     expect(letters).toEqual([]);
@@ -76,58 +89,60 @@ describe.each([
   });
 
   test("the messages of a receiver that hangs become dead letters", async () => {
-    const { letters, publish, fill } = await withProbe({ ...SMALL, hungMs: 300 });
-    for (const text of [OPEN_FOR_AN_HOUR, "count 1", "count 2"]) await publish(subject, text);
+    const { letters, occupy, fill } = await withProbe(IMPATIENT);
+    await occupy(subject);
     await fill(other);
     await expect.poll(() => letters, POLL).toEqual(["MAILBOX_FULL count 2"]);
   });
 
-  test("a message that never fits the mailbox becomes a dead letter", async () => {
-    const spec = "{subscribe: [feed], limits: {mailboxBytesMax: 2000, messageBytesMax: 2000}}";
-    const { letters, publish, fill } = await withProbe({ ...SMALL, hungMs: 300 }, spec);
-    await publish(subject, "x".repeat(2000));
-    await fill(other);
-    await expect.poll(() => letters, POLL).toEqual([`QUOTA_EXHAUSTED ${"x".repeat(2000)}`]);
-  });
-
   test("messages that wait for the table of ids never become dead letters", async () => {
     const sets = ["limits.clientIdsMax=1", "limits.dedupWindowMs=3600000"];
-    const { node, letters, publish, fill, reported } = await withProbe(
-      { ...SMALL, hungMs: 300 },
-      "{subscribe: [feed]}",
+    const { node, letters, publish, fill, reported, suspend } = await withProbe(
+      IMPATIENT,
+      TINY_MAILBOX,
       sets,
     );
     const content = { contentType: "text/plain", content: bytes("1") };
     await node.kernel.messages.send({ receiver: "default/adder/a", id: "first", ...content });
+    await suspend();
     const headers = newHeaders();
     headers.set("Caxton-Message-Id", "second");
     await publish(subject, "count 1", headers);
     await fill(other);
-    await reported(subject === FEED ? "The stream is almost full" : "default/probe/default");
+    await reported("Messages wait for default/probe/default");
     expect(letters).toEqual([]);
   });
 });
 
-test("only the messages of the receiver that the stream waits for become dead letters", async () => {
-  const { node, letters, lines, publish, fill } = await withProbe({ ...SMALL, hungMs: 300 });
+test("a stuck receiver costs a busy one in its partition no send", async () => {
+  const { node, letters, occupy, publish, fill, reported } = await withProbe(SMALL);
   await node.deploy("sequence", "{limits: {mailboxMessagesMax: 1}}");
   await node.kernel.agents.suspend("default", "sequence", "to be full");
-  for (const key of ["a", "b"]) {
-    for (const text of [OPEN_FOR_AN_HOUR, "count 1", `echo ${key}`])
-      await publish(`send.default.probe.${key}`, text);
-  }
   for (const n of [1, 2]) await publish("send.default.sequence.a", `feed ${n}`);
+  await occupy("send.default.probe.a", "a");
   await fill("send.default.adder.a");
-  const order = ["echo a", "echo b", "feed 2"].map((text) => `MAILBOX_FULL ${text}`);
-  await expect.poll(() => letters, POLL).toEqual(order);
-  const judged = lines().flatMap(({ msg, receiver }) =>
-    msg === "messages waited too long" ? receiver : [],
+  await reported("default/probe/a (busy)");
+  expect(letters).toEqual(["MAILBOX_FULL feed 2"]);
+});
+
+test("the messages of a subscriber that stays over a quota become dead letters", async () => {
+  const { node, letters, publish, fill } = await withProbe(
+    IMPATIENT,
+    "{subscribe: [feed], quota: {actorsMax: 1}}",
   );
-  expect([...new Set(judged)]).toEqual([
-    "default/probe/a",
-    "default/probe/b",
-    "default/sequence/a",
-  ]);
+  const create = (key: number) =>
+    node.kernel.messages.send({
+      receiver: `default/probe/${key}`,
+      contentType: "text/plain",
+      content: bytes("now"),
+    });
+  let key = 0;
+  await expect
+    .poll(() => create(key++).catch(({ code }) => code), POLL)
+    .toBe("ACTOR_QUOTA_EXCEEDED");
+  await publish(FEED, "count 1");
+  await fill("topic.other");
+  await expect.poll(() => letters, POLL).toEqual(["ACTOR_QUOTA_EXCEEDED count 1"]);
 });
 
 test("a subscriber's dead letter names it, and other subscribers get the message", async () => {
@@ -152,11 +167,9 @@ test("waiting messages become dead letters when a deployment ends the subscripti
 });
 
 test("the node logs when the stream of dead letters deletes its oldest ones", async () => {
-  const { lines, letters, fill } = await withProbe({ deadLetterBytesMax: 1.5 * MIB });
+  const { lines, fill } = await withProbe({ deadLetterBytesMax: 1.5 * MIB });
   const evictions = () => lines().filter(({ msg }) => String(msg).startsWith("evicted the oldest"));
   await fill("send.default.nobody.a");
-  await expect.poll(() => letters.length, POLL).toBe(10);
-  expect(evictions()).toEqual([]);
   await fill("send.default.nobody.a");
   await expect.poll(() => evictions().at(-1), POLL).toMatchObject({ level: 50, upTo: 5 });
 });

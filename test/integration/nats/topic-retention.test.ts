@@ -95,7 +95,7 @@ test("trims no message that a subscriber lacks", async () => {
 
 test("an old message is deleted only when it is settled", async () => {
   const { first, start, stop, info, publish, received } = await withSubscriber(
-    { topicAgeMs: 1, stuckMs: 3_600_000 },
+    { topicAgeMs: 1, stall: { stoppedMs: 3_600_000, hungMs: 3_600_000 } },
     TINY_MAILBOX,
   );
   await first.kernel.agents.suspend("default", "sequence", "to be full");

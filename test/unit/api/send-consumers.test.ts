@@ -15,8 +15,7 @@ async function trimmedUpTo(position: { incarnation: number; floor: number }): Pr
     hasAfter: async (partition: number, n: number) => partition === 1 && n < 5,
     trim: async (upTo: number) => void (trimmed = upTo),
   };
-  const stuck = { check: async () => undefined };
-  const ports = { api: { kernel: { messages, tasks } }, stream, partitions: 2, stuck };
+  const ports = { api: { kernel: { messages, tasks } }, stream, partitions: 2 };
   Object.assign(new SendConsumers(ports as unknown as SendConsumersPorts), { open: new Set([0]) });
   await trim();
   return trimmed;

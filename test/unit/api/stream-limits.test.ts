@@ -1,9 +1,8 @@
 /** An operator may remove the limit of a stream. NATS then reports `max_bytes` -1. */
 import type { JetStreamManager, JsMsg } from "@nats-io/jetstream";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { sendStreamOf } from "../../../src/api/nats/send-stream.ts";
-import type { StuckReceivers } from "../../../src/api/nats/stuck-receivers.ts";
-import { TopicOverflow } from "../../../src/api/nats/topic-overflow.ts";
+import { TopicOverflow, type TopicOverflowPorts } from "../../../src/api/nats/topic-overflow.ts";
 import type { Logger } from "../../../src/base/log/log.ts";
 import type { GatewaySubjects } from "../../../src/base/nats/subjects.ts";
 
@@ -27,16 +26,34 @@ test.each([
   async (max_bytes, ageMs, mayWait) => {
     const log = { warn: () => undefined } as unknown as Logger;
     const jsm = growing({ max_bytes });
-    const stuck = {
-      waits: () => "stopped",
-      check: async () => undefined,
-    } as unknown as StuckReceivers;
-    const overflow = new TopicOverflow({ jsm, log, ageMs, stuck }, "topics");
+    const actors = { stall: async () => "stopped" as const };
+    const stall = { stoppedMs: 0, hungMs: 0 };
+    const overflow = new TopicOverflow({ jsm, log, ageMs, stall, actors }, "topics");
     const message = { seq: 1, time: new Date(Date.now() - HOUR_MS) } as JsMsg;
-    await overflow.check(await jsm.streams.info("topics"), 1);
-    expect(overflow.mayWait(message, "default/a/default", "MAILBOX_FULL")).toBe(mayWait);
+    const refuse = () => overflow.mayWait(message, "default/a/default", "MAILBOX_FULL");
+    refuse();
+    overflow.checkSpace(await jsm.streams.info("topics"), 1);
+    await overflow.checkSubscribers();
+    expect(refuse()).toBe(mayWait);
   },
 );
+
+test("a subscriber that accepts messages between the refusals of a quota is not stuck", () => {
+  const now = vi.spyOn(performance, "now");
+  const ports = { ageMs: 0, stall: { stoppedMs: 30_000, hungMs: 600_000 } } as TopicOverflowPorts;
+  const overflow = new TopicOverflow(ports, "topics");
+  const refuseAt = (ms: number) => {
+    now.mockReturnValue(ms);
+    return overflow.mayWait(
+      { seq: 1, time: new Date(0) } as JsMsg,
+      "a/b/default",
+      "STORAGE_QUOTA_EXCEEDED",
+    );
+  };
+  expect([refuseAt(0), refuseAt(599_000)]).toEqual([true, true]);
+  overflow.accepted("a/b/default");
+  expect([refuseAt(1_198_000), refuseAt(1_199_000)]).toEqual([true, false]);
+});
 
 test.each([
   [-1, false],

@@ -99,6 +99,11 @@ export function refusalOf(
   }
   if (share.heldBytes + envelope.length > limits.mailboxBytesMax) {
     const max = String(limits.mailboxBytesMax);
+    // No retry could succeed.
+    if (envelope.length > limits.mailboxBytesMax) {
+      const reason = `The message has ${envelope.length} bytes with its headers, limits.mailboxBytesMax of ${share.name} is ${max}.`;
+      return { code: "MESSAGE_TOO_LARGE", reason };
+    }
     return { code: "QUOTA_EXHAUSTED", reason: `${share.name} holds ${max} unhandled bytes here.` };
   }
   if (isRemembered && !hasSpaceForId(state, share, processor.clock.servedMs())) {

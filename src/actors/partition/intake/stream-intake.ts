@@ -13,10 +13,8 @@ import { Queue } from "../../../base/collections/queue.ts";
 import { ERRORS } from "../../../base/errors.ts";
 import { ACCEPTED_OVERHEAD_BYTES, ACCEPTED_REMEMBERED } from "../../../storage/frame-codec.ts";
 import { receiverOf, type Refusal, refusalOf, reuseOf } from "./admission.ts";
-import type { StreamOffset, StuckMessages } from "../../contract/kernel.ts";
-import { agentOf } from "../../message/address.ts";
-import { receiverAt } from "../mail/over-quota.ts";
-import { unavailabilityOf } from "../state/availability.ts";
+import { isStuck, Stalls } from "./stalls.ts";
+import type { StallLimits, StreamOffset } from "../../contract/kernel.ts";
 import { clientMessageOf } from "../state/client-message.ts";
 import { isMailboxCode } from "../state/quota-use.ts";
 import { CONTROL_OVERHEAD_BYTES, type PartitionProcessor } from "../processor.ts";
@@ -50,6 +48,7 @@ const RETRY_MS = 20;
 const REFUSED_BY_GATEWAY: Refusal = { code: "INVALID_ARGUMENT", reason: "The message is invalid." };
 
 export class StreamIntake {
+  readonly stalls: Stalls;
   private readonly processor: PartitionProcessor;
   private readonly ports: StreamIntakePorts;
   private readonly arrived = new Queue<StreamedMessage>();
@@ -73,6 +72,7 @@ export class StreamIntake {
   constructor(processor: PartitionProcessor, ports: StreamIntakePorts) {
     this.processor = processor;
     this.ports = ports;
+    this.stalls = new Stalls(processor);
     const { stream } = processor.state;
     this.newest = stream.floor;
     this.begins = stream.begins;
@@ -106,15 +106,14 @@ export class StreamIntake {
     }
   }
 
-  /** Refuses waiting messages, because the stream can't be trimmed while they wait. */
-  abandon(stuck: StuckMessages): void {
+  /** Refuses the waiting messages of stuck receivers up to number `upTo`, because the stream can't be trimmed while they wait. */
+  abandon(upTo: number, limits: StallLimits): void {
     this.followBegin();
-    const { processor } = this;
     for (const [receiver, lane] of this.lanes) {
-      for (let next = lane.peek(); next !== undefined && next.n <= stuck.upTo; next = lane.peek()) {
-        const envelope = next.envelope!;
-        const refusal = refusalOf(processor, envelope, next.chosenId);
-        if (refusal === undefined || !isStuck(processor, envelope, refusal, stuck)) break;
+      if (!isStuck(this.stalls.check(receiver, limits))) continue;
+      for (let next = lane.peek(); next !== undefined && next.n <= upTo; next = lane.peek()) {
+        const refusal = refusalOf(this.processor, next.envelope!, next.chosenId);
+        if (refusal === undefined || !isMailboxCode(refusal.code)) break;
         lane.shift();
         this.ports.refused(next.n, refusal);
       }
@@ -290,19 +289,6 @@ export class StreamIntake {
       this.ports.settled(settled, accepted);
     });
   }
-}
-
-function isStuck(
-  { state }: PartitionProcessor,
-  envelope: Buffer,
-  { code }: Refusal,
-  { receiver, isHung }: StuckMessages,
-): boolean {
-  const { share, actor } = receiverAt(state, envelope, 0);
-  if (!isMailboxCode(code) || share?.name !== agentOf(receiver)) return false;
-  if (unavailabilityOf(share, actor) !== undefined) return true;
-  // The actors of an agent share the limit of bytes, but each has its own limit of messages.
-  return isHung && (code === "QUOTA_EXHAUSTED" || receiverOf(envelope) === receiver);
 }
 
 /**

@@ -12,13 +12,13 @@ import type {
   Ingress,
   IngressListener,
   StreamOffset,
+  StallLimits,
   StreamPosition,
-  StuckMessages,
 } from "../../contract/kernel.ts";
 import type { PartitionCalls } from "../cluster-port.ts";
 import type { LocalPartitions } from "./local-partitions.ts";
 import { Packer } from "../../worker/packed-bytes.ts";
-import type { PackedStreamed, StreamSettled } from "../../worker/worker-protocol.ts";
+import type { Abandonment, PackedStreamed, StreamSettled } from "../../worker/worker-protocol.ts";
 
 export interface IngressRouterPorts {
   /** Calls to the partitions of this node. */
@@ -37,7 +37,7 @@ interface Batch {
   readonly packer: Packer;
   readonly messages: PackedStreamed[];
   readonly disposed: Numbered[];
-  readonly abandoned: (StuckMessages & { readonly partition: number })[];
+  readonly abandoned: Abandonment[];
 }
 
 export class IngressRouter implements Ingress {
@@ -100,8 +100,8 @@ export class IngressRouter implements Ingress {
     this.batchFor(partition).disposed.push({ partition, n });
   }
 
-  abandon(partition: number, stuck: StuckMessages): void {
-    this.batchFor(partition).abandoned.push({ partition, ...stuck });
+  abandon(partition: number, upTo: number, limits: StallLimits): void {
+    this.batchFor(partition).abandoned.push({ partition, upTo, limits });
   }
 
   private batchFor(partition: number): Batch {
