@@ -137,9 +137,8 @@ test("the messages of a subscriber that stays over a quota become dead letters",
       content: bytes("now"),
     });
   let key = 0;
-  await expect
-    .poll(() => create(key++).catch(({ code }) => code), POLL)
-    .toBe("ACTOR_QUOTA_EXCEEDED");
+  const createNext = () => create(key++).catch((error: unknown) => error);
+  await expect.poll(createNext, POLL).toMatchObject({ code: "ACTOR_QUOTA_EXCEEDED" });
   await publish(FEED, "count 1");
   await fill("topic.other");
   await expect.poll(() => letters, POLL).toEqual(["ACTOR_QUOTA_EXCEEDED count 1"]);
