@@ -38,7 +38,7 @@ export { rolloutWarnings } from "./agent/rollout-findings.ts";
 export { GATEWAY_HEADERS, HEADER_NAME, HEADER_VALUE, SECRET_NAME } from "./egress/egress-rules.ts";
 export { requestIdOf, WEBHOOK_CLIENT } from "./partition/state/answered-webhooks.ts";
 export type { RunningKernel } from "./node-kernel.ts";
-export { isStuck } from "./partition/intake/stalls.ts";
+export { isStuckReceiver } from "./partition/intake/stalls.ts";
 export { isMailboxCode } from "./partition/state/quota-use.ts";
 export { startKernel } from "./start-kernel.ts";
 export { type Tool, toolMessage } from "./agent/tools.ts";

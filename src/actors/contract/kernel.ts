@@ -190,7 +190,7 @@ export interface Ingress {
   deadLettered(partition: number, n: number): void;
   /**
    * Checks all receivers for which messages wait, and refuses the messages up to number `upTo` of the stuck ones. Called every
-   * second while messages wait.
+   * second for the partition of each consumer's oldest message.
    */
   abandon(partition: number, upTo: number, limits: StallLimits): void;
 }

@@ -7,7 +7,7 @@
  * 2. A message that waits for space in a mailbox keeps all later messages in the stream. If the stream is half full and
  *    the receiver is stuck, its messages become dead letters, because other agents need the space.
  */
-import { type IngressListener, isStuck, type StallLimits } from "../../actors/index.ts";
+import { type IngressListener, isStuckReceiver, type StallLimits } from "../../actors/index.ts";
 import { minOf } from "../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { addressOf } from "../../base/nats/subjects.ts";
@@ -154,10 +154,14 @@ export class SendConsumers implements IngressListener {
     const mustAsk = isHalfFull || oldest.n === before;
     const stall = mustAsk ? await api.kernel.actors.stall(receiver, limits) : undefined;
     // Dead letters free space only if the oldest message is among them. Another node may have older ones.
-    const upTo = isHalfFull && isStuck(stall) && oldest.n <= half ? half : 0;
+    const upTo = isHalfFull && isStuckReceiver(stall) && oldest.n <= half ? half : 0;
+    // With 0, this only counts the time for which the receivers make no progress.
     for (const { partition } of inFlight) this.ingress.abandon(partition, upTo, limits);
     // If this lasts, the node's status has it as a warning.
-    if (stall !== undefined)
-      throw new CaxtonError("OVERLOADED", `Messages wait for ${receiver} (${stall}).`);
+    if (stall !== undefined || oldest.n === before)
+      throw new CaxtonError(
+        "OVERLOADED",
+        `Messages wait for ${receiver} (${stall ?? "no space"}).`,
+      );
   }
 }

@@ -5,7 +5,7 @@
 import type { JetStreamManager, JsMsg, StreamInfo } from "@nats-io/jetstream";
 import {
   isMailboxCode,
-  isStuck,
+  isStuckReceiver,
   type NodeKernel,
   type Stall,
   type StallLimits,
@@ -66,7 +66,9 @@ export class TopicOverflow {
   /** Called when a subscriber has accepted a message. */
   accepted(receiver: string): void {
     const refusals = this.#refusing.get(receiver);
-    if (refusals !== undefined) refusals.sinceMs = performance.now();
+    if (refusals === undefined) return;
+    refusals.sinceMs = performance.now();
+    refusals.stall = undefined;
   }
 
   /** Called every second with the trimmed stream, and with the oldest message that is not settled. Returns whether it is almost full. */
@@ -83,22 +85,24 @@ export class TopicOverflow {
     const { actors, stall: limits } = this.#ports;
     const checks = Array.from(this.#refusing, async ([receiver, refusals]) => {
       const { code, sinceMs, lastMs } = refusals;
-      if (performance.now() - lastMs > FORGET_MS) this.#refusing.delete(receiver);
-      else if (isMailboxCode(code)) {
+      if (performance.now() - lastMs > FORGET_MS) {
+        this.#refusing.delete(receiver);
+        return [];
+      }
+      if (isMailboxCode(code))
         refusals.stall = await actors.stall(receiver, limits).catch(() => undefined);
-        if (refusals.stall !== undefined) return [`${receiver} (${refusals.stall})`];
-      } else if (lastMs - sinceMs >= limits.stoppedMs) return [`${receiver} (${code})`];
-      return [];
+      const isLate = refusals.stall !== undefined || lastMs - sinceMs >= limits.stoppedMs;
+      return isLate ? [`${receiver} (${refusals.stall ?? code})`] : [];
     });
     return (await Promise.all(checks)).flat();
   }
 
   #isStuck({ code, sinceMs, lastMs, stall }: Refusals): boolean {
     const { stoppedMs, hungMs } = this.#ports.stall;
-    if (isMailboxCode(code)) return isStuck(stall);
+    if (isMailboxCode(code)) return isStuckReceiver(stall);
     // A full log stops all turns, and the events that fill it may need space in the stream.
     if (code === "STORAGE_FULL") return lastMs - sinceMs >= stoppedMs;
-    // Outages end and ids expire, but a quota may stay exceeded.
+    // Outages end and ids expire. Other causes, such as a quota, may last for ever.
     return !ERRORS[code].retryable && lastMs - sinceMs >= hungMs;
   }
 

@@ -268,7 +268,7 @@ export class Topics {
   }
 }
 
-/** Stands for the agent of a dead letter that no subscriber has got to see. Such a letter belongs to the namespace of the topic. */
+/** Placeholder agent for a message that is refused before its delivery. Its dead letter belongs to the namespace of the topic. */
 function ownerOf({ topic }: TopicMessage): string {
   return `${topicOwnerOf(topic)}/`;
 }

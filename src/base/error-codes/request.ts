@@ -27,7 +27,7 @@ export const REQUEST_ERRORS = define({
     grpc: "INVALID_ARGUMENT",
     http: 413,
     retryable: false,
-    text: "The message is larger than limits.messageBytesMax.",
+    text: "The message is larger than limits.messageBytesMax, or with its headers than limits.mailboxBytesMax.",
     hint: "Send less, or put the content elsewhere and send a reference to it.",
   },
   INVALID_LINE: {

@@ -114,7 +114,7 @@ describe.each([
   });
 });
 
-test("a stuck receiver costs a busy one in its partition no send", async () => {
+test("only the sends of the stuck receiver in a partition become dead letters", async () => {
   const { node, letters, occupy, publish, fill, reported } = await withProbe(SMALL);
   await node.deploy("sequence", "{limits: {mailboxMessagesMax: 1}}");
   await node.kernel.agents.suspend("default", "sequence", "to be full");
@@ -124,6 +124,31 @@ test("a stuck receiver costs a busy one in its partition no send", async () => {
   await reported("default/probe/a (busy)");
   expect(letters).toEqual(["MAILBOX_FULL feed 2"]);
 });
+
+test.for([FEED, "send.default.probe.default"])(
+  "the operator learns of messages on %s that wait while other actors of the agent work",
+  async (subject) => {
+    const spec = "{subscribe: [feed], limits: {messageBytesMax: 2000, mailboxBytesMax: 3000}}";
+    const { node, publish, reported } = await withProbe(
+      { stall: { stoppedMs: 2500, hungMs: 3_600_000 } },
+      spec,
+    );
+    for (const text of [OPEN_FOR_AN_HOUR, "x".repeat(2000), "x".repeat(2000)])
+      await publish(subject, text);
+    const work = {
+      receiver: "default/probe/other",
+      contentType: "text/plain",
+      content: bytes("count 1"),
+    };
+    const working = setInterval(
+      () => void node.kernel.messages.send(work).catch(() => undefined),
+      100,
+    );
+    await reported(subject === FEED ? "default (QUOTA_EXHAUSTED)" : "default (no space)").finally(
+      () => clearInterval(working),
+    );
+  },
+);
 
 test("the messages of a subscriber that stays over a quota become dead letters", async () => {
   const { node, letters, publish, fill } = await withProbe(
@@ -186,5 +211,5 @@ test("events that fill the log don't stop their own subscriber for ever", async 
   };
   await expect(flood()).rejects.toMatchObject({ code: "STORAGE_FULL" });
   await expect.poll(() => letters[0], POLL).toMatch(/^STORAGE_FULL/);
-  await expect.poll(() => emit().then(() => "accepted"), { timeout: 60_000 }).toBe("accepted");
+  await expect.poll(() => emit().then(() => "accepted"), POLL).toBe("accepted");
 });

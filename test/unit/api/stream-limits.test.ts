@@ -1,6 +1,6 @@
 /** An operator may remove the limit of a stream. NATS then reports `max_bytes` -1. */
 import type { JetStreamManager, JsMsg } from "@nats-io/jetstream";
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { sendStreamOf } from "../../../src/api/nats/send-stream.ts";
 import { TopicOverflow, type TopicOverflowPorts } from "../../../src/api/nats/topic-overflow.ts";
 import type { Logger } from "../../../src/base/log/log.ts";
@@ -40,6 +40,7 @@ test.each([
 
 test("a subscriber that accepts messages between the refusals of a quota is not stuck", () => {
   const now = vi.spyOn(performance, "now");
+  onTestFinished(() => now.mockRestore());
   const ports = { ageMs: 0, stall: { stoppedMs: 30_000, hungMs: 600_000 } } as TopicOverflowPorts;
   const overflow = new TopicOverflow(ports, "topics");
   const refuseAt = (ms: number) => {

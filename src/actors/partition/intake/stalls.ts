@@ -2,7 +2,7 @@
  * Tells stuck receivers from slow ones. All receivers share the NATS streams of sends and topics, so the messages of a stuck one
  * become dead letters when they fill a stream. A slow one only makes the publishers wait.
  *
- * Only the mailbox shows progress. A waiting message proves nothing: other senders may take all space that becomes free.
+ * Only turns show progress. A waiting message proves nothing: other senders may take all space that becomes free.
  */
 import type { Stall, StallLimits } from "../../contract/kernel.ts";
 import { agentOf } from "../../message/address.ts";
@@ -13,15 +13,13 @@ import { unavailabilityOf } from "../state/availability.ts";
 
 /** A value that changes with each progress, and the time for which it has not changed. */
 interface Progress {
-  readonly mark: number | "stopped";
+  readonly value: number | "stopped";
   readonly waitedMs: number;
   readonly seenMs: number;
 }
 
 /** Longer gaps between two checks don't count, because the storage was unreachable or full. */
 const GAP_MS_MAX = 5000;
-/** After such a gap, the receiver may have been resumed and suspended again. */
-const FORGET_MS = 60_000;
 
 export class Stalls {
   readonly #processor: PartitionProcessor;
@@ -44,24 +42,27 @@ export class Stalls {
     // Each actor has its own limit of messages, but the actors of an agent share the limit of bytes.
     const waitedMs =
       actor !== undefined && actor.inbox.length >= share.revision.manifest.limits.mailboxMessagesMax
-        ? this.#waitedMs(actor, actor.inbox.first!.seq)
+        ? this.#waitedMs(actor, actor.turnsTotal + actor.inbox.first!.seq)
         : this.#waitedMs(share, share.messagesHandled + share.messagesFailed);
     if (waitedMs >= hungMs) return "hung";
     return waitedMs >= stoppedMs ? "busy" : undefined;
   }
 
-  #waitedMs(holder: Actor | AgentShare, mark: Progress["mark"]): number {
+  #waitedMs(holder: Actor | AgentShare, value: Progress["value"]): number {
     const { clock, oldWork } = this.#processor;
     const [known, seenMs] = [this.#progress.get(holder), clock.elapsedMs()];
     const gapMs = seenMs - (known?.seenMs ?? -Infinity);
+    const isGap = gapMs > GAP_MS_MAX;
+    // In a gap, a stopped receiver may have been resumed and suspended again.
+    const isSame = known?.value === value && !(isGap && value === "stopped");
     // In the pause after a restore, handlers wait for their timers and HTTP calls.
-    const countedMs = gapMs > GAP_MS_MAX || (oldWork.isPaused && mark !== "stopped") ? 0 : gapMs;
-    const waitedMs = known?.mark === mark && gapMs <= FORGET_MS ? known.waitedMs + countedMs : 0;
-    this.#progress.set(holder, { mark, waitedMs, seenMs });
+    const counts = !isGap && (value === "stopped" || !oldWork.isPaused);
+    const waitedMs = isSame ? known.waitedMs + (counts ? gapMs : 0) : 0;
+    this.#progress.set(holder, { value, waitedMs, seenMs });
     return waitedMs;
   }
 }
 
-export function isStuck(stall: Stall | undefined): boolean {
+export function isStuckReceiver(stall: Stall | undefined): boolean {
   return stall === "stopped" || stall === "hung";
 }

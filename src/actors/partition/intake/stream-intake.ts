@@ -13,7 +13,7 @@ import { Queue } from "../../../base/collections/queue.ts";
 import { ERRORS } from "../../../base/errors.ts";
 import { ACCEPTED_OVERHEAD_BYTES, ACCEPTED_REMEMBERED } from "../../../storage/frame-codec.ts";
 import { receiverOf, type Refusal, refusalOf, reuseOf } from "./admission.ts";
-import { isStuck, Stalls } from "./stalls.ts";
+import { isStuckReceiver, Stalls } from "./stalls.ts";
 import type { StallLimits, StreamOffset } from "../../contract/kernel.ts";
 import { clientMessageOf } from "../state/client-message.ts";
 import { isMailboxCode } from "../state/quota-use.ts";
@@ -110,7 +110,7 @@ export class StreamIntake {
   abandon(upTo: number, limits: StallLimits): void {
     this.followBegin();
     for (const [receiver, lane] of this.lanes) {
-      if (!isStuck(this.stalls.check(receiver, limits))) continue;
+      if (!isStuckReceiver(this.stalls.check(receiver, limits))) continue;
       for (let next = lane.peek(); next !== undefined && next.n <= upTo; next = lane.peek()) {
         const refusal = refusalOf(this.processor, next.envelope!, next.chosenId);
         if (refusal === undefined || !isMailboxCode(refusal.code)) break;

@@ -49,14 +49,21 @@ test("an actor with long turns never hangs, although other senders keep its mail
   for (let round = 0; round < 30; round++) expect(after(100, A, refill)).not.toBe("hung");
 });
 
-test("a receiver that waits for the bytes of its agent hangs only if no actor of it works", () => {
-  const { tell, after } = shop("limits: {messageBytesMax: 1000, mailboxBytesMax: 10000}");
+test("a receiver without a full mailbox of its own hangs only if no actor of its agent works", () => {
+  const { tell, after } = shop("limits: {mailboxMessagesMax: 10}");
   tell(A, FOR_A_DAY, "count 1");
   const newcomer = "default/shop/new";
   expect(after(1200, newcomer, () => tell(B, "count 1"))).toBeUndefined();
   expect(after(600, newcomer)).toBe("hung");
   tell(B, "count 1");
   expect(after(0, newcomer)).toBeUndefined();
+});
+
+test("an actor whose open handler makes steps never hangs", () => {
+  const { tell, after } = shop();
+  const timers = [2, 3, 4].map((id) => `timer ${id} ${(id - 1) * 400_000} tick`);
+  tell(A, ...timers, FOR_A_DAY, "count 1");
+  expect(after(1300)).toBe("busy");
 });
 
 test("an idle agent does not hang", () => {
