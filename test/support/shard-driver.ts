@@ -373,17 +373,24 @@ export class ShardDriver {
   }
 
   /** Delivers a message of the NATS stream. */
-  stream(n: number, receiver: string, text: string): void {
+  stream(
+    n: number,
+    receiver: string,
+    text: string,
+    chosen?: { id: string; storedS: number },
+  ): void {
     const bytes = encodeEnvelope({
       flags: FLAG_CLIENT,
-      id: `s-${String(n)}`,
+      id: chosen?.id ?? `s-${String(n)}`,
       sender: "client",
       receiver,
       contentType: "text/plain",
       content: Buffer.from(text),
     });
     const place = { partition: 0, offset: 0, length: bytes.length };
-    const messages = [{ ...place, n, storedS: 1, chosenId: false }];
+    const messages = [
+      { ...place, n, storedS: chosen?.storedS ?? 1, chosenId: chosen !== undefined },
+    ];
     this.handle({ kind: "stream", messages, bytes, disposed: [], abandoned: [] });
   }
 

@@ -58,4 +58,6 @@ export interface ReportedUse {
   readonly actors: readonly number[];
   readonly storedBytes: readonly number[];
   readonly dataBytes: readonly number[];
+  /** Nodes of earlier releases lack this field. */
+  readonly heldBytes?: readonly number[];
 }

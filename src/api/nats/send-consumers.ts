@@ -158,10 +158,7 @@ export class SendConsumers implements IngressListener {
     // With 0, this only counts the time for which the receivers make no progress.
     for (const { partition } of inFlight) this.ingress.abandon(partition, upTo, limits);
     // If this lasts, the node's status has it as a warning.
-    if (stall !== undefined || oldest.n === before)
-      throw new CaxtonError(
-        "OVERLOADED",
-        `Messages wait for ${receiver} (${stall ?? "no space"}).`,
-      );
+    if (mustAsk)
+      throw new CaxtonError("OVERLOADED", `Messages wait for ${receiver} (${stall ?? "behind"}).`);
   }
 }

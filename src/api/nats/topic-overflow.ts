@@ -80,7 +80,7 @@ export class TopicOverflow {
     return isFull;
   }
 
-  /** Called every second. Returns the subscribers that make no progress, each with the reason. */
+  /** Called every second. Returns the subscribers that make no progress or fill the stream, each with the reason. */
   async checkSubscribers(): Promise<string[]> {
     const { actors, stall: limits } = this.#ports;
     const checks = Array.from(this.#refusing, async ([receiver, refusals]) => {
@@ -91,7 +91,8 @@ export class TopicOverflow {
       }
       if (isMailboxCode(code))
         refusals.stall = await actors.stall(receiver, limits).catch(() => undefined);
-      const isLate = refusals.stall !== undefined || lastMs - sinceMs >= limits.stoppedMs;
+      const isLate =
+        this.#upTo > 0 || refusals.stall !== undefined || lastMs - sinceMs >= limits.stoppedMs;
       return isLate ? [`${receiver} (${refusals.stall ?? code})`] : [];
     });
     return (await Promise.all(checks)).flat();

@@ -144,11 +144,30 @@ test.for([FEED, "send.default.probe.default"])(
       () => void node.kernel.messages.send(work).catch(() => undefined),
       100,
     );
-    await reported(subject === FEED ? "default (QUOTA_EXHAUSTED)" : "default (no space)").finally(
+    await reported(subject === FEED ? "default (QUOTA_EXHAUSTED)" : "default (behind)").finally(
       () => clearInterval(working),
     );
   },
 );
+
+test("sends wait while their backlog fills a quota, and are handled later", async () => {
+  const { node, letters, publish, reported, suspend } = await withProbe(
+    {},
+    "{quota: {storedBytesMax: 1048576}}",
+  );
+  const large = `count ${"1".padStart(200_000, "0")}`;
+  await suspend();
+  for (let n = 0; n < 6; n++) await publish("send.default.probe.a", large);
+  const probe = { receiver: "default/probe/b", contentType: "text/plain", content: bytes("now") };
+  const send = () => node.kernel.messages.send(probe).catch((error: unknown) => error);
+  await expect.poll(send, POLL).toMatchObject({ code: "STORAGE_QUOTA_EXCEEDED" });
+  await publish("send.default.probe.a", "put last handled");
+  await reported("Messages wait for default/probe/a");
+  await node.kernel.agents.resume("default", "probe");
+  const last = () => node.kernel.actors.getState("default/probe/a", "last").catch(() => undefined);
+  await expect.poll(last, POLL).toBeDefined();
+  expect(letters).toEqual([]);
+});
 
 test("the messages of a subscriber that stays over a quota become dead letters", async () => {
   const { node, letters, publish, fill } = await withProbe(

@@ -72,10 +72,10 @@ export class QuotaBook {
   }
 
   /** Returns one of the numbers that reports have for each partition, by partition. */
-  byPartition(name: string, key: "actors" | "storedBytes" | "dataBytes"): number[] {
+  byPartition(name: string, key: "actors" | "storedBytes" | "dataBytes" | "heldBytes"): number[] {
     const values: number[] = [];
     for (const [partition, { uses, index }] of this.covering) {
-      values[partition] = uses.get(name)?.[key][index] ?? 0;
+      values[partition] = uses.get(name)?.[key]?.[index] ?? 0;
     }
     return Array.from(values, (value: number | undefined) => value ?? 0);
   }
@@ -94,6 +94,7 @@ export class QuotaBook {
         actors: quota.actorsMax === undefined ? [] : this.byPartition(name, "actors"),
         storedBytes: sum(this.byPartition(name, "storedBytes")),
         dataBytes: sum(this.byPartition(name, "dataBytes")),
+        heldBytes: sum(this.byPartition(name, "heldBytes")),
       };
       const memory = memoryShares(quota, parts);
       for (const [i, { report, use }] of parts.entries()) {

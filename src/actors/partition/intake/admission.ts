@@ -16,6 +16,8 @@ import { socketEventOf, socketMessageRefusal } from "./socket-admission.ts";
 export interface Refusal {
   readonly code: ErrorCode;
   readonly reason: string;
+  /** See `QuotaRefusal`. */
+  readonly isBacklog?: boolean;
 }
 
 /** Returns the receiver's address in its escaped form. */

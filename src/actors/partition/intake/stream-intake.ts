@@ -13,9 +13,10 @@ import { Queue } from "../../../base/collections/queue.ts";
 import { ERRORS } from "../../../base/errors.ts";
 import { ACCEPTED_OVERHEAD_BYTES, ACCEPTED_REMEMBERED } from "../../../storage/frame-codec.ts";
 import { receiverOf, type Refusal, refusalOf, reuseOf } from "./admission.ts";
+import { ExpiredIds } from "./expired-ids.ts";
 import { isStuckReceiver, Stalls } from "./stalls.ts";
 import type { StallLimits, StreamOffset } from "../../contract/kernel.ts";
-import { clientMessageOf } from "../state/client-message.ts";
+import { type ClientMessage, clientMessageOf } from "../state/client-message.ts";
 import { isMailboxCode } from "../state/quota-use.ts";
 import { CONTROL_OVERHEAD_BYTES, type PartitionProcessor } from "../processor.ts";
 
@@ -32,6 +33,14 @@ export interface StreamIntakePorts {
   refused(n: number, refusal: Refusal): void;
 }
 
+interface Comparison {
+  readonly known?: ClientMessage;
+  readonly reuse?: Refusal | undefined;
+  readonly isRepeat: boolean;
+}
+
+const WITHOUT_ID: Comparison = { isRepeat: false };
+
 type Outcome = "taken" | "waits" | "no space";
 
 /**
@@ -44,6 +53,8 @@ const NOTE_BYTES = CONTROL_OVERHEAD_BYTES + 256;
  * mailbox without a frame, and client ids expire with time.
  */
 const RETRY_MS = 20;
+/** Age from which a message shows that the partition is behind with the stream. */
+const LATE_S = 5;
 /** A placeholder: the gateway replaces it with its own error. */
 const REFUSED_BY_GATEWAY: Refusal = { code: "INVALID_ARGUMENT", reason: "The message is invalid." };
 
@@ -56,6 +67,7 @@ export class StreamIntake {
   private readonly lanes = new Map<string, Queue<StreamedMessage>>();
   /** Numbers of the messages for which `dispose` was called before the messages were processed. */
   private readonly disposed = new Set<number>();
+  private readonly expiredIds = new ExpiredIds();
   private newest: number;
   private begins: number;
   private settled: number[] = [];
@@ -68,6 +80,8 @@ export class StreamIntake {
    */
   private latestS: number;
   private retryAtMs = Infinity;
+  /** Whether the newest batch of messages was late when it arrived. */
+  private wasLate = false;
 
   constructor(processor: PartitionProcessor, ports: StreamIntakePorts) {
     this.processor = processor;
@@ -77,6 +91,15 @@ export class StreamIntake {
     this.newest = stream.floor;
     this.begins = stream.begins;
     this.latestS = stream.upToS;
+    processor.state.clients.onExpired = (entry) => {
+      if (this.isBehind && !entry.wantsReply)
+        this.expiredIds.add(entry, processor.ports.clock.wallMs());
+    };
+  }
+
+  /** Whether the stream may have older messages that were not compared with the known ids. */
+  private get isBehind(): boolean {
+    return this.wasLate || this.processor.state.stream.waiting.size > 0;
   }
 
   offer(message: StreamedMessage): void {
@@ -113,7 +136,7 @@ export class StreamIntake {
       if (!isStuckReceiver(this.stalls.check(receiver, limits))) continue;
       for (let next = lane.peek(); next !== undefined && next.n <= upTo; next = lane.peek()) {
         const refusal = refusalOf(this.processor, next.envelope!, next.chosenId);
-        if (refusal === undefined || !isMailboxCode(refusal.code)) break;
+        if (refusal === undefined || !(refusal.isBacklog ?? isMailboxCode(refusal.code))) break;
         lane.shift();
         this.ports.refused(next.n, refusal);
       }
@@ -146,12 +169,16 @@ export class StreamIntake {
   step(): void {
     if (this.arrived.length === 0 && this.settled.length === 0 && this.lanes.size === 0) return;
     this.followBegin();
+    if (this.arrived.length > 0)
+      this.wasLate =
+        this.processor.ports.clock.wallMs() / 1000 - this.arrived.peek()!.storedS > LATE_S;
     if (this.lanes.size > 0 && this.retryAtMs <= this.processor.clock.servedMs()) this.retryLanes();
     for (let next = this.arrived.peek(); next !== undefined; next = this.arrived.peek()) {
       if (!this.process(next)) break;
       this.arrived.shift();
     }
     if (this.notePassed()) this.report();
+    if (!this.isBehind && this.arrived.length === 0) this.expiredIds.clear();
   }
 
   /**
@@ -184,7 +211,11 @@ export class StreamIntake {
     if (this.disposed.delete(n)) return this.pass(n) === "taken";
     if (envelope === undefined) return this.refuse(n, REFUSED_BY_GATEWAY) === "taken";
     const lane = this.lanes.size === 0 ? undefined : this.lanes.get(receiverOf(envelope));
-    if (lane !== undefined) return this.wait(message, lane);
+    if (lane !== undefined) {
+      // The id may expire while the message waits.
+      if (!this.processor.frames.hasSpace(NOTE_BYTES)) return false;
+      return this.compare(message).isRepeat ? this.pass(n) === "taken" : this.wait(message, lane);
+    }
     const outcome = this.take(message);
     if (outcome !== "waits") return outcome === "taken";
     const opened = new Queue<StreamedMessage>();
@@ -218,11 +249,8 @@ export class StreamIntake {
     const { processor } = this;
     const { state, frames, mail } = processor;
     if (!frames.hasSpace(NOTE_BYTES)) return "no space";
-    const known = chosenId ? clientMessageOf(envelope, 0, state) : undefined;
-    const first = known && state.clients.get(known.key);
-    const reuse = known && first && reuseOf(first, known);
-    const isRepeat = first ? reuse === undefined : known && state.clients.isSuperseded(known);
-    if (isRepeat === true || processor.oldWork.isForDeleted(envelope)) return this.pass(n);
+    const { known, reuse, isRepeat } = this.compare(message);
+    if (isRepeat || processor.oldWork.isForDeleted(envelope)) return this.pass(n);
     const refusal = reuse ?? refusalOf(processor, envelope, chosenId);
     if (refusal !== undefined) return this.refuse(n, refusal);
     if (!frames.hasSpace(spaceFor(message))) return "no space";
@@ -240,8 +268,22 @@ export class StreamIntake {
     return "taken";
   }
 
+  /** Compares the message with the earlier one that had its id, if any. */
+  private compare({ chosenId, envelope, storedS }: StreamedMessage): Comparison {
+    if (!chosenId) return WITHOUT_ID;
+    const { state } = this.processor;
+    const known = clientMessageOf(envelope!, 0, state);
+    const first = state.clients.get(known.key) ?? this.expiredIds.get(known.key, storedS);
+    const reuse = first && reuseOf(first, known);
+    return {
+      known,
+      reuse,
+      isRepeat: first ? reuse === undefined : state.clients.isSuperseded(known),
+    };
+  }
+
   private refuse(n: number, refusal: Refusal): Outcome {
-    if (ERRORS[refusal.code].retryable) return "waits";
+    if (ERRORS[refusal.code].retryable || refusal.isBacklog === true) return "waits";
     if (!this.noteWaiting(n)) return "no space";
     this.ports.refused(n, refusal);
     return "taken";

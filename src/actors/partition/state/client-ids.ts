@@ -61,6 +61,8 @@ const RESERVES_SHARE_MAX = 0.5;
 export class ClientIds {
   readonly routed = new RoutedSends();
   readonly webhooks = new AnsweredWebhooks();
+  /** Set by the owner of the partition. Must not change the state. */
+  onExpired: ((entry: ClientEntry) => void) | undefined;
   /** Entries in the order of `keptFromMs`, except for asks that are still pending after their window. */
   private readonly entries = new Map<string, ClientEntry>();
   private readonly series = new SeriesTable();
@@ -318,6 +320,7 @@ export class ClientIds {
       else {
         this.forget(entry);
         this.webhooks.keep(entry);
+        this.onExpired?.(entry);
       }
     }
     if (this.entries.size === 0) this.expiresFromMs = Infinity;

@@ -18,6 +18,8 @@ export interface Grant {
   readonly storedBytes: number;
   /** The part of `storedBytes` that is in images and key-value state. */
   readonly dataBytes: number;
+  /** The part of `storedBytes` that is in mailboxes and open handlers. Nodes of earlier releases don't count it. */
+  readonly heldBytes?: number | undefined;
 }
 
 export const NO_QUOTA: Quota = {};

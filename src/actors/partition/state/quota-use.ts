@@ -8,6 +8,8 @@ export type QuotaCode = "ACTOR_QUOTA_EXCEEDED" | "STORAGE_QUOTA_EXCEEDED";
 export interface QuotaRefusal {
   readonly code: QuotaCode;
   readonly reason: string;
+  /** Whether the quota has space again when the mailboxes are empty. */
+  readonly isBacklog?: boolean;
 }
 
 /** The part of a partition's state that limits all of its durable agents. */
@@ -95,7 +97,10 @@ export function dataRefusal(agent: AgentShare): QuotaRefusal | undefined {
 export function sendRefusal(agent: AgentShare, partition: PartitionSize): QuotaRefusal | undefined {
   for (const meter of agent.meters) {
     const { storedBytesMax = Infinity } = meter.quota;
-    if (meter.grant.storedBytes >= storedBytesMax) return storageRefusal(agent, meter);
+    const { storedBytes, heldBytes = 0 } = meter.grant;
+    if (storedBytes < storedBytesMax) continue;
+    const refusal = storageRefusal(agent, meter);
+    return refusal && { ...refusal, isBacklog: storedBytes - heldBytes < storedBytesMax };
   }
   return sizeRefusal(agent, partition);
 }

@@ -95,9 +95,10 @@ export class WorkerQuotas {
     meter.quota = quota;
     if (isSame) return;
     const own = ownGrant(quota);
-    const { storedBytes, dataBytes } = quota.storedBytesMax === undefined ? own : meter.grant;
+    const { storedBytes, dataBytes, heldBytes } =
+      quota.storedBytesMax === undefined ? own : meter.grant;
     const { actors } = quota.actorsMax === undefined ? own : meter.grant;
-    meter.grant = { ...own, actors, storedBytes, dataBytes };
+    meter.grant = { ...own, actors, storedBytes, dataBytes, heldBytes };
     meter.fuelLeft = own.fuel === Infinity ? Infinity : Math.min(meter.fuelLeft, own.fuel);
     meter.actors = quota.actorsMax === undefined ? undefined : this.counts.rowOf(meter.name);
     if (Object.keys(quota).length > 0) this.limited.set(meter, -1);
@@ -171,6 +172,7 @@ export class WorkerQuotas {
           use.actors[i]! += share.actors.size;
           if (share.isEphemeral) continue;
           use.dataBytes[i]! += share.dataBytes;
+          use.heldBytes[i]! += share.heldBytes;
           use.storedBytes[i]! += share.dataBytes + share.heldBytes;
         }
       }
@@ -209,6 +211,7 @@ export class WorkerQuotas {
       ...{ waitedForFuelMs, waitedForMemoryMs },
       actors: states.map(() => 0),
       dataBytes: states.map(() => 0),
+      heldBytes: states.map(() => 0),
       storedBytes: states.map(({ deadLetters }) => deadLetters.bytesOf(name)),
     } satisfies ReportedUse;
   }

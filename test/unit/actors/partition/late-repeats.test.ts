@@ -1,0 +1,69 @@
+/** Repeats that the send stream has stored in time, and that reach a busy actor after the window of their id. */
+import { expect, test } from "vitest";
+import { ExpiredIds } from "../../../../src/actors/partition/intake/expired-ids.ts";
+import { fixture } from "../../../agents/modules.ts";
+import { ShardDriver } from "../../../support/shard-driver.ts";
+
+const ACTOR = "default/shop/a";
+
+/** The actor has counted the message "pay". It is busy for five minutes, and a message waits in the stream. */
+function behind() {
+  const spec = "limits: {mailboxMessagesMax: 1}";
+  const driver = new ShardDriver([{ name: "shop", wasm: fixture("probe"), spec }]);
+  const startS = driver.nowMs / 1000;
+  const offer = (n: number, text: string, id = `id-${n}`, storedS = startS) => {
+    driver.stream(n, ACTOR, text, { id, storedS });
+    driver.settle();
+  };
+  const pass = (seconds: number) => {
+    for (let s = 0; s < seconds; s += 10) {
+      driver.nowMs += 10_000;
+      driver.tick();
+      // Only a new id makes the old ones expire.
+      driver.ask("default/shop/b", "now", `other-${driver.nowMs}`);
+    }
+  };
+  offer(1, "count 1", "pay");
+  offer(2, "wait 1 300000");
+  offer(3, "now");
+  offer(4, "now");
+  const sum = () => {
+    pass(400);
+    return driver.ask(ACTOR, "count 0")?.text;
+  };
+  return { driver, offer, pass, sum };
+}
+
+test("a repeat that waits behind a full mailbox takes no effect, also after a restart", () => {
+  const { driver, offer, pass, sum } = behind();
+  offer(5, "count 1", "pay");
+  pass(200);
+  driver.restart();
+  offer(4, "now");
+  offer(5, "count 1", "pay");
+  expect(sum()).toBe("1");
+});
+
+test("a repeat that is read after the window takes no effect", () => {
+  const { offer, pass, sum } = behind();
+  pass(200);
+  offer(5, "count 1", "pay");
+  expect(sum()).toBe("1");
+});
+
+test("a message that was stored after the window is new", () => {
+  const { driver, offer, pass, sum } = behind();
+  pass(200);
+  offer(5, "count 1", "pay", driver.nowMs / 1000);
+  expect(sum()).toBe("2");
+});
+
+test("keeps at least the newest 100,000 expired ids, and at most twice as many", () => {
+  const ids = new ExpiredIds();
+  for (let n = 0; n <= 200_000; n++) ids.add({ key: `${n}`, digest: 1, wantsReply: false }, 1000);
+  expect(["99999", "100000", "200000"].map((key) => ids.get(key, 1)?.key)).toEqual([
+    undefined,
+    "100000",
+    "200000",
+  ]);
+});
