@@ -102,8 +102,9 @@ export class SendConsumers implements IngressListener {
   }
 
   private async trim(): Promise<void> {
+    const isIdle = !this.needsTrim && this.consumers.every(({ oldest }) => oldest === undefined);
     // Other nodes don't report what they have settled.
-    if (this.isAlone && !this.needsTrim && this.oldestN === 0) return;
+    if (this.isAlone && isIdle) return;
     // Clears the flag before trimming, because messages that are settled meanwhile set it again.
     this.needsTrim = false;
     const { stream } = this.ports;
@@ -150,15 +151,16 @@ export class SendConsumers implements IngressListener {
     this.oldestN = oldest?.n ?? 0;
     if (oldest === undefined) return;
     const receiver = addressOf(oldest.subject);
-    // The oldest message changes each second while its receiver gets dead letters.
-    const mustAsk = isHalfFull || oldest.n === before;
-    const stall = mustAsk ? await api.kernel.actors.stall(receiver, limits) : undefined;
-    // Dead letters free space only if the oldest message is among them. Another node may have older ones.
-    const upTo = isHalfFull && isStuckReceiver(stall) && oldest.n <= half ? half : 0;
+    // Another node may have the messages that fill the stream.
+    const fillsStream = isHalfFull && oldest.n <= half;
+    const isLate = fillsStream || oldest.n === before;
+    const stall = isLate ? await api.kernel.actors.stall(receiver, limits) : undefined;
+    // Dead letters free space only if the oldest message is among them.
+    const upTo = fillsStream && isStuckReceiver(stall) ? half : 0;
     // With 0, this only counts the time for which the receivers make no progress.
     for (const { partition } of inFlight) this.ingress.abandon(partition, upTo, limits);
     // If this lasts, the node's status has it as a warning.
-    if (mustAsk)
+    if (isLate)
       throw new CaxtonError("OVERLOADED", `Messages wait for ${receiver} (${stall ?? "behind"}).`);
   }
 }

@@ -18,6 +18,8 @@ const SMALL = { topicBytesMax: MIB, sendBytesMax: MIB };
 const IMPATIENT = { ...SMALL, stall: { stoppedMs: 300, hungMs: 300 } };
 const TINY_MAILBOX = "{subscribe: [feed], limits: {mailboxMessagesMax: 1}}";
 const FEED = "topic.feed";
+const NAMESPACE =
+  "apiVersion: caxton/v1\nkind: Namespace\nmetadata: {name: default}\nspec: {quota: {storedBytesMax: 1048576}}";
 const OPEN_FOR_AN_HOUR = "wait 1 3600000";
 
 async function withProbe(sizes: Partial<StreamSizes>, spec = TINY_MAILBOX, sets: string[] = []) {
@@ -167,6 +169,22 @@ test("sends wait while their backlog fills a quota, and are handled later", asyn
   const last = () => node.kernel.actors.getState("default/probe/a", "last").catch(() => undefined);
   await expect.poll(last, POLL).toBeDefined();
   expect(letters).toEqual([]);
+});
+
+test("a send becomes a dead letter if the backlog of another agent fills the quota for good", async () => {
+  const { node, letters, publish, fill, suspend } = await withProbe(IMPATIENT, "{}");
+  await node.kernel.namespaces.set({ manifest: NAMESPACE });
+  await suspend();
+  const send = (receiver: string, text: string) =>
+    node.kernel.messages
+      .send({ receiver, contentType: "text/plain", content: bytes(text) })
+      .catch((error: unknown) => error);
+  await expect
+    .poll(() => send("default/probe/a", "x".repeat(200_000)), POLL)
+    .toMatchObject({ code: "STORAGE_QUOTA_EXCEEDED" });
+  await publish("send.default.adder.a", "1");
+  await fill("send.default.adder.b");
+  await expect.poll(() => letters[0], POLL).toBe("STORAGE_QUOTA_EXCEEDED 1");
 });
 
 test("the messages of a subscriber that stays over a quota become dead letters", async () => {

@@ -4,12 +4,15 @@
  *
  * Only turns show progress. A waiting message proves nothing: other senders may take all space that becomes free.
  */
+import { sum } from "../../../base/collections/long-lists.ts";
 import type { Stall, StallLimits } from "../../contract/kernel.ts";
 import { agentOf } from "../../message/address.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import type { Actor } from "../state/actor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
 import { unavailabilityOf } from "../state/availability.ts";
+import type { PartitionState } from "../state/partition-state.ts";
+import { sendRefusal } from "../state/quota-use.ts";
 
 /** A value that changes with each progress, and the time for which it has not changed. */
 interface Progress {
@@ -38,12 +41,9 @@ export class Stalls {
       const stopped = share.suspended === undefined ? actor! : share;
       return this.#waitedMs(stopped, "stopped") >= stoppedMs ? "stopped" : undefined;
     }
-    if (share.heldBytes === 0) return undefined;
-    // Each actor has its own limit of messages, but the actors of an agent share the limit of bytes.
-    const waitedMs =
-      actor !== undefined && actor.inbox.length >= share.revision.manifest.limits.mailboxMessagesMax
-        ? this.#waitedMs(actor, actor.turnsTotal + actor.inbox.first!.seq)
-        : this.#waitedMs(share, share.messagesHandled + share.messagesFailed);
+    const progress = progressOf(state, share, actor);
+    if (progress === undefined) return undefined;
+    const waitedMs = this.#waitedMs(progress[0], progress[1]);
     if (waitedMs >= hungMs) return "hung";
     return waitedMs >= stoppedMs ? "busy" : undefined;
   }
@@ -61,6 +61,25 @@ export class Stalls {
     this.#progress.set(holder, { value, waitedMs, seenMs });
     return waitedMs;
   }
+}
+
+/** Returns the holder of the space that a message waits for, and a value that changes while the holder works. */
+function progressOf(
+  state: PartitionState,
+  share: AgentShare,
+  actor: Actor | undefined,
+): [holder: Actor | AgentShare, value: number] | undefined {
+  const turns = share.heldBytes === 0 ? undefined : share.messagesHandled + share.messagesFailed;
+  // Other agents or partitions may have the messages that fill a quota.
+  if (sendRefusal(share, state)?.isBacklog === true)
+    return [share, sum([turns ?? 0, ...share.meters.map(({ grant }) => grant.heldBytes ?? 0)])];
+  // Each actor has its own limit of messages, but the actors of an agent share the limit of bytes.
+  if (
+    actor !== undefined &&
+    actor.inbox.length >= share.revision.manifest.limits.mailboxMessagesMax
+  )
+    return [actor, actor.turnsTotal + actor.inbox.first!.seq];
+  return turns === undefined ? undefined : [share, turns];
 }
 
 export function isStuckReceiver(stall: Stall | undefined): boolean {

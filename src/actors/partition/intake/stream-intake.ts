@@ -34,6 +34,7 @@ export interface StreamIntakePorts {
 }
 
 interface Comparison {
+  /** Identity of the new message. */
   readonly known?: ClientMessage;
   readonly reuse?: Refusal | undefined;
   readonly isRepeat: boolean;
@@ -55,6 +56,7 @@ const NOTE_BYTES = CONTROL_OVERHEAD_BYTES + 256;
 const RETRY_MS = 20;
 /** Age from which a message shows that the partition is behind with the stream. */
 const LATE_S = 5;
+const BEHIND_MS = 60_000;
 /** A placeholder: the gateway replaces it with its own error. */
 const REFUSED_BY_GATEWAY: Refusal = { code: "INVALID_ARGUMENT", reason: "The message is invalid." };
 
@@ -80,8 +82,8 @@ export class StreamIntake {
    */
   private latestS: number;
   private retryAtMs = Infinity;
-  /** Whether the newest batch of messages was late when it arrived. */
-  private wasLate = false;
+  /** Set by a late message, as more may follow. */
+  private behindUntilMs = 0;
 
   constructor(processor: PartitionProcessor, ports: StreamIntakePorts) {
     this.processor = processor;
@@ -91,15 +93,20 @@ export class StreamIntake {
     this.newest = stream.floor;
     this.begins = stream.begins;
     this.latestS = stream.upToS;
-    processor.state.clients.onExpired = (entry) => {
-      if (this.isBehind && !entry.wantsReply)
-        this.expiredIds.add(entry, processor.ports.clock.wallMs());
+    processor.state.clients.onExpired = (entry, endMs) => {
+      if (!this.isBehind || entry.wantsReply) return;
+      const agoMs = processor.clock.servedMs() - endMs;
+      this.expiredIds.add(entry, processor.ports.clock.wallMs() - agoMs);
     };
   }
 
   /** Whether the stream may have older messages that were not compared with the known ids. */
   private get isBehind(): boolean {
-    return this.wasLate || this.processor.state.stream.waiting.size > 0;
+    const { state, clock } = this.processor;
+    return (
+      state.stream.waiting.size > 0 ||
+      (this.behindUntilMs > 0 && clock.servedMs() < this.behindUntilMs)
+    );
   }
 
   offer(message: StreamedMessage): void {
@@ -136,7 +143,8 @@ export class StreamIntake {
       if (!isStuckReceiver(this.stalls.check(receiver, limits))) continue;
       for (let next = lane.peek(); next !== undefined && next.n <= upTo; next = lane.peek()) {
         const refusal = refusalOf(this.processor, next.envelope!, next.chosenId);
-        if (refusal === undefined || !(refusal.isBacklog ?? isMailboxCode(refusal.code))) break;
+        if (refusal === undefined || !(refusal.isBacklog === true || isMailboxCode(refusal.code)))
+          break;
         lane.shift();
         this.ports.refused(next.n, refusal);
       }
@@ -167,18 +175,19 @@ export class StreamIntake {
   }
 
   step(): void {
+    if (!this.expiredIds.isEmpty && this.arrived.length === 0 && !this.isBehind)
+      this.expiredIds.clear();
     if (this.arrived.length === 0 && this.settled.length === 0 && this.lanes.size === 0) return;
     this.followBegin();
-    if (this.arrived.length > 0)
-      this.wasLate =
-        this.processor.ports.clock.wallMs() / 1000 - this.arrived.peek()!.storedS > LATE_S;
+    const { ports, clock } = this.processor;
+    if ((this.arrived.peek()?.storedS ?? Infinity) < ports.clock.wallMs() / 1000 - LATE_S)
+      this.behindUntilMs = clock.servedMs() + BEHIND_MS;
     if (this.lanes.size > 0 && this.retryAtMs <= this.processor.clock.servedMs()) this.retryLanes();
     for (let next = this.arrived.peek(); next !== undefined; next = this.arrived.peek()) {
       if (!this.process(next)) break;
       this.arrived.shift();
     }
     if (this.notePassed()) this.report();
-    if (!this.isBehind && this.arrived.length === 0) this.expiredIds.clear();
   }
 
   /**
@@ -212,7 +221,8 @@ export class StreamIntake {
     if (envelope === undefined) return this.refuse(n, REFUSED_BY_GATEWAY) === "taken";
     const lane = this.lanes.size === 0 ? undefined : this.lanes.get(receiverOf(envelope));
     if (lane !== undefined) {
-      // The id may expire while the message waits.
+      // Compares now, because the id may expire while the message waits. Ids whose window has passed must not count.
+      this.processor.state.clients.expire(this.processor.clock.servedMs());
       if (!this.processor.frames.hasSpace(NOTE_BYTES)) return false;
       return this.compare(message).isRepeat ? this.pass(n) === "taken" : this.wait(message, lane);
     }

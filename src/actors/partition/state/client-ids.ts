@@ -61,8 +61,8 @@ const RESERVES_SHARE_MAX = 0.5;
 export class ClientIds {
   readonly routed = new RoutedSends();
   readonly webhooks = new AnsweredWebhooks();
-  /** Set by the owner of the partition. Must not change the state. */
-  onExpired: ((entry: ClientEntry) => void) | undefined;
+  /** Set by the owner of the partition. Must not change the state. `endMs` is the end of the window. */
+  onExpired: ((entry: ClientEntry, endMs: number) => void) | undefined;
   /** Entries in the order of `keptFromMs`, except for asks that are still pending after their window. */
   private readonly entries = new Map<string, ClientEntry>();
   private readonly series = new SeriesTable();
@@ -320,7 +320,7 @@ export class ClientIds {
       else {
         this.forget(entry);
         this.webhooks.keep(entry);
-        this.onExpired?.(entry);
+        this.onExpired?.(entry, this.expiresFromMs);
       }
     }
     if (this.entries.size === 0) this.expiresFromMs = Infinity;

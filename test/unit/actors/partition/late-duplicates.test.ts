@@ -1,4 +1,4 @@
-/** Repeats that the send stream has stored in time, and that reach a busy actor after the window of their id. */
+/** Duplicates that the send stream has stored in time, and that reach a busy actor after the window of their id. */
 import { expect, test } from "vitest";
 import { ExpiredIds } from "../../../../src/actors/partition/intake/expired-ids.ts";
 import { fixture } from "../../../agents/modules.ts";
@@ -34,7 +34,7 @@ function behind() {
   return { driver, offer, pass, sum };
 }
 
-test("a repeat that waits behind a full mailbox takes no effect, also after a restart", () => {
+test("a duplicate that waits behind a full mailbox takes no effect, also after a restart", () => {
   const { driver, offer, pass, sum } = behind();
   offer(5, "count 1", "pay");
   pass(200);
@@ -44,7 +44,7 @@ test("a repeat that waits behind a full mailbox takes no effect, also after a re
   expect(sum()).toBe("1");
 });
 
-test("a repeat that is read after the window takes no effect", () => {
+test("a duplicate that is read after the window takes no effect", () => {
   const { offer, pass, sum } = behind();
   pass(200);
   offer(5, "count 1", "pay");
@@ -56,6 +56,24 @@ test("a message that was stored after the window is new", () => {
   pass(200);
   offer(5, "count 1", "pay", driver.nowMs / 1000);
   expect(sum()).toBe("2");
+});
+
+test("a message that was stored after the window is new, although no other id has come", () => {
+  const { driver, offer, sum } = behind();
+  driver.nowMs += 200_000;
+  offer(5, "count 1", "pay", driver.nowMs / 1000 - 10);
+  expect(sum()).toBe("2");
+});
+
+test("a duplicate takes no effect if the messages before it are only read late", () => {
+  const driver = new ShardDriver([{ name: "shop", wasm: fixture("probe") }]);
+  const storedS = driver.nowMs / 1000;
+  for (let n = 1; n <= 20; n++) {
+    driver.stream(n, ACTOR, "count 1", { id: `id-${n % 19}`, storedS });
+    driver.settle();
+    driver.nowMs += 10_000;
+  }
+  expect(driver.ask(ACTOR, "count 0")?.text).toBe("19");
 });
 
 test("keeps at least the newest 100,000 expired ids, and at most twice as many", () => {
