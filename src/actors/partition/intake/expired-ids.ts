@@ -1,44 +1,58 @@
 /**
- * Keeps the message ids that expire while a partition is behind with the send stream. A duplicate that the stream has stored in time
- * may be read much later. Nothing here is logged, so it is lost when the partition is closed.
+ * Keeps expired message ids until the partition has read the send stream up to their expiry. A duplicate that the stream has stored
+ * in time may be read much later. Nothing here is logged, so it is lost when the partition is closed.
  */
-import { type ClientMessage, erasedKeyOf } from "../state/client-message.ts";
+import { type ClientMessage, erasedKeyOf, isErased } from "../state/client-message.ts";
 
 interface ExpiredId extends ClientMessage {
   /** End of the window, in seconds since 1970. */
-  readonly expiredS: number;
+  readonly endS: number;
+}
+
+interface Generation {
+  readonly ids: Map<string, ExpiredId>;
+  /** Latest `endS` of the ids. */
+  endS: number;
 }
 
 /** The newest ids are kept: at least this many, and at most twice as many. */
 const GENERATION_IDS_MAX = 100_000;
 
 export class ExpiredIds {
-  #newer = new Map<string, ExpiredId>();
-  #older = new Map<string, ExpiredId>();
+  #newer: Generation = { ids: new Map(), endS: 0 };
+  #older: Generation = { ids: new Map(), endS: 0 };
+  /** Whether an id has ever been of a deleted actor. Spares all other partitions a hash for each new id. */
+  #hasErased = false;
 
-  get isEmpty(): boolean {
-    return this.#newer.size === 0;
-  }
-
-  add({ key, digest, wantsReply }: ClientMessage, endMs: number): void {
-    if (this.#newer.size >= GENERATION_IDS_MAX) {
-      this.#older = this.#newer;
-      this.#newer = new Map();
-    }
-    this.#newer.set(key, { key, digest, wantsReply, expiredS: endMs / 1000 });
+  add({ key, digest, wantsReply }: ClientMessage, endS: number): void {
+    if (this.#newer.ids.size >= GENERATION_IDS_MAX) this.#dropOlder();
+    this.#newer.ids.set(key, { key, digest, wantsReply, endS });
+    this.#newer.endS = Math.max(this.#newer.endS, endS);
+    this.#hasErased ||= isErased(key);
   }
 
   /** Returns the earlier message with this key, if its id had not expired when the stream stored the later one. */
   get(key: string, storedS: number): ClientMessage | undefined {
-    if (this.isEmpty) return undefined;
-    const find = (form: string): ExpiredId | undefined =>
-      this.#newer.get(form) ?? this.#older.get(form);
-    const found = find(key) ?? find(erasedKeyOf(key));
-    return found !== undefined && storedS <= found.expiredS ? found : undefined;
+    if (this.#isEmpty) return undefined;
+    const found = this.#find(key) ?? (this.#hasErased ? this.#find(erasedKeyOf(key)) : undefined);
+    return found !== undefined && storedS <= found.endS ? found : undefined;
   }
 
-  clear(): void {
-    this.#older.clear();
-    this.#newer.clear();
+  /** Called when all messages that the stream has stored before this second are settled. */
+  settledUpTo(storedS: number): void {
+    while (!this.#isEmpty && this.#older.endS < storedS) this.#dropOlder();
+  }
+
+  get #isEmpty(): boolean {
+    return this.#newer.ids.size + this.#older.ids.size === 0;
+  }
+
+  #find(key: string): ExpiredId | undefined {
+    return this.#newer.ids.get(key) ?? this.#older.ids.get(key);
+  }
+
+  #dropOlder(): void {
+    this.#older = this.#newer;
+    this.#newer = { ids: new Map(), endS: 0 };
   }
 }

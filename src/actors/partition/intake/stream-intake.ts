@@ -54,9 +54,6 @@ const NOTE_BYTES = CONTROL_OVERHEAD_BYTES + 256;
  * mailbox without a frame, and client ids expire with time.
  */
 const RETRY_MS = 20;
-/** Age from which a message shows that the partition is behind with the stream. */
-const LATE_S = 5;
-const BEHIND_MS = 60_000;
 /** A placeholder: the gateway replaces it with its own error. */
 const REFUSED_BY_GATEWAY: Refusal = { code: "INVALID_ARGUMENT", reason: "The message is invalid." };
 
@@ -82,8 +79,8 @@ export class StreamIntake {
    */
   private latestS: number;
   private retryAtMs = Infinity;
-  /** Set by a late message, as more may follow. */
-  private behindUntilMs = 0;
+  /** Ids that were accepted after this time are not from the stream. */
+  private lastIdMs: number;
 
   constructor(processor: PartitionProcessor, ports: StreamIntakePorts) {
     this.processor = processor;
@@ -93,20 +90,13 @@ export class StreamIntake {
     this.newest = stream.floor;
     this.begins = stream.begins;
     this.latestS = stream.upToS;
+    this.lastIdMs = stream.upTo > 0 ? processor.clock.servedMs() : -Infinity;
     processor.state.clients.onExpired = (entry, endMs) => {
-      if (!this.isBehind || entry.wantsReply) return;
+      const mayRecur = entry.keptFromMs <= this.lastIdMs || stream.waiting.size > 0;
+      if (!mayRecur || entry.wantsReply) return;
       const agoMs = processor.clock.servedMs() - endMs;
-      this.expiredIds.add(entry, processor.ports.clock.wallMs() - agoMs);
+      this.expiredIds.add(entry, (processor.ports.clock.wallMs() - agoMs) / 1000);
     };
-  }
-
-  /** Whether the stream may have older messages that were not compared with the known ids. */
-  private get isBehind(): boolean {
-    const { state, clock } = this.processor;
-    return (
-      state.stream.waiting.size > 0 ||
-      (this.behindUntilMs > 0 && clock.servedMs() < this.behindUntilMs)
-    );
   }
 
   offer(message: StreamedMessage): void {
@@ -175,19 +165,15 @@ export class StreamIntake {
   }
 
   step(): void {
-    if (!this.expiredIds.isEmpty && this.arrived.length === 0 && !this.isBehind)
-      this.expiredIds.clear();
     if (this.arrived.length === 0 && this.settled.length === 0 && this.lanes.size === 0) return;
     this.followBegin();
-    const { ports, clock } = this.processor;
-    if ((this.arrived.peek()?.storedS ?? Infinity) < ports.clock.wallMs() / 1000 - LATE_S)
-      this.behindUntilMs = clock.servedMs() + BEHIND_MS;
     if (this.lanes.size > 0 && this.retryAtMs <= this.processor.clock.servedMs()) this.retryLanes();
     for (let next = this.arrived.peek(); next !== undefined; next = this.arrived.peek()) {
       if (!this.process(next)) break;
       this.arrived.shift();
     }
     if (this.notePassed()) this.report();
+    if (this.processor.state.stream.waiting.size === 0) this.expiredIds.settledUpTo(this.latestS);
   }
 
   /**
@@ -269,8 +255,10 @@ export class StreamIntake {
       this.accepted++;
       return this.pass(n);
     }
-    if (known !== undefined)
-      state.rememberClient(known, processor.clock.servedMs(), frames.frameNo);
+    if (known !== undefined) {
+      this.lastIdMs = processor.clock.servedMs();
+      state.rememberClient(known, this.lastIdMs, frames.frameNo);
+    }
     const flags = known === undefined ? 0 : ACCEPTED_REMEMBERED;
     mail.acceptStreamed(flags, n, this.latestS, envelope);
     this.accepted++;

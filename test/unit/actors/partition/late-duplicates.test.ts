@@ -76,9 +76,31 @@ test("a duplicate takes no effect if the messages before it are only read late",
   expect(driver.ask(ACTOR, "count 0")?.text).toBe("19");
 });
 
+test.for([2, 3600])(
+  "a duplicate takes no effect if it is read %i s late, while nothing waits",
+  (lateS) => {
+    const driver = new ShardDriver([{ name: "shop", wasm: fixture("probe") }]);
+    const startS = driver.nowMs / 1000;
+    driver.stream(1, ACTOR, "count 1", { id: "pay", storedS: startS });
+    driver.settle();
+    driver.nowMs += (119 + lateS) * 1000;
+    driver.stream(2, ACTOR, "now", { id: "other", storedS: startS + 119 });
+    driver.settle();
+    driver.stream(3, ACTOR, "count 1", { id: "pay", storedS: startS + 119 });
+    expect(driver.ask(ACTOR, "count 0")?.text).toBe("1");
+  },
+);
+
+test("forgets an expired id when the stream is settled beyond its window", () => {
+  const ids = new ExpiredIds();
+  ids.add({ key: "pay", digest: 1, wantsReply: false }, 10.5);
+  const after = (storedS: number) => (ids.settledUpTo(storedS), ids.get("pay", 1)?.key);
+  expect([after(10), after(11)]).toEqual(["pay", undefined]);
+});
+
 test("keeps at least the newest 100,000 expired ids, and at most twice as many", () => {
   const ids = new ExpiredIds();
-  for (let n = 0; n <= 200_000; n++) ids.add({ key: `${n}`, digest: 1, wantsReply: false }, 1000);
+  for (let n = 0; n <= 200_000; n++) ids.add({ key: `${n}`, digest: 1, wantsReply: false }, 1);
   expect(["99999", "100000", "200000"].map((key) => ids.get(key, 1)?.key)).toEqual([
     undefined,
     "100000",
