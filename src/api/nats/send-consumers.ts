@@ -153,14 +153,14 @@ export class SendConsumers implements IngressListener {
     const receiver = addressOf(oldest.subject);
     // Another node may have the messages that fill the stream.
     const fillsStream = isHalfFull && oldest.n <= half;
-    const isLate = fillsStream || oldest.n === before;
-    const stall = isLate ? await api.kernel.actors.stall(receiver, limits) : undefined;
+    const blocksStream = fillsStream || oldest.n === before;
+    const stall = blocksStream ? await api.kernel.actors.stall(receiver, limits) : undefined;
     // Dead letters free space only if the oldest message is among them.
     const upTo = fillsStream && isStuckReceiver(stall) ? half : 0;
     // With 0, this only counts the time for which the receivers make no progress.
     for (const { partition } of inFlight) this.ingress.abandon(partition, upTo, limits);
     // If this lasts, the node's status has it as a warning.
-    if (isLate)
+    if (blocksStream)
       throw new CaxtonError("OVERLOADED", `Messages wait for ${receiver} (${stall ?? "behind"}).`);
   }
 }

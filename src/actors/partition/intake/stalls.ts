@@ -4,7 +4,6 @@
  *
  * Only turns show progress. A waiting message proves nothing: other senders may take all space that becomes free.
  */
-import { sum } from "../../../base/collections/long-lists.ts";
 import type { Stall, StallLimits } from "../../contract/kernel.ts";
 import { agentOf } from "../../message/address.ts";
 import type { PartitionProcessor } from "../processor.ts";
@@ -12,11 +11,20 @@ import type { Actor } from "../state/actor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
 import { unavailabilityOf } from "../state/availability.ts";
 import type { PartitionState } from "../state/partition-state.ts";
-import { sendRefusal } from "../state/quota-use.ts";
+import { fullMeterOf, sendRefusal } from "../state/quota-use.ts";
 
-/** A value that changes with each progress, and the time for which it has not changed. */
-interface Progress {
+/** Shows the progress of the actor or agent that holds the space for which a message waits. */
+interface Sample {
+  readonly holder: Actor | AgentShare;
+  /** Each change is progress. */
   readonly value: number | "stopped";
+  /** Size of the messages that fill a quota. Each new low is progress. */
+  readonly bytes?: number | undefined;
+}
+
+interface Progress {
+  /** The sample of the last progress. */
+  readonly sample: Sample;
   readonly waitedMs: number;
   readonly seenMs: number;
 }
@@ -38,48 +46,52 @@ export class Stalls {
     const [share, actor] = [state.agents.get(agentOf(receiver)), state.actorByAddress(receiver)];
     if (share === undefined) return undefined;
     if (unavailabilityOf(share, actor) !== undefined) {
-      const stopped = share.suspended === undefined ? actor! : share;
-      return this.#waitedMs(stopped, "stopped") >= stoppedMs ? "stopped" : undefined;
+      const holder = share.suspended === undefined ? actor! : share;
+      return this.#waitedMs({ holder, value: "stopped" }) >= stoppedMs ? "stopped" : undefined;
     }
-    const progress = progressOf(state, share, actor);
-    if (progress === undefined) return undefined;
-    const waitedMs = this.#waitedMs(progress[0], progress[1]);
+    const sample = sampleOf(state, share, actor);
+    if (sample === undefined) return undefined;
+    const waitedMs = this.#waitedMs(sample);
     if (waitedMs >= hungMs) return "hung";
     return waitedMs >= stoppedMs ? "busy" : undefined;
   }
 
-  #waitedMs(holder: Actor | AgentShare, value: Progress["value"]): number {
+  #waitedMs(sample: Sample): number {
+    const { holder, value, bytes = 0 } = sample;
     const { clock, oldWork } = this.#processor;
     const [known, seenMs] = [this.#progress.get(holder), clock.elapsedMs()];
     const gapMs = seenMs - (known?.seenMs ?? -Infinity);
     const isGap = gapMs > GAP_MS_MAX;
     // In a gap, a stopped receiver may have been resumed and suspended again.
-    const isSame = known?.value === value && !(isGap && value === "stopped");
+    const isSame =
+      known?.sample.value === value &&
+      bytes >= (known.sample.bytes ?? 0) &&
+      !(isGap && value === "stopped");
     // In the pause after a restore, handlers wait for their timers and HTTP calls.
     const counts = !isGap && (value === "stopped" || !oldWork.isPaused);
     const waitedMs = isSame ? known.waitedMs + (counts ? gapMs : 0) : 0;
-    this.#progress.set(holder, { value, waitedMs, seenMs });
+    this.#progress.set(holder, { sample: isSame ? known.sample : sample, waitedMs, seenMs });
     return waitedMs;
   }
 }
 
-/** Returns the holder of the space that a message waits for, and a value that changes while the holder works. */
-function progressOf(
+/** Returns undefined if no unhandled messages keep the receiver from accepting more. */
+function sampleOf(
   state: PartitionState,
   share: AgentShare,
   actor: Actor | undefined,
-): [holder: Actor | AgentShare, value: number] | undefined {
+): Sample | undefined {
   const turns = share.heldBytes === 0 ? undefined : share.messagesHandled + share.messagesFailed;
   // Other agents or partitions may have the messages that fill a quota.
   if (sendRefusal(share, state)?.isBacklog === true)
-    return [share, sum([turns ?? 0, ...share.meters.map(({ grant }) => grant.heldBytes ?? 0)])];
+    return { holder: share, value: turns ?? -1, bytes: fullMeterOf(share)!.grant.heldBytes };
   // Each actor has its own limit of messages, but the actors of an agent share the limit of bytes.
   if (
     actor !== undefined &&
     actor.inbox.length >= share.revision.manifest.limits.mailboxMessagesMax
   )
-    return [actor, actor.turnsTotal + actor.inbox.first!.seq];
-  return turns === undefined ? undefined : [share, turns];
+    return { holder: actor, value: actor.turnsTotal + actor.inbox.first!.seq };
+  return turns === undefined ? undefined : { holder: share, value: turns };
 }
 
 export function isStuckReceiver(stall: Stall | undefined): boolean {

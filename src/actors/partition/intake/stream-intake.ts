@@ -16,7 +16,7 @@ import { receiverOf, type Refusal, refusalOf, reuseOf } from "./admission.ts";
 import { ExpiredIds } from "./expired-ids.ts";
 import { isStuckReceiver, Stalls } from "./stalls.ts";
 import type { StallLimits, StreamOffset } from "../../contract/kernel.ts";
-import { type ClientMessage, clientMessageOf } from "../state/client-message.ts";
+import { type ClientMessage, clientMessageOf, isErased } from "../state/client-message.ts";
 import { isMailboxCode } from "../state/quota-use.ts";
 import { CONTROL_OVERHEAD_BYTES, type PartitionProcessor } from "../processor.ts";
 
@@ -79,7 +79,7 @@ export class StreamIntake {
    */
   private latestS: number;
   private retryAtMs = Infinity;
-  /** Ids that were accepted after this time are not from the stream. */
+  /** Time at which the newest id from the stream was accepted. */
   private lastIdMs: number;
 
   constructor(processor: PartitionProcessor, ports: StreamIntakePorts) {
@@ -90,10 +90,12 @@ export class StreamIntake {
     this.newest = stream.floor;
     this.begins = stream.begins;
     this.latestS = stream.upToS;
-    this.lastIdMs = stream.upTo > 0 ? processor.clock.servedMs() : -Infinity;
+    this.lastIdMs = processor.clock.servedMs();
     processor.state.clients.onExpired = (entry, endMs) => {
-      const mayRecur = entry.keptFromMs <= this.lastIdMs || stream.waiting.size > 0;
-      if (!mayRecur || entry.wantsReply) return;
+      if (stream.upTo === 0 || entry.wantsReply) return;
+      // Spares the ids of other protocols the copy. A deletion renews the ids of its actor.
+      if (entry.keptFromMs > this.lastIdMs && stream.waiting.size === 0 && !isErased(entry.key))
+        return;
       const agoMs = processor.clock.servedMs() - endMs;
       this.expiredIds.add(entry, (processor.ports.clock.wallMs() - agoMs) / 1000);
     };

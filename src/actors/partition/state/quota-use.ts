@@ -95,14 +95,21 @@ export function dataRefusal(agent: AgentShare): QuotaRefusal | undefined {
 
 /** Returns a refusal if the agent may not get a send of a client, which would be stored until it is handled. */
 export function sendRefusal(agent: AgentShare, partition: PartitionSize): QuotaRefusal | undefined {
-  for (const meter of agent.meters) {
-    const { storedBytesMax = Infinity } = meter.quota;
-    const { storedBytes, heldBytes = 0 } = meter.grant;
-    if (storedBytes < storedBytesMax) continue;
-    const refusal = storageRefusal(agent, meter);
-    return refusal && { ...refusal, isBacklog: storedBytes - heldBytes < storedBytesMax };
+  const meter = fullMeterOf(agent);
+  if (meter === undefined) return sizeRefusal(agent, partition);
+  const { storedBytes, heldBytes = 0 } = meter.grant;
+  const refusal = storageRefusal(agent, meter);
+  return (
+    refusal && { ...refusal, isBacklog: storedBytes - heldBytes < meter.quota.storedBytesMax! }
+  );
+}
+
+/** Returns the first meter of the agent whose `storedBytesMax` is reached. */
+export function fullMeterOf({ meters }: AgentShare): Meter<Actor> | undefined {
+  for (const meter of meters) {
+    if (meter.grant.storedBytes >= (meter.quota.storedBytesMax ?? Infinity)) return meter;
   }
-  return sizeRefusal(agent, partition);
+  return undefined;
 }
 
 function storageRefusal(agent: AgentShare, meter: Meter<Actor>): QuotaRefusal | undefined {

@@ -91,6 +91,22 @@ test.for([2, 3600])(
   },
 );
 
+test("a late duplicate does not create a deleted actor again", () => {
+  const driver = new ShardDriver([{ name: "shop", wasm: fixture("probe") }]);
+  driver.control({ kind: "cluster-version", version: 8 });
+  const storedS = driver.nowMs / 1000;
+  driver.stream(1, ACTOR, "count 1", { id: "pay", storedS });
+  driver.settle();
+  driver.nowMs += 10_000;
+  driver.control({ kind: "delete", actor: ACTOR });
+  driver.settle();
+  driver.nowMs += 200_000;
+  driver.ask("default/shop/b", "now", "other");
+  driver.stream(2, ACTOR, "count 1", { id: "pay", storedS: storedS + 60 });
+  driver.settle();
+  expect(driver.query({ kind: "actor", partition: 0, address: ACTOR })).toBeUndefined();
+});
+
 test("forgets an expired id when the stream is settled beyond its window", () => {
   const ids = new ExpiredIds();
   ids.add({ key: "pay", digest: 1, wantsReply: false }, 10.5);

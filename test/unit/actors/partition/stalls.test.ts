@@ -1,5 +1,6 @@
 /** Which receivers count as stuck, on a real shard. */
 import { expect, test } from "vitest";
+import { ownGrant } from "../../../../src/actors/partition/state/meter.ts";
 import { fixture } from "../../../agents/modules.ts";
 import { ShardDriver } from "../../../support/shard-driver.ts";
 
@@ -64,6 +65,26 @@ test("an actor whose open handler makes steps never hangs", () => {
   const timers = [2, 3, 4].map((id) => `timer ${id} ${(id - 1) * 400_000} tick`);
   tell(A, ...timers, FOR_A_DAY, "count 1");
   expect(after(1300)).toBe("busy");
+});
+
+test("messages elsewhere that fill a quota show progress only when they shrink", () => {
+  const { driver, after } = shop("quota: {storedBytesMax: 1048576}");
+  let heldBytes = 2_000_000;
+  const change = (bytes: number) => () => {
+    heldBytes += bytes;
+    const quota = { storedBytesMax: 1_048_576 };
+    const grant = {
+      ...ownGrant(quota),
+      name: "default/shop",
+      quota,
+      reportedFuel: 0,
+      storedBytes: heldBytes,
+      heldBytes,
+    };
+    driver.query({ kind: "quota-grants", partition: 0, worker: 1, grants: [grant] });
+  };
+  expect(after(1200, A, change(-1))).toBeUndefined();
+  expect(after(600, A, change(1))).toBe("hung");
 });
 
 test("an idle agent does not hang", () => {
