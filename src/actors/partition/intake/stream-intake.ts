@@ -16,7 +16,12 @@ import { receiverOf, type Refusal, refusalOf, reuseOf } from "./admission.ts";
 import { ExpiredIds } from "./expired-ids.ts";
 import { isStuckReceiver, Stalls } from "./stalls.ts";
 import type { StallLimits, StreamOffset } from "../../contract/kernel.ts";
-import { type ClientMessage, clientMessageOf, isErased } from "../state/client-message.ts";
+import {
+  clientKeyOf,
+  type ClientMessage,
+  clientMessageOf,
+  isErased,
+} from "../state/client-message.ts";
 import { isMailboxCode } from "../state/quota-use.ts";
 import { CONTROL_OVERHEAD_BYTES, type PartitionProcessor } from "../processor.ts";
 
@@ -66,6 +71,8 @@ export class StreamIntake {
   private readonly lanes = new Map<string, Queue<StreamedMessage>>();
   /** Numbers of the messages for which `dispose` was called before the messages were processed. */
   private readonly disposed = new Set<number>();
+  /** The first waiting message with each client id, by its key. */
+  private readonly waitingIds = new Map<string, ClientMessage & { readonly n: number }>();
   private readonly expiredIds = new ExpiredIds();
   private newest: number;
   private begins: number;
@@ -137,7 +144,7 @@ export class StreamIntake {
         const refusal = refusalOf(this.processor, next.envelope!, next.chosenId);
         if (refusal === undefined || !(refusal.isBacklog === true || isMailboxCode(refusal.code)))
           break;
-        lane.shift();
+        this.endWait(lane);
         this.ports.refused(next.n, refusal);
       }
       if (lane.length === 0) this.lanes.delete(receiver);
@@ -191,6 +198,7 @@ export class StreamIntake {
     this.latestS = stream.upToS;
     this.arrived.clear();
     this.lanes.clear();
+    this.waitingIds.clear();
     this.disposed.clear();
     this.retryAtMs = Infinity;
   }
@@ -212,7 +220,10 @@ export class StreamIntake {
       // Compares now, because the id may expire while the message waits. Ids whose window has passed must not count.
       this.processor.state.clients.expire(this.processor.clock.servedMs());
       if (!this.processor.frames.hasSpace(NOTE_BYTES)) return false;
-      return this.compare(message).isRepeat ? this.pass(n) === "taken" : this.wait(message, lane);
+      const { known, isRepeat } = this.compare(message);
+      const first = known && this.waitingIds.get(known.key);
+      const isDuplicate = isRepeat || (first !== undefined && reuseOf(first, known!) === undefined);
+      return isDuplicate ? this.pass(n) === "taken" : this.wait(message, lane);
     }
     const outcome = this.take(message);
     if (outcome !== "waits") return outcome === "taken";
@@ -226,7 +237,17 @@ export class StreamIntake {
   private wait(message: StreamedMessage, lane: Queue<StreamedMessage>): boolean {
     if (!this.noteWaiting(message.n)) return false;
     lane.push(message);
+    const known = message.chosenId && clientMessageOf(message.envelope!, 0, this.processor.state);
+    if (known && !this.waitingIds.has(known.key))
+      this.waitingIds.set(known.key, { ...known, n: message.n });
     return true;
+  }
+
+  private endWait(lane: Queue<StreamedMessage>): void {
+    const { chosenId, envelope, n } = lane.shift()!;
+    if (!chosenId) return;
+    const key = clientKeyOf(envelope!, 0, this.processor.state);
+    if (this.waitingIds.get(key)?.n === n) this.waitingIds.delete(key);
   }
 
   /**
@@ -315,7 +336,7 @@ export class StreamIntake {
     for (const [receiver, lane] of this.lanes) {
       for (let next = lane.peek(); next !== undefined; next = lane.peek()) {
         if (this.take(next) !== "taken") break;
-        lane.shift();
+        this.endWait(lane);
       }
       if (lane.length === 0) this.lanes.delete(receiver);
     }

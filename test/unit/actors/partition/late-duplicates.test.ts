@@ -44,6 +44,27 @@ test("a duplicate that waits behind a full mailbox takes no effect, also after a
   expect(sum()).toBe("1");
 });
 
+test("a duplicate of a waiting message is settled at once, and a message with other content is not", () => {
+  const { driver, offer, sum } = behind();
+  offer(5, "count 10", "ship");
+  offer(6, "count 10", "ship");
+  offer(7, "count 100", "ship");
+  expect(driver.streamSettled.filter((n) => n > 3)).toEqual([6]);
+  expect(sum()).toBe("11");
+});
+
+test("an id that has waited can be used again after its window", () => {
+  const { driver, offer, pass, sum } = behind();
+  offer(5, "count 10", "ship");
+  expect(sum()).toBe("11");
+  pass(120);
+  const nowS = driver.nowMs / 1000;
+  for (const [i, text] of ["wait 1 300000", "now", "now"].entries())
+    offer(6 + i, text, undefined, nowS);
+  offer(9, "count 10", "ship", nowS);
+  expect(sum()).toBe("21");
+});
+
 test("a duplicate that is read after the window takes no effect", () => {
   const { offer, pass, sum } = behind();
   pass(200);
