@@ -2,7 +2,7 @@
  * Tells stuck receivers from slow ones. All receivers share the NATS streams of sends and topics, so the messages of a stuck one
  * become dead letters when they fill a stream. A slow one only makes the publishers wait.
  *
- * Only turns show progress. A waiting message proves nothing: other senders may take all space that becomes free.
+ * Turns and a shrinking backlog show progress. A waiting message proves nothing: other senders may take all space that becomes free.
  */
 import type { Stall, StallLimits } from "../../contract/kernel.ts";
 import { agentOf } from "../../message/address.ts";
@@ -62,11 +62,11 @@ export class Stalls {
     const [known, seenMs] = [this.#progress.get(holder), clock.elapsedMs()];
     const gapMs = seenMs - (known?.seenMs ?? -Infinity);
     const isGap = gapMs > GAP_MS_MAX;
-    // In a gap, a stopped receiver may have been resumed and suspended again.
+    // In a gap, a receiver may have been resumed and suspended again, and a quota may have been filled again.
     const isSame =
       known?.sample.value === value &&
       bytes >= (known.sample.bytes ?? 0) &&
-      !(isGap && value === "stopped");
+      !(isGap && (value === "stopped" || bytes > 0));
     // In the pause after a restore, handlers wait for their timers and HTTP calls.
     const counts = !isGap && (value === "stopped" || !oldWork.isPaused);
     const waitedMs = isSame ? known.waitedMs + (counts ? gapMs : 0) : 0;
@@ -75,23 +75,23 @@ export class Stalls {
   }
 }
 
-/** Returns undefined if no unhandled messages keep the receiver from accepting more. */
+/** Returns undefined for an idle agent that is within its quota. */
 function sampleOf(
   state: PartitionState,
   share: AgentShare,
   actor: Actor | undefined,
 ): Sample | undefined {
-  const turns = share.heldBytes === 0 ? undefined : share.messagesHandled + share.messagesFailed;
+  const turns = share.messagesHandled + share.messagesFailed;
   // Other agents or partitions may have the messages that fill a quota.
   if (sendRefusal(share, state)?.isBacklog === true)
-    return { holder: share, value: turns ?? -1, bytes: fullMeterOf(share)!.grant.heldBytes };
+    return { holder: share, value: turns, bytes: fullMeterOf(share)!.grant.heldBytes };
   // Each actor has its own limit of messages, but the actors of an agent share the limit of bytes.
   if (
     actor !== undefined &&
     actor.inbox.length >= share.revision.manifest.limits.mailboxMessagesMax
   )
     return { holder: actor, value: actor.turnsTotal + actor.inbox.first!.seq };
-  return turns === undefined ? undefined : { holder: share, value: turns };
+  return share.heldBytes === 0 ? undefined : { holder: share, value: turns };
 }
 
 export function isStuckReceiver(stall: Stall | undefined): boolean {

@@ -16,12 +16,7 @@ import { receiverOf, type Refusal, refusalOf, reuseOf } from "./admission.ts";
 import { ExpiredIds } from "./expired-ids.ts";
 import { isStuckReceiver, Stalls } from "./stalls.ts";
 import type { StallLimits, StreamOffset } from "../../contract/kernel.ts";
-import {
-  clientKeyOf,
-  type ClientMessage,
-  clientMessageOf,
-  isErased,
-} from "../state/client-message.ts";
+import { type ClientMessage, clientMessageOf, isErased } from "../state/client-message.ts";
 import { isMailboxCode } from "../state/quota-use.ts";
 import { CONTROL_OVERHEAD_BYTES, type PartitionProcessor } from "../processor.ts";
 
@@ -47,6 +42,9 @@ interface Comparison {
 
 const WITHOUT_ID: Comparison = { isRepeat: false };
 
+/** Waiting messages. Those in `waitingIds` have their key. */
+type Lane = Queue<StreamedMessage & { readonly key?: string }>;
+
 type Outcome = "taken" | "waits" | "no space";
 
 /**
@@ -68,11 +66,11 @@ export class StreamIntake {
   private readonly ports: StreamIntakePorts;
   private readonly arrived = new Queue<StreamedMessage>();
   /** Messages that can't be accepted yet, by receiver. */
-  private readonly lanes = new Map<string, Queue<StreamedMessage>>();
+  private readonly lanes = new Map<string, Lane>();
   /** Numbers of the messages for which `dispose` was called before the messages were processed. */
   private readonly disposed = new Set<number>();
   /** The first waiting message with each client id, by its key. */
-  private readonly waitingIds = new Map<string, ClientMessage & { readonly n: number }>();
+  private readonly waitingIds = new Map<string, ClientMessage>();
   private readonly expiredIds = new ExpiredIds();
   private newest: number;
   private begins: number;
@@ -86,7 +84,7 @@ export class StreamIntake {
    */
   private latestS: number;
   private retryAtMs = Infinity;
-  /** Time at which the newest id from the stream was accepted. */
+  /** Time at which the newest id from the stream was accepted, or the partition was opened. */
   private lastIdMs: number;
 
   constructor(processor: PartitionProcessor, ports: StreamIntakePorts) {
@@ -100,7 +98,7 @@ export class StreamIntake {
     this.lastIdMs = processor.clock.servedMs();
     processor.state.clients.onExpired = (entry, endMs) => {
       if (stream.upTo === 0 || entry.wantsReply) return;
-      // Spares the ids of other protocols the copy. A deletion renews the ids of its actor.
+      // Newer ids are from other protocols and need no copy, unless a deletion has renewed them.
       if (entry.keptFromMs > this.lastIdMs && stream.waiting.size === 0 && !isErased(entry.key))
         return;
       const agoMs = processor.clock.servedMs() - endMs;
@@ -227,27 +225,27 @@ export class StreamIntake {
     }
     const outcome = this.take(message);
     if (outcome !== "waits") return outcome === "taken";
-    const opened = new Queue<StreamedMessage>();
+    const opened: Lane = new Queue();
     if (!this.wait(message, opened)) return false;
     this.lanes.set(receiverOf(envelope), opened);
     this.retryAtMs = Math.min(this.retryAtMs, this.processor.clock.servedMs() + RETRY_MS);
     return true;
   }
 
-  private wait(message: StreamedMessage, lane: Queue<StreamedMessage>): boolean {
+  private wait(message: StreamedMessage, lane: Lane): boolean {
     if (!this.noteWaiting(message.n)) return false;
-    lane.push(message);
-    const known = message.chosenId && clientMessageOf(message.envelope!, 0, this.processor.state);
-    if (known && !this.waitingIds.has(known.key))
-      this.waitingIds.set(known.key, { ...known, n: message.n });
+    const known = message.chosenId
+      ? clientMessageOf(message.envelope!, 0, this.processor.state)
+      : undefined;
+    const isFirst = known !== undefined && !this.waitingIds.has(known.key);
+    if (isFirst) this.waitingIds.set(known.key, known);
+    lane.push(isFirst ? { ...message, key: known.key } : message);
     return true;
   }
 
-  private endWait(lane: Queue<StreamedMessage>): void {
-    const { chosenId, envelope, n } = lane.shift()!;
-    if (!chosenId) return;
-    const key = clientKeyOf(envelope!, 0, this.processor.state);
-    if (this.waitingIds.get(key)?.n === n) this.waitingIds.delete(key);
+  private endWait(lane: Lane): void {
+    const { key } = lane.shift()!;
+    if (key !== undefined) this.waitingIds.delete(key);
   }
 
   /**

@@ -53,6 +53,19 @@ test("a duplicate of a waiting message is settled at once, and a message with ot
   expect(sum()).toBe("11");
 });
 
+test.for(["restart", "rewind"])(
+  "a waiting message that is read again after a %s is no duplicate of itself",
+  (how) => {
+    const { driver, offer, sum } = behind();
+    for (const n of [5, 6]) offer(n, "count 10", "ship");
+    if (how === "restart") driver.restart();
+    else driver.control({ kind: "stream-begin", incarnation: 0, last: 6 });
+    offer(4, "now");
+    for (const n of [5, 6]) offer(n, "count 10", "ship");
+    expect(sum()).toBe("11");
+  },
+);
+
 test("an id that has waited can be used again after its window", () => {
   const { driver, offer, pass, sum } = behind();
   offer(5, "count 10", "ship");

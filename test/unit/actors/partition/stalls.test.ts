@@ -85,6 +85,9 @@ test("messages elsewhere that fill a quota show progress only when they shrink",
   };
   expect(after(1200, A, change(-1))).toBeUndefined();
   expect(after(600, A, change(1))).toBe("hung");
+  // An hour later, other messages fill the quota.
+  driver.nowMs += 3_600_000;
+  expect(after(590)).toBe("busy");
 });
 
 test("an idle agent does not hang", () => {
