@@ -88,6 +88,10 @@ export class SendConsumer extends StreamConsumer<SendConsumerPorts> {
     if (this.consumer !== undefined) await this.ports.stream.deleteConsumer(this.consumer);
   }
 
+  get isIdle(): boolean {
+    return this.inFlight.size === 0;
+  }
+
   /** Oldest message in flight. Undefined if no message is in flight. */
   get oldest(): OldestMessage | undefined {
     if (this.inFlight.size === 0) return undefined;

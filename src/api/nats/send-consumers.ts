@@ -102,9 +102,8 @@ export class SendConsumers implements IngressListener {
   }
 
   private async trim(): Promise<void> {
-    const isIdle = !this.needsTrim && this.consumers.every(({ oldest }) => oldest === undefined);
     // Other nodes don't report what they have settled.
-    if (this.isAlone && isIdle) return;
+    if (this.isAlone && !this.needsTrim && this.consumers.every(({ isIdle }) => isIdle)) return;
     // Clears the flag before trimming, because messages that are settled meanwhile set it again.
     this.needsTrim = false;
     const { stream } = this.ports;

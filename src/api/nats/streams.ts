@@ -35,7 +35,7 @@ import {
 
 export interface StreamSizes {
   readonly sendBytesMax: number;
-  /** Time for which a receiver may prevent the trimming of a stream that fills up. */
+  /** Times after which a receiver counts as stuck. */
   readonly stall: StallLimits;
   readonly eventBytesMax: number;
   readonly eventAgeMs: number;

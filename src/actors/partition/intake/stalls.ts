@@ -10,8 +10,7 @@ import type { PartitionProcessor } from "../processor.ts";
 import type { Actor } from "../state/actor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
 import { unavailabilityOf } from "../state/availability.ts";
-import type { PartitionState } from "../state/partition-state.ts";
-import { fullMeterOf, sendRefusal } from "../state/quota-use.ts";
+import { backlogOf } from "../state/quota-use.ts";
 
 /** Shows the progress of the actor or agent that holds the space for which a message waits. */
 interface Sample {
@@ -49,7 +48,7 @@ export class Stalls {
       const holder = share.suspended === undefined ? actor! : share;
       return this.#waitedMs({ holder, value: "stopped" }) >= stoppedMs ? "stopped" : undefined;
     }
-    const sample = sampleOf(state, share, actor);
+    const sample = sampleOf(share, actor);
     if (sample === undefined) return undefined;
     const waitedMs = this.#waitedMs(sample);
     if (waitedMs >= hungMs) return "hung";
@@ -76,15 +75,11 @@ export class Stalls {
 }
 
 /** Returns undefined for an idle agent that is within its quota. */
-function sampleOf(
-  state: PartitionState,
-  share: AgentShare,
-  actor: Actor | undefined,
-): Sample | undefined {
+function sampleOf(share: AgentShare, actor: Actor | undefined): Sample | undefined {
   const turns = share.messagesHandled + share.messagesFailed;
   // Other agents or partitions may have the messages that fill a quota.
-  if (sendRefusal(share, state)?.isBacklog === true)
-    return { holder: share, value: turns, bytes: fullMeterOf(share)!.grant.heldBytes };
+  const bytes = backlogOf(share);
+  if (bytes !== undefined) return { holder: share, value: turns, bytes };
   // Each actor has its own limit of messages, but the actors of an agent share the limit of bytes.
   if (
     actor !== undefined &&

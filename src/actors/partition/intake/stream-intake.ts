@@ -221,22 +221,19 @@ export class StreamIntake {
       const { known, isRepeat } = this.compare(message);
       const first = known && this.waitingIds.get(known.key);
       const isDuplicate = isRepeat || (first !== undefined && reuseOf(first, known!) === undefined);
-      return isDuplicate ? this.pass(n) === "taken" : this.wait(message, lane);
+      return isDuplicate ? this.pass(n) === "taken" : this.wait(message, lane, known);
     }
     const outcome = this.take(message);
     if (outcome !== "waits") return outcome === "taken";
     const opened: Lane = new Queue();
-    if (!this.wait(message, opened)) return false;
+    if (!this.wait(message, opened, this.compare(message).known)) return false;
     this.lanes.set(receiverOf(envelope), opened);
     this.retryAtMs = Math.min(this.retryAtMs, this.processor.clock.servedMs() + RETRY_MS);
     return true;
   }
 
-  private wait(message: StreamedMessage, lane: Lane): boolean {
+  private wait(message: StreamedMessage, lane: Lane, known: ClientMessage | undefined): boolean {
     if (!this.noteWaiting(message.n)) return false;
-    const known = message.chosenId
-      ? clientMessageOf(message.envelope!, 0, this.processor.state)
-      : undefined;
     const isFirst = known !== undefined && !this.waitingIds.has(known.key);
     if (isFirst) this.waitingIds.set(known.key, known);
     lane.push(isFirst ? { ...message, key: known.key } : message);

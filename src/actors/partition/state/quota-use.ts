@@ -97,15 +97,23 @@ export function dataRefusal(agent: AgentShare): QuotaRefusal | undefined {
 export function sendRefusal(agent: AgentShare, partition: PartitionSize): QuotaRefusal | undefined {
   const meter = fullMeterOf(agent);
   if (meter === undefined) return sizeRefusal(agent, partition);
-  const { storedBytes, heldBytes = 0 } = meter.grant;
   const refusal = storageRefusal(agent, meter);
-  return (
-    refusal && { ...refusal, isBacklog: storedBytes - heldBytes < meter.quota.storedBytesMax! }
-  );
+  return refusal && { ...refusal, isBacklog: backlogIn(meter) !== undefined };
+}
+
+/** Returns the size of the unhandled messages if only they keep the agent from getting sends. */
+export function backlogOf(agent: AgentShare): number | undefined {
+  const meter = agent.isEphemeral ? undefined : fullMeterOf(agent);
+  return meter && backlogIn(meter);
+}
+
+function backlogIn({ grant, quota }: Meter<Actor>): number | undefined {
+  const { storedBytes, heldBytes = 0 } = grant;
+  return storedBytes - heldBytes < quota.storedBytesMax! ? heldBytes : undefined;
 }
 
 /** Returns the first meter of the agent whose `storedBytesMax` is reached. */
-export function fullMeterOf({ meters }: AgentShare): Meter<Actor> | undefined {
+function fullMeterOf({ meters }: AgentShare): Meter<Actor> | undefined {
   for (const meter of meters) {
     if (meter.grant.storedBytes >= (meter.quota.storedBytesMax ?? Infinity)) return meter;
   }
