@@ -53,6 +53,23 @@ tests:
             exp_annotations:
               summary: a has used 160% of its space
               description: When it is full, new messages are refused with STORAGE_FULL. Free space on the file system, raise storage.sizeBytesMax, or release quarantined actors, which keep the log from being trimmed.
+  - name: a message of a NATS client is refused
+    interval: 15s
+    input_series:
+      - {
+          series: 'caxton_nats_dead_letters_added_total{job="caxton", instance="a"}',
+          values: 0x20 1x200,
+        }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: CaxtonNatsDeadLetters }
+      - eval_time: 7m
+        alertname: CaxtonNatsDeadLetters
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: caxton, instance: a }
+            exp_annotations:
+              summary: Messages of NATS clients or topics were refused on a
+              description: The stream of refused messages has the newest ones, with the reasons. See docs/nats.md.
+      - { eval_time: 25m, alertname: CaxtonNatsDeadLetters }
   - name: a node is cut off, and the others take over its partitions
     interval: 1m
     input_series:
