@@ -84,7 +84,7 @@ export function hostPartition(
     },
     canStore: () => output.canStore,
     fetch: (part, done) => {
-      output.fetch(part, done);
+      output.fetch(id, part, done);
     },
   };
   const packIdentity = { partition: id, incarnation, epoch: processor.frames.epoch };

@@ -255,11 +255,11 @@ export class ShardOutput {
     return length;
   }
 
-  /** Reads a part of a blob. */
-  fetch(part: BlobPart, done: (bytes: Buffer | undefined) => void): void {
+  /** Reads a part of a blob that the partition references. */
+  fetch(partition: number, part: BlobPart, done: (bytes: Buffer | undefined) => void): void {
     const requestId = this.fetches.add(done);
     const { sha256, offset, length } = part;
-    this.post({ kind: "fetch", requestId, sha256, offset, length }, []);
+    this.post({ kind: "fetch", requestId, partition, sha256, offset, length }, []);
   }
 
   fetched(requestId: number, bytes: Buffer | undefined): void {

@@ -491,6 +491,7 @@ interface StoreBlob {
 interface FetchBlob extends Packed {
   readonly kind: "fetch";
   readonly requestId: number;
+  readonly partition: number;
   readonly sha256: string;
 }
 

@@ -130,13 +130,19 @@ export class WorkerStorage {
   }
 
   serveBlobs(worker: Worker, message: BlobRequest): void {
-    const served = this.#options.blobs.serve(message).then((answer) => {
-      if (message.kind === "trim") this.#trimmed();
-      if (answer === undefined) return;
-      const transfer = answer.kind === "fetched" && answer.bytes !== undefined;
-      worker.post(answer, transfer ? [answer.bytes.buffer as ArrayBuffer] : []);
-    }, this.#failed);
-    track(worker.blobRequests, served);
+    track(worker.blobRequests, this.#serveBlobs(worker, message).catch(this.#failed));
+  }
+
+  async #serveBlobs(worker: Worker, message: BlobRequest): Promise<void> {
+    const answer = await this.#options.blobs.serve(message);
+    if (message.kind === "trim") this.#trimmed();
+    if (answer === undefined) return;
+    const bytes = answer.kind === "fetched" ? answer.bytes : undefined;
+    // Another node may have taken over the partition and deleted the blob. The partition is closed first then, or the
+    // worker would quarantine an intact actor and refuse its asks.
+    if (message.kind === "fetch" && bytes === undefined)
+      await this.#findTakeover(worker, message.partition);
+    worker.post(answer, bytes === undefined ? [] : [bytes.buffer as ArrayBuffer]);
   }
 
   /** Closes idle partitions that another node has taken over. They append no frame that would show it. */
