@@ -138,10 +138,13 @@ export class WorkerStorage {
     if (message.kind === "trim") this.#trimmed();
     if (answer === undefined) return;
     const bytes = answer.kind === "fetched" ? answer.bytes : undefined;
-    // Another node may have taken over the partition and deleted the blob. The partition is closed first then, or the
-    // worker would quarantine an intact actor and refuse its asks.
-    if (message.kind === "fetch" && bytes === undefined)
-      await this.#findTakeover(worker, message.partition);
+    if (message.kind === "fetch" && bytes === undefined) {
+      // Another node may have taken over the partition and deleted the blob. Closes the partition before answering.
+      // Otherwise the worker would quarantine an intact actor and refuse its asks.
+      if (this.#lives[message.partition]!.isOpen)
+        await this.#findTakeover(worker, message.partition);
+      if (this.#isStopping) return;
+    }
     worker.post(answer, bytes === undefined ? [] : [bytes.buffer as ArrayBuffer]);
   }
 
