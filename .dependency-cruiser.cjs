@@ -39,6 +39,7 @@ const ACTORS = [
   "partition/intake",
   "partition/checkpoint",
   "wasm/rewrite",
+  "wasm/heap",
   "wasm/host",
   "wasm/component",
   "wasm/quickjs",

@@ -1,0 +1,113 @@
+/** Reads a guest's memory without trusting it: no address leaves the memory, and no cycle of pointers is followed for ever. */
+import { constants } from "node:buffer";
+
+export class UnreadableMemory extends Error {}
+
+/** A walk may have this many reads, and decode this many bytes, for each byte of the memory. Strings can share their characters. */
+const WORK_FACTOR = 16;
+const WORK_MIN = 64 * 1024 * 1024;
+/** No link of a list in an interpreter is smaller. */
+const LINK_BYTES_MIN = 16;
+
+export class BoundedMemory {
+  readonly bytes: Buffer;
+  /** While this is set, it collects the start and the end of each range that is read. */
+  ranges: number[] | undefined;
+  readonly #view: DataView;
+  #workLeft: number;
+
+  constructor(bytes: Buffer) {
+    this.bytes = bytes;
+    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+    this.#workLeft = Math.max(WORK_MIN, WORK_FACTOR * bytes.length);
+  }
+
+  /** Checks a range and counts it as read. Call it also for a range whose content comes from a cache. */
+  touch(at: number, length: number): void {
+    if (!(at >= 0 && length >= 0 && at + length <= this.bytes.length))
+      throw new UnreadableMemory(`it has a pointer to ${at}, which is outside of it`);
+    this.spend(1);
+    const { ranges } = this;
+    if (ranges === undefined) return;
+    const last = ranges.length - 1;
+    if (last > 0 && at >= ranges[last - 1]! && at <= ranges[last]!)
+      ranges[last] = Math.max(ranges[last]!, at + length);
+    else ranges.push(at, at + length);
+  }
+
+  spend(work: number): void {
+    this.#workLeft -= work;
+    if (this.#workLeft < 0)
+      throw new UnreadableMemory(`its objects have more than ${WORK_FACTOR} times its size`);
+  }
+
+  /** Yields the links of a list, from `first` to the one before `end`. Each has the next one at this offset. */
+  *links(first: number, nextOffset: number, end = 0): Generator<number> {
+    let left = this.bytes.length / LINK_BYTES_MIN;
+    for (let link = first; link !== end; link = this.u32(link + nextOffset)) {
+      if (left-- <= 0) throw new UnreadableMemory("it has a list without an end");
+      yield link;
+    }
+  }
+
+  /** Runs `read` for data that never changes, so that its ranges are not collected. */
+  constant<T>(read: () => T): T {
+    const { ranges } = this;
+    this.ranges = undefined;
+    try {
+      return read();
+    } finally {
+      this.ranges = ranges;
+    }
+  }
+
+  u8(at: number): number {
+    this.touch(at, 1);
+    return this.#view.getUint8(at);
+  }
+
+  u16(at: number): number {
+    this.touch(at, 2);
+    return this.#view.getUint16(at, true);
+  }
+
+  u32(at: number): number {
+    this.touch(at, 4);
+    return this.#view.getUint32(at, true);
+  }
+
+  /** Like `u32`, within a range that was touched. */
+  peek(at: number): number {
+    this.spend(1);
+    return this.#view.getUint32(at, true);
+  }
+
+  i32(at: number): number {
+    return this.u32(at) | 0;
+  }
+
+  f64(at: number): number {
+    this.touch(at, 8);
+    return this.#view.getFloat64(at, true);
+  }
+
+  /** `latin1` gives one character for each byte. */
+  text(at: number, bytes: number, encoding: "latin1" | "utf16le" = "latin1"): string {
+    this.touch(at, bytes);
+    this.spend(bytes);
+    requireTextLength(bytes);
+    return this.bytes.toString(encoding, at, at + bytes);
+  }
+
+  /** Reads UTF-8 up to a zero byte. */
+  cString(at: number): string {
+    const length = Math.max(0, this.bytes.indexOf(0, at) - at);
+    return Buffer.from(this.text(at, length), "latin1").toString();
+  }
+}
+
+/** Leaves space for what is put before a key. */
+export function requireTextLength(length: number): void {
+  if (length > constants.MAX_STRING_LENGTH / 2)
+    throw new UnreadableMemory(`it has a value of ${length} bytes`);
+}

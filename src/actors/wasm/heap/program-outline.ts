@@ -1,0 +1,216 @@
+/**
+ * Finds out from the text of a program in JavaScript which file each line is from, and which variables the top levels have. The
+ * bundler gives no inner variable the name of an outer one, so the name of a captured variable tells whether it is one of these.
+ */
+import {
+  type AnyNode,
+  type CallExpression,
+  type Comment,
+  parse,
+  type Pattern,
+  type Statement,
+} from "acorn";
+import { BUNDLE_MARK } from "../../../base/bundling/bundling.ts";
+import { AUTHOR, RUNTIME } from "./heap.ts";
+
+export interface ProgramFile {
+  readonly path: string;
+  readonly origin: string;
+  /** The variables of a CommonJS file, which has a scope of its own. */
+  readonly locals: Map<string, Declared>;
+  /** The function that runs the file, if it may run after the top level. */
+  loader?: Declared;
+}
+
+export interface Declared {
+  readonly file: ProgramFile;
+  /** The name by which another version finds it. Undefined if the bundler has added it to the author's files. */
+  name: string | undefined;
+}
+
+/** The variable through which a bundle tells the runtime the names of the author's variables. */
+const TABLE = "\u01c3";
+/** The runtime, which stands before the bundle. */
+export const RUNTIME_FILE: ProgramFile = { path: "", origin: RUNTIME, locals: new Map() };
+/** The functions that the bundler adds, by which files import each other. */
+export const HELPERS_FILE: ProgramFile = { ...RUNTIME_FILE };
+
+const outlines = new WeakMap<Uint8Array, ProgramOutline>();
+
+/** The result is cached per thread. */
+export function outlineOf(program: Uint8Array): ProgramOutline {
+  return outlines.getOrInsertComputed(program, () => new ProgramOutline(program));
+}
+
+export class ProgramOutline {
+  /** In the order of the text. */
+  readonly declared: Declared[] = [];
+  readonly #shared = new Map<string, Declared>();
+  readonly #files = new Map<string, ProgramFile>();
+  /** The file of each line, from the first line of the bundle on. */
+  readonly #lines: ProgramFile[] = [];
+  readonly #firstLine: number;
+  readonly #counts = new Map<string, number>();
+  /** For each of the author's files, the names that the author has written. */
+  #table: string[][] | undefined;
+
+  constructor(program: Uint8Array) {
+    const whole = Buffer.from(program).toString();
+    const start = Math.max(0, whole.indexOf(BUNDLE_MARK));
+    const text = whole.slice(start);
+    this.#firstLine = whole.slice(0, start).split("\n").length;
+    const comments: Comment[] = [];
+    const statements = bundleOf(parse(text, { ecmaVersion: "latest", onComment: comments }).body);
+    let [file, next, lineEnd] = [HELPERS_FILE, 0, 0];
+    const reach = (position: number): void => {
+      for (; lineEnd <= position; lineEnd = text.indexOf("\n", lineEnd) + 1 || Infinity)
+        this.#lines.push(file);
+    };
+    let end = 0;
+    for (const statement of statements) {
+      for (; (comments[next]?.start ?? Infinity) < statement.start; next++) {
+        const { type, start: at, value } = comments[next]!;
+        if (at >= end && type === "Line" && !value.startsWith(" @__") && end > 0)
+          file = this.#file(value.trim());
+      }
+      end = statement.end;
+      reach(end - 1);
+      this.#take(statement, file, this.#shared);
+    }
+  }
+
+  fileAt(line: number): ProgramFile {
+    return this.#lines[line - this.#firstLine] ?? RUNTIME_FILE;
+  }
+
+  /** Returns the variable of a top level that a function of this file means by the name. */
+  find(file: ProgramFile, name: string): Declared | undefined {
+    return file.locals.get(name) ?? this.#shared.get(name);
+  }
+
+  #file(whole: string): ProgramFile {
+    const isRuntime = /^(\(disabled\)|[a-z-]{2,}):|^</.test(whole);
+    const inPackage = /^(?:.*\/)?node_modules\/(.*)/.exec(whole)?.[1];
+    const origin = isRuntime ? RUNTIME : (inPackage ?? AUTHOR);
+    const path = isRuntime ? whole : (inPackage ?? whole);
+    return this.#files.getOrInsert(whole, { path, origin, locals: new Map() });
+  }
+
+  #take(statement: Statement, file: ProgramFile, scope: Map<string, Declared>): void {
+    if (statement.type === "FunctionDeclaration" || statement.type === "ClassDeclaration") {
+      this.#declare(statement.id.name, file, scope);
+    } else if (statement.type === "VariableDeclaration") {
+      for (const { id, init } of statement.declarations) {
+        const declared = namesIn(id).map((name) => this.#declare(name, file, scope));
+        if (scope === this.#shared && init) this.#takeWrapper(init, declared[0]!);
+        this.#takeImport(id, init, file);
+      }
+    } else if (statement.type === "ExpressionStatement") {
+      const { expression } = statement;
+      if (expression.type === "AssignmentExpression")
+        this.#takeImport(expression.left, expression.right, file);
+      this.#takeTable(expression, file);
+    }
+  }
+
+  /** Takes `import_x = __toESM(require_x())`. This may be the only way to the exports of a CommonJS package. */
+  #takeImport(target: Pattern, value: AnyNode | null | undefined, file: ProgramFile): void {
+    if (target.type !== "Identifier" || !calleeOf(value).startsWith("__toESM")) return;
+    const from = this.find(file, calleeOf((value as CallExpression).arguments[0]))?.file;
+    const declared = this.find(file, target.name);
+    if (declared === undefined || from === undefined || from.origin === AUTHOR) return;
+    Object.assign(declared, { file: from, name: this.#nameOf("imported", from) });
+  }
+
+  /** Takes `__commonJS({ "path"(exports) { … } })`, and the same with `__esm`. */
+  #takeWrapper(call: AnyNode, loader: Declared): void {
+    if (!/^__(esm|commonJS)\d*$/.test(calleeOf(call))) return;
+    const [object] = (call as CallExpression).arguments;
+    const method = object?.type === "ObjectExpression" ? object.properties[0] : undefined;
+    if (method?.type !== "Property" || method.value.type !== "FunctionExpression") return;
+    const { file } = loader;
+    file.loader = loader;
+    for (const name of method.value.params.flatMap(namesIn))
+      this.#declare(name, file, file.locals).name = withoutNumber(name);
+    for (const inner of method.value.body.body) this.#take(inner, file, file.locals);
+  }
+
+  /** Takes `ǃ.files = [{ names }]`, and `ǃ.loaded(index, () => [variables])`. Programs of the first releases have neither. */
+  #takeTable(node: AnyNode, file: ProgramFile): void {
+    if (node.type === "AssignmentExpression" && isOfTable(node.left, "files")) {
+      this.#table = elementsOf(node.right).map((entry) => {
+        const names = entry.type === "ObjectExpression" ? entry.properties[1] : undefined;
+        return names?.type === "Property" ? elementsOf(names.value).map(literalOf) : [];
+      });
+    } else if (node.type === "CallExpression" && isOfTable(node.callee, "loaded")) {
+      const [index, read] = node.arguments;
+      if (read?.type !== "ArrowFunctionExpression") return;
+      const names = this.#table?.[Number(literalOf(index!))];
+      for (const [i, target] of elementsOf(read.body).entries()) {
+        const declared = target.type === "Identifier" ? this.find(file, target.name) : undefined;
+        if (declared !== undefined) declared.name = names?.[i];
+      }
+    }
+  }
+
+  #declare(name: string, file: ProgramFile, scope: Map<string, Declared>): Declared {
+    return scope.getOrInsertComputed(name, () => {
+      const declared = { file, name: this.#nameOf(name, file) };
+      this.declared.push(declared);
+      return declared;
+    });
+  }
+
+  /** An edit may change the number that the bundler has appended to a package's name, but not the order in its file. */
+  #nameOf(name: string, { origin, path }: ProgramFile): string | undefined {
+    if (origin === RUNTIME) return undefined;
+    if (origin === AUTHOR) return this.#table === undefined ? name : undefined;
+    const stem = withoutNumber(name);
+    const count = this.#counts.get(`${path} ${stem}`) ?? 0;
+    this.#counts.set(`${path} ${stem}`, count + 1);
+    return count === 0 ? stem : `${stem}${count + 1}`;
+  }
+}
+
+export function withoutNumber(name: string): string {
+  return name.replace(/(?<=\D)\d+$/, "");
+}
+
+/** Returns the statements of the function that contains the whole bundle. */
+function bundleOf(statements: readonly AnyNode[]): Statement[] {
+  const last = statements.at(-1);
+  const call = last?.type === "ExpressionStatement" ? last.expression : undefined;
+  const callee = call?.type === "CallExpression" ? call.callee : undefined;
+  const body = callee?.type === "ArrowFunctionExpression" ? callee.body : undefined;
+  return body?.type === "BlockStatement" ? body.body : [];
+}
+
+/** Returns the name of the function that an expression calls, or "". */
+function calleeOf(node: AnyNode | null | undefined): string {
+  return node?.type === "CallExpression" && node.callee.type === "Identifier"
+    ? node.callee.name
+    : "";
+}
+
+function isOfTable(node: AnyNode, property: string): boolean {
+  if (node.type !== "MemberExpression" || node.object.type !== "Identifier") return false;
+  const { object, property: key } = node;
+  return object.name === TABLE && key.type === "Identifier" && key.name === property;
+}
+
+function elementsOf(node: AnyNode): AnyNode[] {
+  return node.type === "ArrayExpression" ? node.elements.filter((one) => one !== null) : [];
+}
+
+function literalOf(node: AnyNode): string {
+  return node.type === "Literal" ? String(node.value) : "";
+}
+
+function namesIn(pattern: Pattern | null): string[] {
+  if (pattern?.type === "Identifier") return [pattern.name];
+  if (pattern?.type === "AssignmentPattern") return namesIn(pattern.left);
+  if (pattern?.type === "RestElement") return namesIn(pattern.argument);
+  if (pattern?.type === "ArrayPattern") return pattern.elements.flatMap(namesIn);
+  if (pattern?.type !== "ObjectPattern") return [];
+  return pattern.properties.flatMap((one) => namesIn(one.type === "Property" ? one.value : one));
+}

@@ -1,0 +1,391 @@
+/** Reads the variables and objects of a program in Python from its memory, with closures and the caches of functions. No guest code runs. */
+import { BoundedMemory } from "./bounded-memory.ts";
+import {
+  AUTHOR,
+  type Content,
+  EMPTY_TYPE,
+  entryKey,
+  type Heap,
+  KEY,
+  MEMBER,
+  plain,
+  RUNTIME,
+  type Scalar,
+  Slots,
+  type Value,
+  type Variable,
+} from "./heap.ts";
+import * as at from "./python-layout.ts";
+import { type Entry, OBJECT, POINTER_BYTES, PythonValues, TYPE_FLAG } from "./python-layout.ts";
+import { type PythonType, PythonTypes } from "./python-types.ts";
+
+/** Addresses are multiples of 4. These marks ask for the globals of a module, and for the results that a function has cached. */
+const IS_GLOBALS = 1;
+const IS_RESULTS = 2;
+const MARKS = 4;
+
+/** The type of the object with the results that `functools.lru_cache` keeps, and the key of a call without arguments. */
+export const RESULTS = "lru_cache";
+export const WITHOUT_ARGUMENTS = entryKey(plain("tuple", "[]"));
+
+/** Attributes of modules and classes that Python and its libraries keep for themselves. */
+const SPECIAL_NAME = /^(__\w+__|_[a-z]\w*[a-z]_|_abc_impl)$/;
+/** Classes whose objects have no state that outlasts a handler. */
+const WITHOUT_DATA =
+  /^(logging\.|_?thread|threading\.(?!Event|local)|asyncio\.(locks\.(?!Event)|events\.|base_events\.)|concurrent\.futures\.thread|typing\.(?!Generic$|Protocol$)|_abc\.|operator\.|_contextvars\.|types\.(GenericAlias|UnionType)|\w+[_-](descriptor|wrapper)$|_?collections\._tuplegetter|code$|ellipsis$|NotImplementedType$|traceback$|frame$)|^pydantic_core\.[\w.]*(Url|UndefinedType|Validator|Serializer)$/;
+/** Classes in C whose objects consist of their members and their `__dict__`. */
+const WITH_MEMBERS = new Set([
+  ...["types.SimpleNamespace", "method", "functools.partial", "slice", "range"],
+  ...["classmethod", "staticmethod", "property", "re.Pattern", "zoneinfo.ZoneInfo"],
+]);
+/** Classes in C whose objects have no pointers. */
+const WITHOUT_POINTERS = /^(complex|_random\.Random|pydantic_core\.[\w.]*TzInfo)$/;
+/** Immutable classes, which Python and `pickle` may share or copy. */
+const VALUE =
+  /^(method|slice|range|complex|frozenset|tuple|str|int|float|bytes|re\.|zoneinfo\.|datetime\.|decimal\.|weakref\.|mappingproxy|pydantic_core\.)/;
+const OF_PROCESS = { random: ["_inst"], sys: ["stdout", "stderr", "modules"] };
+/** Nested tuples in a key are read to this depth. */
+const KEY_DEPTH_MAX = 8;
+
+export class PythonHeap implements Heap {
+  readonly memory: BoundedMemory;
+  readonly #values: PythonValues;
+  readonly #types: PythonTypes;
+  /** The globals of each module, by its name. A module comes after those that it imports. */
+  readonly #modules = new Map<string, number>();
+  readonly #ownFiles = new Map<string, string>();
+  /** Objects of the standard library that the runtime sets up in each instance. */
+  readonly #ofProcess = new Set<number | undefined>();
+  readonly #withoutData = new Map<PythonType, boolean>();
+  #variables: Variable[] | undefined;
+
+  constructor(bytes: Buffer) {
+    this.memory = new BoundedMemory(bytes);
+    this.#values = new PythonValues(this.memory);
+    const types = (this.#types = new PythonTypes(this.memory, this.#values));
+    for (const [name, module] of types.namespace(this.#values.modules()))
+      if (types.of(module).native === "module") this.#modules.set(name, this.#pointer(module));
+    const own = this.#ownPaths();
+    for (const [name, globals] of this.#modules) {
+      if (own === undefined && types.originOf(name) === RUNTIME) continue;
+      const path = name.replaceAll(".", "/");
+      const file = [`${path}.py`, `${path}/__init__.py`].find((one) => own?.has(one) ?? true);
+      if (file !== undefined && globals !== 0) this.#ownFiles.set(name, file);
+    }
+    for (const name of this.#ownFiles.keys()) types.ownModules.add(name);
+    types.clear();
+    for (const [module, names] of Object.entries(OF_PROCESS)) {
+      const globals = types.namespace(this.#modules.get(module) ?? 0);
+      for (const name of names) this.#ofProcess.add(globals.get(name));
+    }
+  }
+
+  /** Undefined for a program of the first release with Python, which does not tell packages from the author's files. */
+  #ownPaths(): Set<string> | undefined {
+    const paths = this.#types.namespace(this.#modules.get("caxton.upgrade.own") ?? 0).get("OWN");
+    if (paths === undefined) return undefined;
+    return new Set(this.#values.set(paths).map((path) => this.#types.text(path)));
+  }
+
+  variables(): readonly Variable[] {
+    return (this.#variables ??= this.#findVariables());
+  }
+
+  #findVariables(): Variable[] {
+    const own: Variable[] = [];
+    const others: Variable[] = [];
+    for (const [module, globals] of this.#modules) {
+      const origin = this.#types.originOf(module);
+      const file = this.#ownFiles.get(module);
+      if (file !== undefined) {
+        // Marks the file as one that has run, also if it has no variable yet.
+        own.push({ file, name: "__name__", origin, value: plain("string", "") });
+        const { keys, values } = this.#addNamespace(new Slots(), globals);
+        for (const [i, key] of keys.entries())
+          own.push({ file, name: key.slice(1), origin, value: values[i]! });
+      } else if (origin !== RUNTIME) {
+        others.push({ file: origin, name: "", origin, value: globals + IS_GLOBALS });
+      }
+    }
+    return [...own, ...others];
+  }
+
+  /** Returns the first field of an object. */
+  #pointer(address: number): number {
+    return this.memory.u32(address + OBJECT.body);
+  }
+
+  #value(address: number): Value {
+    if (address === 0) return plain(EMPTY_TYPE, undefined);
+    const type = this.#types.of(address);
+    const scalar = type.isNative ? this.#builtIn(address, type) : undefined;
+    if (scalar !== undefined) return scalar;
+    if (type.isEnum) return this.memory.constant(() => this.#member(address, type));
+    if (type.native === "module") return plain("module", "");
+    if (type.native === "type") {
+      const { origin, name } = this.#types.at(address);
+      return origin === RUNTIME ? plain("class", name) : address;
+    }
+    return this.#hasNoData(type) || this.#ofProcess.has(address) ? plain(type.name, "") : address;
+  }
+
+  #hasNoData(type: PythonType): boolean {
+    return this.#withoutData.getOrInsertComputed(
+      type,
+      () => type.origin !== AUTHOR && type.lineage.some((name) => WITHOUT_DATA.test(name)),
+    );
+  }
+
+  /** Returns the value of an object whose base is an immutable type without parts. */
+  #builtIn(address: number, { native }: PythonType): Scalar | undefined {
+    const values = this.#values;
+    switch (native) {
+      case "str":
+        return { type: "string", value: values.string(address), address };
+      case "int":
+      case "bool":
+        return { type: native, value: values.int(address), address };
+      case "float":
+        return { type: native, value: this.memory.f64(address + OBJECT.body), address };
+      case "bytes":
+        return { type: native, value: values.bytes(address), address };
+      case "decimal.Decimal":
+        return { type: "Decimal", value: values.decimal(address), address };
+      case "NoneType":
+        return plain(EMPTY_TYPE, undefined);
+      default:
+        return undefined;
+    }
+  }
+
+  /** A combination of flags may have no name. */
+  #member(address: number, type: PythonType): Scalar {
+    const attributes = new Map(
+      this.#attributes(address, type).map(([key, value]) => [this.#types.text(key), value]),
+    );
+    const number = attributes.get("_value_");
+    const name = this.#types.text(attributes.get("_name_"));
+    return plain(type.name, name || (number && this.#values.int(number)));
+  }
+
+  read(address: number): Content {
+    const mark = address % MARKS;
+    if (mark === IS_GLOBALS)
+      return this.#addNamespace(new Slots(), address - mark).content("record", "");
+    if (mark === IS_RESULTS) return this.#readResults(address - mark);
+    const type = this.#types.of(address);
+    if (type.native === "cell")
+      return new Slots().add(KEY.internal, this.#value(this.#pointer(address))).content("cell", "");
+    if (type.native === "type") {
+      const { name, origin } = this.#types.at(address);
+      const attributes = this.#addNamespace(new Slots(), this.memory.u32(address + at.TYPE.dict));
+      return attributes.content("class", name, origin, true);
+    }
+    const slots = this.#ownSlots(address, type);
+    const code = this.#readCode(slots, address, type);
+    if (code !== undefined) return code;
+    const kind = this.#addContent(slots, address, type);
+    const origin =
+      type.origin === RUNTIME && !type.lineage[0]!.startsWith("caxton.") ? undefined : type.origin;
+    return slots.content(kind, type.name, origin, VALUE.test(type.native));
+  }
+
+  #addNamespace(slots: Slots, dict: number): Slots {
+    for (const [name, value] of this.#types.namespace(dict))
+      if (!SPECIAL_NAME.test(name)) slots.add(KEY.field + name, this.#value(value));
+    return slots;
+  }
+
+  #attributes(address: number, type: PythonType): Entry[] {
+    const { flags, dictOffset } = type;
+    const inline =
+      flags & TYPE_FLAG.inlineValues
+        ? this.#values.inlineAttributes(address, type.address)
+        : undefined;
+    if (inline !== undefined) return inline;
+    const offset = flags & TYPE_FLAG.managedDict ? OBJECT.managedDict : Math.max(0, dictOffset);
+    const dict = offset === 0 ? 0 : this.memory.u32(address + offset);
+    // A dict may be its own `__dict__`.
+    return dict === 0 || dict === address ? [] : this.#values.dict(dict);
+  }
+
+  /** Returns the attributes of an object, whether they are in its `__dict__` or its `__slots__`. */
+  #ownSlots(address: number, type: PythonType): Slots {
+    const slots = new Slots();
+    const add = (name: string, value: number): void => {
+      // A path computes all its other attributes from this one.
+      if (type.lineage.includes("pathlib._local.PurePath") && name !== "_raw_paths") return;
+      if (/^__pydantic_(extra|private)__$/.test(name) && this.#types.of(value).native === "dict")
+        this.#addNamespace(slots, value);
+      else if (!/^__(?!func__|self__)\w+__$|^default_factory$/.test(name))
+        slots.add(KEY.field + name, this.#value(value));
+    };
+    for (const [key, value] of this.#attributes(address, type)) add(this.#types.text(key), value);
+    if (type.native === "function") return slots;
+    for (const [name, offset] of type.members) {
+      const value = this.memory.u32(address + offset);
+      if (value !== 0) add(name, value);
+    }
+    return slots;
+  }
+
+  #readCode(slots: Slots, address: number, { native }: PythonType): Content | undefined {
+    const { memory } = this;
+    if (native === "builtin_function_or_method" || native === "builtin_method") {
+      const name = memory.cString(memory.u32(memory.u32(address + at.BUILT_IN.method)));
+      const self = this.#value(memory.u32(address + at.BUILT_IN.self));
+      return new Slots().add(`${KEY.cell}self`, self).content("code", name, undefined, true);
+    }
+    if (native === "functools._lru_cache_wrapper") {
+      const inner = memory.u32(address + at.CACHE.function);
+      const isFunction = this.#types.of(inner).native === "function";
+      const { type, origin } = isFunction ? this.#readFunction(new Slots(), inner) : NAMELESS;
+      slots.add(`${KEY.cell}function`, this.#value(inner));
+      slots.add(`${KEY.cell}results`, memory.u32(address + at.CACHE.entries) + IS_RESULTS);
+      return slots.content("code", type, origin, true);
+    }
+    return native === "function" ? this.#readFunction(slots, address) : undefined;
+  }
+
+  #readFunction(slots: Slots, address: number): Content {
+    const { memory } = this;
+    const field = (offset: number): number => memory.u32(address + offset);
+    const code = field(at.FUNCTION.code);
+    const closure = field(at.FUNCTION.closure);
+    const cells = closure === 0 ? [] : this.#values.tuple(closure);
+    if (cells.length > 0) {
+      const names = memory.constant(() => this.#values.tuple(memory.u32(code + at.CODE.names)));
+      for (const [i, name] of names.slice(-cells.length).entries())
+        slots.add(KEY.cell + this.#types.text(name), cells[i]!);
+    }
+    if (field(at.FUNCTION.defaults) !== 0)
+      slots.add(`${KEY.cell}defaults`, field(at.FUNCTION.defaults));
+    if (field(at.FUNCTION.keywords) !== 0)
+      slots.add(`${KEY.cell}keywords`, field(at.FUNCTION.keywords));
+    // A decorator gives its wrapper the module of the wrapped function, but not its file.
+    const file = memory.constant(() => this.#types.text(memory.u32(code + at.CODE.file)));
+    const module = file.replace(/^<.*|^\/lib\/|(\/__init__)?\.py$/g, "").replaceAll("/", ".");
+    const name = this.#types.text(field(at.FUNCTION.name)).replace(/.*\./, "");
+    return slots.content("code", name, this.#types.originOf(module), true);
+  }
+
+  /** An immutable result for some arguments can be computed again. Any other result may have been changed, or be the only one. */
+  #readResults(dict: number): Content {
+    const slots = new Slots();
+    for (const [key, entry] of this.#values.dict(dict)) {
+      const isLinked = this.#types.of(entry).name === "_lru_list_elem";
+      const result = isLinked ? this.memory.u32(entry + at.CACHE.result) : entry;
+      const hasArguments = this.#types.of(key).native !== "tuple" || this.#pointer(key) > 0;
+      if (hasArguments && typeof this.#key(result) !== "number") continue;
+      slots.addEntry(this.#key(key), this.#value(result));
+    }
+    return slots.content("bag", RESULTS);
+  }
+
+  /** Returns a tuple of scalars as one scalar. */
+  #key(address: number, depth = 0): Value {
+    const value = this.#value(address);
+    if (typeof value !== "number") return value;
+    const { native, isNative } = this.#types.of(address);
+    if (native !== "tuple" || !isNative || depth > KEY_DEPTH_MAX) return value;
+    const parts = this.#values.tuple(address).map((item) => this.#key(item, depth + 1));
+    if (parts.some((part) => typeof part === "number")) return value;
+    const text = JSON.stringify((parts as Scalar[]).map(entryKey));
+    this.memory.spend(text.length);
+    return plain("tuple", text);
+  }
+
+  #addContent(slots: Slots, address: number, type: PythonType): Content["kind"] {
+    const values = this.#values;
+    const { native, fields } = type;
+    const addItems = (items: readonly number[]): void => {
+      for (const item of items) slots.items.push(this.#value(item));
+    };
+    switch (native) {
+      case "dict":
+      case "collections.defaultdict":
+      case "collections.OrderedDict": {
+        const isOrdered = native === "collections.OrderedDict";
+        for (const [key, value] of isOrdered ? values.orderedDict(address) : values.dict(address))
+          slots.addEntry(this.#key(key), this.#value(value));
+        return "map";
+      }
+      case "set":
+      case "frozenset":
+        for (const member of values.set(address)) slots.addEntry(this.#key(member), MEMBER);
+        return "bag";
+      case "list":
+      case "collections.deque":
+        addItems(native === "list" ? values.list(address) : values.deque(address));
+        return "list";
+      case "tuple":
+      case "time.struct_time": {
+        const items = values.tuple(address);
+        if (fields?.length !== items.length) addItems(items);
+        else
+          for (const [i, name] of fields.entries())
+            slots.add(KEY.field + name, this.#value(items[i]!));
+        return slots.items.length === items.length ? "tuple" : "record";
+      }
+      default:
+        return this.#addInternals(slots, address, type) ? "record" : "unreadable";
+    }
+  }
+
+  /** Returns false if the slots are not all that the object holds. */
+  #addInternals(slots: Slots, address: number, type: PythonType): boolean {
+    const { memory } = this;
+    const { native } = type;
+    const add = (name: string, offset: number): unknown =>
+      slots.add(KEY.internal + name, this.#value(memory.u32(address + offset)));
+    const addBytes = (bytes: string): unknown =>
+      slots.add(`${KEY.internal}bytes`, plain("bytes", bytes));
+    const range = (from: number, to: number): string => memory.text(address + from, to - from);
+    const scalar = this.#builtIn(address, type);
+    const moment = at.MOMENTS[native];
+    const decode = DECODERS[native];
+    if (scalar !== undefined) slots.add(`${KEY.internal}value`, scalar);
+    else if (decode !== undefined) addBytes(this.#values[decode](address));
+    else if (type.flags & TYPE_FLAG.exception) add("arguments", at.EXCEPTION.arguments);
+    else if (/^(mappingproxy|weakref\.ReferenceType|datetime\.timezone)$/.test(native))
+      add("target", OBJECT.body);
+    else if (moment !== undefined) {
+      const [from, to, zone] = moment;
+      addBytes(range(from, to));
+      if (zone !== undefined && memory.u8(address + at.MOMENT.hasZone) !== 0) add("zone", zone);
+    } else if (native === "itertools.count") {
+      addBytes(range(OBJECT.body, OBJECT.body + POINTER_BYTES));
+      add("count", OBJECT.body + POINTER_BYTES);
+      add("step", OBJECT.body + 2 * POINTER_BYTES);
+    } else if (/^_asyncio\.(Future|Task)$/.test(native)) {
+      add("result", at.FUTURE.result);
+      add("exception", at.FUTURE.exception);
+      return memory.u32(address + at.FUTURE.state) !== at.FUTURE.pending;
+    } else if (/^(async_)?generator$|^coroutine$/.test(native)) {
+      addBytes(this.#positionOf(address));
+      return false;
+    } else if (!WITH_MEMBERS.has(native) && type.nativeBytes > OBJECT.body) {
+      addBytes(range(OBJECT.body, type.nativeBytes));
+      return WITHOUT_POINTERS.test(native);
+    }
+    return true;
+  }
+
+  /** Returns the state, the next instruction and the local variables of a generator, as bytes. */
+  #positionOf(generator: number): string {
+    const { memory } = this;
+    const head = `${memory.u8(generator + at.GENERATOR.state)} ${memory.u32(generator + at.GENERATOR.position)}`;
+    const words = memory.u32(generator + at.GENERATOR.words);
+    return (
+      head + memory.text(generator + at.GENERATOR.locals, POINTER_BYTES * Math.max(0, words | 0))
+    );
+  }
+}
+
+const NAMELESS = { type: "", origin: undefined };
+const DECODERS: Readonly<Record<string, "byteArray" | "array" | "textFile" | "binaryFile">> = {
+  bytearray: "byteArray",
+  "array.array": "array",
+  "_io.StringIO": "textFile",
+  "_io.BytesIO": "binaryFile",
+};

@@ -1,0 +1,426 @@
+/** Reads the variables and objects of a program in JavaScript from its memory, with closures and private fields. No guest code runs. */
+import { BoundedMemory } from "./bounded-memory.ts";
+import {
+  AUTHOR,
+  type Content,
+  EMPTY_TYPE,
+  type Heap,
+  KEY,
+  LAZY,
+  MEMBER,
+  plain,
+  RUNTIME,
+  Slots,
+  type Value,
+  valueIn,
+  type Variable,
+} from "./heap.ts";
+import {
+  type Declared,
+  HELPERS_FILE,
+  outlineOf,
+  type ProgramFile,
+  type ProgramOutline,
+  RUNTIME_FILE,
+  withoutNumber,
+} from "./program-outline.ts";
+import * as at from "./quickjs-layout.ts";
+import { CLASS, OBJECT, QuickJsValues, VALUE_BYTES } from "./quickjs-layout.ts";
+
+/** Addresses are multiples of 8. The lowest bits mark those that are no object's. */
+const IS_CELL = 1;
+const IS_WEAK_ENTRY = 2;
+const MARKS = 4;
+
+const HOLE = plain(EMPTY_TYPE, "hole");
+/** The elements of an array with more holes than this, and than elements, count as fields. */
+const HOLES_MAX = 1024;
+const INDEX_KEY = /^\.(0|[1-9]\d*)$/;
+/** The property of an error, and that of a pattern, which the interpreter sets by itself. */
+const NO_DATA = /^\.(stack|lastIndex)$/;
+/** Marks the objects of a class with private methods. */
+const BRAND = /^\.\[?<brand>\]?$/;
+
+interface Code {
+  /** Undefined for code that the program has compiled while it ran. */
+  readonly file: ProgramFile | undefined;
+  /** For each captured variable: that of a top level, or the key of an inner one. */
+  readonly captured: readonly (Declared | string)[];
+}
+
+interface Class {
+  readonly name: string;
+  readonly origin: string | undefined;
+}
+
+const PLAIN_OBJECT: Class = { name: "Object", origin: undefined };
+const has = (classes: readonly number[], id: number): boolean => classes.includes(id);
+
+export class QuickJsHeap implements Heap {
+  readonly memory: BoundedMemory;
+  readonly #values: QuickJsValues;
+  readonly #outline: ProgramOutline;
+  readonly #codes = new Map<number, Code>();
+  readonly #classes = new Map<number, Class>();
+  readonly #keys = new Map<number, string>();
+  /** The WeakMaps in which compilers keep the private fields of packages' objects, by the address of their state. */
+  readonly #weakMaps = new Map<number, Variable>();
+  readonly #variables: Variable[];
+
+  constructor(bytes: Buffer, program: Uint8Array) {
+    this.memory = new BoundedMemory(bytes);
+    this.#values = new QuickJsValues(this.memory);
+    this.#outline = outlineOf(program);
+    this.#variables = this.#findVariables();
+    for (const variable of this.#variables) {
+      const { name, value, origin } = variable;
+      if (typeof value !== "number" || origin === AUTHOR || !name.startsWith("_")) continue;
+      const id = this.memory.u16(value + OBJECT.class);
+      if (id === CLASS.weakMap || id === CLASS.weakSet)
+        this.#weakMaps.set(this.memory.u32(value + OBJECT.data), variable);
+    }
+  }
+
+  variables(): readonly Variable[] {
+    return this.#variables;
+  }
+
+  /** A variable lives as long as a function has captured it. */
+  #findVariables(): Variable[] {
+    const { memory } = this;
+    const cells = new Map<Declared, number>();
+    const seen = new Set<number>();
+    for (const address of this.#values.objects()) {
+      if (!has(CLASS.functions, memory.u16(address + OBJECT.class))) continue;
+      const bytecode = memory.u32(address + OBJECT.data);
+      if (seen.has(bytecode)) continue;
+      seen.add(bytecode);
+      const list = memory.u32(address + at.FUNCTION.cells);
+      for (const [i, captured] of this.#code(bytecode).captured.entries())
+        if (typeof captured !== "string") cells.set(captured, memory.u32(list + 4 * i));
+    }
+    const hasRun = new Map<ProgramFile, boolean>();
+    const variables = this.#outline.declared.flatMap((declared): Variable[] => {
+      const { file, name } = declared;
+      const cell = cells.get(declared);
+      if (cell === undefined || name === undefined) return [];
+      if (
+        !hasRun.getOrInsertComputed(file, () => this.#hasRun(file.loader && cells.get(file.loader)))
+      )
+        return [];
+      return [{ file: file.path, name, origin: file.origin, value: this.#cellValue(cell) }];
+    });
+    const global = {
+      file: "",
+      name: "globalThis",
+      origin: AUTHOR,
+      value: this.#values.globalObject,
+    };
+    const own = variables.filter(({ origin }) => origin === AUTHOR);
+    return [...own, ...variables.filter(({ origin }) => origin !== AUTHOR), global];
+  }
+
+  /** The bundler's loader forgets `fn` when it runs an ES module, and sets `mod` for a CommonJS file. */
+  #hasRun(loaderCell: number | undefined): boolean {
+    const loader = loaderCell === undefined ? undefined : this.#cellValue(loaderCell);
+    if (typeof loader !== "number") return true;
+    const slots = new Slots();
+    this.#addCells(slots, loader, this.#code(this.memory.u32(loader + OBJECT.data)));
+    const isObject = (name: string): boolean => {
+      const cell = slots.values[slots.keys.indexOf(KEY.cell + name)];
+      return typeof cell === "number" && typeof this.#cellValue(cell - IS_CELL) === "number";
+    };
+    return slots.keys.includes(`${KEY.cell}mod`) ? isObject("mod") : !isObject("fn");
+  }
+
+  #cellValue(cell: number): Value {
+    return this.#values.value(this.memory.u32(cell + at.CELL.value));
+  }
+
+  #code(bytecode: number): Code {
+    return this.#codes.getOrInsertComputed(bytecode, () =>
+      this.memory.constant(() => this.#readCode(bytecode)),
+    );
+  }
+
+  #readCode(bytecode: number): Code {
+    const { memory } = this;
+    const isOfProgram = !this.#values.atom(memory.u32(bytecode + at.BYTECODE.file)).startsWith("<");
+    const file = isOfProgram ? this.#outline.fileAt(this.#lineOf(bytecode)) : undefined;
+    const list = memory.u32(bytecode + at.BYTECODE.cells);
+    const stems = new Set<string>();
+    const captured = Array.from(
+      { length: memory.u16(bytecode + at.BYTECODE.cellCount) },
+      (_, i) => {
+        const name = this.#values.atom(memory.u32(list + at.CAPTURED.bytes * i + at.CAPTURED.name));
+        // The runtime before the bundle has names of its own.
+        const declared = file && file !== RUNTIME_FILE ? this.#outline.find(file, name) : undefined;
+        if (declared !== undefined) return declared;
+        // An edit may change the number that the bundler has appended.
+        const stem = stems.has(withoutNumber(name)) ? name : withoutNumber(name);
+        stems.add(stem);
+        return KEY.cell + stem;
+      },
+    );
+    return { file, captured };
+  }
+
+  /** The function that sets the fields of a class has no line. That of a function in it is as good. */
+  #lineOf(bytecode: number): number {
+    const { memory } = this;
+    const line = memory.u32(bytecode + at.BYTECODE.line);
+    const first = memory.u32(bytecode + at.BYTECODE.constants);
+    for (let i = 0; line === 0 && i < memory.u32(bytecode + at.BYTECODE.constantCount); i++) {
+      const constant = first + VALUE_BYTES * i;
+      if (memory.i32(constant + 4) === at.BYTECODE.tag)
+        return memory.u32(memory.u32(constant) + at.BYTECODE.line);
+    }
+    return line;
+  }
+
+  read(address: number): Content {
+    const mark = address % MARKS;
+    if (mark === IS_CELL)
+      return new Slots().add(KEY.internal, this.#cellValue(address - mark)).content("cell", "");
+    if (mark === IS_WEAK_ENTRY) return this.#readWeakEntry(address - mark);
+    const { memory } = this;
+    const id = memory.u16(address + OBJECT.class);
+    const slots = this.#properties(address);
+    this.#addWeakEntries(slots, address);
+    if (has(CLASS.functions, id) || id === CLASS.bound || has(CLASS.natives, id))
+      return this.#readFunction(slots, address, id);
+    const prototype = memory.u32(memory.u32(address + OBJECT.shape) + at.SHAPE.prototype);
+    const { name, origin } = this.#classOf(prototype);
+    if (id === CLASS.array || id === CLASS.arguments)
+      return this.#elements(slots, address).content("list", name, origin);
+    if (origin === RUNTIME && name === "Headers") return this.#readHeaders(slots);
+    const kind = id === CLASS.object ? "record" : this.#addInternals(slots, address, id);
+    return slots.content(kind, name, origin);
+  }
+
+  /** Neither the order of headers has a meaning, nor whether the values of one are joined. */
+  #readHeaders(own: Slots): Content {
+    const slots = new Slots();
+    const map = own.values.find((value) => typeof value === "number");
+    const { keys, values } = map === undefined ? slots : this.#readBuiltIn(map, CLASS.map);
+    for (const [i, list] of values.entries()) {
+      const parts = typeof list === "number" ? this.#readBuiltIn(list, CLASS.array).items : [list];
+      const text = parts.map((part) => (typeof part === "number" ? "" : String(part.value)));
+      slots.add(keys[i]!, plain("string", text.join(", ")));
+    }
+    return slots.content("bag", "Headers", RUNTIME);
+  }
+
+  #readBuiltIn(address: number, id: number): Slots {
+    const slots = new Slots();
+    if (this.memory.u16(address + OBJECT.class) !== id) return slots;
+    if (id === CLASS.array) return this.#elements(slots, address);
+    this.#addInternals(slots, address, id);
+    return slots;
+  }
+
+  #properties(address: number): Slots {
+    const { memory } = this;
+    const slots = new Slots();
+    const shape = memory.u32(address + OBJECT.shape);
+    const first = memory.u32(address + OBJECT.slots);
+    const table = shape + at.SHAPE.hashes + 4 * (memory.u32(shape + at.SHAPE.hashMask) + 1);
+    const count = memory.u32(shape + at.SHAPE.count);
+    // Keeps these ranges in one piece each.
+    memory.touch(table, at.PROPERTY.bytes * count);
+    memory.touch(first, VALUE_BYTES * count);
+    for (let i = 0; i < count; i++) {
+      const entry = table + at.PROPERTY.bytes * i;
+      const key = this.#key(memory.peek(entry + at.PROPERTY.atom));
+      if (key === "") continue;
+      slots.add(
+        key,
+        this.#property(memory.peek(entry) >>> at.PROPERTY.typeShift, first + VALUE_BYTES * i),
+      );
+    }
+    return slots;
+  }
+
+  /** Returns "" for a property that was deleted or is of no interest. */
+  #key(atom: number): string {
+    let key = this.#keys.get(atom);
+    if (key === undefined) {
+      key = KEY.field + this.#values.atom(atom);
+      if (atom === 0 || BRAND.test(key)) key = "";
+      this.#keys.set(atom, key);
+    }
+    return key;
+  }
+
+  #property(type: number, slot: number): Value {
+    const { memory } = this;
+    if (type === at.PROPERTY_TYPE.plain) return this.#values.value(slot);
+    if (type === at.PROPERTY_TYPE.cell) return this.#cellValue(memory.u32(slot));
+    if (type !== at.PROPERTY_TYPE.accessor) return LAZY;
+    return memory.u32(slot) || memory.u32(slot + 4) || HOLE;
+  }
+
+  /** Makes each entry for this object in a package's WeakMap a slot of the object. */
+  #addWeakEntries(slots: Slots, address: number): void {
+    const { memory } = this;
+    const first = memory.u32(address + OBJECT.weak);
+    if (first === 0) return;
+    for (const link of memory.links(first, at.WEAK.next)) {
+      if (memory.u32(link + at.WEAK.kind) !== at.WEAK.ofMap) continue;
+      const record = memory.u32(link + at.WEAK.record);
+      const map = this.#weakMaps.get(memory.u32(record + at.RECORD.map));
+      if (map !== undefined) slots.add(KEY.cell + map.name, record + IS_WEAK_ENTRY);
+    }
+  }
+
+  #readWeakEntry(record: number): Content {
+    const map = this.#weakMaps.get(this.memory.u32(record + at.RECORD.map));
+    const value = this.#values.value(record + at.RECORD.value);
+    return new Slots().add(KEY.internal, value).content("cell", "", map?.origin);
+  }
+
+  #readFunction(slots: Slots, address: number, id: number): Content {
+    const { memory } = this;
+    const data = memory.u32(address + OBJECT.data);
+    let origin: string | undefined;
+    if (id === CLASS.bound) {
+      slots.add(`${KEY.cell}target`, this.#values.value(data));
+      slots.add(`${KEY.cell}this`, this.#values.value(data + at.BOUND.this));
+      for (let i = 0; i < memory.u32(data + at.BOUND.count); i++)
+        slots.add(KEY.cell + i, this.#values.value(data + at.BOUND.arguments + VALUE_BYTES * i));
+    } else if (has(CLASS.functions, id)) {
+      const code = this.#code(data);
+      origin = code.file === HELPERS_FILE ? undefined : code.file?.origin;
+      // The runtime's closures lead to its own notes, and to the handlers that are open.
+      if (origin !== RUNTIME) this.#addCells(slots, address, code);
+    }
+    const name = slots.values[slots.keys.indexOf(".name")];
+    const text = typeof name === "object" && name.type === "string" ? (name.value as string) : "";
+    // The bundler gives a class that refers to itself an inner name.
+    return slots.content("code", withoutNumber(text.replace(/^_/, "")), origin, true);
+  }
+
+  #addCells(slots: Slots, address: number, { captured }: Code): void {
+    const list = this.memory.u32(address + at.FUNCTION.cells);
+    for (const [i, key] of captured.entries())
+      if (typeof key === "string") slots.add(key, this.memory.u32(list + 4 * i) + IS_CELL);
+  }
+
+  /** A prototype without a constructor belongs to the file of its first method. */
+  #classOf(prototype: number): Class {
+    let known = this.#classes.get(prototype);
+    if (known === undefined) {
+      known = this.memory.constant(() => this.#findClass(prototype));
+      this.#classes.set(prototype, known);
+    }
+    return known;
+  }
+
+  #findClass(first: number): Class {
+    const { memory } = this;
+    for (let prototype = first; prototype !== 0;) {
+      const content = this.#properties(prototype).content("record", "");
+      const constructor = valueIn(content, ".constructor");
+      for (const value of constructor === undefined ? content.values : [constructor]) {
+        if (typeof value !== "number") continue;
+        const id = memory.u16(value + OBJECT.class);
+        if (!has(CLASS.functions, id) && value !== constructor) continue;
+        const { type, origin } = this.#readFunction(this.#properties(value), value, id);
+        return { name: value === constructor ? type : "Object", origin };
+      }
+      prototype = memory.u32(memory.u32(prototype + OBJECT.shape) + at.SHAPE.prototype);
+    }
+    return PLAIN_OBJECT;
+  }
+
+  /** An array has its elements in one block, or as properties. Both give the same slots. */
+  #elements(properties: Slots, address: number): Slots {
+    const { memory } = this;
+    const slots = new Slots();
+    const found = new Map<number, Value>();
+    let length = 0;
+    for (const [i, key] of properties.keys.entries()) {
+      const value = properties.values[i]!;
+      if (key === ".length") length = typeof value === "number" ? 0 : Number(value.value);
+      else if (INDEX_KEY.test(key)) found.set(Number(key.slice(1)), value);
+      else slots.add(key, value);
+    }
+    const { items } = slots;
+    if ((memory.u8(address + OBJECT.flags) & at.IS_FAST_ARRAY) !== 0) {
+      const [first, count] = [at.ARRAY.values, at.ARRAY.count].map((o) => memory.u32(address + o));
+      for (let i = 0; i < count!; i++) items.push(this.#values.value(first! + VALUE_BYTES * i));
+    }
+    const present = items.length + found.size;
+    if (length - present <= Math.max(HOLES_MAX, present)) {
+      while (items.length < length) items.push(found.get(items.length) ?? HOLE);
+      return slots;
+    }
+    for (const [i, value] of [...items.splice(0).entries(), ...found])
+      slots.add(KEY.field + i, value);
+    return slots.add(`${KEY.internal}length`, plain("number", length));
+  }
+
+  #addInternals(slots: Slots, address: number, id: number): Content["kind"] {
+    const { memory } = this;
+    const values = this.#values;
+    const data = memory.u32(address + OBJECT.data);
+    const add = (name: string, value: Value): Slots => slots.add(KEY.internal + name, value);
+    const bytes = (from: number, length: number): Value =>
+      plain("bytes", memory.text(from, length));
+    if (id >= CLASS.map && id <= CLASS.weakSet) {
+      if (!this.#weakMaps.has(data))
+        this.#addEntries(slots, data, id === CLASS.set || id === CLASS.weakSet);
+      return "map";
+    }
+    if (id === CLASS.error || id === CLASS.regExp) {
+      const own = slots.keys.findIndex((key) => NO_DATA.test(key));
+      if (own >= 0) for (const list of [slots.keys, slots.values]) list.splice(own, 1);
+      if (id === CLASS.error) return "record";
+      add("source", plain("string", values.string(data)));
+      add(
+        "flags",
+        plain("string", values.string(memory.u32(address + OBJECT.data + 4)).slice(0, 2)),
+      );
+    } else if (has(CLASS.boxes, id)) {
+      add("value", values.value(address + OBJECT.data));
+    } else if (has(CLASS.buffers, id)) {
+      add("bytes", bytes(memory.u32(data + at.BUFFER.data), memory.u32(data)));
+    } else if (id >= CLASS.firstView && id <= CLASS.lastView) {
+      add("buffer", memory.u32(data + at.VIEW.buffer));
+      add("offset", plain("number", memory.u32(data + at.VIEW.offset)));
+      add("length", plain("number", memory.u32(data + at.VIEW.bytes)));
+    } else if (id === CLASS.proxy) {
+      add("target", values.value(data));
+      add("handler", values.value(data + VALUE_BYTES));
+    } else if (id === CLASS.promise) {
+      add("state", plain("number", memory.u32(data)));
+      add("result", values.value(data + at.PROMISE.result));
+      if (memory.u32(data) === 0) return "unreadable";
+    } else if (id !== CLASS.finalizationRegistry) {
+      if (has(CLASS.wrappingIterators, id)) add("source", values.value(data));
+      else if (has(CLASS.iterators, id)) add("position", bytes(data, at.ITERATOR_BYTES));
+      else if (has(CLASS.generators, id)) add("position", this.#positionOf(data));
+      return "unreadable";
+    }
+    return "record";
+  }
+
+  #addEntries(slots: Slots, state: number, isSet: boolean): void {
+    for (const link of this.#values.links(state + at.MAP.records)) {
+      const record = link - at.RECORD.link;
+      if (this.memory.u8(record + at.RECORD.isDeleted) !== 0) continue;
+      const key = this.#values.value(record + at.RECORD.key);
+      slots.addEntry(key, isSet ? MEMBER : this.#values.value(record + at.RECORD.value));
+    }
+  }
+
+  /** Returns the state, the next instruction and the local variables of a generator, as bytes. */
+  #positionOf(generator: number): Value {
+    const { memory } = this;
+    const head =
+      memory.text(generator, VALUE_BYTES) + memory.u32(generator + at.GENERATOR.position);
+    const start = memory.u32(generator + at.GENERATOR.locals);
+    const end = memory.u32(generator + at.GENERATOR.stackEnd);
+    return plain("bytes", head + (start < end ? memory.text(start, end - start) : ""));
+  }
+}

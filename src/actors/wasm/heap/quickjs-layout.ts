@@ -1,0 +1,228 @@
+/**
+ * The structures of quickjs.wasm: QuickJS-NG 0.17 for wasm32, with values of 8 bytes. They are private to the interpreter, and
+ * actors keep the interpreter that they were deployed with. So another quickjs.wasm needs a further layout beside this one.
+ */
+import { type BoundedMemory, requireTextLength, UnreadableMemory } from "./bounded-memory.ts";
+import { EMPTY_TYPE, plain, type Scalar, type Value } from "./heap.ts";
+
+/** Addresses of the static variables that point to the runtime and the context. */
+const AT_RUNTIME = 1_165_720;
+const AT_CONTEXT = 1_165_724;
+const RUNTIME = { atoms: 568, collected: 596 };
+const CONTEXT = { global: 256 };
+/** The allocator's header, before each collected block. */
+const BLOCK = { type: -5, typeMask: 0x7f };
+const STRING = { flags: 4, characters: 24 };
+const ROPE = { left: 8, right: 16, depthMax: 256 };
+const NEXT_LINK = 4;
+
+export const VALUE_BYTES = 8;
+export const OBJECT = { flags: 8, class: 10, shape: 12, slots: 16, weak: 20, data: 24 };
+export const IS_FAST_ARRAY = 16;
+/** These follow `OBJECT.data` in arrays and functions. */
+export const ARRAY = { values: 28, count: 32 };
+export const FUNCTION = { cells: 28 };
+export const SHAPE = { hashMask: 16, count: 24, prototype: 36, hashes: 40 };
+export const PROPERTY = { bytes: 8, atom: 4, typeShift: 30 };
+export const PROPERTY_TYPE = { plain: 0, accessor: 1, cell: 2 };
+export const BYTECODE = {
+  cells: 28,
+  cellCount: 42,
+  constantCount: 44,
+  constants: 52,
+  tag: -2,
+  file: 56,
+  line: 60,
+};
+export const CAPTURED = { bytes: 8, name: 4 };
+export const CELL = { value: 12 };
+export const MAP = { records: 4 };
+export const RECORD = { isDeleted: 4, map: 8, link: 12, key: 32, value: 40 };
+export const WEAK = { kind: 0, next: 4, record: 8, ofMap: 0 };
+export const BOUND = { this: 8, count: 16, arguments: 24 };
+export const BUFFER = { data: 12 };
+export const VIEW = { buffer: 12, offset: 16, bytes: 20 };
+export const PROMISE = { result: 24 };
+export const GENERATOR = { locals: 40, position: 52, stackEnd: 64 };
+export const ITERATOR_BYTES = 16;
+
+export const CLASS = {
+  object: 1,
+  array: 2,
+  error: 3,
+  boxes: [4, 5, 6, 7, 10, 35],
+  arguments: 8,
+  natives: [12, 15, 16, 53, 54, 56, 57],
+  functions: [13, 17, 55, 59],
+  bound: 14,
+  regExp: 19,
+  buffers: [20, 21],
+  firstView: 22,
+  lastView: 34,
+  map: 36,
+  set: 37,
+  weakMap: 38,
+  weakSet: 39,
+  wrappingIterators: [42, 43],
+  iterators: [44, 45, 46, 47],
+  generators: [49, 60],
+  proxy: 51,
+  promise: 52,
+  finalizationRegistry: 63,
+} as const;
+
+const TAG = {
+  bigInt: -9,
+  symbol: -8,
+  string: -7,
+  rope: -6,
+  object: -1,
+  int: 0,
+  bool: 1,
+  null: 2,
+  undefined: 3,
+  unset: 4,
+  shortBigInt: 7,
+};
+/** Added to the tag, this gives the upper half of a float. */
+const FLOAT_BIAS = 0x7ff8000a;
+const STRING_KIND = { plain: 0, slice: 1 };
+const ATOM_TYPE = { string: 1, registeredSymbol: 2 };
+const PRIVATE_HASH = 1;
+const IS_INDEX = 0x80000000;
+/** Shorter strings are decoded again, which is faster than a cache. */
+const CACHED_LENGTH_MIN = 1024;
+
+const NULL = plain(EMPTY_TYPE, "null");
+const UNDEFINED = plain(EMPTY_TYPE, undefined);
+const float = new DataView(new ArrayBuffer(8));
+
+/** Decodes what is no object: values, strings, atoms and the interpreter's lists. */
+export class QuickJsValues {
+  readonly #memory: BoundedMemory;
+  readonly #atomTable: number;
+  readonly #atoms = new Map<number, string>();
+  readonly #texts = new Map<number, string>();
+
+  constructor(memory: BoundedMemory) {
+    this.#memory = memory;
+    this.#atomTable = memory.u32(memory.u32(AT_RUNTIME) + RUNTIME.atoms);
+    if (this.atom(1) !== "null") throw new UnreadableMemory("it is of an unknown interpreter");
+  }
+
+  get globalObject(): number {
+    return this.#memory.u32(this.#memory.u32(AT_CONTEXT) + CONTEXT.global);
+  }
+
+  /** Returns the objects that are alive. */
+  objects(): IteratorObject<number> {
+    const memory = this.#memory;
+    return this.links(memory.u32(AT_RUNTIME) + RUNTIME.collected).filter(
+      (address) => (memory.u8(address + BLOCK.type) & BLOCK.typeMask) === 0,
+    );
+  }
+
+  /** The interpreter's lists are rings, whose links point to the previous and the next one. */
+  links(head: number): Generator<number> {
+    return this.#memory.links(this.#memory.u32(head + NEXT_LINK), NEXT_LINK, head);
+  }
+
+  value(at: number): Value {
+    const memory = this.#memory;
+    const address = memory.u32(at);
+    const tag = memory.i32(at + 4);
+    switch (tag) {
+      case TAG.object:
+        return address;
+      case TAG.string:
+        return { type: "string", value: this.string(address), address };
+      case TAG.rope:
+        return { type: "string", value: this.#rope(at), address };
+      case TAG.int:
+        return plain("number", address | 0);
+      case TAG.bool:
+        return plain("boolean", address !== 0);
+      case TAG.null:
+        return NULL;
+      case TAG.undefined:
+      case TAG.unset:
+        return UNDEFINED;
+      case TAG.symbol:
+        return plain("symbol", this.string(address));
+      case TAG.shortBigInt:
+        return plain("bigint", BigInt(address | 0));
+      case TAG.bigInt:
+        return this.#bigInt(address);
+      default:
+        float.setInt32(0, (tag + FLOAT_BIAS) | 0);
+        float.setUint32(4, address);
+        return plain("number", float.getFloat64(0));
+    }
+  }
+
+  string(address: number): string {
+    const memory = this.#memory;
+    const head = memory.u32(address);
+    const isWide = head >= IS_INDEX;
+    const bytes = isWide ? 2 * (head - IS_INDEX) : head;
+    const at = this.#characters(address);
+    const decode = (): string => memory.text(at, bytes, isWide ? "utf16le" : "latin1");
+    if (bytes < CACHED_LENGTH_MIN) return decode();
+    memory.touch(at, bytes);
+    return this.#texts.getOrInsertComputed(address, decode);
+  }
+
+  /** Returns an index as its digits, a private name with "#", and a symbol in brackets. */
+  atom(atom: number): string {
+    if (atom >= IS_INDEX) return String(atom - IS_INDEX);
+    let name = this.#atoms.get(atom);
+    if (name === undefined) {
+      name = this.#memory.constant(() => this.#atomName(atom));
+      this.#atoms.set(atom, name);
+    }
+    return name;
+  }
+
+  #atomName(atom: number): string {
+    if (atom === 0) return "";
+    const address = this.#memory.u32(this.#atomTable + 4 * atom);
+    const flags = this.#memory.u32(address + STRING.flags);
+    const [type, text] = [flags >>> 30, this.string(address)];
+    const isPrivate = type !== ATOM_TYPE.registeredSymbol && (flags & 0xfffffff) === PRIVATE_HASH;
+    return type === ATOM_TYPE.string || isPrivate ? text : `[${text}]`;
+  }
+
+  #characters(address: number): number {
+    const memory = this.#memory;
+    const kind = (memory.u32(address + STRING.flags) >>> 28) & 3;
+    const at = address + STRING.characters;
+    if (kind === STRING_KIND.plain) return at;
+    if (kind !== STRING_KIND.slice) return memory.u32(at);
+    return memory.u32(at) + STRING.characters + memory.u32(at + 4);
+  }
+
+  #rope(at: number): string {
+    const memory = this.#memory;
+    let text = "";
+    for (const due = [at]; due.length > 0;) {
+      if (due.length > ROPE.depthMax)
+        throw new UnreadableMemory("it has a string that contains itself");
+      const next = due.pop()!;
+      const address = memory.u32(next);
+      if (memory.i32(next + 4) === TAG.rope) {
+        due.push(address + ROPE.right, address + ROPE.left);
+        continue;
+      }
+      const part = this.string(address);
+      memory.spend(part.length);
+      requireTextLength(text.length + part.length);
+      text += part;
+    }
+    return text;
+  }
+
+  /** The interpreter uses no more digits than it needs, so equal numbers have equal bytes. */
+  #bigInt(address: number): Scalar {
+    return plain("bigint", this.#memory.text(address + 4, 4 * this.#memory.u32(address)));
+  }
+}

@@ -1,0 +1,26 @@
+/**
+ * A top level that draws random numbers runs in each actor. Its seed and time are kept in the actor's memory, so that the host can
+ * run it again and learn what the variables held at first.
+ */
+
+export interface StartInputs {
+  readonly seed: number;
+  readonly nowMs: number;
+}
+
+/** Both interpreters have their stack at the start of the memory, and never use its lowest bytes. */
+const AT_MARK = 16;
+const AT_SEED = 20;
+const AT_TIME = 24;
+const MARK = 0x54525453;
+
+export function recordStart(memory: Buffer, { seed, nowMs }: StartInputs): void {
+  memory.writeUInt32LE(MARK, AT_MARK);
+  memory.writeUInt32LE(seed >>> 0, AT_SEED);
+  memory.writeDoubleLE(nowMs, AT_TIME);
+}
+
+export function recordedStart(memory: Buffer): StartInputs | undefined {
+  if (memory.readUInt32LE(AT_MARK) !== MARK) return undefined;
+  return { seed: memory.readUInt32LE(AT_SEED), nowMs: memory.readDoubleLE(AT_TIME) };
+}
