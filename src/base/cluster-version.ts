@@ -88,6 +88,8 @@ export const SINCE = {
   webhookReceipts: 8,
   /** The node trims the topic stream, which refuses messages when it is full. */
   topicsTrimmed: 8,
+  /** Nodes check each upgrade, and know `spec.upgrade.dropOnce` and `spec.upgrade.caches`. */
+  checkedUpgrades: 8,
 } as const;
 
 export type ClusterFeature = keyof typeof SINCE;

@@ -46,6 +46,7 @@ import { templateImage, type LoadedModule } from "../../src/actors/wasm/loaded-m
 import { decodeDelta, deltaOf, encodeDelta } from "../../src/actors/wasm/memory-delta.ts";
 import type { MemoryImage } from "../../src/actors/wasm/memory-delta.ts";
 import { messageIdPrefix } from "../../src/actors/message/message-id.ts";
+import { START_FUEL } from "../../src/actors/wasm/host/guest-adapter.ts";
 import { TurnContext } from "../../src/actors/wasm/host/turn-context.ts";
 import { loadConfig } from "../../src/base/config/config.ts";
 import { CaxtonError } from "../../src/base/errors.ts";
@@ -104,7 +105,7 @@ const NO_HASH = "0".repeat(64);
 export class Solo {
   nowMs = 1_700_000_000_000;
   seed = 1;
-  private readonly loaded: LoadedModule;
+  readonly loaded: LoadedModule;
   private readonly revision: AgentRevision;
   private readonly actor: Actor;
   private readonly logs: LogLine[] = [];
@@ -215,6 +216,12 @@ export class Solo {
   private restore(image: MemoryImage): void {
     this.instance = new WasmInstance(this.loaded, this.imports);
     this.instance.restore(image);
+  }
+
+  /** Runs the top level, unless the template has its results. */
+  start(): void {
+    this.beginControl();
+    this.instance.adapter.start!(START_FUEL);
   }
 
   /** Returns the state that another version of the agent can import. */

@@ -72,7 +72,7 @@ test("new code takes the timers over, and the top level may set some", async () 
     }`;
   await node.deploy("reminder", reminder(1));
   await node.ask("reminder/a", "set");
-  await node.deploy("reminder", reminder(2));
+  await node.deploy("reminder", reminder(2), { upgrade: { dropOnce: ["seen"] } });
   // The actor is upgraded at once; the interval is not taken.
   await expect.poll(() => node.ask("reminder/a"), { timeout: 20_000 }).toContain("bill by 2");
   expect(await node.kernel.actors.get("default/reminder/a")).toMatchObject({ timers: 0 });

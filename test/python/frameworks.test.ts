@@ -25,6 +25,7 @@ async def handle(message, ctx):
 `;
 
 const folder = mkdtempSync(join(tmpdir(), "caxton-frameworks-"));
+const home = join(folder, "frameworks");
 const api = await startModelApi();
 let server: ServerProcess;
 let wire: Wire;
@@ -42,20 +43,24 @@ async function ask(text: string): Promise<unknown> {
   return JSON.parse(Buffer.from((await wire.ask(message, 60_000)).reply!.content).toString());
 }
 
-beforeAll(async () => {
-  const home = join(folder, "frameworks");
-  mkdirSync(join(home, ".venv/lib/python3"), { recursive: true });
-  symlinkSync(installedPackages(PACKAGES), join(home, ".venv/lib/python3/site-packages"));
+async function deploy(word: string): Promise<string> {
   for (const name of ["graph.py", "planner.py"]) {
     const code = readFileSync(join(import.meta.dirname, "agents", name), "utf8");
-    writeFileSync(join(home, name), code.replace("$URL", api.url));
+    writeFileSync(join(home, name), code.replace("$URL", api.url).replaceAll("first", word));
   }
+  const outcome = await runCommand(["agent", "deploy", home], { CAXTON_ENDPOINT: server.endpoint });
+  expect(outcome.code, outcome.stderr).toBe(0);
+  return outcome.stderr;
+}
+
+beforeAll(async () => {
+  mkdirSync(join(home, ".venv/lib/python3"), { recursive: true });
+  symlinkSync(installedPackages(PACKAGES), join(home, ".venv/lib/python3/site-packages"));
   writeFileSync(join(home, "agent.py"), ENTRY);
   const spec = JSON.stringify({ egress: [{ host: api.url, idempotent: true }] });
   writeFileSync(join(home, "agent.yaml"), manifest("frameworks", spec));
   await start();
-  const outcome = await runCommand(["agent", "deploy", home], { CAXTON_ENDPOINT: server.endpoint });
-  expect(outcome.code, outcome.stderr).toBe(0);
+  await deploy("first");
 }, 600_000);
 
 afterAll(async () => {
@@ -79,4 +84,12 @@ test("a graph of LangGraph waits at an interrupt, also over kill -9", async () =
   await start();
   expect(await ask("async one yes")).toEqual([...drafted, "first verdict: yes"]);
   expect(await ask("sync two no")).toEqual([...drafted, "first verdict: no"]);
+});
+
+test("an edit keeps the conversation and the checkpoints", { timeout: 600_000 }, async () => {
+  const drafted = ["jam", "first draft of jam"];
+  expect(await ask("async three jam")).toEqual([...drafted, "Send it?"]);
+  expect(await deploy("second")).not.toContain("warning");
+  expect(await ask("async three yes")).toEqual([...drafted, "second verdict: yes"]);
+  expect(await ask("tea")).toEqual(["You said: tea costs 3", 12]);
 });

@@ -18,6 +18,7 @@ import {
   withInstructions,
 } from "../../src/actors/wasm/upgrade-form.ts";
 import { Solo } from "../agents/solo.ts";
+import { checked } from "../agents/variables/checked.ts";
 
 /** The code of agent.py, or files by their paths. Those that OWN_FILES does not list belong to packages. */
 export type Program = string | Readonly<Record<string, string>>;
@@ -87,7 +88,8 @@ function build(program: Program, module: LoadedModule): LoadedModule & { isRando
   const unstarted = instance.image();
   const isRandom = host.drawsRandom(1, () => instance.adapter.start!(Number(FUEL)));
   const { pages, globals } = isRandom ? unstarted : instance.image();
-  return { ...module, isRandom, template: deltaOf(fresh, pages, globals) };
+  const sourceMap = JSON.stringify(files);
+  return { ...module, isRandom, sourceMap, template: deltaOf(fresh, pages, globals) };
 }
 
 let seed = 0;
@@ -96,7 +98,7 @@ export class PythonActor {
   /** Whether the top level of the first version drew random numbers, so that each actor runs it again. */
   readonly drewRandom: boolean;
   private readonly module: LoadedModule;
-  private solo: Solo;
+  solo: Solo;
   private version: LoadedModule;
 
   constructor(program: Program, pages = PAGES) {
@@ -106,6 +108,13 @@ export class PythonActor {
     this.version = version;
     this.drewRandom = version.isRandom;
     this.solo = start(this.version);
+  }
+
+  /** Returns a new actor of the same version. */
+  sibling(): PythonActor {
+    return Object.assign(Object.create(PythonActor.prototype) as PythonActor, this, {
+      solo: start(this.version),
+    });
   }
 
   get memoryBytes(): number {
@@ -129,7 +138,7 @@ export class PythonActor {
   /** As on a node, the actor keeps its version if the import fails or would lose data. */
   upgrade(
     program: Program,
-    changes: Partial<VariableChanges> = {},
+    changes: Partial<VariableChanges> & { caches?: string[] } = {},
     kind: "variables" | "hooks" = "variables",
   ): VariablesReport {
     const version = build(program, this.module);
@@ -138,7 +147,10 @@ export class PythonActor {
     const next = start(version);
     const adapter = control(next);
     next["turn"].carried = carried;
-    const report = parseReport(adapter.importCarried!(request));
+    const report = checked(this.solo, next, parseReport(adapter.importCarried!(request)), {
+      ...changes,
+      kind,
+    });
     if (report.lost.length === 0) [this.solo, this.version] = [next, version];
     return report;
   }

@@ -172,7 +172,6 @@ test("objects of attrs and pydantic get new fields, also with a client that does
     manifest: readFileSync(join(home, "agent.yaml"), "utf8"),
     source: { $case: "bundle", value: { language: "python", files } },
   });
-  expect(upgrade).toMatchObject({ kept: ["cart"], added: [] });
-  expect(upgrade!.notes.map(({ name }) => name)).toContain("pydantic");
+  expect(upgrade).toMatchObject({ kept: ["cart"], added: [], notes: [] });
   expect(await ask("models/x")).toBe("(Line(item='tea', tags=[]), Order(item='tea', tags=[]))");
 });

@@ -214,7 +214,7 @@ test(
   async () => {
     await ask("keep tea", "kept");
     const changed = source.replace("# NEW FIELD", "count: int = 1").replace('"first"', '"second"');
-    expect(await deploy(changed)).not.toContain("starts anew");
+    expect(await deploy(changed)).not.toContain("warning");
     expect(await ask("kept milk", "kept")).toEqual([
       ...[{ item: "tea", count: 1 }, "You said: tea", "GET"],
       ...["You said: milk", "a=1; b=2", "second"],

@@ -243,13 +243,14 @@ class Client:
     expect(actor.run("client.url, client.retry(), client.calls")).toBe("('b', 'b', {1: 'x'})");
   });
 
-  test("are made again, with a note, if their data can't be carried", () => {
+  test("are lost if their data can't be carried", () => {
     const actor = actorAfter(
       version("a"),
       "global late; late = lib.Client('c'); client.calls[1] = iter(x for x in [])",
     );
     const { lost, notes } = actor.upgrade(version("b"));
-    expect([lost, notes.map(({ name }) => name).sort()]).toEqual([[], ["client", "late"]]);
+    expect([lost.map(({ name }) => name).sort(), notes]).toEqual([["client", "late"], []]);
+    actor.upgrade(version("b"), { drop: ["client", "late"] });
     expect(actor.run("client.url, client.calls, late")).toBe("('b', {}, None)");
   });
 });

@@ -56,6 +56,8 @@ interface Place {
 class History {
   readonly #random: SeededRandom;
   readonly #variables: Variable[] = [];
+  /** The parts that the actor's values refer to. An edit of one would be refused. */
+  readonly #stored = new Set<Part>();
   #counter = 0;
   #pooled = 0;
 
@@ -119,7 +121,7 @@ class History {
     const flat = [
       () => this.#leaf(),
       () => (this.#pooled > 0 ? `pool[${this.#random.below(this.#pooled)}]` : "Color.RED"),
-      () => (objects.length > 0 ? this.#pick(objects).path : "None"),
+      () => (objects.length > 0 ? this.#store(this.#pick(objects)) : "None"),
     ];
     const nested = [
       () => `[${inner()}, ${inner()}]`,
@@ -131,6 +133,15 @@ class History {
       () => `[*range(${this.#random.below(700)}), ${inner()}]`,
     ];
     return this.#pick(depth === 0 ? flat : [...flat, ...nested])();
+  }
+
+  #store({ path, part }: Place): string {
+    const within = [part];
+    for (const one of within) {
+      this.#stored.add(one);
+      for (const inner of one.parts.values()) within.push(inner);
+    }
+    return path;
   }
 
   /** Returns a statement for the actor. */
@@ -157,6 +168,7 @@ class History {
     // Items are matched by value or position, so a list either grows or has its items edited.
     const growsLists = this.#random.chance(0.25);
     for (const { part, parent, key } of this.#places().filter(() => this.#random.chance(0.3))) {
+      if (this.#stored.has(part)) continue;
       if (growsLists || part.kind === "list") {
         if (growsLists && part.kind === "list" && this.#hasNoList(part)) this.#addPart(part, 1);
       } else if (part.kind !== "leaf") this.#addPart(part, 2);

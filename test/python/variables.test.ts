@@ -60,13 +60,14 @@ describe("the merge", () => {
     ).toBe("(['b'], 3, True)");
   });
 
-  test("keeps references to initial objects, which take the new values", () => {
+  test("keeps references to initial objects, and refuses an edit of these", () => {
     const version = (price: number, mode: string) =>
       `CATALOG = {"a": {"price": ${price}}, "b": {"price": 0}}\nmode = CATALOG["${mode}"]\ncart = []`;
     const actor = actorAfter(version(1, "a"), "cart.append((CATALOG['a'], 2))");
-    expect(actor.upgrade(version(5, "b")).kept).toEqual(["cart"]);
+    expect(actor.upgrade(version(5, "b")).lost).toMatchObject([{ name: "cart" }]);
+    expect(actor.upgrade(version(1, "b")).kept).toEqual(["cart"]);
     expect(actor.run("cart, cart[0][0] is CATALOG['a'], mode is CATALOG['b']")).toBe(
-      "([({'price': 5}, 2)], True, True)",
+      "([({'price': 1}, 2)], True, True)",
     );
   });
 
@@ -92,9 +93,12 @@ describe("the merge", () => {
           "recent has the type list, but the new code has dict there: convert it in a migration",
       },
     ]);
-    actor.upgrade("from collections import *\nrecent = deque(maxlen=2)\ncounts = defaultdict(int)");
+    const bounded = (length: number) =>
+      `from collections import *\nrecent = deque(maxlen=${length})\ncounts = defaultdict(int)`;
+    expect(actor.upgrade(bounded(2)).lost).toMatchObject([{ name: "recent", reason: "changed" }]);
+    actor.upgrade(bounded(3));
     expect(actor.run("recent, counts['a'], counts['b']")).toBe(
-      "(deque(['b', 'c'], maxlen=2), 1, 0)",
+      "(deque(['a', 'b', 'c'], maxlen=3), 1, 0)",
     );
   });
 
@@ -261,11 +265,10 @@ hidden = {"a": counter()}`;
       version(1),
       "Order.made = 4; Order.all.append(1); next_id(); next_id.calls = 1; hidden['a']()",
     );
-    const report = actor.upgrade(version(10));
+    expect(actor.upgrade(version(10)).lost).toMatchObject([{ name: "hidden" }]);
+    const report = actor.upgrade(version(10), { drop: ["hidden"] });
     expect(report.kept).toEqual(["Order.made", "Order.all", "next_id.calls", "next_id.n"]);
-    expect(report.notes).toMatchObject([
-      { name: "hidden", text: expect.stringContaining("closure") as string },
-    ]);
+    expect(report.notes).toEqual([]);
     expect(actor.run("Order.made, Order.all, next_id(), next_id.calls")).toBe("(4, [1], 11, 1)");
   });
 });

@@ -7,7 +7,7 @@ import { TestCluster } from "../support/cluster.ts";
 import { runCommand } from "../support/command-line.ts";
 import { manifest } from "../support/wire.ts";
 import { command, type Node, startNode, temporaryDirectory } from "./nodes.ts";
-import { CLUSTER_VERSION_2, launcherOf, CLUSTER_VERSION_3 } from "./versions.ts";
+import { CLUSTER_VERSION_2, launcherOf, CLUSTER_VERSION_3, PREVIOUS } from "./versions.ts";
 
 /** Writes an agent without hooks into a folder. Returns the folder. */
 function greeter(word: string, spec = "{}", { name = "greeter", statement = "" } = {}): string {
@@ -150,3 +150,31 @@ test("a cluster refuses the new features until its last node is upgraded", async
   for (const args of features.slice(2)) await succeed(node, ...args);
   await expect(cluster.add("old", undefined, previous)).rejects.toThrow(/STORAGE_FORMAT_NEWER/);
 });
+
+test.for(["'fixed'", "Math.random()"])(
+  "the check reads the actors of the last release, whose top level has the id %s",
+  async (id) => {
+    const agent = (unit: string): string => {
+      const file = join(temporaryDirectory(), "prices.ts");
+      const source = `const id = ${id}, TEA = { unit: "${unit}" }, paid = [];
+        export const onMessage = ({ text }) => (text && paid.push(TEA), JSON.stringify([TEA, paid, id]));`;
+      writeFileSync(file, source);
+      return file;
+    };
+    const launcher = launcherOf(PREVIOUS);
+    const options = { directory: temporaryDirectory() };
+    let node = await startNode({ ...options, launcher });
+    await command(launcher, ["agent", "deploy", agent("EUR")], node);
+    const idle = await node.wire.askText("default/prices/idle", "");
+    await node.wire.askText("default/prices/buyer", "buy");
+    await node.server.kill("SIGTERM");
+    node = await startNode(options);
+    const refused = await caxton(node, "agent", "deploy", agent("USD"));
+    expect(refused.stderr).toMatch(
+      /1 of 2 actors[^]*buyer: .*paid\[0\]\.unit would get another value/,
+    );
+    await succeed(node, "actor", "pin", "default/prices/buyer");
+    await succeed(node, "agent", "deploy", agent("USD"));
+    expect(await node.wire.askText("default/prices/idle", "")).toBe(idle.replace("EUR", "USD"));
+  },
+);

@@ -34,14 +34,19 @@ export interface VariableChanges {
 export function lineageAfter(
   before: Descendant,
   version: string,
-  { rename = {}, drop = [] }: UpgradeSettings,
+  settings: UpgradeSettings,
 ): readonly LineageStep[] {
   const { lineage = [], manifest, migrations = [] } = before;
-  const { rename: renamed = {}, drop: dropped = [] } = manifest.upgrade;
+  const { rename = {}, drop = [], dropOnce = [] } = settings;
+  const { rename: renamed = {}, drop: dropped = [], dropOnce: droppedOnce = [] } = manifest.upgrade;
   const step: LineageStep = {
     id: `${before.id} ${version}`,
     rename: Object.entries(rename).filter(([from, to]) => renamed[from] !== to),
-    drop: drop.filter((name) => !dropped.includes(name)),
+    drop: [
+      ...drop.filter((name) => !dropped.includes(name)),
+      // A name that moves here from `drop` has had its deployment.
+      ...dropOnce.filter((name) => !droppedOnce.includes(name) && !dropped.includes(name)),
+    ],
     migrationsBefore: migrations.length,
   };
   return step.rename.length + step.drop.length === 0 ? lineage : [...lineage, step];

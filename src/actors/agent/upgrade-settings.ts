@@ -89,8 +89,17 @@ export const upgradeSchema = z
         valueText: `at most ${NAMES_MAX} names by name`,
       }),
     drop: z.array(variableName).max(NAMES_MAX).optional().meta({
-      description: "Variables whose data is not carried to this version.",
+      description: "Variables whose data is deleted by each deployment that has this line.",
       defaultText: "none",
+    }),
+    dropOnce: z.array(variableName).max(NAMES_MAX).optional().meta({
+      description: "Variables whose data is deleted only by the deployment that adds them here.",
+      defaultText: "none",
+    }),
+    caches: z.array(variableName).max(NAMES_MAX).optional().meta({
+      description:
+        "Packages whose state is only a cache. An upgrade may discard what they keep in their variables and objects.",
+      defaultText: "only the packages that Caxton knows",
     }),
     existingActors: z.enum(["upgrade", "pin"]).optional().meta({
       description:

@@ -8,8 +8,11 @@ export interface LostData {
    * - `gone`: the new code has no such variable.
    * - `class`: the new code has no such class.
    * - `value`: the variable holds something that can't be carried, such as a promise.
+   * - `changed`: the check has found that something which a handler has written in the variable does not arrive.
+   * - `package`: the same for the variables of a package, which is the name.
+   * - `unreadable`: the check can't read the actor's memory.
    */
-  readonly reason: "gone" | "class" | "value";
+  readonly reason: "gone" | "class" | "value" | "changed" | "package" | "unreadable";
   readonly detail?: string | undefined;
 }
 
@@ -23,13 +26,15 @@ export interface VariablesReport {
   readonly gone: readonly string[];
   /** Migrations that have run. */
   readonly migrations: readonly string[];
+  /** Variables that these have used. Runtimes of earlier releases don't tell. */
+  readonly migrated?: readonly string[] | undefined;
   readonly lost: readonly LostData[];
   /** Remarks that don't prevent the upgrade. */
   readonly notes: readonly { readonly name: string; readonly text: string }[];
 }
 
 /** Result of upgrading copies of some actors before a deployment. */
-export interface UpgradePreview extends Omit<VariablesReport, "lost"> {
+export interface UpgradePreview extends Omit<VariablesReport, "lost" | "migrated"> {
   readonly actorsTried: number;
   /** True if the source is the same, so that actors keep their whole memory. */
   readonly keepsMemory: boolean;

@@ -44,8 +44,10 @@ export class ModuleCache {
         ? undefined
         : Buffer.from(await this.#blob(sourceMapSha256)).toString();
     const library = record.library && shared(await this.#blob(record.library.sha256));
-    const loaded = { module, bytes, guestKind, globals, replayOnly, template, sourceMap, library };
-    this.#modules.set(key, loaded);
+    const program =
+      guestKind === "quickjs" ? shared(await this.#blob(record.originalSha256)) : undefined;
+    const code = { module, bytes, template, sourceMap, library, program };
+    this.#modules.set(key, { ...code, guestKind, globals, replayOnly });
   }
 
   /** Drops the modules that none of these revisions needs. */

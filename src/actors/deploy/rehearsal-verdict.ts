@@ -11,6 +11,14 @@ import { describeLoss } from "../wasm/upgrade-form.ts";
 /** Number of different failures that an answer shows. */
 const FAILURES_MAX = 5;
 
+const PURPOSES = {
+  dropOnce: "To delete the data",
+  drop: "To delete the data at each deployment, as long as the line stays",
+  caches: "If that state is only a cache",
+};
+const KEEP_HINT =
+  "To keep it, leave its first value as it was, or convert it in a migration. See 'When data would be lost' in docs/releases.md.";
+
 /** Throws if the new code fails for an actor, or would lose its data. */
 export function judgeRehearsal(
   actors: readonly RehearsedActor[],
@@ -54,10 +62,10 @@ function problemsOf(actor: RehearsedActor): Finding[] {
   return messages.map((message) => ({ at: plainAddress(address), message }));
 }
 
-/** A promise of a busy actor is probably settled before the actor's real upgrade. */
+/** A promise of a busy actor is probably settled before the actor's real upgrade, and what its handler has begun is finished. */
 function lossesOf({ outcome, isBusy }: RehearsedActor): readonly LostData[] {
   const lost = outcome.kind === "done" ? (outcome.report?.lost ?? []) : [];
-  return lost.filter(({ reason }) => !isBusy || reason !== "value");
+  return lost.filter(({ reason }) => !isBusy || reason === "gone" || reason === "class");
 }
 
 function refuseFailures(actors: readonly RehearsedActor[], { agent }: AgentRevision): void {
@@ -85,6 +93,7 @@ function refuseLosses(
   const findings: Finding[] = losses.map((loss) => ({
     at: plainAddress(loss.address),
     message: describeLoss(loss),
+    ...(loss.reason === "changed" && { hint: KEEP_HINT }),
   }));
   const text = `${losing.length} of ${actorCount(actors.length)} of ${next.agent} whose copies were upgraded would lose data. Nothing is deployed.`;
   throw new CaxtonError("MEMORY_STATE_WOULD_BE_LOST", text, {
@@ -98,9 +107,9 @@ function remedies(
   added: readonly string[],
   settings: UpgradeSettings,
 ): Finding[] {
-  const names = (...reasons: LostData["reason"][]): string[] =>
+  const named = (...reasons: LostData["reason"][]): string[] =>
     losses.filter(({ reason }) => reasons.includes(reason)).map(({ name }) => name);
-  const [missing, droppable] = [names("gone", "class"), names("gone", "value")];
+  const [missing, droppable] = [named("gone", "class"), named("gone", "value", "changed")];
   const findings: Finding[] = [];
   if (missing.length > 0) {
     const guesses = missing.map((name) => [name, guessName(name, missing, added)] as const);
@@ -116,12 +125,17 @@ function remedies(
       hint: `After a rename, ${pasteLine(settings, line)}`,
     });
   }
-  if (droppable.length > 0) {
-    const line = `drop: [${[...(settings.drop ?? []), ...droppable].map(quoted).join(", ")}]`;
+  // A name in `dropOnce` whose data would be lost has had its deployment.
+  const byKey = Map.groupBy(droppable, (name) =>
+    settings.dropOnce?.includes(name) === true ? "drop" : "dropOnce",
+  );
+  for (const [key, names] of [...byKey, ["caches", named("package")] as const]) {
+    if (names.length === 0) continue;
+    const line = `${key}: [${[...(settings[key] ?? []), ...names].map(quoted).join(", ")}]`;
     findings.push({
-      at: "spec.upgrade.drop",
-      message: `does not list ${droppable.join(", ")}`,
-      hint: `To delete the data, ${pasteLine(settings, line)}`,
+      at: `spec.upgrade.${key}`,
+      message: `does not list ${names.join(", ")}`,
+      hint: `${PURPOSES[key]}, ${pasteLine(settings, line)}`,
     });
   }
   return findings;

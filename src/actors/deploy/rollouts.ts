@@ -18,6 +18,7 @@ import {
 import { type Evidence, judge, sumEvidence, type Verdict } from "./rollout-verdict.ts";
 
 const UPGRADE_KEYS = ["existingActors", "rename", "drop"] as const;
+const CHECK_KEYS = ["dropOnce", "caches"] as const;
 
 export interface RolloutsPorts {
   readonly registry: AgentRegistry;
@@ -56,6 +57,8 @@ export class Rollouts {
     // Nodes of earlier releases would ignore these keys, and upgrade actors without them.
     const key = UPGRADE_KEYS.find((each) => manifest.upgrade[each] !== undefined);
     if (key !== undefined) controller.require(before, "rollouts", `spec.upgrade.${key}`);
+    const later = CHECK_KEYS.find((each) => manifest.upgrade[each] !== undefined);
+    if (later !== undefined) controller.require(before, "checkedUpgrades", `spec.upgrade.${later}`);
     if (stepsOf(candidate).length === 0) return;
     controller.require(before, "rollouts", "A rollout (spec.upgrade.steps)");
     const findings = rolloutFindings(manifest, registry.revision(before.revision).manifest);

@@ -78,6 +78,7 @@ export async function trialCodeOf(added: NewVersion): Promise<TrialCode> {
   };
   const module: LoadedModule = {
     ...{ bytes, guestKind, replayOnly, library, sourceMap: code.sourceMap },
+    program: guestKind === "quickjs" ? added.original : undefined,
     module: await WebAssembly.compile(withStrictGrowth(bytes)),
     globals: info.mutableGlobals.map(({ exportName }) => exportName),
     template: code.template && decodeDelta(code.template, moduleSha256),

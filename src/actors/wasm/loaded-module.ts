@@ -25,6 +25,8 @@ export interface LoadedModule {
   readonly template?: MemoryDelta | undefined;
   /** The source map from the program to its author's files; undefined for a module without a program. */
   readonly sourceMap?: string | undefined;
+  /** The text of a program in JavaScript. The check of an upgrade reads the names of its variables from it. */
+  readonly program?: Uint8Array | undefined;
   /** The files of a program in Python: a blob in shared memory, or the library itself during a deployment. */
   readonly library?: Uint8Array | Library | undefined;
 }

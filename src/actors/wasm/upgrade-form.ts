@@ -49,6 +49,7 @@ const reportSchema = z.object({
   added: listOf(text),
   gone: listOf(text),
   migrations: listOf(text),
+  migrated: z.array(text).optional(),
   lost: listOf(
     z.object({ name: text, reason: z.enum(["gone", "class", "value"]), detail: text.optional() }),
   ),
@@ -71,6 +72,9 @@ export function parseDescription(json: Buffer): readonly string[] {
 export function describeLoss({ name, reason, detail = "" }: LostData): string {
   if (reason === "gone")
     return `${name} has data, but the new code has no variable or field of this name`;
+  if (reason === "changed") return `a handler has written data that would not arrive: ${detail}`;
+  if (reason === "package") return `the package ${name} has changed its own state: ${detail}`;
+  if (reason === "unreadable") return `${name} can't be checked: ${detail}`;
   if (reason === "value") return `${name} can't be carried: ${detail}`;
   const kind = name.includes(".") ? "class or member" : "class";
   return `the new code has no ${kind} ${name}${detail === "" ? "" : `, which ${detail} needs`}`;

@@ -1,5 +1,5 @@
 /**
- * Runs the two halves of an upgrade: the export from an instance of the old code, and the import into a new instance.
+ * Runs the two halves of an upgrade, the export from an instance of the old code and the import into a new instance, and checks the result.
  *
  * 1. Both have fuel of their own, which grows with the actor's size. The export also has memory of its own.
  * 2. Neither has effects or changes the actor. An export may ruin the instance that it runs in.
@@ -16,11 +16,14 @@ import type {
   UpgradeRequest,
 } from "../partition/turns/turn-batch.ts";
 import { explainFailure, requireGuestFailure } from "./explain-failure.ts";
+import type { StartInputs } from "./heap/start-record.ts";
+import { START_FUEL } from "./host/guest-adapter.ts";
 import { HostTrap, type TurnContext } from "./host/turn-context.ts";
 import { PAGE_BYTES, type WasmInstance } from "./instance.ts";
-import { templateImage } from "./loaded-module.ts";
+import { type LoadedModule, templateImage } from "./loaded-module.ts";
 import { deltaOf } from "./memory-delta.ts";
 import { stateForLaterRuntime } from "./quickjs/first-runtime-guest.ts";
+import { canCheck, checkUpgrade, type ScriptMemory } from "./upgrade-check/index.ts";
 import {
   EXPORT_VARIABLES,
   parseReport,
@@ -38,6 +41,8 @@ const FUEL_PER_STATE_BYTE = 4000;
 const EXPORT_MEMORY_FACTOR = 16;
 const EXPORT_PAGES_MIN = 4096;
 const EXPORT_PAGES_MAX = 32_768;
+
+export type OldMemory = Pick<ScriptMemory, "loaded" | "bytes">;
 
 export interface UpgraderPorts {
   revision(id: number): AgentRevision;
@@ -158,6 +163,59 @@ export class Upgrader {
       if (instance.adapter.importState(state)) return undefined;
       throw new HostTrap("UPGRADE_FAILED", "the new version does not take the state");
     });
+  }
+
+  /**
+   * Returns the report of an import with the losses that the check finds. `before` is what `memoryToCheck` has returned, and
+   * `instance` has imported the state.
+   */
+  check(
+    actor: Actor,
+    request: UpgradeRequest,
+    before: OldMemory | undefined,
+    instance: WasmInstance,
+    report: VariablesReport | undefined,
+  ): VariablesReport | undefined {
+    const [from, to] = [actor.revision, this.ports.revision(request.revision)];
+    if (before === undefined || !canCheck(before.loaded, instance.loaded)) return report;
+    const memoryOf = (revision: AgentRevision, { loaded, bytes }: OldMemory): ScriptMemory => ({
+      loaded,
+      bytes,
+      hasMigrations: (revision.migrations?.length ?? 0) > 0,
+      start: (inputs) => this.started(actor, revision, loaded, inputs),
+    });
+    instance.refresh();
+    const changes = changesBetween(from, to);
+    // The earlier manifest may not know a package that the later code has begun to use.
+    const listing = changes.isRollback ? [from, to] : [to];
+    const caches = listing.flatMap(({ manifest }) => manifest.upgrade.caches ?? []);
+    const settings = { changes, caches, hasHooks: wayBetween(from, to) === "hooks" };
+    return checkUpgrade(memoryOf(from, before), memoryOf(to, instance), settings, report);
+  }
+
+  /** Called before `export`, which may change the live memory. Returns undefined for code whose memory the host can't read. */
+  memoryToCheck(actor: Actor, isRehearsal: boolean): OldMemory | undefined {
+    const live = actor.live as WasmInstance;
+    const { loaded } = live;
+    if (!canCheck(loaded, loaded)) return undefined;
+    live.refresh();
+    return { loaded, bytes: isRehearsal ? live.bytes : Buffer.from(live.bytes) };
+  }
+
+  /** Returns the memory of a new instance whose top level has run. */
+  private started(
+    actor: Actor,
+    revision: AgentRevision,
+    { template }: LoadedModule,
+    inputs: StartInputs,
+  ): Buffer {
+    const instance = this.ports.instantiate(revision, template!.memoryBytes / PAGE_BYTES);
+    instance.advance(template!);
+    this.call(instance, actor, { ...inputs, revision: revision.id }, 0, () =>
+      instance.adapter.start!(START_FUEL),
+    );
+    instance.refresh();
+    return instance.bytes;
   }
 
   private call<T>(

@@ -406,8 +406,11 @@ export class WasmExecutor implements TurnExecutor {
     });
     let state: Buffer | undefined;
     try {
+      const before = this.upgrader.memoryToCheck(actor, false);
       state = this.upgrader.export(actor, request, false);
-      const { lost = [] } = this.importState(actor, { ...request, state }) ?? {};
+      const report = this.importState(actor, { ...request, state });
+      const instance = actor.live as WasmInstance;
+      const { lost = [] } = this.upgrader.check(actor, request, before, instance, report) ?? {};
       if (lost.length === 0) return { kind: "done", state };
       throw new HostTrap("UPGRADE_FAILED", lost.map(describeLoss).join("; "));
     } catch (thrown) {
@@ -424,7 +427,12 @@ export class WasmExecutor implements TurnExecutor {
     try {
       state = this.upgrader.export(actor, request, true);
       const instance = this.memories.initialised(this.host.revision(request.revision));
-      return { kind: "done", report: this.upgrader.import(instance, actor, { ...request, state }) };
+      const report = this.upgrader.import(instance, actor, { ...request, state });
+      const before = this.upgrader.memoryToCheck(actor, true);
+      return {
+        kind: "done",
+        report: this.upgrader.check(actor, request, before, instance, report),
+      };
     } catch (thrown) {
       return this.upgrader.failure(thrown, state === undefined);
     } finally {

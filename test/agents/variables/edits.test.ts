@@ -16,10 +16,10 @@ import {
 describe("the merge", () => {
   test("keeps changes and takes over edits, field by field", async () => {
     const top = (v: number): string => `
-      const PROMPT = "p${v}", PRICES = Object.freeze({ tea: ${v} }), PLANS = { free: { seats: ${v} }, pro: { seats: ${v}0 } };
+      const PROMPT = "p${v}", PRICES = Object.freeze({ tea: ${v} }), PLANS = { free: { seats: ${v} }, pro: { seats: 20 } };
       const settings = { model: "m${v}", calls: 0, trial: true, ${v === 1 ? "old: 1" : "added: [2]"} };
       const history = [{ role: "system", content: PROMPT }${v === 1 ? "" : ', "example"'}], alias = history;
-      let copied = { model: "m${v}", calls: 0 }, again = [{ content: PROMPT }], plan = PLANS.free, other = PLANS.${v === 1 ? "free" : "pro"};
+      let copied = { model: "m", calls: 0, ${v === 1 ? "" : "added: 1"} }, again = [{ content: PROMPT }], plan = PLANS.free, other = PLANS.${v === 1 ? "free" : "pro"};
       const stock = new Map([["tea", ${v}], ["jam", ${v}], ["gone", 1]]), tags = new Set(["v${v}", "x"]);
       const players = [${v === 1 ? "" : '{ name: "new", score: 0 }, '}{ name: "ada", score: 0 }];
       const size = ((list) => () => list.length)(history), pattern = /v${v}/g;
@@ -39,7 +39,7 @@ describe("the merge", () => {
       settings: { model: "m2", calls: 1, added: [2] },
       history: [{ role: "system", content: "p2" }, "example", "hi"],
       same: true,
-      copied: { model: "m2", calls: 1 },
+      copied: { model: "m", calls: 1, added: 1 },
       again: [{ content: "p2" }, "later"],
       plan: { seats: 20 },
       other: { seats: 20 },
@@ -159,14 +159,16 @@ describe("the merge", () => {
   test("leaves a large table out of the export, and takes the new one", async () => {
     const version = (v: number): string =>
       agent(
-        `const TABLE = Array.from({ length: 2000 }, (_, i) => ({ i, text: "row ${v}" })), TEXT = "${v}".repeat(99999); let row;`,
+        `const TABLE = Array.from({ length: 2000 }, (_, i) => ({ i, text: i === 7 ? "row" : "row ${v}" })), TEXT = "${v}".repeat(99999); let row;`,
         "row = TABLE[7]; TABLE[9].seen = true;",
         "[row, row === TABLE[7], TABLE[9], TEXT[0]]",
       );
     const before = await changed(version(1));
     expect(before.exported().length).toBeLessThan(20_000);
-    expect(shown(await upgrade(before, version(2)))).toEqual([
-      { i: 7, text: "row 2" },
+    const after = await upgrade(before, version(2));
+    expect(after.report!.lost).toEqual([]);
+    expect(shown(after)).toEqual([
+      { i: 7, text: "row" },
       true,
       { i: 9, text: "row 2", seen: true },
       "2",
@@ -284,10 +286,11 @@ describe("variables", () => {
     const back = (await changed(b(1))).upgrade(a, { isRollback: true });
     const later = back.upgrade(a);
     expect([back.report!.lost, later.report!.lost, shown(later)]).toEqual([[], [], 1]);
-    expect(shown(await upgrade(later, b(2)))).toEqual(["first 2", "n", 2, true]);
+    const again = await upgrade(later, b(2));
+    expect([again.report!.lost, shown(again)]).toEqual([[], ["first 2", "n", 2, true]]);
   });
 
-  test("with state that is out of reach are noted", async () => {
+  test("with state that is out of reach are lost", async () => {
     const source = agent(
       `import { EventEmitter } from "node:events"; const bus = new EventEmitter(), huge = new Array(300000).fill(0);
        const meta = new WeakMap(), users = [];`,
@@ -295,10 +298,11 @@ describe("variables", () => {
       "0",
     );
     const { report } = await upgrade(await changed(source), source);
-    expect(report!.notes.map(({ name }) => name)).toEqual(["huge", "bus", "meta"]);
+    expect(report!.lost.map(({ name }) => name)).toEqual(["bus", "meta"]);
+    expect(report!.notes.map(({ name }) => name)).toEqual(["huge"]);
   });
 
-  test("in closures are lost if the actor has changed them, except in a rollback", async () => {
+  test("in closures are lost if the actor has changed them", async () => {
     const code = await build({
       "index.ts": `function makeCounter() { let n = 0; return () => ++n; } const from = (n) => () => n++;
         const next = makeCounter(), first = next(), other = from(5), log = (() => { let lines; return { add: () => lines?.push(1).x }; })();
@@ -318,8 +322,9 @@ describe("variables", () => {
       ["log.lines"],
       ["use.seen"],
     ]);
-    for (const changes of [{ drop: ["next.n"] }, { drop: ["next"] }, { isRollback: true }])
+    for (const changes of [{ drop: ["next.n"] }, { drop: ["next"] }])
       expect(lost("next", changes)).toEqual([]);
+    expect(lost("next", { isRollback: true })).toEqual(["next"]);
   });
 
   test("keep timer ids that hit no new timer, and timers go to importTimers", async () => {

@@ -1,5 +1,5 @@
 /**
- * Makes random agents, and random edits of them. A handler's steps only ever change the "live" parts of the variables, and edits
+ * Makes random agents, and random edits of them. A handler's steps only ever change or store the "live" parts of the variables, and edits
  * only change the "constant" parts, add parts, rename and move. So an upgraded actor must equal a plain run of the newest version.
  */
 import type { SeededRandom } from "../../../src/base/random.ts";
@@ -26,11 +26,11 @@ const KINDS: readonly Kind[] = [
       "delete v.spare",
       "v.inner.log.push(x)",
       "v.other = x",
-      "pool.push(v.inner)",
+      "pool.push(v.inner.log)",
     ],
   },
   {
-    first: (c, more) => `{ ${added(more)} model: ${c}, live: 0 }`,
+    first: (_, more) => `{ ${added(more)} model: 1, live: 0 }`,
     steps: ["v = { ...v, live: x }"],
   },
   {
@@ -40,19 +40,23 @@ const KINDS: readonly Kind[] = [
       "v = [...v, x]",
       "v.length > 1 && v.pop()",
       "v = [v[0], ...v.slice(1).slice(-2)]",
-      "pool.push(v[0])",
     ],
   },
   {
     first: (c, more) =>
       `new Map([${fields(more, (i) => `["new${i}", ${i}],`)} ["price", ${c}], ["spare", 1]])`,
-    steps: ["v.set('k' + pool.length, x)", "v.delete('spare')", "pool.push(v)"],
+    steps: ["v.set('k' + pool.length, x)", "v.delete('spare')"],
+  },
+  {
+    first: () => `new Map([["price", 1]])`,
+    steps: ["v.set('k' + pool.length, x)", "pool.push(v)"],
   },
   {
     first: (c) => `new Set(["c" + ${c}, "spare"])`,
     steps: ["v.add('k' + pool.length)", "v.delete('spare')"],
   },
-  { first: (c) => `new Box(${c})`, steps: ["v.put(x)", "pool.push(v)"] },
+  { first: (c) => `new Box(${c})`, steps: ["v.put(x)"] },
+  { first: () => "new Box(1)", steps: ["v.put(x)", "pool.push(v)"] },
   {
     first: () => "new Float64Array(3)",
     steps: ["v[pool.length % 3] += 0.5", "pool.push(v.subarray(1))"],

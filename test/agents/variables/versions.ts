@@ -12,6 +12,7 @@ import { EXPORT_VARIABLES, parseReport } from "../../../src/actors/wasm/upgrade-
 import { loadConfig } from "../../../src/base/config/config.ts";
 import { manifest } from "../../support/wire.ts";
 import { Solo } from "../solo.ts";
+import { checked } from "./checked.ts";
 
 const { limits } = loadConfig({});
 const AGENT_LIMITS = compileManifest(manifest("script"), limits, 10_000).limits;
@@ -21,16 +22,20 @@ const EXPORT_PAGES = 4096;
 /** The text of index.ts, or all files by their paths. */
 export type Files = string | Readonly<Record<string, string>>;
 
-let modules: { normal: WebAssembly.Module; large: WebAssembly.Module } | undefined;
+/** The interpreter, by its memory limit. */
+const modules = new Map<number, WebAssembly.Module>();
 
-export async function build(files: Files): Promise<LoadedModule> {
+export async function build(
+  files: Files,
+  memoryPagesMax = AGENT_LIMITS.memoryPagesMax,
+): Promise<LoadedModule> {
   const sources = new Map(
     Object.entries(typeof files === "string" ? { "index.ts": files } : files),
   );
   const bundled = await compileTypeScript(sources, limits.bundleBytesMax);
   if (bundled.kind === "failed") throw new Error(JSON.stringify(bundled.findings));
   const { program: text, sourceMap } = bundled;
-  const outcome = deployPipeline(readQuickJs(), AGENT_LIMITS, limits, {
+  const outcome = deployPipeline(readQuickJs(), { ...AGENT_LIMITS, memoryPagesMax }, limits, {
     guestKind: "quickjs",
     text,
     sourceMap,
@@ -38,20 +43,24 @@ export async function build(files: Files): Promise<LoadedModule> {
   if (!outcome.passed)
     throw new Error(JSON.stringify(outcome.stages.flatMap(({ findings }) => findings)));
   const { module, guestKind, template } = outcome.code;
-  const large = (): Uint8Array =>
-    withMemoryLimit(module.bytes, AGENT_LIMITS.memoryPagesMax, EXPORT_PAGES);
-  modules ??= {
-    normal: new WebAssembly.Module(Uint8Array.from(module.bytes)),
-    large: new WebAssembly.Module(Uint8Array.from(large())),
-  };
+  const compiled = (pages: number): WebAssembly.Module =>
+    modules.getOrInsertComputed(
+      pages,
+      () =>
+        new WebAssembly.Module(
+          Uint8Array.from(withMemoryLimit(module.bytes, memoryPagesMax, pages)),
+        ),
+    );
+  compiled(EXPORT_PAGES);
   return {
-    module: modules.normal,
+    module: compiled(memoryPagesMax),
     bytes: module.bytes,
     guestKind,
     globals: module.info.mutableGlobals.map(({ exportName }) => exportName),
     replayOnly: false,
     template: decodeDelta(template!, createHash("sha256").update(module.bytes).digest("hex")),
     sourceMap,
+    program: text,
   };
 }
 
@@ -60,6 +69,7 @@ export interface Changes {
   readonly renames?: readonly { from: string; to: string; beforeMigration: number }[];
   readonly drop?: readonly string[];
   readonly isRollback?: boolean;
+  readonly caches?: readonly string[];
 }
 
 let seed = 0;
@@ -67,7 +77,7 @@ let seed = 0;
 export class Running {
   readonly solo: Solo;
   report: VariablesReport | undefined;
-  private readonly code: LoadedModule;
+  readonly code: LoadedModule;
 
   constructor(code: LoadedModule) {
     this.code = code;
@@ -88,7 +98,7 @@ export class Running {
 
   /** Returns a copy with more memory, as a node uses it for an export. */
   copy(): Solo {
-    const copy = new Solo({ ...this.code, module: modules!.large }, { spec: SPEC });
+    const copy = new Solo({ ...this.code, module: modules.get(EXPORT_PAGES)! }, { spec: SPEC });
     copy.load(this.solo.save(), "image");
     return copy;
   }
@@ -102,6 +112,7 @@ export class Running {
     const exported = changes.kind === "hooks" ? this.copy().exportState() : this.exported();
     const next = new Running(code);
     next.take(exported, changes);
+    next.report = checked(this.solo, next.solo, next.report!, changes);
     return next;
   }
 

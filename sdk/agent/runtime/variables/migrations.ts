@@ -51,7 +51,7 @@ export function migrate(
 /**
  * Runs one migration. It may also use the variables of the new code directly, or call functions that do. So these have what the
  * actor has changed while it runs, and what it assigns to them counts. `keys` has their keys in `variables`.
- * `placeholders` includes all that stand for values which were not carried.
+ * `placeholders` includes all that stand for values which were not carried. Returns the keys that it has used.
  */
 export function runOn(
   variables: Fields,
@@ -59,7 +59,7 @@ export function runOn(
   keys: ReadonlyMap<Target, string>,
   isChanged: (key: string) => boolean,
   placeholders: readonly unknown[],
-): void {
+): string[] {
   const bound = [...keys].map(([target, key]) => {
     const { get, set } = target.load();
     const [first, given] = [get(), variables[key]];
@@ -67,7 +67,19 @@ export function runOn(
     if (!Object.is(shown, first)) set(shown);
     return { key, get, set, first, given, shown };
   });
-  const result = withoutReading(placeholders, variables, () => migration.run(variables));
+  const used = new Set<PropertyKey>();
+  const use = (key: PropertyKey): PropertyKey => {
+    used.add(key);
+    return key;
+  };
+  const watched = new Proxy(variables, {
+    get: (_, key): unknown => variables[use(key)],
+    set: (_, key, value) => Reflect.set(variables, use(key), value),
+    deleteProperty: (_, key) => Reflect.deleteProperty(variables, use(key)),
+  });
+  const result = withoutReading(placeholders, variables, () => migration.run(watched));
+  // Without its argument, it can only have changed the variables directly.
+  if (used.size === 0) for (const { key } of bound) used.add(key);
   if (result instanceof Promise) throw new TypeError("it must not be async");
   for (const { key, get, set, first, given, shown } of bound) {
     const now = get();
@@ -78,10 +90,20 @@ export function runOn(
         `it assigns both ${key} and the field ${key} of its argument: use only one`,
       );
     variables[key] = now;
+    used.add(key);
   }
+  if (result !== watched) requireNoResult(result, variables, keys);
+  return [...used].map(String);
+}
+
+function requireNoResult(
+  result: unknown,
+  variables: Fields,
+  keys: ReadonlyMap<Target, string>,
+): void {
   // A function without braces returns what it has assigned, which is part of the variables.
   const names = new Set([...Object.keys(variables), ...keys.values()]);
-  if (!isObject(result) || result === variables || Array.isArray(result)) return;
+  if (!isObject(result) || Array.isArray(result)) return;
   if (!Object.keys(result).some((key) => names.has(key))) return;
   let isPart = false as boolean;
   walk(Object.entries(variables), new Map(), ({ value }) => !(isPart ||= value === result));

@@ -21,6 +21,8 @@ export class Report {
   readonly added: string[] = [];
   readonly gone: string[] = [];
   readonly migrations: string[] = [];
+  /** The variables that migrations have used. The host's check leaves them to the author. */
+  readonly migrated = new Set<string>();
   private readonly drop: readonly string[];
   private readonly lost = new Map<string, { name: string; reason: string; detail: string }>();
   private readonly notes = new Map<string, { name: string; text: string }>();
@@ -69,6 +71,7 @@ export class Report {
       added,
       gone,
       migrations,
+      migrated: [...this.migrated],
       lost: [...this.lost.values()],
       notes: [...this.notes.values()],
     };

@@ -197,13 +197,14 @@ class Import {
         [...match(new Map(files), this.targets)].map(([key, one]) => [one, key]),
       );
       const loaded = this.targets.filter((one) => one.isLoaded());
-      runOn(
+      const used = runOn(
         data,
         migration,
         new Map(loaded.map((one) => [one, keys.get(one) ?? one.key])),
         isChanged,
         [...reader.uncarried, ...olds.byValue.keys()],
       );
+      for (const key of used) report.migrated.add(key).add(report.renamed(key));
     };
     migrate(migrations, ran, report, run, (rename) => {
       if (isMigrating) renameField(data, rename);

@@ -76,10 +76,10 @@ export function collectPython(
     return { kind: "failed", findings };
   }
   const text = files.get(entry)!;
-  const { own, guessed } = ownPaths(files, ownFiles);
+  const own = ownPaths(files, ownFiles);
   const library = dataFiles && libraryOf(files, new Set([entry, ...own]), dataFiles);
   const inProgram = [...files].filter(([path]) => library?.modules.has(path) !== true);
-  const ownList = `OWN = {*${JSON.stringify(own)}}\nGUESSED = ${JSON.stringify(guessed)}\n`;
+  const ownList = `OWN = {*${JSON.stringify(own)}}\n`;
   const hasVectors = [...files.values()].some(
     (source) => source.includes("caxton") && VECTORS_IMPORT.test(source),
   );
@@ -120,21 +120,14 @@ export function collectPython(
   };
 }
 
-/**
- * Returns the paths of the author's files. If the upload does not say, these are all but those
- * of evident packages, and upgrades name the packages that were left out.
- */
-function ownPaths(
-  files: ReadonlyMap<string, string>,
-  named: readonly string[],
-): { own: string[]; guessed: string[] } {
+/** Returns the paths of the author's files. If the upload does not say, these are all but those of evident packages. */
+function ownPaths(files: ReadonlyMap<string, string>, named: readonly string[]): string[] {
   const paths = [...files.keys()].sort();
   const isPackage = (top: string): boolean =>
     SINGLE_FILE_PACKAGES.includes(top) || OF_A_PACKAGE.test(files.get(`${top}/__init__.py`) ?? "");
   const guessed = named.length > 0 ? [] : [...new Set(paths.map(topOf))].filter(isPackage);
   const listed = new Set(named.length > 0 ? [...named, pythonEntry(files)] : paths);
-  const own = paths.filter((path) => listed.has(path) && !guessed.includes(topOf(path)));
-  return { own, guessed };
+  return paths.filter((path) => listed.has(path) && !guessed.includes(topOf(path)));
 }
 
 /** Returns the files that stay outside of actors' memory; undefined if there are none. */

@@ -164,7 +164,8 @@ function plainStart(start: SceneStart): z.output<typeof startSchema> {
   const { from, ways } = start.exported;
   const { guestKind = "", exportsState = false, migrations } = from;
   // The manifest's other keys stay out of the file, because its configuration may have keys.
-  const { rename = {}, drop = [] } = from.manifest.upgrade;
+  const { rename = {}, drop: listed = [], dropOnce = [] } = from.manifest.upgrade;
+  const drop = [...listed, ...dropOnce];
   const code = { guestKind, exportsState, migrations: migrations && [...migrations] };
   return { ...plain, exported: { ...code, rename, drop, ways } };
 }

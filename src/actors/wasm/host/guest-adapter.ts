@@ -32,6 +32,8 @@ export interface GuestAdapter {
    * `exportState` and `importState` also run the top level first, with START_FUEL.
    */
   start?(fuel: number): number;
+  /** True while the top level runs. */
+  readonly isStarting?: boolean;
   /**
    * Prepares the memory for being shared by actors. Called at deployment, after `start`, if the memory has at most half of
    * its limit.

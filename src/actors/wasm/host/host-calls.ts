@@ -214,7 +214,7 @@ export function caxtonImports(turn: TurnContext) {
     },
     random: () => {
       turn.charge(HOST_FUEL.call);
-      turn.usedChance = true;
+      turn.drawsRandom();
       return turn.random.nextFloat();
     },
     config_get: (k: number, kl: number, b: number, bl: number) =>

@@ -4,6 +4,7 @@ import { HOST_EXPORT } from "../rewrite/host-exports.ts";
 export class OwnBudget {
   private readonly setFuel: (fuel: bigint) => void;
   private readonly fuelLeft: () => number;
+  isRunning = false;
 
   constructor(exports: WebAssembly.Exports) {
     this.setFuel = exports[HOST_EXPORT.begin] as (fuel: bigint) => void;
@@ -14,7 +15,12 @@ export class OwnBudget {
   run(budget: number, work: () => void): number {
     const ofTurn = this.fuelLeft();
     this.setFuel(BigInt(budget));
-    work();
+    this.isRunning = true;
+    try {
+      work();
+    } finally {
+      this.isRunning = false;
+    }
     const used = budget - this.fuelLeft();
     this.setFuel(BigInt(ofTurn));
     return used;

@@ -25,6 +25,7 @@ import {
 } from "../../message/effects.ts";
 import type { EffectRing } from "../../message/effects.ts";
 import { LOG_ERROR, LOG_WARN } from "../../contract/watch.ts";
+import { recordStart } from "../heap/start-record.ts";
 import type { GuestAdapter } from "./guest-adapter.ts";
 import { traceExtension, traceOf, turnSpanId } from "../../partition/turns/message-trace.ts";
 
@@ -155,6 +156,15 @@ export class TurnContext {
     this.hasMessage = false;
     this.nowMs = 0;
     this.random.reseed(0);
+  }
+
+  /** Called before the guest gets random numbers. */
+  drawsRandom(): void {
+    const { memory } = this;
+    this.usedChance = true;
+    if (memory.adapter?.isStarting !== true) return;
+    if (memory.bytes.length === 0) memory.refresh();
+    recordStart(memory.bytes, { seed: this.random.seed, nowMs: this.nowMs });
   }
 
   /**

@@ -64,7 +64,7 @@ export function wasiImports(
       return SUCCESS;
     },
     random_get: (ptr: number, length: number) => {
-      turn.usedChance = true;
+      turn.drawsRandom();
       const start = turn.range(ptr, length, "random_get");
       turn.charge((length >>> 0) * HOST_FUEL.randomByte);
       const end = start + (length >>> 0);

@@ -51,6 +51,10 @@ export class PythonGuest implements GuestAdapter {
     return this.ownBudget.run(budget, () => this.call(CALL.start, NOTHING));
   }
 
+  get isStarting(): boolean {
+    return this.ownBudget.isRunning;
+  }
+
   deliver(bytes: Buffer, offset: number, length: number): number {
     this.start();
     return Number(this.call(CALL.deliver, bytes.subarray(offset, offset + length)));

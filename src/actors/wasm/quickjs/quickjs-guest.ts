@@ -128,6 +128,8 @@ export class QuickJsGuest implements GuestAdapter {
   }
 
   importCarried(request: Buffer): Buffer {
+    // The top level runs before the request is allocated, so that its objects get the same addresses as in a new actor.
+    this.start();
     return this.takeBytes(this.run(AT_IMPORT_STATE, this.bytesValue(request))) ?? Buffer.alloc(0);
   }
 
@@ -140,6 +142,7 @@ export class QuickJsGuest implements GuestAdapter {
   }
 
   importState(state: Buffer): boolean {
+    this.start();
     const value = this.run(AT_IMPORT_STATE, this.bytesValue(state));
     const taken = this.calls.qjs_get_bool(value) !== 0;
     this.calls.qjs_free_value(value);
@@ -224,6 +227,10 @@ export class QuickJsGuest implements GuestAdapter {
         throw new HostTrap("AGENT_FAILED", "the program does not serve");
       }
     });
+  }
+
+  get isStarting(): boolean {
+    return this.ownBudget.isRunning;
   }
 
   finishTemplate(): void {

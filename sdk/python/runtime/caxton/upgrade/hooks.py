@@ -1,12 +1,13 @@
 """Packs the state of `export_state` and `import_state`, and checks that a new version reads all of it."""
 
 import json
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
 from .classes import Classes
 from .reader import Reader
 from .records import FORMAT
+from .watched import Watched
 
 # The first byte of an exported state tells whether the agent's own state is bytes, JSON or records of `writer`. Then come the
 # length of the timers, which only agents in TypeScript have, and the timers.
@@ -56,9 +57,9 @@ def import_checked(agent: Any, request: dict[str, Any], pull: Callable[[], bytes
             state[new] = state.pop(old)
     # Asked first, because the hook may keep the dict and change it.
     has_data = {key: type(value) not in (type(None), list, dict, str, int) or bool(value) for key, value in state.items()}
-    _Watched.read = set()
-    agent.import_state(_Watched(state))
-    read, _Watched.read = _Watched.read, None
+    Watched.read = set()
+    agent.import_state(Watched(state))
+    read, Watched.read = Watched.read, None
     try:
         exported = agent.export_state()
     except MemoryError:
@@ -76,41 +77,3 @@ def import_checked(agent: Any, request: dict[str, Any], pull: Callable[[], bytes
             report["gone"].append(str(key))
     report["added"] = [str(key) for key in keys if key not in has_data]
     return report
-
-
-class _Watched(dict[Any, Any]):
-    """A dict that records which of its keys are read."""
-
-    read: set[Any] | None = None
-
-    def _note(self, *keys: Any) -> None:
-        if _Watched.read is not None:
-            _Watched.read.update(keys)
-
-    def __getitem__(self, key: Any) -> Any:
-        self._note(key)
-        return super().__getitem__(key)
-
-    def get(self, key: Any, default: Any = None) -> Any:
-        self._note(key)
-        return super().get(key, default)
-
-    def pop(self, key: Any, *default: Any) -> Any:
-        self._note(key)
-        return super().pop(key, *default)
-
-    def setdefault(self, key: Any, default: Any = None) -> Any:
-        self._note(key)
-        return super().setdefault(key, default)
-
-    # With this, `update`, `copy` and `**` read key by key.
-    def __iter__(self) -> Iterator[Any]:
-        return super().__iter__()
-
-    def items(self) -> Any:
-        self._note(*self)
-        return super().items()
-
-    def values(self) -> Any:
-        self._note(*self)
-        return super().values()

@@ -8,6 +8,7 @@ from typing import Any
 from . import initial
 from .files import rebound_by
 from .shapes import ABSENT
+from .watched import Watched
 
 Migration = Callable[[dict[str, Any]], object]
 _EXAMPLE = "Write 'migrations = [split_name]', with 'def split_name(variables)'."
@@ -59,13 +60,20 @@ def check_order(done: list[str], names: list[str], is_rollback: bool) -> None:
     raise ValueError(f"the actor has run the migrations [{', '.join(done)}], but this version has [{', '.join(names)}]. {fix}")
 
 
-def run(name: str, migration: Migration, variables: dict[str, Any]) -> None:
+def run(name: str, migration: Migration, variables: dict[str, Any]) -> set[str]:
+    """Returns the names of the variables that it has used."""
+    watched = Watched(variables)
+    read = Watched.read = set()
     try:
-        result = migration(variables)
+        result = migration(watched)
     except Exception as error:
         error.add_note(f"(in the migration {name})")
         raise
-    if type(result) is dict and result is not variables:
+    Watched.read = None
+    read.update(key for key in (*variables, *watched) if watched.get(key, ABSENT) is not variables.get(key, ABSENT))
+    variables.clear()
+    variables.update(watched)
+    if type(result) is dict:
         raise TypeError(f"the migration {name} returns a dict. It must change the dict that it gets.")
     used = {one for code in _codes(migration) for one in code.co_names}
     given = {*map(id, variables.values())}
@@ -74,6 +82,7 @@ def run(name: str, migration: Migration, variables: dict[str, Any]) -> None:
             continue
         if one.get() is not one.initial or (id(one.initial) not in given and any(one.changed_objects())):
             raise TypeError(_changes_global(name, one.name))
+    return read
 
 
 def _codes(migration: Migration) -> list[CodeType]:

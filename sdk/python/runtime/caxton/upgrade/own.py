@@ -2,5 +2,3 @@
 
 # Paths of the author's files. All others belong to packages.
 OWN: set[str] = set()
-# Packages that might be the author's, because the upload did not say which files are.
-GUESSED: list[str] = []

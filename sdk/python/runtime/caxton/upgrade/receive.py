@@ -13,7 +13,7 @@ from .initial import Variable
 from .keys import is_one_value, move_key, name_of
 from .merge import Merge, Place
 from .migrations import Migration, check_order, run
-from .own import GUESSED, OWN
+from .own import OWN
 from .reader import Reader
 from .shapes import ABSENT, COMPOSITE, NAMED, OPAQUE, shapes, split
 from .survey import Survey
@@ -58,8 +58,6 @@ class Import:
         self._assign(base)
         for name, text in header["notes"]:
             self._note(name, text)
-        for name in GUESSED:
-            self._note(name, "is taken for a package, so its globals are not carried. A newer command line knows for sure")
         gc.enable()
         return self._report
 
@@ -111,7 +109,8 @@ class Import:
             deleted = {key: self._values.pop(key) for key, value in [*self._values.items()] if value is ABSENT}
             before = dict(self._values)
             with self._classes.showing_removed_fields():
-                run(name, migration, self._values)
+                used = run(name, migration, self._values)
+            self._report.setdefault("migrated", []).extend(sorted(map(str, used)))
             made = {id(value): key for key, value in self._values.items() if key not in self._old}
             for key in [key for key in before if key not in self._values]:
                 # An object that has only got another name keeps its old initial value.

@@ -1,0 +1,314 @@
+/**
+ * Compares what handlers have changed in an actor's old memory with what has arrived in its new one.
+ *
+ * 1. A written slot must have the same value, with all that the value refers to. Objects that were one stay one, and two stay two.
+ * 2. The other slots of an object of the top level may take the new code's values.
+ * 3. A list that handlers have only appended to must end with what they have appended. Any other changed list must be the same.
+ * 4. Objects of classes may get new fields, and other objects the keys that their first value has gained.
+ */
+import {
+  AUTHOR,
+  type Content,
+  type Heap,
+  KEY,
+  LAZY,
+  RUNTIME,
+  type Scalar,
+  type Value,
+} from "../heap/heap.ts";
+import { indexOfKeys, isCode, labelKeyOf } from "./contents.ts";
+import { Counterparts, DROPPED, type Sides } from "./counterparts.ts";
+import type { Change } from "./first-state.ts";
+import { holdsNoData } from "./known-caches.ts";
+import { type Place, placeIn } from "./place.ts";
+
+export interface Difference {
+  readonly place: Place;
+  /** `shared`: one object has become two, or two have become one. */
+  readonly problem: "missing" | "changed" | "unreadable" | "shared";
+  readonly was: Value | undefined;
+  /** Undefined for a key that the actor does not have. */
+  readonly now: Value | undefined;
+}
+
+export interface Findings {
+  add(difference: Difference): void;
+  /** True if further differences of the place's variable are of no interest. */
+  isSettled(place: Place): boolean;
+}
+
+/** One place in the first state, in the actor's old memory and in its new one. */
+interface Triple<T> {
+  readonly place: Place;
+  readonly was: T | undefined;
+  readonly now: T;
+  readonly arrived: T;
+}
+
+type Keys = ReadonlyMap<string, Value>;
+
+const NOTHING: Content = {
+  kind: "record",
+  type: "",
+  origin: undefined,
+  keys: [],
+  values: [],
+  items: [],
+};
+/** The depth to which the members of a set are read to sort them. */
+const SORTED_DEPTH = 2;
+
+export class Comparison {
+  readonly #sides: Sides;
+  readonly #findings: Findings;
+  readonly #due: Triple<Value>[] = [];
+  /** The new address of each stored object, and all these addresses. */
+  readonly #successors = new Map<number, number>();
+  readonly #taken = new Set<number>();
+  /** The same for objects that may be copied or shared. */
+  readonly #copies = new Map<number, Set<number>>();
+
+  constructor(sides: Sides, findings: Findings) {
+    this.#sides = sides;
+    this.#findings = findings;
+  }
+
+  compare(changes: readonly Change[]): void {
+    const { first, old, next } = this.#sides;
+    const counterparts = new Counterparts(this.#sides, changes);
+    for (const { place, was, now, isReplaced } of changes) {
+      const arrived = this.#findings.isSettled(place) ? DROPPED : counterparts.of(place);
+      if (arrived === DROPPED) continue;
+      if (isReplaced) this.#compareValues(place, was, now, arrived);
+      else {
+        const contents = { was: first.read(was as number), now: old.read(now as number) };
+        const content = typeof arrived === "number" ? next.read(arrived) : NOTHING;
+        this.#compareContents({ place, ...contents, arrived: content }, true);
+      }
+      for (let triple = this.#due.pop(); triple !== undefined; triple = this.#due.pop())
+        if (!this.#findings.isSettled(triple.place)) this.#compareObjects(triple);
+    }
+  }
+
+  #compareValues(
+    place: Place,
+    was: Value | undefined,
+    now: Value,
+    arrived: Value | undefined,
+  ): void {
+    const { old, next } = this.#sides;
+    if (now === LAZY || arrived === LAZY) return;
+    if (typeof now === "number" && typeof arrived === "number") {
+      this.#due.push({ place, was, now, arrived });
+      return;
+    }
+    if (this.#isSameScalar(now, arrived) || isStandIn(old, now) || isStandIn(next, arrived)) return;
+    this.#findings.add({ place, problem: arrived === undefined ? "missing" : "changed", was, now });
+  }
+
+  #isSameScalar(now: Value, arrived: Value | undefined): boolean {
+    if (typeof now !== "object" || typeof arrived !== "object") return false;
+    return (
+      (now.type === arrived.type && Object.is(now.value, arrived.value)) ||
+      this.#isRenamedMember(now, arrived)
+    );
+  }
+
+  /** A member of an enum has its class as its type, and its name as its value. */
+  #isRenamedMember(now: Scalar, arrived: Scalar): boolean {
+    const { declared } = this.#sides;
+    if (now.address !== 0 || typeof now.value !== "string" || now.type === "bytes") return false;
+    return (
+      declared.renamed(now.type) === arrived.type &&
+      declared.renamedField(now.value) === arrived.value
+    );
+  }
+
+  #compareObjects({ place, was, ...addresses }: Triple<Value>): void {
+    const { first, old, next } = this.#sides;
+    const [address, successor] = [addresses.now as number, addresses.arrived as number];
+    if (this.#successors.get(address) === successor || this.#copies.get(address)?.has(successor))
+      return;
+    const [now, arrived] = [old.read(address), next.read(successor)];
+    const before = typeof was === "number" ? first.read(was) : undefined;
+    const isDefinition = first.has(address) && isCodeLike(now);
+    let problem: Difference["problem"] | undefined;
+    if (!this.#hasClass(now, arrived, before !== undefined)) problem = "changed";
+    else if (now.kind === "unreadable" && !isDefinition) problem = "unreadable";
+    else if (now.isValue === true || isDefinition)
+      this.#copies.getOrInsert(address, new Set()).add(successor);
+    else if (this.#successors.has(address) || this.#taken.has(successor)) problem = "shared";
+    else {
+      this.#successors.set(address, successor);
+      this.#taken.add(successor);
+    }
+    if (problem !== undefined) {
+      if (!isStandIn(old, address) && !isStandIn(next, successor))
+        this.#findings.add({ place, problem, was, now: address });
+    } else if (isDefinition) this.#compareLabels(place, now, arrived);
+    else
+      this.#compareContents(
+        { place, was: before?.kind === now.kind ? before : undefined, now, arrived },
+        false,
+      );
+  }
+
+  /** A definition of the top level is that of the new code, and what it holds is compared in its own place. */
+  #compareLabels(place: Place, now: Content, arrived: Content): void {
+    const key = isCode(now) ? undefined : labelKeyOf(now, (one) => one === ".name");
+    if (key !== undefined)
+      this.#compareSlot(
+        place,
+        now,
+        key,
+        undefined,
+        indexOfKeys(now).get(key)!,
+        indexOfKeys(arrived).get(key),
+      );
+  }
+
+  /** The new code may choose another class for a first value, such as a `deque` for a list. */
+  #hasClass(now: Content, arrived: Content, hasFirstValue: boolean): boolean {
+    const { declared } = this.#sides;
+    if (now.kind !== arrived.kind) return false;
+    if (now.type === arrived.type || declared.renamed(now.type) === arrived.type) return true;
+    if (isCode(now)) return false;
+    // After a rollback, the runtime stands in for a class that the earlier code lacks.
+    const origins = [now.origin, arrived.origin];
+    const isParked = origins.includes(AUTHOR) && origins.includes(RUNTIME);
+    return hasFirstValue || isParked || declared.isDroppedClass(now.type);
+  }
+
+  /** With `isFirst`, the object is one of the top level, and only the slots that differ from its first ones are written. */
+  #compareContents(triple: Triple<Content>, isFirst: boolean): void {
+    const { place, was, now, arrived } = triple;
+    const hasSameKeys =
+      now.keys.length === arrived.keys.length &&
+      now.keys.every((key, i) => key === arrived.keys[i]);
+    if (was !== undefined || !hasSameKeys || isCode(now)) this.#compareKeys(triple, isFirst);
+    else
+      for (const [i, key] of now.keys.entries())
+        this.#compareSlot(place, now, key, undefined, now.values[i]!, arrived.values[i]);
+    if (now.items.length + arrived.items.length > 0) this.#compareItems(triple, isFirst);
+  }
+
+  #compareSlot(
+    parent: Place,
+    holder: Content,
+    step: string | number,
+    was: Value | undefined,
+    now: Value,
+    arrived: Value | undefined,
+  ): void {
+    // Most slots have equal scalars, and need no place.
+    if (this.#isSameScalar(now, arrived)) return;
+    const place = placeIn(parent, holder, step, was !== undefined);
+    if (!this.#sides.declared.isDropped(place)) this.#compareValues(place, was, now, arrived);
+  }
+
+  #compareKeys({ place, was, now, arrived }: Triple<Content>, isFirst: boolean): void {
+    const { first, declared } = this.#sides;
+    const [before, present, after] = [
+      indexOfKeys(was ?? NOTHING),
+      indexOfKeys(now),
+      indexOfKeys(arrived),
+    ];
+    const isReordered = now.kind === "map" && !hasOrder(before.keys(), present);
+    const written = [...present.keys()].filter((key) => {
+      if (isFirst) return !first.isSame(before.get(key), present.get(key));
+      // Of a function that a handler has made, the variables count that the new code still captures.
+      return !isCode(now) || (key.startsWith(KEY.cell) && after.has(key));
+    });
+    for (const key of written)
+      this.#compareSlot(
+        place,
+        now,
+        key,
+        before.get(key),
+        present.get(key)!,
+        declared.valueIn(after, key, now),
+      );
+    const mayGain = was !== undefined || now.origin !== undefined || isCode(now);
+    const extra = [...(mayGain ? before : after).keys()].filter(
+      (key) => !present.has(key) && after.has(key),
+    );
+    for (const key of extra) {
+      const slot = placeIn(place, now, key, before.has(key));
+      if (!declared.isDropped(slot) && !declared.isNewName(key, now))
+        this.#findings.add({
+          place: slot,
+          problem: "changed",
+          was: before.get(key),
+          now: undefined,
+        });
+    }
+    const ordered = [...present.keys()].filter((key) => isReordered || !before.has(key));
+    if (now.kind === "map" && !hasOrder(ordered, after))
+      this.#findings.add({
+        place: placeIn(place, now, "", false),
+        problem: "changed",
+        was: undefined,
+        now: undefined,
+      });
+  }
+
+  #compareItems({ place, was, now, arrived }: Triple<Content>, isFirst: boolean): void {
+    const { first, old, next, declared } = this.#sides;
+    const isAppended =
+      was !== undefined && (isFirst || was.items.length > 0) && first.hasHead(was, now);
+    const from = isAppended ? was.items.length : 0;
+    let [items, others] = [now.items.slice(from), arrived.items];
+    // The objects of a dropped class may have left.
+    if (others.length < items.length)
+      items = items.filter(
+        (item) => typeof item !== "number" || !declared.isDroppedClass(old.read(item).type),
+      );
+    if (others.length < items.length || (others.length > items.length && !isAppended)) {
+      const problem = others.length === 0 ? "missing" : "changed";
+      const value = items.find((item) => typeof item === "number") ?? items[0];
+      this.#findings.add({
+        place: placeIn(place, now, "", false),
+        problem,
+        was: undefined,
+        now: value,
+      });
+      return;
+    }
+    if (now.kind === "bag") [items, others] = [sorted(old, items), sorted(next, others)];
+    const start = others.length - items.length;
+    for (const [i, item] of items.entries())
+      this.#compareSlot(place, now, from + i, undefined, item, others[start + i]);
+  }
+}
+
+/** Whether an object of the top level stands for code: a function, or a client, a schema or an agent of a known package. */
+function isCodeLike(content: Content): boolean {
+  return isCode(content) || content.kind === "unreadable" || holdsNoData(content.origin ?? "");
+}
+
+/** After a rollback, the runtime of Python keeps a value whose class the earlier code lacks in such an object. */
+function isStandIn(heap: Heap, value: Value | undefined): boolean {
+  const content = typeof value === "number" ? heap.read(value) : undefined;
+  return content?.origin === RUNTIME && content.type === "Missing";
+}
+
+/** Whether those of the keys that the other object has are in the same order there. */
+function hasOrder(keys: Iterable<string>, other: Keys): boolean {
+  const common = new Set([...keys].filter((key) => other.has(key)));
+  const order = [...other.keys()].filter((key) => common.has(key));
+  return [...common].every((key, i) => key === order[i]);
+}
+
+/** Gives the members of a set an order that does not depend on their addresses. */
+function sorted(heap: Heap, items: readonly Value[]): Value[] {
+  const textOf = (value: Value, depth: number): string => {
+    if (typeof value !== "number") return String(value.value);
+    const { kind, values, items: parts } = depth < SORTED_DEPTH ? heap.read(value) : NOTHING;
+    const texts = [...values, ...parts].map((part) => textOf(part, depth + 1));
+    return (kind === "bag" ? texts.toSorted() : texts).join();
+  };
+  const texts = new Map(items.map((item) => [item, textOf(item, 0)]));
+  return items.toSorted(
+    (a, b) => Number(texts.get(a)! > texts.get(b)!) - Number(texts.get(a)! < texts.get(b)!),
+  );
+}

@@ -1,0 +1,149 @@
+/** Applies `rename` and `drop` of the manifests to the names of variables, fields and classes. */
+import type { VariableChanges } from "../../agent/lineage.ts";
+import { AUTHOR, type Content, KEY, nameOfKey, type Value, type Variable } from "../heap/heap.ts";
+import { variableId } from "./contents.ts";
+import { type Place, wayTo } from "./place.ts";
+
+const lastPart = (name: string): string => name.slice(name.search(/[^.:]*$/));
+
+export class DeclaredChanges {
+  readonly #renames: VariableChanges["renames"];
+  readonly #dropped: ReadonlySet<string>;
+  /** Last parts of the names that the lines have. Most keys are ruled out by them. */
+  readonly #words: ReadonlySet<string>;
+  readonly #newNames = new Map<Variable, string>();
+  readonly #byName: ReadonlyMap<string, readonly Variable[]>;
+  readonly #next: ReadonlyMap<string, Variable>;
+  /** The author's variables that only the new code has, by name. */
+  readonly #added: ReadonlyMap<string, Variable[]>;
+
+  constructor(
+    { renames, drop }: VariableChanges,
+    old: readonly Variable[],
+    next: readonly Variable[],
+  ) {
+    this.#renames = renames;
+    this.#dropped = new Set(drop);
+    this.#words = new Set([...drop, ...renames.map(({ from }) => from)].map(lastPart));
+    const ids = new Set(old.map(variableId));
+    const own = old.filter(({ origin }) => origin === AUTHOR);
+    this.#byName = Map.groupBy(own, ({ name }) => name);
+    for (const { from, to } of renames) {
+      const hasName =
+        (name: string) =>
+        (one: Variable): boolean =>
+          this.#renamedVariable(one) === name ||
+          (variableId(one) === name && !this.#newNames.has(one));
+      // A rename to a name that is in use has no effect.
+      if (!own.some(hasName(to)))
+        for (const one of own.filter(hasName(from))) this.#newNames.set(one, to);
+    }
+    this.#next = new Map(next.map((one) => [variableId(one), one]));
+    const added = next.filter((one) => one.origin === AUTHOR && !ids.has(variableId(one)));
+    this.#added = Map.groupBy(added, ({ name }) => name);
+  }
+
+  /** Returns the name by which the author knows a variable. It has the file only if two files declare the name. */
+  nameOf(variable: Variable): string {
+    const { file, name, origin } = variable;
+    if (origin !== AUTHOR) return name === "" ? file : variableId(variable);
+    const isOnly = this.#byName.get(name)!.every(({ value }) => value === variable.value);
+    return isOnly ? name : variableId(variable);
+  }
+
+  /** Returns the new code's variable: that of the same file, or else one that has moved. */
+  successorOf(variable: Variable): Variable | undefined {
+    if (variable.origin !== AUTHOR) return this.#next.get(variableId(variable));
+    const whole = this.#renamedVariable(variable);
+    const at = whole.lastIndexOf(":");
+    const [file, name] =
+      at < 0 ? [variable.file, whole] : [whole.slice(0, at), whole.slice(at + 1)];
+    const found = this.#next.get(variableId({ file, name })) ?? this.#added.get(name)?.[0];
+    return found ?? this.#next.get(variableId(variable)) ?? this.#successorOfAlias(variable);
+  }
+
+  /** A file in Python has the names that it imports as variables too. */
+  #successorOfAlias({ name, value }: Variable): Variable | undefined {
+    const aliases = this.#byName.get(name)!.filter((one) => one.value === value);
+    return aliases.map((one) => this.#next.get(variableId(one))).find((one) => one !== undefined);
+  }
+
+  #renamedVariable(variable: Variable): string {
+    return this.#newNames.get(variable) ?? variable.name;
+  }
+
+  renamed(name: string): string {
+    return this.#renames.reduce((now, { from, to }) => (now === from ? to : now), name);
+  }
+
+  /** Returns the name that a field or a member of an enum may have got, whichever object it is of. */
+  renamedField(name: string): string {
+    if (!this.#words.has(name)) return name;
+    const fields = this.#renames.filter(({ from }) => from.includes("."));
+    return fields.reduce(
+      (now, { from, to }) => (now === lastPart(from) ? lastPart(to) : now),
+      name,
+    );
+  }
+
+  /** Returns the value under a key, under its new name, or under its public or private twin. */
+  valueIn(arrived: ReadonlyMap<string, Value>, key: string, old: Content): Value | undefined {
+    const name = nameOfKey(key);
+    const start = key.slice(0, key.length - name.length);
+    const renamed = start + this.renamedField(name);
+    if (arrived.has(renamed) && !old.keys.includes(renamed)) return arrived.get(renamed);
+    if (arrived.has(key) || start !== KEY.field) return arrived.get(key);
+    const stem = stemOf(renamed);
+    const twin = [...arrived.keys()].find((one) => stemOf(one) === stem && !old.keys.includes(one));
+    return twin === undefined ? undefined : arrived.get(twin);
+  }
+
+  /** Whether a key of the new object is where `valueIn` finds one of the old object. */
+  isNewName(key: string, old: Content): boolean {
+    const only = new Map([[key, 0]]);
+    return old.keys.some((one) => one !== key && this.valueIn(only, one, old) !== undefined);
+  }
+
+  isDroppedVariable(variable: Variable): boolean {
+    if (this.#dropped.size === 0) return false;
+    const successor = this.successorOf(variable) ?? variable;
+    const names = [variable, successor].flatMap((one) => [one.name, variableId(one)]);
+    return [...names, this.#renamedVariable(variable)].some((name) => this.#dropped.has(name));
+  }
+
+  isDroppedClass(type: string): boolean {
+    return this.#dropped.has(type) || this.#dropped.has(this.renamed(type));
+  }
+
+  /** A field is dropped as `state.count` or `Cart.items`, and a variable of a closure as `nextId.count`. */
+  isDropped(place: Place): boolean {
+    const { step, holder, variable } = place;
+    if (this.#dropped.size === 0 || step === "") return false;
+    const own = typeof step === "number" ? String(step) : nameOfKey(step);
+    const names = [own, this.renamedField(own)].filter((name) => this.#words.has(name));
+    if (names.length === 0) return false;
+    const steps = wayTo(place.parent!).flatMap((one) =>
+      one.step === "" ? [] : [typeof one.step === "number" ? one.step : nameOfKey(one.step)],
+    );
+    const path = steps
+      .filter((one) => one !== "")
+      .map((one) => `.${one}`)
+      .join("");
+    const tops = [variable.name, this.nameOf(variable), this.#renamedVariable(variable)];
+    const owners = [
+      ...tops,
+      ...tops.map((top) => top + path),
+      holder!.type,
+      this.renamed(holder!.type),
+    ];
+    const isInClosure = typeof step === "string" && step.startsWith(KEY.cell);
+    const lines = [...this.#dropped].map((line) => line.replaceAll(/\[(\d+)\]/g, ".$1"));
+    const possible = path === "" || isInClosure ? owners : owners.slice(tops.length);
+    return possible.some((owner) => names.some((name) => lines.includes(`${owner}.${name}`)));
+  }
+}
+
+/** Leaves out what makes a name private: `#`, `_`, and the name of the class that Python puts before it. */
+function stemOf(key: string): string {
+  return key.replace(/^\.(#+|_[A-Za-z]\w*?__|_+)/, ".");
+}

@@ -1,0 +1,127 @@
+/**
+ * Checks the result of an upgrade: all that handlers have written in an actor's old memory must be in its new one. The host reads both
+ * memories, and uses nothing of the code that has carried the data. See docs/adr/0021-upgrades-by-the-heap.md.
+ *
+ * Owns the index of each template's first state.
+ */
+import { BUNDLE_MARK } from "../../../base/bundling/bundling.ts";
+import type { VariableChanges } from "../../agent/lineage.ts";
+import type { LostData, VariablesReport } from "../../contract/upgrades.ts";
+import { UnreadableMemory } from "../heap/bounded-memory.ts";
+import type { Heap } from "../heap/heap.ts";
+import { PythonHeap } from "../heap/python-heap.ts";
+import { QuickJsHeap } from "../heap/quickjs-heap.ts";
+import { recordedStart, type StartInputs } from "../heap/start-record.ts";
+import { type LoadedModule, templateImage } from "../loaded-module.ts";
+import { FirstIndex } from "./first-index.ts";
+import { FirstState } from "./first-state.ts";
+import { UpgradeCheck } from "./upgrade-check.ts";
+
+/** The memory of an actor, and what is needed to read it. */
+export interface ScriptMemory {
+  readonly loaded: LoadedModule;
+  readonly bytes: Buffer;
+  readonly hasMigrations: boolean;
+  /** Returns the memory of a new instance after its top level, which is that of the template unless it draws random numbers. */
+  start(inputs: StartInputs): Buffer;
+}
+
+export interface CheckSettings {
+  readonly changes: VariableChanges;
+  /** The packages in `spec.upgrade.caches`. */
+  readonly caches: readonly string[];
+  /** True if the program's own functions have carried the state. */
+  readonly hasHooks: boolean;
+}
+
+const EMPTY_REPORT: VariablesReport = {
+  kept: [],
+  added: [],
+  gone: [],
+  migrations: [],
+  lost: [],
+  notes: [],
+};
+/** The runtimes warn of data that they may not have carried. The check knows whether they have. */
+const GUESSED_LOSS = /starts anew|can't be carried|not carried/;
+/** Stands in for the inputs of a top level that an earlier release has run. */
+const ANY_START: StartInputs = { seed: 1, nowMs: 1 };
+
+/** Has no template whose top level runs in each actor. */
+const indexes = new WeakMap<LoadedModule, FirstIndex>();
+
+/** Whether the host can read the memory of this code, and that of `next`. */
+export function canCheck({ guestKind }: LoadedModule, next: LoadedModule): boolean {
+  return guestKind === next.guestKind && (guestKind === "quickjs" || guestKind === "python");
+}
+
+/** Returns the runtime's report with the losses that the check finds. Needs `canCheck`. */
+export function checkUpgrade(
+  old: ScriptMemory,
+  next: ScriptMemory,
+  settings: CheckSettings,
+  { migrated, ...report } = EMPTY_REPORT,
+): VariablesReport {
+  const notes = report.notes.filter(({ text }) => !GUESSED_LOSS.test(text));
+  // After a loss that the runtime has found itself, the new memory is incomplete.
+  if (report.lost.length > 0) return { ...report, notes };
+  const used = migrated ?? (report.migrations.length > 0 ? "all" : []);
+  return { ...report, notes, lost: findLosses(old, next, settings, used) };
+}
+
+function findLosses(
+  before: ScriptMemory,
+  after: ScriptMemory,
+  { changes, caches, hasHooks }: CheckSettings,
+  migrated: readonly string[] | "all",
+): LostData[] {
+  try {
+    const [old, next] = [heapOf(before.loaded, before.bytes), heapOf(after.loaded, after.bytes)];
+    const first = firstStateOf(before, old);
+    const beforeImport = hasHooks ? firstStateOf(after, next) : undefined;
+    let text: string | undefined;
+    const source = (): string => (text ??= sourceOf(before.loaded));
+    return new UpgradeCheck({
+      first,
+      old,
+      next,
+      changes,
+      caches,
+      source,
+      migrated,
+      beforeImport,
+    }).run();
+  } catch (error) {
+    if (!(error instanceof UnreadableMemory)) throw error;
+    return [{ name: "the memory", reason: "unreadable", detail: error.message }];
+  }
+}
+
+function heapOf({ guestKind, program }: LoadedModule, bytes: Buffer): Heap {
+  return guestKind === "python" ? new PythonHeap(bytes) : new QuickJsHeap(bytes, program!);
+}
+
+function firstStateOf(actor: ScriptMemory, heap: Heap): FirstState {
+  const { loaded, hasMigrations: mayHaveCopies } = actor;
+  let bytes = templateImage(loaded, loaded.template!).pages;
+  let index = indexes.get(loaded);
+  let hasAddresses = true;
+  const open = (): Heap => heapOf(loaded, bytes);
+  if (index === undefined) {
+    const inputs = recordedStart(actor.bytes);
+    const started = actor.start(inputs ?? ANY_START);
+    const isPerActor = recordedStart(started) !== undefined && recordedStart(bytes) === undefined;
+    if (isPerActor) [bytes, hasAddresses] = [started, inputs !== undefined];
+    index = new FirstIndex(open());
+    if (!isPerActor) indexes.set(loaded, index);
+  }
+  return new FirstState({ index, bytes, open, hasAddresses, mayHaveCopies }, heap);
+}
+
+/** Returns the author's code. In a bundle, each file begins with a comment. */
+function sourceOf({ program, sourceMap = "{}" }: LoadedModule): string {
+  if (program === undefined) return Object.values(JSON.parse(sourceMap) as object).join("\n");
+  const text = Buffer.from(program).toString();
+  const files = text.slice(text.indexOf(BUNDLE_MARK)).split(/^(?= {2}\/\/ )/m);
+  return files.filter((file) => !/^.*(node_modules\/| node:)/.test(file)).join("");
+}

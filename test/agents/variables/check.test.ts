@@ -1,0 +1,242 @@
+/** The check of an upgrade finds what handlers have written and the new memory lacks, whichever code has carried it. */
+import { hash } from "node:crypto";
+import { beforeAll, describe, expect, test } from "vitest";
+import { readQuickJs } from "../../../src/actors/deploy/languages/typescript.ts";
+import type { LoadedModule } from "../../../src/actors/wasm/loaded-module.ts";
+import { checked } from "./checked.ts";
+import { expectBoundedCheck } from "./damaged-memories.ts";
+import { agent, build, changed, type Files, Running, shown, upgrade } from "./versions.ts";
+
+const details = ({ report }: Running): unknown[] => report!.lost.map(({ detail }) => detail);
+const names = ({ report }: Running): string[] => report!.lost.map(({ name }) => name);
+const REPORT = { kept: [], added: [], gone: [], migrations: [], lost: [], notes: [] };
+
+/** For each case: the first value of `v`, what a handler does, and what a faulty upgrade leaves instead. */
+const FAULTS: Record<string, readonly [first: string, right: string, wrong: string]> = {
+  number: ["0", "v = 0.1", "v = 0.2"],
+  "negative zero": ["1", "v = -0", "v = 0"],
+  "type of a number": ["0", "v = 1", "v = '1'"],
+  "large integer": ["0", "v = 2n ** 70n", "v = -(2n ** 70n)"],
+  null: ["0", "v = null", "v = undefined"],
+  "long string": [
+    "''",
+    "for (const c of 'aéb€') v += c.repeat(9000)",
+    "for (const c of 'aéc€') v += c.repeat(9000)",
+  ],
+  slice: [
+    "''",
+    "v = ('x'.repeat(9000) + 'ab').slice(9, -1)",
+    "v = ('x'.repeat(9000) + 'ab').slice(10)",
+  ],
+  field: ["{ a: { b: 1 } }", "v.a.b = 2", ""],
+  "deleted field": ["{ a: 1, b: 1 }", "delete v.a", ""],
+  "deleted field of a copy": ["{ a: 1, b: 1 }", "v = { b: 1 }", "v = { a: 1, b: 1 }"],
+  "further field": ["[]", "v.push({ a: 1 })", "v.push({ a: 1, b: 2 })"],
+  "symbol as a key": ["{}", "v[Symbol.for('a')] = 1", "v[Symbol.for('b')] = 1"],
+  "appended element": ["['a']", "v.push(1, 2)", "v.push(2)"],
+  "removed element": ["['a', 'b']", "v.pop()", ""],
+  "order of elements": ["['a', 'b']", "v.reverse()", ""],
+  hole: ["0", "v = [1, , 2]", "v = [1, undefined, 2]"],
+  "sparse array": ["0", "v = []; v[1e6] = 1", "v = []; v[1e6 + 1] = 1"],
+  "row of a table": [
+    "[{ id: 'a', n: 0 }, { id: 'b', n: 0 }]",
+    "v[1].n++",
+    "v[1].id = 'c'; v[1].n++",
+  ],
+  "order of a map": ["new Map([[1, 0], [2, 0]])", "v.delete(1); v.set(1, 0)", ""],
+  "object as a key": ["new Map()", "v.set({ a: 1 }, 1)", "v.set({ a: 2 }, 1)"],
+  "member of a set": ["new Set()", "v.add(1)", "v.add('1')"],
+  "entry of a WeakMap": ["[new WeakMap(), {}]", "v[0].set(v[1], 1)", ""],
+  "shared object": ["0", "v = [{}]; v.push(v[0])", "v = [{}, {}]"],
+  "separate objects": ["0", "v = [{}, {}]", "v = [{}]; v.push(v[0])"],
+  class: ["0", "v = [new Box(1)]", "v = [new Other(1)]"],
+  "private field": ["new Box(0)", "v.set(1)", ""],
+  "static field": ["class { static #n = 0; static add() { this.#n++; } }", "v.add()", ""],
+  closure: ["counter()", "v()", ""],
+  "stored closure": ["0", "v = counter(); v()", "v = counter()"],
+  "shared variable of closures": ["0", "v = pair()", "v = [pair()[0], pair()[1]]"],
+  "closure in a field": ["new (class { next = counter(); })()", "v.next()", ""],
+  "stored function": ["0", "v = counter", "v = pair"],
+  "bound argument": ["0", "v = Math.max.bind(null, 1)", "v = Math.max.bind(null, 2)"],
+  date: ["new Date(0)", "v.setTime(1)", ""],
+  "flags of a pattern": ["0", "v = /a/g", "v = /a/i"],
+  bytes: ["new Uint8Array(9)", "v[8] = 1", ""],
+  view: ["0", "v = new Uint8Array(9).subarray(1)", "v = new Uint8Array(9).subarray(2)"],
+  error: ["0", "v = new Error('a')", "v = new Error('b')"],
+  proxy: ["new Proxy({ n: 0 }, {})", "v.n++", ""],
+  promise: ["0", "v = Promise.resolve(1)", "v = Promise.reject(1); v.catch(() => {})"],
+  generator: ["(function* () { for (let i = 0; ; ) yield i++; })()", "v.next()", ""],
+  "running generator": [
+    "((g) => (g.next(), g))((function* () { for (let i = 0; ; ) yield i++; })())",
+    "v.next()",
+    "",
+  ],
+  iterator: ["[1, 2].values()", "v.next()", ""],
+  "iterator of an iterator": ["[1, 2].values().map(String)", "v.next()", ""],
+  headers: ["new Headers()", "v.append('a', '1')", "v.append('a', '2')"],
+};
+
+describe("an upgrade that has failed to carry", () => {
+  const rows = Object.values(FAULTS);
+  const source = `
+    class Box { #n; constructor(n) { this.#n = n; } set(n) { this.#n = n; } }
+    class Other extends Box {}
+    function counter() { let n = 0; return () => ++n; }
+    function pair() { let n = 0; return [() => n++, () => n]; }
+    ${rows.map(([first], i) => `let v${i} = ${first};`).join("\n")}
+    export function onMessage({ text }) { switch (text) {
+      ${rows
+        .flatMap(([, ...steps], i) =>
+          steps.map(
+            (step, side) => `case "${i} ${side}": ${step.replaceAll(/\bv\b/g, `v${i}`)}; break;`,
+          ),
+        )
+        .join("\n")}
+    } }`;
+  let code: LoadedModule;
+  beforeAll(async () => {
+    code = await build(source);
+  });
+
+  test.each(Object.keys(FAULTS).map((name, i) => [name, i] as const))("a %s is refused", (_, i) => {
+    const [old, right, wrong] = [0, 0, 1].map((side) => {
+      const actor = new Running(code);
+      actor.ask(`${i} ${side}`);
+      return actor.solo;
+    });
+    const lost = checked(old!, wrong!, REPORT).lost.map((loss) => loss.name.split(".")[0]);
+    expect(lost).toEqual([`v${i}`]);
+    expect(checked(old!, right!, REPORT).lost).toEqual([]);
+    expect(checked(old!, wrong!, REPORT, { drop: [`v${i}`] }).lost).toEqual([]);
+  });
+
+  test("ends for a damaged memory", () => {
+    const actor = new Running(code);
+    for (const i of rows.keys()) actor.ask(`${i} 0`);
+    expectBoundedCheck(actor.solo, Number(process.env["FUZZ"] ?? 150));
+  });
+});
+
+describe("an edit is refused if it would change", () => {
+  test.each([
+    [
+      "a record that has replaced the first one",
+      `let v = { sum: 0, unit: "OLD" };`,
+      `v = JSON.parse('{"sum":5,"unit":"OL' + 'D"}')`,
+      "v.unit",
+    ],
+    ["a string that a handler has assigned", `let v = "OLD";`, `v = ["OL", "D"].join("")`, "v"],
+    [
+      "a stored row",
+      `const T = { a: { price: "OLD" } }, v = [];`,
+      "v.push({ item: T.a })",
+      "v[0].item.price",
+    ],
+    ["a chosen row", `const T = [{ id: "a" }, { id: "OLD" }]; let v;`, "v = T[1]", "v.id"],
+    ["a filtered list", `let v = ["a", "OLD", "b"];`, "v = v.slice(0, 2)", "v[1]"],
+  ])("%s", async (_, top, change, path) => {
+    const actor = await changed(agent(top, change, "0"));
+    const after = await upgrade(actor, agent(top.replace("OLD", "NEW"), change, "0"));
+    expect(details(after)).toEqual([expect.stringContaining(`${path} would`)]);
+    expect(names(await upgrade(actor, agent(`${top} const more = 1;`, change, "more")))).toEqual(
+      [],
+    );
+  });
+});
+
+describe("state that no variable shows", () => {
+  const STORE =
+    "exports.make = () => { let n = 0; return { add: () => ++n }; }; let ids = 0; exports.id = () => ++ids;";
+  const files = (top: string, change: string, more: Files = {}): Files => ({
+    "index.ts": agent(`import { id, make } from "store"; ${top}`, change, "0"),
+    "node_modules/store/index.js": STORE,
+    ...(more as object),
+  });
+
+  test("is named by the shortest path that drops it", async () => {
+    const source = files("const all = { n: 0, store: make() };", "all.n++; all.store.add(); id();");
+    const [actor, code] = [await changed(source), await build(source)];
+    expect(actor.upgrade(code).report!.lost).toEqual([
+      { name: "all.store", reason: "changed", detail: "all.store.add.n would get another value" },
+      { name: "store", reason: "package", detail: "store/index.js:ids would get another value" },
+    ]);
+    expect(names(actor.upgrade(code, { drop: ["all.store"] }))).toEqual(["store"]);
+    expect(names(actor.upgrade(code, { caches: ["store"] }))).toEqual([]);
+    const without = await upgrade(actor, agent("const all = { n: 0, store: null };", "", "all.n"), {
+      drop: ["all.store"],
+    });
+    expect(without.report!.lost).toEqual([]);
+  });
+
+  test("counts in a renamed variable, a later file, a rollback and beside a migration", async () => {
+    const lazy = {
+      "lazy.ts": `import { make } from "store"; export const late = make(), TEXT = "a";`,
+    };
+    const change = `store.add(); n++; (await import("./lazy.ts")).late.add();`;
+    const actor = await changed(files("let n = 0; const store = make();", change, lazy));
+    const edited = { "lazy.ts": lazy["lazy.ts"].replace('"a"', '"b"') };
+    const next = (top: string): Files => files(`let n = 0; ${top}`, change, edited);
+    const migration = `export const migrations = [{ name: "a", run(v) { v.n *= 2; v.store; } }];`;
+    const lost = async (top: string, isRollback = false): Promise<unknown> =>
+      (await upgrade(actor, next(top), { isRollback }))
+        .report!.lost.map(({ name, reason }) => `${name} ${reason}`)
+        .toSorted();
+    expect(await lost(`const store = make(); ${migration}`)).toEqual([
+      "late changed",
+      "store changed",
+    ]);
+    expect(await lost("const other = make();")).toEqual(["late changed", "store gone"]);
+    expect(await lost("", true)).toEqual(["late changed", "store gone"]);
+  });
+});
+
+test("a migration answers only for the variables that it uses", async () => {
+  const version = (price: number, run: string): string =>
+    agent(
+      `const T = { price: ${price} }; let paid, n = 0; export const migrations = [${run}];`,
+      "paid = T; n++;",
+      "0",
+    );
+  const actor = await changed(version(1, ""));
+  expect(names(await upgrade(actor, version(2, `{ name: "a", run: (v) => v.n++ }`)))).toEqual([
+    "paid",
+  ]);
+  const keeping = `{ name: "a", run: (v) => (v.paid = { price: 1 }) }`;
+  expect(names(await upgrade(actor, version(2, keeping)))).toEqual([]);
+});
+
+test("a variable that exportState leaves out is lost, and one that importState converts is not", async () => {
+  const source = agent(
+    `let sum = 0, owed = 0; export const exportState = () => sum; export const importState = (s) => void (sum = [s]);`,
+    "sum++; owed++;",
+    "0",
+  );
+  const [actor, code] = [await changed(source), await build(source)];
+  expect(names(actor.upgrade(code, { kind: "hooks" }))).toEqual(["owed"]);
+  expect(names(actor.upgrade(code, { kind: "hooks", drop: ["owed"] }))).toEqual([]);
+});
+
+test("a top level that draws random numbers is compared with its own first state, also after an upgrade", async () => {
+  const version = (unit: string): Files => ({
+    "index.ts": agent(
+      `import { salt } from "salt"; const id = Math.random().toString(36).repeat(Math.random() * 9); let v = { sum: 0, unit: "${unit}" };`,
+      `v = { sum: 5, unit: "a" };`,
+      "[id, v, salt.length]",
+    ),
+    "node_modules/salt/index.js": "export const salt = [Math.random()];",
+  });
+  const [a, b] = [await build(version("a")), await build(version("b"))];
+  const actor = new Running(a);
+  shown(actor);
+  const again = actor.upgrade(a);
+  expect([names(again), names(again.upgrade(b))]).toEqual([[], []]);
+  again.ask("go");
+  expect(details(again.upgrade(b))).toEqual(["v.unit would get another value"]);
+});
+
+// Deployed actors keep their interpreter. Before this hash changes, quickjs-layout.ts needs the layouts of both.
+test("the interpreter is the one whose layout the host knows", () => {
+  expect(hash("sha256", readQuickJs())).toBe(
+    "d4c9375f2b1ca4dc95f72c8aa2982a7a9951ac8011490d79c6582df732b4bbd9",
+  );
+});

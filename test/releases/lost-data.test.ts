@@ -1,0 +1,88 @@
+/** An upgrade that would lose what a handler has written is refused, or leaves the actor on its version. */
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { parse } from "yaml";
+import type { CaxtonError } from "../../src/base/errors.ts";
+import { AgentKernel } from "../support/agent-kernel.ts";
+
+let node: AgentKernel;
+
+beforeAll(async () => {
+  node = await AgentKernel.start();
+});
+
+afterAll(() => node.stop());
+
+const shop = (version: number) => ({
+  "index.ts": `import { createStore, id } from "store";
+    const cart = createStore();
+    let asks = 0;
+    export function onMessage({ text }) {
+      if (text === "id") id();
+      else if (text !== "") cart.add(text);
+      return [${version}, ++asks, ...cart.all()].join(" ");
+    }`,
+  "node_modules/store/index.js": `let ids = 0;
+    export const id = () => ++ids;
+    export function createStore() { const items = []; return { add: (item) => items.push(item), all: () => items }; }`,
+});
+
+/** Returns the refusal, and the `spec.upgrade` that it suggests. */
+async function refused(name: string, version: number, upgrade = {}) {
+  const error = await node.deploy(name, shop(version), { upgrade }).then(
+    () => expect.fail("the deployment was not refused"),
+    (thrown: unknown) => thrown as CaxtonError,
+  );
+  expect(error.code).toBe("MEMORY_STATE_WOULD_BE_LOST");
+  const line = parse(error.findings[0]!.hint!.split("\n")[1]!) as { upgrade?: object };
+  return { findings: error.findings, upgrade: { ...upgrade, ...(line.upgrade ?? line) } };
+}
+
+test("a refusal names the value, and suggests a line that deletes it only once", async () => {
+  await node.deploy("once", shop(1));
+  await node.ask("once/a", "tea");
+  const { findings, upgrade } = await refused("once", 2);
+  expect(findings[1]).toMatchObject({
+    at: "default/once/a",
+    message: expect.stringContaining("cart.add.items would be lost") as string,
+  });
+  expect(upgrade).toEqual({ dropOnce: ["cart"] });
+  expect(await node.ask("once/a")).toBe("1 2 tea");
+  await node.deploy("once", shop(2), { upgrade });
+  expect(await node.ask("once/a", "jam")).toBe("2 3 jam");
+  expect((await refused("once", 3, upgrade)).upgrade).toEqual({
+    dropOnce: ["cart"],
+    drop: ["cart"],
+  });
+});
+
+test("a package's own state is refused until the manifest calls it a cache, which also holds for the rollback", async () => {
+  await node.deploy("ids", shop(1));
+  await node.ask("ids/a", "id");
+  const { upgrade } = await refused("ids", 2);
+  expect(upgrade).toEqual({ caches: ["store"] });
+  await node.deploy("ids", shop(2), { upgrade });
+  expect(await node.ask("ids/a", "id")).toBe("2 2");
+  await node.kernel.releases.rollback({
+    namespace: "default",
+    name: "ids",
+    to: undefined,
+    restore: false,
+  });
+  expect(await node.ask("ids/a")).toBe("1 3");
+});
+
+test("an actor that the deployment has not tried keeps its version and its data, also after a restart", async () => {
+  await node.deploy("late", shop(1));
+  await node.ask("late/a");
+  await node.kernel.releases.pin("default/late/a", undefined);
+  await node.deploy("late", shop(2));
+  await node.ask("late/a", "tea");
+  await node.kernel.releases.unpin("default/late/a");
+  expect(await node.ask("late/a")).toBe("1 3 tea");
+  await node.restart();
+  expect(await node.ask("late/a")).toBe("1 4 tea");
+  const { outdatedActors } = await node.kernel.agents.get("default", "late");
+  expect(outdatedActors).toMatchObject([
+    { reason: "upgrade-failed", examples: ["default/late/a"] },
+  ]);
+});
