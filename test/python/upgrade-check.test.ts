@@ -99,14 +99,35 @@ from urllib.parse import urlsplit
 log, lock, word, home = logging.getLogger("a"), threading.Lock(), re.compile("a+"), pathlib.PurePath("a/b")
 @functools.cache
 def square(n): return n * n
+@functools.cache
+def pattern(text): return re.compile(text)
 @functools.singledispatch
 def show(value): return ""`;
   const actor = actorAfter(
     code,
-    "log.info('a'); choice('ab'); print('a', file=stdout); urlsplit('http://a'); word.sub('b', 'a'); square(3); show(1)",
+    "log.info('a'); choice('ab'); print('a', file=stdout); urlsplit('http://a'); word.sub('b', 'a'); square(3); pattern('a'); show(1)",
     "with lock: str(home), home.parts, hash(home)",
   );
   expect(actor.upgrade(`${code}\nmore = 1`)).toMatchObject({ lost: [], notes: [] });
+});
+
+test.each([
+  ["a set of similar objects", "v = {Box([{'text': [str(i)]}]) for i in range(20)}"],
+  [
+    "an exception with its object",
+    "try: Box(1).more\nexcept AttributeError as error: v = [error.with_traceback(None)]",
+  ],
+])("%s is no loss", (_, statements) => {
+  const code = "class Box:\n def __init__(self, n): self.n = n\nv = None";
+  expect(actorAfter(code, "global v", statements).upgrade(code).lost).toEqual([]);
+});
+
+test("a finished task is no loss, and a global with underscores is one", () => {
+  const code = "import asyncio\ntask, __count__ = None, 0\nasync def work(): return 1";
+  const actor = actorAfter(code, "global task; task = asyncio.ensure_future(work())");
+  expect(actor.upgrade(code).lost).toEqual([]);
+  actor.run("global __count__; __count__ = 5", "0");
+  expect(actor.upgrade(code).lost).toMatchObject([{ name: "__count__" }]);
 });
 
 test("the globals of a package are data, unless the manifest says otherwise", () => {
@@ -131,7 +152,5 @@ test("a variable that export_state leaves out is lost", () => {
   const code =
     "notes, owed = [], 0\ndef export_state(): return notes\ndef import_state(state): notes.extend(state)";
   const actor = actorAfter(code, "global owed; owed = 5; notes.append(1)");
-  expect(actor.upgrade(code, {}, "hooks").lost).toMatchObject([
-    { name: "owed", reason: "changed" },
-  ]);
+  expect(actor.upgrade(code, {}, "hooks").lost).toMatchObject([{ name: "owed", reason: "value" }]);
 });

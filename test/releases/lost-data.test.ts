@@ -43,7 +43,7 @@ test("a refusal names the value, and suggests a line that deletes it only once",
   const { findings, upgrade } = await refused("once", 2);
   expect(findings[1]).toMatchObject({
     at: "default/once/a",
-    message: expect.stringContaining("cart.add.items would be lost") as string,
+    message: expect.stringContaining("cart.add.items is in a closure") as string,
   });
   expect(upgrade).toEqual({ dropOnce: ["cart"] });
   expect(await node.ask("once/a")).toBe("1 2 tea");

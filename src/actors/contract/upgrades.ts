@@ -8,8 +8,8 @@ export interface LostData {
    * - `gone`: the new code has no such variable.
    * - `class`: the new code has no such class.
    * - `value`: the variable holds something that can't be carried, such as a promise.
-   * - `changed`: the check has found that something which a handler has written in the variable does not arrive.
-   * - `package`: the same for the variables of a package, which is the name.
+   * - `changed`: an edit would change or remove something that a handler has written or stored.
+   * - `package`: the variables of a package have changed, and can't be carried. The name is the package's.
    * - `unreadable`: the check can't read the actor's memory.
    */
   readonly reason: "gone" | "class" | "value" | "changed" | "package" | "unreadable";

@@ -12,12 +12,15 @@ import { describeLoss } from "../wasm/upgrade-form.ts";
 const FAILURES_MAX = 5;
 
 const PURPOSES = {
-  dropOnce: "To delete the data",
+  dropOnce: "To delete the data, and take the new code's value",
   drop: "To delete the data at each deployment, as long as the line stays",
   caches: "If that state is only a cache",
 };
-const KEEP_HINT =
-  "To keep it, leave its first value as it was, or convert it in a migration. See 'When data would be lost' in docs/releases.md.";
+const HINTS: Partial<Record<LostData["reason"], string>> = {
+  changed:
+    "To keep it, leave its first value as it was, or copy it in a migration: see docs/releases.md.",
+  unreadable: "The actors can keep their version, with spec.upgrade.existingActors: pin.",
+};
 
 /** Throws if the new code fails for an actor, or would lose its data. */
 export function judgeRehearsal(
@@ -93,7 +96,7 @@ function refuseLosses(
   const findings: Finding[] = losses.map((loss) => ({
     at: plainAddress(loss.address),
     message: describeLoss(loss),
-    ...(loss.reason === "changed" && { hint: KEEP_HINT }),
+    ...(loss.reason in HINTS && { hint: HINTS[loss.reason]! }),
   }));
   const text = `${losing.length} of ${actorCount(actors.length)} of ${next.agent} whose copies were upgraded would lose data. Nothing is deployed.`;
   throw new CaxtonError("MEMORY_STATE_WOULD_BE_LOST", text, {
@@ -129,7 +132,7 @@ function remedies(
   const byKey = Map.groupBy(droppable, (name) =>
     settings.dropOnce?.includes(name) === true ? "drop" : "dropOnce",
   );
-  for (const [key, names] of [...byKey, ["caches", named("package")] as const]) {
+  for (const [key, names] of [["caches", named("package")] as const, ...byKey]) {
     if (names.length === 0) continue;
     const line = `${key}: [${[...(settings[key] ?? []), ...names].map(quoted).join(", ")}]`;
     findings.push({

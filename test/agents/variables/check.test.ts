@@ -43,6 +43,14 @@ const FAULTS: Record<string, readonly [first: string, right: string, wrong: stri
     "v[1].n++",
     "v[1].id = 'c'; v[1].n++",
   ],
+  "row among similar ones": [
+    "[1, 2].map((no) => ({ type: 'seat', no, by: 0 }))",
+    "v[0].by = 7",
+    "v.unshift({ ...v[0], no: 0, by: 7 })",
+  ],
+  "row among equal ones": ["[{ n: 0 }, { n: 0 }]", "v[0].n++", "v.unshift({ n: 1 })"],
+  "function of a list": ["{ all: [() => 1, () => 2] }", "v.now = v.all[1]", "v.now = v.all[0]"],
+  "frozen object": ["{}", "Object.freeze(v)", ""],
   "order of a map": ["new Map([[1, 0], [2, 0]])", "v.delete(1); v.set(1, 0)", ""],
   "object as a key": ["new Map()", "v.set({ a: 1 }, 1)", "v.set({ a: 2 }, 1)"],
   "member of a set": ["new Set()", "v.add(1)", "v.add('1')"],
@@ -157,7 +165,11 @@ describe("state that no variable shows", () => {
     const source = files("const all = { n: 0, store: make() };", "all.n++; all.store.add(); id();");
     const [actor, code] = [await changed(source), await build(source)];
     expect(actor.upgrade(code).report!.lost).toEqual([
-      { name: "all.store", reason: "changed", detail: "all.store.add.n would get another value" },
+      {
+        name: "all.store",
+        reason: "value",
+        detail: "all.store.add.n is in a closure or a private field of the package store",
+      },
       { name: "store", reason: "package", detail: "store/index.js:ids would get another value" },
     ]);
     expect(names(actor.upgrade(code, { drop: ["all.store"] }))).toEqual(["store"]);
@@ -181,12 +193,9 @@ describe("state that no variable shows", () => {
       (await upgrade(actor, next(top), { isRollback }))
         .report!.lost.map(({ name, reason }) => `${name} ${reason}`)
         .toSorted();
-    expect(await lost(`const store = make(); ${migration}`)).toEqual([
-      "late changed",
-      "store changed",
-    ]);
-    expect(await lost("const other = make();")).toEqual(["late changed", "store gone"]);
-    expect(await lost("", true)).toEqual(["late changed", "store gone"]);
+    expect(await lost(`const store = make(); ${migration}`)).toEqual(["late value", "store value"]);
+    expect(await lost("const other = make();")).toEqual(["late value", "store gone"]);
+    expect(await lost("", true)).toEqual(["late value", "store gone"]);
   });
 });
 
@@ -205,15 +214,57 @@ test("a migration answers only for the variables that it uses", async () => {
   expect(names(await upgrade(actor, version(2, keeping)))).toEqual([]);
 });
 
-test("a variable that exportState leaves out is lost, and one that importState converts is not", async () => {
-  const source = agent(
-    `let sum = 0, owed = 0; export const exportState = () => sum; export const importState = (s) => void (sum = [s]);`,
-    "sum++; owed++;",
-    "0",
+test("what exportState leaves out is lost, and what importState converts is not", async () => {
+  const version = (other: string): string =>
+    agent(
+      `let sum = 0, ${other} = 0, timer; const all = { kept: 0, list: [] };
+      export const exportState = () => sum;
+      export const importState = (s) => { sum = [s]; all.kept = globalThis.a = "new"; };`,
+      `sum++; ${other}++; all.kept++; all.list.push(1); globalThis.a = globalThis.b = 1; timer = setTimeout(() => {}, 9);`,
+      "0",
+    );
+  const [actor, code] = [await changed(version("owed")), await build(version("due"))];
+  const drop = ["all.list", "globalThis.b", "owed"];
+  expect(names(actor.upgrade(code, { kind: "hooks" })).toSorted()).toEqual(drop);
+  expect(names(actor.upgrade(code, { kind: "hooks", drop }))).toEqual([]);
+});
+
+test("an object of a package that starts anew is lost, also in a variable that a migration uses", async () => {
+  const version = (list: string): Files => ({
+    "index.ts": agent(
+      `import { money } from "money"; const account = { sum: money(0), n: 0 }; export const migrations = [${list}];`,
+      "account.sum = money(5);",
+      "0",
+    ),
+    "node_modules/money/index.js":
+      "export function money(n) { return new (class M { n = n; })(); }",
+  });
+  const migrated = await upgrade(
+    await changed(version("")),
+    version(`{ name: "a", run: (v) => v.account.n++ }`),
   );
-  const [actor, code] = [await changed(source), await build(source)];
-  expect(names(actor.upgrade(code, { kind: "hooks" }))).toEqual(["owed"]);
-  expect(names(actor.upgrade(code, { kind: "hooks", drop: ["owed"] }))).toEqual([]);
+  expect(names(migrated)).toEqual(["account.sum"]);
+});
+
+test.each([
+  [
+    "a formatter that is made on demand",
+    "let f;",
+    `(f ??= new Intl.NumberFormat("en")).format(1);`,
+  ],
+  ["a large map", "const all = new Map();", "for (let i = 0; i < 50_000; i++) all.set(i, 0);"],
+  [
+    "many references to one string",
+    `const s = "x".repeat(999), l = [];`,
+    "for (let i = 0; i < 70_000; i++) l.push(s);",
+  ],
+])("%s is no loss", async (_, top, change) => {
+  const source = agent(top, change, "0");
+  const code = await build(source, 2048);
+  const [actor, other] = [new Running(code), new Running(code)];
+  actor.ask("go");
+  if (!top.startsWith("let")) other.ask("go");
+  expect(checked(actor.solo, other.solo, REPORT).lost).toEqual([]);
 });
 
 test("a top level that draws random numbers is compared with its own first state, also after an upgrade", async () => {

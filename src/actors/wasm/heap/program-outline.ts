@@ -11,6 +11,7 @@ import {
   type Statement,
 } from "acorn";
 import { BUNDLE_MARK } from "../../../base/bundling/bundling.ts";
+import { UnreadableMemory } from "./bounded-memory.ts";
 import { AUTHOR, RUNTIME } from "./heap.ts";
 
 export interface ProgramFile {
@@ -60,7 +61,7 @@ export class ProgramOutline {
     const text = whole.slice(start);
     this.#firstLine = whole.slice(0, start).split("\n").length;
     const comments: Comment[] = [];
-    const statements = bundleOf(parse(text, { ecmaVersion: "latest", onComment: comments }).body);
+    const statements = bundleOf(text, comments);
     let [file, next, lineEnd] = [HELPERS_FILE, 0, 0];
     const reach = (position: number): void => {
       for (; lineEnd <= position; lineEnd = text.indexOf("\n", lineEnd) + 1 || Infinity)
@@ -177,8 +178,16 @@ export function withoutNumber(name: string): string {
 }
 
 /** Returns the statements of the function that contains the whole bundle. */
-function bundleOf(statements: readonly AnyNode[]): Statement[] {
-  const last = statements.at(-1);
+function bundleOf(text: string, comments: Comment[]): Statement[] {
+  let last: AnyNode | undefined;
+  try {
+    last = parse(text, { ecmaVersion: "latest", onComment: comments }).body.at(-1);
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+    throw new UnreadableMemory(
+      `its program has syntax that the node does not know: ${error.message}`,
+    );
+  }
   const call = last?.type === "ExpressionStatement" ? last.expression : undefined;
   const callee = call?.type === "CallExpression" ? call.callee : undefined;
   const body = callee?.type === "ArrowFunctionExpression" ? callee.body : undefined;

@@ -30,6 +30,9 @@ export const WITHOUT_ARGUMENTS = entryKey(plain("tuple", "[]"));
 
 /** Attributes of modules and classes that Python and its libraries keep for themselves. */
 const SPECIAL_NAME = /^(__\w+__|_[a-z]\w*[a-z]_|_abc_impl)$/;
+/** Of these, the author's modules have only the following. */
+const OF_MODULE =
+  /^__(name|doc|package|loader|spec|file|path|cached|builtins|annotations|warningregistry)__$/;
 /** Classes whose objects have no state that outlasts a handler. */
 const WITHOUT_DATA =
   /^(logging\.|_?thread|threading\.(?!Event|local)|asyncio\.(locks\.(?!Event)|events\.|base_events\.)|concurrent\.futures\.thread|typing\.(?!Generic$|Protocol$)|_abc\.|operator\.|_contextvars\.|types\.(GenericAlias|UnionType)|\w+[_-](descriptor|wrapper)$|_?collections\._tuplegetter|code$|ellipsis$|NotImplementedType$|traceback$|frame$)|^pydantic_core\.[\w.]*(Url|UndefinedType|Validator|Serializer)$/;
@@ -100,7 +103,7 @@ export class PythonHeap implements Heap {
       if (file !== undefined) {
         // Marks the file as one that has run, also if it has no variable yet.
         own.push({ file, name: "__name__", origin, value: plain("string", "") });
-        const { keys, values } = this.#addNamespace(new Slots(), globals);
+        const { keys, values } = this.#addNamespace(new Slots(), globals, OF_MODULE);
         for (const [i, key] of keys.entries())
           own.push({ file, name: key.slice(1), origin, value: values[i]! });
       } else if (origin !== RUNTIME) {
@@ -187,12 +190,14 @@ export class PythonHeap implements Heap {
     const kind = this.#addContent(slots, address, type);
     const origin =
       type.origin === RUNTIME && !type.lineage[0]!.startsWith("caxton.") ? undefined : type.origin;
-    return slots.content(kind, type.name, origin, VALUE.test(type.native));
+    // A task that has ended is no more than its result.
+    const name = type.native === "_asyncio.Task" && kind === "record" ? "Future" : type.name;
+    return slots.content(kind, name, origin, VALUE.test(type.native));
   }
 
-  #addNamespace(slots: Slots, dict: number): Slots {
+  #addNamespace(slots: Slots, dict: number, ignored = SPECIAL_NAME): Slots {
     for (const [name, value] of this.#types.namespace(dict))
-      if (!SPECIAL_NAME.test(name)) slots.add(KEY.field + name, this.#value(value));
+      if (!ignored.test(name)) slots.add(KEY.field + name, this.#value(value));
     return slots;
   }
 
@@ -276,10 +281,17 @@ export class PythonHeap implements Heap {
       const isLinked = this.#types.of(entry).name === "_lru_list_elem";
       const result = isLinked ? this.memory.u32(entry + at.CACHE.result) : entry;
       const hasArguments = this.#types.of(key).native !== "tuple" || this.#pointer(key) > 0;
-      if (hasArguments && typeof this.#key(result) !== "number") continue;
+      if (hasArguments && this.#isImmutable(result)) continue;
       slots.addEntry(this.#key(key), this.#value(result));
     }
     return slots.content("bag", RESULTS);
+  }
+
+  #isImmutable(address: number): boolean {
+    return (
+      typeof this.#key(address) !== "number" ||
+      /^(re|datetime|zoneinfo)\./.test(this.#types.of(address).native)
+    );
   }
 
   /** Returns a tuple of scalars as one scalar. */

@@ -18,7 +18,7 @@ export interface PythonType {
   readonly origin: string;
   readonly flags: number;
   readonly dictOffset: number;
-  /** Names and offsets of the attributes in `__slots__`, and of the objects that a class in C shows as attributes. */
+  /** Names and offsets of the attributes in `__slots__`, and of the objects that a class in C shows as attributes. Those of an exception only describe it. */
   readonly members: readonly (readonly [name: string, offset: number])[];
   /** Names of the items of a named tuple. */
   readonly fields: readonly string[] | undefined;
@@ -103,6 +103,7 @@ export class PythonTypes {
     const native = this.#nameOf(type);
     lineage.push(native);
     const own = this.#nameOf(address);
+    const flags = memory.u32(address + TYPE.flags);
     const name = type === address ? own.slice(own.lastIndexOf(".") + 1) : own;
     const module = lineage[0]!.slice(0, Math.max(0, lineage[0]!.length - name.length - 1));
     return {
@@ -114,9 +115,9 @@ export class PythonTypes {
       isNative: type === address,
       isEnum: this.#isEnum(address),
       origin: this.originOf(module),
-      flags: memory.u32(address + TYPE.flags),
+      flags,
       dictOffset: memory.i32(address + TYPE.dictOffset),
-      members: [...members, ...this.#members(type)],
+      members: flags & TYPE_FLAG.exception ? members : [...members, ...this.#members(type)],
       fields: native === "tuple" ? fields : undefined,
     };
   }

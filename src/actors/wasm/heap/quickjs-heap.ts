@@ -189,6 +189,8 @@ export class QuickJsHeap implements Heap {
     this.#addWeakEntries(slots, address);
     if (has(CLASS.functions, id) || id === CLASS.bound || has(CLASS.natives, id))
       return this.#readFunction(slots, address, id);
+    if ((memory.u8(address + OBJECT.flags) & at.IS_EXTENSIBLE) === 0)
+      slots.add(`${KEY.internal}sealed`, MEMBER);
     const prototype = memory.u32(memory.u32(address + OBJECT.shape) + at.SHAPE.prototype);
     const { name, origin } = this.#classOf(prototype);
     if (id === CLASS.array || id === CLASS.arguments)
@@ -306,7 +308,7 @@ export class QuickJsHeap implements Heap {
       if (typeof key === "string") slots.add(key, this.memory.u32(list + 4 * i) + IS_CELL);
   }
 
-  /** A prototype without a constructor belongs to the file of its first method. */
+  /** A prototype without a constructor, or with a proxy as one, belongs to the file of its first method. */
   #classOf(prototype: number): Class {
     let known = this.#classes.get(prototype);
     if (known === undefined) {
@@ -321,7 +323,10 @@ export class QuickJsHeap implements Heap {
     for (let prototype = first; prototype !== 0;) {
       const content = this.#properties(prototype).content("record", "");
       const constructor = valueIn(content, ".constructor");
-      for (const value of constructor === undefined ? content.values : [constructor]) {
+      const isProxy =
+        typeof constructor === "number" && memory.u16(constructor + OBJECT.class) === CLASS.proxy;
+      for (const value of constructor === undefined || isProxy ? content.values : [constructor]) {
+        if (isProxy && value === constructor) continue;
         if (typeof value !== "number") continue;
         const id = memory.u16(value + OBJECT.class);
         if (!has(CLASS.functions, id) && value !== constructor) continue;

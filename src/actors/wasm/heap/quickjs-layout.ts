@@ -5,10 +5,10 @@
 import { type BoundedMemory, requireTextLength, UnreadableMemory } from "./bounded-memory.ts";
 import { EMPTY_TYPE, plain, type Scalar, type Value } from "./heap.ts";
 
-/** Addresses of the static variables that point to the runtime and the context. */
-const AT_RUNTIME = 1_165_720;
+/** Addresses of the static variables that point to the JSRuntime and the JSContext. */
+const AT_ENGINE = 1_165_720;
 const AT_CONTEXT = 1_165_724;
-const RUNTIME = { atoms: 568, collected: 596 };
+const ENGINE = { atoms: 568, collected: 596 };
 const CONTEXT = { global: 256 };
 /** The allocator's header, before each collected block. */
 const BLOCK = { type: -5, typeMask: 0x7f };
@@ -18,6 +18,7 @@ const NEXT_LINK = 4;
 
 export const VALUE_BYTES = 8;
 export const OBJECT = { flags: 8, class: 10, shape: 12, slots: 16, weak: 20, data: 24 };
+export const IS_EXTENSIBLE = 2;
 export const IS_FAST_ARRAY = 16;
 /** These follow `OBJECT.data` in arrays and functions. */
 export const ARRAY = { values: 28, count: 32 };
@@ -91,7 +92,7 @@ const ATOM_TYPE = { string: 1, registeredSymbol: 2 };
 const PRIVATE_HASH = 1;
 const IS_INDEX = 0x80000000;
 /** Shorter strings are decoded again, which is faster than a cache. */
-const CACHED_LENGTH_MIN = 1024;
+const CACHED_LENGTH_MIN = 32;
 
 const NULL = plain(EMPTY_TYPE, "null");
 const UNDEFINED = plain(EMPTY_TYPE, undefined);
@@ -106,7 +107,7 @@ export class QuickJsValues {
 
   constructor(memory: BoundedMemory) {
     this.#memory = memory;
-    this.#atomTable = memory.u32(memory.u32(AT_RUNTIME) + RUNTIME.atoms);
+    this.#atomTable = memory.u32(memory.u32(AT_ENGINE) + ENGINE.atoms);
     if (this.atom(1) !== "null") throw new UnreadableMemory("it is of an unknown interpreter");
   }
 
@@ -117,7 +118,7 @@ export class QuickJsValues {
   /** Returns the objects that are alive. */
   objects(): IteratorObject<number> {
     const memory = this.#memory;
-    return this.links(memory.u32(AT_RUNTIME) + RUNTIME.collected).filter(
+    return this.links(memory.u32(AT_ENGINE) + ENGINE.collected).filter(
       (address) => (memory.u8(address + BLOCK.type) & BLOCK.typeMask) === 0,
     );
   }

@@ -27,7 +27,8 @@ const CONTEXTS = /^(HandlerContext|Context|State)$/;
 
 /** Code that makes a value when it finds the place empty, as `client ??= new OpenAI()` does. */
 const LAZY_USE = String.raw`NAME *(\?\?|\|\||or\b|is None|===? (null|void 0|None))|(!|\bnot )([\w$]+\.)*NAME|cached_property\s+def NAME`;
-const TIMER = String.raw`NAME (\?\?|\|\|)?= set(Timeout|Interval)\(`;
+/** The bundler declares the variables of the top level with `var`. */
+const TIMER = String.raw`(?<!(const|let) )NAME (\?\?|\|\|)?= set(Timeout|Interval)\(`;
 
 export interface CachePorts {
   readonly first: FirstState;
@@ -65,9 +66,6 @@ export class Caches {
       return isKnown && !isSetting(variableId(variable) + stepsText(place));
     }
     if (made?.origin === RUNTIME && CONTEXTS.test(made.type)) return true;
-    // The new memory has no timer of the old one.
-    if (typeof now === "object" && now.type === "number" && this.#isUsedIn(place, TIMER))
-      return true;
     if (isInKnownObject(place)) {
       const isNew = isEmpty(was) || (typeof was === "number" && isCode(first.read(was)));
       const isCache =
@@ -83,6 +81,11 @@ export class Caches {
     return (
       this.#isListed(made.origin) || (this.#isKnown(made.origin) && !this.#holdsData(place, now))
     );
+  }
+
+  /** Whether the place holds the id of a timer, which means nothing in another memory. */
+  isTimerId({ place, now }: Difference): boolean {
+    return typeof now === "object" && now.type === "number" && this.#isUsedIn(place, TIMER);
   }
 
   #isKnown(origin: string): boolean {

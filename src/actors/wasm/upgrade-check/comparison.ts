@@ -16,11 +16,12 @@ import {
   type Scalar,
   type Value,
 } from "../heap/heap.ts";
-import { indexOfKeys, isCode, labelKeyOf } from "./contents.ts";
+import { indexOfKeys, isCode, type Keys } from "./contents.ts";
 import { Counterparts, DROPPED, type Sides } from "./counterparts.ts";
 import type { Change } from "./first-state.ts";
 import { holdsNoData } from "./known-caches.ts";
-import { type Place, placeIn } from "./place.ts";
+import { type Place, placeIn, wayTo } from "./place.ts";
+import { SetOrder } from "./set-order.ts";
 
 export interface Difference {
   readonly place: Place;
@@ -45,8 +46,6 @@ interface Triple<T> {
   readonly arrived: T;
 }
 
-type Keys = ReadonlyMap<string, Value>;
-
 const NOTHING: Content = {
   kind: "record",
   type: "",
@@ -55,12 +54,13 @@ const NOTHING: Content = {
   values: [],
   items: [],
 };
-/** The depth to which the members of a set are read to sort them. */
-const SORTED_DEPTH = 2;
 
 export class Comparison {
   readonly #sides: Sides;
+  readonly #changes: readonly Change[];
   readonly #findings: Findings;
+  readonly #counterparts: Counterparts;
+  readonly #orders: { readonly old: SetOrder; readonly next: SetOrder };
   readonly #due: Triple<Value>[] = [];
   /** The new address of each stored object, and all these addresses. */
   readonly #successors = new Map<number, number>();
@@ -68,16 +68,18 @@ export class Comparison {
   /** The same for objects that may be copied or shared. */
   readonly #copies = new Map<number, Set<number>>();
 
-  constructor(sides: Sides, findings: Findings) {
+  constructor(sides: Sides, changes: readonly Change[], findings: Findings) {
     this.#sides = sides;
+    this.#changes = changes;
     this.#findings = findings;
+    this.#counterparts = new Counterparts(sides, changes);
+    this.#orders = { old: new SetOrder(sides.old), next: new SetOrder(sides.next) };
   }
 
-  compare(changes: readonly Change[]): void {
+  run(): void {
     const { first, old, next } = this.#sides;
-    const counterparts = new Counterparts(this.#sides, changes);
-    for (const { place, was, now, isReplaced } of changes) {
-      const arrived = this.#findings.isSettled(place) ? DROPPED : counterparts.of(place);
+    for (const { place, was, now, isReplaced } of this.#changes) {
+      const arrived = this.#findings.isSettled(place) ? DROPPED : this.#counterparts.of(place);
       if (arrived === DROPPED) continue;
       if (isReplaced) this.#compareValues(place, was, now, arrived);
       else {
@@ -134,6 +136,8 @@ export class Comparison {
     const isDefinition = first.has(address) && isCodeLike(now);
     let problem: Difference["problem"] | undefined;
     if (!this.#hasClass(now, arrived, before !== undefined)) problem = "changed";
+    else if (isDefinition && !this.#isSameDefinition(address, successor, now, arrived))
+      problem = "changed";
     else if (now.kind === "unreadable" && !isDefinition) problem = "unreadable";
     else if (now.isValue === true || isDefinition)
       this.#copies.getOrInsert(address, new Set()).add(successor);
@@ -145,26 +149,26 @@ export class Comparison {
     if (problem !== undefined) {
       if (!isStandIn(old, address) && !isStandIn(next, successor))
         this.#findings.add({ place, problem, was, now: address });
-    } else if (isDefinition) this.#compareLabels(place, now, arrived);
-    else
+    } else if (!isDefinition)
       this.#compareContents(
         { place, was: before?.kind === now.kind ? before : undefined, now, arrived },
         false,
       );
   }
 
-  /** A definition of the top level is that of the new code, and what it holds is compared in its own place. */
-  #compareLabels(place: Place, now: Content, arrived: Content): void {
-    const key = isCode(now) ? undefined : labelKeyOf(now, (one) => one === ".name");
-    if (key !== undefined)
-      this.#compareSlot(
-        place,
-        now,
-        key,
-        undefined,
-        indexOfKeys(now).get(key)!,
-        indexOfKeys(arrived).get(key),
-      );
+  /**
+   * A definition of the top level takes the new code, and what it holds is compared in its own place. Its name must be the same. One
+   * in a list may have no name of its own, so it must also be in the same row.
+   */
+  #isSameDefinition(address: number, successor: number, now: Content, arrived: Content): boolean {
+    const [name, newName] = [now, arrived].map((one) => indexOfKeys(one).get(".name"));
+    if (!isCode(now) && typeof name === "object" && !this.#isSameScalar(name, newName))
+      return false;
+    const home = this.#sides.first.placeOf(address);
+    const isInList =
+      home.origin === AUTHOR && wayTo(home).some(({ step }) => typeof step === "number");
+    const expected = isInList ? this.#counterparts.of(home) : successor;
+    return expected === successor || expected === DROPPED;
   }
 
   /** The new code may choose another class for a first value, such as a `deque` for a list. */
@@ -219,22 +223,19 @@ export class Comparison {
       // Of a function that a handler has made, the variables count that the new code still captures.
       return !isCode(now) || (key.startsWith(KEY.cell) && after.has(key));
     });
-    for (const key of written)
-      this.#compareSlot(
-        place,
-        now,
-        key,
-        before.get(key),
-        present.get(key)!,
-        declared.valueIn(after, key, now),
-      );
+    const found = new Set<string>();
+    for (const key of written) {
+      const newKey = declared.newKeyOf(key, present, after);
+      found.add(newKey);
+      this.#compareSlot(place, now, key, before.get(key), present.get(key)!, after.get(newKey));
+    }
     const mayGain = was !== undefined || now.origin !== undefined || isCode(now);
     const extra = [...(mayGain ? before : after).keys()].filter(
-      (key) => !present.has(key) && after.has(key),
+      (key) => !present.has(key) && after.has(key) && !found.has(key),
     );
     for (const key of extra) {
       const slot = placeIn(place, now, key, before.has(key));
-      if (!declared.isDropped(slot) && !declared.isNewName(key, now))
+      if (!declared.isDropped(slot))
         this.#findings.add({
           place: slot,
           problem: "changed",
@@ -253,7 +254,7 @@ export class Comparison {
   }
 
   #compareItems({ place, was, now, arrived }: Triple<Content>, isFirst: boolean): void {
-    const { first, old, next, declared } = this.#sides;
+    const { first, old, declared } = this.#sides;
     const isAppended =
       was !== undefined && (isFirst || was.items.length > 0) && first.hasHead(was, now);
     const from = isAppended ? was.items.length : 0;
@@ -274,7 +275,8 @@ export class Comparison {
       });
       return;
     }
-    if (now.kind === "bag") [items, others] = [sorted(old, items), sorted(next, others)];
+    if (now.kind === "bag")
+      [items, others] = [this.#orders.old.sorted(items), this.#orders.next.sorted(others)];
     const start = others.length - items.length;
     for (const [i, item] of items.entries())
       this.#compareSlot(place, now, from + i, undefined, item, others[start + i]);
@@ -297,18 +299,4 @@ function hasOrder(keys: Iterable<string>, other: Keys): boolean {
   const common = new Set([...keys].filter((key) => other.has(key)));
   const order = [...other.keys()].filter((key) => common.has(key));
   return [...common].every((key, i) => key === order[i]);
-}
-
-/** Gives the members of a set an order that does not depend on their addresses. */
-function sorted(heap: Heap, items: readonly Value[]): Value[] {
-  const textOf = (value: Value, depth: number): string => {
-    if (typeof value !== "number") return String(value.value);
-    const { kind, values, items: parts } = depth < SORTED_DEPTH ? heap.read(value) : NOTHING;
-    const texts = [...values, ...parts].map((part) => textOf(part, depth + 1));
-    return (kind === "bag" ? texts.toSorted() : texts).join();
-  };
-  const texts = new Map(items.map((item) => [item, textOf(item, 0)]));
-  return items.toSorted(
-    (a, b) => Number(texts.get(a)! > texts.get(b)!) - Number(texts.get(a)! < texts.get(b)!),
-  );
 }

@@ -1,15 +1,7 @@
 /** Small questions about the objects that a heap has read. */
-import {
-  type Content,
-  EMPTY_TYPE,
-  KEY,
-  nameOfKey,
-  type Value,
-  type Variable,
-} from "../heap/heap.ts";
+import { type Content, EMPTY_TYPE, type Value, type Variable } from "../heap/heap.ts";
 
-/** Fields that usually say which row of a table an object is, the likeliest first. */
-const LABELS = ["id", "key", "name", "slug", "sku", "code", "title", "type", "role"];
+export type Keys = ReadonlyMap<string, Value>;
 
 export function variableId({ file, name }: Pick<Variable, "file" | "name">): string {
   return `${file}:${name}`;
@@ -36,15 +28,4 @@ export function isEmpty(value: Value | undefined): boolean {
 
 export function isCode({ kind }: Content): boolean {
   return kind === "code" || kind === "class";
-}
-
-/** Returns the key by which a row of a table is recognised, among those that `isUsable` accepts. */
-export function labelKeyOf(row: Content, isUsable: (key: string) => boolean): string | undefined {
-  const keys = row.keys.filter((key, i) => {
-    const value = row.values[i]!;
-    const isLabel = typeof value !== "number" && /^(string|number|int)$/.test(value.type);
-    return isLabel && !key.startsWith(KEY.internal) && isUsable(key);
-  });
-  const byName = new Map(keys.map((key) => [nameOfKey(key), key]));
-  return LABELS.map((name) => byName.get(name)).find((key) => key !== undefined) ?? keys[0];
 }

@@ -1,6 +1,6 @@
-/** Finds what the new memory has in the places of the old top level: by names, and in a table by the label of the row. */
-import type { Content, Heap, Scalar, Value } from "../heap/heap.ts";
-import { indexOfKeys, labelKeyOf } from "./contents.ts";
+/** Finds what the new memory has in the places of the old top level: by names, and in a table by what tells the row from the others. */
+import { type Content, entryKey, type Heap, nameOfKey, type Value } from "../heap/heap.ts";
+import { indexOfKeys, type Keys } from "./contents.ts";
 import type { DeclaredChanges } from "./declared-changes.ts";
 import type { Change, FirstState } from "./first-state.ts";
 import type { Place } from "./place.ts";
@@ -17,20 +17,25 @@ export interface Sides {
 export const DROPPED = Symbol("dropped");
 type Counterpart = Value | undefined | typeof DROPPED;
 
-/** The indices of a table's rows, by their label. */
-type Rows = ReadonlyMap<Scalar["value"], readonly number[]>;
+/** The indices of a table's rows, by the values of some of their fields. */
+type Rows = ReadonlyMap<string, readonly number[]>;
+
+/** Fields that usually say which row of a table an object is, the likeliest first. */
+const LABELS = ["id", "key", "name", "slug", "sku", "code"];
 
 export class Counterparts {
   readonly #sides: Sides;
   readonly #known = new Map<Place, Counterpart>();
-  readonly #holders = new Map<number, { content: Content; keys: Map<string, Value> }>();
+  readonly #contents = new Map<number, Content>();
+  readonly #keys = new WeakMap<Content, Keys>();
   readonly #rows = new Map<Content, Map<string, Rows>>();
-  /** The first content of each object that has changed, by its address in the actor. */
+  /** The address in the first state of each object that has changed, by its address in the actor. */
   readonly #firstAddresses: ReadonlyMap<Value, Value | undefined>;
 
   constructor(sides: Sides, changes: readonly Change[]) {
     this.#sides = sides;
-    this.#firstAddresses = new Map(changes.map(({ now, was }) => [now, was]));
+    const changed = changes.filter(({ isReplaced }) => !isReplaced);
+    this.#firstAddresses = new Map(changed.map(({ now, was }) => [now, was]));
   }
 
   of(target: Place): Counterpart {
@@ -49,39 +54,74 @@ export class Counterparts {
     const above = this.#known.get(parent);
     if (above === DROPPED || declared.isDropped(place)) return DROPPED;
     if (typeof above !== "number") return undefined;
-    const { content, keys } = this.#holders.getOrInsertComputed(above, () => {
-      const read = next.read(above);
-      return { content: read, keys: indexOfKeys(read) };
-    });
-    return typeof step === "string"
-      ? declared.valueIn(keys, step, holder!)
-      : this.#row(holder!, step, content);
+    const content = this.#contents.getOrInsertComputed(above, () => next.read(above));
+    if (typeof step === "number") return this.#row(holder!, step, content);
+    const keys = this.#keysOf(content);
+    return keys.get(declared.newKeyOf(step, this.#keysOf(holder!), keys));
   }
 
-  /** A label is a field that no handler has written. Only a row without one is found by its position. */
+  #keysOf(content: Content): Keys {
+    return this.#keys.getOrInsertComputed(content, indexOfKeys);
+  }
+
+  /**
+   * A row is found by a field that no handler has written and that no other row shares, or else by all such fields together. Equal
+   * rows are found by their order, unless their number has changed.
+   */
   #row(table: Content, index: number, newTable: Content): Value | undefined {
-    const { first, old, next } = this.#sides;
+    const { old, next } = this.#sides;
     const address = table.items[index] as number;
     const row = old.read(address);
+    const fields = this.#unwrittenFields(address, row);
+    const keys = indexOfKeys(row);
+    const alike = (heap: Heap, rows: Content, by: readonly string[]): readonly number[] =>
+      this.#rowsOf(heap, rows, by, keys).get(this.#labelOf(row, by, keys)) ?? [];
+    const label = fields.find((key) => alike(old, table, [key]).length === 1);
+    const by = label === undefined ? fields : [label];
+    const [before, after] = [alike(old, table, by), alike(next, newTable, by)];
+    if (before.length !== after.length) return undefined;
+    return newTable.items[after[indexIn(before, index)] ?? -1];
+  }
+
+  #unwrittenFields(address: number, row: Content): string[] {
+    const { first } = this.#sides;
     const was = this.#firstAddresses.get(address);
     const keys = indexOfKeys(row);
     const firstKeys = typeof was === "number" ? indexOfKeys(first.read(was)) : keys;
-    const key = labelKeyOf(row, (one) => first.isSame(firstKeys.get(one), keys.get(one)));
-    if (key === undefined) return newTable.items[index];
-    const label = (keys.get(key) as Scalar).value;
-    const rank = this.#rowsOf(old, table, key, row).get(label)?.indexOf(index) ?? 0;
-    return newTable.items[this.#rowsOf(next, newTable, key, row).get(label)?.[rank] ?? -1];
+    const fields = [...keys].filter(
+      ([key, value]) => typeof value !== "number" && first.isSame(firstKeys.get(key), value),
+    );
+    const rank = (key: string): number => LABELS.indexOf(nameOfKey(key)) >>> 0;
+    return fields.map(([key]) => key).toSorted((a, b) => rank(a) - rank(b));
   }
 
-  #rowsOf(heap: Heap, table: Content, key: string, sample: Content): Rows {
-    const labelAt = (index: number): Scalar["value"] => {
+  #rowsOf(heap: Heap, table: Content, by: readonly string[], oldKeys: Keys): Rows {
+    const labelAt = (index: number): string => {
       const item = table.items[index]!;
-      if (typeof item !== "number") return undefined;
-      const label = this.#sides.declared.valueIn(indexOfKeys(heap.read(item)), key, sample);
-      return typeof label === "object" ? label.value : undefined;
+      return typeof item === "number" ? this.#labelOf(heap.read(item), by, oldKeys) : "";
     };
     return this.#rows
       .getOrInsert(table, new Map())
-      .getOrInsertComputed(key, () => Map.groupBy(table.items.keys(), labelAt));
+      .getOrInsertComputed(JSON.stringify(by), () => Map.groupBy(table.items.keys(), labelAt));
   }
+
+  /** Has the name of a function too, which in Python is no field. */
+  #labelOf(row: Content, by: readonly string[], oldKeys: Keys): string {
+    const { declared } = this.#sides;
+    const keys = indexOfKeys(row);
+    const values = by.map((key) => keys.get(declared.newKeyOf(key, oldKeys, keys)));
+    const texts = values.map((value) => (typeof value === "object" ? entryKey(value) : ""));
+    return JSON.stringify([row.kind === "code" ? declared.renamed(row.type) : "", texts]);
+  }
+}
+
+/** Returns the position of a number in an ascending list that has it. */
+function indexIn(sorted: readonly number[], wanted: number): number {
+  let [from, to] = [0, sorted.length - 1];
+  while (from < to) {
+    const middle = (from + to) >>> 1;
+    if (sorted[middle]! < wanted) from = middle + 1;
+    else to = middle;
+  }
+  return from;
 }

@@ -1,8 +1,11 @@
 /** Applies `rename` and `drop` of the manifests to the names of variables, fields and classes. */
 import type { VariableChanges } from "../../agent/lineage.ts";
-import { AUTHOR, type Content, KEY, nameOfKey, type Value, type Variable } from "../heap/heap.ts";
-import { variableId } from "./contents.ts";
+import { AUTHOR, KEY, nameOfKey, type Variable } from "../heap/heap.ts";
+import { type Keys, variableId } from "./contents.ts";
 import { type Place, wayTo } from "./place.ts";
+
+/** No name in a manifest has more steps. */
+const PATH_STEPS_MAX = 150;
 
 const lastPart = (name: string): string => name.slice(name.search(/[^.:]*$/));
 
@@ -13,6 +16,7 @@ export class DeclaredChanges {
   readonly #words: ReadonlySet<string>;
   readonly #newNames = new Map<Variable, string>();
   readonly #byName: ReadonlyMap<string, readonly Variable[]>;
+  readonly #stems = new WeakMap<Keys, ReadonlyMap<string, readonly string[]>>();
   readonly #next: ReadonlyMap<string, Variable>;
   /** The author's variables that only the new code has, by name. */
   readonly #added: ReadonlyMap<string, Variable[]>;
@@ -23,8 +27,9 @@ export class DeclaredChanges {
     next: readonly Variable[],
   ) {
     this.#renames = renames;
-    this.#dropped = new Set(drop);
-    this.#words = new Set([...drop, ...renames.map(({ from }) => from)].map(lastPart));
+    // TypeScript names an element as `list[0]`, and Python as `list.0`.
+    this.#dropped = new Set(drop.map((name) => name.replaceAll(/\[(\d+)\]/g, ".$1")));
+    this.#words = new Set([...this.#dropped, ...renames.map(({ from }) => from)].map(lastPart));
     const ids = new Set(old.map(variableId));
     const own = old.filter(({ origin }) => origin === AUTHOR);
     this.#byName = Map.groupBy(own, ({ name }) => name);
@@ -86,22 +91,17 @@ export class DeclaredChanges {
     );
   }
 
-  /** Returns the value under a key, under its new name, or under its public or private twin. */
-  valueIn(arrived: ReadonlyMap<string, Value>, key: string, old: Content): Value | undefined {
+  /** Returns the key that the new object has for one of the old object: its new name, itself, or its public or private twin. */
+  newKeyOf(key: string, old: Keys, arrived: Keys): string {
     const name = nameOfKey(key);
     const start = key.slice(0, key.length - name.length);
     const renamed = start + this.renamedField(name);
-    if (arrived.has(renamed) && !old.keys.includes(renamed)) return arrived.get(renamed);
-    if (arrived.has(key) || start !== KEY.field) return arrived.get(key);
-    const stem = stemOf(renamed);
-    const twin = [...arrived.keys()].find((one) => stemOf(one) === stem && !old.keys.includes(one));
-    return twin === undefined ? undefined : arrived.get(twin);
-  }
-
-  /** Whether a key of the new object is where `valueIn` finds one of the old object. */
-  isNewName(key: string, old: Content): boolean {
-    const only = new Map([[key, 0]]);
-    return old.keys.some((one) => one !== key && this.valueIn(only, one, old) !== undefined);
+    if (renamed !== key && arrived.has(renamed) && !old.has(renamed)) return renamed;
+    if (arrived.has(key) || start !== KEY.field) return key;
+    const twins = this.#stems.getOrInsertComputed(arrived, () =>
+      Map.groupBy(arrived.keys(), stemOf),
+    );
+    return twins.get(stemOf(renamed))?.find((one) => !old.has(one)) ?? key;
   }
 
   isDroppedVariable(variable: Variable): boolean {
@@ -119,28 +119,23 @@ export class DeclaredChanges {
   isDropped(place: Place): boolean {
     const { step, holder, variable } = place;
     if (this.#dropped.size === 0 || step === "") return false;
-    const own = typeof step === "number" ? String(step) : nameOfKey(step);
+    const own = stepName(step);
     const names = [own, this.renamedField(own)].filter((name) => this.#words.has(name));
     if (names.length === 0) return false;
-    const steps = wayTo(place.parent!).flatMap((one) =>
-      one.step === "" ? [] : [typeof one.step === "number" ? one.step : nameOfKey(one.step)],
-    );
-    const path = steps
-      .filter((one) => one !== "")
-      .map((one) => `.${one}`)
-      .join("");
+    const hasLine = (owner: string): boolean =>
+      names.some((name) => this.#dropped.has(`${owner}.${name}`));
+    if (hasLine(holder!.type) || hasLine(this.renamed(holder!.type))) return true;
     const tops = [variable.name, this.nameOf(variable), this.#renamedVariable(variable)];
-    const owners = [
-      ...tops,
-      ...tops.map((top) => top + path),
-      holder!.type,
-      this.renamed(holder!.type),
-    ];
-    const isInClosure = typeof step === "string" && step.startsWith(KEY.cell);
-    const lines = [...this.#dropped].map((line) => line.replaceAll(/\[(\d+)\]/g, ".$1"));
-    const possible = path === "" || isInClosure ? owners : owners.slice(tops.length);
-    return possible.some((owner) => names.some((name) => lines.includes(`${owner}.${name}`)));
+    if (String(step).startsWith(KEY.cell) && tops.some(hasLine)) return true;
+    if (place.depth > PATH_STEPS_MAX) return false;
+    const parts = wayTo(place.parent!).map((one) => stepName(one.step));
+    const path = parts.map((part) => part && `.${part}`).join("");
+    return tops.some((top) => hasLine(top + path));
   }
+}
+
+function stepName(step: string | number): string {
+  return typeof step === "number" ? String(step) : nameOfKey(step);
 }
 
 /** Leaves out what makes a name private: `#`, `_`, and the name of the class that Python puts before it. */

@@ -70,6 +70,11 @@ export class FirstState {
     return number !== undefined && this.#parents[number] !== NOT_SEEN;
   }
 
+  /** Returns the place of an object for which `has` is true. */
+  placeOf(address: number): Place {
+    return this.#placeOf(this.#first.index.numbers.get(address)!);
+  }
+
   /** Whether the variable's file had run at the end of the top level. */
   hadRun({ file }: Variable): boolean {
     return this.#first.index.files.has(file);

@@ -15,7 +15,7 @@ import { recordedStart, type StartInputs } from "../heap/start-record.ts";
 import { type LoadedModule, templateImage } from "../loaded-module.ts";
 import { FirstIndex } from "./first-index.ts";
 import { FirstState } from "./first-state.ts";
-import { UpgradeCheck } from "./upgrade-check.ts";
+import { isGuessedLoss, UpgradeCheck } from "./upgrade-check.ts";
 
 /** The memory of an actor, and what is needed to read it. */
 export interface ScriptMemory {
@@ -42,12 +42,10 @@ const EMPTY_REPORT: VariablesReport = {
   lost: [],
   notes: [],
 };
-/** The runtimes warn of data that they may not have carried. The check knows whether they have. */
-const GUESSED_LOSS = /starts anew|can't be carried|not carried/;
 /** Stands in for the inputs of a top level that an earlier release has run. */
 const ANY_START: StartInputs = { seed: 1, nowMs: 1 };
 
-/** Has no template whose top level runs in each actor. */
+/** Templates whose top level runs in each actor have no entry. */
 const indexes = new WeakMap<LoadedModule, FirstIndex>();
 
 /** Whether the host can read the memory of this code, and that of `next`. */
@@ -60,20 +58,20 @@ export function checkUpgrade(
   old: ScriptMemory,
   next: ScriptMemory,
   settings: CheckSettings,
-  { migrated, ...report } = EMPTY_REPORT,
+  report = EMPTY_REPORT,
 ): VariablesReport {
-  const notes = report.notes.filter(({ text }) => !GUESSED_LOSS.test(text));
+  const { kept, added, gone, migrations } = report;
+  const notes = report.notes.filter((note) => !isGuessedLoss(note));
   // After a loss that the runtime has found itself, the new memory is incomplete.
-  if (report.lost.length > 0) return { ...report, notes };
-  const used = migrated ?? (report.migrations.length > 0 ? "all" : []);
-  return { ...report, notes, lost: findLosses(old, next, settings, used) };
+  const lost = report.lost.length > 0 ? report.lost : findLosses(old, next, settings, report);
+  return { kept, added, gone, migrations, lost, notes };
 }
 
 function findLosses(
   before: ScriptMemory,
   after: ScriptMemory,
   { changes, caches, hasHooks }: CheckSettings,
-  migrated: readonly string[] | "all",
+  report: VariablesReport,
 ): LostData[] {
   try {
     const [old, next] = [heapOf(before.loaded, before.bytes), heapOf(after.loaded, after.bytes)];
@@ -88,7 +86,7 @@ function findLosses(
       changes,
       caches,
       source,
-      migrated,
+      report,
       beforeImport,
     }).run();
   } catch (error) {

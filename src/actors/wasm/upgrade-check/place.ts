@@ -9,6 +9,8 @@ export interface Place {
   readonly holder: Content | undefined;
   /** A key of the holder, the index of one of its items, or "" for its items or their order as a whole. */
   readonly step: string | number;
+  /** Number of steps from the variable. */
+  readonly depth: number;
   /** True if the top level has left a value here. */
   readonly hasFirstValue: boolean;
   /** The file of the nearest class or function on the way. */
@@ -25,7 +27,7 @@ const NAME_LENGTH_SHOWN = 40;
 export function placeOf(variable: Variable): Place {
   const { origin } = variable;
   const isOfPackage = origin !== AUTHOR;
-  const top = { parent: undefined, holder: undefined, step: "", hasFirstValue: true };
+  const top = { parent: undefined, holder: undefined, step: "", depth: 0, hasFirstValue: true };
   return { variable, ...top, origin, isHidden: isOfPackage, isOfPackage };
 }
 
@@ -45,6 +47,7 @@ export function placeIn(
     parent,
     holder,
     step,
+    depth: parent.depth + 1,
     hasFirstValue,
     origin,
     isHidden,
@@ -68,6 +71,7 @@ export function stepsText(place: Place): string {
 function stepText(step: string | number): string {
   if (typeof step === "number") return `[${step}]`;
   if (step === "" || step.startsWith(KEY.internal)) return "";
+  if (step.startsWith("[tuple.")) return "[(…)]";
   const name = nameOfKey(step).slice(0, NAME_LENGTH_SHOWN);
   const isText = step.startsWith('["') || !step.startsWith(KEY.entry);
   if (!step.startsWith(KEY.entry) && /^#?[\w$]+$/.test(name)) return `.${name}`;

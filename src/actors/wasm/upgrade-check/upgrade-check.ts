@@ -1,17 +1,24 @@
 /** Decides which differences between an actor's old and new memory are losses, and names them for the author. */
 import type { VariableChanges } from "../../agent/lineage.ts";
-import type { LostData } from "../../contract/upgrades.ts";
-import { AUTHOR, type Heap, KEY, nameOfKey, type Variable } from "../heap/heap.ts";
+import type { LostData, VariablesReport } from "../../contract/upgrades.ts";
+import { AUTHOR, type Heap, KEY, nameOfKey, RUNTIME, type Variable } from "../heap/heap.ts";
 import { Caches } from "./caches.ts";
 import { Comparison, type Difference, type Findings } from "./comparison.ts";
-import { variableId } from "./contents.ts";
 import { DeclaredChanges } from "./declared-changes.ts";
 import type { FirstState } from "./first-state.ts";
+import { ImportedPlaces } from "./imported-places.ts";
 import { packageOf } from "./known-caches.ts";
 import { type Place, stepsText, wayTo } from "./place.ts";
 
 /** Number of losses that a result has at most. */
 const LOSSES_MAX = 20;
+
+const PROBLEMS = {
+  missing: "would be lost",
+  changed: "would get another value",
+  shared: "would change whether it is the same object as another",
+  unreadable: "can't be read",
+};
 
 export interface CheckedUpgrade {
   readonly first: FirstState;
@@ -22,8 +29,8 @@ export interface CheckedUpgrade {
   readonly caches: readonly string[];
   /** Returns the author's code of the old version. */
   readonly source: () => string;
-  /** Names of the variables that migrations have used. "all" if migrations have run, and their runtime does not tell. */
-  readonly migrated: readonly string[] | "all";
+  /** The report of the runtime that has imported the state. */
+  readonly report: VariablesReport;
   /** The first state of the new memory, if the program's own functions have carried the state. */
   readonly beforeImport: FirstState | undefined;
 }
@@ -34,17 +41,14 @@ export class UpgradeCheck implements Findings {
   readonly #caches: Caches;
   readonly #losses = new Map<string, LostData>();
   readonly #settled = new Set<Variable>();
-  /** The new code's variables that its `importState` has changed. */
-  readonly #imported: ReadonlySet<string> | undefined;
+  readonly #imported: ImportedPlaces | undefined;
 
   constructor(upgrade: CheckedUpgrade) {
     const { first, old, next, changes, caches, source, beforeImport } = upgrade;
     this.#upgrade = upgrade;
     this.#declared = new DeclaredChanges(changes, old.variables(), next.variables());
     this.#caches = new Caches({ first, old, listed: caches, source });
-    this.#imported =
-      beforeImport &&
-      new Set(beforeImport.changes().map(({ place }) => variableId(place.variable)));
+    this.#imported = beforeImport && new ImportedPlaces(beforeImport, next, old.variables());
   }
 
   /** Returns at most one loss for each variable and each package. Throws UnreadableMemory. */
@@ -56,7 +60,7 @@ export class UpgradeCheck implements Findings {
       const { origin } = variable;
       return origin === AUTHOR || (first.hadRun(variable) && packages.has(packageOf(origin)));
     });
-    new Comparison({ first, old, next, declared: this.#declared }, this).compare(changes);
+    new Comparison({ first, old, next, declared: this.#declared }, changes, this).run();
     return [...this.#losses.values()];
   }
 
@@ -66,43 +70,66 @@ export class UpgradeCheck implements Findings {
 
   add(difference: Difference): void {
     const { place } = difference;
-    if (this.isSettled(place) || this.#isLeftToAuthor(place) || this.#caches.contains(difference))
-      return;
+    if (this.isSettled(place)) return;
+    this.#upgrade.old.memory.spend(place.depth);
+    const isAllowed =
+      !place.isOfPackage && (this.#isImported(difference) || this.#isLeftToRuntime(difference));
+    if (isAllowed || this.#caches.contains(difference)) return;
     const loss = this.#lossOf(difference);
     this.#settled.add(place.variable);
     this.#losses.getOrInsert(loss.name, loss);
   }
 
-  /** Whether the author's own code has decided what becomes of the place, or the new memory has it where the check does not look. */
-  #isLeftToAuthor({ variable, isHidden, isOfPackage }: Place): boolean {
-    if (isOfPackage) return false;
-    const { first, changes, migrated } = this.#upgrade;
+  /** Whether the program's own `importState` has decided what becomes of the place. */
+  #isImported(difference: Difference): boolean {
+    const imported = this.#imported;
+    if (imported === undefined) return false;
+    if (this.#caches.isTimerId(difference)) return true;
+    const { variable } = difference.place;
     const successor = this.#declared.successorOf(variable);
-    const names = new Set([variable.name, this.#declared.renamed(variable.name), successor?.name]);
-    const isMigrated =
-      migrated === "all" || migrated.some((key) => names.has(key.replace(/.*:/, "")));
-    if (
-      successor === undefined
-        ? isMigrated || this.#imported
-        : this.#imported?.has(variableId(successor))
-    )
-      return true;
-    // A rollback keeps a variable that the earlier code lacks out of sight. A file that a handler has loaded has no first state.
-    const isParked = successor === undefined && changes.isRollback;
-    return !isHidden && (isMigrated || isParked || !first.hadRun(variable));
+    if (successor !== undefined) return imported.covers(difference, successor);
+    return imported.hasFilledNewVariable || this.#isAmong(variable, this.#upgrade.report.kept);
+  }
+
+  /**
+   * The check does not follow what the runtime gives to a migration, or keeps out of sight in a rollback. A file that a handler has
+   * loaded has no first state. In all three, the runtime can't have seen what is hidden, and may admit to have lost an object.
+   */
+  #isLeftToRuntime({ place, now }: Difference): boolean {
+    const { first, old, changes, report } = this.#upgrade;
+    const { variable, isHidden, origin } = place;
+    const isGone = this.#declared.successorOf(variable) === undefined;
+    // The runtimes of earlier releases don't tell which variables a migration has used.
+    const isMigrated = report.migrated
+      ? this.#isAmong(variable, report.migrated)
+      : report.migrations.length > 0;
+    if (isGone && isMigrated) return true;
+    if (isHidden || !(isMigrated || (isGone && changes.isRollback) || !first.hadRun(variable)))
+      return false;
+    const isForeign =
+      isPackage(origin) || (typeof now === "number" && isPackage(old.read(now).origin));
+    const doubts = report.notes
+      .filter(isGuessedLoss)
+      .map(({ name }) => name.replace(/(?<=^[^:]*|:[^:]*)[.[][^:]*$/, ""));
+    return !isForeign || !this.#isAmong(variable, doubts);
+  }
+
+  /** Whether the runtime means the variable by one of these names. */
+  #isAmong(variable: Variable, names: readonly string[]): boolean {
+    const own = [
+      variable.name,
+      this.#declared.renamed(variable.name),
+      this.#declared.successorOf(variable)?.name,
+    ];
+    return names.some((name) => own.includes(name.replace(/.*:/, "")));
   }
 
   #lossOf({ place, problem, now }: Difference): LostData {
-    const { variable, origin, isOfPackage } = place;
-    const { type = "" } = typeof now === "number" ? this.#upgrade.old.read(now) : {};
-    const what = {
-      missing: "would be lost",
-      changed: "would get another value",
-      shared: "would change whether it is the same object as another",
-      unreadable: `is an object of the class ${type}, whose content can't be read`,
-    }[problem];
+    const { variable, origin, isOfPackage, isHidden } = place;
+    const content = typeof now === "number" ? this.#upgrade.old.read(now) : undefined;
     const name = this.#declared.nameOf(variable);
-    const detail = `${name}${stepsText(place)} ${what}`;
+    const path = name + stepsText(place);
+    const detail = `${path} ${PROBLEMS[problem]}`;
     if (isOfPackage)
       return {
         name: packageOf(variable.origin === AUTHOR ? origin : variable.origin),
@@ -110,8 +137,32 @@ export class UpgradeCheck implements Findings {
         detail,
       };
     if (this.#declared.successorOf(variable) === undefined) return { name, reason: "gone", detail };
-    return { name: name + fieldsTo(place), reason: "changed", detail };
+    const lost = { name: name + fieldsTo(place), reason: "value" } as const;
+    if (this.#imported !== undefined)
+      return { ...lost, detail: `${path} is not in what the program exports and imports` };
+    if (content?.kind === "unreadable")
+      return {
+        ...lost,
+        detail: `${path} is an object of the class ${content.type}, which can't be read`,
+      };
+    if (isHidden)
+      return {
+        ...lost,
+        detail: `${path} is in a closure or a private field${isPackage(origin) ? ` of the package ${packageOf(origin)}` : ""}`,
+      };
+    const maker = [content?.origin, origin].find(isPackage);
+    if (maker === undefined) return { ...lost, reason: "changed", detail };
+    return { ...lost, detail: `${detail}, and belongs to the package ${packageOf(maker)}` };
   }
+}
+
+/** The runtimes warn of data that they may not have carried. The check finds out whether they have. */
+export function isGuessedLoss({ text }: { readonly text: string }): boolean {
+  return /starts anew|can't be carried|not carried/.test(text);
+}
+
+function isPackage(origin: string | undefined): boolean {
+  return origin !== undefined && origin !== AUTHOR && origin !== RUNTIME;
 }
 
 /** Returns the longest part of the way that `drop` can name and that all actors have, such as `.settings.model`. */

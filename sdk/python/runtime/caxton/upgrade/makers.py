@@ -50,7 +50,9 @@ def restore(target: Any, state: Any, items: list[Any] | None, pairs: list[Any] |
         target[key] = value
     if state is None:
         return
-    if hasattr(target, "__setstate__") and not isinstance(target, BaseException):
+    # The state of any other exception is not from its `__reduce__`.
+    is_reduced = not isinstance(target, BaseException) or type(target).__module__ == "builtins"
+    if hasattr(target, "__setstate__") and is_reduced:
         target.__setstate__(state)
         return
     for attributes in state if type(state) is tuple else [state]:
