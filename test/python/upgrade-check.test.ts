@@ -122,6 +122,11 @@ test.each([
   expect(actorAfter(code, "global v", statements).upgrade(code).lost).toEqual([]);
 });
 
+test("a field of an exception that does not arrive is a loss", () => {
+  const actor = actorAfter("v = None", "global v; v = OSError('a'); v.errno = 5");
+  expect(actor.upgrade("v = None").lost).toMatchObject([{ name: "v" }]);
+});
+
 test("a finished task is no loss, and a global with underscores is one", () => {
   const code = "import asyncio\ntask, __count__ = None, 0\nasync def work(): return 1";
   const actor = actorAfter(code, "global task; task = asyncio.ensure_future(work())");

@@ -50,7 +50,21 @@ const FAULTS: Record<string, readonly [first: string, right: string, wrong: stri
   ],
   "row among equal ones": ["[{ n: 0 }, { n: 0 }]", "v[0].n++", "v.unshift({ n: 1 })"],
   "function of a list": ["{ all: [() => 1, () => 2] }", "v.now = v.all[1]", "v.now = v.all[0]"],
-  "frozen object": ["{}", "Object.freeze(v)", ""],
+  "row with a rank": [
+    "['a', 'b'].map((text, rank) => ({ rank, text, n: 0 }))",
+    "v[0].n++",
+    "v[0].n++; v[0].text = 'b'; v[1].text = 'a'",
+  ],
+  "row that is a pair": [
+    "[['a', { n: 0 }], ['b', { n: 0 }]]",
+    "v[0][1].n++",
+    "v.reverse()[0][1].n++",
+  ],
+  "row with its id in an object": [
+    "['a', 'b'].map((id) => ({ user: { id }, n: 0 }))",
+    "v[0].n++",
+    "v.reverse()[0].n++",
+  ],
   "order of a map": ["new Map([[1, 0], [2, 0]])", "v.delete(1); v.set(1, 0)", ""],
   "object as a key": ["new Map()", "v.set({ a: 1 }, 1)", "v.set({ a: 2 }, 1)"],
   "member of a set": ["new Set()", "v.add(1)", "v.add('1')"],
@@ -220,11 +234,11 @@ test("what exportState leaves out is lost, and what importState converts is not"
       `let sum = 0, ${other} = 0, timer; const all = { kept: 0, list: [] };
       export const exportState = () => sum;
       export const importState = (s) => { sum = [s]; all.kept = globalThis.a = "new"; };`,
-      `sum++; ${other}++; all.kept++; all.list.push(1); globalThis.a = globalThis.b = 1; timer = setTimeout(() => {}, 9);`,
+      `sum++; ${other}++; all.kept++; all.list.push(1); all.added = 1; globalThis.a = globalThis.b = 1; timer = setTimeout(() => {}, 9);`,
       "0",
     );
   const [actor, code] = [await changed(version("owed")), await build(version("due"))];
-  const drop = ["all.list", "globalThis.b", "owed"];
+  const drop = ["all", "globalThis.b", "owed"];
   expect(names(actor.upgrade(code, { kind: "hooks" })).toSorted()).toEqual(drop);
   expect(names(actor.upgrade(code, { kind: "hooks", drop }))).toEqual([]);
 });
@@ -252,6 +266,7 @@ test.each([
     "let f;",
     `(f ??= new Intl.NumberFormat("en")).format(1);`,
   ],
+  ["a frozen first value", "let v = { a: 1 };", "Object.freeze(v);"],
   ["a large map", "const all = new Map();", "for (let i = 0; i < 50_000; i++) all.set(i, 0);"],
   [
     "many references to one string",

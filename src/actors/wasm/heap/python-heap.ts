@@ -30,7 +30,7 @@ export const WITHOUT_ARGUMENTS = entryKey(plain("tuple", "[]"));
 
 /** Attributes of modules and classes that Python and its libraries keep for themselves. */
 const SPECIAL_NAME = /^(__\w+__|_[a-z]\w*[a-z]_|_abc_impl)$/;
-/** Of these, the author's modules have only the following. */
+/** In the author's modules, only these are ignored. */
 const OF_MODULE =
   /^__(name|doc|package|loader|spec|file|path|cached|builtins|annotations|warningregistry)__$/;
 /** Classes whose objects have no state that outlasts a handler. */

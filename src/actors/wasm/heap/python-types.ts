@@ -18,7 +18,7 @@ export interface PythonType {
   readonly origin: string;
   readonly flags: number;
   readonly dictOffset: number;
-  /** Names and offsets of the attributes in `__slots__`, and of the objects that a class in C shows as attributes. Those of an exception only describe it. */
+  /** Names and offsets of the attributes in `__slots__`, and of the objects that a class in C shows as attributes. Those of an `AttributeError` or a `NameError` only serve its traceback. */
   readonly members: readonly (readonly [name: string, offset: number])[];
   /** Names of the items of a named tuple. */
   readonly fields: readonly string[] | undefined;
@@ -117,7 +117,9 @@ export class PythonTypes {
       origin: this.originOf(module),
       flags,
       dictOffset: memory.i32(address + TYPE.dictOffset),
-      members: flags & TYPE_FLAG.exception ? members : [...members, ...this.#members(type)],
+      members: /^(Attribute|Name)Error$/.test(native)
+        ? members
+        : [...members, ...this.#members(type)],
       fields: native === "tuple" ? fields : undefined,
     };
   }

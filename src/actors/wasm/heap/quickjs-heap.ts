@@ -189,8 +189,6 @@ export class QuickJsHeap implements Heap {
     this.#addWeakEntries(slots, address);
     if (has(CLASS.functions, id) || id === CLASS.bound || has(CLASS.natives, id))
       return this.#readFunction(slots, address, id);
-    if ((memory.u8(address + OBJECT.flags) & at.IS_EXTENSIBLE) === 0)
-      slots.add(`${KEY.internal}sealed`, MEMBER);
     const prototype = memory.u32(memory.u32(address + OBJECT.shape) + at.SHAPE.prototype);
     const { name, origin } = this.#classOf(prototype);
     if (id === CLASS.array || id === CLASS.arguments)

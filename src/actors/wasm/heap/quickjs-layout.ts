@@ -18,7 +18,6 @@ const NEXT_LINK = 4;
 
 export const VALUE_BYTES = 8;
 export const OBJECT = { flags: 8, class: 10, shape: 12, slots: 16, weak: 20, data: 24 };
-export const IS_EXTENSIBLE = 2;
 export const IS_FAST_ARRAY = 16;
 /** These follow `OBJECT.data` in arrays and functions. */
 export const ARRAY = { values: 28, count: 32 };

@@ -65,6 +65,9 @@ export class Caches {
       const isKnown = hasOnlyCaches(variable.origin === AUTHOR ? origin : variable.origin);
       return isKnown && !isSetting(variableId(variable) + stepsText(place));
     }
+    // The id of a timer means nothing in another memory, and `importTimers` replaces it.
+    if (typeof now === "object" && now.type === "number" && this.#isUsedIn(place, TIMER))
+      return true;
     if (made?.origin === RUNTIME && CONTEXTS.test(made.type)) return true;
     if (isInKnownObject(place)) {
       const isNew = isEmpty(was) || (typeof was === "number" && isCode(first.read(was)));
@@ -81,11 +84,6 @@ export class Caches {
     return (
       this.#isListed(made.origin) || (this.#isKnown(made.origin) && !this.#holdsData(place, now))
     );
-  }
-
-  /** Whether the place holds the id of a timer, which means nothing in another memory. */
-  isTimerId({ place, now }: Difference): boolean {
-    return typeof now === "object" && now.type === "number" && this.#isUsedIn(place, TIMER);
   }
 
   #isKnown(origin: string): boolean {

@@ -165,6 +165,7 @@ export class Comparison {
     if (!isCode(now) && typeof name === "object" && !this.#isSameScalar(name, newName))
       return false;
     const home = this.#sides.first.placeOf(address);
+    this.#sides.old.memory.spend(home.depth);
     const isInList =
       home.origin === AUTHOR && wayTo(home).some(({ step }) => typeof step === "number");
     const expected = isInList ? this.#counterparts.of(home) : successor;

@@ -1,6 +1,6 @@
 /** Finds what the new memory has in the places of the old top level: by names, and in a table by what tells the row from the others. */
 import { type Content, entryKey, type Heap, nameOfKey, type Value } from "../heap/heap.ts";
-import { indexOfKeys, type Keys } from "./contents.ts";
+import { indexOfKeys, isCode, type Keys } from "./contents.ts";
 import type { DeclaredChanges } from "./declared-changes.ts";
 import type { Change, FirstState } from "./first-state.ts";
 import type { Place } from "./place.ts";
@@ -20,8 +20,13 @@ type Counterpart = Value | undefined | typeof DROPPED;
 /** The indices of a table's rows, by the values of some of their fields. */
 type Rows = ReadonlyMap<string, readonly number[]>;
 
+/** The keys that lead to a scalar in a row, or in an object of the row. */
+type Field = readonly string[];
+
 /** Fields that usually say which row of a table an object is, the likeliest first. */
-const LABELS = ["id", "key", "name", "slug", "sku", "code"];
+const LABELS = ["id", "key", "name", "slug", "sku", "code", "title", "type", "role"];
+/** Number of first elements of a row that count as its fields, as in `["alice", { n: 0 }]`. */
+const ELEMENTS_MAX = 8;
 
 export class Counterparts {
   readonly #sides: Sides;
@@ -72,33 +77,43 @@ export class Counterparts {
     const { old, next } = this.#sides;
     const address = table.items[index] as number;
     const row = old.read(address);
-    const fields = this.#unwrittenFields(address, row);
-    const keys = indexOfKeys(row);
-    const alike = (heap: Heap, rows: Content, by: readonly string[]): readonly number[] =>
-      this.#rowsOf(heap, rows, by, keys).get(this.#labelOf(row, by, keys)) ?? [];
-    const label = fields.find((key) => alike(old, table, [key]).length === 1);
+    const keys = fieldsOf(row);
+    const fields = this.#unwrittenFields(address, [])
+      .toSorted((a, b) => a.rank - b.rank)
+      .map(({ field }) => field);
+    const alike = (heap: Heap, rows: Content, by: readonly Field[]): readonly number[] =>
+      this.#rowsOf(heap, rows, by, keys).get(this.#labelOf(old, row, by, keys)) ?? [];
+    const label = fields.find((field) => alike(old, table, [field]).length === 1);
     const by = label === undefined ? fields : [label];
     const [before, after] = [alike(old, table, by), alike(next, newTable, by)];
     if (before.length !== after.length) return undefined;
     return newTable.items[after[indexIn(before, index)] ?? -1];
   }
 
-  #unwrittenFields(address: number, row: Content): string[] {
-    const { first } = this.#sides;
+  /** The lowest rank is for a usual label. Then come other strings, the rest, and the same in the row's objects. */
+  #unwrittenFields(address: number, above: Field): { field: Field; rank: number }[] {
+    const { first, old } = this.#sides;
     const was = this.#firstAddresses.get(address);
-    const keys = indexOfKeys(row);
-    const firstKeys = typeof was === "number" ? indexOfKeys(first.read(was)) : keys;
-    const fields = [...keys].filter(
-      ([key, value]) => typeof value !== "number" && first.isSame(firstKeys.get(key), value),
-    );
-    const rank = (key: string): number => LABELS.indexOf(nameOfKey(key)) >>> 0;
-    return fields.map(([key]) => key).toSorted((a, b) => rank(a) - rank(b));
+    const content = old.read(address);
+    const keys = fieldsOf(content);
+    const firstKeys = typeof was === "number" ? fieldsOf(first.read(was)) : keys;
+    return [...keys].flatMap(([key, value]) => {
+      const field = [...above, key];
+      if (firstKeys !== keys && !first.isSame(firstKeys.get(key), value)) return [];
+      if (typeof value === "number")
+        return above.length > 0 || isCode(content) || isCode(old.read(value))
+          ? []
+          : this.#unwrittenFields(value, field);
+      const label = LABELS.indexOf(nameOfKey(key));
+      const rank = label < 0 ? LABELS.length + Number(typeof value.value !== "string") : label;
+      return [{ field, rank: rank + above.length * (LABELS.length + 2) }];
+    });
   }
 
-  #rowsOf(heap: Heap, table: Content, by: readonly string[], oldKeys: Keys): Rows {
+  #rowsOf(heap: Heap, table: Content, by: readonly Field[], oldKeys: Keys): Rows {
     const labelAt = (index: number): string => {
       const item = table.items[index]!;
-      return typeof item === "number" ? this.#labelOf(heap.read(item), by, oldKeys) : "";
+      return typeof item === "number" ? this.#labelOf(heap, heap.read(item), by, oldKeys) : "";
     };
     return this.#rows
       .getOrInsert(table, new Map())
@@ -106,13 +121,27 @@ export class Counterparts {
   }
 
   /** Has the name of a function too, which in Python is no field. */
-  #labelOf(row: Content, by: readonly string[], oldKeys: Keys): string {
+  #labelOf(heap: Heap, row: Content, by: readonly Field[], oldKeys: Keys): string {
     const { declared } = this.#sides;
-    const keys = indexOfKeys(row);
-    const values = by.map((key) => keys.get(declared.newKeyOf(key, oldKeys, keys)));
-    const texts = values.map((value) => (typeof value === "object" ? entryKey(value) : ""));
+    const keys = fieldsOf(row);
+    const texts = by.map(([key, inner]) => {
+      let value = keys.get(declared.newKeyOf(key!, oldKeys, keys));
+      if (inner !== undefined)
+        value = typeof value === "number" ? fieldsOf(heap.read(value)).get(inner) : undefined;
+      const text = typeof value === "object" ? entryKey(value) : "";
+      heap.memory.spend(text.length);
+      return text;
+    });
     return JSON.stringify([row.kind === "code" ? declared.renamed(row.type) : "", texts]);
   }
+}
+
+function fieldsOf(content: Content): Keys {
+  const fields = indexOfKeys(content);
+  if (content.kind !== "bag")
+    for (const [i, item] of content.items.slice(0, ELEMENTS_MAX).entries())
+      fields.set(String(i), item);
+  return fields;
 }
 
 /** Returns the position of a number in an ascending list that has it. */

@@ -1,5 +1,5 @@
 /** Knows where a program's own `importState` has written in the new memory. What arrives there is the author's decision. */
-import { type Heap, KEY, type Variable } from "../heap/heap.ts";
+import { AUTHOR, type Heap, KEY, type Variable } from "../heap/heap.ts";
 import type { Difference } from "./comparison.ts";
 import { indexOfKeys, variableId } from "./contents.ts";
 import type { FirstState } from "./first-state.ts";
@@ -18,8 +18,8 @@ export class ImportedPlaces {
   readonly hasFilledNewVariable: boolean;
   readonly #top = newBranch();
 
-  /** `first` is that of `next`. */
-  constructor(first: FirstState, next: Heap, oldVariables: readonly Variable[]) {
+  /** `first` is that of `next`. `successors` are the variables of `next` that the old code has too. */
+  constructor(first: FirstState, next: Heap, successors: readonly Variable[]) {
     const changes = first.changes();
     for (const { place, was, now, isReplaced } of changes) {
       next.memory.spend(place.depth);
@@ -39,25 +39,23 @@ export class ImportedPlaces {
         if (!first.isSame(before.get(key), after.get(key)))
           branch.below.getOrInsertComputed(key, newBranch).isWritten = true;
     }
-    const oldIds = new Set(oldVariables.map(variableId));
+    const taken = new Set(successors.map(variableId));
     this.hasFilledNewVariable = changes.some(
-      ({ place }) => !oldIds.has(variableId(place.variable)),
+      ({ place: { variable } }) => variable.origin === AUTHOR && !taken.has(variableId(variable)),
     );
   }
 
   /** `successor` is the new code's variable for that of the difference. */
   covers({ place, problem }: Difference, successor: Variable): boolean {
     let branch = this.#top;
-    for (const [i, step] of stepsTo(successor, place).entries()) {
+    const steps = stepsTo(successor, place);
+    for (const [i, step] of steps.entries()) {
       const below = branch.below.get(step);
-      // The new code has no such field, and the import has written beside it.
-      if (below === undefined)
-        return (
-          i > 0 &&
-          successor.file !== "" &&
-          problem === "missing" &&
-          String(place.step).startsWith(KEY.field)
-        );
+      if (below === undefined) {
+        // The new code has removed a field that the old code had declared, and the import has written beside it.
+        const isRemoved = problem === "missing" && place.hasFirstValue && i === steps.length - 1;
+        return isRemoved && i > 0 && successor.file !== "" && String(step).startsWith(KEY.field);
+      }
       if (below.isWritten) return true;
       branch = below;
     }

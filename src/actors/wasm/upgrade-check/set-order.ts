@@ -21,24 +21,30 @@ export class SetOrder {
     return texts.toSorted(([a], [b]) => Number(a > b) - Number(a < b)).map(([, member]) => member);
   }
 
-  /** Is no hash of the whole, so that a new field at the end of all members leaves their order as it is. */
+  /** Not a hash of the whole, so that a new field at the end of all members leaves their order as it is. */
   #textOf(value: Value, depth: number): string {
-    if (typeof value !== "number") {
-      const text = String(value.value);
-      return text.length > SHORT_LENGTH_MAX ? hash("sha1", text, "base64") : text;
+    if (typeof value !== "number") return this.#shortened(String(value.value));
+    return this.#texts[depth]?.getOrInsertComputed(value, () => this.#read(value, depth)) ?? "";
+  }
+
+  #read(address: number, depth: number): string {
+    const { kind, values, keys, items } = this.#heap.read(address);
+    const parts = kind === "code" || kind === "class" ? [] : [...values, ...items];
+    const texts = parts.map((part, i) => {
+      const key = keys[i]?.startsWith("[") === true ? this.#shortened(keys[i]) : "";
+      return key + this.#textOf(part, depth + 1);
+    });
+    let text = "";
+    for (const part of kind === "bag" ? texts.toSorted() : texts) {
+      if (text.length >= TEXT_LENGTH_MAX) break;
+      text += `${part},`;
     }
-    return (
-      this.#texts[depth]?.getOrInsertComputed(value, () => {
-        const { kind, values, keys, items } = this.#heap.read(value);
-        const parts = kind === "code" || kind === "class" ? [] : [...values, ...items];
-        const texts = parts.map(
-          (part, i) => (keys[i]?.startsWith("[") ? keys[i] : "") + this.#textOf(part, depth + 1),
-        );
-        return (kind === "bag" ? texts.toSorted() : texts)
-          .slice(0, TEXT_LENGTH_MAX)
-          .join()
-          .slice(0, TEXT_LENGTH_MAX);
-      }) ?? ""
-    );
+    this.#heap.memory.spend(text.length);
+    return text.slice(0, TEXT_LENGTH_MAX);
+  }
+
+  #shortened(text: string): string {
+    this.#heap.memory.spend(text.length);
+    return text.length > SHORT_LENGTH_MAX ? hash("sha1", text, "base64") : text;
   }
 }

@@ -13,6 +13,9 @@ import { type Place, stepsText, wayTo } from "./place.ts";
 /** Number of losses that a result has at most. */
 const LOSSES_MAX = 20;
 
+/** The `.a[0]` of `file.ts:name.a[0]`. */
+const STEPS_IN_VARIABLE = /(?<=^[^:]*|:[^:]*)[.[][^:]*$/;
+
 const PROBLEMS = {
   missing: "would be lost",
   changed: "would get another value",
@@ -42,13 +45,18 @@ export class UpgradeCheck implements Findings {
   readonly #losses = new Map<string, LostData>();
   readonly #settled = new Set<Variable>();
   readonly #imported: ImportedPlaces | undefined;
+  /** The variables in which the runtime may not have carried an object. */
+  readonly #doubted: readonly string[];
 
   constructor(upgrade: CheckedUpgrade) {
     const { first, old, next, changes, caches, source, beforeImport } = upgrade;
     this.#upgrade = upgrade;
     this.#declared = new DeclaredChanges(changes, old.variables(), next.variables());
     this.#caches = new Caches({ first, old, listed: caches, source });
-    this.#imported = beforeImport && new ImportedPlaces(beforeImport, next, old.variables());
+    const successors = old.variables().flatMap((one) => this.#declared.successorOf(one) ?? []);
+    this.#imported = beforeImport && new ImportedPlaces(beforeImport, next, successors);
+    const doubts = upgrade.report.notes.filter(isGuessedLoss);
+    this.#doubted = doubts.map(({ name }) => name.replace(STEPS_IN_VARIABLE, ""));
   }
 
   /** Returns at most one loss for each variable and each package. Throws UnreadableMemory. */
@@ -84,7 +92,6 @@ export class UpgradeCheck implements Findings {
   #isImported(difference: Difference): boolean {
     const imported = this.#imported;
     if (imported === undefined) return false;
-    if (this.#caches.isTimerId(difference)) return true;
     const { variable } = difference.place;
     const successor = this.#declared.successorOf(variable);
     if (successor !== undefined) return imported.covers(difference, successor);
@@ -93,7 +100,7 @@ export class UpgradeCheck implements Findings {
 
   /**
    * The check does not follow what the runtime gives to a migration, or keeps out of sight in a rollback. A file that a handler has
-   * loaded has no first state. In all three, the runtime can't have seen what is hidden, and may admit to have lost an object.
+   * loaded has no first state. Even there, hidden state counts, and so does an object of a package that the runtime warns of.
    */
   #isLeftToRuntime({ place, now }: Difference): boolean {
     const { first, old, changes, report } = this.#upgrade;
@@ -108,10 +115,7 @@ export class UpgradeCheck implements Findings {
       return false;
     const isForeign =
       isPackage(origin) || (typeof now === "number" && isPackage(old.read(now).origin));
-    const doubts = report.notes
-      .filter(isGuessedLoss)
-      .map(({ name }) => name.replace(/(?<=^[^:]*|:[^:]*)[.[][^:]*$/, ""));
-    return !isForeign || !this.#isAmong(variable, doubts);
+    return !isForeign || !this.#isAmong(variable, this.#doubted);
   }
 
   /** Whether the runtime means the variable by one of these names. */

@@ -50,7 +50,7 @@ def restore(target: Any, state: Any, items: list[Any] | None, pairs: list[Any] |
         target[key] = value
     if state is None:
         return
-    # The state of any other exception is not from its `__reduce__`.
+    # The recipe of an exception uses `__reduce__` only if its class is built in.
     is_reduced = not isinstance(target, BaseException) or type(target).__module__ == "builtins"
     if hasattr(target, "__setstate__") and is_reduced:
         target.__setstate__(state)
