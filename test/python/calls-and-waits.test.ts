@@ -86,7 +86,8 @@ def import_state(state):
     pass
 `;
 
-beforeAll(() => startWaitingAgent({ language: "python", file: "agent.py", code }));
+const drop = ["tasks", "kept", "jobs", "go", "stop"];
+beforeAll(() => startWaitingAgent({ language: "python", file: "agent.py", code, drop }));
 
 test("the sleeps of workers go on although the handler that has woken them fails", async () => {
   const actor = "python/sleepers";

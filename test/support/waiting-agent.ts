@@ -15,6 +15,8 @@ interface Program {
   readonly file: string;
   /** VERSION in it stands for a number. */
   readonly code: string;
+  /** The variables that its export leaves out. */
+  readonly drop?: readonly string[];
 }
 
 type Client = ReturnType<typeof connect>;
@@ -59,12 +61,19 @@ async function rest(path: string, body?: object): Promise<{ status: number; text
 
 export async function deploy(
   version: number,
-  more: object = {},
+  more: { upgrade?: object; [key: string]: unknown } = {},
   code = program.code,
 ): Promise<void> {
-  const { language, file } = program;
+  const { language, file, drop = [] } = program;
   const limits = { timersMax: 5, asksPendingMax: 5 };
-  const spec = { reentrant: true, attemptsMax: 1, egress: [{ host: base }], limits, ...more };
+  const spec = {
+    reentrant: true,
+    attemptsMax: 1,
+    egress: [{ host: base }],
+    limits,
+    ...more,
+    upgrade: { drop, ...more.upgrade },
+  };
   const manifest = { apiVersion: "caxton/v1", kind: "Agent", metadata: { name: language }, spec };
   const bundle = { language, files: { [file]: code.replace("VERSION", String(version)) } };
   const answer = await rest("/api/v1/agents", { manifest: JSON.stringify(manifest), bundle });
