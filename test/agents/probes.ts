@@ -63,7 +63,7 @@ export async function deployFiles(files: ReadonlyMap<string, string>): Promise<L
   const { program, sourceMap } = bundled;
   const limits = { ...LIMITS, callDepthMax: SCRIPT_CALL_DEPTH_MAX };
   const agent = { guestKind: "quickjs", text: program, sourceMap } as const;
-  return loaded(deployPipeline(readQuickJs(), limits, NODE, agent));
+  return { ...loaded(deployPipeline(readQuickJs(), limits, NODE, agent)), program };
 }
 
 function loaded(outcome: DeployOutcome): LoadedModule {

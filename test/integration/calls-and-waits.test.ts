@@ -112,7 +112,8 @@ export const onMessage = ({ text }, ctx) => verbs[text.split(" ")[0]](ctx, ...te
 export const exportState = () => 0, importState = () => {};
 `;
 
-beforeAll(() => startWaitingAgent({ language: "typescript", file: "index.ts", code }));
+const drop = ["lock", "deadline", "limit", "kept", "wake"];
+beforeAll(() => startWaitingAgent({ language: "typescript", file: "index.ts", code, drop }));
 
 test("behind a lock, a call belongs to the handler that has waited, and pipes to its client", async () => {
   const [anna, ben]: string[][] = [[], []];

@@ -65,6 +65,8 @@ export class Caches {
       const isKnown = hasOnlyCaches(variable.origin === AUTHOR ? origin : variable.origin);
       return isKnown && !isSetting(variableId(variable) + stepsText(place));
     }
+    // The runtime adds this accessor to `Error.prototype` at the first interruption.
+    if (made?.origin === RUNTIME && stepsText(place) === ".Error.prototype.code") return true;
     // The id of a timer means nothing in another memory, and `importTimers` replaces it.
     if (typeof now === "object" && now.type === "number" && this.#isUsedIn(place, TIMER))
       return true;
