@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { runInThisContext } from "node:vm";
+import { runInNewContext, runInThisContext } from "node:vm";
 import { pino } from "pino";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startKernel, type RunningKernel } from "../../src/actors/index.ts";
@@ -206,6 +206,16 @@ let kernel: RunningKernel;
 beforeAll(async () => {
   storage = await openEmbeddedStorage(config.storage);
   kernel = await startKernel({ storage, config, log: pino({ level: "silent" }) });
+});
+
+// The compiler of AssemblyScript replaces `sort`, if an earlier file of this process has loaded it.
+beforeAll(() => {
+  const arrays = Array.prototype;
+  const [replaced, native] = [arrays.sort, runInNewContext("[].sort") as typeof arrays.sort];
+  arrays.sort = native;
+  return () => {
+    arrays.sort = replaced;
+  };
 });
 
 afterAll(async () => {
