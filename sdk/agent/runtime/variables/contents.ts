@@ -48,7 +48,7 @@ export const LEAVES: Record<string, (leaf: never) => unknown[]> = {
   Headers: pairs,
   DOMException: ({ message, name }: Error) => [message, name],
   Message: (message: { bytes: Uint8Array }) => [message.bytes],
-  Socket: ({ id, user }: { id: string; user?: string }) => [id, user],
+  Socket: ({ id, user, lastData, request }: Fields) => [id, user, lastData, request],
 };
 /**
  * Makes the leaves whose items are not the arguments of their constructor. The key is "CLASS()", which is also their first item:

@@ -80,10 +80,16 @@ class ActorSocket implements Socket {
   private lastData: unknown;
 
   /** An upgrade calls it too, for a socket in a variable. */
-  constructor(id: string, user: string | undefined, data?: unknown) {
+  constructor(
+    id: string,
+    user: string | undefined,
+    data?: unknown,
+    request?: OpeningSocket["request"],
+  ) {
     this.id = id;
     this.user = user;
     this.lastData = data;
+    if (request !== undefined) Object.assign(this, { request });
   }
 
   get data(): unknown {
