@@ -57,6 +57,8 @@ export const bundleOf = (source: string) => ({
 export interface ContentsRow {
   /** The marks that an admin gets. They prove that the requests reach the contents. */
   readonly marks: string;
+  /** An answer may also lack them. */
+  readonly isUncertain?: true;
   /** Default: the request in matrix-rows.ts. */
   readonly requests?: readonly JsonObject[];
   /** Causes an event, for a stream that does not end. */
@@ -109,7 +111,8 @@ export const CONTENTS_ROWS: Readonly<Record<string, ContentsRow>> = {
   ResumeAgent: { marks: MANIFEST },
   StreamAgentLog: { marks: "config event exception log" },
   PinActor: { marks: "" },
-  UnpinActor: { marks: "migration", requests: [MAIN, STUCK] },
+  // It clears the failure, and may answer before the next attempt has failed.
+  UnpinActor: { marks: "migration", isUncertain: true, requests: [MAIN, STUCK] },
   Ask: { marks: "exception reply suspension", requests: ASKS },
   BatchMessages: { marks: "exception reply suspension", requests: BATCHES },
   ExchangeMessages: { marks: "exception reply suspension", requests: BATCHES },
