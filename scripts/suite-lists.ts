@@ -172,7 +172,7 @@ const CI: readonly Suite[] = [
     },
   },
   // Installs earlier versions, and waits for servers much of the time.
-  { name: "upgrade", budgetS: 540, cores: 1, tests: usual("upgrade"), needsHistory: true },
+  { name: "upgrade", budgetS: 700, cores: 1, tests: usual("upgrade"), needsHistory: true },
   { name: "web", budgetS: 400, cores: 1, prepare: CHROMIUM, tests: usual("web"), inMemory: true },
   // On a new machine, this and clients-lint download the tools of each language first.
   { name: "clients", budgetS: 340, cores: 1, tests: usual("clients") },
