@@ -123,7 +123,7 @@ test.each([
 });
 
 test("a field of an exception that does not arrive is a loss", () => {
-  const actor = actorAfter("v = None", "global v; v = OSError('a'); v.errno = 5");
+  const actor = actorAfter("v = None", "global v; v = BrokenPipeError('a'); v.errno = 5");
   expect(actor.upgrade("v = None").lost).toMatchObject([{ name: "v" }]);
 });
 

@@ -20,7 +20,7 @@ const HINTS: Partial<Record<LostData["reason"], string>> = {
   changed:
     "To keep it, leave its first value as it was, or copy it in a migration: see docs/releases.md.",
   value:
-    "To keep it, let the actors keep their version, with spec.upgrade.existingActors: pin. With exportState, export it.",
+    "To keep it, add it to exportState if the agent has one, or let the actors keep their version, with spec.upgrade.existingActors: pin.",
   unreadable: "The actors can keep their version, with spec.upgrade.existingActors: pin.",
 };
 

@@ -61,9 +61,9 @@ const FAULTS: Record<string, readonly [first: string, right: string, wrong: stri
     "v.reverse()[0][1].n++",
   ],
   "row with its id in an object": [
-    "['a', 'b'].map((id) => ({ user: { id }, n: 0 }))",
+    "['a', 'b'].map((id, rank) => ({ rank, user: { id }, n: 0 }))",
     "v[0].n++",
-    "v.reverse()[0].n++",
+    "v[0].n++; v[0].user.id = 'b'; v[1].user.id = 'a'",
   ],
   "order of a map": ["new Map([[1, 0], [2, 0]])", "v.delete(1); v.set(1, 0)", ""],
   "object as a key": ["new Map()", "v.set({ a: 1 }, 1)", "v.set({ a: 2 }, 1)"],
@@ -95,6 +95,11 @@ const FAULTS: Record<string, readonly [first: string, right: string, wrong: stri
   ],
   iterator: ["[1, 2].values()", "v.next()", ""],
   "iterator of an iterator": ["[1, 2].values().map(String)", "v.next()", ""],
+  "counter with the name of a timer": [
+    "(() => { let id = 0; return (job) => (job ? (job.id = setTimeout(job)) : ++id); })()",
+    "v()",
+    "",
+  ],
   headers: ["new Headers()", "v.append('a', '1')", "v.append('a', '2')"],
 };
 

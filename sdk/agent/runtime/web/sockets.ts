@@ -104,10 +104,9 @@ class ActorSocket implements Socket {
       const text = `The data of a socket has ${length} bytes as JSON, more than ${DATA_BYTES_MAX}.`;
       throw new RangeError(`${text} Keep more in a variable, by socket.id.`);
     }
-    this.lastData = data;
+    this.lastData = data === undefined ? data : JSON.parse(json);
     const entry = entryOf(this.id);
-    if (entry !== undefined)
-      store(this.id, { ...entry, data: data === undefined ? data : JSON.parse(json) });
+    if (entry !== undefined) store(this.id, { ...entry, data: this.lastData });
   }
 
   send(content: Content): void {

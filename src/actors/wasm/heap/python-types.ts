@@ -4,6 +4,9 @@ import { type BoundedMemory, UnreadableMemory } from "./bounded-memory.ts";
 import { AUTHOR, RUNTIME } from "./heap.ts";
 import { MEMBER_OF_TYPE, OBJECT, type PythonValues, TYPE, TYPE_FLAG } from "./python-layout.ts";
 
+/** No built-in exception has more classes between itself and OSError. */
+const EXCEPTION_DEPTH_MAX = 2;
+
 export interface PythonType {
   readonly address: number;
   readonly name: string;
@@ -105,6 +108,15 @@ export class PythonTypes {
     const own = this.#nameOf(address);
     const flags = memory.u32(address + TYPE.flags);
     const name = type === address ? own.slice(own.lastIndexOf(".") + 1) : own;
+    // The built-in subclasses of OSError inherit its members.
+    const parent = flags & TYPE_FLAG.exception ? memory.u32(type + TYPE.base) : 0;
+    for (
+      let base = parent, left = EXCEPTION_DEPTH_MAX;
+      base !== 0 && left-- > 0;
+      base = memory.u32(base + TYPE.base)
+    )
+      if (this.#nameOf(base) === "OSError")
+        for (const member of this.#members(base)) members.push(member);
     const module = lineage[0]!.slice(0, Math.max(0, lineage[0]!.length - name.length - 1));
     return {
       address,

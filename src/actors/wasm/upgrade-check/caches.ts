@@ -67,9 +67,6 @@ export class Caches {
     }
     // The runtime adds this accessor to `Error.prototype` at the first interruption.
     if (made?.origin === RUNTIME && stepsText(place) === ".Error.prototype.code") return true;
-    // The id of a timer means nothing in another memory, and `importTimers` replaces it.
-    if (typeof now === "object" && now.type === "number" && this.#isUsedIn(place, TIMER))
-      return true;
     if (made?.origin === RUNTIME && CONTEXTS.test(made.type)) return true;
     if (isInKnownObject(place)) {
       const isNew = isEmpty(was) || (typeof was === "number" && isCode(first.read(was)));
@@ -86,6 +83,11 @@ export class Caches {
     return (
       this.#isListed(made.origin) || (this.#isKnown(made.origin) && !this.#holdsData(place, now))
     );
+  }
+
+  /** Whether the place seems to hold the id of a timer, which means nothing in another memory. */
+  isTimerId({ place, now }: Difference): boolean {
+    return typeof now === "object" && now.type === "number" && this.#isUsedIn(place, TIMER);
   }
 
   #isKnown(origin: string): boolean {

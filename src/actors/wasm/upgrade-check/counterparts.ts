@@ -27,6 +27,8 @@ type Field = readonly string[];
 const LABELS = ["id", "key", "name", "slug", "sku", "code", "title", "type", "role"];
 /** Number of first elements of a row that count as its fields, as in `["alice", { n: 0 }]`. */
 const ELEMENTS_MAX = 8;
+/** Number of fields of a row that are tried as its label. */
+const CANDIDATES_MAX = 32;
 
 export class Counterparts {
   readonly #sides: Sides;
@@ -70,7 +72,7 @@ export class Counterparts {
   }
 
   /**
-   * A row is found by a field that no handler has written and that no other row shares, or else by all such fields together. Equal
+   * A row is found by a field that no handler has written and that no other row shares, or else by its own unwritten fields together. Equal
    * rows are found by their order, unless their number has changed.
    */
   #row(table: Content, index: number, newTable: Content): Value | undefined {
@@ -83,14 +85,16 @@ export class Counterparts {
       .map(({ field }) => field);
     const alike = (heap: Heap, rows: Content, by: readonly Field[]): readonly number[] =>
       this.#rowsOf(heap, rows, by, keys).get(this.#labelOf(old, row, by, keys)) ?? [];
-    const label = fields.find((field) => alike(old, table, [field]).length === 1);
-    const by = label === undefined ? fields : [label];
+    const label = fields
+      .slice(0, CANDIDATES_MAX)
+      .find((field) => alike(old, table, [field]).length === 1);
+    const by = label === undefined ? fields.filter(({ length }) => length === 1) : [label];
     const [before, after] = [alike(old, table, by), alike(next, newTable, by)];
     if (before.length !== after.length) return undefined;
     return newTable.items[after[indexIn(before, index)] ?? -1];
   }
 
-  /** The lowest rank is for a usual label. Then come other strings, the rest, and the same in the row's objects. */
+  /** The lowest rank is for a usual label. Other strings come before numbers, and the row's own fields before those of its objects. */
   #unwrittenFields(address: number, above: Field): { field: Field; rank: number }[] {
     const { first, old } = this.#sides;
     const was = this.#firstAddresses.get(address);
@@ -105,8 +109,9 @@ export class Counterparts {
           ? []
           : this.#unwrittenFields(value, field);
       const label = LABELS.indexOf(nameOfKey(key));
-      const rank = label < 0 ? LABELS.length + Number(typeof value.value !== "string") : label;
-      return [{ field, rank: rank + above.length * (LABELS.length + 2) }];
+      const otherRank =
+        2 * (LABELS.length + above.length) + Number(typeof value.value !== "string");
+      return [{ field, rank: label < 0 ? otherRank : label + above.length * LABELS.length }];
     });
   }
 

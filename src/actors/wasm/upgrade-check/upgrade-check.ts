@@ -82,6 +82,10 @@ export class UpgradeCheck implements Findings {
     this.#upgrade.old.memory.spend(place.depth);
     const isAllowed =
       !place.isOfPackage && (this.#isImported(difference) || this.#isLeftToRuntime(difference));
+    // `importTimers` writes the new id, and `exportState` has no reason to keep the old one.
+    const isReplaceable =
+      !place.isHidden && (difference.problem === "changed" || this.#imported !== undefined);
+    if (isReplaceable && this.#caches.isTimerId(difference)) return;
     if (isAllowed || this.#caches.contains(difference)) return;
     const loss = this.#lossOf(difference);
     this.#settled.add(place.variable);
