@@ -221,7 +221,7 @@ export class Comparison {
     const isReordered = now.kind === "map" && !hasOrder(before.keys(), present);
     const written = [...present.keys()].filter((key) => {
       if (isFirst) return !first.isSame(before.get(key), present.get(key));
-      // Of a function that a handler has made, the variables count that the new code still captures.
+      // For a function that a handler has made, compares only the variables that its new code still captures.
       return !isCode(now) || (key.startsWith(KEY.cell) && after.has(key));
     });
     const found = new Set<string>();

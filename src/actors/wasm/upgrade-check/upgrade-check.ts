@@ -83,10 +83,11 @@ export class UpgradeCheck implements Findings {
     const isAllowed =
       !place.isOfPackage && (this.#isImported(difference) || this.#isLeftToRuntime(difference));
     // `importTimers` writes the new id, and `exportState` has no reason to keep the old one.
+    // A hidden place may be a counter with the same name.
     const isReplaceable =
       !place.isHidden && (difference.problem === "changed" || this.#imported !== undefined);
-    if (isReplaceable && this.#caches.isTimerId(difference)) return;
-    if (isAllowed || this.#caches.contains(difference)) return;
+    if (isAllowed || (isReplaceable && this.#caches.isTimerId(difference))) return;
+    if (this.#caches.contains(difference)) return;
     const loss = this.#lossOf(difference);
     this.#settled.add(place.variable);
     this.#losses.getOrInsert(loss.name, loss);
