@@ -100,6 +100,11 @@ const FAULTS: Record<string, readonly [first: string, right: string, wrong: stri
     "v()",
     "",
   ],
+  "cell of a grid": [
+    "[0, 1, 2, 3].map((i) => ({ at: { x: i % 2, y: i >> 1 }, n: 0 }))",
+    "v[0].n++",
+    "v.reverse()[0].n++",
+  ],
   headers: ["new Headers()", "v.append('a', '1')", "v.append('a', '2')"],
 };
 

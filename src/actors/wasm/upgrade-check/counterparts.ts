@@ -72,7 +72,7 @@ export class Counterparts {
   }
 
   /**
-   * A row is found by a field that no handler has written and that no other row shares, or else by its own unwritten fields together. Equal
+   * A row is found by a field that no handler has written and that no other row shares, or else by its unwritten fields together. Equal
    * rows are found by their order, unless their number has changed.
    */
   #row(table: Content, index: number, newTable: Content): Value | undefined {
@@ -88,13 +88,16 @@ export class Counterparts {
     const label = fields
       .slice(0, CANDIDATES_MAX)
       .find((field) => alike(old, table, [field]).length === 1);
-    const by = label === undefined ? fields.filter(({ length }) => length === 1) : [label];
+    const by =
+      label === undefined
+        ? fields.filter(({ length }, i) => length === 1 || i < CANDIDATES_MAX)
+        : [label];
     const [before, after] = [alike(old, table, by), alike(next, newTable, by)];
     if (before.length !== after.length) return undefined;
     return newTable.items[after[indexIn(before, index)] ?? -1];
   }
 
-  /** The lowest rank is for a usual label. Other strings come before numbers, and the row's own fields before those of its objects. */
+  /** The order of the ranks: own labels, nested labels, own strings, other own values, nested strings, other nested values. */
   #unwrittenFields(address: number, above: Field): { field: Field; rank: number }[] {
     const { first, old } = this.#sides;
     const was = this.#firstAddresses.get(address);
