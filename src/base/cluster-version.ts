@@ -88,8 +88,10 @@ export const SINCE = {
   webhookReceipts: 8,
   /** The node trims the topic stream, which refuses messages when it is full. */
   topicsTrimmed: 8,
-  /** Nodes check each upgrade, and know `spec.upgrade.dropOnce` and `spec.upgrade.caches`. */
+  /** Nodes check each upgrade, and know `dropOnce`, `keep` and `caches` in `spec.upgrade`. */
   checkedUpgrades: 8,
+  /** The log has the memory that results from an upgrade in JavaScript, in place of an export. */
+  upgradedMemories: 8,
 } as const;
 
 export type ClusterFeature = keyof typeof SINCE;

@@ -13,6 +13,7 @@ import { updateFlags } from "../../src/actors/partition/state/flags/agent-flags.
 import { AgentShare } from "../../src/actors/partition/state/agent-share.ts";
 import { PendingMessage } from "../../src/actors/partition/state/pending-message.ts";
 import type { LogLine } from "../../src/actors/partition/turns/turn-batch.ts";
+import { type CarryCode, workbenchOf } from "../../src/actors/wasm/carry/index.ts";
 import { GUEST_ADAPTERS } from "../../src/actors/wasm/guest-adapters.ts";
 import {
   EFFECT_ASK,
@@ -222,6 +223,23 @@ export class Solo {
   start(): void {
     this.beginControl();
     this.instance.adapter.start!(START_FUEL);
+  }
+
+  /** Lets the host carry a memory from or to this code. */
+  carryCode(migrations: readonly string[], pagesMax: number): CarryCode {
+    return {
+      loaded: this.loaded,
+      migrations,
+      instantiate: () =>
+        workbenchOf(this.loaded, this.imports, { ofModule: pagesMax, wanted: pagesMax }),
+      run: (instance, inputs, work) => {
+        Object.assign(this, { instance, seed: inputs.seed, nowMs: inputs.nowMs });
+        this.beginControl();
+        work();
+        if (this.turn.ring.cursor > 0) throw new Error("an upgrade may have no effects");
+        return this.turn.usedChance;
+      },
+    };
   }
 
   /** Returns the state that another version of the agent can import. */

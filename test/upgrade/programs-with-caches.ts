@@ -107,77 +107,26 @@ export const WITH_CACHES: Readonly<Record<string, string>> = {
   ),
 };
 
-const store = (top: string, body: string): string => program(top, `${body}; console.log("first")`);
-
-/** An upgrade does not carry the data of these. The name is the one that the refusal has. */
-export const WITH_DATA: readonly (readonly [title: string, name: string, source: string])[] = [
-  [
-    "zustand",
-    "store",
-    store(
-      `import { createStore } from "zustand/vanilla"; const store = createStore(() => ({ items: [] }));`,
-      "store.setState({ items: [text] })",
-    ),
+/** For each: the top level, what a handler does with `text`, and an expression that shows the data. */
+export const WITH_DATA: Readonly<Record<string, readonly [top: string, write: string, read: string]>> = {
+  "a client with the key of a user": [
+    `${MODEL} import OpenAI from "openai"; let client;`,
+    "client = new OpenAI({ ...options, apiKey: text })",
+    "client.apiKey",
   ],
-  [
-    "lru-cache",
-    "cache",
-    store(
-      `import { LRUCache } from "lru-cache"; const cache = new LRUCache({ max: 9 });`,
-      "cache.set(text, 1)",
-    ),
+  "@openai/agents with sessions that handlers have made": [
+    `${MODEL} ${AGENTS} const sessions = new Map(); let session;`,
+    `for (const one of [(session ??= new MemorySession()), sessions.set(text, new MemorySession()).get(text)]) await run(agent, text, { session: one })`,
+    "[await session.getItems(), await sessions.get('a').getItems()]",
   ],
-  [
-    "a decimal",
-    "balance",
-    store(
-      `import Decimal from "decimal.js"; let balance = new Decimal(0);`,
-      "balance = balance.plus(5)",
-    ),
+  "LangGraph with a graph that a handler has made": [
+    `${MODEL} ${GRAPH} let agent;`,
+    `await (agent ??= createReactAgent({ llm: model(), tools, checkpointer: new MemorySaver() })).invoke({ messages: [["user", text]] }, thread)`,
+    "(await agent.getState(thread)).values.messages.map((one) => one.content)",
   ],
-  [
-    "a setting of decimal.js",
-    "decimal.js",
-    store(`import Decimal from "decimal.js";`, "Decimal.set({ precision: 5 })"),
+  zod: [
+    `import { z } from "zod"; const forms = [];`,
+    `forms.push(z.object({ [text]: z.string().describe(text) })); forms[0].safeParse({})`,
+    "forms.map((one) => [z.toJSONSchema(one), one.safeParse({ a: '' }).success])",
   ],
-  [
-    "Yjs",
-    "doc",
-    store(`import * as Y from "yjs"; const doc = new Y.Doc();`, `doc.getText("a").insert(0, text)`),
-  ],
-  ["the ids of lodash", "lodash", store(`import _ from "lodash";`, "_.uniqueId()")],
-  [
-    "the time zone of luxon",
-    "luxon",
-    store(`import { Settings } from "luxon";`, `Settings.defaultZone = "UTC+1"`),
-  ],
-  [
-    "a client with the key of a user",
-    "client",
-    store(
-      `import OpenAI from "openai"; let client;`,
-      "client = new OpenAI({ ...options, apiKey: text })",
-    ),
-  ],
-  [
-    "a session that a handler has made",
-    "session",
-    store(
-      `${AGENTS} let session;`,
-      "await run(agent, text, { session: (session ??= new MemorySession()) })",
-    ),
-  ],
-  [
-    "a key of the Agents SDK",
-    "@openai/agents-openai",
-    store(`import { setDefaultOpenAIKey } from "@openai/agents";`, "setDefaultOpenAIKey(text)"),
-  ],
-  [
-    "a graph that a handler has made, with its checkpoints",
-    "agent",
-    store(
-      `${GRAPH} let agent;`,
-      `await (agent ??= createReactAgent({ llm: model(), tools, checkpointer: new MemorySaver() })).invoke({ messages: [["user", text]] }, thread)`,
-    ),
-  ],
-];
+};

@@ -10,6 +10,7 @@ export interface LineageStep {
   readonly id: string;
   readonly rename: readonly (readonly [from: string, to: string])[];
   readonly drop: readonly string[];
+  readonly keep?: readonly string[];
   /** Number of migrations that the version before the step had. These use the old names. */
   readonly migrationsBefore: number;
 }
@@ -27,6 +28,8 @@ export interface Descendant {
 export interface VariableChanges {
   readonly renames: readonly { from: string; to: string; beforeMigration: number }[];
   readonly drop: readonly string[];
+  /** Absent in the instructions that earlier releases have logged. */
+  readonly keep?: readonly string[];
   readonly isRollback: boolean;
 }
 
@@ -49,6 +52,10 @@ export function lineageAfter(
     ],
     migrationsBefore: migrations.length,
   };
+  const keep = (settings.keep ?? []).filter(
+    (name) => manifest.upgrade.keep?.includes(name) !== true,
+  );
+  if (keep.length > 0) return [...lineage, { ...step, keep }];
   return step.rename.length + step.drop.length === 0 ? lineage : [...lineage, step];
 }
 
@@ -67,5 +74,7 @@ export function changesBetween(from: Descendant, to: Descendant): VariableChange
   // A line that stays in the manifest drops its variable in each deployment, but a rollback must lose nothing.
   const listed = isRollback ? [] : (to.manifest.upgrade.drop ?? []);
   const drop = new Set([...steps.flatMap((step) => step.drop), ...listed]);
-  return { renames: [...undone, ...taken], drop: [...drop], isRollback };
+  // The data that a deployment has kept from an edit is kept from the undoing of the edit too.
+  const kept = [...steps, ...only(from, to), to.manifest.upgrade].flatMap(({ keep = [] }) => keep);
+  return { renames: [...undone, ...taken], drop: [...drop], keep: [...new Set(kept)], isRollback };
 }

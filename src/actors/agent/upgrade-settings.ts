@@ -96,6 +96,11 @@ export const upgradeSchema = z
       description: "Variables whose data is deleted only by the deployment that adds them here.",
       defaultText: "none",
     }),
+    keep: z.array(variableName).max(NAMES_MAX).optional().meta({
+      description:
+        "Variables that existing actors keep whole, as they have them, whatever first value the new code has.",
+      defaultText: "none",
+    }),
     caches: z.array(variableName).max(NAMES_MAX).optional().meta({
       description:
         "Packages whose state is only a cache. An upgrade may discard what they keep in their variables and objects.",

@@ -18,7 +18,7 @@ import {
 import { type Evidence, judge, sumEvidence, type Verdict } from "./rollout-verdict.ts";
 
 const UPGRADE_KEYS = ["existingActors", "rename", "drop"] as const;
-const CHECK_KEYS = ["dropOnce", "caches"] as const;
+const CHECK_KEYS = ["dropOnce", "keep", "caches"] as const;
 
 export interface RolloutsPorts {
   readonly registry: AgentRegistry;

@@ -8,6 +8,7 @@
 import { hasSameMemory, templateKeyOf } from "../agent/agent-revision.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import type { Actor } from "../partition/state/actor.ts";
+import { workbenchOf } from "./carry/index.ts";
 import { GUEST_ADAPTERS, type GuestKind } from "./guest-adapters.ts";
 import type { TurnContext } from "./host/turn-context.ts";
 import { PAGE_BYTES, type TravellingMemory, WasmInstance } from "./instance.ts";
@@ -118,6 +119,14 @@ export class ActorMemories {
     const module =
       pages > memoryPagesMax ? largerModule(loaded, memoryPagesMax, pages) : loaded.module;
     return new WasmInstance(loaded, this.imports.get(loaded.guestKind)!, module);
+  }
+
+  /** Like `instantiate`, for an instance with the template in which the host can build objects. */
+  workbench(revision: AgentRevision, pages: number): WasmInstance {
+    const loaded = this.moduleOf(revision);
+    const ofModule = revision.manifest.limits.memoryPagesMax;
+    const wanted = Math.max(pages, ofModule);
+    return workbenchOf(loaded, this.imports.get(loaded.guestKind)!, { ofModule, wanted });
   }
 
   /** Runs no guest code, because only modules with a template have changes from it. */
@@ -232,6 +241,11 @@ export class ActorMemories {
     const image = before.encodeChanges(this.encoder, key);
     this.live.pool.give(before);
     return image;
+  }
+
+  /** Like `image`, for an instance that no actor has. The result is valid until the next image. */
+  imageOf(instance: WasmInstance, revision: AgentRevision): Uint8Array {
+    return instance.encodeChanges(this.encoder, templateKeyOf(revision));
   }
 
   /** Gives the actor the memory of an image. */

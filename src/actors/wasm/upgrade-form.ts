@@ -2,6 +2,7 @@
  * The form of an exported state in the log, and the requests and reports that the host exchanges with the runtimes of
  * TypeScript and Python. docs/storage-format.md describes them.
  */
+import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import * as z from "zod";
 import type { VariableChanges } from "../agent/lineage.ts";
 import type { LostData, VariablesReport } from "../contract/upgrades.ts";
@@ -19,10 +20,28 @@ export function withInstructions(
   changes: VariableChanges,
   exported: Buffer,
 ): Buffer {
-  const instructions = Buffer.from(JSON.stringify({ kind, ...changes }));
+  return Buffer.concat([headOf({ kind, ...changes }), exported]);
+}
+
+function headOf(fields: object): Buffer {
+  const instructions = Buffer.from(JSON.stringify(fields));
   const header = Buffer.alloc(HEADER_BYTES, WITH_INSTRUCTIONS);
   header.writeUInt32LE(instructions.length, 1);
-  return Buffer.concat([header, instructions, exported]);
+  return Buffer.concat([header, instructions]);
+}
+
+const MEMORY_HEAD = headOf({ kind: "memory" });
+const FASTEST = { params: { [constants.ZSTD_c_compressionLevel]: 1 } };
+
+/** Returns the state of an upgrade that is the new memory itself. `image` is its encoded difference from the template. */
+export function stateOfMemory(image: Uint8Array): Buffer {
+  return Buffer.concat([MEMORY_HEAD, zstdCompressSync(image, FASTEST)]);
+}
+
+/** Returns the image in a state from `stateOfMemory`, and undefined for other states. */
+export function memoryIn(state: Buffer): Buffer | undefined {
+  const isMemory = state.subarray(0, MEMORY_HEAD.length).equals(MEMORY_HEAD);
+  return isMemory ? zstdDecompressSync(state.subarray(MEMORY_HEAD.length)) : undefined;
 }
 
 /** Returns the argument for the runtime's import function, and the bytes that it reads in parts. */
@@ -67,6 +86,10 @@ export function parseReport(json: Buffer): VariablesReport {
 /** Returns the names of the migrations in the answer to DESCRIBE. */
 export function parseDescription(json: Buffer): readonly string[] {
   return z.object({ migrations: z.array(text) }).parse(JSON.parse(json.toString())).migrations;
+}
+
+export function refuseLosses({ lost = [] }: Partial<VariablesReport> = {}): void {
+  if (lost.length > 0) trap("UPGRADE_FAILED", lost.map(describeLoss).join("; "));
 }
 
 export function describeLoss({ name, reason, detail = "" }: LostData): string {

@@ -1,5 +1,6 @@
 /**
- * Runs the two halves of an upgrade, the export from an instance of the old code and the import into a new instance, and checks the result.
+ * Makes an actor's new memory in an upgrade, and checks it. The host carries the variables of JavaScript itself. Other upgrades have
+ * two halves: the export from an instance of the old code, and the import into a new instance.
  *
  * 1. Both have fuel of their own, which grows with the actor's size. The export also has memory of its own.
  * 2. Neither has effects or changes the actor. An export may ruin the instance that it runs in.
@@ -15,6 +16,7 @@ import type {
   UpgradeFailure,
   UpgradeRequest,
 } from "../partition/turns/turn-batch.ts";
+import { canCarry, type Carried, carry, type CarryCode } from "./carry/index.ts";
 import { explainFailure, requireGuestFailure } from "./explain-failure.ts";
 import type { StartInputs } from "./heap/start-record.ts";
 import { START_FUEL } from "./host/guest-adapter.ts";
@@ -23,7 +25,12 @@ import { PAGE_BYTES, type WasmInstance } from "./instance.ts";
 import { type LoadedModule, templateImage } from "./loaded-module.ts";
 import { deltaOf } from "./memory-delta.ts";
 import { stateForLaterRuntime } from "./quickjs/first-runtime-guest.ts";
-import { canCheck, checkUpgrade, type ScriptMemory } from "./upgrade-check/index.ts";
+import {
+  canCheck,
+  type CheckSettings,
+  checkUpgrade,
+  type ScriptMemory,
+} from "./upgrade-check/index.ts";
 import {
   EXPORT_VARIABLES,
   parseReport,
@@ -48,6 +55,9 @@ export interface UpgraderPorts {
   revision(id: number): AgentRevision;
   /** Returns an instance that is not initialised. Its memory can grow to `pagesMax`. */
   instantiate(revision: AgentRevision, pagesMax: number): WasmInstance;
+  /** Returns an instance for `carry`. Its memory can grow to `pagesMax` at least. */
+  workbench(revision: AgentRevision, pagesMax: number): WasmInstance;
+  module(revision: AgentRevision): LoadedModule;
   mapTrace(revision: AgentRevision, text: string): string;
 }
 
@@ -60,6 +70,51 @@ export class Upgrader {
   constructor(turn: TurnContext, ports: UpgraderPorts) {
     this.turn = turn;
     this.ports = ports;
+  }
+
+  /** Whether the upgrade needs `carry`, instead of `export` and `import`. */
+  carries({ revision: from }: Actor, request: UpgradeRequest): boolean {
+    const to = this.ports.revision(request.revision);
+    if (!request.mayBeMemory || to.guestKind !== "quickjs" || wayBetween(from, to) !== "variables")
+      return false;
+    return canCarry(changesBetween(from, to), from.migrations!);
+  }
+
+  /** Returns an instance with the actor's new memory, and the report with the losses that the check finds. Changes no actor. */
+  carry(actor: Actor, request: UpgradeRequest): Carried {
+    const [from, to] = [actor.revision, this.ports.revision(request.revision)];
+    const before = this.memoryToCheck(actor, true)!;
+    const extraFuel = FUEL_PER_MEMORY_BYTE * before.bytes.length;
+    const codeOf = (revision: AgentRevision): CarryCode => ({
+      loaded: this.ports.module(revision),
+      migrations: revision.migrations!,
+      // Rounds up, so that few modules with other limits are compiled.
+      instantiate: (bytes = 0) =>
+        this.ports.workbench(revision, 2 ** Math.ceil(Math.log2((2 * bytes) / PAGE_BYTES))),
+      run: (instance, { seed, nowMs }, work) => {
+        this.call(instance, actor, { seed, nowMs, revision: revision.id }, extraFuel, work);
+        return this.turn.usedChance;
+      },
+    });
+    this.turn.revision = to;
+    const { instance, report } = carry({
+      ...request,
+      ...this.settingsOf(from, to),
+      from: codeOf(from),
+      to: codeOf(to),
+      bytes: before.bytes,
+    });
+    return { instance, report: this.check(actor, request, before, instance, report)! };
+  }
+
+  private settingsOf(
+    from: AgentRevision,
+    to: AgentRevision,
+  ): Pick<CheckSettings, "changes" | "caches"> {
+    const changes = changesBetween(from, to);
+    // The earlier manifest may not know a package that the later code has begun to use.
+    const listing = changes.isRollback ? [from, to] : [to];
+    return { changes, caches: listing.flatMap(({ manifest }) => manifest.upgrade.caches ?? []) };
   }
 
   /** Returns the state for the log. With `isRehearsal`, the actor's live memory stays as it is. */
@@ -185,11 +240,8 @@ export class Upgrader {
       start: (inputs) => this.started(actor, revision, loaded, inputs),
     });
     instance.refresh();
-    const changes = changesBetween(from, to);
-    // The earlier manifest may not know a package that the later code has begun to use.
-    const listing = changes.isRollback ? [from, to] : [to];
-    const caches = listing.flatMap(({ manifest }) => manifest.upgrade.caches ?? []);
-    const settings = { changes, caches, hasHooks: wayBetween(from, to) === "hooks" };
+    const way = this.carries(actor, request) ? "host" : wayBetween(from, to)!;
+    const settings = { ...this.settingsOf(from, to), way } as const;
     return checkUpgrade(memoryOf(from, before), memoryOf(to, instance), settings, report);
   }
 

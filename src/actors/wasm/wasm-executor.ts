@@ -47,7 +47,7 @@ import type { LoadedModule } from "./loaded-module.ts";
 import type { SharedTemplates } from "./sharing/shared-templates.ts";
 import { type LongTurnOutcome, withoutResult } from "./long-turns/job.ts";
 import type { LongTurnThread } from "./long-turns/long-turn-thread.ts";
-import { describeLoss } from "./upgrade-form.ts";
+import { memoryIn, refuseLosses, stateOfMemory } from "./upgrade-form.ts";
 import { Upgrader } from "./upgrader.ts";
 import { LiveInstances } from "./live-instances.ts";
 import type { LiveInstanceBounds } from "./live-instances.ts";
@@ -131,6 +131,8 @@ export class WasmExecutor implements TurnExecutor {
     this.upgrader = new Upgrader(this.turn, {
       revision: (id) => host.revision(id),
       instantiate: (revision, pages) => this.memories.instantiate(revision, pages),
+      workbench: (revision, pages) => this.memories.workbench(revision, pages),
+      module: (revision) => this.memories.moduleOf(revision),
       mapTrace: (revision, text) => this.mapTrace(revision, text),
     });
     this.longTurnThread = options.longTurnThread;
@@ -404,27 +406,36 @@ export class WasmExecutor implements TurnExecutor {
       this.host.leaving(actor);
       this.memories.recall(actor);
     });
+    const isCarried = this.upgrader.carries(actor, request);
     let state: Buffer | undefined;
     try {
-      const before = this.upgrader.memoryToCheck(actor, false);
-      state = this.upgrader.export(actor, request, false);
+      const before = isCarried ? undefined : this.upgrader.memoryToCheck(actor, false);
+      state = isCarried ? this.carry(actor, request) : this.upgrader.export(actor, request, false);
       const report = this.importState(actor, { ...request, state });
-      const instance = actor.live as WasmInstance;
-      const { lost = [] } = this.upgrader.check(actor, request, before, instance, report) ?? {};
-      if (lost.length === 0) return { kind: "done", state };
-      throw new HostTrap("UPGRADE_FAILED", lost.map(describeLoss).join("; "));
+      refuseLosses(this.upgrader.check(actor, request, before, actor.live as WasmInstance, report));
+      return { kind: "done", state };
     } catch (thrown) {
       this.liveInstances.drop(actor);
-      return this.upgrader.failure(thrown, state === undefined);
+      return this.upgrader.failure(thrown, state === undefined && !isCarried);
     }
+  }
+
+  /** Returns the state for the log, if `upgrader.carries`. Throws what `upgrader.failure` explains. */
+  carry(actor: Actor, request: UpgradeRequest): Buffer {
+    const { instance, report } = this.upgrader.carry(actor, request);
+    this.dropped(instance.memoryBytes);
+    refuseLosses(report);
+    return stateOfMemory(this.memories.imageOf(instance, this.host.revision(request.revision)));
   }
 
   rehearse(actor: Actor, request: UpgradeRequest): RehearsalOutcome {
     this.turn.replayState = undefined;
     inHost(() => this.memories.recall(actor));
     const { memoryBytes } = actor.live!;
+    const isCarried = this.upgrader.carries(actor, request);
     let state: Buffer | undefined;
     try {
+      if (isCarried) return { kind: "done", report: this.upgrader.carry(actor, request).report };
       state = this.upgrader.export(actor, request, true);
       const instance = this.memories.initialised(this.host.revision(request.revision));
       const report = this.upgrader.import(instance, actor, { ...request, state });
@@ -434,7 +445,7 @@ export class WasmExecutor implements TurnExecutor {
         report: this.upgrader.check(actor, request, before, instance, report),
       };
     } catch (thrown) {
-      return this.upgrader.failure(thrown, state === undefined);
+      return this.upgrader.failure(thrown, state === undefined && !isCarried);
     } finally {
       // Memory that can't be copied was exported in place.
       if (actor.revision.replayOnly) this.liveInstances.drop(actor);
@@ -446,6 +457,11 @@ export class WasmExecutor implements TurnExecutor {
   importState(actor: Actor, imported: ReplayImport): VariablesReport | undefined {
     const revision = this.host.revision(imported.revision);
     this.liveInstances.drop(actor);
+    const image = revision.guestKind === "quickjs" ? memoryIn(imported.state) : undefined;
+    if (image !== undefined) {
+      inHost(() => this.memories.load(actor, revision, image));
+      return undefined;
+    }
     this.memories.makeSpace(revision);
     const report = this.upgrader.import(this.memories.create(actor, revision), actor, imported);
     this.liveInstances.ran(actor);

@@ -1,7 +1,7 @@
 /** The check of an upgrade finds what handlers have written and the new memory lacks, whichever code has carried it. */
 import { hash } from "node:crypto";
 import { beforeAll, describe, expect, test } from "vitest";
-import { readQuickJs } from "../../../src/actors/deploy/languages/typescript.ts";
+import { readQuickJs } from "../../../src/actors/wasm/quickjs/interpreter.ts";
 import type { LoadedModule } from "../../../src/actors/wasm/loaded-module.ts";
 import { checked } from "./checked.ts";
 import { expectBoundedCheck } from "./damaged-memories.ts";

@@ -1,23 +1,32 @@
 /** Runs a node's check of an upgrade on actors without a partition. */
 import type { VariableChanges } from "../../../src/actors/agent/lineage.ts";
 import type { VariablesReport } from "../../../src/actors/contract/upgrades.ts";
+import type { LoadedModule } from "../../../src/actors/wasm/loaded-module.ts";
 import { checkUpgrade, type ScriptMemory } from "../../../src/actors/wasm/upgrade-check/index.ts";
 import { DESCRIBE, parseDescription } from "../../../src/actors/wasm/upgrade-form.ts";
 import { Solo } from "../solo.ts";
 
 export interface CheckedChanges extends Partial<VariableChanges> {
-  readonly kind?: "variables" | "hooks";
+  readonly kind?: "host" | "variables" | "hooks";
   readonly caches?: readonly string[];
 }
 
 const SPEC = { spec: "limits: {fuelPerMessage: 5000000000}" };
+
+const migrations = new WeakMap<LoadedModule, readonly string[]>();
+
+export function migrationsOf(loaded: LoadedModule): readonly string[] {
+  return migrations.getOrInsertComputed(loaded, () =>
+    parseDescription(new Solo(loaded, SPEC).exportState(DESCRIBE)),
+  );
+}
 
 export function memoryOf(solo: Solo): ScriptMemory {
   const { loaded } = solo;
   return {
     loaded,
     bytes: solo.image().pages,
-    hasMigrations: parseDescription(new Solo(loaded, SPEC).exportState(DESCRIBE)).length > 0,
+    hasMigrations: migrationsOf(loaded).length > 0,
     start: (inputs) => {
       const other = Object.assign(new Solo(loaded, SPEC), inputs);
       other.start();
@@ -33,11 +42,11 @@ export function checked(
   report: VariablesReport,
   changes: CheckedChanges = {},
 ): VariablesReport {
-  const { kind, caches = [], ...given } = changes;
+  const { kind = "variables", caches = [], ...given } = changes;
   const settings = {
     changes: { renames: [], drop: [], isRollback: false, ...given },
     caches,
-    hasHooks: kind === "hooks",
+    way: kind,
   };
   return checkUpgrade(memoryOf(old), memoryOf(next), settings, report);
 }

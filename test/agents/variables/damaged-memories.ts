@@ -11,7 +11,7 @@ import { memoryOf } from "./checked.ts";
 const SETTINGS = {
   changes: { renames: [], drop: [], isRollback: false },
   caches: [],
-  hasHooks: false,
+  way: "variables" as const,
 };
 const WORDS_MAX = 6;
 

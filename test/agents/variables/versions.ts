@@ -2,9 +2,11 @@
 import { createHash } from "node:crypto";
 import { compileManifest } from "../../../src/actors/agent/manifest.ts";
 import type { VariablesReport } from "../../../src/actors/contract/upgrades.ts";
-import { compileTypeScript, readQuickJs } from "../../../src/actors/deploy/languages/typescript.ts";
+import { compileTypeScript } from "../../../src/actors/deploy/languages/typescript.ts";
+import { readQuickJs } from "../../../src/actors/wasm/quickjs/interpreter.ts";
 import { deployPipeline } from "../../../src/actors/deploy/pipeline/pipeline.ts";
 import { FLAG_WANTS_REPLY } from "../../../src/actors/message/envelope-codes.ts";
+import { carry } from "../../../src/actors/wasm/carry/index.ts";
 import type { LoadedModule } from "../../../src/actors/wasm/loaded-module.ts";
 import { decodeDelta } from "../../../src/actors/wasm/memory-delta.ts";
 import { withMemoryLimit } from "../../../src/actors/wasm/rewrite/memory-limit.ts";
@@ -12,7 +14,7 @@ import { EXPORT_VARIABLES, parseReport } from "../../../src/actors/wasm/upgrade-
 import { loadConfig } from "../../../src/base/config/config.ts";
 import { manifest } from "../../support/wire.ts";
 import { Solo } from "../solo.ts";
-import { checked } from "./checked.ts";
+import { checked, migrationsOf } from "./checked.ts";
 
 const { limits } = loadConfig({});
 const AGENT_LIMITS = compileManifest(manifest("script"), limits, 10_000).limits;
@@ -24,6 +26,7 @@ export type Files = string | Readonly<Record<string, string>>;
 
 /** The interpreter, by its memory limit. */
 const modules = new Map<number, WebAssembly.Module>();
+const pagesOf = new WeakMap<LoadedModule, number>();
 
 export async function build(
   files: Files,
@@ -52,7 +55,7 @@ export async function build(
         ),
     );
   compiled(EXPORT_PAGES);
-  return {
+  const loaded = {
     module: compiled(memoryPagesMax),
     bytes: module.bytes,
     guestKind,
@@ -62,10 +65,14 @@ export async function build(
     sourceMap,
     program: text,
   };
+  pagesOf.set(loaded, memoryPagesMax);
+  return loaded;
 }
 
 export interface Changes {
-  readonly kind?: "variables" | "hooks";
+  /** By default, the host carries the variables. */
+  readonly kind?: "host" | "variables" | "hooks";
+  readonly keep?: readonly string[];
   readonly renames?: readonly { from: string; to: string; beforeMigration: number }[];
   readonly drop?: readonly string[];
   readonly isRollback?: boolean;
@@ -109,11 +116,31 @@ export class Running {
 
   /** Returns the upgraded actor. This one stays as it is. */
   upgrade(code: LoadedModule, changes: Changes = {}): Running {
-    const exported = changes.kind === "hooks" ? this.copy().exportState() : this.exported();
+    const { kind = "host" } = changes;
     const next = new Running(code);
-    next.take(exported, changes);
-    next.report = checked(this.solo, next.solo, next.report!, changes);
+    next.solo.nowMs = this.solo.nowMs;
+    if (kind === "host") next.carry(this, changes);
+    else next.take(kind === "hooks" ? this.copy().exportState() : this.exported(), changes);
+    next.report = checked(this.solo, next.solo, next.report!, { ...changes, kind });
     return next;
+  }
+
+  /** Takes the memory of the old actor, without the check. */
+  carry(old: Running, { caches = [], ...changes }: Changes = {}): void {
+    const [from, to] = [old, this].map(({ code }) =>
+      new Solo(code, { spec: SPEC }).carryCode(migrationsOf(code), pagesOf.get(code)!),
+    );
+    const { instance, report } = carry({
+      from: from!,
+      to: to!,
+      bytes: old.solo.image().pages,
+      changes: { renames: [], drop: [], isRollback: false, ...changes },
+      caches,
+      seed: ++seed,
+      nowMs: old.solo.nowMs,
+    });
+    this.solo.load({ ...this.solo.save(), image: instance.image() }, "image");
+    this.report = report;
   }
 
   take(exported: Buffer, changes: Changes = {}): void {

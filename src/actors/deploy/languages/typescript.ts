@@ -1,10 +1,8 @@
 /** Turns the files of an agent in TypeScript or JavaScript into one program for QuickJS. */
-import { readFileSync } from "node:fs";
 import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { BuildFailure, Message } from "esbuild";
-import { packageFile } from "../../../base/assets.ts";
 import { BUNDLE_MARK, bundleAgent, bundleFinding } from "../../../base/bundling/bundling.ts";
 import type { Finding } from "../../../base/errors.ts";
 import { type LinkedProgram, withRuntime } from "./agent-runtime.ts";
@@ -82,9 +80,4 @@ function findingsOf(messages: readonly Message[]): Finding[] {
     .sort()
     .slice(0, FINDINGS_MAX)
     .map((text) => byText.get(text)!);
-}
-
-/** Reads the QuickJS module, which runs all agents in TypeScript and JavaScript. */
-export function readQuickJs(): Uint8Array {
-  return readFileSync(packageFile("quickjs-wasi/quickjs.wasm"));
 }

@@ -18,7 +18,8 @@ import {
   type LibraryFiles,
   topOf,
 } from "../languages/python-library.ts";
-import { compileTypeScript, readQuickJs } from "../languages/typescript.ts";
+import { compileTypeScript } from "../languages/typescript.ts";
+import { readQuickJs } from "../../wasm/quickjs/interpreter.ts";
 import type { RewrittenModule } from "../../wasm/rewrite/rewriter.ts";
 import { type AgentProgram, type DeployedCode, deployPipeline } from "./pipeline.ts";
 import type { MemoryChoice } from "./program-trial.ts";

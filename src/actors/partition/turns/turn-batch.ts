@@ -295,6 +295,8 @@ export interface ReplayImport {
 export interface UpgradeRequest extends Omit<ReplayImport, "state"> {
   /** True while nodes of earlier releases may replay the upgrade. They know only small states from `exportState`. */
   readonly isLimited: boolean;
+  /** Whether the state may be the new memory itself. Otherwise it is what the old code exports. */
+  readonly mayBeMemory: boolean;
   /** Ids of the timers that the old code may pass on. By default, all. */
   readonly wantedTimers?: readonly bigint[];
 }

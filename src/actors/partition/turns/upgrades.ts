@@ -170,7 +170,8 @@ export class Upgrades {
     const { state, clock, ports } = this.host;
     const isLimited = !supports(state.clusterVersion, "upgradesInParts");
     const inputs = { nowMs: clock.nowMs(), seed: ports.random.nextUint32(), revision: id };
-    return { ...inputs, isLimited, wantedTimers: wantedTimers(state, actor) };
+    const mayBeMemory = supports(state.clusterVersion, "upgradedMemories");
+    return { ...inputs, isLimited, mayBeMemory, wantedTimers: wantedTimers(state, actor) };
   }
 
   /** Upgrades an actor whose memory is live. Writes the log entries of the upgrade when frames have space for them. */

@@ -13,10 +13,9 @@ import { Actor } from "../../partition/state/actor.ts";
 import { AgentShare } from "../../partition/state/agent-share.ts";
 import { TurnLog } from "../../partition/state/turn-index.ts";
 import { TurnBatch } from "../../partition/turns/turn-batch.ts";
-import { HostTrap } from "../../wasm/host/turn-context.ts";
 import type { WasmInstance } from "../../wasm/instance.ts";
 import type { LoadedModule } from "../../wasm/loaded-module.ts";
-import { describeLoss, splitInstructions, withInstructions } from "../../wasm/upgrade-form.ts";
+import { refuseLosses, splitInstructions, withInstructions } from "../../wasm/upgrade-form.ts";
 import { WasmExecutor } from "../../wasm/wasm-executor.ts";
 
 /** No copy is ever evicted: a stage has one at a time, and one that exports. */
@@ -81,7 +80,7 @@ export class Stage {
     const hooks = { importsState: true, migrations: undefined, guestKind };
     const form = way === "hooks" ? hooks : { importsState: false };
     this.#revisions.set(RECEIVER_ID, { ...revision, ...form, id: RECEIVER_ID });
-    const request = { revision: RECEIVER_ID, nowMs, seed: 0, isLimited: false };
+    const request = { revision: RECEIVER_ID, nowMs, seed: 0, isLimited: false, mayBeMemory: false };
     const state = this.#carrying(true, () => this.executor.upgrader.export(copy, request, true));
     return way === "hooks" ? state : splitInstructions(state)!.carried;
   }
@@ -93,8 +92,7 @@ export class Stage {
       to.migrations === undefined ? bytes : withInstructions(way, changesBetween(from, to), bytes);
     this.#carrying(false, () => {
       const imported = { revision: to.id, nowMs, seed: 0, state };
-      const { lost = [] } = this.executor.importState(actor, imported) ?? {};
-      if (lost.length > 0) throw new HostTrap("UPGRADE_FAILED", lost.map(describeLoss).join("; "));
+      refuseLosses(this.executor.importState(actor, imported));
     });
   }
 

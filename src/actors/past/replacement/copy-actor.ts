@@ -149,7 +149,14 @@ function upgrade(
   if (actor.isBusy) throw refusal("it had timers that an upgrade would end");
   // A copy has no dead letters, so it gets no timeout that has failed.
   const wantedTimers = timersOf(actor, point).map(({ id }) => id);
-  const request = { revision: to.id, nowMs, seed, isLimited: false, wantedTimers };
+  const request = {
+    revision: to.id,
+    nowMs,
+    seed,
+    isLimited: false,
+    mayBeMemory: true,
+    wantedTimers,
+  };
   const outcome = executor.upgrade(actor, request);
   if (outcome.kind === "failed") throw refusal(outcome.reason);
   return outcome.state;

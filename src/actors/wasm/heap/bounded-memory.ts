@@ -14,12 +14,17 @@ export class BoundedMemory {
   /** While this is set, it collects the start and the end of each range that is read. */
   ranges: number[] | undefined;
   readonly #view: DataView;
-  #workLeft: number;
+  #workLeft = 0;
 
   constructor(bytes: Buffer) {
     this.bytes = bytes;
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-    this.#workLeft = Math.max(WORK_MIN, WORK_FACTOR * bytes.length);
+    this.beginWalk();
+  }
+
+  /** Renews the limit of the work. Call it before a memory that is kept is read for another actor. */
+  beginWalk(): void {
+    this.#workLeft = Math.max(WORK_MIN, WORK_FACTOR * this.bytes.length);
   }
 
   /** Checks a range and counts it as read. Call it also for a range whose content comes from a cache. */

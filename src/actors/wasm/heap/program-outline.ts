@@ -8,6 +8,7 @@ import {
   type Comment,
   parse,
   type Pattern,
+  type Program,
   type Statement,
 } from "acorn";
 import { BUNDLE_MARK } from "../../../base/bundling/bundling.ts";
@@ -25,6 +26,8 @@ export interface ProgramFile {
 
 export interface Declared {
   readonly file: ProgramFile;
+  /** Its name in the bundle. */
+  readonly identifier: string;
   /** The name by which another version finds it. Undefined if the bundler has added it to the author's files. */
   name: string | undefined;
 }
@@ -36,30 +39,52 @@ export const RUNTIME_FILE: ProgramFile = { path: "", origin: RUNTIME, locals: ne
 /** The functions that the bundler adds, by which files import each other. */
 export const HELPERS_FILE: ProgramFile = { ...RUNTIME_FILE };
 
-const outlines = new WeakMap<Uint8Array, ProgramOutline>();
+/** A part of a first value that comes from random numbers or the time, and a digest of the code that makes it. */
+export type Chance = readonly [variable: string, path: readonly string[], digest: string];
+export type EnumMember = readonly [name: string, value: string, file: string];
 
-/** The result is cached per thread. */
+const outlines = new WeakMap<Uint8Array, ProgramOutline>();
+const runtimeOutlines = new WeakMap<Uint8Array, ProgramOutline>();
+
+/** Returns the outline of the author's bundle. The result is cached per thread. */
 export function outlineOf(program: Uint8Array): ProgramOutline {
-  return outlines.getOrInsertComputed(program, () => new ProgramOutline(program));
+  return outlines.getOrInsertComputed(program, () => {
+    const [runtime, bundle] = partsOf(program);
+    return new ProgramOutline(bundle, runtime.split("\n").length);
+  });
+}
+
+/** Returns the outline of the runtime, which is a bundle too. The result is cached per thread. */
+export function runtimeOutlineOf(program: Uint8Array): ProgramOutline {
+  return runtimeOutlines.getOrInsertComputed(
+    program,
+    () => new ProgramOutline(partsOf(program)[0], 1),
+  );
+}
+
+function partsOf(program: Uint8Array): [runtime: string, bundle: string] {
+  const whole = Buffer.from(program).toString();
+  const start = Math.max(0, whole.indexOf(BUNDLE_MARK));
+  return [whole.slice(0, start), whole.slice(start)];
 }
 
 export class ProgramOutline {
   /** In the order of the text. */
   readonly declared: Declared[] = [];
+  /** By the path of each of the author's files. */
+  readonly chance = new Map<string, readonly Chance[]>();
+  enums: readonly EnumMember[] = [];
+  readonly firstLine: number;
   readonly #shared = new Map<string, Declared>();
   readonly #files = new Map<string, ProgramFile>();
   /** The file of each line, from the first line of the bundle on. */
   readonly #lines: ProgramFile[] = [];
-  readonly #firstLine: number;
   readonly #counts = new Map<string, number>();
   /** For each of the author's files, the names that the author has written. */
   #table: string[][] | undefined;
 
-  constructor(program: Uint8Array) {
-    const whole = Buffer.from(program).toString();
-    const start = Math.max(0, whole.indexOf(BUNDLE_MARK));
-    const text = whole.slice(start);
-    this.#firstLine = whole.slice(0, start).split("\n").length;
+  constructor(text: string, firstLine: number) {
+    this.firstLine = firstLine;
     const comments: Comment[] = [];
     const statements = bundleOf(text, comments);
     let [file, next, lineEnd] = [HELPERS_FILE, 0, 0];
@@ -81,7 +106,7 @@ export class ProgramOutline {
   }
 
   fileAt(line: number): ProgramFile {
-    return this.#lines[line - this.#firstLine] ?? RUNTIME_FILE;
+    return this.#lines[line - this.firstLine] ?? RUNTIME_FILE;
   }
 
   /** Returns the variable of a top level that a function of this file means by the name. */
@@ -136,17 +161,23 @@ export class ProgramOutline {
     for (const inner of method.value.body.body) this.#take(inner, file, file.locals);
   }
 
-  /** Takes `ǃ.files = [{ names }]`, and `ǃ.loaded(index, () => [variables])`. Programs of the first releases have neither. */
+  /** Takes `ǃ.files = [{ path, names, chance }]`, `ǃ.enums = […]` and `ǃ.loaded(index, () => [variables])`. Programs of the first releases have none. */
   #takeTable(node: AnyNode, file: ProgramFile): void {
     if (node.type === "AssignmentExpression" && isOfTable(node.left, "files")) {
       this.#table = elementsOf(node.right).map((entry) => {
-        const names = entry.type === "ObjectExpression" ? entry.properties[1] : undefined;
-        return names?.type === "Property" ? elementsOf(names.value).map(literalOf) : [];
+        const fields = entry.type === "ObjectExpression" ? entry.properties : [];
+        const [path, names = [], chance = []] = fields.map((one) =>
+          one.type === "Property" ? dataOf(one.value) : [],
+        );
+        this.chance.set(String(path), chance as Chance[]);
+        return names as string[];
       });
+    } else if (node.type === "AssignmentExpression" && isOfTable(node.left, "enums")) {
+      this.enums = dataOf(node.right) as EnumMember[];
     } else if (node.type === "CallExpression" && isOfTable(node.callee, "loaded")) {
       const [index, read] = node.arguments;
       if (read?.type !== "ArrowFunctionExpression") return;
-      const names = this.#table?.[Number(literalOf(index!))];
+      const names = this.#table?.[Number(dataOf(index!))];
       for (const [i, target] of elementsOf(read.body).entries()) {
         const declared = target.type === "Identifier" ? this.find(file, target.name) : undefined;
         if (declared !== undefined) declared.name = names?.[i];
@@ -156,7 +187,7 @@ export class ProgramOutline {
 
   #declare(name: string, file: ProgramFile, scope: Map<string, Declared>): Declared {
     return scope.getOrInsertComputed(name, () => {
-      const declared = { file, name: this.#nameOf(name, file) };
+      const declared = { file, identifier: name, name: this.#nameOf(name, file) };
       this.declared.push(declared);
       return declared;
     });
@@ -177,18 +208,24 @@ export function withoutNumber(name: string): string {
   return name.replace(/(?<=\D)\d+$/, "");
 }
 
-/** Returns the statements of the function that contains the whole bundle. */
-function bundleOf(text: string, comments: Comment[]): Statement[] {
-  let last: AnyNode | undefined;
+/** Throws UnreadableMemory. */
+export function parseProgram(text: string, comments: Comment[] = []): Program {
   try {
-    last = parse(text, { ecmaVersion: "latest", onComment: comments }).body.at(-1);
+    return parse(text, { ecmaVersion: "latest", onComment: comments });
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
     throw new UnreadableMemory(
       `its program has syntax that the node does not know: ${error.message}`,
     );
   }
-  const call = last?.type === "ExpressionStatement" ? last.expression : undefined;
+}
+
+/** Returns the statements of the function that contains the whole bundle. The runtime assigns its result. */
+function bundleOf(text: string, comments: Comment[]): Statement[] {
+  const { body: all } = parseProgram(text, comments);
+  const [first, last] = [all[0], all.at(-1)];
+  const assigned = first?.type === "VariableDeclaration" ? first.declarations[0]!.init : undefined;
+  const call = last?.type === "ExpressionStatement" ? last.expression : assigned;
   const callee = call?.type === "CallExpression" ? call.callee : undefined;
   const body = callee?.type === "ArrowFunctionExpression" ? callee.body : undefined;
   return body?.type === "BlockStatement" ? body.body : [];
@@ -211,8 +248,9 @@ function elementsOf(node: AnyNode): AnyNode[] {
   return node.type === "ArrayExpression" ? node.elements.filter((one) => one !== null) : [];
 }
 
-function literalOf(node: AnyNode): string {
-  return node.type === "Literal" ? String(node.value) : "";
+/** Evaluates a literal, or lists of them, to strings. */
+function dataOf(node: AnyNode): unknown {
+  return node.type === "Literal" ? String(node.value) : elementsOf(node).map(dataOf);
 }
 
 function namesIn(pattern: Pattern | null): string[] {

@@ -144,38 +144,21 @@ export class QuickJsHeap implements Heap {
   }
 
   #readCode(bytecode: number): Code {
-    const { memory } = this;
-    const isOfProgram = !this.#values.atom(memory.u32(bytecode + at.BYTECODE.file)).startsWith("<");
-    const file = isOfProgram ? this.#outline.fileAt(this.#lineOf(bytecode)) : undefined;
-    const list = memory.u32(bytecode + at.BYTECODE.cells);
+    const values = this.#values;
+    const file = values.isOfProgram(bytecode)
+      ? this.#outline.fileAt(values.lineOf(bytecode))
+      : undefined;
     const stems = new Set<string>();
-    const captured = Array.from(
-      { length: memory.u16(bytecode + at.BYTECODE.cellCount) },
-      (_, i) => {
-        const name = this.#values.atom(memory.u32(list + at.CAPTURED.bytes * i + at.CAPTURED.name));
-        // The runtime before the bundle has names of its own.
-        const declared = file && file !== RUNTIME_FILE ? this.#outline.find(file, name) : undefined;
-        if (declared !== undefined) return declared;
-        // An edit may change the number that the bundler has appended.
-        const stem = stems.has(withoutNumber(name)) ? name : withoutNumber(name);
-        stems.add(stem);
-        return KEY.cell + stem;
-      },
-    );
+    const captured = values.capturedBy(bytecode).map((name) => {
+      // The runtime before the bundle has names of its own.
+      const declared = file && file !== RUNTIME_FILE ? this.#outline.find(file, name) : undefined;
+      if (declared !== undefined) return declared;
+      // An edit may change the number that the bundler has appended.
+      const stem = stems.has(withoutNumber(name)) ? name : withoutNumber(name);
+      stems.add(stem);
+      return KEY.cell + stem;
+    });
     return { file, captured };
-  }
-
-  /** The function that sets the fields of a class has no line. That of a function in it is as good. */
-  #lineOf(bytecode: number): number {
-    const { memory } = this;
-    const line = memory.u32(bytecode + at.BYTECODE.line);
-    const first = memory.u32(bytecode + at.BYTECODE.constants);
-    for (let i = 0; line === 0 && i < memory.u32(bytecode + at.BYTECODE.constantCount); i++) {
-      const constant = first + VALUE_BYTES * i;
-      if (memory.i32(constant + 4) === at.BYTECODE.tag)
-        return memory.u32(memory.u32(constant) + at.BYTECODE.line);
-    }
-    return line;
   }
 
   read(address: number): Content {

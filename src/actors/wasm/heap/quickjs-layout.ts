@@ -9,23 +9,31 @@ import { EMPTY_TYPE, plain, type Scalar, type Value } from "./heap.ts";
 const AT_ENGINE = 1_165_720;
 const AT_CONTEXT = 1_165_724;
 const ENGINE = { atoms: 568, collected: 596 };
-const CONTEXT = { global: 256 };
+const CONTEXT = { prototypes: 48, global: 256 };
 /** The allocator's header, before each collected block. */
 const BLOCK = { type: -5, typeMask: 0x7f };
-const STRING = { flags: 4, characters: 24 };
+/** Each block that values refer to has the number of these references before it. */
+export const REFERENCE_COUNT = -4;
+const COLLECTED = { object: 0, bytecode: 1 };
+const STRING = { flags: 4, atom: 8, characters: 24 };
 const ROPE = { left: 8, right: 16, depthMax: 256 };
 const NEXT_LINK = 4;
 
 export const VALUE_BYTES = 8;
 export const OBJECT = { flags: 8, class: 10, shape: 12, slots: 16, weak: 20, data: 24 };
+export const IS_EXTENSIBLE = 2;
 export const IS_FAST_ARRAY = 16;
+export const IS_CONSTRUCTOR = 32;
 /** These follow `OBJECT.data` in arrays and functions. */
 export const ARRAY = { values: 28, count: 32 };
-export const FUNCTION = { cells: 28 };
+export const FUNCTION = { cells: 28, home: 32 };
 export const SHAPE = { hashMask: 16, count: 24, prototype: 36, hashes: 40 };
-export const PROPERTY = { bytes: 8, atom: 4, typeShift: 30 };
+export const PROPERTY = { bytes: 8, atom: 4, flagsShift: 26, typeShift: 30 };
+export const PROPERTY_FLAG = { configurable: 1, writable: 2, enumerable: 4, all: 7 };
 export const PROPERTY_TYPE = { plain: 0, accessor: 1, cell: 2 };
 export const BYTECODE = {
+  flags: 8,
+  kindShift: 5,
   cells: 28,
   cellCount: 42,
   constantCount: 44,
@@ -33,6 +41,7 @@ export const BYTECODE = {
   tag: -2,
   file: 56,
   line: 60,
+  column: 64,
 };
 export const CAPTURED = { bytes: 8, name: 4 };
 export const CELL = { value: 12 };
@@ -42,7 +51,7 @@ export const WEAK = { kind: 0, next: 4, record: 8, ofMap: 0 };
 export const BOUND = { this: 8, count: 16, arguments: 24 };
 export const BUFFER = { data: 12 };
 export const VIEW = { buffer: 12, offset: 16, bytes: 20 };
-export const PROMISE = { result: 24 };
+export const PROMISE = { isHandled: 20, result: 24 };
 export const GENERATOR = { locals: 40, position: 52, stackEnd: 64 };
 export const ITERATOR_BYTES = 16;
 
@@ -50,6 +59,7 @@ export const CLASS = {
   object: 1,
   array: 2,
   error: 3,
+  date: 10,
   boxes: [4, 5, 6, 7, 10, 35],
   arguments: 8,
   natives: [12, 15, 16, 53, 54, 56, 57],
@@ -69,9 +79,10 @@ export const CLASS = {
   proxy: 51,
   promise: 52,
   finalizationRegistry: 63,
+  count: 67,
 } as const;
 
-const TAG = {
+export const TAG = {
   bigInt: -9,
   symbol: -8,
   string: -7,
@@ -82,6 +93,7 @@ const TAG = {
   null: 2,
   undefined: 3,
   unset: 4,
+  exception: 6,
   shortBigInt: 7,
 };
 /** Added to the tag, this gives the upper half of a float. */
@@ -89,7 +101,9 @@ const FLOAT_BIAS = 0x7ff8000a;
 const STRING_KIND = { plain: 0, slice: 1 };
 const ATOM_TYPE = { string: 1, registeredSymbol: 2 };
 const PRIVATE_HASH = 1;
-const IS_INDEX = 0x80000000;
+export const IS_INDEX = 0x80000000;
+/** The atoms below this one, such as `Symbol.iterator`, have the same address in every memory. */
+const FIRST_OWN_ATOM = 242;
 /** Shorter strings are decoded again, which is faster than a cache. */
 const CACHED_LENGTH_MIN = 32;
 
@@ -115,11 +129,42 @@ export class QuickJsValues {
   }
 
   /** Returns the objects that are alive. */
-  objects(): IteratorObject<number> {
+  objects(): number[] {
+    return this.#collected(COLLECTED.object);
+  }
+
+  bytecodes(): number[] {
+    return this.#collected(COLLECTED.bytecode);
+  }
+
+  #collected(type: number): number[] {
     const memory = this.#memory;
-    return this.links(memory.u32(AT_ENGINE) + ENGINE.collected).filter(
-      (address) => (memory.u8(address + BLOCK.type) & BLOCK.typeMask) === 0,
-    );
+    const found: number[] = [];
+    for (const address of this.links(memory.u32(AT_ENGINE) + ENGINE.collected))
+      if ((memory.u8(address + BLOCK.type) & BLOCK.typeMask) === type) found.push(address);
+    return found;
+  }
+
+  /** Returns where the value is that the objects of one of the interpreter's classes have as their prototype. */
+  prototypeSlot(id: number): number {
+    const memory = this.#memory;
+    return memory.u32(memory.u32(AT_CONTEXT) + CONTEXT.prototypes) + VALUE_BYTES * id;
+  }
+
+  atomAddress(atom: number): number {
+    return this.#memory.u32(this.#atomTable + 4 * atom);
+  }
+
+  /** `literal` is a string that the program's text has, or that is the name of a property. */
+  kindOfText(
+    address: number,
+  ): "string" | "literal" | "builtIn" | "registered" | "private" | "symbol" {
+    const flags = this.#memory.u32(address + STRING.flags);
+    const type = flags >>> 30;
+    if (type <= ATOM_TYPE.string) return type === ATOM_TYPE.string ? "literal" : "string";
+    if (type === ATOM_TYPE.registeredSymbol) return "registered";
+    if (this.#memory.u32(address + STRING.atom) < FIRST_OWN_ATOM) return "builtIn";
+    return (flags & 0xfffffff) === PRIVATE_HASH ? "private" : "symbol";
   }
 
   /** The interpreter's lists are rings, whose links point to the previous and the next one. */
@@ -183,13 +228,43 @@ export class QuickJsValues {
     return name;
   }
 
+  /** The function that sets the fields of a class has no line. That of a function in it is as good. */
+  lineOf(bytecode: number): number {
+    const line = this.#memory.u32(bytecode + BYTECODE.line);
+    const inner = line === 0 ? this.innerBytecodes(bytecode)[0] : undefined;
+    return inner === undefined ? line : this.#memory.u32(inner + BYTECODE.line);
+  }
+
+  innerBytecodes(bytecode: number): number[] {
+    const memory = this.#memory;
+    const first = memory.u32(bytecode + BYTECODE.constants);
+    const found: number[] = [];
+    for (let i = 0; i < memory.u32(bytecode + BYTECODE.constantCount); i++) {
+      const constant = first + VALUE_BYTES * i;
+      if (memory.i32(constant + 4) === BYTECODE.tag) found.push(memory.u32(constant));
+    }
+    return found;
+  }
+
+  /** False for code that the program has compiled while it ran. */
+  isOfProgram(bytecode: number): boolean {
+    return !this.atom(this.#memory.u32(bytecode + BYTECODE.file)).startsWith("<");
+  }
+
+  /** Returns the names of the outer variables that a function uses, in the order of its cells. */
+  capturedBy(bytecode: number): string[] {
+    const memory = this.#memory;
+    const list = memory.u32(bytecode + BYTECODE.cells);
+    return Array.from({ length: memory.u16(bytecode + BYTECODE.cellCount) }, (_, i) =>
+      this.atom(memory.u32(list + CAPTURED.bytes * i + CAPTURED.name)),
+    );
+  }
+
   #atomName(atom: number): string {
     if (atom === 0) return "";
-    const address = this.#memory.u32(this.#atomTable + 4 * atom);
-    const flags = this.#memory.u32(address + STRING.flags);
-    const [type, text] = [flags >>> 30, this.string(address)];
-    const isPrivate = type !== ATOM_TYPE.registeredSymbol && (flags & 0xfffffff) === PRIVATE_HASH;
-    return type === ATOM_TYPE.string || isPrivate ? text : `[${text}]`;
+    const address = this.atomAddress(atom);
+    const [kind, text] = [this.kindOfText(address), this.string(address)];
+    return kind === "literal" || kind === "private" ? text : `[${text}]`;
   }
 
   #characters(address: number): number {

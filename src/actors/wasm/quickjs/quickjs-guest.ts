@@ -102,7 +102,7 @@ export class QuickJsGuest implements GuestAdapter {
     }
   }
 
-  private runJobs(): void {
+  runJobs(): void {
     const { calls } = this;
     while (calls.qjs_is_job_pending() !== 0) {
       if (calls.qjs_execute_pending_job() < 0) this.failWith(calls.qjs_get_exception());
@@ -131,6 +131,11 @@ export class QuickJsGuest implements GuestAdapter {
     // The top level runs before the request is allocated, so that its objects get the same addresses as in a new actor.
     this.start();
     return this.takeBytes(this.run(AT_IMPORT_STATE, this.bytesValue(request))) ?? Buffer.alloc(0);
+  }
+
+  /** Returns the address of the program's function for imports. */
+  importFunction(): number {
+    return this.readU32(this.notes() + AT_IMPORT_STATE);
   }
 
   /** Returns a copy of the bytes of a value, and frees the value. */

@@ -1,4 +1,4 @@
-/** Changes the memory limit of a module that is rewritten already. Its instances can take the memory of the original's. */
+/** Changes the memory limit or the exports of a module that is rewritten already. Its instances can take the memory of the original's. */
 import { growthAttempt, meterBytes, refusalCheck } from "./appended-functions.ts";
 import { ByteReader } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
@@ -32,6 +32,39 @@ export function withStrictGrowth(module: Uint8Array): Uint8Array {
     const attempt = growthAttempt(fuelGlobal);
     const checked = Buffer.concat([attempt, refusalCheck(fuelGlobal + 1, pagesMax)]);
     return replaceStart(section, attempt, checked);
+  });
+}
+
+/** Gives a module the exports of these names that its `original` had before the rewriting, which changes no function's index. */
+export function withExports(
+  module: Uint8Array,
+  original: Uint8Array,
+  names: readonly string[],
+): Uint8Array {
+  let added: [string, Uint8Array][] = [];
+  withSections(original, (id, section) => {
+    if (id === SECTION.export) added = exportsIn(section).filter(([name]) => names.includes(name));
+    return undefined;
+  });
+  return withSections(module, (id, section) => {
+    if (id !== SECTION.export) return undefined;
+    const all = new Map([...exportsIn(section), ...added]);
+    const out = new ByteWriter();
+    out.u32(all.size);
+    for (const entry of all.values()) out.copy(entry);
+    return out.written;
+  });
+}
+
+/** Returns the name and the bytes of each export. */
+function exportsIn(section: ByteReader): [string, Uint8Array][] {
+  return Array.from({ length: section.u32() }, () => {
+    const start = section.offset;
+    const name = section.name();
+    // The kind and the index.
+    section.byte();
+    section.u32();
+    return [name, section.bytes.subarray(start, section.offset)];
   });
 }
 

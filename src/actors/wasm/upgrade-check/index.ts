@@ -30,8 +30,8 @@ export interface CheckSettings {
   readonly changes: VariableChanges;
   /** The packages in `spec.upgrade.caches`. */
   readonly caches: readonly string[];
-  /** True if the program's own functions have carried the state. */
-  readonly hasHooks: boolean;
+  /** What has carried the state: the host, the runtimes, or the program's own functions. */
+  readonly way: "host" | "variables" | "hooks";
 }
 
 const EMPTY_REPORT: VariablesReport = {
@@ -70,13 +70,13 @@ export function checkUpgrade(
 function findLosses(
   before: ScriptMemory,
   after: ScriptMemory,
-  { changes, caches, hasHooks }: CheckSettings,
+  { changes, caches, way }: CheckSettings,
   report: VariablesReport,
 ): LostData[] {
   try {
     const [old, next] = [heapOf(before.loaded, before.bytes), heapOf(after.loaded, after.bytes)];
     const first = firstStateOf(before, old);
-    const beforeImport = hasHooks ? firstStateOf(after, next) : undefined;
+    const beforeImport = way === "hooks" ? firstStateOf(after, next) : undefined;
     let text: string | undefined;
     const source = (): string => (text ??= sourceOf(before.loaded));
     return new UpgradeCheck({
@@ -88,6 +88,7 @@ function findLosses(
       source,
       report,
       beforeImport,
+      migratesHidden: way === "host",
     }).run();
   } catch (error) {
     if (!(error instanceof UnreadableMemory)) throw error;

@@ -36,6 +36,8 @@ export interface CheckedUpgrade {
   readonly report: VariablesReport;
   /** The first state of the new memory, if the program's own functions have carried the state. */
   readonly beforeImport: FirstState | undefined;
+  /** True if migrations get closures and private fields too, and can change them. */
+  readonly migratesHidden: boolean;
 }
 
 export class UpgradeCheck implements Findings {
@@ -115,7 +117,7 @@ export class UpgradeCheck implements Findings {
     const isMigrated = report.migrated
       ? this.#isAmong(variable, report.migrated)
       : report.migrations.length > 0;
-    if (isGone && isMigrated) return true;
+    if (isMigrated && (isGone || this.#upgrade.migratesHidden)) return true;
     if (isHidden || !(isMigrated || (isGone && changes.isRollback) || !first.hadRun(variable)))
       return false;
     const isForeign =

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { readQuickJs } from "../../../../src/actors/deploy/languages/typescript.ts";
+import { readQuickJs } from "../../../../src/actors/wasm/quickjs/interpreter.ts";
 import { runStaticStage } from "../../../../src/actors/deploy/pipeline/static-stage.ts";
 import { agentBuilder } from "../../../support/wasm-builder.ts";
 

@@ -1,4 +1,4 @@
-/** The check of an upgrade tells the caches of real packages from their data. */
+/** An upgrade carries the data of real packages, and leaves their caches. */
 import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,6 +6,7 @@ import { beforeAll, expect, test } from "vitest";
 import { bundleAgent } from "../../src/base/bundling/bundling.ts";
 import { build, Running } from "../agents/variables/versions.ts";
 import { WITH_CACHES, WITH_DATA } from "./programs-with-caches.ts";
+import { STATEFUL } from "./programs-with-data.ts";
 
 const PAGES = 1024;
 const listed = join(import.meta.dirname, "packages");
@@ -38,10 +39,13 @@ test.each(Object.entries(WITH_CACHES))("an agent with %s takes an edit", async (
   expect(upgraded.upgrade(actor.code, { isRollback: true }).report!.lost).toEqual([]);
 });
 
-test.each(WITH_DATA)("an upgrade that would lose %s is refused", async (_, name, source) => {
-  const { actor, edited } = await usedAndEdited(source);
-  const { lost } = actor.upgrade(edited).report!;
-  expect(lost).toMatchObject([{ name }]);
-  const line = lost[0]!.reason === "package" ? { caches: [name] } : { drop: [name] };
-  expect(actor.upgrade(edited, line).report!.lost).toEqual([]);
+test.each(Object.entries({ ...STATEFUL, ...WITH_DATA }))("the data of %s outlives an edit and its rollback", async (_, [top, write, read]) => {
+  const { actor, edited } = await usedAndEdited(`${top}
+    export async function onMessage({ text }) { console.log("first"); ${write}; return JSON.stringify(${read}); }`);
+  const upgraded = actor.upgrade(edited);
+  expect(upgraded.report).toMatchObject({ lost: [], notes: [] });
+  expect(upgraded.ask("c")).toBe(actor.ask("c"));
+  const back = upgraded.upgrade(actor.code, { isRollback: true });
+  expect(back.report!.lost).toEqual([]);
+  expect(back.ask("d")).toBe(actor.ask("d"));
 });

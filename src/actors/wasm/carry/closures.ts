@@ -1,0 +1,64 @@
+/** Makes the functions that handlers have made again, with their new code and with the variables that they had captured. */
+import { withoutNumber } from "../heap/program-outline.ts";
+import { own, type Word } from "./builder.ts";
+import { sourceOf } from "./code-matches.ts";
+import type { Item, Slot } from "./items.ts";
+import { isPackage } from "./owners.ts";
+import type { Sides } from "./sides.ts";
+import { packageOf } from "../upgrade-check/known-caches.ts";
+
+export class Closures {
+  readonly #sides: Sides;
+  readonly #save: (bytecode: number) => string;
+  readonly #loaded = new Map<number, number>();
+  #cells: ReadonlyMap<string, number> | undefined;
+
+  /** `save` returns the serialised form of a bytecode of the old memory. */
+  constructor(sides: Sides, save: (bytecode: number) => string) {
+    this.#sides = sides;
+    this.#save = save;
+  }
+
+  /** Returns the end of the sentence "PATH is …" if the function can't be made. */
+  shellOf(item: Item, prototype: Word, cellFor: (slot: Slot) => Word): Word | string {
+    const { actor, first, next, pairs, builder } = this.#sides;
+    const own = item.slots.filter(({ kind }) => kind === "cell");
+    if (!actor.values.isOfProgram(item.bytecode)) {
+      // Code from `new Function` has no new version.
+      const copy = this.#loaded.getOrInsertComputed(item.bytecode, (one) =>
+        builder.loadBytecode(this.#save(one)),
+      );
+      return builder.closure(prototype, copy, own.map(cellFor));
+    }
+    const isKnown = first.objects.positionOf(item.bytecode) === actor.positionOf(item.bytecode);
+    const bytecode = isKnown ? pairs.code.of(item.bytecode) : undefined;
+    const what = this.#describe(isKnown ? item.bytecode : 0);
+    if (bytecode === undefined) return `${what}, whose new code can't be identified`;
+    const cells: Word[] = [];
+    for (const captured of next.objects.scopes.codeOf(bytecode).captured) {
+      const slot = own.find(({ name }) => name === captured);
+      const cell =
+        typeof captured === "string" ? slot && cellFor(slot) : this.#topCell(captured.id);
+      const name = typeof captured === "string" ? captured : withoutNumber(captured.identifier);
+      if (cell === undefined)
+        return `${what}, whose new code uses ${name}, which the stored function has not captured`;
+      cells.push(cell);
+    }
+    return builder.closure(prototype, bytecode, cells);
+  }
+
+  #topCell(id: string): Word | undefined {
+    const { scopes } = this.#sides.next.objects;
+    const cell = (this.#cells ??= new Map(scopes.variables().map((one) => [one.id, one.cell]))).get(
+      id,
+    );
+    return cell === undefined ? undefined : own(cell);
+  }
+
+  #describe(bytecode: number): string {
+    const source = sourceOf(this.#sides.first, bytecode);
+    if (isPackage(source?.origin)) return `a function of the package ${packageOf(source.origin)}`;
+    const name = [source?.parent?.label, source?.label].filter(Boolean).join(" > ");
+    return name === "" ? "a function" : `a function (${name})`;
+  }
+}

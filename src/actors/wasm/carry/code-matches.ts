@@ -1,0 +1,174 @@
+/**
+ * Finds the new code of a function.
+ *
+ * 1. A function is found by its label within its parent's new code, or by its text. It is never found by its position.
+ * 2. Code of a package is found only while its text is the same, because a minifier gives the same names other meanings.
+ */
+import { AUTHOR, RUNTIME } from "../heap/heap.ts";
+import { BYTECODE } from "../heap/quickjs-layout.ts";
+import type { Objects } from "./objects.ts";
+import { type Source, type Sources, sourcesOf } from "./sources.ts";
+
+/** The variable in which a constructor finds the function that sets the fields of its class. */
+export const FIELD_SETTER = "<class_fields_init>";
+
+/** The first state of a version. */
+export interface Version {
+  readonly objects: Objects;
+  readonly program: Uint8Array;
+}
+
+/** The bytecodes in the memory of a version. */
+interface Bytecodes {
+  readonly bySource: ReadonlyMap<Source, number | undefined>;
+  readonly parents: ReadonlyMap<number, number>;
+}
+
+export class CodeMatches {
+  readonly #old: Version;
+  readonly #next: Version;
+  readonly #renamed: (name: string) => string;
+  readonly #matches = new Map<Source, Source | undefined>();
+  readonly #groups = new Map<readonly Source[], Map<string, Source[]>>();
+  readonly #bytecodes = new Map<Version, Bytecodes>();
+  readonly #found = new Map<number, number | undefined>();
+  readonly #byText = new Map<Sources, Map<string, Source[]>>();
+
+  /** `renamed` returns the new name of one of the author's variables. */
+  constructor(old: Version, next: Version, renamed: (name: string) => string) {
+    this.#old = old;
+    this.#next = next;
+    this.#renamed = renamed;
+  }
+
+  /** Takes and returns the address of a bytecode in the first state of a version. */
+  of(bytecode: number): number | undefined {
+    return this.#found.getOrInsertComputed(bytecode, () => {
+      const source = sourceOf(this.#old, bytecode);
+      if (source === undefined) return this.#ofFieldSetter(bytecode);
+      const match = this.#match(source);
+      if (match === undefined || !this.#isUsable(source, match)) return undefined;
+      return this.#bytecodesOf(this.#next).bySource.get(match);
+    });
+  }
+
+  /** Whether two functions are of a package whose code differs. */
+  isUpdated(bytecode: number, other: number): boolean {
+    const [old, next] = [sourceOf(this.#old, bytecode), sourceOf(this.#next, other)];
+    return old !== undefined && next !== undefined && !this.#isUsable(old, next);
+  }
+
+  #isUsable(old: Source, next: Source): boolean {
+    if (old.origin === AUTHOR || old.origin === RUNTIME) return true;
+    return (
+      sourcesOf(this.#old.program).stemsOf(old) === sourcesOf(this.#next.program).stemsOf(next)
+    );
+  }
+
+  /** The compiler adds functions that set the fields of a class. Each follows the last method of its class. */
+  #ofFieldSetter(bytecode: number): number | undefined {
+    const parent = this.#bytecodesOf(this.#old).parents.get(bytecode);
+    const newParent = parent && this.of(parent);
+    if (!newParent) return undefined;
+    const siblings = this.#old.objects.values.innerBytecodes(parent);
+    const newSiblings = this.#next.objects.values.innerBytecodes(newParent);
+    const index = siblings.indexOf(bytecode);
+    const last = siblings.findLastIndex((one, i) => i < index && sourceOf(this.#old, one));
+    const owner = this.#match(classAround(sourceOf(this.#old, siblings[last] ?? 0)));
+    const newLast = newSiblings.findLastIndex(
+      (one) => owner !== undefined && classAround(sourceOf(this.#next, one)) === owner,
+    );
+    const flagsOf = ({ objects }: Version, one: number): number =>
+      objects.memory.u16(one + BYTECODE.flags);
+    const found = newLast < 0 ? undefined : newSiblings[newLast + index - last];
+    return found && flagsOf(this.#next, found) === flagsOf(this.#old, bytecode) ? found : undefined;
+  }
+
+  #match(source: Source | undefined): Source | undefined {
+    if (source === undefined) return undefined;
+    return this.#matches.getOrInsertComputed(
+      source,
+      () => this.#byLabel(source) ?? this.#moved(source),
+    );
+  }
+
+  #byLabel(source: Source): Source | undefined {
+    const [old, next] = [sourcesOf(this.#old.program), sourcesOf(this.#next.program)];
+    const { parent, label, file, origin } = source;
+    const others = parent === undefined ? next.top : this.#match(parent)?.children;
+    if (others === undefined) return undefined;
+    const isOwnTop = parent === undefined && origin === AUTHOR;
+    const newLabel = isOwnTop ? label.replace(/^\S*/, this.#renamed) : label;
+    const named = [newLabel, label].map((one) => this.#labelled(others, one));
+    const all = named.find(({ length }) => length > 0) ?? [];
+    let siblings = this.#labelled(parent?.children ?? old.top, label).filter(
+      (one) => one.file === file,
+    );
+    let candidates = parent === undefined ? all.filter((one) => one.file === file) : all;
+    // The author may have moved it to another file.
+    if (isOwnTop && candidates.length === 0) {
+      candidates = all.filter((one) => one.origin === AUTHOR);
+      siblings = this.#labelled(old.top, label).filter((one) => one.origin === AUTHOR);
+    }
+    for (const view of ["textOf", "stemsOf"] as const) {
+      if (siblings.length === 1 && candidates.length === 1) break;
+      const [before, after] = [
+        Map.groupBy(siblings, (one) => old[view](one)),
+        Map.groupBy(candidates, (one) => next[view](one)),
+      ];
+      const [twins, same] = [before.get(old[view](source))!, after.get(old[view](source))];
+      // Of several equal functions, the edited one can't be told.
+      if (same !== undefined)
+        return same.length >= twins.length ? same[twins.indexOf(source)] : undefined;
+      siblings = siblings.filter((one) => !after.has(old[view](one)));
+      candidates = candidates.filter((one) => !before.has(next[view](one)));
+    }
+    return siblings.length === 1 && candidates.length === 1 ? candidates[0] : undefined;
+  }
+
+  #labelled(list: readonly Source[], label: string): Source[] {
+    const groups = this.#groups.getOrInsertComputed(list, () =>
+      Map.groupBy(list, (one) => one.label),
+    );
+    return groups.get(label) ?? [];
+  }
+
+  /** Finds a function of the author that has another label or parent, if its text is unique in both versions. */
+  #moved(source: Source): Source | undefined {
+    const [old, next] = [sourcesOf(this.#old.program), sourcesOf(this.#next.program)];
+    const [before, after] = [old, next].map((sources) => {
+      const own = (): Source[] => sources.all.filter(({ origin }) => origin === AUTHOR);
+      const byText = (): Map<string, Source[]> => Map.groupBy(own(), (one) => sources.textOf(one));
+      return this.#byText.getOrInsertComputed(sources, byText).get(old.textOf(source)) ?? [];
+    });
+    return before!.length === 1 && after!.length === 1 ? after![0] : undefined;
+  }
+
+  #bytecodesOf(version: Version): Bytecodes {
+    return this.#bytecodes.getOrInsertComputed(version, () => {
+      const { values } = version.objects;
+      const [bySource, parents] = [new Map<Source, number | undefined>(), new Map<number, number>()];
+      for (const bytecode of values.bytecodes()) {
+        const source = sourceOf(version, bytecode);
+        // A function in the computed name of a method can't be told from the method.
+        if (source !== undefined) bySource.set(source, bySource.has(source) ? undefined : bytecode);
+        for (const inner of values.innerBytecodes(bytecode)) parents.set(inner, bytecode);
+      }
+      return { bySource, parents };
+    });
+  }
+}
+
+/** A constructor has its class as its source. */
+export function sourceOf({ objects, program }: Version, bytecode: number): Source | undefined {
+  const { memory, values } = objects;
+  const line = bytecode === 0 ? 0 : memory.u32(bytecode + BYTECODE.line);
+  if (line === 0 || !values.isOfProgram(bytecode)) return undefined;
+  const isConstructor = objects.scopes.codeOf(bytecode).captured.includes(FIELD_SETTER);
+  return sourcesOf(program).at(line, memory.u32(bytecode + BYTECODE.column), isConstructor);
+}
+
+/** Returns the class of a method or a constructor. */
+export function classAround(source: Source | undefined): Source | undefined {
+  return [source, source?.parent].find((one) => one?.fields !== undefined);
+}

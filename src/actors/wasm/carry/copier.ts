@@ -1,0 +1,340 @@
+/**
+ * Copies what handlers have stored into the new memory, with all that it refers to.
+ *
+ * Owns the copy of each object, so that objects that were one stay one.
+ * 1. An object is made empty first and filled later, so cycles and long chains need no recursion.
+ * 2. A reference to an object of the top level leads to its counterpart, unless an edit would change the data that it refers to.
+ */
+import { UnreadableMemory } from "../heap/bounded-memory.ts";
+import { AUTHOR } from "../heap/heap.ts";
+import {
+  CLASS,
+  IS_CONSTRUCTOR,
+  IS_EXTENSIBLE,
+  PROPERTY_FLAG,
+  TAG,
+} from "../heap/quickjs-layout.ts";
+import { own, type Word } from "./builder.ts";
+import type { CacheWrites } from "./cache-writes.ts";
+import { Closures } from "./closures.ts";
+import type { Edits } from "./edits.ts";
+import { Instances } from "./instances.ts";
+import {
+  CELL,
+  type Held,
+  IS_SYMBOL,
+  type Item,
+  LAZY,
+  type Plain,
+  type Ref,
+  type Slot,
+  slotsById,
+  SYMBOL,
+} from "./items.ts";
+import type { Losses } from "./losses.ts";
+import type { Manifests } from "./manifests.ts";
+import { Parking } from "./parking.ts";
+import { type Place, placeIn, upFrom } from "./places.ts";
+import type { Arrivals } from "./replacements.ts";
+import { describeUncarried, NULL, setInner, shellOf } from "./shells.ts";
+import type { Sides } from "./sides.ts";
+
+export interface CopierParts {
+  readonly edits: Edits;
+  readonly manifests: Manifests;
+  readonly cacheWrites: CacheWrites;
+  readonly losses: Losses;
+  readonly arrivals: Map<Ref, Arrivals>;
+  /** Returns the serialised form of a bytecode of the old memory. */
+  saveBytecode(bytecode: number): string;
+}
+
+/** Prototypes, proxies and bound functions are made before the objects that need them. A longer chain of these is damaged. */
+const NESTING_MAX = 500;
+
+export class Copier {
+  /** The new value for each object of the old memory that has the same one in all places. */
+  readonly made = new Map<Ref, Word>();
+  readonly instances: Instances;
+  readonly parking: Parking;
+  readonly #sides: Sides;
+  readonly #parts: CopierParts;
+  readonly #closures: Closures;
+  readonly #strings = new Map<number, Word>();
+  readonly #due: { readonly ref: Ref; readonly item: Item; readonly place: Place }[] = [];
+  #nesting = 0;
+
+  constructor(sides: Sides, parts: CopierParts) {
+    this.#sides = sides;
+    this.#parts = parts;
+    this.parking = new Parking(sides, this.made);
+    this.instances = new Instances(sides, { ...parts, parking: this.parking });
+    this.#closures = new Closures(sides, (bytecode) => parts.saveBytecode(bytecode));
+  }
+
+  /** Returns the new value for one that the actor has in this place. `finish` fills the objects. */
+  word(held: Held, place: Place): Word {
+    if (typeof held !== "number") return this.plain(held);
+    const number = this.#sides.writes.numberOf(held);
+    const found = number === undefined ? undefined : this.#ofTopLevel(held, number, place);
+    return found ?? this.made.get(held) ?? this.#make(held, place);
+  }
+
+  plain(held: Plain): Word {
+    const { actor, builder } = this.#sides;
+    if (held.tag === TAG.symbol && held.low === 0) return builder.symbol(held.text!, "registered");
+    if (held.tag === TAG.bigInt)
+      return builder.bigInt((actor.values.value(held.at) as { value: string }).value);
+    if (held.tag !== TAG.string && held.tag !== TAG.rope) return own(held);
+    if (held.at === 0) return builder.string(held.text!);
+    return this.#strings.getOrInsertComputed(held.low, () => builder.string(actor.text(held)!));
+  }
+
+  /** Returns undefined if the object has to be copied. */
+  #ofTopLevel(ref: Ref, number: number, place: Place): Word | undefined {
+    const { actor, pairs, writes, report } = this.#sides;
+    const { edits, manifests } = this.#parts;
+    const counterpart = this.#counterpart(number);
+    if (counterpart === undefined) return this.made.get(ref) ?? this.#missing(ref, number, place);
+    // A cell is a variable, and takes edits like one.
+    if (
+      pairs.of(number) === 0 ||
+      actor.classId(ref) < 0 ||
+      place.step === undefined ||
+      edits.isDefinition(number)
+    )
+      return counterpart;
+    const edit = edits.within(number, "stored");
+    if (edit === undefined) return counterpart;
+    const home = writes.placeOf(number);
+    const isAround = upFrom(place).some(({ holder }) => holder === ref);
+    if (
+      isAround ||
+      manifests.isDropped(home) ||
+      (manifests.isKept(home) && !manifests.isRigid(number))
+    )
+      return counterpart;
+    const isWhole = manifests.isKept(place);
+    // Nothing can tell a constant from its copy, except a comparison with `===`.
+    const isCopied = manifests.isRigid(number) || (isWhole && !writes.dirty.has(number));
+    if (!isWhole || !isCopied)
+      report.conflict(
+        place,
+        `refers to ${manifests.pathOf(home)}, and the edit changes ${manifests.pathOf(home)}${edit}`,
+        isCopied ? undefined : number,
+      );
+    return isCopied ? undefined : counterpart;
+  }
+
+  #counterpart(number: number): Word | undefined {
+    const { pairs, builder } = this.#sides;
+    if (pairs.of(number) !== 0) return own(pairs.of(number));
+    const lazy = pairs.lazy.get(number);
+    return (
+      lazy &&
+      builder.get(
+        this.#counterpart(lazy.holder)!,
+        lazy.slot.key === undefined ? lazy.slot.name : own(lazy.slot.key),
+      )
+    );
+  }
+
+  /** Returns what stands for a class or a function of the top level that the new code lacks. Undefined for other objects. */
+  #missing(ref: Ref, number: number, place: Place): Word | undefined {
+    const { actor, writes, names } = this.#sides;
+    const { losses } = this.#parts;
+    const { maker, name } = actor.classOf(actor.classId(ref) === CLASS.object ? ref : 0);
+    if (
+      maker !== undefined &&
+      actor.field(maker, "prototype") === ref &&
+      writes.numberOf(maker) !== undefined
+    ) {
+      const parent = this.#prototype(actor.prototypeOf(ref), place);
+      if (names.isDropped(name)) return parent;
+      return (
+        this.parking.classFor(ref, parent) ?? losses.ofClass(name, actor.originOf(maker), place)
+      );
+    }
+    const { parent, root } = writes.placeOf(number);
+    if (!actor.isCode(ref) || parent?.parent !== undefined || root.origin !== AUTHOR)
+      return undefined;
+    return (
+      this.parking.functionFor(ref) ??
+      losses.ofValue(place, `the function ${root.key}, which the new code lacks`)
+    );
+  }
+
+  #prototype(prototype: Ref, place: Place): Word {
+    return prototype === 0 ? NULL : this.word(prototype, place);
+  }
+
+  #make(ref: Ref, place: Place): Word {
+    if (++this.#nesting > NESTING_MAX)
+      throw new UnreadableMemory("it has a chain of objects without an end");
+    const word = this.#shell(ref, place);
+    this.#nesting--;
+    this.made.set(ref, word);
+    return word;
+  }
+
+  #shell(ref: Ref, place: Place): Word {
+    const { actor, builder, writes } = this.#sides;
+    const lazy = writes.lazy.get(ref);
+    if (lazy !== undefined)
+      return builder.get(
+        this.word(lazy.holder, { root: place.root }),
+        lazy.slot.key === undefined ? lazy.slot.name : own(lazy.slot.key),
+      );
+    const item = actor.read(ref);
+    if (item.id === SYMBOL) {
+      const isPrivate = actor.values.kindOfText(ref - IS_SYMBOL) === "private";
+      return builder.symbol(actor.values.string(ref - IS_SYMBOL), isPrivate ? "private" : "symbol");
+    }
+    const inner = (held: Held, step?: Slot): Word => this.word(held, placeIn(place, ref, step));
+    const prototype =
+      item.id === CELL ? NULL : this.#prototype(item.prototype, placeIn(place, ref, undefined));
+    let shell: Word | string | undefined;
+    if (item.id === CELL) shell = builder.cell();
+    else if (item.bytecode !== 0)
+      shell = this.#closures.shellOf(item, prototype, (slot) => inner(slot.value, slot));
+    else
+      shell = shellOf(builder, item, prototype, (held) =>
+        inner(
+          held,
+          item.slots.find(({ value }) => value === held),
+        ),
+      );
+    if (typeof shell !== "bigint")
+      return this.#parts.losses.ofValue(
+        place,
+        shell ?? describeUncarried(item, actor.classOf(item.prototype).name),
+      );
+    if ((item.bits & IS_CONSTRUCTOR) !== 0)
+      builder.calls.JS_SetConstructorBit(builder.context, shell, 1);
+    this.#due.push({ ref, item, place });
+    return shell;
+  }
+
+  /** Fills the objects that were made. */
+  finish(): void {
+    // The order gives each object its shortest path.
+    for (const { ref, item, place } of this.#due) this.#fill(ref, item, place);
+    this.#due.length = 0;
+  }
+
+  #fill(ref: Ref, item: Item, place: Place): void {
+    const { builder } = this.#sides;
+    const shell = this.made.get(ref)!;
+    const { head = [], skipped = 0, gained = [], fresh } = this.#parts.arrivals.get(ref) ?? {};
+    for (const [i, held] of head.entries()) builder.defineItem(shell, i, own(held));
+    for (let i = skipped; i < item.items.length; i++)
+      builder.defineItem(
+        shell,
+        head.length + i - skipped,
+        this.word(item.items[i]!, placeIn(place, ref, i)),
+      );
+    const keyOf = this.instances.keysFor(ref, item, shell);
+    const replaced =
+      fresh && new Map([...fresh].map(([id, slot]) => [slotsById(item).get(id), slot]));
+    for (const slot of item.slots) {
+      const inner = placeIn(place, ref, slot);
+      const newer = replaced?.get(slot);
+      const key = slot.kind === "field" ? keyOf(slot, inner) : slot;
+      if (newer !== undefined) this.putFresh(shell, newer, item);
+      else if (key !== undefined && !(slot.name === "length" && slot.flags === 0 && item.id === CLASS.array))
+        this.put(shell, item, key, inner);
+    }
+    for (const slot of gained)
+      if (!builder.hasOwn(shell, slot.key === undefined ? slot.name : own(slot.key)))
+        this.putFresh(shell, slot);
+    if (item.id > 0 && (item.bits & IS_EXTENSIBLE) === 0) this.instances.lock(shell, item);
+  }
+
+  /** Gives an object of the new memory a slot of the new first state. `holder` is needed for an accessor. */
+  putFresh(target: Word, slot: Slot, holder?: Item): boolean {
+    const { builder } = this.#sides;
+    if (slot.kind === "entry") builder.change(target, "put", own(slot.key!), own(slot.value));
+    else if (slot.kind === "weak") builder.change(own(slot.key!), "put", target, own(slot.value));
+    else if (slot.kind === "inner" && slot.at !== 0) builder.store(slot.at, own(slot.value));
+    const key = slot.key === undefined ? slot.name : own(slot.key);
+    if (slot.kind === "field")
+      return slot.value === LAZY || builder.define(target, key, own(slot.value), slot.flags);
+    if (slot.kind !== "getter" || holder === undefined) return true;
+    return builder.defineAccessor(
+      target,
+      key,
+      [own(slot.value), own(setterOf(holder, slot).value)],
+      slot.flags,
+    );
+  }
+
+  /**
+   * Gives an object of the new memory the slot of `place`, which the old `holder` has. `as` has the slot's new name, and its new key
+   * if that is a word. Returns false if the object is frozen.
+   */
+  put(target: Word, holder: Item, as: NewKey, place: Place, given?: Word): boolean {
+    const { builder } = this.#sides;
+    const slot = place.step as Slot;
+    const value = (): Word => given ?? this.word(slot.value, place);
+    if (slot.kind === "cell" || slot.kind === "setter") return true;
+    if (slot.kind === "inner") {
+      setInner(builder, target, holder, slot.name, value);
+      return true;
+    }
+    const key =
+      typeof as.key === "bigint"
+        ? as.key
+        : as.key === undefined
+          ? as.name
+          : this.word(as.key, place);
+    if (slot.kind === "entry") builder.change(target, "put", key as Word, value());
+    else if (slot.kind === "weak") this.#putField(key as Word, target, value(), place);
+    else if (slot.kind === "getter")
+      return builder.defineAccessor(
+        target,
+        key,
+        [value(), this.word(setterOf(holder, slot).value, place)],
+        as.flags,
+      );
+    else
+      return builder.define(
+        target,
+        key,
+        slot.value === LAZY ? this.#prototypeOf(target) : value(),
+        as.flags,
+      );
+    return true;
+  }
+
+  /** The map is a copy if the package's new version has none of that name. */
+  #putField(map: Word, target: Word, value: Word, place: Place): void {
+    const slot = place.step as Slot;
+    if (this.made.get(slot.key as Ref) === map)
+      this.#parts.losses.ofField(place, slot.name, target, []);
+    this.#sides.builder.change(map, "put", target, value);
+  }
+
+  /** Returns the `prototype` that the interpreter would have made for a function. */
+  #prototypeOf(code: Word): Word {
+    const { builder } = this.#sides;
+    const prototype = builder.take(builder.calls.JS_NewObject(builder.context));
+    builder.define(
+      prototype,
+      "constructor",
+      code,
+      PROPERTY_FLAG.configurable | PROPERTY_FLAG.writable,
+    );
+    return prototype;
+  }
+}
+
+/** The key of a slot in the new memory. A `key` that is no word is one of the old memory. */
+export interface NewKey {
+  readonly name: string;
+  readonly key: Held | Word | undefined;
+  readonly flags: number;
+}
+
+function setterOf({ slots }: Item, getter: Slot): Slot {
+  return slots[slots.indexOf(getter) + 1]!;
+}

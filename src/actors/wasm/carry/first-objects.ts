@@ -1,0 +1,86 @@
+/**
+ * Numbers the objects that a top level has left, and notes the ranges of memory that each was read from. An object whose ranges are
+ * the same in an actor need not be read again. The check of an upgrade has an index of its own, so that no bug is in both.
+ */
+import { CLASS } from "../heap/quickjs-layout.ts";
+import type { Version } from "./code-matches.ts";
+import { type Ref, refsOf } from "./items.ts";
+import type { Objects } from "./objects.ts";
+import type { TopName } from "./scopes.ts";
+
+/** Stands for an object without a prototype. */
+const NO_PROTOTYPE = -1;
+
+/** Returns the global object, and the prototypes of the interpreter's classes. */
+export function builtInsOf(objects: Objects): Ref[] {
+  const { values } = objects;
+  const prototypes = Array.from({ length: CLASS.count - 1 }, (_, i) =>
+    objects.held(values.prototypeSlot(i + 1)),
+  );
+  return [values.globalObject, ...prototypes.filter((one) => typeof one === "number")];
+}
+
+/** Whether the variable leads to the runtime's own notes about the program's variables. */
+export function isBookkeeping({ file, identifier }: TopName): boolean {
+  return file.path.startsWith("caxton:variables/") || /^(\u01c3|__caxton)$/.test(identifier);
+}
+
+export class FirstObjects {
+  readonly refs: Ref[] = [];
+  readonly numbers = new Map<Ref, number>();
+  /**
+   * For each object from `#starts` on: the number of its prototype, its count of children, their numbers, and then the first and the
+   * last word of each range.
+   */
+  readonly #records: Int32Array;
+  readonly #starts: Uint32Array;
+
+  constructor({ objects }: Version) {
+    const { memory } = objects;
+    const variables = objects.scopes.variables().filter((one) => !isBookkeeping(one));
+    for (const ref of [...builtInsOf(objects), ...variables.map(({ cell }) => cell)])
+      this.#add(ref);
+    const [records, starts]: [number[], number[]] = [[], [0]];
+    for (const ref of this.refs) {
+      const ranges: number[] = (memory.ranges = []);
+      const item = objects.read(ref);
+      // A string can grow in its block, or give its address to another one.
+      for (const held of [...item.items, ...item.slots.map(({ value }) => value)])
+        objects.text(held);
+      const children = refsOf(item);
+      records.push(
+        item.prototype === 0 ? NO_PROTOTYPE : this.#add(item.prototype),
+        children.length,
+      );
+      for (const child of children) records.push(this.#add(child));
+      for (const [i, bound] of ranges.entries()) records.push((bound - (i % 2)) >>> 2);
+      starts.push(records.length);
+    }
+    memory.ranges = undefined;
+    this.#records = Int32Array.from(records);
+    this.#starts = Uint32Array.from(starts);
+  }
+
+  #add(ref: Ref): number {
+    return this.numbers.getOrInsertComputed(ref, () => this.refs.push(ref) - 1);
+  }
+
+  childrenOf(number: number): Int32Array {
+    const start = this.#starts[number]! + 2;
+    return this.#records.subarray(start, start + this.#records[start - 1]!);
+  }
+
+  prototypeOf(number: number): number | undefined {
+    const found = this.#records[this.#starts[number]!]!;
+    return found === NO_PROTOTYPE ? undefined : found;
+  }
+
+  hasSameWords(number: number, a: Int32Array, b: Int32Array): boolean {
+    const records = this.#records;
+    const start = this.#starts[number]! + 2;
+    for (let i = start + records[start - 1]!; i < this.#starts[number + 1]!; i += 2)
+      for (let word = records[i]!; word <= records[i + 1]!; word++)
+        if (a[word] !== b[word]) return false;
+    return true;
+  }
+}

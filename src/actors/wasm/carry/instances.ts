@@ -1,0 +1,291 @@
+/** Fits the objects that handlers have made to the fields that their new classes have. No constructor runs. */
+import { AUTHOR } from "../heap/heap.ts";
+import { CLASS, PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
+import { own, refOf, UNDEFINED, type Word } from "./builder.ts";
+import type { CacheWrites } from "./cache-writes.ts";
+import { classAround, FIELD_SETTER, sourceOf, type Version } from "./code-matches.ts";
+import type { NewKey } from "./copier.ts";
+import { IS_SYMBOL, isBrand, isEmpty, type Item, type Ref, type Slot, SYMBOL } from "./items.ts";
+import type { Losses } from "./losses.ts";
+import type { Manifests } from "./manifests.ts";
+import { twinOf } from "./names.ts";
+import { isPackage } from "./owners.ts";
+import type { Parking } from "./parking.ts";
+import type { Place } from "./places.ts";
+import { runtimeCell, type Sides } from "./sides.ts";
+import { sourcesOf } from "./sources.ts";
+
+export interface InstanceParts {
+  readonly manifests: Manifests;
+  readonly cacheWrites: CacheWrites;
+  readonly losses: Losses;
+  readonly parking: Parking;
+}
+
+/** A class together with those that it extends. */
+interface Layout {
+  /** The class that declares each field. */
+  readonly fields: ReadonlyMap<string, { readonly maker: Ref; readonly isOwn: boolean }>;
+  readonly privates: ReadonlyMap<string, Ref>;
+  /** The keys that mark the objects of classes with private methods. */
+  readonly brands: readonly Ref[];
+  /** The names of methods and accessors. */
+  readonly members: ReadonlySet<string>;
+  /** The text of the classes of packages. */
+  readonly packageText: () => string;
+}
+
+/** What changes for the objects of one class. */
+interface Plan {
+  readonly name: string;
+  readonly old: Layout;
+  readonly next: Layout;
+  /** The fields that only the new class has. */
+  readonly added: readonly string[];
+  /** A field of a package's class that its objects don't have, or that may have another meaning now. */
+  readonly misfit: string | undefined;
+}
+
+/** Returns the key of a field in the new object, or undefined to leave the field out. */
+type KeyFor = (slot: Slot, place: Place) => NewKey | undefined;
+
+/** The runtime knows the expression that gives a field its first value, unless that needs an argument. */
+const MAKER =
+  "(shapes, Class, name) => shapes.get(Class)?.().fields.find(([key]) => key === name)?.[1]";
+/** A minifier gives such names other meanings in each version. */
+const MINIFIED = /^#?[\w$]{1,2}$/;
+const HIDDEN = PROPERTY_FLAG.configurable | PROPERTY_FLAG.writable;
+
+export class Instances {
+  readonly #sides: Sides;
+  readonly #parts: InstanceParts;
+  readonly #plans = new Map<Ref, Plan | undefined>();
+  readonly #makers = new Map<string, Word>();
+  readonly #unmade: { readonly object: Word; readonly key: string | Word; readonly make: Word }[] =
+    [];
+  readonly #locked: [Word, Item][] = [];
+
+  constructor(sides: Sides, parts: InstanceParts) {
+    this.#sides = sides;
+    this.#parts = parts;
+  }
+
+  /** Gives the shell of an object what only its new class has. */
+  keysFor(ref: Ref, item: Item, shell: Word): KeyFor {
+    const { builder } = this.#sides;
+    const plan =
+      item.id < 0 || item.bytecode !== 0
+        ? undefined
+        : this.#plans.getOrInsertComputed(item.prototype, (one) => this.#planOf(one));
+    if (plan === undefined) return (slot, place) => this.plainKey(slot, place, item);
+    for (const brand of plan.next.brands)
+      builder.define(shell, own(brand), UNDEFINED, PROPERTY_FLAG.all);
+    for (const name of plan.added) this.#make(plan, shell, name);
+    let isMarked = false;
+    return (slot, place) => {
+      if (plan.misfit !== undefined && !isMarked)
+        this.#parts.losses.ofField(place, plan.misfit, shell, []);
+      isMarked = true;
+      return this.#keyIn(plan, slot, place, item, shell, ref);
+    };
+  }
+
+  /** For an object without a class of the top level. A private field that has no class any longer stays out of sight. */
+  plainKey(slot: Slot, place: Place, item: Item): NewKey | undefined {
+    const { manifests } = this.#parts;
+    if (typeof slot.key === "number" && this.#isLost(slot.key))
+      return isBrand(slot) ? undefined : { name: slot.name, key: undefined, flags: HIDDEN };
+    if (!this.#sides.names.mentions(slot.name)) return slot;
+    if (manifests.isDroppedField(place)) return undefined;
+    return { ...slot, name: this.#renamed(slot, place, item) };
+  }
+
+  /** A rename to a name that is in use has no effect. */
+  #renamed(slot: Slot, place: Place, item: Item): string {
+    const { actor, names } = this.#sides;
+    const name = this.#parts.manifests.renamedField(place);
+    const other = name === slot.name ? undefined : item.slots.find((one) => one.name === name);
+    if (other === undefined) return name;
+    const [a, b] = [slot, other].map(({ value }) =>
+      typeof value === "number" ? value : actor.show(value),
+    );
+    if (a !== b) names.refuseReusedName(slot.name, name);
+    return slot.name;
+  }
+
+  /** Whether the key is a private name of the top level that the new code lacks. */
+  #isLost(key: Ref): boolean {
+    const { writes, pairs, actor } = this.#sides;
+    const number = writes.numberOf(key);
+    return (
+      number !== undefined &&
+      pairs.of(number) === 0 &&
+      actor.values.kindOfText(key - IS_SYMBOL) === "private"
+    );
+  }
+
+  #keyIn(
+    plan: Plan,
+    slot: Slot,
+    place: Place,
+    item: Item,
+    shell: Word,
+    ref: Ref,
+  ): NewKey | undefined {
+    const { names } = this.#sides;
+    const { manifests, cacheWrites, losses } = this.#parts;
+    const { old, next, added } = plan;
+    const isLost = typeof slot.key === "number" && this.#isLost(slot.key);
+    if (isBrand(slot)) return isLost ? undefined : slot;
+    const isRemade =
+      next.fields.get(slot.name)?.isOwn === true &&
+      typeof slot.value === "number" &&
+      cacheWrites.isDefinition(slot.value);
+    if (isRemade && this.#make(plan, shell, slot.name)) return undefined;
+    if (manifests.isDroppedField(place)) {
+      this.#make(plan, shell, slot.name);
+      return undefined;
+    }
+    let name = this.#renamed(slot, place, item);
+    if (!next.fields.has(name) && added.includes(twinOf(name))) name = twinOf(name);
+    const isHidden = slot.key === undefined && name.startsWith("#");
+    if (
+      name === slot.name &&
+      !isLost &&
+      !isHidden &&
+      (next.fields.has(name) || !old.fields.has(name))
+    )
+      return slot;
+    const key = next.privates.get(name);
+    if (key !== undefined) return { name, key: own(key), flags: PROPERTY_FLAG.all };
+    if (name !== slot.name && !name.startsWith("#"))
+      return { name, key: undefined, flags: PROPERTY_FLAG.all };
+    if (isEmpty(slot.value) && !isHidden) return undefined;
+    // One of the new fields has probably taken its place.
+    const isInTheWay =
+      isLost || next.members.has(name) || added.some((one) => !this.#isTaken(one, item, place));
+    const isKept = isHidden || names.changes.isRollback || names.isKept(`${plan.name}.${name}`);
+    const isOfAuthor = old.fields.get(name)?.isOwn !== false || isLost;
+    if (isInTheWay && !isKept && isOfAuthor && ref !== 0)
+      losses.ofField(
+        place,
+        `${plan.name}.${name}`,
+        shell,
+        added.map((one) => `${plan.name}.${one}`),
+      );
+    return isLost ? { name, key: undefined, flags: HIDDEN } : slot;
+  }
+
+  /** Whether a new field gets the value of an old one. */
+  #isTaken(name: string, item: Item, place: Place): boolean {
+    return item.slots.some((step) =>
+      [twinOf(step.name), this.#parts.manifests.renamedField({ ...place, step })].includes(name),
+    );
+  }
+
+  /** Lets a field get its first value later. Returns false if the class has no expression for it. */
+  #make({ next }: Plan, object: Word, name: string): boolean {
+    const { builder } = this.#sides;
+    const [field, symbol] = [next.fields.get(name), next.privates.get(name)];
+    const key = symbol === undefined ? name : own(symbol);
+    // A private field can't be assigned unless it exists.
+    if (symbol !== undefined) builder.define(object, key, UNDEFINED, PROPERTY_FLAG.all);
+    if (field?.isOwn !== true) return false;
+    const make = this.#makers.getOrInsertComputed(`${field.maker} ${name}`, () => {
+      const { objects } = this.#sides.next;
+      const shapes = objects.cellValue(runtimeCell(objects, "variables/classes.ts:shapes")!);
+      return builder.run(MAKER, own(shapes), own(field.maker), builder.string(name));
+    });
+    return refOf(make) !== undefined && this.#unmade.push({ object, key, make }) > 0;
+  }
+
+  lock(object: Word, item: Item): void {
+    this.#locked.push([object, item]);
+  }
+
+  /** Runs when all variables have their values, because the first value of a field may read them. */
+  finish(): void {
+    const { builder } = this.#sides;
+    for (const { object, key, make } of this.#unmade.splice(0)) {
+      if (builder.hasOwn(object, key) && builder.get(object, key) !== UNDEFINED) continue;
+      builder.define(
+        object,
+        key,
+        builder.call(make, object, [], "the first value of a new field fails: "),
+        PROPERTY_FLAG.all,
+      );
+    }
+    for (const [object, { id, slots }] of this.#locked.splice(0)) {
+      if (id !== CLASS.array) builder.calls.JS_PreventExtensions(builder.context, object);
+      else
+        builder.run(
+          slots.some(({ name, flags }) => name === "length" && flags === 0)
+            ? "Object.freeze"
+            : "Object.seal",
+          object,
+        );
+    }
+  }
+
+  #planOf(prototype: Ref): Plan | undefined {
+    const { first, next, actor, writes, pairs, names } = this.#sides;
+    const number = writes.numberOf(prototype);
+    const parked = this.#parts.parking.returned.get(prototype);
+    const counterpart = parked ?? (number === undefined ? 0 : pairs.of(number));
+    const { name, origin } = actor.classOf(prototype);
+    if (counterpart === 0 || (origin === undefined && parked === undefined)) return undefined;
+    const old = layoutOf(first, parked === undefined ? first.index.refs[number!]! : 0);
+    const fresh = layoutOf(next, counterpart);
+    const added = [...fresh.fields.keys()].filter((field) => !old.fields.has(field));
+    const foreign = [...fresh.fields].filter(([, { isOwn }]) => !isOwn).map(([field]) => field);
+    const isUpdated =
+      foreign.some((field) => MINIFIED.test(field)) && old.packageText() !== fresh.packageText();
+    const misfit = foreign.find(
+      (field) => (isUpdated && MINIFIED.test(field)) || added.includes(field),
+    );
+    const isChecked =
+      parked === undefined &&
+      isPackage(next.objects.originOf(fresh.fields.get(misfit!)?.maker ?? counterpart));
+    return {
+      name: names.renamed(name),
+      old,
+      next: fresh,
+      added,
+      misfit: isChecked ? misfit : undefined,
+    };
+  }
+}
+
+function layoutOf(version: Version, prototype: Ref): Layout {
+  const { objects, program } = version;
+  const layout = {
+    fields: new Map(),
+    privates: new Map(),
+    brands: [] as Ref[],
+    members: new Set<string>(),
+  } satisfies Partial<Layout>;
+  const texts: (() => string)[] = [];
+  for (const one of objects.chainOf(prototype).toReversed()) {
+    const { maker, origin } = objects.classOf(one);
+    if (origin === undefined) continue;
+    const source = classAround(sourceOf(version, objects.bytecodeOf(maker!)));
+    for (const name of source?.fields ?? [])
+      layout.fields.set(name, { maker, isOwn: origin === AUTHOR });
+    if (source !== undefined && isPackage(origin))
+      texts.push(() => sourcesOf(program).stemsOf(source));
+    for (const slot of objects.read(one).slots)
+      if (isBrand(slot)) layout.brands.push(slot.value as Ref);
+      else layout.members.add(slot.name);
+    // The function that sets the fields has captured all private names.
+    const cells = (code: Ref): Slot[] =>
+      objects.read(code).slots.filter(({ kind }) => kind === "cell");
+    const setter = cells(maker!).find(({ name }) => name === FIELD_SETTER);
+    const code = setter && objects.cellValue(setter.value as Ref);
+    for (const { value } of typeof code === "number" ? cells(code) : []) {
+      const symbol = objects.cellValue(value as Ref);
+      if (typeof symbol === "number" && objects.classId(symbol) === SYMBOL)
+        layout.privates.set(objects.values.string(symbol - IS_SYMBOL), symbol);
+    }
+  }
+  return { ...layout, packageText: () => texts.map((text) => text()).join() };
+}

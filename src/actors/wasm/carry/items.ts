@@ -1,0 +1,114 @@
+/** The form in which the host has the objects of QuickJS while it carries them. */
+import { TAG } from "../heap/quickjs-layout.ts";
+
+/** The address of an object, a cell or a symbol. Addresses are multiples of 8, and the lowest bits tell the three apart. */
+export type Ref = number;
+export const IS_CELL = 1;
+export const IS_SYMBOL = 2;
+export const MARKS = 4;
+
+/** Stand in for the id of a class. A cell is a variable that closures have captured. */
+export const CELL = -1;
+export const SYMBOL = -2;
+
+/** A value without an identity, such as a number or a string, as the two halves of its bits. */
+export interface Plain {
+  readonly tag: number;
+  readonly low: number;
+  /** Address of the bits. 0 for a value that the memory has in another form. */
+  readonly at: number;
+  /** The content of a string or symbol that has no `at`. */
+  readonly text?: string;
+}
+
+export type Held = Ref | Plain;
+
+/** A property that the interpreter makes when it is first read. */
+export const LAZY: Plain = { tag: TAG.exception, low: 0, at: 0 };
+
+/** An index of an array that has no element. */
+export const HOLE: Plain = { tag: TAG.unset, low: 0, at: 0 };
+
+export interface Slot {
+  /**
+   * - `entry`: of a Map or a Set.
+   * - `cell`: its value is a cell of the function.
+   * - `weak`: an entry for this object in a WeakMap that stands for a private field. `key` is that map.
+   * - `inner`: it has no name in the language, such as the time of a date.
+   */
+  readonly kind: "field" | "getter" | "setter" | "entry" | "cell" | "weak" | "inner";
+  /** "" for an entry whose key has an identity. */
+  readonly name: string;
+  /** Undefined if the name is the key. */
+  readonly key: Held | undefined;
+  readonly value: Held;
+  /** Those of a property, such as whether it is enumerable. */
+  readonly flags: number;
+  /** Address of the value, or 0. */
+  readonly at: number;
+}
+
+export interface Item {
+  /** The interpreter's class, CELL or SYMBOL. */
+  readonly id: number;
+  /** 0 if there is none. */
+  readonly prototype: Ref;
+  /** The interpreter's flags. */
+  readonly bits: number;
+  readonly slots: readonly Slot[];
+  /** The elements of an array. */
+  readonly items: readonly Held[];
+  /** 0 unless it is a function with code in JavaScript. */
+  readonly bytecode: number;
+}
+
+/** Slots by an id that is the same in every memory. */
+export type SlotsById = ReadonlyMap<string, Slot>;
+
+const indexes = new WeakMap<Item, SlotsById>();
+
+/** Slots with the same kind and name, such as the entries with objects as keys, are numbered. */
+export function slotsById(item: Item): SlotsById {
+  return indexes.getOrInsertComputed(item, () => {
+    const [index, counts] = [new Map<string, Slot>(), new Map<string, number>()];
+    for (const slot of item.slots) {
+      const id = idOf(slot);
+      if (index.has(id)) counts.set(id, (counts.get(id) ?? 0) + 1);
+      index.set(counts.has(id) ? `${counts.get(id)!} ${id}` : id, slot);
+    }
+    return index;
+  });
+}
+
+export function idOf({ kind, key, name }: Pick<Slot, "kind" | "key" | "name">): string {
+  return `${kind}${key === undefined ? "." : ":"}${name}`;
+}
+
+export function innerOf(item: Item, name: string): Held | undefined {
+  return item.slots.find((slot) => slot.kind === "inner" && slot.name === name)?.value;
+}
+
+/** Returns all that an item refers to, except its prototype. */
+export function refsOf({ slots, items }: Item): Ref[] {
+  const refs = items.filter((one) => typeof one === "number");
+  for (const { key, value } of slots) {
+    if (typeof key === "number") refs.push(key);
+    if (typeof value === "number") refs.push(value);
+  }
+  return refs;
+}
+
+export function textual(text: string): Plain {
+  return { tag: TAG.string, low: 0, at: 0, text };
+}
+
+export function isEmpty(held: Held | undefined): boolean {
+  return (
+    typeof held !== "number" && [undefined, TAG.undefined, TAG.null, TAG.unset].includes(held?.tag)
+  );
+}
+
+/** Whether the slot marks an object of a class with private methods. */
+export function isBrand({ name, key }: Slot): boolean {
+  return key !== undefined && /^\[?<brand>\]?$/.test(name);
+}

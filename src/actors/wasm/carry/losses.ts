@@ -1,0 +1,124 @@
+/**
+ * Notes the values that can't be carried. Each is replaced by a placeholder, so that a migration can remove it.
+ *
+ * 1. A loss counts only if the new memory still refers to its placeholder in the end.
+ */
+import type { LostData } from "../../contract/upgrades.ts";
+import { AUTHOR } from "../heap/heap.ts";
+import { PROPERTY_FLAG, TAG } from "../heap/quickjs-layout.ts";
+import { packageOf } from "../upgrade-check/known-caches.ts";
+import { addressOf, failUpgrade, type Word, wordOf } from "./builder.ts";
+import { isPackage } from "./owners.ts";
+import { type Place, pathOf, stepName, stepText, upFrom } from "./places.ts";
+import { variableOf } from "./report.ts";
+import type { Sides } from "./sides.ts";
+
+/** Each operation on the placeholder calls the host. */
+const PLACEHOLDER = `(host, index) => new Proxy(function () {}, new Proxy({}, { get: () => host("lost", index) }))`;
+/** An actor with more of them is not upgraded, even if a migration would remove them all. */
+const PLACEHOLDERS_MAX = 100_000;
+
+export class Losses {
+  readonly #sides: Sides;
+  readonly #all: {
+    readonly placeholder: Word;
+    readonly loss: () => LostData;
+    readonly added: readonly string[];
+  }[] = [];
+  readonly #fields: { readonly object: Word; readonly mark: Word; readonly field: string }[] = [];
+  #callback: Word | undefined;
+
+  constructor(sides: Sides) {
+    this.#sides = sides;
+  }
+
+  /** `what` ends the sentence "PATH is …". */
+  ofValue(place: Place, what: string): Word {
+    const { origin } = place.root;
+    return this.#add(() => {
+      const detail = `${pathOf(place)} is ${what}`;
+      if (isPackage(origin)) return { name: packageOf(origin), reason: "package", detail };
+      return { name: this.#droppable(place), reason: "value", detail };
+    });
+  }
+
+  /** Returns the prototype for the objects of a class that the new code lacks. */
+  ofClass(name: string, origin: string | undefined, place: Place): Word {
+    const detail = pathOf(place);
+    if (origin === AUTHOR) return this.#add(() => ({ name, reason: "class", detail }));
+    const of = isPackage(origin) ? ` of the package ${packageOf(origin)}` : "";
+    return this.ofValue(place, `an object of the class ${name}${of}, which the new code lacks`);
+  }
+
+  /** Marks an object with a field that the new code can't reach. `added` has the names of the new fields, for the rename to suggest. */
+  ofField(place: Place, name: string, object: Word, added: readonly string[]): void {
+    const { builder, actor } = this.#sides;
+    const origin = actor.originOf(place.holder!);
+    const placeholder = isPackage(origin)
+      ? this.ofValue(
+          place.parent!,
+          `an object of the package ${packageOf(origin)}, whose new version has other fields (${name})`,
+        )
+      : this.#add(() => ({ name, reason: "gone", detail: "" }), added);
+    const mark = builder.symbol("lost", "private");
+    builder.define(object, mark, placeholder, PROPERTY_FLAG.configurable);
+    if (!isPackage(origin)) this.#fields.push({ object, mark, field: stepName(place.step) });
+  }
+
+  /** Call it after migrations, which may have moved such fields. */
+  forgetRemovedFields(): void {
+    const { builder } = this.#sides;
+    for (const { object, mark, field } of this.#fields) if (!builder.hasOwn(object, field)) builder.remove(object, mark);
+  }
+
+  #add(loss: () => LostData, added: readonly string[] = []): Word {
+    const { builder } = this.#sides;
+    if (this.#all.length >= PLACEHOLDERS_MAX)
+      failUpgrade(`more than ${PLACEHOLDERS_MAX} of its values can't be carried`);
+    this.#callback ??= builder.callback();
+    const placeholder = builder.run(PLACEHOLDER, this.#callback, wordOf(TAG.int, this.#all.length));
+    this.#all.push({ placeholder: builder.dup(placeholder), loss, added });
+    return placeholder;
+  }
+
+  /** Returns the longest part of the way that all actors have, such as `services.search`. */
+  #droppable(place: Place): string {
+    const { writes, actor } = this.#sides;
+    const way = [...upFrom(place)].toReversed().slice(2);
+    const end = way.findIndex(({ holder, step }) => {
+      const isField =
+        typeof step === "object" && step.kind === "field" && /^\.#?[\w$]+$/.test(stepText(step));
+      return (
+        !isField ||
+        writes.numberOf(holder!) === undefined ||
+        (actor.originOf(holder!) ?? AUTHOR) !== AUTHOR
+      );
+    });
+    return (
+      variableOf(place) +
+      way
+        .slice(0, end < 0 ? undefined : end)
+        .map(({ step }) => stepText(step))
+        .join("")
+    );
+  }
+
+  /** Returns the text for a migration that has used a placeholder. */
+  describe(index: number): string {
+    const { name, detail } = this.#all[index]?.loss() ?? {};
+    return detail || (name ?? "");
+  }
+
+  /** Reports the losses that remain. Call it after the builder has given up its references. */
+  settle(): void {
+    const { builder, report } = this.#sides;
+    if (this.#all.length > 0) builder.calls.qjs_run_gc();
+    for (const { placeholder, loss, added } of this.#all) {
+      if (builder.count(addressOf(placeholder), 0) > 1) {
+        report.lose(loss());
+        for (const name of added) report.added.add(name);
+      }
+      builder.calls.JS_FreeValue(builder.context, placeholder);
+    }
+  }
+}

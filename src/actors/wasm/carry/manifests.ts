@@ -1,0 +1,69 @@
+/** Says what `drop` and `keep` of the manifests mean for the places of an actor. */
+import { IS_EXTENSIBLE } from "../heap/quickjs-layout.ts";
+import type { Edits } from "./edits.ts";
+import { type Ref, slotsById } from "./items.ts";
+import type { Owners } from "./owners.ts";
+import { type Place, pathOf, stepName, stepNames, upFrom } from "./places.ts";
+import { variableOf } from "./report.ts";
+import type { Sides } from "./sides.ts";
+
+export class Manifests {
+  /** The actor's objects that the top level has made from random numbers. They are kept like variables in `keep`. */
+  readonly random = new Set<Ref>();
+  readonly #sides: Sides;
+  readonly #owners: Owners;
+  readonly #edits: Edits;
+
+  constructor(sides: Sides, owners: Owners, edits: Edits) {
+    this.#sides = sides;
+    this.#owners = owners;
+    this.#edits = edits;
+  }
+
+  pathOf(place: Place): string {
+    return pathOf(place);
+  }
+
+  /** Whether the place, or one on the way to it, is dropped. */
+  isDropped(place: Place): boolean {
+    const { names } = this.#sides;
+    if (names.changes.drop.length === 0) return false;
+    const { key, variable } = place.root;
+    if (names.isDropped(key) || (variable !== undefined && names.isDropped(variable.id)))
+      return true;
+    return upFrom(place).some((one) => this.isDroppedField(one));
+  }
+
+  isDroppedField(place: Place): boolean {
+    const { names } = this.#sides;
+    const name = stepName(place.step);
+    return names.mentions(name) && names.isDroppedField(this.ownersOf(place), name);
+  }
+
+  /** Returns the new name of the field of a place. */
+  renamedField(place: Place): string {
+    const { names } = this.#sides;
+    const name = stepName(place.step);
+    return names.mentions(name) ? names.renamedField(this.ownersOf(place), name) : name;
+  }
+
+  ownersOf(place: Place): string[] {
+    return this.#owners.namesOf(place, stepNames(place.parent!));
+  }
+
+  isKept(place: Place): boolean {
+    const { names } = this.#sides;
+    if (place.root.isWhole === true || names.isKept(variableOf(place))) return true;
+    return this.random.size > 0 && upFrom(place).some(({ holder }) => this.random.has(holder!));
+  }
+
+  /** Whether the counterpart of an object can't be given the old content: it is frozen, or it differs in what is fixed when it is made. */
+  isRigid(number: number): boolean {
+    const { was, fresh, edited } = this.#edits.of(number);
+    const isFixed = (id: string): boolean => {
+      const { kind, name } = slotsById(was).get(id)!;
+      return kind === "inner" && name !== "value" && name !== "bytes";
+    };
+    return fresh.id > 0 && ((fresh.bits & IS_EXTENSIBLE) === 0 || edited.values().some(isFixed));
+  }
+}

@@ -1,0 +1,264 @@
+/**
+ * Runs the migrations that an actor has not run yet, in the new memory.
+ *
+ * 1. A migration's argument reads and assigns the variables of the new code, by the names that they had at that point of the lineage.
+ * 2. A variable has its old value, in all its parts, from the first time that a migration uses it. Edits arrive afterwards.
+ */
+import { TAG } from "../heap/quickjs-layout.ts";
+import { HostTrap } from "../host/turn-context.ts";
+import { addressOf, failUpgrade, own, refOf, UNDEFINED, type Word, wordOf } from "./builder.ts";
+import { type Held, IS_CELL, type Ref, refsOf } from "./items.ts";
+import { isOwn, keysOf } from "./names.ts";
+import type { OldView } from "./old-view.ts";
+import type { Placer, PlacerParts } from "./placer.ts";
+import { upFrom } from "./places.ts";
+import type { TopVariable } from "./scopes.ts";
+import { Settling } from "./settling.ts";
+import { agentModule, type Sides } from "./sides.ts";
+import type { OldVariable } from "./variables.ts";
+
+export interface MigrationParts extends PlacerParts {
+  readonly placer: Placer;
+  readonly oldView: OldView;
+}
+
+/** A variable as migrations see it. */
+export interface Binding {
+  /** Undefined for one that a migration has added. */
+  readonly old: OldVariable | undefined;
+  readonly successor: TopVariable | undefined;
+  /** Undefined until a migration uses it. That of the successor, if there is one. */
+  cell: Word | undefined;
+  isDeleted: boolean;
+}
+
+const ARGUMENT = `(host) => new Proxy({}, {
+  get: (_, name) => (typeof name === "string" ? host("get", name) : undefined),
+  set: (_, name, value) => (host("set", name, value), true),
+  deleteProperty: (_, name) => (host("delete", name), true),
+  has: (_, name) => host("names").split("\\n").includes(name),
+  ownKeys: () => host("names").split("\\n").filter(Boolean),
+  getOwnPropertyDescriptor: (_, name) => host("names").split("\\n").includes(name)
+    ? { get: () => host("get", name), enumerable: true, configurable: true } : undefined,
+})`;
+/** Returns the keys of the result, unless that is the argument. */
+const RUN = `(exports, index, variables) => {
+  const result = exports.migrations[index].run(variables);
+  if (result instanceof Promise) throw new TypeError("it must not be async");
+  return result === variables || typeof result !== "object" || result === null || Array.isArray(result) ? undefined : [result, Object.keys(result).join("\\n")];
+}`;
+
+/** Throws unless the list begins with the migrations that the actor has run. */
+export function requirePrefix(
+  ran: readonly string[],
+  all: readonly string[],
+  isRollback: boolean,
+): void {
+  const at = ran.findIndex((name, i) => all[i] !== name);
+  if (at < 0) return;
+  const fix = isRollback
+    ? "Roll back with --restore, or deploy new code with a migration that undoes it"
+    : `Keep the list's beginning as it was (${ran.join(", ")}), and add new migrations at its end`;
+  failUpgrade(
+    `the actor has run the migration "${ran[at]!}", which is not number ${at + 1} in the migrations of this version. ${fix}`,
+  );
+}
+
+export class Migrations {
+  readonly bindings: Binding[];
+  readonly #sides: Sides;
+  readonly #parts: MigrationParts;
+  readonly #settling: Settling;
+  /** The bindings by their names for the running migration. */
+  #named = new Map<string, Binding>();
+  readonly #addedNames = new Map<Binding, string>();
+  /** The objects whose edits stay withheld if the variable still refers to them, by its name. */
+  readonly #heldBack = new Map<string, number[]>();
+  #index = 0;
+  #isUsed = false;
+
+  constructor(sides: Sides, parts: MigrationParts, variables: readonly OldVariable[]) {
+    this.#sides = sides;
+    this.#parts = parts;
+    this.#settling = new Settling(sides, parts.copier);
+    this.bindings = variables
+      .filter(({ isCode }) => !isCode)
+      .map((old) => ({ old, successor: old.successor, cell: undefined, isDeleted: false }));
+  }
+
+  run(all: readonly string[], first: number): void {
+    const { builder, report, next } = this.#sides;
+    const exports = agentModule(this.#sides);
+    const argument = builder.run(ARGUMENT, builder.callback());
+    const direct = next.objects.scopes.variables().filter(isOwn);
+    const valuesOf = (): Word[] =>
+      direct.map(({ cell }) => builder.hold(builder.load(builder.slotOfCell(own(cell)))));
+    builder.allowCollection();
+    for (this.#index = first; this.#index < all.length; this.#index++) {
+      const name = all[this.#index]!;
+      const before = valuesOf();
+      this.#name();
+      this.#isUsed = false;
+      try {
+        this.#requireNoResult(builder.run(RUN, exports, wordOf(TAG.int, this.#index), argument));
+      } catch (error) {
+        if (!(error instanceof HostTrap)) throw error;
+        throw new HostTrap(error.code, `the migration "${name}" failed: ${error.message}`);
+      }
+      const after = valuesOf();
+      // Without its argument, it can only have changed the variables directly.
+      const changed = new Set(direct.filter((_, i) => !this.#isUsed || before[i] !== after[i]));
+      for (const { old, successor } of this.bindings)
+        if (old !== undefined && changed.has(successor!)) report.migrated.add(old.root.key);
+      report.migrations.push(name);
+    }
+    this.#settle();
+  }
+
+  #name(): void {
+    const { names } = this.#sides;
+    const olds = this.bindings.flatMap(({ old }) =>
+      old === undefined ? [] : [[old, old.root.key] as const],
+    );
+    const keys = names.newKeys(new Map(olds), this.#index);
+    this.#named = new Map();
+    for (const binding of this.bindings) {
+      const name = binding.old
+        ? keys.get(binding.old.root.key)!
+        : names.renamed(this.#addedNames.get(binding)!, this.#index);
+      if (!binding.isDeleted || !this.#named.has(name)) this.#named.set(name, binding);
+    }
+  }
+
+  /** Answers a call from a migration's argument, or from a placeholder. */
+  answer(args: readonly Word[]): Word {
+    const { builder } = this.#sides;
+    const [action, name = ""] = args.slice(0, 2).map((word) => builder.textOf(word));
+    if (action === "lost")
+      failUpgrade(`it reads what can't be carried: ${this.#parts.losses.describe(Number(name))}`);
+    this.#isUsed = true;
+    if (action === "names")
+      return builder.string(
+        [...this.#named].flatMap(([key, one]) => (one.isDeleted ? [] : key)).join("\n"),
+      );
+    const known = this.#named.get(name);
+    if (action !== "set" && (known === undefined || known.isDeleted)) return UNDEFINED;
+    const binding = known ?? this.#add(name);
+    const slot = builder.slotOfCell(this.#open(binding));
+    binding.isDeleted = action === "delete";
+    if (action === "set") builder.store(slot, args[2] ?? UNDEFINED);
+    return builder.load(slot);
+  }
+
+  #add(name: string): Binding {
+    const { names, next } = this.#sides;
+    const final = names.renamed(name);
+    const keys = keysOf(next.objects.scopes.variables().filter(isOwn));
+    const successor = [...keys].find(([{ id }, key]) => key === final || id === final)?.[0];
+    const binding = this.bindings.find(
+      (one) => successor !== undefined && one.successor === successor,
+    ) ?? {
+      old: undefined,
+      successor,
+      cell: undefined,
+      isDeleted: false,
+    };
+    if (binding.old === undefined) this.#addedNames.set(binding, name);
+    if (!this.bindings.includes(binding)) this.bindings.push(binding);
+    this.#named.set(name, binding);
+    return binding;
+  }
+
+  #open(binding: Binding): Word {
+    if (binding.cell !== undefined) return binding.cell;
+    const { builder, report, next } = this.#sides;
+    const { oldView, copier } = this.#parts;
+    const { old, successor } = binding;
+    const cell = (binding.cell = successor === undefined ? builder.cell() : own(successor.cell));
+    // The migration may drop first values that are needed afterwards.
+    const firsts = new Set(successor === undefined ? [] : [successor.cell]);
+    for (const ref of firsts) {
+      const item = next.objects.read(ref);
+      for (const held of [
+        ...item.items,
+        ...item.slots.flatMap(({ value, at }) => (at === 0 ? [] : value)),
+      ])
+        builder.hold(own(held));
+      for (const child of next.objects.isCode(ref) ? [] : refsOf(item)) firsts.add(child);
+    }
+    if (old === undefined) return cell;
+    const { key } = old.root;
+    report.migrated.add(key);
+    if (successor === undefined)
+      builder.store(builder.slotOfCell(cell), copier.word(old.value, old.wholePlace));
+    else if (old.number !== undefined) oldView.restore(old.number, true);
+    copier.finish();
+    const heldBack = [...(report.conflicts.get(key)?.heldBack ?? [])];
+    this.#heldBack.set(
+      key,
+      heldBack.flatMap((number) => [number, ...oldView.restore(number, true)]),
+    );
+    report.conflicts.delete(key);
+    return cell;
+  }
+
+  #requireNoResult(result: Word): void {
+    const { builder } = this.#sides;
+    if (result === UNDEFINED) return;
+    const keys = builder.textOf(builder.get(result, "1")).split("\n");
+    // A function without braces returns what it has assigned, which is part of the variables.
+    const isPart = this.#settling.usesFrom(this.#openCells()).has(refOf(builder.get(result, "0"))!);
+    if (!isPart && keys.some((key) => this.#named.has(key)))
+      failUpgrade(
+        "it returns an object, which has no effect: change its argument, and return nothing",
+      );
+  }
+
+  #openCells(bindings = this.bindings): Ref[] {
+    return bindings.flatMap(({ cell, isDeleted }) =>
+      cell === undefined || isDeleted ? [] : addressOf(cell) + IS_CELL,
+    );
+  }
+
+  #settle(): void {
+    const { builder, pairs, writes, report, first, next } = this.#sides;
+    const { oldView, placer, manifests } = this.#parts;
+    const settling = this.#settling;
+    const stay = new Set<number>();
+    for (const binding of this.bindings) {
+      const numbers = this.#heldBack.get(binding.old?.root.key ?? "") ?? [];
+      const uses = numbers.length === 0 ? undefined : settling.usesFrom(this.#openCells([binding]));
+      for (const number of numbers) if (uses!.has(pairs.of(number))) stay.add(number);
+    }
+    for (const [number, withheld] of oldView.withheld) {
+      const place = writes.placeOf(number);
+      const isInPackage =
+        placer.usedOwners.has(writes.refOf(number)) ||
+        upFrom(place).some(({ holder }) => placer.usedOwners.has(holder!));
+      if (stay.has(number) || isInPackage)
+        report.note(
+          place.root.key,
+          "has data that its edit would change, so the edit arrives only in new actors",
+        );
+      else if (!manifests.isKept(place) && !manifests.random.has(writes.refOf(number)))
+        settling.giveBack(pairs.of(number), withheld);
+    }
+    const uses = settling.usesFrom(this.#openCells());
+    for (const { old, successor, cell, isDeleted } of this.bindings) {
+      if (cell === undefined || successor === undefined) continue;
+      const fresh: Held = next.objects.cellValue(successor.cell);
+      const was =
+        old?.number === undefined
+          ? undefined
+          : first.objects.cellValue(first.index.refs[old.number]!);
+      if (isDeleted && typeof fresh === "number" && writes.dirty.has(old?.number ?? -1))
+        failUpgrade(
+          `a migration deletes ${successor.name!}, which the new code still declares: assign its new value instead`,
+        );
+      const value = isDeleted
+        ? own(fresh)
+        : settling.adopt(settling.live.cellValue(successor.cell), was, fresh, uses);
+      builder.store(builder.slotOfCell(cell), value);
+    }
+  }
+}

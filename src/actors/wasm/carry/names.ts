@@ -1,0 +1,137 @@
+/** Applies `rename`, `drop` and `keep` of the manifests to variables, classes and fields. */
+import type { VariableChanges } from "../../agent/lineage.ts";
+import { AUTHOR } from "../heap/heap.ts";
+import { failUpgrade } from "./builder.ts";
+import type { TopVariable } from "./scopes.ts";
+
+/** Stands for all objects in the name of a field. */
+const ANY_OWNER = "*";
+
+type Named = Pick<TopVariable, "id" | "name">;
+
+const dotted = (name: string): string => name.replaceAll(/\[(\d+)\]/g, ".$1");
+const lastPart = (name: string): string => name.slice(name.lastIndexOf(".") + 1);
+const nameIn = (key: string): string => key.slice(key.lastIndexOf(":") + 1);
+
+export const isOwn = ({ origin, name }: TopVariable): boolean =>
+  origin === AUTHOR && name !== undefined;
+
+/** Returns the names by which the author knows these variables. One has its file only if two files declare it. */
+export function keysOf<T extends Named>(variables: readonly T[]): Map<T, string> {
+  const byName = Map.groupBy(variables, ({ name }) => name);
+  return new Map(
+    variables.map((one) => [one, byName.get(one.name)!.length === 1 ? one.name! : one.id]),
+  );
+}
+
+export class Names {
+  readonly changes: VariableChanges;
+  readonly #dropped: ReadonlySet<string>;
+  /** The last parts of all names with a dot. Most fields are ruled out by them. */
+  readonly #fields: ReadonlySet<string>;
+
+  constructor(changes: VariableChanges) {
+    this.changes = changes;
+    this.#dropped = new Set(changes.drop.map(dotted));
+    const all = [...this.#dropped, ...changes.renames.map(({ from }) => dotted(from))];
+    this.#fields = new Set(all.filter((name) => name.includes(".")).map(lastPart));
+  }
+
+  /** Returns the name of a variable or a class after the renames that precede the migration with this index. */
+  renamed(name: string, migration = Infinity): string {
+    return this.changes.renames.reduce(
+      (now, { from, to, beforeMigration }) =>
+        now === from && beforeMigration <= migration ? to : now,
+      name,
+    );
+  }
+
+  /** Returns the new names of the author's variables, by their old ones. A rename to a name that is in use has no effect. */
+  newKeys(keys: ReadonlyMap<Named, string>, migration = Infinity): Map<string, string> {
+    const now = new Map([...keys.values()].map((key) => [key, key]));
+    const byId = new Map([...keys].map(([{ id }, key]) => [id, key]));
+    for (const { from, to, beforeMigration } of this.changes.renames) {
+      const name = now.has(from) ? from : byId.get(from);
+      if (beforeMigration > migration || !now.has(name!) || now.has(to)) continue;
+      now.set(to, now.get(name!)!).delete(name!);
+    }
+    return new Map([...now].map(([key, old]) => [old, key]));
+  }
+
+  /** A variable stays in its file if that still declares the name. Otherwise it has moved, if it is the only one of its name. */
+  successors<T extends Named>(
+    keys: ReadonlyMap<T, string>,
+    next: readonly TopVariable[],
+  ): Map<T, TopVariable> {
+    const newKeys = this.newKeys(keys);
+    const free = new Map(next.map((one) => [one.id, one]));
+    const found = new Map<T, TopVariable>();
+    for (const [variable, key] of keys) {
+      const newKey = newKeys.get(key)!;
+      const file = variable.id.slice(0, variable.id.lastIndexOf(":") + 1);
+      const same = free.get(newKey.includes(":") ? newKey : file + newKey);
+      if (same !== undefined && free.delete(same.id)) found.set(variable, same);
+    }
+    const left = [...keys.keys()].filter((one) => !found.has(one));
+    const offered = Map.groupBy(free.values(), ({ name }) => name);
+    for (const [name, all] of Map.groupBy(left, (one) => nameIn(newKeys.get(keys.get(one)!)!)))
+      if (all.length === 1 && offered.get(name)?.length === 1)
+        found.set(all[0]!, offered.get(name)![0]!);
+    return found;
+  }
+
+  isDropped(name: string): boolean {
+    return this.#dropped.has(name) || this.#dropped.has(this.renamed(name));
+  }
+
+  isKept(name: string): boolean {
+    const { keep = [] } = this.changes;
+    return keep.includes(name) || keep.includes(this.renamed(name));
+  }
+
+  /** Whether a line of the manifests may be about a field of this name. */
+  mentions(field: string): boolean {
+    return this.#fields.has(field);
+  }
+
+  /** `owners` has the names of the field's object: its class, and its paths. */
+  isDroppedField(owners: readonly string[], field: string): boolean {
+    const names = [field, this.renamedField(owners, field)];
+    return this.#all(owners).some((owner) =>
+      names.some((name) => this.#dropped.has(`${owner}.${name}`)),
+    );
+  }
+
+  renamedField(owners: readonly string[], field: string): string {
+    const all = this.#all(owners);
+    return this.changes.renames.reduce(
+      (now, { from, to }) =>
+        all.some((owner) => dotted(from) === `${owner}.${now}`) ? lastPart(to) : now,
+      field,
+    );
+  }
+
+  #all(owners: readonly string[]): string[] {
+    const renamed = owners.map((owner) => owner.replace(/^[^.]*/, (top) => this.renamed(top)));
+    return [...owners, ...renamed, ANY_OWNER];
+  }
+
+  /**
+   * Called if the actor has different data under both names of a rename. Fails a rollback, whose old code would take the data of a
+   * version that has reused its name for its own. Renames that cancel out do no harm.
+   */
+  refuseReusedName(from: string, to: string): void {
+    const count = (old: string, name: string): number =>
+      this.changes.renames.filter((one) => lastPart(one.from) === old && lastPart(one.to) === name)
+        .length;
+    if (!this.changes.isRollback || count(from, to) === count(to, from)) return;
+    failUpgrade(
+      `the rename of ${to} to ${from} can't be undone, because the newer code uses ${to} for other data. Deploy a fix, or roll back with --restore`,
+    );
+  }
+}
+
+/** Returns the public name of a private field, and the private name of a public one. */
+export function twinOf(field: string): string {
+  return field.startsWith("#") ? field.slice(1) : `#${field}`;
+}

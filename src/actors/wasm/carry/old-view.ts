@@ -1,0 +1,166 @@
+/** Gives objects of the new top level the content that the actor has in the old ones: for `keep`, and for the time of a migration. */
+import { CLASS } from "../heap/quickjs-layout.ts";
+import { holdsNoData } from "../upgrade-check/known-caches.ts";
+import { own, type Word } from "./builder.ts";
+import type { Edit } from "./edits.ts";
+import { type Held, type Plain, type Slot, slotsById } from "./items.ts";
+import type { PlacerParts } from "./placer.ts";
+import { type Place, placeIn } from "./places.ts";
+import type { Sides } from "./sides.ts";
+import { newKeyOf, removeSlot, writeBytes } from "./slot-changes.ts";
+
+/** The edits that an object of the new top level was made to lack. */
+export interface Withheld {
+  readonly edit: Edit;
+  /** For each id of an edited slot: the key and the value that it has got instead. */
+  readonly slots: ReadonlyMap<string, { readonly name: string; readonly value: Word }>;
+  readonly gained: readonly Slot[];
+  /** The items that it has got instead of the new first ones. */
+  readonly head: readonly Word[] | undefined;
+}
+
+export class OldView {
+  /** By the numbers of the objects. */
+  readonly withheld = new Map<number, Withheld>();
+  readonly #sides: Sides;
+  readonly #parts: PlacerParts;
+  readonly #due: number[] = [];
+  readonly #seen = new Set<number>();
+
+  constructor(sides: Sides, parts: PlacerParts) {
+    this.#sides = sides;
+    this.#parts = parts;
+  }
+
+  /** Returns the numbers of the objects that it has visited. Without `hidesNewFields`, only the objects of packages lose theirs. */
+  restore(start: number, hidesNewFields: boolean): number[] {
+    this.#visit(start);
+    for (const number of this.#due) this.#restoreOne(number, hidesNewFields);
+    this.#parts.copier.finish();
+    return this.#due.splice(0);
+  }
+
+  #visit(number: number): void {
+    if (this.#sides.pairs.of(number) !== 0 && !this.#seen.has(number)) this.#due.push(number);
+    this.#seen.add(number);
+  }
+
+  /** Returns the new value for an unwritten one of the actor. */
+  #value(held: Held, place: Place): Word {
+    const { writes, pairs, actor } = this.#sides;
+    const number = typeof held === "number" ? writes.numberOf(held) : undefined;
+    if (number === undefined || pairs.of(number) === 0 || this.#needsCopy(number))
+      return this.#parts.copier.word(held, { ...place, root: { ...place.root, isWhole: true } });
+    if (!holdsNoData(actor.originOf(held as number) ?? "")) this.#visit(number);
+    return own(pairs.of(number));
+  }
+
+  #needsCopy(number: number): boolean {
+    const { edits, manifests } = this.#parts;
+    return (
+      !edits.isDefinition(number) &&
+      manifests.isRigid(number) &&
+      edits.within(number, "stored") !== undefined
+    );
+  }
+
+  #restoreOne(number: number, hidesNewFields: boolean): void {
+    const { writes, pairs, actor, builder, next } = this.#sides;
+    const { edits, copier, manifests, owners } = this.#parts;
+    const [edit, change, ref] = [
+      edits.of(number),
+      writes.changes.get(number),
+      writes.refOf(number),
+    ];
+    const [now, target, place] = [
+      change?.now ?? actor.read(ref),
+      own(pairs.of(number)),
+      writes.placeOf(number),
+    ];
+    const slots = new Map<string, { name: string; value: Word }>();
+    for (const [id, slot] of slotsById(now)) {
+      const [fresh, inner] = [edit.slots.get(id), placeIn(place, ref, slot)];
+      const isCode =
+        now.bytecode !== 0 &&
+        (slot.kind === "inner" || /^(name|length|prototype)$/.test(slot.name));
+      if (change?.written.has(id) === true || isCode || manifests.isDropped(inner)) continue;
+      const isFunction = typeof slot.value === "number" && actor.isCode(slot.value);
+      if (
+        fresh === undefined &&
+        (isFunction || slot.kind === "cell" || (slot.kind === "field" && slot.key !== undefined))
+      )
+        continue;
+      if (slot.name === "bytes" && slot.kind === "inner") {
+        writeBytes(builder, target, (slot.value as Plain).text!);
+        continue;
+      }
+      const isCopy = typeof slot.value === "number" && this.#isCopied(slot.value);
+      if (!edit.edited.has(id) && !isCopy) {
+        if (typeof slot.value === "number") this.#value(slot.value, inner);
+        continue;
+      }
+      if (fresh !== undefined) builder.hold(own(fresh.value));
+      const value = this.#value(slot.value, inner);
+      copier.put(target, now, fresh === undefined ? slot : newKeyOf(fresh, slot), inner, value);
+      slots.set(id, { name: (fresh ?? slot).name, value });
+    }
+    const isOfPackage = owners.of(placeIn(place, ref, 0)) !== undefined;
+    const gained = edit.gained.filter(({ kind, name, key, value }) => {
+      const isCode = typeof value === "number" && next.objects.isCode(value);
+      const isHidden =
+        kind === "entry" ||
+        (kind === "field" && key === undefined && (hidesNewFields || isOfPackage));
+      return isHidden && !isCode && !now.slots.some((one) => one.name === name && name !== "");
+    });
+    for (const slot of gained) removeSlot(builder, target, slot);
+    const head =
+      now.id === CLASS.array && change?.hasHead !== false
+        ? this.#restoreHead(number, edit, place)
+        : undefined;
+    if (slots.size + gained.length > 0 || head !== undefined)
+      this.withheld.set(number, { edit, slots, gained, head });
+  }
+
+  #isCopied(ref: number): boolean {
+    const number = this.#sides.writes.numberOf(ref);
+    return number !== undefined && this.#sides.pairs.of(number) !== 0 && this.#needsCopy(number);
+  }
+
+  /** Returns undefined if the list has its old first items already. */
+  #restoreHead(
+    number: number,
+    { was, fresh, isListEdited }: Edit,
+    place: Place,
+  ): Word[] | undefined {
+    const { writes, pairs, actor, builder } = this.#sides;
+    const ref = writes.refOf(number);
+    const items = (writes.changes.get(number)?.now ?? actor.read(ref)).items.slice(
+      0,
+      was.items.length,
+    );
+    const hasCopies = items.some((item) => typeof item === "number" && this.#isCopied(item));
+    const needed =
+      isListEdited || hasCopies ? items : items.filter((item) => typeof item === "number");
+    const head = needed.map((item, i) => this.#value(item, placeIn(place, ref, i)));
+    if (!isListEdited && !hasCopies) return undefined;
+    for (const item of fresh.items) builder.hold(own(item));
+    replaceHead(builder, own(pairs.of(number)), fresh.items.length, head);
+    return head;
+  }
+}
+
+/** Replaces the first items of a list. */
+export function replaceHead(
+  builder: Sides["builder"],
+  list: Word,
+  count: number,
+  head: readonly Word[],
+): void {
+  const items = builder.list(head);
+  const replace = `(list, count, head) => {
+    const all = head.concat(Array.prototype.slice.call(list, count));
+    list.length = 0;
+    for (let i = 0; i < all.length; i++) list[i] = all[i];
+  }`;
+  builder.run(replace, list, BigInt(count), items);
+}

@@ -1,0 +1,83 @@
+/** Tells whose code keeps a value: the author's, or that of a package. */
+import { AUTHOR, RUNTIME } from "../heap/heap.ts";
+import { isPart } from "../upgrade-check/known-caches.ts";
+import { classAround, sourceOf } from "./code-matches.ts";
+import type { Ref } from "./items.ts";
+import { type Place, stepName, upFrom } from "./places.ts";
+import type { Sides } from "./sides.ts";
+
+/** An object or a closure of a package. */
+export interface Owner {
+  readonly ref: Ref;
+  readonly origin: string;
+  /** The place of the owner's slot on the way. */
+  readonly place: Place;
+}
+
+/** The classes above a prototype. */
+interface Lineage {
+  /** That of the nearest class of a package. */
+  readonly origin: string | undefined;
+  /** The fields of the author's classes. */
+  readonly fields: ReadonlySet<string>;
+}
+
+export function isPackage(origin: string | undefined): origin is string {
+  return origin !== undefined && origin !== AUTHOR && origin !== RUNTIME;
+}
+
+export class Owners {
+  readonly #sides: Sides;
+  readonly #lineages = new Map<Ref, Lineage>();
+
+  constructor(sides: Sides) {
+    this.#sides = sides;
+  }
+
+  /** Returns the owner that is nearest to the place, unless the author's code is nearer. `skipsParts` looks past helpers such as queues. */
+  of(start: Place, skipsParts = false): Owner | undefined {
+    const { actor } = this.#sides;
+    for (const place of upFrom(start)) {
+      const { holder: ref, step } = place;
+      const origin = ref && actor.originOf(ref);
+      if (!ref || !origin || origin === RUNTIME || (skipsParts && isPart(origin))) continue;
+      if (origin !== AUTHOR) return { ref, origin, place };
+      if (actor.isCode(ref)) return undefined;
+      const lineage = this.lineageOf(ref);
+      if (lineage.origin === undefined || lineage.fields.has(stepName(step))) return undefined;
+      return { ref, origin: lineage.origin, place };
+    }
+    return undefined;
+  }
+
+  lineageOf(object: Ref): Lineage {
+    const { actor, first } = this.#sides;
+    return this.#lineages.getOrInsertComputed(actor.prototypeOf(object), (prototype) => {
+      const classes = actor.chainOf(prototype).map((one) => actor.classOf(one));
+      const fields = classes.flatMap(({ origin, maker }) =>
+        origin === AUTHOR
+          ? (classAround(sourceOf(first, actor.bytecodeOf(maker!)))?.fields ?? [])
+          : [],
+      );
+      return {
+        origin: classes.map(({ origin }) => origin).find(isPackage),
+        fields: new Set(fields),
+      };
+    });
+  }
+
+  /** Returns the names by which a manifest knows the object that has this slot: its class, and its path. */
+  namesOf({ root, parent, holder, step }: Place, path: string): string[] {
+    const { actor } = this.#sides;
+    const name = actor.isCode(holder!)
+      ? actor.nameOf(holder!)
+      : actor.classOf(actor.prototypeOf(holder!)).name;
+    // Several functions of a variable share what they have captured.
+    const isCell = typeof step === "object" && step.kind === "cell";
+    return [
+      name,
+      ...(parent === undefined ? [] : [root.key + path]),
+      ...(isCell ? [root.key] : []),
+    ];
+  }
+}

@@ -1,0 +1,130 @@
+/**
+ * Keeps the variables that the code of a rollback lacks, for a later version. They are in the map `parked` of the runtime, where
+ * earlier releases have them too. A stand-in takes the place of a missing class or function, and is parked under its name.
+ */
+import { AUTHOR } from "../heap/heap.ts";
+import { own, type Word } from "./builder.ts";
+import { type Held, type Ref } from "./items.ts";
+import type { Objects } from "./objects.ts";
+import type { TopVariable } from "./scopes.ts";
+import { runtimeCell, type Sides } from "./sides.ts";
+
+export interface Parked {
+  /** Has the file and the name. */
+  readonly id: string;
+  readonly name: string;
+  readonly value: Held;
+  /** The number of first items, or the ids of the slots, that no handler had written. */
+  readonly unwritten: number | readonly string[];
+}
+
+const PARKED = "variables/program.ts:parked";
+/** An `initial` that equals no value lets the runtime's own export take the variable as changed. */
+const PARK = `(parked, file, name, unwritten, value) => parked.set({ file, name, unwritten, initial: typeof value === "function" ? value : Symbol() }, value)`;
+const STAND_IN = `(name, parent) => {
+  const missing = { [name]: function () { throw new Error(name + " belongs to another version of the agent"); } }[name];
+  Object.setPrototypeOf(missing.prototype, parent ?? Object.prototype);
+  return missing;
+}`;
+
+export function parkedIn(actor: Objects): Parked[] {
+  const cell = runtimeCell(actor, PARKED);
+  const map = cell === undefined ? undefined : actor.cellValue(cell);
+  return (typeof map === "number" ? actor.read(map).slots : []).map(({ key, value }) => {
+    const [file = "", name = "", unwritten = ""] = ["file", "name", "unwritten"].map((one) =>
+      actor.text(actor.field(key, one)),
+    );
+    return {
+      id: `${file}:${name}`,
+      name,
+      value,
+      unwritten: /^\d+$/.test(unwritten) ? Number(unwritten) : unwritten.split("\0"),
+    };
+  });
+}
+
+export class Parking {
+  /** For the prototypes of stand-ins: those of the classes that are back, in the new first state. */
+  readonly returned = new Map<Ref, Ref>();
+  readonly #sides: Sides;
+  readonly #made: Map<Ref, Word>;
+
+  /** `made` has the new values of the actor's objects. */
+  constructor(sides: Sides, made: Map<Ref, Word>) {
+    this.#sides = sides;
+    this.#made = made;
+  }
+
+  park(
+    { id, name }: Pick<Parked, "id" | "name">,
+    value: Word,
+    unwritten: Parked["unwritten"] = 0,
+  ): void {
+    const { builder, next } = this.#sides;
+    const map = own(next.objects.cellValue(runtimeCell(next.objects, PARKED)!));
+    const texts = [
+      id.slice(0, -name.length - 1),
+      name,
+      typeof unwritten === "number" ? String(unwritten) : unwritten.join("\0"),
+    ];
+    builder.run(PARK, map, ...texts.map((text) => builder.string(text)), value);
+  }
+
+  /** Returns undefined unless the function is the value of one of the author's variables, in a rollback. */
+  functionFor(code: Ref, parent?: Word): Word | undefined {
+    const { actor, names } = this.#sides;
+    const isHolder = ({ origin, name, cell }: TopVariable): boolean =>
+      origin === AUTHOR && name !== undefined && actor.cellValue(cell) === code;
+    const variable = names.changes.isRollback ? actor.scopes.variables().find(isHolder) : undefined;
+    return variable && this.#standIn(code, { id: variable.id, name: variable.name! }, parent);
+  }
+
+  /** Like `functionFor`, for the prototype of a class. */
+  classFor(prototype: Ref, parent: Word): Word | undefined {
+    const { actor, builder } = this.#sides;
+    const standIn = this.functionFor(actor.classOf(prototype).maker!, parent);
+    if (standIn === undefined) return undefined;
+    builder.calls.JS_SetPrototype(builder.context, builder.get(standIn, "prototype"), parent);
+    return this.#made.getOrInsert(prototype, builder.get(standIn, "prototype"));
+  }
+
+  #standIn(code: Ref, variable: Pick<Parked, "id" | "name">, parent?: Word): Word {
+    const { builder } = this.#sides;
+    return this.#made.getOrInsertComputed(code, () => {
+      const standIn = builder.run(
+        STAND_IN,
+        builder.string(variable.name),
+        ...(parent === undefined ? [] : [parent]),
+      );
+      this.park(variable, standIn);
+      return standIn;
+    });
+  }
+
+  /** Lets a parked stand-in become the new code's class or function, or another stand-in. Returns false for other values. */
+  takeStandIn(parked: Parked, successor: TopVariable | undefined): boolean {
+    const { actor, next, builder, writes } = this.#sides;
+    const { value } = parked;
+    if (
+      typeof value !== "number" ||
+      actor.bytecodeOf(value) === 0 ||
+      writes.numberOf(value) !== undefined
+    )
+      return false;
+    // The runtimes of earlier releases made theirs in code of the first line.
+    if (
+      actor.values.isOfProgram(actor.bytecodeOf(value)) &&
+      actor.values.lineOf(actor.bytecodeOf(value)) > 1
+    )
+      return false;
+    const fresh = successor && next.objects.cellValue(successor.cell);
+    const isBack = typeof fresh === "number" && next.objects.isCode(fresh);
+    const code = isBack ? this.#made.getOrInsert(value, own(fresh)) : this.#standIn(value, parked);
+    const prototype = actor.field(value, "prototype");
+    if (typeof prototype !== "number") return true;
+    this.#made.set(prototype, builder.get(code, "prototype"));
+    const back = isBack ? next.objects.field(fresh, "prototype") : undefined;
+    if (typeof back === "number") this.returned.set(prototype, back);
+    return true;
+  }
+}

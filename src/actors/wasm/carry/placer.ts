@@ -1,0 +1,334 @@
+/** Makes what handlers have written in the objects of the old top level in their counterparts. */
+import { AUTHOR } from "../heap/heap.ts";
+import { CLASS } from "../heap/quickjs-layout.ts";
+import { holdsNoData, packageOf } from "../upgrade-check/known-caches.ts";
+import { own, type Word } from "./builder.ts";
+import type { CacheWrites } from "./cache-writes.ts";
+import type { Copier, NewKey } from "./copier.ts";
+import type { Edit, Edits } from "./edits.ts";
+import {
+  type Held,
+  isEmpty,
+  type Item,
+  type Plain,
+  type Ref,
+  type Slot,
+  slotsById,
+} from "./items.ts";
+import type { Losses } from "./losses.ts";
+import type { Manifests } from "./manifests.ts";
+import type { Objects } from "./objects.ts";
+import type { Owners } from "./owners.ts";
+import { hasObjectKey } from "./pairs.ts";
+import { type Place, pathOf, placeIn } from "./places.ts";
+import type { Replacements } from "./replacements.ts";
+import { IN_MIGRATION, variableOf } from "./report.ts";
+import type { Sides } from "./sides.ts";
+import { newKeyOf, removeSlot, setItems, writeBytes } from "./slot-changes.ts";
+import type { Change } from "./writes.ts";
+
+export interface PlacerParts {
+  readonly owners: Owners;
+  readonly edits: Edits;
+  readonly manifests: Manifests;
+  readonly cacheWrites: CacheWrites;
+  readonly replacements: Replacements;
+  readonly losses: Losses;
+  readonly copier: Copier;
+}
+
+const FORMS: Readonly<Record<number, string>> = {
+  [CLASS.object]: "an object",
+  [CLASS.array]: "an array",
+  [CLASS.map]: "a Map",
+  [CLASS.set]: "a Set",
+};
+
+export class Placer {
+  /** The numbers of the cells of variables that have data, and that the new code lacks. */
+  readonly gone = new Set<number>();
+  /** The objects of packages in which handlers have written data. */
+  readonly usedOwners = new Set<Ref>();
+  readonly #sides: Sides;
+  readonly #parts: PlacerParts;
+  readonly #orphans = new Set<number>();
+  /** WeakMaps that count as caches. */
+  readonly #skipped: [Word, Item, Place][] = [];
+
+  constructor(sides: Sides, parts: PlacerParts) {
+    this.#sides = sides;
+    this.#parts = parts;
+  }
+
+  run(): void {
+    const { writes, pairs, names } = this.#sides;
+    if (names.changes.isRollback && names.changes.renames.length > 0)
+      for (const number of writes.dirty) this.#refuseReusedNames(number);
+    for (const [number, change] of writes.changes) {
+      const place = writes.placeOf(number);
+      if (this.#parts.manifests.isDropped(place)) continue;
+      const ids = [...change.written].filter((id) => this.#isData(number, change, id));
+      const isListed = change.now.items.length > change.was.items.length || !change.hasHead;
+      const hasItems =
+        isListed &&
+        !this.#parts.cacheWrites.contains(
+          placeIn(place, writes.refOf(number), 0),
+          undefined,
+          change.now.items.at(-1),
+        );
+      if (ids.length === 0 && !hasItems && (change.written.size > 0 || isListed)) {
+        if (change.now.id === CLASS.weakMap && pairs.of(number) !== 0)
+          this.#skipped.push([own(pairs.of(number)), change.now, place]);
+        continue;
+      }
+      if (place.root.origin === AUTHOR)
+        this.#sides.report.kept.add(variableOf(this.#slotPlace(number, change, ids[0])));
+      this.#checkOwner(this.#slotPlace(number, change, ids[0]));
+      if (pairs.of(number) === 0) this.#takeOrphan(number);
+      else {
+        if (hasItems) this.#writeItems(number, change);
+        this.#writeSlots(number, change, new Set(ids));
+      }
+    }
+  }
+
+  #slotPlace(number: number, { was, now }: Change, id: string | undefined): Place {
+    const { writes } = this.#sides;
+    const step = id === undefined ? 0 : (slotsById(now).get(id) ?? slotsById(was).get(id));
+    return placeIn(writes.placeOf(number), writes.refOf(number), step);
+  }
+
+  #isData(number: number, change: Change, id: string): boolean {
+    const { manifests, cacheWrites } = this.#parts;
+    const place = this.#slotPlace(number, change, id);
+    const [was, now] = [slotsById(change.was).get(id), slotsById(change.now).get(id)];
+    // A pattern sets this property by itself.
+    if (change.now.id === CLASS.regExp && now?.name === "lastIndex") return false;
+    return !manifests.isDroppedField(place) && !cacheWrites.contains(place, was?.value, now?.value);
+  }
+
+  /** Nothing is merged in an object of a package, because its parts depend on each other. */
+  #checkOwner(place: Place): void {
+    const { writes, pairs, actor, report } = this.#sides;
+    const owner = this.#parts.owners.of(place);
+    if (owner === undefined || holdsNoData(owner.origin) || this.usedOwners.has(owner.ref)) return;
+    const isStatic =
+      actor.isCode(owner.ref) && (owner.place.step as Slot | undefined)?.kind !== "cell";
+    const number = writes.numberOf(owner.ref)!;
+    if (isStatic || pairs.of(number) === 0) return;
+    this.usedOwners.add(owner.ref);
+    const edit = this.#parts.edits.within(number, "package");
+    if (edit === undefined) return;
+    const text = `has data, and the edit changes ${pathOf(owner.place.parent!)}${edit}, which belongs to the package ${packageOf(owner.origin)}`;
+    report.conflict(owner.place.parent!, text, number);
+  }
+
+  /** Takes a changed object that has no counterpart. The outermost such object on the way to it counts as written. */
+  #takeOrphan(changed: number): void {
+    const { writes, pairs, actor, report } = this.#sides;
+    let number = changed;
+    let parent = writes.parentOf(number);
+    for (; parent !== undefined && pairs.of(parent) === 0; parent = writes.parentOf(number))
+      number = parent;
+    if (this.#orphans.has(number)) return;
+    this.#orphans.add(number);
+    const place = writes.placeOf(number);
+    const { step } = place;
+    if (parent === undefined) this.gone.add(number);
+    else if (typeof step !== "object" || hasObjectKey(step))
+      report.conflict(place, "has data, and the new code has no such row", parent);
+    else if (step.kind === "cell")
+      report.lose({ name: `${variableOf(place)}.${step.name}`, reason: "gone", detail: "" });
+    else {
+      const now = writes.changes.get(parent)?.now ?? actor.read(writes.refOf(parent));
+      const [id] = [...slotsById(now)].find(
+        ([, { kind, name }]) => kind === step.kind && name === step.name,
+      )!;
+      const fresh = this.#parts.edits.of(parent).slots.get(id)?.value;
+      if (!isEmpty(fresh))
+        report.conflict(
+          place,
+          this.#formProblem(step.value, fresh!) ??
+            "has data, and another size or class in the new code",
+        );
+      this.#writeSlot(parent, now, id, { ...place, step: slotsById(now).get(id) });
+    }
+  }
+
+  #formProblem(now: Held, fresh: Held): string | undefined {
+    const [was, is] = [formOf(this.#sides.actor, now), formOf(this.#sides.next.objects, fresh)];
+    const hasObject = typeof now === "number" || typeof fresh === "number";
+    return was && is && was !== is && hasObject
+      ? `is ${was}, but ${is} in the new code${IN_MIGRATION}`
+      : undefined;
+  }
+
+  #writeSlots(number: number, change: Change, ids: ReadonlySet<string>): void {
+    const { pairs, builder } = this.#sides;
+    const { slots, fresh } = this.#parts.edits.of(number);
+    const [before, after] = [slotsById(change.was), slotsById(change.now)];
+    const target = own(pairs.of(number));
+    for (const id of ids) {
+      const slot = slots.get(id);
+      if (slot !== undefined && (!after.has(id) || hasObjectKey(slot)))
+        removeSlot(builder, target, slot);
+    }
+    const positions = new Map([...before.keys()].map((id, i) => [id, i]));
+    let [last, isTail] = [-1, false];
+    for (const [id, slot] of after) {
+      const kept = slots.get(id);
+      // The entries after the first one that a handler has added or moved are put again, for their order.
+      isTail ||= slot.kind === "entry" && (positions.get(id) ?? -1) <= last;
+      last = positions.get(id) ?? last;
+      if (isTail && kept !== undefined && !(ids.has(id) && hasObjectKey(slot)))
+        removeSlot(builder, target, kept);
+      if (ids.has(id)) this.#writeSlot(number, change.now, id, this.#slotPlace(number, change, id));
+      else if (isTail && kept !== undefined) this.#parts.copier.putFresh(target, kept, fresh);
+    }
+  }
+
+  #writeSlot(number: number, now: Item, id: string, place: Place): void {
+    const { pairs, builder, report, first, actor } = this.#sides;
+    const { copier, edits, replacements } = this.#parts;
+    const edit = edits.of(number);
+    const slot = place.step as Slot;
+    const [was, target] = [slotsById(edit.was).get(id), own(pairs.of(number))];
+    const fresh = hasObjectKey(slot)
+      ? undefined
+      : (edit.slots.get(id) ?? this.#newSlot(edit, now, place));
+    if (slot.kind === "inner" && slot.name !== "value") {
+      if (slot.name !== "bytes")
+        report.lose({
+          name: variableOf(place),
+          reason: "value",
+          detail: `${pathOf(place)} has been settled or revoked`,
+        });
+      else writeBytes(builder, target, (slot.value as Plain).text!);
+      if (edit.edited.has(id))
+        report.conflict(place, "has data, and other first bytes in the new code");
+      return;
+    }
+    if (fresh !== undefined && fresh.at !== 0) builder.hold(own(fresh.value));
+    if (was !== undefined && fresh !== undefined) {
+      const problem =
+        formOf(first.objects, was.value) === formOf(actor, slot.value) &&
+        this.#formProblem(slot.value, fresh.value);
+      if (problem) report.conflict(place, problem);
+      if (!this.#parts.manifests.isKept(place) || typeof slot.value === "number")
+        replacements.add(place, was.value, slot.value, fresh.value);
+    }
+    if (was !== undefined && fresh === undefined && slot.kind !== "entry")
+      this.#leaveField(edit, place, target);
+    const key = fresh === undefined ? this.#keyWithout(place, now) : newKeyOf(fresh, slot);
+    if (!copier.put(target, now, slot.kind === "field" || fresh ? key : slot, place))
+      report.lose({
+        name: variableOf(place),
+        reason: "changed",
+        detail: `${pathOf(place)} has data, and the new code freezes its object`,
+      });
+  }
+
+  /** Returns the key for a field that the new first value lacks. A private one stays out of sight, under its name. */
+  #keyWithout(place: Place, now: Item): NewKey {
+    return this.#parts.copier.instances.plainKey(place.step as Slot, place, now) ?? (place.step as Slot);
+  }
+
+  #refuseReusedNames(number: number): void {
+    const { writes, actor } = this.#sides;
+    const [ref, change] = [writes.refOf(number), writes.changes.get(number)];
+    const now = change?.now ?? actor.read(ref);
+    const hasData = ([id, { value }]: [string, Slot]): boolean =>
+      change?.written.has(id) === true || (typeof value === "number" && writes.dirty.has(writes.numberOf(value) ?? -1));
+    const withData = new Set([...slotsById(now)].filter(hasData).map(([, { name }]) => name));
+    for (const slot of now.slots) {
+      const place = placeIn(writes.placeOf(number), ref, slot);
+      if (withData.has(slot.name) || withData.has(this.#parts.manifests.renamedField(place)))
+        this.#parts.copier.instances.plainKey(slot, place, now);
+    }
+  }
+
+  /** Finds the new first slot of a field that a handler has added. */
+  #newSlot({ fresh }: Edit, now: Item, place: Place): Slot | undefined {
+    const slot = place.step as Slot;
+    const name = this.#parts.manifests.renamedField(place);
+    if (name !== slot.name && now.slots.some((one) => one.name === name)) return undefined;
+    return slot.kind === "entry"
+      ? undefined
+      : fresh.slots.find((one) => one.kind === slot.kind && one.name === name);
+  }
+
+  /** Takes a field with data that the new first value lacks. If that has new fields, one of them has probably taken its place. */
+  #leaveField({ gained, fresh }: Edit, place: Place, target: Word): void {
+    const { names, next, actor } = this.#sides;
+    const { manifests, losses, owners } = this.#parts;
+    const slot = place.step as Slot;
+    const { objects } = next;
+    const added = gained.filter(({ value }) => typeof value !== "number" || !objects.isCode(value));
+    const isMember = [
+      fresh,
+      ...objects.chainOf(fresh.prototype).map((one) => objects.read(one)),
+    ].some(({ slots }) => slots.some(({ name, kind }) => name === slot.name && kind === "getter"));
+    if (names.changes.isRollback || manifests.isKept(place) || owners.of(place) !== undefined)
+      return;
+    if (added.length === 0 && !isMember && slot.key === undefined) return;
+    const isOfClass = actor.originOf(place.holder!) === AUTHOR;
+    const owner = isOfClass ? names.renamed(manifests.ownersOf(place)[0]!) : pathOf(place.parent!);
+    losses.ofField(
+      place,
+      `${owner}.${slot.name}`,
+      target,
+      added.map(({ name }) => `${owner}.${name}`),
+    );
+  }
+
+  #writeItems(number: number, { was, now, hasHead }: Change): void {
+    const { pairs, builder, writes, report } = this.#sides;
+    const { copier, edits } = this.#parts;
+    const [place, ref] = [writes.placeOf(number), writes.refOf(number)];
+    const { fresh, isListEdited } = edits.of(number);
+    if (!hasHead && isListEdited)
+      report.conflict(
+        place,
+        "was changed by a handler in another way than by appending, and the edit changes its items",
+      );
+    const from = hasHead ? was.items.length : 0;
+    const items = now.items
+      .slice(from)
+      .map((item, i) => copier.word(item, placeIn(place, ref, from + i)));
+    if (!setItems(builder, own(pairs.of(number)), fresh, hasHead ? fresh.items.length : 0, items))
+      report.lose({
+        name: variableOf(place),
+        reason: "changed",
+        detail: `${pathOf(place)} has data, and the new code freezes it`,
+      });
+  }
+
+  /** A package may keep parts of its objects in a WeakMap that is otherwise a cache, as zod does with descriptions. */
+  takeWeakEntries(): void {
+    const { copier } = this.#parts;
+    let due = this.#skipped.flatMap(([target, item, place]) =>
+      item.slots.map((slot) => ({ target, item, place, slot })),
+    );
+    for (let count = Infinity; due.length < count; copier.finish()) {
+      count = due.length;
+      due = due.filter(({ target, item, place, slot }) => {
+        const key = typeof slot.key === "number" ? copier.made.get(slot.key) : undefined;
+        if (key !== undefined)
+          copier.put(
+            target,
+            item,
+            { ...slot, key },
+            { ...place, parent: place, holder: slot.key as Ref, step: slot },
+          );
+        return key === undefined;
+      });
+    }
+  }
+}
+
+/** Returns undefined for values that say nothing about the form of the data. */
+function formOf(objects: Objects, held: Held): string | undefined {
+  if (typeof held === "number") return FORMS[objects.classId(held)];
+  const type = held.at === 0 ? "" : objects.show(held).split(":", 1)[0]!;
+  return /^(string|number|boolean|bigint)$/.test(type) ? `a ${type}` : undefined;
+}

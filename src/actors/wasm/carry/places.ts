@@ -1,0 +1,70 @@
+/** A place says how a variable leads to a value of the actor, for messages and for the names in a manifest. */
+import type { Ref, Slot } from "./items.ts";
+import type { TopVariable } from "./scopes.ts";
+
+/** A variable of the old version, or something else that the actor's data hangs from. */
+export interface Root {
+  /** The name by which the author knows it. */
+  readonly key: string;
+  readonly origin: string;
+  /** Undefined for the global object, for timers, and for variables that a rollback has put aside. */
+  readonly variable?: TopVariable | undefined;
+  /** True if its values stay as they are, whatever the new code has in their places. */
+  readonly isWhole?: boolean;
+}
+
+export interface Place {
+  readonly root: Root;
+  /** Undefined for the root itself. */
+  readonly parent?: Place | undefined;
+  /** The object at the parent's place. */
+  readonly holder?: Ref | undefined;
+  /** A slot of the holder, or the index of one of its items. Undefined for its prototype. */
+  readonly step?: Slot | number | undefined;
+}
+
+const STEPS_SHOWN = 12;
+const NAME_LENGTH_SHOWN = 40;
+
+export function placeIn(parent: Place, holder: Ref, step: Place["step"]): Place {
+  return { root: parent.root, parent, holder, step };
+}
+
+/** Returns this place and those above it, the nearest first. */
+export function* upFrom(place: Place): Generator<Place> {
+  for (let one: Place | undefined = place; one !== undefined; one = one.parent) yield one;
+}
+
+/** Returns the way as an author would write it, such as `carts.get("a").items[0]`. */
+export function pathOf(place: Place): string {
+  const steps = [...upFrom(place)].flatMap(({ step }) => stepText(step) || []).toReversed();
+  return (
+    place.root.key + steps.slice(0, STEPS_SHOWN).join("") + (steps.length > STEPS_SHOWN ? "…" : "")
+  );
+}
+
+export function stepText(step: Place["step"]): string {
+  if (typeof step !== "object") return step === undefined ? "" : `[${step}]`;
+  if (step.kind === "inner") return "";
+  const name = step.name.slice(0, NAME_LENGTH_SHOWN);
+  if (step.kind !== "entry")
+    return /^#?[\w$]+$/.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`;
+  const key = name.slice(name.indexOf(":") + 1);
+  return `.get(${name.startsWith("string:") ? JSON.stringify(key) : key || "…"})`;
+}
+
+/** Returns the step as the names in a manifest have it, or "". */
+export function stepName(step: Place["step"]): string {
+  if (typeof step !== "object") return step === undefined ? "" : String(step);
+  if (step.kind === "inner") return "";
+  return step.kind === "entry" ? step.name.slice(step.name.indexOf(":") + 1) : step.name;
+}
+
+/** Returns the steps as the names in a manifest have them, such as `.carts.a.items.0`. */
+export function stepNames(place: Place): string {
+  const names = [...upFrom(place)].flatMap(({ step }) => stepName(step) || []);
+  return names
+    .map((name) => `.${name}`)
+    .toReversed()
+    .join("");
+}

@@ -1,0 +1,112 @@
+/**
+ * Finds what arrives from the new code in values that handlers have put in the place of first values. Such a value counts as written
+ * in all its parts. It only gets the fields that the first value has gained, and the new head of a list that was only appended to.
+ */
+import { CLASS } from "../heap/quickjs-layout.ts";
+import type { Edits } from "./edits.ts";
+import { type Held, type Item, type Ref, type Slot, slotsById } from "./items.ts";
+import { type Place, pathOf, placeIn } from "./places.ts";
+import { variableOf } from "./report.ts";
+import type { Sides } from "./sides.ts";
+
+/** Values of the new first state, for the copy of an object. */
+export interface Arrivals {
+  /** Replace the first `skipped` items. */
+  readonly head: readonly Held[];
+  readonly skipped: number;
+  /** Added if the object lacks them. */
+  readonly gained: readonly Slot[];
+  /** Replace the slots with these ids. */
+  readonly fresh?: ReadonlyMap<string, Slot>;
+}
+
+export class Replacements {
+  readonly arrivals = new Map<Ref, Arrivals>();
+  readonly #sides: Sides;
+  readonly #edits: Edits;
+
+  constructor(sides: Sides, edits: Edits) {
+    this.#sides = sides;
+    this.#edits = edits;
+  }
+
+  /** Takes the values of a written slot in the old first state, in the actor, and in the new first state. */
+  add(start: Place, ...values: readonly [was: Held, now: Held, fresh: Held | undefined]): void {
+    const { first, actor, writes, pairs } = this.#sides;
+    const due = [[start, ...values] as const];
+    for (const [place, was, now, fresh] of due) {
+      if (typeof was !== "number" || typeof now !== "number") {
+        const isEqual =
+          typeof was !== "number" &&
+          typeof now !== "number" &&
+          first.objects.show(was) === actor.show(now);
+        if (isEqual && fresh !== undefined && !this.#edits.isSame(was, fresh)) this.#note(place);
+        continue;
+      }
+      const number = first.index.numbers.get(was)!;
+      if (
+        pairs.of(number) !== fresh ||
+        writes.numberOf(now) !== undefined ||
+        this.arrivals.has(now)
+      )
+        continue;
+      const item = actor.read(now);
+      if (item.id < 0 || this.#edits.isDefinition(number) || !writes.isAlike(was, now)) continue;
+      const edit = this.#edits.of(number);
+      const hasHead =
+        edit.was.items.length > 0 &&
+        edit.was.items.every((one, i) => this.#isUntouched(one, item.items[i]));
+      const isPlain = item.id === CLASS.object && actor.originOf(now) === undefined;
+      const [head, skipped] = hasHead ? [edit.fresh.items, edit.was.items.length] : [[], 0];
+      this.arrivals.set(now, { head, skipped, gained: isPlain ? edit.gained : [] });
+      if (
+        !hasHead &&
+        edit.was.items.length > 0 &&
+        this.#edits.within(number, "stored") !== undefined
+      )
+        this.#note(place);
+      for (const [id, slot] of slotsById(edit.was)) {
+        const present = slotsById(item).get(id);
+        if (present !== undefined && slot.kind !== "inner")
+          due.push([
+            placeIn(place, now, present),
+            slot.value,
+            present.value,
+            edit.slots.get(id)?.value,
+          ]);
+      }
+    }
+  }
+
+  #note(place: Place): void {
+    const text = `has been assigned by a handler, so the edit of ${pathOf(place)} arrives only in new actors`;
+    this.#sides.report.note(variableOf(place), text);
+  }
+
+  /** Whether an item is the very object that the top level has made, and no handler has changed it. A plain value may be a handler's choice. */
+  #isUntouched(was: Held, now: Held | undefined): boolean {
+    const { first, actor, writes } = this.#sides;
+    if (typeof was !== "number" || typeof now !== "number") return false;
+    if (was !== now && writes.hasAddresses) return false;
+    const seen = new Map([[was, now]]);
+    const isSame = (a: Held, b: Held | undefined): boolean => {
+      if (typeof a !== "number")
+        return typeof b === "object" && first.objects.show(a) === actor.show(b);
+      return typeof b === "number" && seen.getOrInsert(a, b) === b;
+    };
+    const hasSameParts = (a: Item, b: Item): boolean =>
+      a.items.length === b.items.length &&
+      a.slots.length === b.slots.length &&
+      a.items.every((item, i) => isSame(item, b.items[i])) &&
+      a.slots.every(
+        ({ name, value }, i) => name === b.slots[i]!.name && isSame(value, b.slots[i]!.value),
+      );
+    for (const [a, b] of seen) {
+      // What handlers have written in such an object is carried in its own place.
+      if (writes.numberOf(b) === first.index.numbers.get(a)) continue;
+      if (!writes.isAlike(a, b)) return false;
+      if (!actor.isCode(b) && !hasSameParts(first.objects.read(a), actor.read(b))) return false;
+    }
+    return true;
+  }
+}

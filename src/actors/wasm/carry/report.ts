@@ -1,0 +1,81 @@
+/** Collects what becomes of an actor's variables. */
+import type { LostData, VariablesReport } from "../../contract/upgrades.ts";
+import { packageOf } from "../upgrade-check/known-caches.ts";
+import { AUTHOR } from "../heap/heap.ts";
+import { type Place, pathOf, stepName, upFrom } from "./places.ts";
+import { GLOBAL } from "./writes.ts";
+
+/** Number of entries that each list of a report has at most. */
+const ENTRIES_MAX = 500;
+
+/** Ends the text of a conflict that `keep` would not settle. */
+export const IN_MIGRATION = ": convert it in a migration";
+
+/** An edit that can't arrive without changing what a handler has written or stored. The data is kept. */
+export interface Conflict {
+  readonly loss: LostData;
+  /** The numbers of the objects of the top level that need their old content, if the author accepts that. */
+  readonly heldBack: Set<number>;
+}
+
+export class Report {
+  readonly kept = new Set<string>();
+  readonly added = new Set<string>();
+  readonly gone = new Set<string>();
+  readonly migrations: string[] = [];
+  /** The variables that migrations have used. */
+  readonly migrated = new Set<string>();
+  /** By the name of the variable. */
+  readonly conflicts = new Map<string, Conflict>();
+  readonly #lost = new Map<string, LostData>();
+  readonly #notes = new Map<string, string>();
+
+  /** Only the first loss and the first note of each name are told. */
+  lose(loss: LostData): void {
+    this.#lost.getOrInsert(loss.name, loss);
+  }
+
+  get hasLosses(): boolean {
+    return this.#lost.size > 0;
+  }
+
+  /** `problem` continues a sentence that begins with the path of the place. */
+  conflict(place: Place, problem: string, heldBack?: number): void {
+    const name = variableOf(place);
+    const conflict = this.conflicts.getOrInsertComputed(name, () => {
+      const detail = `${pathOf(place)} ${problem}`;
+      const { origin } = place.root;
+      const loss: LostData =
+        origin === AUTHOR
+          ? { name, reason: problem.endsWith(IN_MIGRATION) ? "value" : "changed", detail }
+          : { name: packageOf(origin), reason: "package", detail };
+      return { loss, heldBack: new Set() };
+    });
+    if (heldBack !== undefined) conflict.heldBack.add(heldBack);
+  }
+
+  note(name: string, text: string): void {
+    this.#notes.getOrInsert(name, text);
+  }
+
+  result(): VariablesReport {
+    const list = <T>(all: Iterable<T>): T[] => [...all].slice(0, ENTRIES_MAX);
+    for (const { loss } of this.conflicts.values()) this.lose(loss);
+    return {
+      kept: list(this.kept),
+      added: list(this.added),
+      gone: list(this.gone),
+      migrations: this.migrations,
+      migrated: [...this.migrated],
+      lost: list(this.#lost.values()),
+      notes: list(this.#notes).map(([name, text]) => ({ name, text })),
+    };
+  }
+}
+
+/** Returns the name of the variable that has the place. Each property of the global object counts as one. */
+export function variableOf(place: Place): string {
+  const { root } = place;
+  if (root.key !== GLOBAL.key) return root.key;
+  return `${root.key}.${stepName([...upFrom(place)].at(-2)?.step)}`;
+}

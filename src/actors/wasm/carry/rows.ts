@@ -1,0 +1,90 @@
+/** Finds the rows of a table in its new version: by their content, or by the field that names them. Never by their position alone. */
+import type { Ref } from "./items.ts";
+import type { Objects } from "./objects.ts";
+
+/** Fields that usually say which row an object is, the likeliest first. */
+const NAMING_FIELDS = ["id", "key", "name", "slug", "sku", "code", "title", "type", "role"];
+/** Depth to which the objects in a row count as its content. */
+const DEPTH_MAX = 2;
+/** Number of values in a row that are compared. */
+const VALUES_MAX = 64;
+
+export interface Table {
+  readonly objects: Objects;
+  readonly rows: readonly Ref[];
+  /** Returns a text that is equal for a function and its new code. */
+  codeName(bytecode: number): string;
+}
+
+/** The plain values in a row by their paths, those near the top first. */
+type Values = ReadonlyMap<string, string>;
+
+/** Returns pairs of an old row and a new one. */
+export function matchRows(old: Table, next: Table): [Ref, Ref][] {
+  let [before, after] = [old, next].map(
+    (table) => new Map(table.rows.map((row) => [row, valuesOf(table, row)])),
+  );
+  const pairs: [Ref, Ref][] = [];
+  const matchBy = (label: (values: Values) => string | undefined): void => {
+    const others = Map.groupBy(after!.keys(), (row) => label(after!.get(row)!));
+    for (const [text, rows] of Map.groupBy(before!.keys(), (row) => label(before!.get(row)!))) {
+      const found = text === undefined ? undefined : others.get(text);
+      if (found?.length !== rows.length) continue;
+      for (const [i, row] of rows.entries()) {
+        pairs.push([row, found[i]!]);
+        before!.delete(row);
+        after!.delete(found[i]!);
+      }
+    }
+  };
+  const all = [...before!.values()];
+  matchBy((values) => JSON.stringify([...values]));
+  if (before!.size === 0 || after!.size === 0) return pairs;
+  const path = namingPath(all);
+  if (path !== undefined) matchBy((values) => values.get(path));
+  // An edit may have added a field to all rows.
+  const paths = [...all[0]!.keys()];
+  if (paths.length > 0) matchBy((values) => JSON.stringify(paths.map((one) => values.get(one))));
+  return pairs;
+}
+
+/** Returns the likeliest path at which all rows have different values. */
+function namingPath(rows: readonly Values[]): string | undefined {
+  const rank = ([path, text]: readonly [string, string]): number => {
+    const parts = path.split("\0");
+    const named = NAMING_FIELDS.indexOf(parts.at(-1)!);
+    const other =
+      NAMING_FIELDS.length * (DEPTH_MAX + 2) +
+      2 * parts.length +
+      Number(!text.startsWith("string:"));
+    return named < 0 ? other : NAMING_FIELDS.length * (parts.length - 1) + named;
+  };
+  const candidates = [...rows[0]!].toSorted((a, b) => rank(a) - rank(b));
+  return candidates.find(
+    ([path]) => new Set(rows.map((row) => row.get(path))).size === rows.length,
+  )?.[0];
+}
+
+function valuesOf(table: Table, row: Ref): Values {
+  const { objects } = table;
+  const values = new Map<string, string>();
+  const due: [Ref, string, number][] = [[row, "", 0]];
+  for (const [ref, path, depth] of due) {
+    const { slots, items, bytecode } = objects.read(ref);
+    if (bytecode !== 0 && depth === 0) values.set("", table.codeName(bytecode));
+    // A closure of a factory differs from its siblings by what it has captured.
+    const own = bytecode === 0 ? slots : slots.filter(({ kind }) => kind === "cell" && depth === 0);
+    const parts = [
+      ...own.slice(0, VALUES_MAX).map(({ name, value }) => [name, value] as const),
+      ...items.slice(0, VALUES_MAX).map((item, i) => [String(i), item] as const),
+    ];
+    for (const [name, value] of parts) {
+      const inner = path === "" ? name : `${path}\0${name}`;
+      if (typeof value !== "number" && values.size < VALUES_MAX)
+        values.set(inner, objects.show(value));
+      else if (typeof value === "number" && depth < DEPTH_MAX && due.length < VALUES_MAX)
+        due.push([value, inner, depth + 1]);
+    }
+  }
+  return values;
+}

@@ -1,0 +1,177 @@
+/**
+ * Lets the edits arrive that were withheld from migrations, where those have left the old first values. A value that a migration has
+ * made equal to the new first value counts as unwritten, so that later edits arrive too.
+ */
+import { CLASS, IS_EXTENSIBLE } from "../heap/quickjs-layout.ts";
+import { own, type Word } from "./builder.ts";
+import type { Copier } from "./copier.ts";
+import { type Held, idOf, type Item, type Ref, refsOf, type Slot, slotsById } from "./items.ts";
+import { Objects } from "./objects.ts";
+import { replaceHead, type Withheld } from "./old-view.ts";
+import type { Sides } from "./sides.ts";
+import { removeSlot, setItems } from "./slot-changes.ts";
+
+const CONTAINERS: readonly number[] = [CLASS.object, CLASS.array, CLASS.map, CLASS.set];
+
+export class Settling {
+  readonly #sides: Sides;
+  readonly #copier: Copier;
+  #live: Objects | undefined;
+  readonly #adopted = new Set<Ref>();
+
+  constructor(sides: Sides, copier: Copier) {
+    this.#sides = sides;
+    this.#copier = copier;
+  }
+
+  /** Reads the new memory. Growing detaches its bytes. */
+  get live(): Objects {
+    const { builder, next } = this.#sides;
+    if (this.#live?.memory.bytes.length !== builder.bytes.length)
+      this.#live = new Objects(builder.bytes, next.program);
+    return this.#live;
+  }
+
+  /** Counts the references to each object in the data of these cells. */
+  usesFrom(cells: readonly Ref[]): Map<Ref, number> {
+    const { live } = this;
+    const uses = new Map(cells.map((cell) => [cell, 0]));
+    for (const ref of uses.keys())
+      for (const child of live.isCode(ref) ? [] : refsOf(live.read(ref)))
+        uses.set(child, (uses.get(child) ?? 0) + 1);
+    return uses;
+  }
+
+  giveBack(ref: Ref, { edit, slots, gained, head }: Withheld): void {
+    const { builder } = this.#sides;
+    const [target, now] = [own(ref), this.live.read(ref)];
+    const find = ({ kind }: Slot, name: string): Slot | undefined =>
+      now.slots.find((one) => one.kind === kind && one.name === name);
+    for (const [id, { name, value }] of slots) {
+      const [fresh, present] = [edit.slots.get(id), find(slotsById(edit.was).get(id)!, name)];
+      if (present === undefined || own(present.value) !== value) continue;
+      if (fresh === undefined) removeSlot(builder, target, present);
+      else this.#copier.putFresh(target, fresh, edit.fresh);
+    }
+    for (const slot of gained)
+      if (find(slot, slot.name) === undefined) this.#copier.putFresh(target, slot, edit.fresh);
+    if (head?.every((item, i) => i < now.items.length && own(now.items[i]!) === item) === true)
+      replaceHead(builder, target, head.length, edit.fresh.items.map(own));
+  }
+
+  /**
+   * Returns the value that a place keeps. The content of an object that a migration has made moves into the new first value, which
+   * closures may hold. `was` is the old first value of the place, and `uses` comes from `usesFrom`.
+   */
+  adopt(
+    now: Held,
+    was: Held | undefined,
+    fresh: Held | undefined,
+    uses: ReadonlyMap<Ref, number>,
+  ): Word {
+    const { next } = this.#sides;
+    if (typeof now !== "number" || typeof fresh !== "number") {
+      const isEqual =
+        typeof now !== "number" &&
+        typeof fresh === "object" &&
+        this.live.show(now) === next.objects.show(fresh);
+      return own(isEqual ? fresh : now);
+    }
+    const [item, first] = [this.live.read(now), next.objects.read(fresh)];
+    const isPlain =
+      next.objects.originOf(fresh) === undefined && this.live.originOf(now) === undefined;
+    const isFree =
+      uses.get(now) === 1 &&
+      !uses.has(fresh) &&
+      isPlain &&
+      item.id === first.id &&
+      (first.bits & IS_EXTENSIBLE) !== 0;
+    if (this.#adopted.has(fresh) || !CONTAINERS.includes(item.id) || (now !== fresh && !isFree))
+      return own(now);
+    this.#adopted.add(fresh);
+    this.#fill(
+      fresh,
+      item,
+      typeof was === "number" ? this.#sides.first.objects.read(was) : undefined,
+      first,
+      uses,
+      now === fresh,
+    );
+    return own(fresh);
+  }
+
+  #fill(
+    ref: Ref,
+    now: Item,
+    was: Item | undefined,
+    first: Item,
+    uses: ReadonlyMap<Ref, number>,
+    isInPlace: boolean,
+  ): void {
+    const { builder } = this.#sides;
+    const target = own(ref);
+    const [before, firsts] = [was && slotsById(was), slotsById(first)];
+    const values = now.slots.map((slot) => {
+      const id = idOf(slot);
+      return slot.name === "" || (slot.kind !== "field" && slot.kind !== "entry")
+        ? own(slot.value)
+        : builder.hold(this.adopt(slot.value, before?.get(id)?.value, firsts.get(id)?.value, uses));
+    });
+    const hasHead = first.items.every((item, i) => this.#isEqual(now.items[i], item));
+    const items = now.items.map((item, i) =>
+      hasHead && i < first.items.length
+        ? this.adopt(item, undefined, first.items[i], uses)
+        : own(item),
+    );
+    const present = this.live.read(ref);
+    // The fields that the first value has gained stay.
+    for (const slot of isInPlace ? [] : present.slots)
+      if (
+        slot.kind === "entry" ||
+        (!slotsById(now).has(idOf(slot)) && before?.has(idOf(slot)) === true)
+      )
+        removeSlot(builder, target, slot);
+    for (const [i, slot] of now.slots.entries()) {
+      if (isInPlace && values[i] === own(slot.value)) continue;
+      if (slot.kind === "field")
+        builder.define(
+          target,
+          slot.key === undefined ? slot.name : own(slot.key),
+          values[i]!,
+          slot.flags,
+        );
+      else if (slot.kind === "entry") builder.change(target, "put", own(slot.key!), values[i]);
+      else this.#copier.putFresh(target, slot, now);
+    }
+    if (now.id === CLASS.array)
+      setItems(
+        builder,
+        target,
+        present,
+        0,
+        items.map((item) => builder.hold(item)),
+      );
+  }
+
+  /** Compares plain data. */
+  #isEqual(now: Held | undefined, fresh: Held, depth = 0): boolean {
+    const { objects } = this.#sides.next;
+    if (typeof now !== "number" || typeof fresh !== "number")
+      return (
+        typeof now === "object" &&
+        typeof fresh === "object" &&
+        this.live.show(now) === objects.show(fresh)
+      );
+    if (now === fresh || depth > 6) return now === fresh;
+    const [a, b] = [this.live.read(now), objects.read(fresh)];
+    return (
+      a.id === b.id &&
+      a.slots.length === b.slots.length &&
+      a.items.length === b.items.length &&
+      b.items.every((item, i) => this.#isEqual(a.items[i], item, depth + 1)) &&
+      [...slotsById(b)].every(([id, { value }]) =>
+        this.#isEqual(slotsById(a).get(id)?.value, value, depth + 1),
+      )
+    );
+  }
+}

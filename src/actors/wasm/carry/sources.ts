@@ -1,0 +1,229 @@
+/** Finds the functions and classes in a program's text, with the labels by which another version finds them. */
+import type { AnyNode, Class } from "acorn";
+import { fullAncestor } from "acorn-walk";
+import { AUTHOR } from "../heap/heap.ts";
+import {
+  outlineOf,
+  parseProgram,
+  runtimeOutlineOf,
+  withoutNumber,
+} from "../heap/program-outline.ts";
+
+/** A function, a class or a static block. */
+export interface Source {
+  readonly start: number;
+  readonly end: number;
+  /** The end of a method's name. For a function, its start. */
+  readonly nameEnd: number;
+  /** The names on the way from its parent to it, such as `bus on "order"`. They don't depend on the order of statements. */
+  readonly label: string;
+  readonly file: string;
+  readonly origin: string;
+  /** Undefined in a top level. */
+  parent: Source | undefined;
+  readonly children: Source[];
+  /** The fields that a class declares, or that its constructor always assigns. */
+  readonly fields: readonly string[] | undefined;
+}
+
+const SOURCE_TYPE =
+  /^(ArrowFunctionExpression|(Function|Class)(Expression|Declaration)|StaticBlock)$/;
+/** Fields that tell the objects of a list apart. */
+const NAMING_FIELD = /^(id|key|name|type)$/;
+/** A longer string is a text that authors edit, and no name. */
+const NAME_LENGTH_MAX = 40;
+/** The runtime and the bundle are each in one function. */
+const WRAPPER_DEPTH = 5;
+
+const known = new WeakMap<Uint8Array, Sources>();
+
+/** The result is cached per thread. */
+export function sourcesOf(program: Uint8Array): Sources {
+  return known.getOrInsertComputed(program, () => new Sources(program));
+}
+
+export class Sources {
+  /** Ordered by their starts, outer ones first. */
+  readonly all: Source[] = [];
+  readonly top: Source[] = [];
+  /** The keys of each object literal in the author's files, joined by commas. */
+  readonly literals = new Set<string>();
+  /** The variables and fields that the author's code tests for a value, as `client ??= new OpenAI()` does. */
+  readonly tested = new Set<string>();
+  readonly #text: string;
+  readonly #lineStarts = [0];
+
+  constructor(program: Uint8Array) {
+    const text = (this.#text = Buffer.from(program).toString());
+    for (let end = text.indexOf("\n"); end >= 0; end = text.indexOf("\n", end + 1))
+      this.#lineStarts.push(end + 1);
+    const [runtime, bundle] = [runtimeOutlineOf(program), outlineOf(program)];
+    const fileAt = (position: number): { path: string; origin: string } => {
+      const line = countUpTo(this.#lineStarts.length, (i) => this.#lineStarts[i]! <= position);
+      return (line < bundle.firstLine ? runtime : bundle).fileAt(line);
+    };
+    fullAncestor(parseProgram(text), (node, _, ancestors) => {
+      const way = ancestors as AnyNode[];
+      if (SOURCE_TYPE.test(node.type) && way.length > WRAPPER_DEPTH)
+        this.#add(way, fileAt(node.start));
+      const [keys, tested] = [keysOf(node), testedBy(node)];
+      if ((keys ?? tested) === undefined || fileAt(node.start).origin !== AUTHOR) return;
+      if (keys !== undefined) this.literals.add(keys);
+      if (tested !== undefined) this.tested.add(tested);
+    });
+    this.all.sort((a, b) => a.start - b.start || b.end - a.end);
+    let open: Source | undefined;
+    for (const source of this.all) {
+      while (open !== undefined && open.end <= source.start) open = open.parent;
+      source.parent = open;
+      (open?.children ?? this.top).push(source);
+      open = source;
+    }
+  }
+
+  #add(way: readonly AnyNode[], { path, origin }: { path: string; origin: string }): void {
+    const [node, parent] = [way.at(-1)!, way.at(-2)!];
+    const isMethod =
+      parent.type === "MethodDefinition" ||
+      (parent.type === "Property" && (parent.method || parent.kind !== "init"));
+    const { start, end } = isMethod && parent.value === node ? parent : node;
+    const labels = [node.type.endsWith("Declaration") ? nameOf((node as Class).id) : ""];
+    for (let i = way.length - 2; i > 0 && !SOURCE_TYPE.test(way[i]!.type); i--)
+      labels.push(labelIn(way[i]!, way[i + 1]!));
+    const label = labels.filter(Boolean).toReversed().join(" ");
+    const fields = node.type.startsWith("Class") ? fieldsOf(node as Class) : undefined;
+    const nameEnd = node.type === "StaticBlock" ? start + "static {".length : node.start;
+    this.all.push({ start, end, nameEnd, label,
+      file: path,
+      origin,
+      parent: undefined,
+      children: [],
+      fields,
+    });
+  }
+
+  /**
+   * Returns the source of a function by the position that its bytecode has. Columns count bytes. An arrow function that is the first
+   * argument of a call has the position of the callee, and the constructor that the compiler adds has that of the last member.
+   */
+  at(line: number, column: number, isConstructor: boolean): Source | undefined {
+    const { all } = this;
+    const lineStart = this.#lineStarts[line - 1] ?? Infinity;
+    const before = Buffer.from(this.#text.slice(lineStart, lineStart + column)).subarray(0, column - 1);
+    const position = lineStart + before.toString().length;
+    const count = countUpTo(all.length, (i) => all[i]!.start <= position);
+    let around = all[count - 1];
+    const fits = ({ end, nameEnd, fields }: Source): boolean =>
+      isConstructor ? position < end && fields !== undefined : position <= nameEnd;
+    while (around !== undefined && !fits(around)) around = around.parent;
+    return around ?? (isConstructor ? undefined : all[count]);
+  }
+
+  /** Returns the text without its indentation. */
+  textOf({ start, end }: Source): string {
+    return this.#text.slice(start, end).replaceAll(/\n */g, "\n");
+  }
+
+  /** Returns the text without the numbers that the bundler may have appended to names. */
+  stemsOf(source: Source): string {
+    return this.textOf(source).replaceAll(/(?<=[A-Za-z_$])\d+\b/g, "");
+  }
+}
+
+/** Returns the number of first indexes for which `isBefore` is true. */
+function countUpTo(length: number, isBefore: (index: number) => boolean): number {
+  let [from, to] = [0, length];
+  while (from < to) {
+    const middle = (from + to) >>> 1;
+    if (isBefore(middle)) from = middle + 1;
+    else to = middle;
+  }
+  return from;
+}
+
+/** Returns the last name in an expression such as `this.bus.on`, or "". */
+function nameOf(node: AnyNode | null | undefined): string {
+  if (node?.type === "Identifier") return withoutNumber(node.name);
+  if (node?.type === "MemberExpression") return keyName(node.property, node.computed);
+  return node?.type === "Literal" &&
+    typeof node.value === "string" &&
+    node.value.length <= NAME_LENGTH_MAX
+    ? JSON.stringify(node.value)
+    : "";
+}
+
+function keyName(key: AnyNode, isComputed: boolean): string {
+  if (key.type === "Literal") return String(key.value);
+  if (key.type === "PrivateIdentifier") return `#${key.name}`;
+  return key.type === "Identifier" && !isComputed ? key.name : `[${nameOf(key)}]`;
+}
+
+/** Returns what a node says about the function that is in its child. */
+function labelIn(node: AnyNode, child: AnyNode): string {
+  if (node.type === "VariableDeclarator") return nameOf(node.id);
+  if (node.type === "AssignmentExpression" || node.type === "AssignmentPattern")
+    return nameOf(node.left);
+  if (node.type === "SwitchCase") return nameOf(node.test);
+  if (
+    node.type === "Property" ||
+    node.type === "MethodDefinition" ||
+    node.type === "PropertyDefinition"
+  ) {
+    const marks = [
+      "static" in node && node.static ? "static" : "",
+      "kind" in node ? node.kind : "",
+    ];
+    return [
+      ...marks.filter((one) => /^(static|[gs]et)$/.test(one)),
+      keyName(node.key, node.computed),
+    ].join(" ");
+  }
+  if (node.type === "ObjectExpression") {
+    const naming = node.properties.find(
+      (one) => one.type === "Property" && NAMING_FIELD.test(nameOf(one.key)),
+    );
+    return naming?.type === "Property" && naming.value.type === "Literal"
+      ? nameOf(naming.value)
+      : "";
+  }
+  if ((node.type !== "CallExpression" && node.type !== "NewExpression") || child === node.callee)
+    return "";
+  // The runtime's wrapper of `await` is only in some versions.
+  const callee = nameOf(node.callee).replace(/^[\u01c1\u01c2]$/, "");
+  const first = node.arguments[0];
+  return first?.type === "Literal" ? `${callee} ${nameOf(first)}`.trim() : callee;
+}
+
+function fieldsOf({ body }: Class): string[] {
+  const fields = body.body.flatMap((member) => {
+    if (member.type === "PropertyDefinition")
+      return member.static ? [] : keyName(member.key, member.computed);
+    if (member.type !== "MethodDefinition" || member.kind !== "constructor") return [];
+    return member.value.body.body.flatMap((statement) => {
+      const first = statement.type === "ExpressionStatement" ? statement.expression : undefined;
+      const parts = first?.type === "SequenceExpression" ? first.expressions : [first];
+      return parts.flatMap((part) => {
+        const target = part?.type === "AssignmentExpression" ? part.left : undefined;
+        return target?.type === "MemberExpression" && target.object.type === "ThisExpression"
+          ? nameOf(target)
+          : [];
+      });
+    });
+  });
+  return [...new Set(fields)].filter((name) => !name.startsWith("["));
+}
+
+function keysOf(node: AnyNode): string | undefined {
+  if (node.type !== "ObjectExpression") return undefined;
+  return node.properties
+    .map((one) => (one.type === "Property" ? keyName(one.key, one.computed) : "…"))
+    .join();
+}
+
+function testedBy(node: AnyNode): string | undefined {
+  if (node.type === "UnaryExpression")
+    return node.operator === "!" ? nameOf(node.argument) : undefined;
+  if (node.type === "IfStatement") return nameOf(node.test);
+  const isTest = "operator" in node && /^(\?\?=?|\|\|=?|[=!]==?)$/.test(node.operator);
+  return isTest && "left" in node ? nameOf(node.left) : undefined;
+}

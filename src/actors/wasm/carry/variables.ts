@@ -1,0 +1,296 @@
+/** Lists the author's variables of an actor, and says what becomes of those that the new code lacks. */
+import { AUTHOR } from "../heap/heap.ts";
+import { outlineOf } from "../heap/program-outline.ts";
+import { failUpgrade, own } from "./builder.ts";
+import { type Held, idOf, slotsById } from "./items.ts";
+import type { Binding, MigrationParts } from "./migrations.ts";
+import { isOwn, keysOf, type Names } from "./names.ts";
+import type { Objects } from "./objects.ts";
+import { type Parked, parkedIn } from "./parking.ts";
+import type { Place, Root } from "./places.ts";
+import type { TopVariable } from "./scopes.ts";
+import { Settling } from "./settling.ts";
+import type { Sides } from "./sides.ts";
+
+export interface OldVariable {
+  readonly id: string;
+  readonly name: string;
+  readonly root: Root;
+  /** The place from which its value is copied as it is. */
+  readonly wholePlace: Place;
+  readonly value: Held;
+  /** The number of its cell. Undefined if it is parked. */
+  readonly number: number | undefined;
+  readonly parked: Parked | undefined;
+  readonly successor: TopVariable | undefined;
+  /** True if it still has the function or class that the top level gave it. */
+  readonly isCode: boolean;
+}
+
+const ENUMS_SHOWN = 3;
+
+/** Returns the actor's variables in groups. An object that several have belongs to the earliest group. */
+export function rootsOf(actor: Objects, names: Names): Root[][] {
+  const all = actor.scopes.variables();
+  const keys = keysOf(all.filter(isOwn));
+  const roots = all.map((variable): Root => ({
+    key: keys.get(variable) ?? variable.id,
+    origin: variable.origin,
+    variable,
+  }));
+  const rank = ({ key, variable }: Root): number => {
+    if (isOwn(variable!)) return names.isDropped(key) ? 2 : 0;
+    return variable!.isOfRuntime ? 3 : 1;
+  };
+  return [0, 1, 2, 3].map((group) => roots.filter((root) => rank(root) === group));
+}
+
+export class Variables {
+  readonly all: OldVariable[];
+  readonly #sides: Sides;
+  readonly #parts: MigrationParts;
+
+  constructor(sides: Sides, parts: MigrationParts, roots: readonly Root[]) {
+    this.#sides = sides;
+    this.#parts = parts;
+    const { actor, writes, pairs, names, next } = sides;
+    const placeOf = (root: Root): Place => ({ root: { ...root, isWhole: true } });
+    this.all = roots
+      .filter(({ variable }) => isOwn(variable!))
+      .map((root) => {
+        const { id, name = "", cell } = root.variable!;
+        const [value, number] = [actor.cellValue(cell), writes.numberOf(cell)];
+        const isCode =
+          typeof value === "number" && actor.isCode(value) && !writes.dirty.has(number ?? -1);
+        return {
+          id,
+          name,
+          root,
+          wholePlace: placeOf(root),
+          value,
+          number,
+          parked: undefined,
+          successor: pairs.successors.get(id),
+          isCode,
+        };
+      });
+    const parked = parkedIn(actor);
+    const taken = new Set(pairs.successors.values());
+    const free = next.objects.scopes.variables().filter((one) => isOwn(one) && !taken.has(one));
+    const keys = keysOf(parked);
+    const successors = names.successors(keys, free);
+    for (const one of parked) {
+      const [root, successor] = [{ key: keys.get(one)!, origin: AUTHOR }, successors.get(one)];
+      const isCode = parts.copier.parking.takeStandIn(one, successor);
+      this.all.push({
+        ...one,
+        root,
+        wholePlace: placeOf(root),
+        number: undefined,
+        parked: one,
+        successor,
+        isCode,
+      });
+    }
+  }
+
+  /** Lets the parts of first values that come from random numbers or the time count as the actor's, while their code is the same. */
+  keepChance(): void {
+    const { first, next, writes, actor, names } = this.#sides;
+    const chanceOf = (program: Uint8Array, { file, name }: TopVariable): string[] =>
+      (outlineOf(program).chance.get(file.path) ?? []).flatMap(([of, ...rest]) =>
+        of === name ? JSON.stringify(rest) : [],
+      );
+    for (const { root, successor, number } of this.all) {
+      if (number === undefined || successor === undefined || names.isDropped(root.key)) continue;
+      const same = chanceOf(first.program, root.variable!).filter((one) =>
+        chanceOf(next.program, successor).includes(one),
+      );
+      for (const [path] of same.map((one) => JSON.parse(one) as [string[]])) {
+        let [holder, id]: [number | undefined, string] = [
+          number,
+          idOf({ kind: "inner", name: "value", key: undefined }),
+        ];
+        const valueNow = (): Held | undefined =>
+          holder === undefined
+            ? undefined
+            : slotsById(actor.read(writes.refOf(holder))).get(id)?.value;
+        for (const name of path) {
+          const value = valueNow();
+          [holder, id] = [
+            typeof value === "number" ? writes.numberOf(value) : undefined,
+            idOf({ kind: "field", name, key: undefined }),
+          ];
+        }
+        const value = valueNow();
+        if (typeof value === "object") writes.force(holder!, id);
+        else if (value !== undefined && writes.numberOf(value) !== undefined)
+          this.#parts.manifests.random.add(value);
+      }
+    }
+  }
+
+  /** Gives the variables that are back from a rollback their values. What no handler had written takes the new code's. */
+  takeParked(): void {
+    const { next, builder, actor, report, names } = this.#sides;
+    const { copier, replacements } = this.#parts;
+    const back = this.all.filter(
+      (one) => one.parked && one.successor && !one.isCode && !names.isDropped(one.root.key),
+    );
+    for (const { value, successor, parked, wholePlace, root } of back) {
+      const fresh = next.objects.cellValue(successor!.cell);
+      const { unwritten } = parked!;
+      if (
+        typeof value === "number" &&
+        typeof fresh === "number" &&
+        actor.formOf(value) === next.objects.formOf(fresh)
+      ) {
+        const { items, slots } = next.objects.read(fresh);
+        const skipped = typeof unwritten === "number" ? unwritten : 0;
+        const newer = slots.filter(
+          (slot) => typeof unwritten !== "number" && unwritten.includes(idOf(slot)),
+        );
+        const arrivals = {
+          head: skipped > 0 ? items : [],
+          skipped,
+          gained: [],
+          fresh: new Map(newer.map((slot) => [idOf(slot), slot])),
+        };
+        replacements.arrivals.set(value, arrivals);
+      }
+      builder.store(builder.slotOfCell(own(successor!.cell)), copier.word(value, wholePlace));
+      report.kept.add(root.key);
+    }
+    copier.finish();
+    if (back.length === 0) return;
+    const settling = new Settling(this.#sides, copier);
+    const uses = settling.usesFrom(
+      next.objects.scopes
+        .variables()
+        .filter(isOwn)
+        .map(({ cell }) => cell),
+    );
+    for (const { successor } of back) {
+      const { cell } = successor!;
+      const value = settling.adopt(
+        settling.live.cellValue(cell),
+        undefined,
+        next.objects.cellValue(cell),
+        uses,
+      );
+      builder.store(builder.slotOfCell(own(cell)), value);
+    }
+  }
+
+  /** Reports the variables. Parks those with data that the new code lacks, or refuses. */
+  settle(bindings: readonly Binding[]): void {
+    const { report, names, next, builder } = this.#sides;
+    const { placer, copier } = this.#parts;
+    const keys = keysOf(next.objects.scopes.variables().filter(isOwn));
+    const used = new Map(
+      bindings.filter(({ cell }) => cell !== undefined).map((one) => [one.old, one]),
+    );
+    for (const old of this.all) {
+      const { root, successor, parked, number, isCode } = old;
+      const binding = used.get(old);
+      this.#refuseReusedName(old);
+      const hasData = parked !== undefined || placer.gone.has(number!);
+      if (
+        names.isDropped(root.key) ||
+        binding?.isDeleted === true ||
+        (successor === undefined && !hasData)
+      ) {
+        report.kept.delete(root.key);
+        if (!isCode && old.name !== "exports") report.gone.add(root.key);
+      } else if (successor !== undefined) {
+        if (report.kept.delete(root.key) && old.name !== "exports")
+          report.kept.add(keys.get(successor)!);
+      } else if (!isCode) {
+        report.kept.delete(root.key);
+        const isClass =
+          typeof old.value === "number" &&
+          this.#sides.actor.isCode(old.value) &&
+          !this.#sides.writes.changes.has(number!);
+        if (!names.changes.isRollback && parked === undefined)
+          report.lose({
+            name: names.renamed(root.key),
+            reason: isClass ? "class" : "gone",
+            detail: "",
+          });
+        else {
+          const value =
+            binding === undefined
+              ? copier.word(old.value, old.wholePlace)
+              : builder.load(builder.slotOfCell(binding.cell!));
+          copier.parking.park(old, value, parked?.unwritten ?? this.#unwrittenOf(old));
+        }
+      }
+    }
+    copier.finish();
+    const taken = new Set([...this.all, ...bindings].map(({ successor }) => successor));
+    for (const { old, successor, isDeleted } of bindings)
+      if (old === undefined && successor !== undefined && !isDeleted)
+        report.kept.add(keys.get(successor)!);
+    for (const [variable, key] of keys) {
+      const value = next.objects.cellValue(variable.cell);
+      const isCode = typeof value === "number" && next.objects.isCode(value);
+      if (!taken.has(variable) && !isCode && variable.name !== "exports") report.added.add(key);
+    }
+  }
+
+  #unwrittenOf({ value, number }: OldVariable): Parked["unwritten"] {
+    const { writes, actor } = this.#sides;
+    const inner =
+      typeof value === "number" && !writes.changes.has(number!)
+        ? writes.numberOf(value)
+        : undefined;
+    if (inner === undefined) return 0;
+    const change = writes.changes.get(inner);
+    const { was = actor.read(value as number), written = new Set(), hasHead = true } = change ?? {};
+    const isClean = (held: Held | undefined): boolean =>
+      typeof held !== "number" || !writes.dirty.has(writes.numberOf(held) ?? -1);
+    const now = change?.now ?? was;
+    if (was.items.length > 0)
+      return hasHead && now.items.slice(0, was.items.length).every(isClean) ? was.items.length : 0;
+    return [...slotsById(now)].flatMap(([id, slot]) =>
+      written.has(id) || slot.name === "" || !isClean(slot.value) ? [] : id,
+    );
+  }
+
+  #refuseReusedName({ root, value, number }: OldVariable): void {
+    const { names, writes, actor } = this.#sides;
+    for (const { from, to } of names.changes.renames) {
+      const other = from === root.key ? this.all.find((one) => one.root.key === to) : undefined;
+      if (other === undefined) continue;
+      const [a, b] = [value, other.value].map((held) =>
+        typeof held === "number" ? held : actor.show(held),
+      );
+      if (a !== b && [number, other.number].some((one) => writes.dirty.has(one ?? -1)))
+        names.refuseReusedName(from, to);
+    }
+  }
+
+  /** Data has only the values of an enum's members, so these must not change. */
+  requireSameEnums(): void {
+    const { first, next, names } = this.#sides;
+    const byName = Map.groupBy(outlineOf(next.program).enums, ([name]) => name);
+    const changes = outlineOf(first.program).enums.flatMap(([name, value, file]) => {
+      const named =
+        byName.get(name) ?? byName.get(name.replace(/^[^.]*/, (one) => names.renamed(one))) ?? [];
+      const inFile = named.filter((one) => one[2] === file);
+      const values = (inFile.length > 0 ? inFile : named).map((one) => one[1]);
+      return values.length === 0 || values.includes(value)
+        ? []
+        : [`${name} from ${value} to ${values[0]!}`];
+    });
+    if (changes.length === 0) return;
+    const shown =
+      changes.slice(0, ENUMS_SHOWN).join(", ") + (changes.length > ENUMS_SHOWN ? ", …" : "");
+    const fix = names.changes.isRollback
+      ? "Roll back with --restore, or deploy new code with a migration that converts them"
+      : "Give the members their old values, or convert the data in a new migration";
+    failUpgrade(
+      `an enum has changed (${shown}), so the actor's stored values may get another meaning. ${fix}`,
+    );
+  }
+}

@@ -1,0 +1,272 @@
+/**
+ * Finds what handlers have written, by comparing an actor's memory with the first state of its version.
+ *
+ * 1. An object is one of the top level only while a variable leads to it through slots that no handler has written. Any other object
+ *    is the actor's data.
+ * 2. Where the first state was made again, its addresses may differ from the actor's. Such objects are told by their slots alone.
+ */
+import { AUTHOR, RUNTIME } from "../heap/heap.ts";
+import { CLASS, PROPERTY_FLAG, TAG } from "../heap/quickjs-layout.ts";
+import { builtInsOf, isBookkeeping } from "./first-objects.ts";
+import type { FirstState } from "./first-states.ts";
+import { type Held, type Item, LAZY, type Ref, type Slot, slotsById } from "./items.ts";
+import type { Objects } from "./objects.ts";
+import { type Place, placeIn, type Root } from "./places.ts";
+
+/** The difference between an object of the top level and its first state. */
+export interface Change {
+  readonly was: Item;
+  readonly now: Item;
+  /** The ids of the slots that handlers have added, assigned or removed. */
+  readonly written: ReadonlySet<string>;
+  /** Whether handlers have at most appended items. */
+  readonly hasHead: boolean;
+}
+
+const UNSEEN = -2;
+const OF_ROOT = -1;
+export const GLOBAL: Root = { key: "globalThis", origin: AUTHOR };
+const BUILT_IN: Root = { key: "JavaScript's own objects", origin: RUNTIME };
+
+export class Writes {
+  /** By the numbers of the objects. */
+  readonly changes = new Map<number, Change>();
+  /** The objects that handlers have changed, and those on the way to them. */
+  readonly dirty = new Set<number>();
+  /** Objects that the interpreter has made on demand, such as `Math`, with the slots that have them. */
+  readonly lazy = new Map<Ref, { readonly holder: Ref; readonly slot: Slot }>();
+  /** False if the top level has drawn random numbers, and its seed is not known. */
+  readonly hasAddresses: boolean;
+  readonly #first: FirstState;
+  readonly #actor: Objects;
+  readonly #parents: Int32Array;
+  readonly #refs: Uint32Array;
+  /** The objects whose addresses can't be compared, by their addresses in the actor. */
+  readonly #moved = new Map<Ref, number>();
+  readonly #places = new Map<number, Place>();
+  readonly #steps = new Map<number, ReadonlyMap<Ref, Place["step"]>>();
+  readonly #order: number[] = [];
+  #done = 0;
+
+  /** `roots` has the actor's variables. Those that come first own the objects that they share with later ones. */
+  constructor(
+    first: FirstState,
+    hasAddresses: boolean,
+    actor: Objects,
+    roots: readonly (readonly Root[])[],
+  ) {
+    this.#first = first;
+    this.hasAddresses = hasAddresses;
+    this.#actor = actor;
+    const { index, objects } = first;
+    this.#parents = new Int32Array(index.refs.length).fill(UNSEEN);
+    this.#refs = new Uint32Array(index.refs.length);
+    for (const [i, ref] of builtInsOf(objects).entries())
+      this.#begin(ref, ref, i === 0 ? GLOBAL : BUILT_IN, false);
+    const cells = new Map(objects.scopes.variables().map(({ id, cell }) => [id, cell]));
+    const wordsOf = ({ memory: { bytes } }: Objects): Int32Array =>
+      new Int32Array(bytes.buffer, bytes.byteOffset, bytes.length >>> 2);
+    const words = [wordsOf(objects), wordsOf(actor)] as const;
+    for (const group of [[], ...roots]) {
+      for (const root of group) {
+        const { id, cell, file } = root.variable!;
+        if (cells.has(id) && !isBookkeeping(root.variable!))
+          this.#begin(cells.get(id)!, cell, root, first.lateFiles.has(file));
+      }
+      this.#walk(words);
+    }
+    for (const number of this.#order) {
+      const prototype = index.prototypeOf(number);
+      if (prototype === undefined || this.#parents[prototype] !== UNSEEN) continue;
+      const now = actor.prototypeOf(this.#refs[number]!);
+      if (now !== 0) this.#keeps(number, index.refs[prototype], now);
+      this.#walk(words);
+    }
+    for (const number of this.changes.keys()) this.#markDirty(number);
+  }
+
+  #markDirty(number: number): void {
+    for (let one = number; one >= 0 && !this.dirty.has(one); one = this.#parents[one]!)
+      this.dirty.add(one);
+  }
+
+  /** Lets a slot with a plain value count as written. */
+  force(number: number, id: string): void {
+    const { objects, index } = this.#first;
+    const change = this.changes.get(number) ?? {
+      was: objects.read(index.refs[number]!),
+      now: this.#actor.read(this.#refs[number]!),
+      written: [],
+      hasHead: true,
+    };
+    this.changes.set(number, { ...change, written: new Set([...change.written, id]) });
+    this.#markDirty(number);
+  }
+
+  /** Returns the number of one of the actor's objects, if it is one of the top level. */
+  numberOf(ref: Ref): number | undefined {
+    const number = this.#moved.get(ref) ?? this.#first.index.numbers.get(ref);
+    return number !== undefined && this.#refs[number] === ref ? number : undefined;
+  }
+
+  /** Returns 0 if the actor does not have the object in a first place. */
+  refOf(number: number): Ref {
+    return this.#refs[number]!;
+  }
+
+  parentOf(number: number): number | undefined {
+    return this.#parents[number]! < 0 ? undefined : this.#parents[number];
+  }
+
+  placeOf(number: number): Place {
+    const way: number[] = [];
+    for (let one = number; !this.#places.has(one); one = this.#parents[one]!) way.push(one);
+    for (const child of way.toReversed()) {
+      const parent = this.#parents[child]!;
+      const step = this.#stepsOf(parent).get(this.#refs[child]!);
+      this.#places.set(child, placeIn(this.#places.get(parent)!, this.#refs[parent]!, step));
+    }
+    return this.#places.get(number)!;
+  }
+
+  /** A handler may have stored a child under further keys, so only unwritten slots count. */
+  #stepsOf(number: number): ReadonlyMap<Ref, Place["step"]> {
+    return this.#steps.getOrInsertComputed(number, () => {
+      const change = this.changes.get(number);
+      const now = change?.now ?? this.#actor.read(this.#refs[number]!);
+      const steps = new Map<Ref, Place["step"]>();
+      for (const [id, slot] of slotsById(now))
+        for (const held of change?.written.has(id) === true ? [] : [slot.value, slot.key])
+          if (typeof held === "number") steps.getOrInsert(held, slot);
+      for (const [i, held] of now.items.entries())
+        if (typeof held === "number") steps.getOrInsert(held, i);
+      return steps;
+    });
+  }
+
+  #begin(was: Ref, now: Ref, root: Root, isLate: boolean): void {
+    const number = this.#first.index.numbers.get(was)!;
+    if (this.#parents[number] !== UNSEEN) return;
+    this.#attach(number, now, OF_ROOT, isLate || !this.hasAddresses || was !== now);
+    this.#places.set(number, { root });
+  }
+
+  #attach(number: number, ref: Ref, parent: number, isMoved: boolean): void {
+    this.#parents[number] = parent;
+    this.#refs[number] = ref;
+    this.#order.push(number);
+    if (isMoved) this.#moved.set(ref, number);
+  }
+
+  #walk([firstWords, actorWords]: readonly [Int32Array, Int32Array]): void {
+    const { index } = this.#first;
+    for (; this.#done < this.#order.length; this.#done++) {
+      const number = this.#order[this.#done]!;
+      if (this.#isMoved(number) || !index.hasSameWords(number, firstWords, actorWords)) {
+        this.#compare(number);
+        continue;
+      }
+      for (const child of index.childrenOf(number))
+        if (this.#parents[child] === UNSEEN) this.#attach(child, index.refs[child]!, number, this.#isLate(index.refs[child]!));
+    }
+  }
+
+  /** Whether a file that has run after the top level has made the object. */
+  #isLate(was: Ref): boolean {
+    const { base } = this.#first;
+    return base !== this.#first && !base.index.numbers.has(was);
+  }
+
+  #isMoved(number: number): boolean {
+    return this.#moved.size > 0 && this.#moved.get(this.#refs[number]!) === number;
+  }
+
+  #compare(number: number): void {
+    const ref = this.#refs[number]!;
+    const [was, now] = [
+      this.#first.objects.read(this.#first.index.refs[number]!),
+      this.#actor.read(ref),
+    ];
+    const [before, after] = [slotsById(was), slotsById(now)];
+    const written = new Set([...before.keys()].filter((id) => !after.has(id)));
+    for (const [id, slot] of after) {
+      const old = before.get(id);
+      const isKept =
+        old !== undefined &&
+        (typeof slot.key !== "number" || this.#keeps(number, old.key, slot.key)) &&
+        (old.value === LAZY
+          ? this.#takeLazy(ref, slot)
+          : this.#keeps(number, old.value, slot.value));
+      if (!isKept) written.add(id);
+    }
+    const hasHead = was.items.every((item, i) => this.#isSame(number, item, now.items[i]));
+    if (hasHead)
+      for (const [i, item] of was.items.entries()) this.#keeps(number, item, now.items[i]);
+    const ids = [...before.keys()];
+    const isReordered = [...after].some(([id, { kind }], i) => kind === "entry" && id !== ids[i]);
+    if (written.size > 0 || isReordered || !hasHead || now.items.length > was.items.length)
+      this.changes.set(number, { was, now, written, hasHead });
+  }
+
+  /** Like `#isSame`. Also visits the object. */
+  #keeps(parent: number, was: Held | undefined, now: Held | undefined): boolean {
+    if (!this.#isSame(parent, was, now)) return false;
+    const number = typeof was === "number" ? this.#first.index.numbers.get(was)! : undefined;
+    if (number !== undefined && this.#parents[number] === UNSEEN)
+      this.#attach(number, now as Ref, parent, this.#isMoved(parent) || this.#isLate(was as Ref));
+    return true;
+  }
+
+  #isSame(parent: number, was: Held | undefined, now: Held | undefined): boolean {
+    if (was === undefined || now === undefined) return false;
+    const { objects, index } = this.#first;
+    const isMoved = this.#isMoved(parent);
+    if (typeof was === "number" && typeof now === "number") {
+      const known = this.#refs[index.numbers.get(was)!]!;
+      if (known !== 0) return known === now;
+      return (isMoved || this.#isLate(was) ? this.numberOf(now) === undefined : was === now) && this.isAlike(was, now);
+    }
+    if (typeof was === "number" || typeof now === "number") return false;
+    if (objects.show(was) !== this.#actor.show(now)) return false;
+    if (was.tag !== TAG.string || was.at === 0)
+      return isMoved || was.tag !== TAG.rope || was.low === now.low;
+    // A string that a handler has got from a message is no literal.
+    return isMoved
+      ? now.tag === was.tag &&
+          objects.values.kindOfText(was.low) === this.#actor.values.kindOfText(now.low)
+      : was.low === now.low;
+  }
+
+  /** An object that was freed may have left its address to another one. */
+  isAlike(was: Ref, now: Ref): boolean {
+    const [first, actor] = [this.#first.objects, this.#actor];
+    const id = first.classId(was);
+    if (id !== actor.classId(now)) return false;
+    if (id < 0) return true;
+    const bytecode = first.bytecodeOf(was);
+    if (bytecode !== 0) return bytecode === actor.bytecodeOf(now);
+    return (
+      first.classOf(first.prototypeOf(was)).name === actor.classOf(actor.prototypeOf(now)).name
+    );
+  }
+
+  /** Returns false if a handler has assigned or changed a property that the interpreter makes on demand. */
+  #takeLazy(holder: Ref, slot: Slot): boolean {
+    const { value } = slot;
+    if (typeof value !== "number") return true;
+    if (this.lazy.has(value) || this.numberOf(value) !== undefined) return true;
+    const { id, slots, bytecode } = this.#actor.read(value);
+    const isFresh = slots.every(({ flags }) => (flags & PROPERTY_FLAG.enumerable) === 0);
+    if (bytecode !== 0 || id === CLASS.bound || !isFresh) return false;
+    this.lazy.set(value, { holder, slot });
+    const natives: readonly number[] = CLASS.natives;
+    for (const inner of slots)
+      if (
+        inner.kind === "field" &&
+        typeof inner.value === "number" &&
+        natives.includes(this.#actor.classId(inner.value))
+      )
+        this.lazy.getOrInsert(inner.value, { holder: value, slot: inner });
+    return true;
+  }
+}
