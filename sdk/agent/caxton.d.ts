@@ -247,10 +247,15 @@ declare module "caxton" {
     /** Identifies the migration. Actors record it. */
     readonly name: string;
     /**
+     * An expression that the old version evaluates beside its variables, such as `[...cache.entries()]`. It may use `await`. Use it
+     * for data that only the old code or the old version of a package can read. `run` gets its value.
+     */
+    readonly select?: string;
+    /**
      * Gets the actor's top-level variables by name, and changes, adds or deletes them. It can't be async and can't have effects.
      * Declare the parameter with the types that the variables had.
      */
-    run(variables: object): unknown;
+    run(variables: object, selected: never): unknown;
   }
 
   /** Returns the address of an actor: the three parts, joined by slashes. The key is not escaped. */

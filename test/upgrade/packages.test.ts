@@ -39,13 +39,16 @@ test.each(Object.entries(WITH_CACHES))("an agent with %s takes an edit", async (
   expect(upgraded.upgrade(actor.code, { isRollback: true }).report!.lost).toEqual([]);
 });
 
-test.each(Object.entries({ ...STATEFUL, ...WITH_DATA }))("the data of %s outlives an edit and its rollback", async (_, [top, write, read]) => {
-  const { actor, edited } = await usedAndEdited(`${top}
+test.each(Object.entries({ ...STATEFUL, ...WITH_DATA }))(
+  "the data of %s outlives an edit and its rollback",
+  async (_, [top, write, read]) => {
+    const { actor, edited } = await usedAndEdited(`${top}
     export async function onMessage({ text }) { console.log("first"); ${write}; return JSON.stringify(${read}); }`);
-  const upgraded = actor.upgrade(edited);
-  expect(upgraded.report).toMatchObject({ lost: [], notes: [] });
-  expect(upgraded.ask("c")).toBe(actor.ask("c"));
-  const back = upgraded.upgrade(actor.code, { isRollback: true });
-  expect(back.report!.lost).toEqual([]);
-  expect(back.ask("d")).toBe(actor.ask("d"));
-});
+    const upgraded = actor.upgrade(edited);
+    expect(upgraded.report).toMatchObject({ lost: [], notes: [] });
+    expect(upgraded.ask("c")).toBe(actor.ask("c"));
+    const back = upgraded.upgrade(actor.code, { isRollback: true });
+    expect(back.report!.lost).toEqual([]);
+    expect(back.ask("d")).toBe(actor.ask("d"));
+  },
+);

@@ -108,7 +108,9 @@ export const WITH_CACHES: Readonly<Record<string, string>> = {
 };
 
 /** For each: the top level, what a handler does with `text`, and an expression that shows the data. */
-export const WITH_DATA: Readonly<Record<string, readonly [top: string, write: string, read: string]>> = {
+export const WITH_DATA: Readonly<
+  Record<string, readonly [top: string, write: string, read: string]>
+> = {
   "a client with the key of a user": [
     `${MODEL} import OpenAI from "openai"; let client;`,
     "client = new OpenAI({ ...options, apiKey: text })",

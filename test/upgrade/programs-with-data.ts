@@ -1,5 +1,7 @@
 /** Popular packages that hold state. For each: the top level, what a handler does with `text`, and an expression that shows the data. */
-export const STATEFUL: Readonly<Record<string, readonly [top: string, write: string, read: string]>> = {
+export const STATEFUL: Readonly<
+  Record<string, readonly [top: string, write: string, read: string]>
+> = {
   zustand: [
     `import { createStore } from "zustand/vanilla"; const seen = [];
     const store = createStore((set) => ({ items: [], add: (one) => set(({ items }) => ({ items: [...items, one] })) }));`,
@@ -11,14 +13,22 @@ export const STATEFUL: Readonly<Record<string, readonly [top: string, write: str
     "cache.set(text, { text }); more.push(new LRUCache({ max: 2 }).set(text, 1))",
     "[[...cache], more.map((one) => [...one])]",
   ],
-  "quick-lru": [`import Lru from "quick-lru"; const cache = new Lru({ maxSize: 2 });`, "cache.set(text, 1)", "[...cache]"],
+  "quick-lru": [
+    `import Lru from "quick-lru"; const cache = new Lru({ maxSize: 2 });`,
+    "cache.set(text, 1)",
+    "[...cache]",
+  ],
   "decimal.js": [
     `import Decimal from "decimal.js"; let sum = new Decimal(0);`,
     `if (text === "a") Decimal.set({ precision: 5 }); sum = sum.plus(1).div(3)`,
     "sum",
   ],
   "big.js": [`import Big from "big.js"; let sum = Big(0);`, "sum = sum.plus('0.1')", "sum"],
-  "bignumber.js": [`import Big from "bignumber.js"; const sums = [Big(1)];`, "sums.push(sums.at(-1).times(1.1))", "sums"],
+  "bignumber.js": [
+    `import Big from "bignumber.js"; const sums = [Big(1)];`,
+    "sums.push(sums.at(-1).times(1.1))",
+    "sums",
+  ],
   yjs: [
     `import * as Y from "yjs"; const doc = new Y.Doc(), undo = new Y.UndoManager(doc.getText("t"));`,
     `doc.getText("t").insert(0, text); doc.getMap("m").set(text, new Y.Array())`,
@@ -58,7 +68,11 @@ export const STATEFUL: Readonly<Record<string, readonly [top: string, write: str
     "store.set(items, (all) => [...all, text])",
     "[store.get(items), store.get(size)]",
   ],
-  nanostores: [`import { map } from "nanostores"; const store = map({});`, "store.setKey(text, 1)", "store.get()"],
+  nanostores: [
+    `import { map } from "nanostores"; const store = map({});`,
+    "store.setKey(text, 1)",
+    "store.get()",
+  ],
   "@preact/signals-core": [
     `import { computed, signal } from "@preact/signals-core"; const all = signal(""), size = computed(() => all.value.length);`,
     "all.value += text",
@@ -87,8 +101,16 @@ export const STATEFUL: Readonly<Record<string, readonly [top: string, write: str
     `door.send({ type: "go" })`,
     "[door.getSnapshot().value, door.getSnapshot().context]",
   ],
-  dayjs: [`import dayjs from "dayjs"; const days = [dayjs(0)];`, `days.push(days.at(-1).add(1, "day"))`, "days"],
-  moment: [`import moment from "moment"; const due = moment.utc(0), all = [];`, `all.push(due.add(1, "day").clone())`, "[due, all]"],
+  dayjs: [
+    `import dayjs from "dayjs"; const days = [dayjs(0)];`,
+    `days.push(days.at(-1).add(1, "day"))`,
+    "days",
+  ],
+  moment: [
+    `import moment from "moment"; const due = moment.utc(0), all = [];`,
+    `all.push(due.add(1, "day").clone())`,
+    "[due, all]",
+  ],
   luxon: [
     `import { DateTime, Settings } from "luxon"; const days = [];`,
     `if (text === "a") Settings.defaultZone = "UTC+1"; days.push(DateTime.fromMillis(0).plus({ days: days.length }))`,
@@ -104,21 +126,41 @@ export const STATEFUL: Readonly<Record<string, readonly [top: string, write: str
     "index.add({ id: text, text: `tea ${text}` })",
     `index.search("tea")`,
   ],
-  "fuse.js": [`import Fuse from "fuse.js"; const index = new Fuse([], { keys: ["text"] });`, "index.add({ text: `tea ${text}` })", `index.search("tea")`],
-  flexsearch: [`import { Index } from "flexsearch"; const index = new Index();`, "index.add(text, `tea ${text}`)", `index.search("tea")`],
+  "fuse.js": [
+    `import Fuse from "fuse.js"; const index = new Fuse([], { keys: ["text"] });`,
+    "index.add({ text: `tea ${text}` })",
+    `index.search("tea")`,
+  ],
+  flexsearch: [
+    `import { Index } from "flexsearch"; const index = new Index();`,
+    "index.add(text, `tea ${text}`)",
+    `index.search("tea")`,
+  ],
   graphology: [
     `import Graph from "graphology"; const graph = new Graph();`,
     `graph.mergeEdgeWithKey(text, "root", text, { text })`,
     `[graph.export(), graph.neighbors("root")]`,
   ],
-  denque: [`import Denque from "denque"; const queue = new Denque();`, "queue.unshift(text); queue.push(text)", "queue.toArray()"],
-  "chess.js": [`import { Chess } from "chess.js"; const game = new Chess();`, "game.move(game.moves()[0])", "[game.fen(), game.history()]"],
+  denque: [
+    `import Denque from "denque"; const queue = new Denque();`,
+    "queue.unshift(text); queue.push(text)",
+    "queue.toArray()",
+  ],
+  "chess.js": [
+    `import { Chess } from "chess.js"; const game = new Chess();`,
+    "game.move(game.moves()[0])",
+    "[game.fen(), game.history()]",
+  ],
   i18next: [
     `import i18next from "i18next"; i18next.init({ lng: "en", initAsync: false, resources: { en: { translation: { hi: "hi" } } } });`,
     `if (text === "a") await i18next.changeLanguage("de"); i18next.addResource("de", "translation", text, text + "!")`,
     `[i18next.language, i18next.t("a"), i18next.t("c")]`,
   ],
-  seedrandom: [`import seedrandom from "seedrandom"; const draw = seedrandom("a"), all = [];`, "all.push(draw())", "all"],
+  seedrandom: [
+    `import seedrandom from "seedrandom"; const draw = seedrandom("a"), all = [];`,
+    "all.push(draw())",
+    "all",
+  ],
   lowdb: [
     `import { LowSync, MemorySync } from "lowdb"; const db = new LowSync(new MemorySync(), { rows: [] });`,
     "db.update(({ rows }) => rows.push(text))",

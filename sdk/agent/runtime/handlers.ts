@@ -353,9 +353,11 @@ export function setTimer(
 function start(id: number, timer: Timer): void {
   // Timers with the same delay fire in the order in which the program has asked for them.
   runAll(beforeTimers);
-  const { delayMs, everyMs = 0 } = timer.set!;
-  timer.set!.sinceMs = host.now();
-  host.timerSet(id, delayMs, everyMs, 1);
+  const { delayMs, everyMs = 0, sinceMs } = timer.set!;
+  const nowMs = host.now();
+  // A timer that an upgrade has carried has begun already.
+  timer.set!.sinceMs = sinceMs || nowMs;
+  host.timerSet(id, sinceMs === 0 ? delayMs : Math.max(0, sinceMs + delayMs - nowMs), everyMs, 1);
   timers.set(id, timer);
 }
 

@@ -27,6 +27,8 @@ export interface AgentRevision extends Descendant {
    * wait until these timers have ended.
    */
   readonly importsTimers?: boolean;
+  /** Whether its runtime goes on with the timers that the host carries. Set if the cluster has the feature `upgradedMemories`. */
+  readonly carriesTimers?: boolean | undefined;
   /** Features that the code's kit has declared (see src/actors/message/large-bodies.ts). */
   readonly features?: readonly string[] | undefined;
   /**
@@ -72,4 +74,11 @@ export function wayBetween(from: CodeFacts, to: CodeFacts): "hooks" | "variables
   if (from.exportsState === true && to.importsState === true) return "hooks";
   const haveRuntime = from.migrations !== undefined && to.migrations !== undefined;
   return haveRuntime && from.guestKind === to.guestKind ? "variables" : undefined;
+}
+
+/** Whether an upgrade passes on the timers of `setTimeout` and `setInterval`, so that it need not wait for their end. */
+export function passesTimers(from: AgentRevision, to: AgentRevision): boolean {
+  return (
+    to.importsTimers === true || (to.carriesTimers === true && wayBetween(from, to) === "variables")
+  );
 }

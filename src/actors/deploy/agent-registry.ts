@@ -48,7 +48,10 @@ interface StoredAgent {
 export interface NewVersion
   extends
     BuiltCode,
-    Pick<AgentRevision, "version" | "manifest" | "lineage" | "sendsOutside" | "keepsHandler"> {}
+    Pick<
+      AgentRevision,
+      "version" | "manifest" | "lineage" | "sendsOutside" | "carriesTimers" | "keepsHandler"
+    > {}
 
 export class AgentRegistry {
   private readonly storage: Storage;
@@ -289,6 +292,7 @@ export class AgentRegistry {
       replayOnly: module.info.replayOnly,
       carriesTrace: true,
       sendsOutside: added.sendsOutside,
+      carriesTimers: added.carriesTimers,
       keepsHandler: added.keepsHandler,
       globals: module.info.mutableGlobals.map((global) => global.exportName),
     };

@@ -11,7 +11,7 @@ import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { namedMemoryPages } from "../../base/config/named-memory.ts";
 import type { RehearsalReport } from "../../gen/caxton/v1/rehearsal.ts";
 import { formatAddress } from "../message/address.ts";
-import { BOTH_FEATURE } from "../message/large-bodies.ts";
+import { BOTH_FEATURE, TIMERS_FEATURE } from "../message/large-bodies.ts";
 import type { AgentAnnouncer } from "./agent-announcer.ts";
 import type { AgentController } from "./agent-controller.ts";
 import { fullName, type KeptVersion, newestRevision } from "./agent-records.ts";
@@ -271,7 +271,9 @@ export class Deployer {
     }
     const language = source.kind === "source" ? source.language : "wasm";
     const sendsOutside = supports(controller.clusterVersion, "streams") || undefined;
-    const revision = await registry.addVersion({ ...added, sendsOutside });
+    const mayCarry = supports(controller.clusterVersion, "upgradedMemories");
+    const carriesTimers = (mayCarry && added.code.features?.includes(TIMERS_FEATURE)) || undefined;
+    const revision = await registry.addVersion({ ...added, sendsOutside, carriesTimers });
     // Announces the revision first, because the write of the record may fail and still take effect.
     this.ports.announcer.announce([revision]);
     this.ports.faultPoint("deploy.after-version");

@@ -12,15 +12,16 @@ import { describeLoss } from "../wasm/upgrade-form.ts";
 const FAILURES_MAX = 5;
 
 const PURPOSES = {
+  keep: "To let existing actors keep the data as it is, without the edit",
   dropOnce: "To delete the data, and take the new code's value",
   drop: "To delete the data at each deployment, as long as the line stays",
   caches: "If that state is only a cache",
 };
 const HINTS: Partial<Record<LostData["reason"], string>> = {
   changed:
-    "To keep it, leave its first value as it was, or copy it in a migration: see docs/releases.md.",
+    "To combine the data with the edit, convert it in a migration. To let stored references follow the edit, dropOnce the edited variable: see docs/releases.md.",
   value:
-    "To keep it, add it to exportState if the agent has one, or let the actors keep their version, with spec.upgrade.existingActors: pin.",
+    "To keep it, build the value again in a migration, which can read the old memory with `select`: see docs/releases.md. If the agent has exportState, add it there.",
   unreadable: "The actors can keep their version, with spec.upgrade.existingActors: pin.",
 };
 
@@ -134,7 +135,17 @@ function remedies(
   const byKey = Map.groupBy(droppable, (name) =>
     settings.dropOnce?.includes(name) === true ? "drop" : "dropOnce",
   );
-  for (const [key, names] of [["caches", named("package")] as const, ...byKey]) {
+  const keepable = [
+    ...new Set(
+      named("changed").map((name) => /^(globalThis\.[^.]*|.*:[^.]*|[^.]*)/.exec(name)![0]),
+    ),
+    ...missing.filter((name) => name.startsWith("*.")),
+  ].filter((name) => settings.keep?.includes(name) !== true);
+  for (const [key, names] of [
+    ["keep", keepable] as const,
+    ["caches", named("package")] as const,
+    ...byKey,
+  ]) {
     if (names.length === 0) continue;
     const line = `${key}: [${[...(settings[key] ?? []), ...names].map(quoted).join(", ")}]`;
     findings.push({

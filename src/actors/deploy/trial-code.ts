@@ -6,6 +6,7 @@ import { namedMemoryPages } from "../../base/config/named-memory.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import { type AgentManifest, compileManifest, SCRIPT_CALL_DEPTH_MAX } from "../agent/manifest.ts";
 import type { DeployRequest } from "../contract/kernel.ts";
+import { TIMERS_FEATURE } from "../message/large-bodies.ts";
 import type { LoadedModule } from "../wasm/loaded-module.ts";
 import { decodeDelta } from "../wasm/memory-delta.ts";
 import { withStrictGrowth } from "../wasm/rewrite/memory-limit.ts";
@@ -74,6 +75,7 @@ export async function trialCodeOf(added: NewVersion): Promise<TrialCode> {
     library: library && { sha256: hash("sha256", library), templateKey: templateKeyOfCode(code) },
     carriesTrace: true,
     sendsOutside: true,
+    carriesTimers: code.features?.includes(TIMERS_FEATURE),
     keepsHandler: added.keepsHandler,
   };
   const module: LoadedModule = {

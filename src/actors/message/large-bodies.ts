@@ -26,6 +26,8 @@ export const PART_BYTES_DEFAULT = 256 * 1024;
 /** Start of the names by which a kit declares features among the exports of its program. */
 export const FEATURE_PREFIX = "caxton:";
 export const LARGE_BODIES_FEATURE = "caxton:large-bodies";
+/** Declared if the runtime goes on with the timers that the host has carried in an upgrade. */
+export const TIMERS_FEATURE = "caxton:carried-timers";
 /** Declared if the program is a web application. */
 export const APP_FEATURE = "caxton:app";
 /** Declared if the program has an app and a handler of messages. */

@@ -41,7 +41,7 @@ export function statusOf(actor: Actor): ActorStatus {
 }
 
 export function upgradeWaitsFor(actor: Actor): ActorInfo["upgradeWaitsFor"] {
-  if (!actor.isOutdated || !actor.isBusy) return undefined;
+  if (!actor.isOutdated || !actor.delaysUpgrade) return undefined;
   return actor.handlers.size > 0 ? "open-handler" : "timers";
 }
 

@@ -93,9 +93,11 @@ export function refuseLosses({ lost = [] }: Partial<VariablesReport> = {}): void
 }
 
 export function describeLoss({ name, reason, detail = "" }: LostData): string {
+  if (name.startsWith("*."))
+    return `${detail} has data, but the new code no longer uses the field ${name.slice(2)}`;
   if (reason === "gone")
     return `${name} has data, but the new code has no variable or field of this name`;
-  if (reason === "changed") return `a handler has written data that would not arrive: ${detail}`;
+  if (reason === "changed") return `the edit conflicts with data of a handler: ${detail}`;
   if (reason === "package") return `the package ${name} has changed its own state: ${detail}`;
   if (reason === "unreadable") return `${name} can't be checked: ${detail}`;
   if (reason === "value") return `${name} can't be carried: ${detail}`;

@@ -66,6 +66,8 @@ export class Upgrader {
   private readonly ports: UpgraderPorts;
   /** Fuel that the newest export or import has got. */
   private fuel = 0;
+  /** The instance in which `carry` runs code. */
+  private running: WasmInstance | undefined;
 
   constructor(turn: TurnContext, ports: UpgraderPorts) {
     this.turn = turn;
@@ -80,31 +82,75 @@ export class Upgrader {
     return canCarry(changesBetween(from, to), from.migrations!);
   }
 
-  /** Returns an instance with the actor's new memory, and the report with the losses that the check finds. Changes no actor. */
+  /**
+   * Returns an instance with the actor's new memory, and the report with the losses that the check finds. Changes no actor. The memory
+   * lacks the timers that can't be carried.
+   */
   carry(actor: Actor, request: UpgradeRequest): Carried {
     const [from, to] = [actor.revision, this.ports.revision(request.revision)];
     const before = this.memoryToCheck(actor, true)!;
     const extraFuel = FUEL_PER_MEMORY_BYTE * before.bytes.length;
-    const codeOf = (revision: AgentRevision): CarryCode => ({
+    const [oldCode, newCode] = [from, to].map((revision) =>
+      this.codeOf(actor, revision, extraFuel),
+    );
+    const carryWith = (wantedTimers: readonly bigint[] | undefined): Carried =>
+      carry({
+        ...request,
+        ...this.settingsOf(from, to),
+        from: oldCode!,
+        to: newCode!,
+        bytes: before.bytes,
+        wantedTimers,
+        carriesTimers: to.carriesTimers === true,
+      });
+    this.turn.revision = to;
+    const blockedTimers = new Map<bigint, string>();
+    let carried = carryWith(request.wantedTimers);
+    // Several timers may share a value that can't be carried, and only the first one is blamed.
+    for (let isFirst = true; carried.blockedTimers.size > 0; isFirst = false) {
+      const [reason] = carried.blockedTimers.values();
+      const ids = isFirst ? carried.blockedTimers.keys() : (request.wantedTimers ?? []);
+      for (const id of ids) blockedTimers.getOrInsert(id, carried.blockedTimers.get(id) ?? reason!);
+      const left = request.wantedTimers?.filter((id) => !blockedTimers.has(id)) ?? [];
+      carried = carryWith(left);
+      if (left.length === 0 && carried.blockedTimers.size > 0)
+        throw new HostTrap("UPGRADE_FAILED", reason);
+    }
+    const { instance } = carried;
+    return {
+      instance,
+      report: this.check(actor, request, before, instance, carried.report)!,
+      blockedTimers,
+    };
+  }
+
+  private codeOf(actor: Actor, revision: AgentRevision, extraFuel: number): CarryCode {
+    return {
       loaded: this.ports.module(revision),
       migrations: revision.migrations!,
       // Rounds up, so that few modules with other limits are compiled.
       instantiate: (bytes = 0) =>
         this.ports.workbench(revision, 2 ** Math.ceil(Math.log2((2 * bytes) / PAGE_BYTES))),
       run: (instance, { seed, nowMs }, work) => {
-        this.call(instance, actor, { seed, nowMs, revision: revision.id }, extraFuel, work);
-        return this.turn.usedChance;
+        const { turn } = this;
+        const outer = this.running;
+        this.running = instance;
+        try {
+          if (outer === undefined)
+            this.call(instance, actor, { seed, nowMs, revision: revision.id }, extraFuel, work);
+          else {
+            // The `select` of a migration runs in the old code, while the new code waits.
+            turn.memory = instance;
+            instance.begin(BigInt(this.fuel));
+            work();
+            turn.memory = outer;
+          }
+        } finally {
+          this.running = outer;
+        }
+        return turn.usedChance;
       },
-    });
-    this.turn.revision = to;
-    const { instance, report } = carry({
-      ...request,
-      ...this.settingsOf(from, to),
-      from: codeOf(from),
-      to: codeOf(to),
-      bytes: before.bytes,
-    });
-    return { instance, report: this.check(actor, request, before, instance, report)! };
+    };
   }
 
   private settingsOf(

@@ -11,7 +11,7 @@ import { invariant } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Scheduler } from "../../base/scheduler.ts";
 import type { VariablesReport } from "../contract/upgrades.ts";
-import type { AgentRevision } from "../agent/agent-revision.ts";
+import { type AgentRevision, passesTimers } from "../agent/agent-revision.ts";
 import type { Actor, Handler } from "../partition/state/actor.ts";
 import { HostFailure, orHostFailure } from "../partition/turns/host-failures.ts";
 import { PendingMessage } from "../partition/state/pending-message.ts";
@@ -37,6 +37,7 @@ import type {
   ReplayBase,
 } from "../partition/turns/turn-batch.ts";
 import { ActorMemories } from "./actor-memories.ts";
+import type { Carried } from "./carry/index.ts";
 import { mapTrace } from "./guest-adapters.ts";
 import { envelopeFlags } from "../message/envelope.ts";
 import { digestInFrame2 } from "../message/older-effects.ts";
@@ -410,7 +411,10 @@ export class WasmExecutor implements TurnExecutor {
     let state: Buffer | undefined;
     try {
       const before = isCarried ? undefined : this.upgrader.memoryToCheck(actor, false);
-      state = isCarried ? this.carry(actor, request) : this.upgrader.export(actor, request, false);
+      const carried = isCarried ? this.carry(actor, request) : undefined;
+      const timers = this.timersInTheWay(actor, request, carried?.blockedTimers);
+      if (timers.length > 0) return { kind: "waits", timers };
+      state = carried?.state ?? this.upgrader.export(actor, request, false);
       const report = this.importState(actor, { ...request, state });
       refuseLosses(this.upgrader.check(actor, request, before, actor.live as WasmInstance, report));
       return { kind: "done", state };
@@ -421,11 +425,23 @@ export class WasmExecutor implements TurnExecutor {
   }
 
   /** Returns the state for the log, if `upgrader.carries`. Throws what `upgrader.failure` explains. */
-  carry(actor: Actor, request: UpgradeRequest): Buffer {
-    const { instance, report } = this.upgrader.carry(actor, request);
+  carry(actor: Actor, request: UpgradeRequest): Pick<Carried, "blockedTimers"> & { state: Buffer } {
+    const { instance, report, blockedTimers } = this.upgrader.carry(actor, request);
     this.dropped(instance.memoryBytes);
     refuseLosses(report);
-    return stateOfMemory(this.memories.imageOf(instance, this.host.revision(request.revision)));
+    const image = this.memories.imageOf(instance, this.host.revision(request.revision));
+    return { state: stateOfMemory(image), blockedTimers };
+  }
+
+  /** `blocked` is undefined if the runtimes carry the variables, which they do without timers. */
+  private timersInTheWay(
+    { revision }: Actor,
+    { revision: id, awaitedTimers = [] }: UpgradeRequest,
+    blocked: ReadonlyMap<bigint, string> | undefined,
+  ): bigint[] {
+    const to = this.host.revision(id);
+    if (to.importsTimers === true || !passesTimers(revision, to)) return [];
+    return awaitedTimers.filter((timer) => blocked?.has(timer) !== false);
   }
 
   rehearse(actor: Actor, request: UpgradeRequest): RehearsalOutcome {
@@ -435,7 +451,8 @@ export class WasmExecutor implements TurnExecutor {
     const isCarried = this.upgrader.carries(actor, request);
     let state: Buffer | undefined;
     try {
-      if (isCarried) return { kind: "done", report: this.upgrader.carry(actor, request).report };
+      if (isCarried)
+        return { kind: "done", report: withTimerNote(this.upgrader.carry(actor, request)) };
       state = this.upgrader.export(actor, request, true);
       const instance = this.memories.initialised(this.host.revision(request.revision));
       const report = this.upgrader.import(instance, actor, { ...request, state });
@@ -514,6 +531,13 @@ export class WasmExecutor implements TurnExecutor {
     this.memories.dropUnused();
     this.liveInstances.relieve();
   }
+}
+
+function withTimerNote({ report, blockedTimers }: Carried): VariablesReport {
+  const [reason] = blockedTimers.values();
+  if (reason === undefined) return report;
+  const text = `keep an actor on its version until they end, or until spec.upgrade.drainMs: ${reason}`;
+  return { ...report, notes: [...report.notes, { name: "timers", text }] };
 }
 
 /** Runs work that calls no guest code, so that any failure is the host's. */

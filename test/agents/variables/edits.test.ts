@@ -40,14 +40,14 @@ describe("the merge", () => {
       history: [{ role: "system", content: "p2" }, "example", "hi"],
       same: true,
       copied: { model: "m", calls: 1, added: 1 },
-      again: [{ content: "p2" }, "later"],
+      again: [{ content: "p1" }, "later"],
       plan: { seats: 20 },
       other: { seats: 20 },
       stock: [
         ["tea", 2],
         ["jam", 9],
       ],
-      tags: ["mine", "v2"],
+      tags: ["v2", "mine"],
       players: [
         { name: "new", score: 0 },
         { name: "ada", score: 3 },
@@ -57,7 +57,12 @@ describe("the merge", () => {
       ids: [5, 2, 2],
       seen: 4,
     });
-    expect(actor.report).toMatchObject({ lost: [], notes: [], added: [], gone: [] });
+    expect(actor.report).toMatchObject({
+      lost: [],
+      notes: [{ name: "again" }],
+      added: [],
+      gone: [],
+    });
     expect(actor.report!.kept).not.toContain("PROMPT");
   });
 
@@ -128,8 +133,8 @@ describe("the merge", () => {
     const { lost, added } = before.upgrade(code).report!;
     const drop = lost.map(({ name }) => name);
     expect([drop, added]).toEqual([
-      ["state.count", "state.list[0].count", "Chat.turns"],
-      ["state.total", "state.list[0].total", "Chat.msgs"],
+      ["state.count", "Chat.turns", "state.list[0].count"],
+      ["state.total", "Chat.msgs", "state.list[0].total"],
     ]);
     const renames = drop.map((name, i) => rename(name, added[i]!));
     const after = before.upgrade(code, { renames });
@@ -141,8 +146,8 @@ describe("the merge", () => {
     ]);
     const undone = renames.map(({ from, to }) => rename(to, from));
     expect(shown(after.upgrade(old, { renames: undone, isRollback: true }))).toEqual(shown(before));
-    const back = after.upgrade(old, { isRollback: true }).report!;
-    expect([back.lost, back.notes[0]!.text]).toEqual([[], expect.stringContaining("does not see")]);
+    const back = after.upgrade(old, { isRollback: true });
+    expect([back.report!.lost, shown(back.upgrade(code))]).toMatchObject([[], shown(after)]);
     const dropped = before.upgrade(code, { drop });
     expect(dropped.report).toMatchObject({ lost: [], notes: [] });
     expect(shown(dropped)).toEqual([
@@ -213,7 +218,7 @@ describe("variables", () => {
     const lost = (changes: Changes): unknown => before.upgrade(next, changes).report!.lost;
     expect(lost({})).toEqual([{ name: "history", reason: "gone", detail: "" }]);
     const renames = [rename("history", "turns")];
-    expect(lost({ renames })).toEqual([{ name: "Turn", reason: "class", detail: "turns[0]" }]);
+    expect(lost({ renames })).toEqual([{ name: "Turn", reason: "class", detail: "history[0]" }]);
     expect(lost({ renames, drop: ["Turn"] })).toEqual([]);
     expect(shown(before.upgrade(next, { renames: [...renames, rename("Turn", "Step")] }))).toEqual([
       1,
@@ -290,43 +295,6 @@ describe("variables", () => {
     expect([again.report!.lost, shown(again)]).toEqual([[], ["first 2", "n", 2, true]]);
   });
 
-  test("with state that is out of reach are lost", async () => {
-    const source = agent(
-      `import { EventEmitter } from "node:events"; const bus = new EventEmitter(), huge = new Array(300000).fill(0);
-       const meta = new WeakMap(), users = [];`,
-      "bus.on('a', () => m); huge[1]++; users.push({}); meta.set(users[0], 1);",
-      "0",
-    );
-    const { report } = await upgrade(await changed(source), source);
-    expect(report!.lost.map(({ name }) => name)).toEqual(["bus", "meta"]);
-    expect(report!.notes.map(({ name }) => name)).toEqual(["huge"]);
-  });
-
-  test("in closures are lost if the actor has changed them", async () => {
-    const code = await build({
-      "index.ts": `function makeCounter() { let n = 0; return () => ++n; } const from = (n) => () => n++;
-        const next = makeCounter(), first = next(), other = from(5), log = (() => { let lines; return { add: () => lines?.push(1).x }; })();
-        export const onMessage = async ({ text }) => ({ next, other, add: log.add, own: makeCounter(), lazy: async () => (await import("./lazy.ts")).use() })[text]();`,
-      "lazy.ts":
-        "export const use = (() => { const seen = new Set(); return () => seen.add(1).size; })(); use();",
-    });
-    const lost = (text: string, changes?: Changes): string[] => {
-      const actor = new Running(code);
-      actor.ask(text);
-      return actor.upgrade(code, changes).report!.lost.map(({ name }) => name);
-    };
-    expect(["own", "next", "other", "add", "lazy"].map((text) => lost(text))).toEqual([
-      [],
-      ["next.n"],
-      ["other.n"],
-      ["log.lines"],
-      ["use.seen"],
-    ]);
-    for (const changes of [{ drop: ["next.n"] }, { drop: ["next"] }])
-      expect(lost("next", changes)).toEqual([]);
-    expect(lost("next", { isRollback: true })).toEqual(["next"]);
-  });
-
   test("keep timer ids that hit no new timer, and timers go to importTimers", async () => {
     const version = (top: string): string =>
       agent(
@@ -379,4 +347,47 @@ test("stack traces keep their lines", async () => {
     trace = mapTrace(String(error), code.sourceMap!);
   }
   expect(trace).toMatch(/index\.ts:5:.*\n.*index\.ts:9:/);
+});
+
+describe("the export of the runtime names as lost the variables", () => {
+  const BY_RUNTIME = { kind: "variables" } as const;
+
+  test("with state that is out of reach", async () => {
+    const source = agent(
+      `import { EventEmitter } from "node:events"; const bus = new EventEmitter(), huge = new Array(300000).fill(0);
+       const meta = new WeakMap(), users = [];`,
+      "bus.on('a', () => m); huge[1]++; users.push({}); meta.set(users[0], 1);",
+      "0",
+    );
+    const { report } = await upgrade(await changed(source), source, BY_RUNTIME);
+    expect(report!.lost.map(({ name }) => name)).toEqual(["bus", "meta"]);
+    expect(report!.notes.map(({ name }) => name)).toEqual(["huge"]);
+  });
+
+  test("in closures that the actor has changed", async () => {
+    const code = await build({
+      "index.ts": `function makeCounter() { let n = 0; return () => ++n; } const from = (n) => () => n++;
+        const next = makeCounter(), first = next(), other = from(5), log = (() => { let lines; return { add: () => lines?.push(1).x }; })();
+        export const onMessage = async ({ text }) => ({ next, other, add: log.add, own: makeCounter(), lazy: async () => (await import("./lazy.ts")).use() })[text]();`,
+      "lazy.ts":
+        "export const use = (() => { const seen = new Set(); return () => seen.add(1).size; })(); use();",
+    });
+    const lost = (text: string, changes?: Changes): string[] => {
+      const actor = new Running(code);
+      actor.ask(text);
+      return actor
+        .upgrade(code, { ...changes, ...BY_RUNTIME })
+        .report!.lost.map(({ name }) => name);
+    };
+    expect(["own", "next", "other", "add", "lazy"].map((text) => lost(text))).toEqual([
+      [],
+      ["next.n"],
+      ["other.n"],
+      ["log.lines"],
+      ["use.seen"],
+    ]);
+    for (const changes of [{ drop: ["next.n"] }, { drop: ["next"] }])
+      expect(lost("next", changes)).toEqual([]);
+    expect(lost("next", { isRollback: true })).toEqual(["next"]);
+  });
 });

@@ -88,9 +88,9 @@ describe("migrations", () => {
     await expect(upgrade(before, version("(v) => ({ ...v, n: 5 })"))).rejects.toThrow(
       /"m0" failed: it returns an object/,
     );
-    await expect(upgrade(before, version("(v) => { n++; v.n = 7; }"))).rejects.toThrow(
-      /assigns both n and/,
-    );
+    expect(shown(await upgrade(before, version("(v) => { n++; v.n *= 7; }")))).toMatchObject({
+      0: 14,
+    });
   });
 
   test("leave first values that they only reshape open to later edits", async () => {
@@ -125,7 +125,7 @@ describe("migrations", () => {
     const { report } = await upgrade(await changed(first), last(SPLIT), { renames });
     expect(report!.lost).toEqual([
       {
-        name: "items",
+        name: "list",
         reason: "value",
         detail: expect.stringContaining("is an array, but a Map") as string,
       },

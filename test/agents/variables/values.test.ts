@@ -66,7 +66,8 @@ const CARRIED: Record<string, readonly [string, string]> = {
   "a settled promise": [`Promise.resolve([1])`, `v.then((x) => x[0] === 1)`],
 };
 
-const LOST: Record<string, readonly [string, string]> = {
+/** The expression, the loss in the export of the runtime, and the loss if the host carries it. */
+const LOST: Record<string, readonly [string, string, string?]> = {
   closure: [
     `{ on: [() => message] }`,
     "v.on[0] is a function that was made while a message was handled",
@@ -74,9 +75,10 @@ const LOST: Record<string, readonly [string, string]> = {
   promise: [
     `new Map([["a", new Promise(() => {})]])`,
     `v.get("a") is a promise that is not settled`,
+    `v.get("a") is a promise that is not settled`,
   ],
   stream: [`{ socket: new ReadableStream() }`, "v.socket is an object of the class ReadableStream"],
-  generator: [`(function* () {})()`, "v is an object of the class Generator"],
+  generator: [`(function* () {})()`, "v is an object of the class Generator", "v is a generator"],
   getter: [`[{ get a() { return 1; } }]`, "v[0] is an object with a getter or setter"],
   proxy: [`[new Proxy({}, { get: () => 1 })]`, "v[0] is a proxy"],
   "inner class": [
@@ -128,23 +130,25 @@ beforeAll(async () => {
   code = await build(SOURCE);
 });
 
-function upgraded(name: string): Running {
+function upgraded(name: string, kind: "host" | "variables"): Running {
   const actor = new Running(code);
   actor.ask(`make ${name}`);
-  return actor.upgrade(code);
+  return actor.upgrade(code, { kind });
 }
 
-describe("an upgrade", () => {
+describe.each(["host", "variables"] as const)("an upgrade by %s", (kind) => {
   test.each(Object.keys(CARRIED))("carries %s, also a second time", (name) => {
-    const actor = upgraded(name);
+    const actor = upgraded(name, kind);
     expect(actor.report).toMatchObject({ lost: [], notes: [], added: [], gone: [] });
     expect(actor.upgrade(code).ask(name)).toBe("true");
     expect(actor.ask(name)).toBe("true");
   });
 
-  test.each(Object.keys(LOST))("names a lost %s by its path", (name) => {
-    const detail = expect.stringContaining(LOST[name]![1]) as string;
-    expect(upgraded(name).report!.lost).toEqual([{ name: "v", reason: "value", detail }]);
+  test.each(Object.keys(LOST))("carries a %s, or names it by its path", (name) => {
+    const text = LOST[name]![kind === "host" ? 2 : 1];
+    const detail = expect.stringContaining(text ?? "") as string;
+    const lost = text === undefined ? [] : [{ name: "v", reason: "value", detail }];
+    expect(upgraded(name, kind).report!.lost).toEqual(lost);
   });
 });
 
@@ -163,7 +167,7 @@ test("an upgrade keeps a changed form of the top level, and takes the new code's
 describe("a migration", () => {
   let actor: Running;
   beforeAll(async () => {
-    const change = `file = new File(["abc"], "a.txt"); held = { stream: new ReadableStream() };`;
+    const change = `file = new File(["abc"], "a.txt"); held = { ids: [1].values() };`;
     actor = await changed(agent("let file, held;", change, "0"));
   });
 
@@ -181,16 +185,19 @@ describe("a migration", () => {
   });
 
   test.each([
-    ["v.stored = v.file.name", /reads file, but that is an object of the class File.*instanceof/],
-    ["v.stored = { ...v.held.stream }", /reads held.stream, .* ReadableStream/],
-    ["try { v.stored = JSON.stringify(v.held) } catch {}", /reads held.stream/],
+    [
+      "v.stored = v.file.size",
+      /reads .*: file is an object of the class File, which the new code lacks/,
+    ],
+    ["v.stored = { ...v.held.ids }", /reads .*: held.ids is an iterator/],
+    ["try { v.stored = JSON.stringify(v.held) } catch {}", /held.ids/],
   ])("fails if it reads what was not carried: %s", async (body, reason) => {
     await expect(migrated(body)).rejects.toThrow(reason);
   });
 
   test("that only moves what was not carried still has it named", async () => {
-    expect((await migrated("v.stored = [v.held.stream]")).report!.lost).toMatchObject([
-      { detail: "stored[0] is an object of the class ReadableStream" },
+    expect((await migrated("v.stored = [v.held.ids]")).report!.lost).toMatchObject([
+      { detail: "held.ids is an iterator" },
     ]);
   });
 });

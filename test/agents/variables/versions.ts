@@ -84,6 +84,7 @@ let seed = 0;
 export class Running {
   readonly solo: Solo;
   report: VariablesReport | undefined;
+  blockedTimers: ReadonlyMap<bigint, string> | undefined;
   readonly code: LoadedModule;
 
   constructor(code: LoadedModule) {
@@ -130,7 +131,8 @@ export class Running {
     const [from, to] = [old, this].map(({ code }) =>
       new Solo(code, { spec: SPEC }).carryCode(migrationsOf(code), pagesOf.get(code)!),
     );
-    const { instance, report } = carry({
+    const { instance, report, blockedTimers } = carry({
+      carriesTimers: true,
       from: from!,
       to: to!,
       bytes: old.solo.image().pages,
@@ -141,6 +143,7 @@ export class Running {
     });
     this.solo.load({ ...this.solo.save(), image: instance.image() }, "image");
     this.report = report;
+    this.blockedTimers = blockedTimers;
   }
 
   take(exported: Buffer, changes: Changes = {}): void {

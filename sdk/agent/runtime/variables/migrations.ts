@@ -60,6 +60,8 @@ export function runOn(
   isChanged: (key: string) => boolean,
   placeholders: readonly unknown[],
 ): string[] {
+  if (migration.select !== undefined)
+    throw new TypeError("its select needs a real actor, and cluster version 8");
   const bound = [...keys].map(([target, key]) => {
     const { get, set } = target.load();
     const [first, given] = [get(), variables[key]];
@@ -77,7 +79,9 @@ export function runOn(
     set: (_, key, value) => Reflect.set(variables, use(key), value),
     deleteProperty: (_, key) => Reflect.deleteProperty(variables, use(key)),
   });
-  const result = withoutReading(placeholders, variables, () => migration.run(watched));
+  const result = withoutReading(placeholders, variables, () =>
+    migration.run(watched, undefined as never),
+  );
   // Without its argument, it can only have changed the variables directly.
   if (used.size === 0) for (const { key } of bound) used.add(key);
   if (result instanceof Promise) throw new TypeError("it must not be async");

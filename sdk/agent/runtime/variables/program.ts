@@ -129,6 +129,10 @@ export function migrationsOf(exported: unknown): readonly Migration[] {
     if (typeof one?.name !== "string" || one.name === "" || typeof one.run !== "function") {
       throw new TypeError(`migrations[${i}] needs a name and a function run: ${EXAMPLE}`);
     }
+    if (one.select !== undefined && typeof one.select !== "string")
+      throw new TypeError(
+        `the select of the migration "${one.name}" must be an expression in a string, because the old code runs it`,
+      );
     if (names.has(one.name))
       throw new TypeError(
         `migrations has the name "${one.name}" twice: give the later one another name`,

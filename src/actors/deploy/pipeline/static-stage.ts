@@ -85,7 +85,10 @@ function rewriteInterpreter(
   const plainSha256 = hash("sha256", bytes);
   const known = interpreters.get(interpreterKey(plainSha256, limits));
   if (known !== undefined) return { findings: [], module: known, guestKind };
-  const { findings, module } = tryRewriteModule(bytes, limits, exports);
+  const { findings, module } = tryRewriteModule(bytes, limits, {
+    exports,
+    marksWrites: guestKind === "quickjs",
+  });
   if (module !== undefined) keepInterpreter(plainSha256, limits, module);
   return { findings, module, guestKind };
 }

@@ -1,6 +1,6 @@
 /** The state of one actor in its partition. */
 import { copyOf, ownCopyOf } from "../../../base/bytes.ts";
-import type { AgentRevision } from "../../agent/agent-revision.ts";
+import { type AgentRevision, passesTimers } from "../../agent/agent-revision.ts";
 import type { AgentShare } from "./agent-share.ts";
 import { FLAG_CANCEL, FLAG_TIMER, SLEEP_TIMER_ID_MIN } from "../../message/envelope-codes.ts";
 import { envelopeParts } from "../../message/envelope.ts";
@@ -182,6 +182,9 @@ export class Actor {
   /** Revision that the actor runs whatever is deployed. A manifest sets it with `spec.upgrade.existingActors`. */
   pin: { readonly revision: AgentRevision; readonly isByManifest: boolean } | undefined = undefined;
   #failedUpgrade: string | undefined = undefined;
+  /** The timers that can't be carried to this revision. */
+  blockingTimers: { readonly revision: number; readonly ids: readonly bigint[] } | undefined =
+    undefined;
   restorePoint: RestorePoint | undefined = undefined;
   #phase: ActorPhase = IDLE;
   /**
@@ -396,6 +399,13 @@ export class Actor {
     return false;
   }
 
+  /** Like `isBusy`, with the timers that an attempt at the upgrade could not carry. These are not logged, so no state may depend on it. */
+  get delaysUpgrade(): boolean {
+    const { blockingTimers: blocking } = this;
+    if (this.isBusy || blocking?.revision !== this.target.id) return this.isBusy;
+    return blocking.ids.some((id) => this.timers.has(id)) || this.timersFired > 0;
+  }
+
   /** Whether the actor has an open handler, or a promise that waits for the answer to an ask. */
   get hasWorkBesidesTimers(): boolean {
     if (this.handlers.size > 0) return true;
@@ -407,7 +417,7 @@ export class Actor {
 
   /** Whether only the actor's present version can handle a timer. The timeout of a signal alone is no work. */
   private needsTimer(id: bigint, rootSeq: number): boolean {
-    if (rootSeq === 0) return this.target.importsTimers !== true;
+    if (rootSeq === 0) return !passesTimers(this.revision, this.target);
     return this.revision.guestKind === "python" || (this.hasPromises && id >= SLEEP_TIMER_ID_MIN);
   }
 

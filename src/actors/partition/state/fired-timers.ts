@@ -3,7 +3,7 @@
  * The new memory lacks their callbacks, and may use their ids for other timers.
  */
 import { supports } from "../../../base/cluster-version.ts";
-import type { AgentRevision } from "../../agent/agent-revision.ts";
+import { type AgentRevision, passesTimers } from "../../agent/agent-revision.ts";
 import { FLAG_TIMER, SLEEP_TIMER_ID_MIN } from "../../message/envelope-codes.ts";
 import type { Actor } from "./actor.ts";
 import type { PartitionState } from "./partition-state.ts";
@@ -18,9 +18,11 @@ interface FiredTimer {
   readonly isTimeout: boolean;
 }
 
-/** Whether an upgrade to `next` passes the timer to `importTimers`. It passes no sleep. */
+/** Whether an upgrade to `next` passes the timer on. It passes no sleep. */
 export function isImported({ revision }: Actor, next: AgentRevision, id: bigint): boolean {
-  return revision.guestKind === "quickjs" && next.importsTimers === true && id < SLEEP_TIMER_ID_MIN;
+  return (
+    revision.guestKind === "quickjs" && passesTimers(revision, next) && id < SLEEP_TIMER_ID_MIN
+  );
 }
 
 /**

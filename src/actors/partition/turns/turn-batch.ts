@@ -299,6 +299,8 @@ export interface UpgradeRequest extends Omit<ReplayImport, "state"> {
   readonly mayBeMemory: boolean;
   /** Ids of the timers that the old code may pass on. By default, all. */
   readonly wantedTimers?: readonly bigint[];
+  /** Ids of the timers for which the upgrade waits if it can't carry them. It drops others. */
+  readonly awaitedTimers?: readonly bigint[];
 }
 
 export interface UpgradeFailure {
@@ -311,7 +313,11 @@ export interface UpgradeFailure {
   readonly isOfHost?: boolean;
 }
 
-export type UpgradeOutcome = { readonly kind: "done"; readonly state: Buffer } | UpgradeFailure;
+export type UpgradeOutcome =
+  | { readonly kind: "done"; readonly state: Buffer }
+  /** These timers can't be carried. The actor keeps its memory. */
+  | { readonly kind: "waits"; readonly timers: readonly bigint[] }
+  | UpgradeFailure;
 
 /** Compiled code gives no report. */
 export type RehearsalOutcome =

@@ -289,7 +289,7 @@ export class Turns {
       actor.phase = IDLE;
       if (batch.hasResult(i)) this.host.ports.memory.ran(actor);
       // A rollback during the turn has not seen the work that the turn has begun.
-      if (batch.long[i] !== undefined && actor.isBusy) this.host.upgrades.review(actor);
+      if (batch.long[i] !== undefined && actor.delaysUpgrade) this.host.upgrades.review(actor);
       this.wake(actor);
     }
   }

@@ -13,13 +13,13 @@
 import { supports } from "../../../base/cluster-version.ts";
 import { MinHeap } from "../../../base/collections/heap.ts";
 import { TURN_OVERHEAD_BYTES, type UpgradeFields } from "../../../storage/frame-codec.ts";
-import type { AgentRevision } from "../../agent/agent-revision.ts";
+import { type AgentRevision, passesTimers } from "../../agent/agent-revision.ts";
 import { drainBackMs } from "../../agent/upgrade-settings.ts";
 import { FLAG_TIMER } from "../../message/envelope-codes.ts";
 import { interruptStream } from "../mail/reader-mail.ts";
 import type { Actor } from "../state/actor.ts";
 import { shortReason } from "../state/availability.ts";
-import { wantedTimers } from "../state/fired-timers.ts";
+import { firedTimers, wantedTimers } from "../state/fired-timers.ts";
 import { mustRestore } from "../state/pending-restore.ts";
 import type { IndexedTurn } from "../state/turn-index.ts";
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
@@ -66,7 +66,7 @@ export class Upgrades {
     if (isRestore && actor.phase.kind === "quarantined") this.restore(actor);
     // Messages may have waited for a restore that is no longer due.
     else if (isRestore || actor.inbox.length > 0) this.host.turns.wake(actor);
-    if (!actor.isBusy || !(isRestore || actor.isOutdated)) {
+    if (!actor.delaysUpgrade || !(isRestore || actor.isOutdated)) {
       this.backDeadlines.delete(actor);
       this.eager.delete(actor);
       return;
@@ -130,7 +130,7 @@ export class Upgrades {
 
   private isReadyToUpgrade(actor: Actor): boolean {
     if (!mustRestore(actor))
-      return this.precedesMessage(actor) && (actor.isBusy || !this.maySleep(actor));
+      return this.precedesMessage(actor) && (actor.delaysUpgrade || !this.maySleep(actor));
     // The restore discards the timers anyway, and an interval would keep the message waiting until the deadline.
     return (actor.inbox.length > 0 && !actor.hasWorkBesidesTimers) || this.hasDrained(actor);
   }
@@ -142,7 +142,7 @@ export class Upgrades {
 
   /** Whether the actor's work has ended, or its deadline has passed. */
   private hasDrained(actor: Actor): boolean {
-    if (!actor.isBusy) return true;
+    if (!actor.delaysUpgrade) return true;
     return this.deadlineOf(actor) <= this.host.clock.servedMs() && this.host.oldWork.holdMs <= 0;
   }
 
@@ -178,10 +178,18 @@ export class Upgrades {
   run(actor: Actor): void {
     const { ports, frames } = this.host;
     const { target, addressBytes } = actor;
-    const request = this.requestFor(actor, target);
+    // An actor that still delays its upgrade has reached its deadline.
+    const awaitedTimers = actor.delaysUpgrade ? [] : ownTimers(actor);
+    const request = { ...this.requestFor(actor, target), awaitedTimers };
     const outcome = orHostFailure(() => ports.executor.upgrade(actor, request));
     if (outcome instanceof HostFailure) {
       this.host.turns.hostFailures.postpone(actor, outcome.reason);
+      return;
+    }
+    if (outcome.kind === "waits") {
+      actor.blockingTimers = { revision: target.id, ids: outcome.timers };
+      this.review(actor);
+      this.host.turns.wake(actor);
       return;
     }
     if (outcome.kind === "failed") {
@@ -223,13 +231,16 @@ export class Upgrades {
       ports.logError(actor.address, text);
     }
     const hadAnswers = actor.answers.length > 0;
+    const hadTimers =
+      wantedTimers(state, actor).length > 0 && passesTimers(actor.revision, revision);
+    actor.blockingTimers = undefined;
     state.upgraded(actor, revision, parts, nowMs, hadHandlers);
     for (const { handler, code, reason } of broken) {
       mail.failures.sendFailure(actor.address, handler.root, code, reason);
       interruptStream(this.host, actor.address, handler.root);
     }
     // The new code has imported timers, but can set them only in a turn. This cancel message starts such a turn.
-    if (revision.importsTimers === true) mail.cancel(actor, ALL_HANDLERS);
+    if (revision.importsTimers === true || hadTimers) mail.cancel(actor, ALL_HANDLERS);
     turns.wake(actor);
     if (hadAnswers) this.host.crashSuspects.review();
   }
@@ -250,7 +261,15 @@ export class Upgrades {
 /** Programs of earlier runtimes don't mark the timers of their sleeps, so these end without waiting for `drainMs`. */
 function losesWork(actor: Actor): boolean {
   const hasWaits = actor.timers.values().some(({ rootSeq }) => rootSeq !== 0);
-  return actor.isBusy || (actor.hasPromises && hasWaits);
+  return actor.delaysUpgrade || (actor.hasPromises && hasWaits);
+}
+
+/** Returns the ids of the timers that belong to no handler, and that have yet to run. */
+function ownTimers(actor: Actor): bigint[] {
+  const running = [...actor.timers.values()].filter(({ rootSeq }) => rootSeq === 0);
+  return [...running, ...firedTimers(actor).filter(({ isTimeout }) => isTimeout)].map(
+    ({ id }) => id,
+  );
 }
 
 function workOf({ asks, timers, answers }: Actor): string {

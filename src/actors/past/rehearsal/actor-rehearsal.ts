@@ -73,6 +73,8 @@ export class ActorRehearsal {
     if (from.replayOnly) throw new CarryFailure("the memory of its module can't be copied");
     const memory = await cursor.memory();
     if (isSame) return { ...start, image: memory.image() };
+    const carried = stage.carry(actor, memory, trial.code, cursor.timeMs);
+    if (carried !== undefined) return { ...start, carried };
     const ways = { [way!]: stage.export(actor, memory, way!, cursor.timeMs) };
     return { ...start, exported: { from, ways } };
   }

@@ -89,6 +89,10 @@ async function* rehearseSample(
     if (tally.counts.actors >= actorsMax) return;
     try {
       yield* rehearseActor(past, ports, { address }, turnsMax);
+      // In that run, the new code has made most of the data itself. It also has to work with the data of the old code.
+      const last = new Tally();
+      if (turnsMax > 1) yield* rehearseActor(past, { ...ports, tally: last }, { address }, 1);
+      tally.addAgain(last);
     } catch (error) {
       // One actor whose history is damaged or was just deleted must not block all deployments.
       if (!(error instanceof CaxtonError) || ERRORS[error.code].retryable) throw error;

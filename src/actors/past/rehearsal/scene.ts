@@ -29,7 +29,9 @@ export interface SceneStart {
   readonly timers: readonly { id: bigint; rootSeq: number; everyMs: number }[];
   /** The whole memory, if the new code can continue with it. */
   readonly image?: MemoryImage | undefined;
-  /** Undefined, like `image`, if the new code starts with the memory of a new actor. */
+  /** The state of an upgrade to the new code, if the host has carried it. */
+  readonly carried?: Buffer | undefined;
+  /** Undefined, like the two above, if the new code starts with the memory of a new actor. */
   readonly exported?:
     | { readonly from: ExportingCode; readonly ways: { [Way in UpgradeWay]?: Buffer | undefined } }
     | undefined;
@@ -66,10 +68,12 @@ export class Scene {
 
   /** Throws CarryFailure if the code can't take the state. `first` is the input of the first turn. */
   constructor(stage: Stage, code: TrialCode, start: SceneStart, first: TurnInput) {
-    const { address, state, image, exported } = start;
+    const { address, state, image, carried, exported } = start;
     const actor = stage.actorFor(address, code, state);
     this.#standIn = new StandIn(stage, actor);
     if (image !== undefined) stage.executor.memories.recreate(actor, actor.revision, image);
+    if (carried !== undefined)
+      stage.executor.importState(actor, { ...first, revision: actor.revision.id, state: carried });
     if (exported !== undefined) {
       const way = wayBetween(exported.from, code.revision);
       const bytes = way && exported.ways[way];
@@ -82,7 +86,7 @@ export class Scene {
       }
     }
     if (image !== undefined || !actor.hasPromises) this.#keepTimers(start);
-    else if (exported !== undefined) this.#startTimers(start, first);
+    else if ((carried ?? exported) !== undefined) this.#startTimers(start, first);
   }
 
   #keepTimers({ timers }: SceneStart): void {

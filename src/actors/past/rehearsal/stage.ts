@@ -85,6 +85,28 @@ export class Stage {
     return way === "hooks" ? state : splitInstructions(state)!.carried;
   }
 
+  /** Returns the state of an upgrade that the host carries, or undefined for another one. Otherwise like `export`. */
+  carry(real: Actor, memory: WasmInstance, code: TrialCode, nowMs: number): Buffer | undefined {
+    const copy = this.actorFor(
+      real.address,
+      { revision: real.revision, module: memory.loaded },
+      real.state,
+    );
+    copy.live = memory;
+    const { revision } = this.actorFor(real.address, code, new Map());
+    const wantedTimers = [...real.timers.keys()];
+    const request = {
+      revision: revision.id,
+      nowMs,
+      seed: 0,
+      isLimited: false,
+      mayBeMemory: true,
+      wantedTimers,
+    };
+    if (!this.executor.upgrader.carries(copy, request)) return undefined;
+    return this.#carrying(false, () => this.executor.carry(copy, request).state);
+  }
+
   /** Gives the actor the memory that its code makes of an export. Throws CarryFailure, also if data would be lost. */
   import(actor: Actor, from: ExportingCode, way: UpgradeWay, bytes: Buffer, nowMs: number): void {
     const to = actor.revision;

@@ -33,11 +33,30 @@ export class Tally {
   };
   readonly findings: RehearsalFinding[] = [];
   reachMs = 0;
+  /** The newest turn with a finding, by address. */
+  readonly #newest = new Map<string, number>();
 
   add({ address, turn, envelope }: TurnPlace, verdict: TurnVerdict): void {
+    if (verdict.kind !== RehearsalFindingKind.ENDED) this.#newest.set(plainAddress(address), turn);
     if (++this.counts[COUNTS[verdict.kind]] > FINDINGS_MAX) return;
     const input = envelope === undefined ? "" : inputText(envelope);
     this.findings.push({ ...verdict, address: plainAddress(address), turn, input });
+  }
+
+  /** Takes the findings of a second run of the newest turns, unless the first run has some for them. */
+  addAgain({ findings }: Tally): void {
+    for (const finding of findings) {
+      const { kind, address, turn, text } = finding;
+      const isBad =
+        kind === RehearsalFindingKind.NEW_FAILURE || kind === RehearsalFindingKind.DIFFERENT;
+      if (
+        !isBad ||
+        (this.#newest.get(address) ?? -1) >= turn ||
+        ++this.counts[COUNTS[kind]] > FINDINGS_MAX
+      )
+        continue;
+      this.findings.push({ ...finding, text: `after an upgrade just before this turn: ${text}` });
+    }
   }
 
   ended(place: TurnPlace, text: string): void {

@@ -26,6 +26,8 @@ export interface CopyRequest {
   readonly seed: number;
 }
 
+const HAS_TIMERS = "it had timers that an upgrade would end";
+
 type CopiedMemory = Pick<ActorCopy, "revision" | "memory"> & { readonly isUpgraded: boolean };
 
 export async function* copyActor(
@@ -146,7 +148,7 @@ function upgrade(
   };
   if (wayBetween(from, to) === undefined) throw refusal("the code has no way to pass on its state");
   actor.pin = { revision: to, isByManifest: false };
-  if (actor.isBusy) throw refusal("it had timers that an upgrade would end");
+  if (actor.isBusy) throw refusal(HAS_TIMERS);
   // A copy has no dead letters, so it gets no timeout that has failed.
   const wantedTimers = timersOf(actor, point).map(({ id }) => id);
   const request = {
@@ -157,7 +159,8 @@ function upgrade(
     mayBeMemory: true,
     wantedTimers,
   };
-  const outcome = executor.upgrade(actor, request);
+  const outcome = executor.upgrade(actor, { ...request, awaitedTimers: wantedTimers });
+  if (outcome.kind === "waits") throw refusal(HAS_TIMERS);
   if (outcome.kind === "failed") throw refusal(outcome.reason);
   return outcome.state;
 }

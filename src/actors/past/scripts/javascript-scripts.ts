@@ -82,7 +82,10 @@ export function expressionBytecode(loaded: LoadedModule, expression: string): Ui
 /** Returns an instance for the scripts of compiled agents. Callers only copy it. */
 export function blankInstance(): Promise<WasmInstance> {
   return (blank ??= readFile(packageFile("quickjs-wasi/quickjs.wasm")).then((plain) => {
-    const { bytes, info } = tryRewriteModule(plain, BLANK_LIMITS, QUICKJS_EXPORT_NAMES).module!;
+    const { bytes, info } = tryRewriteModule(plain, BLANK_LIMITS, {
+      exports: QUICKJS_EXPORT_NAMES,
+      marksWrites: false,
+    }).module!;
     const module = new WebAssembly.Module(bytes);
     const globals = info.mutableGlobals.map(({ exportName }) => exportName);
     const loaded: LoadedModule = { module, bytes, guestKind: "quickjs", globals };

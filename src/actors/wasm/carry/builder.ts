@@ -5,6 +5,7 @@
  */
 import * as at from "../heap/quickjs-layout.ts";
 import { CLASS, OBJECT, TAG, VALUE_BYTES } from "../heap/quickjs-layout.ts";
+import { setMark } from "../heap/write-marks.ts";
 import { HostTrap } from "../host/turn-context.ts";
 import type { WasmInstance } from "../instance.ts";
 import type { QuickJsGuest } from "../quickjs/quickjs-guest.ts";
@@ -91,16 +92,16 @@ export class Builder {
 
   dup(word: Word): Word {
     const tag = word >> 32n;
-    if (tag < 0n && tag >= FIRST_COUNTED) this.count(addressOf(word));
+    if (tag < 0n && tag >= FIRST_COUNTED) this.#count(addressOf(word));
     return word;
   }
 
-  /** Adds to the reference count of a block, and returns the sum. */
-  count(address: number, more = 1): number {
+  #count(address: number): void {
     const { bytes } = this;
-    const sum = bytes.readInt32LE(address + at.REFERENCE_COUNT) + more;
-    bytes.writeInt32LE(sum, address + at.REFERENCE_COUNT);
-    return sum;
+    bytes.writeInt32LE(
+      bytes.readInt32LE(address + at.REFERENCE_COUNT) + 1,
+      address + at.REFERENCE_COUNT,
+    );
   }
 
   /** Returns the address of scratch memory, which is valid until the next call. */
@@ -187,7 +188,7 @@ export class Builder {
     const [address, { bytes }] = [addressOf(closure), this];
     for (const [i, cell] of cells.entries())
       bytes.writeUInt32LE(addressOf(this.dup(cell)), list + 4 * i);
-    this.count(bytecode);
+    this.#count(bytecode);
     bytes.writeUInt32LE(bytecode, address + OBJECT.data);
     bytes.writeUInt32LE(list, address + at.FUNCTION.cells);
     bytes.writeUInt32LE(0, address + at.FUNCTION.home);
@@ -223,6 +224,7 @@ export class Builder {
   store(slot: number, value: Word): void {
     this.#held.push(this.load(slot));
     this.bytes.writeBigInt64LE(this.dup(value), slot);
+    setMark(this.bytes, slot, false);
   }
 
   #atom(key: string | Word): number {

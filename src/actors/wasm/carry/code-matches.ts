@@ -147,7 +147,10 @@ export class CodeMatches {
   #bytecodesOf(version: Version): Bytecodes {
     return this.#bytecodes.getOrInsertComputed(version, () => {
       const { values } = version.objects;
-      const [bySource, parents] = [new Map<Source, number | undefined>(), new Map<number, number>()];
+      const [bySource, parents] = [
+        new Map<Source, number | undefined>(),
+        new Map<number, number>(),
+      ];
       for (const bytecode of values.bytecodes()) {
         const source = sourceOf(version, bytecode);
         // A function in the computed name of a method can't be told from the method.

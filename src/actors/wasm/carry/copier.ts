@@ -34,7 +34,7 @@ import {
 import type { Losses } from "./losses.ts";
 import type { Manifests } from "./manifests.ts";
 import { Parking } from "./parking.ts";
-import { type Place, placeIn, upFrom } from "./places.ts";
+import { type Place, pathOf, placeIn, upFrom } from "./places.ts";
 import type { Arrivals } from "./replacements.ts";
 import { describeUncarried, NULL, setInner, shellOf } from "./shells.ts";
 import type { Sides } from "./sides.ts";
@@ -120,7 +120,7 @@ export class Copier {
     if (!isWhole || !isCopied)
       report.conflict(
         place,
-        `refers to ${manifests.pathOf(home)}, and the edit changes ${manifests.pathOf(home)}${edit}`,
+        `refers to ${pathOf(home)}, and the edit changes ${pathOf(home)}${edit}`,
         isCopied ? undefined : number,
       );
     return isCopied ? undefined : counterpart;
@@ -241,7 +241,10 @@ export class Copier {
       const newer = replaced?.get(slot);
       const key = slot.kind === "field" ? keyOf(slot, inner) : slot;
       if (newer !== undefined) this.putFresh(shell, newer, item);
-      else if (key !== undefined && !(slot.name === "length" && slot.flags === 0 && item.id === CLASS.array))
+      else if (
+        key !== undefined &&
+        !(slot.name === "length" && slot.flags === 0 && item.id === CLASS.array)
+      )
         this.put(shell, item, key, inner);
     }
     for (const slot of gained)

@@ -9,7 +9,6 @@ type Word = bigint;
 
 interface FurtherCalls {
   js_free(context: Context, at: Address): void;
-  qjs_run_gc(): void;
   JS_Call(context: Context, callee: Word, self: Word, count: number, args: Address): Word;
   JS_Eval(context: Context, text: Address, bytes: number, file: Address, flags: number): Word;
   JS_FreeValue(context: Context, value: Word): void;
@@ -63,7 +62,6 @@ export type EngineCalls = FurtherCalls & QuickJsExports;
 
 const NAMES: Readonly<Record<keyof FurtherCalls, true>> = {
   js_free: true,
-  qjs_run_gc: true,
   JS_Call: true,
   JS_Eval: true,
   JS_FreeValue: true,

@@ -3,8 +3,9 @@
  * the same in an actor need not be read again. The check of an upgrade has an index of its own, so that no bug is in both.
  */
 import { CLASS } from "../heap/quickjs-layout.ts";
+import { isMarkedUnwritten } from "../heap/write-marks.ts";
 import type { Version } from "./code-matches.ts";
-import { type Ref, refsOf } from "./items.ts";
+import { type Ref, refsOf, slotAddressOf } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import type { TopName } from "./scopes.ts";
 
@@ -47,6 +48,8 @@ export class FirstObjects {
       // A string can grow in its block, or give its address to another one.
       for (const held of [...item.items, ...item.slots.map(({ value }) => value)])
         objects.text(held);
+      for (const slot of [...item.items.map(slotAddressOf), ...item.slots.map(({ at }) => at)])
+        isMarkedUnwritten(memory, slot);
       const children = refsOf(item);
       records.push(
         item.prototype === 0 ? NO_PROTOTYPE : this.#add(item.prototype),

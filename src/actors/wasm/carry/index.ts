@@ -2,16 +2,18 @@
  * Carries the memory of an actor in JavaScript to a new version of its code. The host reads the old memory, and makes in a new one
  * what handlers have written and stored. See docs/adr/0021-upgrades-by-the-heap.md.
  *
- * The old memory does not change, and none of the old code runs in it.
+ * The old memory does not change, because code that needs it gets a copy.
  */
 import type { VariableChanges } from "../../agent/lineage.ts";
 import type { VariablesReport } from "../../contract/upgrades.ts";
 import { UnreadableMemory } from "../heap/bounded-memory.ts";
-import { outlineOf } from "../heap/program-outline.ts";
+import { AUTHOR } from "../heap/heap.ts";
 import { recordedStart, type StartInputs } from "../heap/start-record.ts";
 import type { WasmInstance } from "../instance.ts";
-import { Builder, failUpgrade } from "./builder.ts";
+import { takeEqualAssignments } from "./assignments.ts";
+import { Builder, failUpgrade, type Word } from "./builder.ts";
 import { CacheWrites } from "./cache-writes.ts";
+import { keepChance, needsNewSeed } from "./chance.ts";
 import { Copier } from "./copier.ts";
 import { Edits } from "./edits.ts";
 import {
@@ -21,6 +23,7 @@ import {
   firstStateOf,
   loadersOf,
 } from "./first-states.ts";
+import type { Held } from "./items.ts";
 import { Losses } from "./losses.ts";
 import { Manifests } from "./manifests.ts";
 import { type MigrationParts, Migrations, requirePrefix } from "./migrations.ts";
@@ -33,8 +36,10 @@ import { Placer } from "./placer.ts";
 import type { Root } from "./places.ts";
 import { Replacements } from "./replacements.ts";
 import { Report } from "./report.ts";
+import type { TopVariable } from "./scopes.ts";
+import { select, type Selection } from "./selection.ts";
 import type { Sides } from "./sides.ts";
-import { carryTimers } from "./timers.ts";
+import { carryTimers, type TimerRequest } from "./timers.ts";
 import { rootsOf, Variables } from "./variables.ts";
 import { answerCalls } from "./workbench.ts";
 import { Writes } from "./writes.ts";
@@ -42,7 +47,7 @@ import { Writes } from "./writes.ts";
 export type { CarryCode } from "./first-states.ts";
 export { workbenchOf } from "./workbench.ts";
 
-export interface CarryRequest extends StartInputs {
+export interface CarryRequest extends StartInputs, TimerRequest {
   readonly from: CarryCode;
   readonly to: CarryCode;
   /** The actor's memory. */
@@ -50,14 +55,14 @@ export interface CarryRequest extends StartInputs {
   readonly changes: VariableChanges;
   /** The packages in `spec.upgrade.caches`. */
   readonly caches: readonly string[];
-  /** Ids of the timers that the node still has. By default, all. */
-  readonly wantedTimers?: readonly bigint[] | undefined;
 }
 
 export interface Carried {
   /** Has the new memory. That is incomplete if the report has losses. */
   readonly instance: WasmInstance;
   readonly report: VariablesReport;
+  /** The timers that can't be carried, with the reasons. If there are any, the memory is of no use. */
+  readonly blockedTimers: ReadonlyMap<bigint, string>;
 }
 
 /** False if a migration that has yet to run needs a field under the name that it had before a later rename. */
@@ -83,6 +88,7 @@ export function carry(request: CarryRequest): Carried {
       to.instantiate(),
     ];
     if (next.image !== undefined) instance.restore(next.image);
+    let blockedTimers = new Map<bigint, string>();
     to.run(instance, request, () => {
       const sides = {
         first,
@@ -95,9 +101,9 @@ export function carry(request: CarryRequest): Carried {
         report,
         builder: new Builder(instance),
       };
-      build(request, sides, roots.flat(), instance);
+      blockedTimers = build(request, sides, roots.flat(), instance);
     });
-    return { instance, report: report.result() };
+    return { instance, report: report.result(), blockedTimers };
   } catch (error) {
     if (error instanceof UnreadableMemory)
       failUpgrade(`the actor's memory can't be read: ${error.message}`);
@@ -121,26 +127,21 @@ function firstStatesOf(
     ...parkedIn(actor),
   ];
   const files = filesWith(to.loaded.program!, new Set(own.map(({ name }) => names.renamed(name!))));
-  // With the same numbers, what the top level has computed from them stays the same. A further draw would repeat an earlier one.
-  const [before, after] = [from, to].map(({ loaded }) =>
-    [...outlineOf(loaded.program!).chance.values()].flat(),
-  );
-  const isSameChance =
-    String(before!.map((one) => one[2])) === String(after!.map((one) => one[2])) &&
-    !before!.some(([name]) => names.isDropped(name));
-  const inputs = isSameChance && first.isPerActor ? (recorded ?? request) : request;
   const unloaded = new Set([...waiting].map(({ path }) => path));
-  const isWanted = ({ id, file }: { id: string; file: { path: string } }): boolean =>
-    ids.has(id) || (files.has(file as never) && !unloaded.has(file.path));
-  return [first, firstStateOf(to, inputs, isWanted)];
+  const isWanted = ({ id, file }: TopVariable): boolean =>
+    ids.has(id) || (files.has(file) && !unloaded.has(file.path));
+  const next = firstStateOf(to, recorded ?? request, isWanted);
+  const isShifted = recorded !== undefined && next.isPerActor && needsNewSeed(first, next, names);
+  return [first, isShifted ? firstStateOf(to, request, isWanted) : next];
 }
 
+/** Returns the timers that can't be carried. */
 function build(
   request: CarryRequest,
   sides: Sides,
   roots: readonly Root[],
   instance: WasmInstance,
-): void {
+): Map<bigint, string> {
   const { from, to } = request;
   const { builder, report, writes, names } = sides;
   const parts = partsOf(request, sides);
@@ -150,7 +151,8 @@ function build(
   answerCalls(instance, (args) =>
     builder.boxed(migrations.answer(args.map((at) => builder.load(at)))),
   );
-  variables.keepChance();
+  keepChance(sides, manifests);
+  takeEqualAssignments(sides, parts);
   placer.run();
   copier.finish();
   variables.takeParked();
@@ -173,14 +175,14 @@ function build(
   if (!isMigrating && report.kept.size > 0) variables.requireSameEnums();
   builder.allowCollection();
   copier.instances.finish();
-  carryTimers(sides, copier, request.wantedTimers);
-  copier.instances.finish();
+  const blocked = carryTimers(sides, parts, request);
   builder.runJobs();
+  losses.settle(isMigrating);
   builder.release();
-  losses.settle();
+  return blocked;
 }
 
-function partsOf({ from, bytes }: CarryRequest, sides: Sides): MigrationParts {
+function partsOf(request: CarryRequest, sides: Sides): MigrationParts {
   const owners = new Owners(sides);
   const edits = new Edits(sides, owners);
   const replacements = new Replacements(sides, edits);
@@ -188,22 +190,62 @@ function partsOf({ from, bytes }: CarryRequest, sides: Sides): MigrationParts {
     owners,
     edits,
     replacements,
+    losses: new Losses(sides),
     manifests: new Manifests(sides, owners, edits),
     cacheWrites: new CacheWrites(sides, owners),
-    losses: new Losses(sides),
   };
-  let old: WasmInstance | undefined;
-  const saveBytecode = (bytecode: number): string => {
-    if (old === undefined) {
-      old = from.instantiate(bytes.length);
-      old.restore({ pages: bytes, globals: old.globalValues() });
-      old.begin(BigInt(Number.MAX_SAFE_INTEGER));
-    }
-    return new Builder(old).saveBytecode(bytecode);
-  };
+  let old: Builder | undefined;
+  const saveBytecode = (bytecode: number): string =>
+    (old ??= new Builder(copyOf(request, sides.actor))).saveBytecode(bytecode);
   const parts = {
     ...shared,
     copier: new Copier(sides, { ...shared, arrivals: replacements.arrivals, saveBytecode }),
   };
-  return { ...parts, placer: new Placer(sides, parts), oldView: new OldView(sides, parts) };
+  return {
+    ...parts,
+    placer: new Placer(sides, parts),
+    oldView: new OldView(sides, parts),
+    select: (expression, variables) => selected(request, sides, expression, variables),
+  };
+}
+
+/** Returns an instance of the old code with this memory. */
+function copyOf({ from }: CarryRequest, { memory: { bytes } }: Objects): WasmInstance {
+  const instance = from.instantiate(bytes.length);
+  instance.restore({ pages: bytes, globals: instance.globalValues() });
+  instance.begin(BigInt(Number.MAX_SAFE_INTEGER));
+  return instance;
+}
+
+/** Evaluates an expression in a copy of the old memory, and carries its value from there. */
+function selected(
+  request: CarryRequest,
+  sides: Sides,
+  expression: string,
+  variables: ReadonlyMap<string, Held>,
+): Word {
+  const { first, names, writes } = sides;
+  const copy = copyOf(request, sides.actor);
+  let selection!: Selection;
+  request.from.run(
+    copy,
+    request,
+    () => (selection = select(copy, first.program, expression, variables)),
+  );
+  const { objects: actor, value } = selection;
+  const report = new Report();
+  const own = {
+    ...sides,
+    actor,
+    report,
+    writes: new Writes(first, writes.hasAddresses, actor, rootsOf(actor, names)),
+  };
+  const { copier, losses } = partsOf(request, own);
+  const word = copier.word(value, {
+    root: { key: "its selected value", origin: AUTHOR, isWhole: true },
+  });
+  copier.finish();
+  copier.instances.finish();
+  const problem = losses.withdraw(0) ?? report.result().lost[0]?.detail;
+  return problem === undefined ? word : failUpgrade(`${problem}. Select plain data`);
 }

@@ -98,6 +98,11 @@ export function refsOf({ slots, items }: Item): Ref[] {
   return refs;
 }
 
+/** Returns the address of the bits of an item, or 0 if it is not known. */
+export function slotAddressOf(held: Held): number {
+  return typeof held === "number" ? 0 : held.at;
+}
+
 export function textual(text: string): Plain {
   return { tag: TAG.string, low: 0, at: 0, text };
 }

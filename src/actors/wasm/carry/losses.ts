@@ -1,13 +1,14 @@
 /**
  * Notes the values that can't be carried. Each is replaced by a placeholder, so that a migration can remove it.
- *
- * 1. A loss counts only if the new memory still refers to its placeholder in the end.
  */
 import type { LostData } from "../../contract/upgrades.ts";
 import { AUTHOR } from "../heap/heap.ts";
 import { PROPERTY_FLAG, TAG } from "../heap/quickjs-layout.ts";
 import { packageOf } from "../upgrade-check/known-caches.ts";
 import { addressOf, failUpgrade, type Word, wordOf } from "./builder.ts";
+import { builtInsOf, isBookkeeping } from "./first-objects.ts";
+import { type Ref, refsOf } from "./items.ts";
+import { Objects } from "./objects.ts";
 import { isPackage } from "./owners.ts";
 import { type Place, pathOf, stepName, stepText, upFrom } from "./places.ts";
 import { variableOf } from "./report.ts";
@@ -68,7 +69,8 @@ export class Losses {
   /** Call it after migrations, which may have moved such fields. */
   forgetRemovedFields(): void {
     const { builder } = this.#sides;
-    for (const { object, mark, field } of this.#fields) if (!builder.hasOwn(object, field)) builder.remove(object, mark);
+    for (const { object, mark, field } of this.#fields)
+      if (!builder.hasOwn(object, field)) builder.remove(object, mark);
   }
 
   #add(loss: () => LostData, added: readonly string[] = []): Word {
@@ -77,7 +79,7 @@ export class Losses {
       failUpgrade(`more than ${PLACEHOLDERS_MAX} of its values can't be carried`);
     this.#callback ??= builder.callback();
     const placeholder = builder.run(PLACEHOLDER, this.#callback, wordOf(TAG.int, this.#all.length));
-    this.#all.push({ placeholder: builder.dup(placeholder), loss, added });
+    this.#all.push({ placeholder, loss, added });
     return placeholder;
   }
 
@@ -109,16 +111,40 @@ export class Losses {
     return detail || (name ?? "");
   }
 
-  /** Reports the losses that remain. Call it after the builder has given up its references. */
-  settle(): void {
-    const { builder, report } = this.#sides;
-    if (this.#all.length > 0) builder.calls.qjs_run_gc();
+  get count(): number {
+    return this.#all.length;
+  }
+
+  /** Takes back the losses after the first `count`. Returns the text of the first, if there is one. */
+  withdraw(count: number): string | undefined {
+    const text = this.#all.length > count ? this.describe(count) : undefined;
+    this.#all.length = count;
+    return text;
+  }
+
+  /** Reports the losses. After migrations, only those count that the variables still lead to. */
+  settle(hasMigrated: boolean): void {
+    const { report } = this.#sides;
+    const reached = hasMigrated && this.#all.length > 0 ? this.#reachable() : undefined;
     for (const { placeholder, loss, added } of this.#all) {
-      if (builder.count(addressOf(placeholder), 0) > 1) {
-        report.lose(loss());
-        for (const name of added) report.added.add(name);
-      }
-      builder.calls.JS_FreeValue(builder.context, placeholder);
+      if (reached?.has(addressOf(placeholder)) === false) continue;
+      report.lose(loss());
+      for (const name of added) report.added.add(name);
     }
+  }
+
+  /** The runtime's notes don't count, because they keep first values that a migration has replaced. */
+  #reachable(): Set<Ref> {
+    const { builder, next } = this.#sides;
+    const live = new Objects(builder.bytes, next.program);
+    const cells = next.objects.scopes
+      .variables()
+      .filter((one) => !isBookkeeping(one) || one.identifier === "parked");
+    const reached = new Set([...builtInsOf(live), ...cells.map(({ cell }) => cell)]);
+    for (const ref of reached) {
+      const item = live.read(ref);
+      for (const child of [...refsOf(item), item.prototype || ref]) reached.add(child);
+    }
+    return reached;
   }
 }

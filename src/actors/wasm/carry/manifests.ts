@@ -1,9 +1,11 @@
 /** Says what `drop` and `keep` of the manifests mean for the places of an actor. */
+import { AUTHOR } from "../heap/heap.ts";
 import { IS_EXTENSIBLE } from "../heap/quickjs-layout.ts";
 import type { Edits } from "./edits.ts";
-import { type Ref, slotsById } from "./items.ts";
-import type { Owners } from "./owners.ts";
-import { type Place, pathOf, stepName, stepNames, upFrom } from "./places.ts";
+import { type Ref, type Slot, slotsById } from "./items.ts";
+import { ANY_OWNER } from "./names.ts";
+import { isPackage, type Owners } from "./owners.ts";
+import { type Place, stepName, stepNames, upFrom } from "./places.ts";
 import { variableOf } from "./report.ts";
 import type { Sides } from "./sides.ts";
 
@@ -18,10 +20,6 @@ export class Manifests {
     this.#sides = sides;
     this.#owners = owners;
     this.#edits = edits;
-  }
-
-  pathOf(place: Place): string {
-    return pathOf(place);
   }
 
   /** Whether the place, or one on the way to it, is dropped. */
@@ -48,7 +46,11 @@ export class Manifests {
   }
 
   ownersOf(place: Place): string[] {
-    return this.#owners.namesOf(place, stepNames(place.parent!));
+    const names = this.#owners.namesOf(place, stepNames(place.parent!));
+    const isOfPackage =
+      isPackage(place.root.origin) ||
+      (this.#sides.actor.originOf(place.holder!) ?? AUTHOR) !== AUTHOR;
+    return isOfPackage || (place.step as Slot).kind === "cell" ? names : [...names, ANY_OWNER];
   }
 
   isKept(place: Place): boolean {

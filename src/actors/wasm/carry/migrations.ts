@@ -4,9 +4,8 @@
  * 1. A migration's argument reads and assigns the variables of the new code, by the names that they had at that point of the lineage.
  * 2. A variable has its old value, in all its parts, from the first time that a migration uses it. Edits arrive afterwards.
  */
-import { TAG } from "../heap/quickjs-layout.ts";
 import { HostTrap } from "../host/turn-context.ts";
-import { addressOf, failUpgrade, own, refOf, UNDEFINED, type Word, wordOf } from "./builder.ts";
+import { addressOf, failUpgrade, own, refOf, UNDEFINED, type Word } from "./builder.ts";
 import { type Held, IS_CELL, type Ref, refsOf } from "./items.ts";
 import { isOwn, keysOf } from "./names.ts";
 import type { OldView } from "./old-view.ts";
@@ -20,6 +19,8 @@ import type { OldVariable } from "./variables.ts";
 export interface MigrationParts extends PlacerParts {
   readonly placer: Placer;
   readonly oldView: OldView;
+  /** Returns the value that an expression has in the old memory, given the variables by their names. */
+  select(expression: string, variables: ReadonlyMap<string, Held>): Word;
 }
 
 /** A variable as migrations see it. */
@@ -42,8 +43,8 @@ const ARGUMENT = `(host) => new Proxy({}, {
     ? { get: () => host("get", name), enumerable: true, configurable: true } : undefined,
 })`;
 /** Returns the keys of the result, unless that is the argument. */
-const RUN = `(exports, index, variables) => {
-  const result = exports.migrations[index].run(variables);
+const RUN = `(migration, variables, selected) => {
+  const result = migration.run(variables, selected);
   if (result instanceof Promise) throw new TypeError("it must not be async");
   return result === variables || typeof result !== "object" || result === null || Array.isArray(result) ? undefined : [result, Object.keys(result).join("\\n")];
 }`;
@@ -68,6 +69,7 @@ export class Migrations {
   readonly bindings: Binding[];
   readonly #sides: Sides;
   readonly #parts: MigrationParts;
+  readonly #variables: readonly OldVariable[];
   readonly #settling: Settling;
   /** The bindings by their names for the running migration. */
   #named = new Map<string, Binding>();
@@ -80,6 +82,7 @@ export class Migrations {
   constructor(sides: Sides, parts: MigrationParts, variables: readonly OldVariable[]) {
     this.#sides = sides;
     this.#parts = parts;
+    this.#variables = variables;
     this.#settling = new Settling(sides, parts.copier);
     this.bindings = variables
       .filter(({ isCode }) => !isCode)
@@ -100,7 +103,8 @@ export class Migrations {
       this.#name();
       this.#isUsed = false;
       try {
-        this.#requireNoResult(builder.run(RUN, exports, wordOf(TAG.int, this.#index), argument));
+        const migration = builder.get(builder.get(exports, "migrations"), String(this.#index));
+        this.#requireNoResult(builder.run(RUN, migration, argument, this.#selected(migration)));
       } catch (error) {
         if (!(error instanceof HostTrap)) throw error;
         throw new HostTrap(error.code, `the migration "${name}" failed: ${error.message}`);
@@ -113,6 +117,18 @@ export class Migrations {
       report.migrations.push(name);
     }
     this.#settle();
+  }
+
+  #selected(migration: Word): Word {
+    const { builder, names } = this.#sides;
+    const expression = builder.get(migration, "select");
+    if (expression === UNDEFINED) return UNDEFINED;
+    const olds = this.#variables.filter(({ parked }) => parked === undefined);
+    const keys = names.newKeys(new Map(olds.map((old) => [old, old.root.key])), this.#index);
+    return this.#parts.select(
+      builder.textOf(expression),
+      new Map(olds.map(({ root, value }) => [keys.get(root.key)!, value])),
+    );
   }
 
   #name(): void {
@@ -259,6 +275,11 @@ export class Migrations {
         ? own(fresh)
         : settling.adopt(settling.live.cellValue(successor.cell), was, fresh, uses);
       builder.store(builder.slotOfCell(cell), value);
+      const wasCell = old?.number === undefined ? undefined : first.index.refs[old.number];
+      settling.markUnwritten(
+        successor.cell,
+        (slot) => isDeleted || !settling.isActors(wasCell, slot),
+      );
     }
   }
 }

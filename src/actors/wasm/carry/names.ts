@@ -4,8 +4,8 @@ import { AUTHOR } from "../heap/heap.ts";
 import { failUpgrade } from "./builder.ts";
 import type { TopVariable } from "./scopes.ts";
 
-/** Stands for all objects in the name of a field. */
-const ANY_OWNER = "*";
+/** Stands for all of the author's objects in the name of a field. */
+export const ANY_OWNER = "*";
 
 type Named = Pick<TopVariable, "id" | "name">;
 
@@ -113,7 +113,7 @@ export class Names {
 
   #all(owners: readonly string[]): string[] {
     const renamed = owners.map((owner) => owner.replace(/^[^.]*/, (top) => this.renamed(top)));
-    return [...owners, ...renamed, ANY_OWNER];
+    return [...owners, ...renamed];
   }
 
   /**

@@ -206,15 +206,20 @@ export class Objects {
       for (let i = 0; i < count!; i++) items.push(this.held(first! + VALUE_BYTES * i));
     }
     item.items = items;
-    const isElement = ({ kind, name, key }: Slot): boolean => kind === "field" && key === undefined && INDEX.test(name);
-    const elements = new Map(item.slots.filter(isElement).map(({ name, value }) => [Number(name), value]));
+    const isElement = ({ kind, name, key }: Slot): boolean =>
+      kind === "field" && key === undefined && INDEX.test(name);
+    const elements = new Map(
+      item.slots.filter(isElement).map(({ name, value }) => [Number(name), value]),
+    );
     const stored = item.slots.find(({ name }) => name === "length")?.value;
     const length = typeof stored === "object" && stored.tag === TAG.int ? stored.low : Infinity;
     const present = items.length + elements.size;
     if (length - present > Math.max(HOLES_MAX, present)) return;
     memory.spend(length);
     while (items.length < length) items.push(elements.get(items.length) ?? HOLE);
-    item.slots = item.slots.filter((slot) => (slot.name === "length" ? slot.flags === 0 : !isElement(slot)));
+    item.slots = item.slots.filter((slot) =>
+      slot.name === "length" ? slot.flags === 0 : !isElement(slot),
+    );
   }
 
   /** Adds the variables that a function has captured, except those of a top level. Returns its bytecode. */

@@ -19,7 +19,7 @@ import {
   type Slot,
   slotsById,
 } from "./items.ts";
-import { isOwn, keysOf, type Names, twinOf } from "./names.ts";
+import { ANY_OWNER, isOwn, keysOf, type Names, twinOf } from "./names.ts";
 import { stepName } from "./places.ts";
 import { matchRows } from "./rows.ts";
 import type { TopVariable } from "./scopes.ts";
@@ -146,7 +146,11 @@ export class Pairs {
         ? objects.classOf(was.prototype).name
         : objects.nameOf(this.#old.index.refs[number]!);
     // Several functions of a variable share what they have captured.
-    const owners = [owner, path, ...(slot.kind === "cell" ? [path.replace(/\..*/, "")] : [])];
+    const owners = [
+      owner,
+      path,
+      ...(slot.kind === "cell" ? [path.replace(/\..*/, "")] : [ANY_OWNER]),
+    ];
     const name = this.#names.renamedField(owners, slot.name);
     const isNamed = (one: Slot): boolean => one.name === name && one.kind === slot.kind;
     return was.slots.some(isNamed) ? undefined : [...after.values()].find(isNamed);

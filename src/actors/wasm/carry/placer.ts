@@ -230,7 +230,9 @@ export class Placer {
 
   /** Returns the key for a field that the new first value lacks. A private one stays out of sight, under its name. */
   #keyWithout(place: Place, now: Item): NewKey {
-    return this.#parts.copier.instances.plainKey(place.step as Slot, place, now) ?? (place.step as Slot);
+    return (
+      this.#parts.copier.instances.plainKey(place.step as Slot, place, now) ?? (place.step as Slot)
+    );
   }
 
   #refuseReusedNames(number: number): void {
@@ -238,7 +240,8 @@ export class Placer {
     const [ref, change] = [writes.refOf(number), writes.changes.get(number)];
     const now = change?.now ?? actor.read(ref);
     const hasData = ([id, { value }]: [string, Slot]): boolean =>
-      change?.written.has(id) === true || (typeof value === "number" && writes.dirty.has(writes.numberOf(value) ?? -1));
+      change?.written.has(id) === true ||
+      (typeof value === "number" && writes.dirty.has(writes.numberOf(value) ?? -1));
     const withData = new Set([...slotsById(now)].filter(hasData).map(([, { name }]) => name));
     for (const slot of now.slots) {
       const place = placeIn(writes.placeOf(number), ref, slot);

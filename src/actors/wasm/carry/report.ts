@@ -35,10 +35,6 @@ export class Report {
     this.#lost.getOrInsert(loss.name, loss);
   }
 
-  get hasLosses(): boolean {
-    return this.#lost.size > 0;
-  }
-
   /** `problem` continues a sentence that begins with the path of the place. */
   conflict(place: Place, problem: string, heldBack?: number): void {
     const name = variableOf(place);

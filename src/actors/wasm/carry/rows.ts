@@ -65,6 +65,11 @@ function namingPath(rows: readonly Values[]): string | undefined {
   )?.[0];
 }
 
+/** Returns a text that is equal for objects with the same plain values near their top. */
+export function contentOf(objects: Objects, ref: Ref): string {
+  return JSON.stringify([...valuesOf({ objects, rows: [], codeName: () => "" }, ref)]);
+}
+
 function valuesOf(table: Table, row: Ref): Values {
   const { objects } = table;
   const values = new Map<string, string>();

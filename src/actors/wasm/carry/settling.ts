@@ -3,13 +3,24 @@
  * made equal to the new first value counts as unwritten, so that later edits arrive too.
  */
 import { CLASS, IS_EXTENSIBLE } from "../heap/quickjs-layout.ts";
+import { setMark } from "../heap/write-marks.ts";
 import { own, type Word } from "./builder.ts";
 import type { Copier } from "./copier.ts";
-import { type Held, idOf, type Item, type Ref, refsOf, type Slot, slotsById } from "./items.ts";
+import {
+  type Held,
+  idOf,
+  type Item,
+  type Ref,
+  refsOf,
+  type Slot,
+  slotAddressOf,
+  slotsById,
+} from "./items.ts";
 import { Objects } from "./objects.ts";
 import { replaceHead, type Withheld } from "./old-view.ts";
 import type { Sides } from "./sides.ts";
 import { removeSlot, setItems } from "./slot-changes.ts";
+import { HEAD } from "./writes.ts";
 
 const CONTAINERS: readonly number[] = [CLASS.object, CLASS.array, CLASS.map, CLASS.set];
 
@@ -57,6 +68,31 @@ export class Settling {
       if (find(slot, slot.name) === undefined) this.#copier.putFresh(target, slot, edit.fresh);
     if (head?.every((item, i) => i < now.items.length && own(now.items[i]!) === item) === true)
       replaceHead(builder, target, head.length, edit.fresh.items.map(own));
+    const given = new Set([...slots.keys().map((id) => edit.slots.get(id)), ...gained]);
+    this.markUnwritten(
+      ref,
+      (slot) => (slot === undefined ? head !== undefined : given.has(slot)),
+      edit.fresh,
+    );
+  }
+
+  /** Lets the slots of an object that have their first values count as unwritten. `counts` gets undefined for the items. */
+  markUnwritten(
+    ref: Ref,
+    counts: (slot: Slot | undefined) => boolean = () => true,
+    first = this.#sides.next.objects.read(ref),
+  ): void {
+    const now = this.live.read(ref);
+    const { bytes } = this.#sides.builder;
+    for (const [id, slot] of slotsById(first)) {
+      const present = slotsById(now).get(id);
+      if (present !== undefined && counts(slot) && own(present.value) === own(slot.value))
+        setMark(bytes, present.at, true);
+    }
+    for (const [i, item] of counts(undefined)
+      ? now.items.slice(0, first.items.length).entries()
+      : [])
+      if (own(item) === own(first.items[i]!)) setMark(bytes, slotAddressOf(item), true);
   }
 
   /**
@@ -97,6 +133,7 @@ export class Settling {
       uses,
       now === fresh,
     );
+    this.markUnwritten(fresh, (slot) => now !== fresh || !this.isActors(was, slot), first);
     return own(fresh);
   }
 
@@ -151,6 +188,17 @@ export class Settling {
         0,
         items.map((item) => builder.hold(item)),
       );
+  }
+
+  /** Whether a handler has written the slot with this name in an object of the old first state. Its choice stays its own. */
+  isActors(was: Held | undefined, slot: Slot | undefined): boolean {
+    const { first, writes } = this.#sides;
+    const number = typeof was === "number" ? first.index.numbers.get(was)! : -1;
+    const id = slot === undefined ? HEAD : idOf(slot);
+    return (
+      writes.changes.get(number)?.written.has(id) === true ||
+      writes.assigned.get(number)?.includes(id) === true
+    );
   }
 
   /** Compares plain data. */

@@ -33,10 +33,9 @@ export function setItems(
 ): boolean {
   for (const item of present.items.slice(from)) builder.hold(own(item));
   // The interpreter may leave elements behind when it shortens an array with holes.
-  if ((present.bits & IS_FAST_ARRAY) === 0) for (let i = from; i < present.items.length; i++) builder.remove(list, String(i));
-  const isCut =
-    present.items.length <= from ||
-    builder.setLength(list, from);
+  if ((present.bits & IS_FAST_ARRAY) === 0)
+    for (let i = from; i < present.items.length; i++) builder.remove(list, String(i));
+  const isCut = present.items.length <= from || builder.setLength(list, from);
   return isCut && items.every((item, i) => builder.defineItem(list, from + i, item));
 }
 

@@ -93,7 +93,11 @@ export class Sources {
     const label = labels.filter(Boolean).toReversed().join(" ");
     const fields = node.type.startsWith("Class") ? fieldsOf(node as Class) : undefined;
     const nameEnd = node.type === "StaticBlock" ? start + "static {".length : node.start;
-    this.all.push({ start, end, nameEnd, label,
+    this.all.push({
+      start,
+      end,
+      nameEnd,
+      label,
       file: path,
       origin,
       parent: undefined,
@@ -109,7 +113,10 @@ export class Sources {
   at(line: number, column: number, isConstructor: boolean): Source | undefined {
     const { all } = this;
     const lineStart = this.#lineStarts[line - 1] ?? Infinity;
-    const before = Buffer.from(this.#text.slice(lineStart, lineStart + column)).subarray(0, column - 1);
+    const before = Buffer.from(this.#text.slice(lineStart, lineStart + column)).subarray(
+      0,
+      column - 1,
+    );
     const position = lineStart + before.toString().length;
     const count = countUpTo(all.length, (i) => all[i]!.start <= position);
     let around = all[count - 1];

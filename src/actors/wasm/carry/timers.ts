@@ -1,44 +1,118 @@
-/** Passes the timers of the old runtime to the new one. */
+/**
+ * Passes the timers of the old runtime to the new one, which sets them in its next turn.
+ *
+ * 1. A timer of a handler keeps its id, its time and its callback, which gets the new code.
+ * 2. The new top level sets its own timers. One with the same callback and delay as before keeps its time.
+ * 3. A program with `importTimers` gets a list instead, and sets the timers that it wants.
+ */
 import { AUTHOR } from "../heap/heap.ts";
-import { own, UNDEFINED } from "./builder.ts";
-import type { Copier } from "./copier.ts";
-import type { Plain, Ref } from "./items.ts";
+import { PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
+import { own, UNDEFINED, type Word } from "./builder.ts";
+import type { Held, Plain, Ref } from "./items.ts";
+import type { Objects } from "./objects.ts";
+import type { PlacerParts } from "./placer.ts";
 import { agentModule, runtimeCell, type Sides } from "./sides.ts";
 
-const IMPORT = `(exports, sets) => exports.importTimers(sets.map(({ name, args, everyMs, delayMs, sinceMs }) => ({ name, args, everyMs, dueMs: sinceMs + delayMs })))`;
+/** A timer of `setTimeout` or `setInterval`, as sdk/agent/runtime/handlers.ts has it. */
+interface Timer {
+  readonly id: Plain;
+  readonly ref: Ref;
+  readonly set: Ref;
+}
 
-/** `wanted` has the ids of the timers that the node still has. Undefined stands for all. */
+/** The runtime leaves the ids up to this one to the top level. */
+const TOP_LEVEL_TIMERS = 1000;
+const IMPORT = `(exports, sets, hasArgs) => exports.importTimers(sets.map(({ name, args, everyMs, delayMs, sinceMs }) =>
+  ({ name, args: hasArgs ? args : [], everyMs, dueMs: sinceMs + delayMs })))`;
+
+function timersIn(objects: Objects, name: "timers" | "waiting"): Timer[] {
+  const map = objects.cellValue(runtimeCell(objects, `handlers.ts:${name}`)!);
+  return (typeof map === "number" ? objects.read(map).slots : []).flatMap(({ key, value }) => {
+    const set = objects.field(value, "set");
+    return typeof set === "number" ? { id: key as Plain, ref: value as Ref, set } : [];
+  });
+}
+
+/** Returns the bytecode of a timer's callback, or 0, and its delays. */
+function scheduleOf(objects: Objects, { ref, set }: Timer): [number, string] {
+  const fire = objects.field(ref, "fire");
+  const cell =
+    typeof fire === "number"
+      ? objects.read(fire).slots.find(({ name }) => name === "callback")
+      : undefined;
+  const callback = cell && objects.cellValue(cell.value as Ref);
+  const delays = ["delayMs", "everyMs"].map((name) =>
+    objects.show(objects.field(set, name) as Plain),
+  );
+  return [typeof callback === "number" ? objects.bytecodeOf(callback) : 0, delays.join()];
+}
+
+export interface TimerRequest {
+  /** Ids of the timers that the node still has. By default, all. */
+  readonly wantedTimers?: readonly bigint[] | undefined;
+  /** Whether the new runtime can go on with timers. */
+  readonly carriesTimers: boolean;
+}
+
+/** Returns the ids of the timers that can't be carried, with the reasons. The new memory is of no use then. */
 export function carryTimers(
   sides: Sides,
-  copier: Copier,
-  wanted: readonly bigint[] | undefined,
-): void {
-  const { actor, next, builder } = sides;
-  const valueOf = (name: string) => actor.cellValue(runtimeCell(actor, `handlers.ts:${name}`)!);
+  parts: PlacerParts,
+  request: TimerRequest,
+): Map<bigint, string> {
+  const { actor, next, builder, report } = sides;
+  const { copier, losses } = parts;
+  const [last, newLast] = [actor, next.objects].map((one) =>
+    runtimeCell(one, "handlers.ts:lastTimer")!,
+  );
   // The message of an old timer may still be in the mailbox. It would fire a new timer with the same id.
-  const slot = builder.slotOfCell(own(runtimeCell(next.objects, "handlers.ts:lastTimer")!));
-  builder.store(slot, builder.run("Math.max", builder.load(slot), own(valueOf("lastTimer"))));
-  const exports = agentModule(sides);
-  if (builder.get(exports, "importTimers") === UNDEFINED) return;
-  const entriesOf = (name: string) => {
-    const map = valueOf(name);
-    return typeof map === "number" ? actor.read(map).slots : [];
+  const slot = builder.slotOfCell(own(newLast!));
+  const lastId = actor.cellValue(last!) as Plain;
+  if (lastId.low > TOP_LEVEL_TIMERS)
+    builder.store(slot, builder.run("Math.max", builder.load(slot), own(lastId)));
+  const wanted = request.wantedTimers && new Set(request.wantedTimers);
+  const running = timersIn(actor, "timers").filter(
+    ({ id }) => wanted?.has(BigInt(id.low)) !== false,
+  );
+  const timers = [...running, ...timersIn(actor, "waiting")];
+  const blocked = new Map<bigint, string>();
+  const copy = (held: Held, { id }: Timer): Word => {
+    const [key, count] = [`timer ${id.low}`, losses.count];
+    const word = copier.word(held, { root: { key, origin: AUTHOR, isWhole: true } });
+    copier.finish();
+    const problem = losses.withdraw(count) ?? report.conflicts.get(key)?.loss.detail;
+    report.conflicts.delete(key);
+    if (problem !== undefined) blocked.set(BigInt(id.low), problem);
+    return word;
   };
-  const ids = wanted && new Set(wanted.map((id) => `number:${id}`));
-  const timers = [
-    ...entriesOf("timers").filter(({ key }) => ids?.has(actor.show(key as Plain)) !== false),
-    ...entriesOf("waiting"),
-  ];
-  const sets = timers
-    .map(({ value }) => actor.field(value, "set"))
-    .filter((one): one is Ref => typeof one === "number");
-  const list = builder.take(builder.calls.JS_NewArray(builder.context));
-  for (const [i, set] of sets.entries())
-    builder.defineItem(
-      list,
-      i,
-      copier.word(set, { root: { key: "a timer", origin: AUTHOR, isWhole: true } }),
-    );
-  copier.finish();
-  builder.run(IMPORT, exports, list);
+  if (builder.get(agentModule(sides), "importTimers") !== UNDEFINED) {
+    const sets = builder.list(timers.map((timer) => copy(timer.set, timer)));
+    copier.instances.finish();
+    builder.run(IMPORT, agentModule(sides), sets, BigInt(blocked.size === 0));
+    return new Map();
+  }
+  if (!request.carriesTimers) return blocked;
+  const waiting = own(next.objects.cellValue(runtimeCell(next.objects, "handlers.ts:waiting")!));
+  const fresh = new Set(timersIn(next.objects, "waiting"));
+  for (const timer of timers) {
+    if (timer.id.low > TOP_LEVEL_TIMERS)
+      builder.change(waiting, "put", own(timer.id), copy(timer.ref, timer));
+    else keepTime(sides, timer, fresh);
+  }
+  copier.instances.finish();
+  return blocked;
+}
+
+function keepTime({ actor, next, pairs, builder }: Sides, timer: Timer, fresh: Set<Timer>): void {
+  const [bytecode, delays] = scheduleOf(actor, timer);
+  const same = String([bytecode && pairs.code.of(bytecode), delays]);
+  const found = fresh.values().find((one) => String(scheduleOf(next.objects, one)) === same);
+  if (found === undefined) return;
+  fresh.delete(found);
+  builder.define(
+    own(found.set),
+    "sinceMs",
+    own(actor.field(timer.set, "sinceMs")!),
+    PROPERTY_FLAG.all,
+  );
 }

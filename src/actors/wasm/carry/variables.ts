@@ -94,42 +94,6 @@ export class Variables {
     }
   }
 
-  /** Lets the parts of first values that come from random numbers or the time count as the actor's, while their code is the same. */
-  keepChance(): void {
-    const { first, next, writes, actor, names } = this.#sides;
-    const chanceOf = (program: Uint8Array, { file, name }: TopVariable): string[] =>
-      (outlineOf(program).chance.get(file.path) ?? []).flatMap(([of, ...rest]) =>
-        of === name ? JSON.stringify(rest) : [],
-      );
-    for (const { root, successor, number } of this.all) {
-      if (number === undefined || successor === undefined || names.isDropped(root.key)) continue;
-      const same = chanceOf(first.program, root.variable!).filter((one) =>
-        chanceOf(next.program, successor).includes(one),
-      );
-      for (const [path] of same.map((one) => JSON.parse(one) as [string[]])) {
-        let [holder, id]: [number | undefined, string] = [
-          number,
-          idOf({ kind: "inner", name: "value", key: undefined }),
-        ];
-        const valueNow = (): Held | undefined =>
-          holder === undefined
-            ? undefined
-            : slotsById(actor.read(writes.refOf(holder))).get(id)?.value;
-        for (const name of path) {
-          const value = valueNow();
-          [holder, id] = [
-            typeof value === "number" ? writes.numberOf(value) : undefined,
-            idOf({ kind: "field", name, key: undefined }),
-          ];
-        }
-        const value = valueNow();
-        if (typeof value === "object") writes.force(holder!, id);
-        else if (value !== undefined && writes.numberOf(value) !== undefined)
-          this.#parts.manifests.random.add(value);
-      }
-    }
-  }
-
   /** Gives the variables that are back from a rollback their values. What no handler had written takes the new code's. */
   takeParked(): void {
     const { next, builder, actor, report, names } = this.#sides;

@@ -7,9 +7,18 @@
  */
 import { AUTHOR, RUNTIME } from "../heap/heap.ts";
 import { CLASS, PROPERTY_FLAG, TAG } from "../heap/quickjs-layout.ts";
+import { hasMarks, isMarkedUnwritten } from "../heap/write-marks.ts";
 import { builtInsOf, isBookkeeping } from "./first-objects.ts";
 import type { FirstState } from "./first-states.ts";
-import { type Held, type Item, LAZY, type Ref, type Slot, slotsById } from "./items.ts";
+import {
+  type Held,
+  type Item,
+  LAZY,
+  type Ref,
+  type Slot,
+  slotAddressOf,
+  slotsById,
+} from "./items.ts";
 import type { Objects } from "./objects.ts";
 import { type Place, placeIn, type Root } from "./places.ts";
 
@@ -23,6 +32,9 @@ export interface Change {
   readonly hasHead: boolean;
 }
 
+/** Stands for the first items of a list among the ids of its slots. */
+export const HEAD = "head";
+
 const UNSEEN = -2;
 const OF_ROOT = -1;
 export const GLOBAL: Root = { key: "globalThis", origin: AUTHOR };
@@ -31,6 +43,8 @@ const BUILT_IN: Root = { key: "JavaScript's own objects", origin: RUNTIME };
 export class Writes {
   /** By the numbers of the objects. */
   readonly changes = new Map<number, Change>();
+  /** The ids of the slots that handlers have assigned the value that they had, by the numbers of the objects. */
+  readonly assigned = new Map<number, string[]>();
   /** The objects that handlers have changed, and those on the way to them. */
   readonly dirty = new Set<number>();
   /** Objects that the interpreter has made on demand, such as `Math`, with the slots that have them. */
@@ -90,7 +104,7 @@ export class Writes {
       this.dirty.add(one);
   }
 
-  /** Lets a slot with a plain value count as written. */
+  /** Lets a slot count as written. */
   force(number: number, id: string): void {
     const { objects, index } = this.#first;
     const change = this.changes.get(number) ?? {
@@ -99,7 +113,8 @@ export class Writes {
       written: [],
       hasHead: true,
     };
-    this.changes.set(number, { ...change, written: new Set([...change.written, id]) });
+    const written = new Set([...change.written, ...(id === HEAD ? [] : [id])]);
+    this.changes.set(number, { ...change, written, hasHead: change.hasHead && id !== HEAD });
     this.#markDirty(number);
   }
 
@@ -167,7 +182,8 @@ export class Writes {
         continue;
       }
       for (const child of index.childrenOf(number))
-        if (this.#parents[child] === UNSEEN) this.#attach(child, index.refs[child]!, number, this.#isLate(index.refs[child]!));
+        if (this.#parents[child] === UNSEEN)
+          this.#attach(child, index.refs[child]!, number, this.#isLate(index.refs[child]!));
     }
   }
 
@@ -198,14 +214,32 @@ export class Writes {
           ? this.#takeLazy(ref, slot)
           : this.#keeps(number, old.value, slot.value));
       if (!isKept) written.add(id);
+      else if (this.#isAssigned(old.at, slot.at)) this.assigned.getOrInsert(number, []).push(id);
     }
     const hasHead = was.items.every((item, i) => this.#isSame(number, item, now.items[i]));
     if (hasHead)
       for (const [i, item] of was.items.entries()) this.#keeps(number, item, now.items[i]);
+    if (
+      hasHead &&
+      was.items.some((item, i) =>
+        this.#isAssigned(slotAddressOf(item), slotAddressOf(now.items[i]!)),
+      )
+    )
+      this.assigned.getOrInsert(number, []).push(HEAD);
     const ids = [...before.keys()];
     const isReordered = [...after].some(([id, { kind }], i) => kind === "entry" && id !== ids[i]);
     if (written.size > 0 || isReordered || !hasHead || now.items.length > was.items.length)
       this.changes.set(number, { was, now, written, hasHead });
+  }
+
+  /** Takes the addresses of a slot in the first state and in the actor. A node of an earlier release sets no marks. */
+  #isAssigned(was: number, now: number): boolean {
+    const { memory } = this.#actor;
+    return (
+      hasMarks(memory.bytes) &&
+      isMarkedUnwritten(this.#first.objects.memory, was) &&
+      !isMarkedUnwritten(memory, now)
+    );
   }
 
   /** Like `#isSame`. Also visits the object. */
@@ -224,7 +258,10 @@ export class Writes {
     if (typeof was === "number" && typeof now === "number") {
       const known = this.#refs[index.numbers.get(was)!]!;
       if (known !== 0) return known === now;
-      return (isMoved || this.#isLate(was) ? this.numberOf(now) === undefined : was === now) && this.isAlike(was, now);
+      return (
+        (isMoved || this.#isLate(was) ? this.numberOf(now) === undefined : was === now) &&
+        this.isAlike(was, now)
+      );
     }
     if (typeof was === "number" || typeof now === "number") return false;
     if (objects.show(was) !== this.#actor.show(now)) return false;

@@ -7,6 +7,8 @@ export interface Scalar {
   readonly value: string | number | bigint | boolean | undefined;
   /** Tells equal values apart that were made separately. 0 for a value without a block of its own. */
   readonly address: number;
+  /** True if the memory shows that its slot was not assigned since the end of the top level. */
+  readonly isUnwritten?: boolean;
 }
 
 /** A scalar, or the number by which `Heap.read` finds an object. */

@@ -26,6 +26,7 @@ import {
 } from "./program-outline.ts";
 import * as at from "./quickjs-layout.ts";
 import { CLASS, OBJECT, QuickJsValues, VALUE_BYTES } from "./quickjs-layout.ts";
+import { isMarkedUnwritten } from "./write-marks.ts";
 
 /** Addresses are multiples of 8. The lowest bits mark those that are no object's. */
 const IS_CELL = 1;
@@ -134,7 +135,14 @@ export class QuickJsHeap implements Heap {
   }
 
   #cellValue(cell: number): Value {
-    return this.#values.value(this.memory.u32(cell + at.CELL.value));
+    return this.#slot(this.memory.u32(cell + at.CELL.value));
+  }
+
+  #slot(slot: number): Value {
+    const value = this.#values.value(slot);
+    return typeof value !== "number" && isMarkedUnwritten(this.memory, slot)
+      ? { ...value, isUnwritten: true }
+      : value;
   }
 
   #code(bytecode: number): Code {
@@ -237,7 +245,7 @@ export class QuickJsHeap implements Heap {
 
   #property(type: number, slot: number): Value {
     const { memory } = this;
-    if (type === at.PROPERTY_TYPE.plain) return this.#values.value(slot);
+    if (type === at.PROPERTY_TYPE.plain) return this.#slot(slot);
     if (type === at.PROPERTY_TYPE.cell) return this.#cellValue(memory.u32(slot));
     if (type !== at.PROPERTY_TYPE.accessor) return LAZY;
     return memory.u32(slot) || memory.u32(slot + 4) || HOLE;
@@ -334,7 +342,7 @@ export class QuickJsHeap implements Heap {
     const { items } = slots;
     if ((memory.u8(address + OBJECT.flags) & at.IS_FAST_ARRAY) !== 0) {
       const [first, count] = [at.ARRAY.values, at.ARRAY.count].map((o) => memory.u32(address + o));
-      for (let i = 0; i < count!; i++) items.push(this.#values.value(first! + VALUE_BYTES * i));
+      for (let i = 0; i < count!; i++) items.push(this.#slot(first! + VALUE_BYTES * i));
     }
     const present = items.length + found.size;
     if (length - present <= Math.max(HOLES_MAX, present)) {
@@ -396,7 +404,7 @@ export class QuickJsHeap implements Heap {
       const record = link - at.RECORD.link;
       if (this.memory.u8(record + at.RECORD.isDeleted) !== 0) continue;
       const key = this.#values.value(record + at.RECORD.key);
-      slots.addEntry(key, isSet ? MEMBER : this.#values.value(record + at.RECORD.value));
+      slots.addEntry(key, isSet ? MEMBER : this.#slot(record + at.RECORD.value));
     }
   }
 

@@ -14,6 +14,8 @@ import type { GuestAdapter } from "../host/guest-adapter.ts";
 import { OwnBudget } from "../host/own-budget.ts";
 import { HostTrap } from "../host/turn-context.ts";
 import type { GuestMemory } from "../host/turn-context.ts";
+import { markAllUnwritten } from "../heap/write-marks.ts";
+import { HOST_EXPORT } from "../rewrite/host-exports.ts";
 import { describeFailure } from "./failure.ts";
 import { fillGaps } from "./fill-gaps.ts";
 import { HOST_FUNCTION_NAMES, HOST_OBJECT, nameOf } from "./host-function-names.ts";
@@ -231,6 +233,7 @@ export class QuickJsGuest implements GuestAdapter {
       if (this.readU32(notes + AT_DELIVER) === 0) {
         throw new HostTrap("AGENT_FAILED", "the program does not serve");
       }
+      if (HOST_EXPORT.marks in calls) markAllUnwritten(this.bytes());
     });
   }
 

@@ -21,6 +21,7 @@ import {
   type ModuleModel,
 } from "./module-model.ts";
 import type { RewriteLimits } from "./structure.ts";
+import { clearMark, copyWithMarks } from "./write-marks.ts";
 
 /** All parts that the rewriter appends to a module, and their indices in the rewritten module. */
 export interface Additions {
@@ -35,7 +36,11 @@ export interface Additions {
 const HANDLE_TYPE = "(i32, i32) -> i32";
 const INITIALIZE_TYPE = "() -> ()";
 
-export function planAdditions(model: ModuleModel, limits: RewriteLimits): Additions {
+export function planAdditions(
+  model: ModuleModel,
+  limits: RewriteLimits,
+  marksWrites: boolean,
+): Additions {
   const functions: AppendedFunction[] = [];
   const exports: ExportEntry[] = [];
   const fuelGlobal = model.globals.length;
@@ -55,7 +60,10 @@ export function planAdditions(model: ModuleModel, limits: RewriteLimits): Additi
     // Uses the index of another function if the module has no memory, because `growMemory` is never called then.
     growMemory: model.memories.length > 0 ? append(growMemory(fuelGlobal)) : meter,
     callDepthMax: limits.callDepthMax,
+    marks: marksWrites ? { clear: append(clearMark()), copy: append(copyWithMarks()) } : undefined,
   };
+  if (indices.marks !== undefined)
+    exports.push({ name: HOST_EXPORT.marks, kind: "memory", index: 0 });
   const initialize = findFunction(model, "_initialize", INITIALIZE_TYPE);
   const initializers = [model.start, initialize].filter((index) => index !== undefined);
   publish(HOST_EXPORT.begin, begin(fuelGlobal, depthGlobal));

@@ -31,6 +31,8 @@ export const HOST_EXPORT = {
    * nested too deep.
    */
   depth: "caxton:depth",
+  /** The memory again, if the module keeps the marks of write-marks.ts in it. */
+  marks: "caxton:marks",
 } as const;
 
 /**

@@ -1,8 +1,10 @@
+import { ByteReader } from "./byte-reader.ts";
 import type { ByteWriter } from "./byte-writer.ts";
 import type { FunctionType, ByteSpan } from "./module-model.ts";
 import { VALUE_TYPE_BYTES } from "./module-model.ts";
 import { OP, VOID_BLOCK } from "./opcodes.ts";
 import type { BodyScan, Edit } from "./scan-body.ts";
+import { markedStore, STORE_LOCALS } from "./write-marks.ts";
 
 /**
  * Maximum fuel that is charged at the beginning of a function or loop. A turn may run only a few instructions of a long
@@ -24,6 +26,8 @@ export interface Appended {
   readonly meterElements: number;
   readonly growMemory: number;
   readonly callDepthMax: number;
+  /** The functions of write-marks.ts, if the module gets them. */
+  readonly marks?: { readonly clear: number; readonly copy: number } | undefined;
 }
 
 /**
@@ -41,7 +45,12 @@ export function writeMeteredBody(
   blockType: number,
   appended: Appended,
 ): void {
-  writer.copy(bytes, body.start, scan.codeStart);
+  if (scan.edits.some(({ kind }) => kind === "store-value")) {
+    const locals = new ByteReader(bytes, body.start, scan.codeStart);
+    writer.u32(locals.u32() + STORE_LOCALS.length / 2);
+    writer.copy(bytes, locals.offset, scan.codeStart);
+    writer.copy(Uint8Array.from(STORE_LOCALS));
+  } else writer.copy(bytes, body.start, scan.codeStart);
   writeCharge(writer, segmentCost(scan, 0), appended);
   const depth = 1 + Math.floor(scan.slots / SLOTS_PER_DEPTH);
   if (scan.calls) {
@@ -52,7 +61,7 @@ export function writeMeteredBody(
   let position = scan.codeStart;
   for (const edit of scan.edits) {
     writer.copy(bytes, position, edit.at);
-    writeEdit(writer, edit, scan, appended);
+    writeEdit(writer, edit, bytes, scan, appended);
     position = edit.end;
   }
   writer.copy(bytes, position, body.end);
@@ -77,7 +86,13 @@ function segmentCost({ costs }: BodyScan, segment: number): number {
   return Math.min(Math.max(costs[segment]!, 1), SEGMENT_COST_MAX);
 }
 
-function writeEdit(writer: ByteWriter, edit: Edit, scan: BodyScan, appended: Appended): void {
+function writeEdit(
+  writer: ByteWriter,
+  edit: Edit,
+  bytes: Uint8Array,
+  scan: BodyScan,
+  appended: Appended,
+): void {
   switch (edit.kind) {
     case "loop":
       writeCharge(writer, segmentCost(scan, edit.segment), appended);
@@ -94,6 +109,16 @@ function writeEdit(writer: ByteWriter, edit: Edit, scan: BodyScan, appended: App
       return;
     case "meter-elements":
       writeCall(writer, appended.meterElements);
+      return;
+    case "store-value": {
+      const store = bytes.subarray(edit.at, edit.end);
+      writer.copy(
+        Uint8Array.from(markedStore(store, edit.offset, scan.locals, appended.marks!.clear)),
+      );
+      return;
+    }
+    case "copy-memory":
+      writeCall(writer, appended.marks!.copy);
       return;
     case "grow-memory":
       writeCall(writer, appended.growMemory);

@@ -30,6 +30,10 @@ export class OperandStack {
     return this.#blocks.length;
   }
 
+  get height(): number {
+    return this.#height;
+  }
+
   get highest(): number {
     return this.#highest;
   }

@@ -42,20 +42,26 @@ export function rewriteModule(bytes: Uint8Array, limits: RewriteLimits): Rewritt
   return module;
 }
 
-/**
- * Rewrites a module. Returns faults of the module as findings and does not throw them. `keeps` has the names of the
- * exports to keep, because each export costs memory in every instance. By default, all exports are kept.
- */
+/** How one of the node's own interpreters is rewritten. */
+export interface InterpreterOptions {
+  /** The exports to keep, because each export costs memory in every instance. */
+  readonly exports: readonly string[];
+  /** See write-marks.ts. */
+  readonly marksWrites: boolean;
+}
+
+/** Rewrites a module. Returns faults of the module as findings and does not throw them. */
 export function tryRewriteModule(
   bytes: Uint8Array,
   limits: RewriteLimits,
-  keeps?: readonly string[],
+  interpreter?: InterpreterOptions,
 ): RewriteOutcome {
   const findings = new Findings();
   const valid = validate(bytes, findings);
   const model = parseModule(bytes, findings);
   checkStructure(model, limits, findings);
-  const module = valid && model.complete ? rewrite(model, limits, findings, keeps) : undefined;
+  const module =
+    valid && model.complete ? rewrite(model, limits, findings, interpreter) : undefined;
   return { model, findings: findings.list(), module };
 }
 
@@ -83,13 +89,13 @@ function rewrite(
   model: ModuleModel,
   limits: RewriteLimits,
   findings: Findings,
-  keeps: readonly string[] | undefined,
+  interpreter: InterpreterOptions | undefined,
 ): RewrittenModule | undefined {
   const replayOnly = new Set<string>();
-  const additions = planAdditions(model, limits);
+  const additions = planAdditions(model, limits, interpreter?.marksWrites === true);
   const code = rewriteCode(model, additions, replayOnly, findings);
   if (!findings.empty) return undefined;
-  const exports = model.exports.filter(({ name }) => keeps?.includes(name) ?? true);
+  const exports = model.exports.filter(({ name }) => interpreter?.exports.includes(name) ?? true);
   return {
     bytes: encodeModule({ ...model, exports }, limits, additions, code.bodies),
     info: describeModule(model, limits, code.loops, replayOnly),
@@ -108,7 +114,7 @@ function rewriteCode(
   replayOnly: Set<string>,
   findings: Findings,
 ): RewrittenCode {
-  const scanner = new BodyScanner(model, replayOnly);
+  const scanner = new BodyScanner(model, replayOnly, additions.indices.marks !== undefined);
   const bodies = new ByteWriter(model.bytes.length + 1024);
   const body = new ByteWriter(4096);
   let loops = 0;

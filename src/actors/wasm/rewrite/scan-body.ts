@@ -24,6 +24,7 @@ import {
 import { OperandStack } from "./operand-stack.ts";
 import { readValueType } from "./parse-types.ts";
 import { PathCost } from "./path-cost.ts";
+import { ValueStores } from "./value-stores.ts";
 import {
   VECTOR_IMMEDIATE,
   VECTOR_OPCODES,
@@ -44,11 +45,20 @@ export type Edit =
   | { readonly kind: "return"; readonly at: number; readonly end: number; readonly label: number }
   | { readonly kind: "meter-bytes"; readonly at: number; readonly end: number }
   | { readonly kind: "meter-elements"; readonly at: number; readonly end: number }
+  | {
+      readonly kind: "store-value";
+      readonly at: number;
+      readonly end: number;
+      readonly offset: number;
+    }
+  | { readonly kind: "copy-memory"; readonly at: number; readonly end: number }
   | { readonly kind: "grow-memory"; readonly at: number; readonly end: number };
 
 export interface BodyScan {
   /** Offset of the first instruction. */
   readonly codeStart: number;
+  /** Number of parameters and locals. */
+  readonly locals: number;
   /** The edits in the order of their offsets. They do not overlap. */
   readonly edits: readonly Edit[];
   /**
@@ -72,6 +82,7 @@ export class BodyScanner {
    */
   readonly replayOnly: Set<string>;
   readonly #vectorsInTypes: boolean;
+  readonly #marksWrites: boolean;
   #reader: ByteReader;
   readonly #stack = new OperandStack();
   #edits: Edit[] = [];
@@ -83,11 +94,13 @@ export class BodyScanner {
   #segment = 0;
   #outerSegments: number[] = [];
   readonly #path = new PathCost();
+  #stores: ValueStores | undefined;
   #calls = false;
   #vectors = false;
   #blocks = 0;
 
-  constructor(model: ModuleModel, replayOnly: Set<string>) {
+  constructor(model: ModuleModel, replayOnly: Set<string>, marksWrites: boolean) {
+    this.#marksWrites = marksWrites;
     this.#model = model;
     this.replayOnly = replayOnly;
     this.#vectorsInTypes =
@@ -100,6 +113,7 @@ export class BodyScanner {
     const type = this.#model.types[typeIndex]!;
     this.#reader = new ByteReader(this.#model.bytes, body.start, body.end);
     this.#edits = [];
+    this.#stores = this.#marksWrites ? new ValueStores(body.end - body.start) : undefined;
     this.#costs = [0];
     this.#segment = 0;
     this.#outerSegments = [0];
@@ -114,6 +128,7 @@ export class BodyScanner {
     if (!this.#reader.done) throw new FormatError(this.#reader.offset, "goes on after its end");
     return {
       codeStart,
+      locals,
       edits: this.#edits,
       costs: this.#costs,
       calls: this.#calls,
@@ -136,14 +151,16 @@ export class BodyScanner {
     const reader = this.#reader;
     const at = reader.offset;
     const opcode = reader.byte();
+    let immediate = 0;
     switch (immediates[opcode]) {
       case IMMEDIATE.none:
         break;
       case IMMEDIATE.number:
-        reader.skipNumber();
+        if (opcode >= OP.localGet && opcode <= OP.localTee) immediate = reader.u32();
+        else reader.skipNumber();
         break;
       case IMMEDIATE.memory:
-        this.#skipMemoryArgument();
+        immediate = this.#skipMemoryArgument();
         break;
       case IMMEDIATE.fourBytes:
         reader.skip(4);
@@ -158,6 +175,8 @@ export class BodyScanner {
         refuse(opcode, at);
     }
     this.#charge(1);
+    if (this.#stores?.follow(opcode, immediate, this.#stack.height, stackEffects[opcode]!) === true)
+      this.#edits.push({ kind: "store-value", at, end: reader.offset, offset: immediate });
     this.#stack.change(stackEffects[opcode]!);
   }
 
@@ -325,6 +344,8 @@ export class BodyScanner {
       case BULK.memoryCopy:
       case BULK.memoryFill:
         this.#edits.push({ kind: "meter-bytes", at, end: at });
+        if (this.#marksWrites && operation === BULK.memoryCopy)
+          this.#edits.push({ kind: "copy-memory", at, end: reader.offset });
         return;
       case BULK.tableInit:
       case BULK.tableCopy:
@@ -367,10 +388,11 @@ export class BodyScanner {
     this.#stack.change(vectorStackEffects[operation]!);
   }
 
-  #skipMemoryArgument(): void {
+  /** Returns the offset. */
+  #skipMemoryArgument(): number {
     const MEMORY_INDEX_FOLLOWS = 0x40;
     if (this.#reader.u32() & MEMORY_INDEX_FOLLOWS) this.#reader.skipNumber();
-    this.#reader.skipNumber();
+    return this.#reader.u32();
   }
 }
 

@@ -12,21 +12,26 @@ import {
   type Heap,
   KEY,
   LAZY,
+  nameOfKey,
   RUNTIME,
   type Scalar,
   type Value,
 } from "../heap/heap.ts";
-import { indexOfKeys, isCode, type Keys } from "./contents.ts";
+import { indexOfKeys, isCode, isEmpty, type Keys } from "./contents.ts";
 import { Counterparts, DROPPED, type Sides } from "./counterparts.ts";
 import type { Change } from "./first-state.ts";
 import { holdsNoData } from "./known-caches.ts";
+import type { LostNames } from "./lost-names.ts";
 import { type Place, placeIn, wayTo } from "./place.ts";
 import { SetOrder } from "./set-order.ts";
 
 export interface Difference {
   readonly place: Place;
-  /** `shared`: one object has become two, or two have become one. */
-  readonly problem: "missing" | "changed" | "unreadable" | "shared";
+  /**
+   * - `shared`: one object has become two, or two have become one.
+   * - `unnamed`, `unknown`: the value has arrived, but the new code lacks the name of its field, or the string itself.
+   */
+  readonly problem: "missing" | "changed" | "unreadable" | "shared" | "unnamed" | "unknown";
   readonly was: Value | undefined;
   /** Undefined for a key that the actor does not have. */
   readonly now: Value | undefined;
@@ -44,6 +49,8 @@ interface Triple<T> {
   readonly was: T | undefined;
   readonly now: T;
   readonly arrived: T;
+  /** True for a stored object of the top level, which gets the new fields of its first value. */
+  readonly mayGain?: boolean;
 }
 
 const NOTHING: Content = {
@@ -59,6 +66,7 @@ export class Comparison {
   readonly #sides: Sides;
   readonly #changes: readonly Change[];
   readonly #findings: Findings;
+  readonly #lostNames: LostNames;
   readonly #counterparts: Counterparts;
   readonly #orders: { readonly old: SetOrder; readonly next: SetOrder };
   readonly #due: Triple<Value>[] = [];
@@ -68,7 +76,8 @@ export class Comparison {
   /** The same for objects that may be copied or shared. */
   readonly #copies = new Map<number, Set<number>>();
 
-  constructor(sides: Sides, changes: readonly Change[], findings: Findings) {
+  constructor(sides: Sides, changes: readonly Change[], findings: Findings, lostNames: LostNames) {
+    this.#lostNames = lostNames;
     this.#sides = sides;
     this.#changes = changes;
     this.#findings = findings;
@@ -81,6 +90,12 @@ export class Comparison {
     for (const { place, was, now, isReplaced } of this.#changes) {
       const arrived = this.#findings.isSettled(place) ? DROPPED : this.#counterparts.of(place);
       if (arrived === DROPPED) continue;
+      if (
+        isReplaced &&
+        this.#lostNames.hasValue(place.variable.name, now) &&
+        this.#isSameScalar(now, arrived)
+      )
+        this.#findings.add({ place, problem: "unknown", was, now });
       if (isReplaced) this.#compareValues(place, was, now, arrived);
       else {
         const contents = { was: first.read(was as number), now: old.read(now as number) };
@@ -133,7 +148,9 @@ export class Comparison {
       return;
     const [now, arrived] = [old.read(address), next.read(successor)];
     const before = typeof was === "number" ? first.read(was) : undefined;
-    const isDefinition = first.has(address) && isCodeLike(now);
+    const isFirst = first.has(address);
+    if (isFirst && this.#followsEdits(place, address, successor)) return;
+    const isDefinition = isFirst && isCodeLike(now);
     let problem: Difference["problem"] | undefined;
     if (!this.#hasClass(now, arrived, before !== undefined)) problem = "changed";
     else if (isDefinition && !this.#isSameDefinition(address, successor, now, arrived))
@@ -151,9 +168,53 @@ export class Comparison {
         this.#findings.add({ place, problem, was, now: address });
     } else if (!isDefinition)
       this.#compareContents(
-        { place, was: before?.kind === now.kind ? before : undefined, now, arrived },
+        {
+          place,
+          was: before?.kind === now.kind ? before : undefined,
+          now,
+          arrived,
+          mayGain: isFirst,
+        },
         false,
       );
+  }
+
+  /**
+   * Whether a stored reference leads to the counterpart of an object of the top level, and may take its edits. That holds for a variable
+   * of a closure, for an object that a manifest drops, and for one that contains the reference. Its data is compared in its own place.
+   */
+  #followsEdits(place: Place, address: number, successor: number): boolean {
+    const { first, old } = this.#sides;
+    const home = first.placeOf(address);
+    old.memory.spend(place.depth);
+    const isCell = String(home.step).startsWith(KEY.cell);
+    const isAround = place.depth > home.depth && wayTo(place).includes(home);
+    if (!isCell && !isAround && !this.#sides.declared.hasDrops) return false;
+    const expected = this.#counterparts.of(home);
+    return expected === DROPPED || ((isCell || isAround) && expected === successor);
+  }
+
+  #findLostNames({ place, was, now, arrived }: Triple<Content>, isFirst: boolean): void {
+    const { first, declared } = this.#sides;
+    const [before, after] = [indexOfKeys(was ?? NOTHING), indexOfKeys(arrived)];
+    for (const [i, key] of now.keys.entries()) {
+      const value = now.values[i]!;
+      const isField = this.#lostNames.hasField(place, now, key) && !isEmpty(value);
+      if (!isField && (place.isOfPackage || !this.#lostNames.hasValue(nameOfKey(key), value)))
+        continue;
+      const slot = placeIn(place, now, key, before.has(key));
+      const isData =
+        after.has(key) &&
+        !(isFirst && first.isSame(before.get(key), value)) &&
+        !declared.isDropped(slot);
+      if (isData)
+        this.#findings.add({
+          place: slot,
+          problem: isField ? "unnamed" : "unknown",
+          was: before.get(key),
+          now: value,
+        });
+    }
   }
 
   /**
@@ -194,6 +255,7 @@ export class Comparison {
     else
       for (const [i, key] of now.keys.entries())
         this.#compareSlot(place, now, key, undefined, now.values[i]!, arrived.values[i]);
+    if (!this.#lostNames.isEmpty && !isCode(now)) this.#findLostNames(triple, isFirst);
     if (now.items.length + arrived.items.length > 0) this.#compareItems(triple, isFirst);
   }
 
@@ -211,7 +273,8 @@ export class Comparison {
     if (!this.#sides.declared.isDropped(place)) this.#compareValues(place, was, now, arrived);
   }
 
-  #compareKeys({ place, was, now, arrived }: Triple<Content>, isFirst: boolean): void {
+  #compareKeys(triple: Triple<Content>, isFirst: boolean): void {
+    const { place, was, now, arrived } = triple;
     const { first, declared } = this.#sides;
     const [before, present, after] = [
       indexOfKeys(was ?? NOTHING),
@@ -230,7 +293,8 @@ export class Comparison {
       found.add(newKey);
       this.#compareSlot(place, now, key, before.get(key), present.get(key)!, after.get(newKey));
     }
-    const mayGain = was !== undefined || now.origin !== undefined || isCode(now);
+    const mayGain =
+      triple.mayGain === true || was !== undefined || now.origin !== undefined || isCode(now);
     const extra = [...(mayGain ? before : after).keys()].filter(
       (key) => !present.has(key) && after.has(key) && !found.has(key),
     );

@@ -104,6 +104,10 @@ export class DeclaredChanges {
     return twins.get(stemOf(renamed))?.find((one) => !old.has(one)) ?? key;
   }
 
+  get hasDrops(): boolean {
+    return this.#dropped.size > 0;
+  }
+
   isDroppedVariable(variable: Variable): boolean {
     if (this.#dropped.size === 0) return false;
     const successor = this.successorOf(variable) ?? variable;

@@ -2,7 +2,7 @@
  * Finds what handlers have changed, by comparing an actor's memory with the one that its top level has left.
  *
  * 1. The walk follows only slots that still have their first value. So it never reads an object that was freed.
- * 2. A slot with an equal number or boolean counts as unchanged, because the memory does not show that it was assigned.
+ * 2. A slot with an equal value counts as unchanged, unless the memory shows that it was assigned.
  */
 import { AUTHOR, type Content, type Heap, LAZY, type Value, type Variable } from "../heap/heap.ts";
 import { indexOfKeys, variableId } from "./contents.ts";
@@ -109,6 +109,7 @@ export class FirstState {
       return was === now || (!hasAddresses && isAlike(this.read(was), this.#actor.read(now)));
     if (typeof was === "number" || typeof now === "number") return false;
     const isEqual = was.type === now.type && Object.is(was.value, now.value);
+    if (hasAddresses && was.isUnwritten === true) return isEqual && now.isUnwritten === true;
     return isEqual && (was.address === now.address || !hasAddresses || mayHaveCopies);
   }
 

@@ -15,6 +15,7 @@ import { recordedStart, type StartInputs } from "../heap/start-record.ts";
 import { type LoadedModule, templateImage } from "../loaded-module.ts";
 import { FirstIndex } from "./first-index.ts";
 import { FirstState } from "./first-state.ts";
+import { LostNames, NO_LOST_NAMES } from "./lost-names.ts";
 import { isGuessedLoss, UpgradeCheck } from "./upgrade-check.ts";
 
 /** The memory of an actor, and what is needed to read it. */
@@ -47,6 +48,7 @@ const ANY_START: StartInputs = { seed: 1, nowMs: 1 };
 
 /** Templates whose top level runs in each actor have no entry. */
 const indexes = new WeakMap<LoadedModule, FirstIndex>();
+const lostNames = new WeakMap<LoadedModule, WeakMap<LoadedModule, LostNames>>();
 
 /** Whether the host can read the memory of this code, and that of `next`. */
 export function canCheck({ guestKind }: LoadedModule, next: LoadedModule): boolean {
@@ -64,7 +66,12 @@ export function checkUpgrade(
   const notes = report.notes.filter((note) => !isGuessedLoss(note));
   // After a loss that the runtime has found itself, the new memory is incomplete.
   const lost = report.lost.length > 0 ? report.lost : findLosses(old, next, settings, report);
-  return { kept, added, gone, migrations, lost, notes };
+  const isUnnamed = lost.some(({ name }) => name.startsWith("*."));
+  // The refusal suggests a rename to one of these.
+  const fields = isUnnamed
+    ? lostNamesOf(old.loaded, next.loaded).added.map((name) => `*.${name}`)
+    : [];
+  return { kept, added: [...added, ...fields], gone, migrations, lost, notes };
 }
 
 function findLosses(
@@ -86,6 +93,8 @@ function findLosses(
       changes,
       caches,
       source,
+      // The code of a rollback lacks the fields that the later one has added.
+      lostNames: changes.isRollback ? NO_LOST_NAMES : lostNamesOf(before.loaded, after.loaded),
       report,
       beforeImport,
       migratesHidden: way === "host",
@@ -94,6 +103,12 @@ function findLosses(
     if (!(error instanceof UnreadableMemory)) throw error;
     return [{ name: "the memory", reason: "unreadable", detail: error.message }];
   }
+}
+
+function lostNamesOf(old: LoadedModule, next: LoadedModule): LostNames {
+  return lostNames
+    .getOrInsert(old, new WeakMap())
+    .getOrInsertComputed(next, () => new LostNames(sourceOf(old), sourceOf(next)));
 }
 
 function heapOf({ guestKind, program }: LoadedModule, bytes: Buffer): Heap {

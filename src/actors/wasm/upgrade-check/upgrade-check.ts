@@ -8,6 +8,7 @@ import { DeclaredChanges } from "./declared-changes.ts";
 import type { FirstState } from "./first-state.ts";
 import { ImportedPlaces } from "./imported-places.ts";
 import { packageOf } from "./known-caches.ts";
+import type { LostNames } from "./lost-names.ts";
 import { type Place, stepsText, wayTo } from "./place.ts";
 
 /** Number of losses that a result has at most. */
@@ -21,6 +22,8 @@ const PROBLEMS = {
   changed: "would get another value",
   shared: "would change whether it is the same object as another",
   unreadable: "can't be read",
+  unnamed: "is in a field whose name the new code lacks",
+  unknown: "has a value that the old code has set and tested for, and that the new code lacks",
 };
 
 export interface CheckedUpgrade {
@@ -32,6 +35,7 @@ export interface CheckedUpgrade {
   readonly caches: readonly string[];
   /** Returns the author's code of the old version. */
   readonly source: () => string;
+  readonly lostNames: LostNames;
   /** The report of the runtime that has imported the state. */
   readonly report: VariablesReport;
   /** The first state of the new memory, if the program's own functions have carried the state. */
@@ -70,7 +74,12 @@ export class UpgradeCheck implements Findings {
       const { origin } = variable;
       return origin === AUTHOR || (first.hadRun(variable) && packages.has(packageOf(origin)));
     });
-    new Comparison({ first, old, next, declared: this.#declared }, changes, this).run();
+    new Comparison(
+      { first, old, next, declared: this.#declared },
+      changes,
+      this,
+      this.#upgrade.lostNames,
+    ).run();
     return [...this.#losses.values()];
   }
 
@@ -80,7 +89,7 @@ export class UpgradeCheck implements Findings {
 
   add(difference: Difference): void {
     const { place } = difference;
-    if (this.isSettled(place)) return;
+    if (this.isSettled(place) || this.#isAccepted(difference)) return;
     this.#upgrade.old.memory.spend(place.depth);
     const isAllowed =
       !place.isOfPackage && (this.#isImported(difference) || this.#isLeftToRuntime(difference));
@@ -89,10 +98,18 @@ export class UpgradeCheck implements Findings {
     const isReplaceable =
       !place.isHidden && (difference.problem === "changed" || this.#imported !== undefined);
     if (isAllowed || (isReplaceable && this.#caches.isTimerId(difference))) return;
-    if (this.#caches.contains(difference)) return;
+    if (isIdleAssignment(difference) || this.#caches.contains(difference)) return;
     const loss = this.#lossOf(difference);
     this.#settled.add(place.variable);
     this.#losses.getOrInsert(loss.name, loss);
+  }
+
+  /** Whether the data has arrived, and `keep` says that the new code need not name it. */
+  #isAccepted({ problem, place }: Difference): boolean {
+    const { keep = [] } = this.#upgrade.changes;
+    const isKept =
+      keep.includes(`*.${nameOfKey(String(place.step))}`) || this.#isAmong(place.variable, keep);
+    return (problem === "unnamed" || problem === "unknown") && isKept;
   }
 
   /** Whether the program's own `importState` has decided what becomes of the place. */
@@ -140,6 +157,10 @@ export class UpgradeCheck implements Findings {
     const content = typeof now === "number" ? this.#upgrade.old.read(now) : undefined;
     const name = this.#declared.nameOf(variable);
     const path = name + stepsText(place);
+    if (problem === "unnamed")
+      return { name: `*.${nameOfKey(String(place.step))}`, reason: "gone", detail: path };
+    if (problem === "unknown")
+      return { name, reason: "changed", detail: `${path} ${PROBLEMS[problem]}` };
     const detail = `${path} ${PROBLEMS[problem]}`;
     if (isOfPackage)
       return {
@@ -170,6 +191,14 @@ export class UpgradeCheck implements Findings {
 /** The runtimes warn of data that they may not have carried. The check finds out whether they have. */
 export function isGuessedLoss({ text }: { readonly text: string }): boolean {
   return /starts anew|can't be carried|not carried/.test(text);
+}
+
+/** An assignment of the first value counts only as a choice: in a place of the author that the new code still has. */
+function isIdleAssignment({ place, problem, was, now }: Difference): boolean {
+  if (typeof was !== "object" || typeof now !== "object" || was.isUnwritten !== true) return false;
+  const isEqual =
+    was.type === now.type && Object.is(was.value, now.value) && was.address === now.address;
+  return isEqual && (problem === "missing" || place.origin !== AUTHOR);
 }
 
 function isPackage(origin: string | undefined): boolean {

@@ -1,0 +1,32 @@
+/** Takes the slots that handlers have assigned the value that they had. Only the marks in the memory show them. */
+import { AUTHOR } from "../heap/heap.ts";
+import { setMark } from "../heap/write-marks.ts";
+import { slotAddressOf } from "./items.ts";
+import type { PlacerParts } from "./placer.ts";
+import { placeIn } from "./places.ts";
+import type { Sides } from "./sides.ts";
+import { HEAD } from "./writes.ts";
+
+/**
+ * Such a slot counts as written if the edit changes it. Otherwise it only keeps its mark, for later edits. The objects of packages are
+ * left out, because they are never merged.
+ */
+export function takeEqualAssignments(
+  { writes, pairs, builder }: Sides,
+  { edits, owners, manifests }: PlacerParts,
+): void {
+  for (const [number, ids] of writes.assigned) {
+    const home = writes.placeOf(number);
+    if (home.root.origin !== AUTHOR || pairs.of(number) === 0 || manifests.isDropped(home))
+      continue;
+    for (const id of owners.of(placeIn(home, writes.refOf(number), 0)) === undefined ? ids : []) {
+      const { fresh, slots, edited, isListEdited } = edits.of(number);
+      const slot = slots.get(id);
+      if (id === HEAD ? isListEdited : slot !== undefined && edited.has(id))
+        writes.force(number, id);
+      else if (slot !== undefined) setMark(builder.bytes, slot.at, false);
+      else if (id === HEAD)
+        for (const item of fresh.items) setMark(builder.bytes, slotAddressOf(item), false);
+    }
+  }
+}

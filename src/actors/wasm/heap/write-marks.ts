@@ -1,0 +1,39 @@
+/** Sets and reads the marks of the values that no handler has assigned. See ../rewrite/write-marks.ts. */
+import { AT_MARKS, AT_WINDOW, HEAP_START, WINDOW_BYTES } from "../rewrite/write-marks.ts";
+import type { BoundedMemory } from "./bounded-memory.ts";
+
+const BYTES_PER_MARK = 8;
+const BYTES_PER_MARK_BYTE = 8 * BYTES_PER_MARK;
+
+/** The author's objects are made last. So the window has the end of the memory, and as much of what it may grow by. */
+export function markAllUnwritten(memory: Buffer): void {
+  const start = Math.max(HEAP_START, memory.length - WINDOW_BYTES / 2);
+  memory.writeUInt32LE(start, AT_WINDOW);
+  memory.fill(0xff, AT_MARKS, AT_MARKS + (memory.length - start) / BYTES_PER_MARK_BYTE);
+}
+
+export function hasMarks(memory: Buffer): boolean {
+  return memory.readUInt32LE(AT_WINDOW) !== 0;
+}
+
+/** Returns the offset of a value in the window, or undefined. */
+function offsetOf(memory: Buffer, slot: number): number | undefined {
+  const start = memory.readUInt32LE(AT_WINDOW);
+  return start !== 0 && slot >= start && slot - start < WINDOW_BYTES ? slot - start : undefined;
+}
+
+const byteOf = (offset: number): number => AT_MARKS + Math.floor(offset / BYTES_PER_MARK_BYTE);
+const bitOf = (offset: number): number => 1 << ((offset / BYTES_PER_MARK) & 7);
+
+/** False also for a value that has no mark. */
+export function isMarkedUnwritten(memory: BoundedMemory, slot: number): boolean {
+  const offset = offsetOf(memory.bytes, slot);
+  return offset !== undefined && (memory.u8(byteOf(offset)) & bitOf(offset)) !== 0;
+}
+
+export function setMark(memory: Buffer, slot: number, isUnwritten: boolean): void {
+  const offset = offsetOf(memory, slot);
+  if (offset === undefined) return;
+  const marks = memory[byteOf(offset)]!;
+  memory[byteOf(offset)] = isUnwritten ? marks | bitOf(offset) : marks & ~bitOf(offset);
+}

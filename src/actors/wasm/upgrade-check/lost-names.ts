@@ -1,0 +1,81 @@
+/**
+ * Finds the names that the author's old code has for its data, and that the new code lacks. Data with such a name arrives whole, but
+ * the new code would not find it, as after an editor has renamed the field of an interface. The patterns fit JavaScript and Python.
+ */
+import { AUTHOR, type Content, KEY, nameOfKey, type Value } from "../heap/heap.ts";
+import type { Place } from "./place.ts";
+
+const WORD = String.raw`[A-Za-z_$][\w$]*`;
+const QUOTED = String.raw`["']([^"'\\\n]{1,60})["']`;
+/** `a.name`, `name: …`, `name=…` among arguments, `{ name }`, `a["name"]`, `"name": …` and `get("name")`. */
+const FIELD = new RegExp(
+  [
+    String.raw`[\w$)\]?]\.(${WORD})`,
+    String.raw`[{,(]\s*(${WORD})(?=:|=[^=>])`,
+    String.raw`(?<=\{[\w$,\s]{0,200})\b(${WORD})(?=\s*[,}])`,
+    String.raw`(?:\[|\.get\()["'](${WORD})["']`,
+    String.raw`["'](${WORD})["']:`,
+    String.raw`^\s+(${WORD})(?=: | = |;)`,
+  ].join("|"),
+  "gm",
+);
+/** `status: "open"`, `status = "open"` and `["status"] = "open"`. */
+const ASSIGNED = new RegExp(String.raw`(${WORD})["']?\]? ?[:=] ?${QUOTED}`, "g");
+const TESTED = new RegExp(String.raw`(?:[=!]==? |case )${QUOTED}`, "g");
+
+function namesIn(source: string): Set<string> {
+  return new Set(source.matchAll(FIELD).map((match) => match.slice(1).find(Boolean)!));
+}
+
+export class LostNames {
+  /** The names of fields that only the new code has. */
+  readonly added: readonly string[];
+  readonly #old: ReadonlySet<string>;
+  readonly #fields: ReadonlySet<string>;
+  /** Each is a name and a string, with a space between them. */
+  readonly #values: ReadonlySet<string>;
+
+  constructor(old: string, next: string) {
+    const [before, after] = [namesIn(old), namesIn(next)];
+    const isQuoted = (text: string): boolean =>
+      next.includes(`"${text}"`) || next.includes(`'${text}'`);
+    this.#old = before;
+    this.#fields = new Set([...before].filter((name) => !after.has(name) && !isQuoted(name)));
+    this.added = [...after].filter((name) => !before.has(name));
+    const gone = new Set(
+      old
+        .matchAll(TESTED)
+        .map(([, text]) => text!)
+        .filter((text) => !isQuoted(text)),
+    );
+    this.#values = new Set(
+      old
+        .matchAll(ASSIGNED)
+        .flatMap(([, name, text]) => (gone.has(text!) ? [`${name!} ${text!}`] : [])),
+    );
+  }
+
+  get isEmpty(): boolean {
+    return this.#fields.size + this.#values.size === 0;
+  }
+
+  /** Takes the place of an object, and one of its keys. Within an object of a package, only records like the author's count. */
+  hasField(place: Place, holder: Content, key: string): boolean {
+    const isNamed = key.startsWith(KEY.field) || key.startsWith('["');
+    if (!isNamed || !this.#fields.has(nameOfKey(key)) || place.isOfPackage) return false;
+    if (holder.origin !== undefined) return holder.origin === AUTHOR && holder.kind === "record";
+    return place.origin === AUTHOR || holder.keys.every((one) => this.#old.has(nameOfKey(one)));
+  }
+
+  /** Whether a variable or field has a string such as a status, which the new code no longer knows. */
+  hasValue(name: string, value: Value): boolean {
+    return (
+      typeof value === "object" &&
+      value.type === "string" &&
+      this.#values.size > 0 &&
+      this.#values.has(`${name} ${value.value as string}`)
+    );
+  }
+}
+
+export const NO_LOST_NAMES = new LostNames("", "");

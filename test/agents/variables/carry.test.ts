@@ -1,0 +1,478 @@
+/** An upgrade keeps what a handler has written or stored, lets edits of the rest arrive, and otherwise names a way on. */
+import { describe, expect, test } from "vitest";
+import {
+  agent,
+  build,
+  changed,
+  type Changes,
+  type Files,
+  rename,
+  Running,
+  shown,
+  upgrade,
+} from "./versions.ts";
+
+/** `«a|b»` in a program is `a` in its old version, and `b` in its new one. */
+const side = (text: string, index: number): string =>
+  text.replaceAll(/«([^|»]*)\|([^»]*)»/g, (_, ...parts: string[]) => parts[index]!);
+
+const PACKAGES: Files = {
+  "node_modules/store/index.js": `export function create(make) { let state; const set = (part) => { state = { ...state, ...part }; };
+    state = make(set); return { get: () => state }; }`,
+  "node_modules/index/index.js": `export class Index { #rows = []; constructor({ fields }) { this.numbers = Object.fromEntries(fields.map((f, i) => [f, i])); }
+    add(row) { this.#rows.push(Object.keys(this.numbers).map((f) => row[f])); } find(field) { return this.#rows.map((row) => row[this.numbers[field]]); } }`,
+  "node_modules/box/index.js": `export class Box { «#items = [];|#list = new Set();» add(one) { «this.#items.push|this.#list.add»(one); return this; }
+    all() { return [...this.«#items|#list»]; } }`,
+};
+
+/** The top level, what a handler does, and what is shown. */
+type Program = readonly [top: string, change: string, view: string];
+
+function filesOf(program: Program, index: number): Files {
+  const all = Object.entries({ ...(PACKAGES as object), "index.ts": agent(...program) });
+  return Object.fromEntries(all.map(([path, text]) => [path, side(text, index)]));
+}
+
+async function upgraded(program: Program, changes?: Changes): Promise<Running> {
+  return upgrade(await changed(filesOf(program, 0)), filesOf(program, 1), changes);
+}
+
+const MEMORY = `function memory() { const facts = []; return { add: (one) => facts.push(one), all: () => facts.map((one) => «"old "|"new "» + one) }; }`;
+
+const ARRIVING: Record<string, readonly [...Program, expected: unknown]> = {
+  "a closure of the top level": [
+    `${MEMORY} const one = memory();`,
+    "one.add(1)",
+    "one.all()",
+    ["new 1"],
+  ],
+  "a closure that a handler has made": [
+    `${MEMORY} const all = new Map();`,
+    `all.set("a", memory()).get("a").add(1)`,
+    `[m.text || all.get("a").add(2), all.get("a").all()]`,
+    [2, ["new 1", "new 2"]],
+  ],
+  "listeners between which another one is inserted": [
+    "const all = [];",
+    `«|if (m.text === "x") all.push(() => "other");» all.push(() => "a" + m.text); all.push(() => "b")`,
+    "all.map((one) => one())",
+    ["ago", "b"],
+  ],
+  "a class that a handler has made": [
+    "let one;",
+    `const step = 2; one = new (class { #n = 1; #twice() { return this.#n * step; } get() { return this.#twice() + «0|10»; } })()`,
+    "one.get()",
+    12,
+  ],
+  "accessors, proxies and compiled code": [
+    "let all;",
+    `let n = 1; all = [{ get n() { return n; }, set n(v) { n = v; } }, new Proxy({}, { get: () => n }), new Function("a", "return () => a")(7)]`,
+    "[(all[0].n = 5), all[1].any, all[2]()]",
+    [5, 5, 7],
+  ],
+  "entries of a WeakMap": [
+    "const meta = new WeakMap(), users = [];",
+    "users.push({}); meta.set(users[0], 1)",
+    "meta.get(users[0])",
+    1,
+  ],
+  "a store whose state gains a field and an action": [
+    `import { create } from "store"; const store = create((set) => ({ n: 0, add: () => set({ n: «1|2» }), «|tag: "t", clear: () => set({ n: 0 })» }));`,
+    "store.get().add()",
+    "[store.get().n, store.get().tag, store.get().clear?.(), store.get().n]",
+    [1, "t", null, 0],
+  ],
+  "a system prompt in a state that handlers replace": [
+    `let state = { turns: [{ text: «"old"|"new"» }], n: 0 };`,
+    "state = { ...state, turns: [...state.turns, 1] }",
+    "state",
+    { turns: [{ text: "new" }, 1], n: 0 },
+  ],
+  "a stored row that the new table lacks": [
+    `const PLANS = [{ id: "basic" }, «{ id: "pro", usd: 20 }|{ id: "team", usd: 20 }»]; let plan;`,
+    "plan = PLANS[1]",
+    "[plan, PLANS[1]]",
+    [
+      { id: "pro", usd: 20 },
+      { id: "team", usd: 20 },
+    ],
+  ],
+  "a stored row of a reordered table that gains a field": [
+    `const PLANS = «[{ id: "a" }, { id: "b" }]|[{ id: "b", n: 2 }, { id: "a", n: 1 }]»; let plan;`,
+    "plan = PLANS[1]",
+    "[plan, plan === PLANS[0]]",
+    [{ id: "b", n: 2 }, true],
+  ],
+  "a reference to the object that contains it": [
+    `class Bot { prompt = «"old"|"new"»; chats = []; } const bot = new Bot();`,
+    "bot.chats.push({ bot })",
+    "[bot.chats[0].bot === bot, bot.prompt]",
+    [true, "new"],
+  ],
+  "a record that has replaced the first one": [
+    `let budget = { sum: 0, unit: «"USD"|"JPY"» };`,
+    `budget = { sum: 5, unit: "US" + "D" }`,
+    "budget",
+    { sum: 5, unit: "USD" },
+  ],
+  "a filtered list": [
+    `let tools = ["a", «"b", |»"c"];`,
+    `tools = tools.filter((one) => one !== "c")`,
+    "tools",
+    ["a", "b"],
+  ],
+  "a board with holes": [
+    "const board = new Array(64); board[9] = board[50] = 1;",
+    "board[7] = 2; delete board[50]",
+    "Object.entries(board)",
+    [
+      ["7", 2],
+      ["9", 1],
+    ],
+  ],
+  "a value that the top level has computed from a random id": [
+    `const id = crypto.randomUUID(), prompt = «"old "|"new "» + id; let seen;`,
+    "seen = id",
+    `[seen === id, prompt === "new " + id]`,
+    [true, true],
+  ],
+  "a further random id": [
+    "«|const secret = crypto.randomUUID();» const id = crypto.randomUUID(); let seen;",
+    "seen = id",
+    "[seen === id, «0|secret» === id]",
+    [true, false],
+  ],
+  "a variable that handlers have only set back": [
+    "«let busy = false;|» let n = 0;",
+    "«busy = true; busy = false;|» n++",
+    "n",
+    1,
+  ],
+};
+
+test.each(Object.entries(ARRIVING))(
+  "an edit arrives, and keeps %s",
+  async (_, [top, change, view, expected]) => {
+    const actor = await upgraded([top, change, view]);
+    expect(actor.report!.lost).toEqual([]);
+    const again = actor.upgrade(actor.code);
+    expect([again.report!.lost, shown(again), shown(actor)]).toEqual([[], expected, expected]);
+  },
+);
+
+describe("an assignment of the first value is kept", () => {
+  const WAYS = {
+    variable: ["let v = D;", "v = V", "v"],
+    "compound assignment": ["let v = D;", "v += 1; v -= 1", "v"],
+    increment: ["let v = D;", "v++; v--", "v"],
+    destructuring: ["let v = D;", "[v] = [V]", "v"],
+    closure: [
+      "const v = ((n) => ({ set(x) { n = x; }, get: () => n }))(D);",
+      "v.set(V)",
+      "v.get()",
+    ],
+    field: ["const v = { a: D };", "v.a = V", "v.a"],
+    "computed field": ["const v = { a: D };", `v[m.text && "a"] = V`, "v.a"],
+    "private field": [
+      "const v = new (class { #a = D; set(x) { this.#a = x; } get() { return this.#a; } })();",
+      "v.set(V)",
+      "v.get()",
+    ],
+    "static field": ["class v { static a = D; }", "v.a = V", "v.a"],
+    "Object.assign": ["const v = { a: D };", "Object.assign(v, { a: V })", "v.a"],
+    defineProperty: ["const v = { a: D };", `Object.defineProperty(v, "a", { value: V })`, "v.a"],
+    entry: [`const v = new Map([["a", D]]);`, `v.set("a", V)`, `v.get("a")`],
+    "field before the object grows": [
+      "const v = { a: D };",
+      "v.a = V; for (let i = 0; i < 99; i++) v['k' + i] = 0",
+      "v.a",
+    ],
+    "field after the object grows": [
+      "const v = { a: D };",
+      "for (let i = 0; i < 99; i++) v['k' + i] = 0; v.a = V",
+      "v.a",
+    ],
+  } as const;
+  const rows = Object.values(WAYS);
+  const version = (first: number): string => {
+    const [tops, changes, views] = [0, 1, 2].map((part) =>
+      rows.map((row, i) =>
+        row[part]!.replaceAll(/\bv\b/g, `v${i}`)
+          .replace("D", String(first))
+          .replaceAll(/\bV\b/g, "5"),
+      ),
+    );
+    const grow = rows.map(
+      (_, i) => `if (typeof v${i} === "object") for (let i = 0; i < 99; i++) v${i}["k" + i] = 0;`,
+    );
+    return agent(
+      tops!.join("\n"),
+      changes!.join(";\n"),
+      `(m.text === "grow" && (() => { ${grow.join("")} })(), [${views!.join()}])`,
+    );
+  };
+  const all = (value: number): object =>
+    Object.fromEntries(Object.keys(WAYS).map((name) => [name, value]));
+  const byWay = (actor: Running): object =>
+    Object.fromEntries(
+      (shown(actor) as number[]).map((value, i) => [Object.keys(WAYS)[i]!, value]),
+    );
+
+  test("in each way to assign it, also over an upgrade that does not edit it", async () => {
+    const [old, edited] = [await build(version(5)), await build(version(9))];
+    const [assigning, growing] = [new Running(old), new Running(old)];
+    assigning.ask("go");
+    growing.ask("grow");
+    for (const [actor, expected] of [
+      [assigning, 5],
+      [growing, 9],
+    ] as const)
+      for (const next of [actor.upgrade(edited), actor.upgrade(old).upgrade(edited)])
+        expect([next.report!.lost, byWay(next)]).toEqual([[], all(expected)]);
+  });
+
+  test("for strings, booleans and references", async () => {
+    const top = `const P = { a: [1], b: [2] }; let plan = P.«a|b», mode = «"a"|"b"», on = «true|false», other = «true|false», none = «null|1»;`;
+    const actor = await upgraded([
+      top,
+      `plan = P.a; mode = "a"; on = true; none = null`,
+      "[plan === P.a, mode, on, other, none]",
+    ]);
+    expect([actor.report!.lost, shown(actor)]).toEqual([[], [true, "a", true, false, null]]);
+  });
+});
+
+/** The name and a part of the text of the loss, the way on, and what is shown then. */
+type Refusal = readonly [...Program, name: string, text: string, way: Changes, expected: unknown];
+
+const PAID = [
+  `const T = { tea: { cents: «300|450» } }, paid = [];`,
+  "paid.push(T.tea)",
+  "[paid[0].cents, T.tea.cents]",
+] as const;
+const LINES = [
+  "const lines = [];",
+  "lines.push({ «cents|amount»: 7 })",
+  "[lines, lines[0].«cents|amount»]",
+] as const;
+
+const REFUSED: Record<string, Refusal> = {
+  "a paid price, which is kept": [
+    ...PAID,
+    "paid",
+    "the edit changes T.tea.cents",
+    { keep: ["paid"] },
+    [300, 450],
+  ],
+  "a paid price, whose table is kept": [
+    ...PAID,
+    "paid",
+    "paid[0] refers to T.tea",
+    { keep: ["T"] },
+    [300, 300],
+  ],
+  "a paid price, which follows": [...PAID, "paid", "T.tea", { drop: ["T"] }, [450, 450]],
+  "a stored row that handlers change": [
+    `const T = { tea: { cents: «300|450», sold: 0 } }, paid = [];`,
+    "paid.push(T.tea); T.tea.sold++",
+    "[paid[0], paid[0] === T.tea]",
+    "paid",
+    "T.tea.cents",
+    { keep: ["paid"] },
+    [{ cents: 300, sold: 1 }, true],
+  ],
+  "the options of a package's object": [
+    `import { Index } from "index"; const index = new Index({ fields: [«|"title", »"text"] }), find = ((one) => () => one.find("text"))(index);`,
+    `index.add({ text: "a" })`,
+    "[find(), index.numbers]",
+    "index",
+    "belongs to the package index",
+    { keep: ["index"] },
+    [["a"], { text: 0 }],
+  ],
+  "a list that handlers have shortened": [
+    `const tools = ["a", «"b", |»"c"];`,
+    "tools.pop()",
+    "tools",
+    "tools",
+    "than by appending",
+    { keep: ["tools"] },
+    ["a", "b"],
+  ],
+  "a row with data that the new table lacks": [
+    `const rows = [{ id: «"a"|"b"», n: 0 }];`,
+    "rows[0].n++",
+    "rows",
+    "rows",
+    "no such row",
+    { keep: ["rows"] },
+    [{ id: "a", n: 1 }],
+  ],
+  "the size of a buffer": [
+    "const bytes = new Uint8Array(«2|3»);",
+    "bytes[1] = 7",
+    "[...bytes]",
+    "bytes",
+    "another size",
+    { keep: ["bytes"] },
+    [0, 7],
+  ],
+  "the name of a variable in a closure": [
+    "const next = ((«n|count») => () => ++«n|count»)(0);",
+    "next()",
+    "m.text || next()",
+    "next.n",
+    "",
+    { renames: [rename("next.n", "next.count")] },
+    2,
+  ],
+  "the name of a field of records": [
+    ...LINES,
+    "*.cents",
+    "lines[0].cents",
+    { renames: [rename("*.cents", "*.amount")] },
+    [[{ amount: 7 }], 7],
+  ],
+  "the name of a field that is dropped": [
+    ...LINES,
+    "*.cents",
+    "",
+    { drop: ["*.cents"] },
+    [[{}], null],
+  ],
+  "the name of a field that stays": [
+    ...LINES,
+    "*.cents",
+    "",
+    { keep: ["*.cents"] },
+    [[{ cents: 7 }], null],
+  ],
+  "a status": [
+    "const orders = [];",
+    `orders.push({ status: «"open"|"new"» })`,
+    `orders.map(({ status }) => status === «"open"|"new"»)`,
+    "orders",
+    "orders[0].status has a value",
+    { keep: ["orders"] },
+    [false],
+  ],
+};
+
+test.each(Object.entries(REFUSED))(
+  "an edit of %s is refused, with a way on",
+  async (_, [top, change, view, name, text, way, expected]) => {
+    const [actor, code] = [
+      await changed(filesOf([top, change, view], 0)),
+      await build(filesOf([top, change, view], 1)),
+    ];
+    expect(actor.upgrade(code).report!.lost).toMatchObject([
+      { name, detail: expect.stringContaining(text) as string },
+    ]);
+    const next = actor.upgrade(code, way);
+    const again = next.upgrade(code);
+    expect([next.report!.lost, again.report!.lost, shown(next), shown(again)]).toEqual([
+      [],
+      [],
+      expected,
+      expected,
+    ]);
+  },
+);
+
+/** The migration is only in the new version. */
+const SELECTED: Record<
+  string,
+  readonly [...Program, migration: string, text: string, expected: unknown]
+> = {
+  "a package with other fields": [
+    `import { Box } from "box"; const box = new Box(), more = [];`,
+    "box.add(1); more.push(new Box().add(2))",
+    "[box.all(), more[0].all()]",
+    `select: "[box, ...more].map((one) => one.all())", run(v, all) { [v.box, ...v.more] = all.map((items) => new Box().add(items[0])); }`,
+    "the package box",
+    [[1], [2]],
+  ],
+  "a stored function whose code is gone": [
+    "let job;",
+    "«const n = 3; job = () => n|»",
+    "job",
+    `select: "await job()", run(v, n) { v.job = { n }; }`,
+    "can't be identified",
+    { n: 3 },
+  ],
+  "a stored function that needs another variable": [
+    "const make = (a, b) => () => «a|a + b»; let job;",
+    "job = make(1, 2)",
+    "job()",
+    `select: "job()", run(v, a) { v.job = make(a, 0); }`,
+    "uses b",
+    1,
+  ],
+  "a generator": [
+    "function* from(n) { for (;;) yield n++; } let ids;",
+    "ids = from(5); ids.next()",
+    "ids",
+    `select: "ids.next().value", run(v, n) { v.ids = n; }`,
+    "a generator",
+    6,
+  ],
+};
+
+test.each(Object.entries(SELECTED))(
+  "a migration reads %s in the old memory",
+  async (_, [top, change, view, migration, text, expected]) => {
+    const actor = await changed(filesOf([top, change, view], 0));
+    const refused = await upgrade(actor, filesOf([top, change, view], 1));
+    expect(JSON.stringify(refused.report!.lost)).toContain(text);
+    const next = await upgrade(
+      actor,
+      filesOf([`${top} export const migrations = [{ name: "a", ${migration} }];`, change, view], 1),
+    );
+    expect([next.report!.lost, shown(next)]).toEqual([[], expected]);
+  },
+);
+
+test.each([
+  ["nothing.here", /"a" failed: its select fails: ReferenceError/],
+  ["new Promise(() => {})", /its select waits/],
+  ["[1].values()", /its selected value is an iterator/],
+])("a migration fails with the select %s", async (select, reason) => {
+  const migrations = `«|export const migrations = [{ name: "a", select: "${select}", run() {} }];»`;
+  await expect(upgraded([migrations, "", "0"]).then(({ report }) => report)).rejects.toThrow(
+    reason,
+  );
+});
+
+test("an edit that does not reach a handler's copy is named", async () => {
+  const actor = await upgraded([`let s = { model: «"a"|"b"», n: 0 };`, "s = { ...s, n: 1 }", "s"]);
+  expect([actor.report!.notes, shown(actor)]).toEqual([
+    [
+      {
+        name: "s",
+        text: expect.stringContaining("the edit of s.model arrives only in new actors") as string,
+      },
+    ],
+    { model: "a", n: 1 },
+  ]);
+});
+
+test("a file that a handler has loaded keeps its data, and takes its edits", async () => {
+  const files = (index: number): Files => ({
+    "index.ts": agent(
+      "",
+      `(await import("./late.ts")).add()`,
+      `(await import("./late.ts")).show()`,
+    ),
+    "late.ts": side(
+      `const s = { text: «"old"|"new"», seen: new Set() }; «|const more = 1;» export const add = () => s.seen.add(1), show = () => [s, «0|more»];`,
+      index,
+    ),
+  });
+  const actor = await upgrade(await changed(files(0)), files(1));
+  const expected = [{ text: "new", seen: [1] }, 1];
+  expect([actor.report!.lost, shown(actor), shown(actor.upgrade(actor.code))]).toEqual([
+    [],
+    expected,
+    expected,
+  ]);
+});
