@@ -5,10 +5,15 @@ import { readQuickJs } from "../../../src/actors/wasm/quickjs/interpreter.ts";
 import type { LoadedModule } from "../../../src/actors/wasm/loaded-module.ts";
 import { checked } from "./checked.ts";
 import { expectBoundedCheck } from "./damaged-memories.ts";
-import { agent, build, changed, type Files, Running, shown, upgrade } from "./versions.ts";
+import { agent, build, changed, type Changes, type Files, Running, shown } from "./versions.ts";
 
 const details = ({ report }: Running): unknown[] => report!.lost.map(({ detail }) => detail);
 const names = ({ report }: Running): string[] => report!.lost.map(({ name }) => name);
+/** The export of the runtime loses closures and merges by guesses, so it gives the check something to find. */
+const exported = (actor: Running, code: LoadedModule, changes?: Changes): Running =>
+  actor.upgrade(code, { kind: "variables", ...changes });
+const upgrade = async (actor: Running, files: Files, changes?: Changes): Promise<Running> =>
+  exported(actor, await build(files), changes);
 const REPORT = { kept: [], added: [], gone: [], migrations: [], lost: [], notes: [] };
 
 /** For each case: the first value of `v`, what a handler does, and what a faulty upgrade leaves instead. */
@@ -188,7 +193,7 @@ describe("state that no variable shows", () => {
   test("is named by the shortest path that drops it", async () => {
     const source = files("const all = { n: 0, store: make() };", "all.n++; all.store.add(); id();");
     const [actor, code] = [await changed(source), await build(source)];
-    expect(actor.upgrade(code).report!.lost).toEqual([
+    expect(exported(actor, code).report!.lost).toEqual([
       {
         name: "all.store",
         reason: "value",
@@ -196,8 +201,8 @@ describe("state that no variable shows", () => {
       },
       { name: "store", reason: "package", detail: "store/index.js:ids would get another value" },
     ]);
-    expect(names(actor.upgrade(code, { drop: ["all.store"] }))).toEqual(["store"]);
-    expect(names(actor.upgrade(code, { caches: ["store"] }))).toEqual([]);
+    expect(names(exported(actor, code, { drop: ["all.store"] }))).toEqual(["store"]);
+    expect(names(exported(actor, code, { caches: ["store"] }))).toEqual([]);
     const without = await upgrade(actor, agent("const all = { n: 0, store: null };", "", "all.n"), {
       drop: ["all.store"],
     });
@@ -249,8 +254,8 @@ test("what exportState leaves out is lost, and what importState converts is not"
     );
   const [actor, code] = [await changed(version("owed")), await build(version("due"))];
   const drop = ["all", "globalThis.b", "owed"];
-  expect(names(actor.upgrade(code, { kind: "hooks" })).toSorted()).toEqual(drop);
-  expect(names(actor.upgrade(code, { kind: "hooks", drop }))).toEqual([]);
+  expect(names(exported(actor, code, { kind: "hooks" })).toSorted()).toEqual(drop);
+  expect(names(exported(actor, code, { kind: "hooks", drop }))).toEqual([]);
 });
 
 test("an object of a package that starts anew is lost, also in a variable that a migration uses", async () => {
@@ -304,10 +309,10 @@ test("a top level that draws random numbers is compared with its own first state
   const [a, b] = [await build(version("a")), await build(version("b"))];
   const actor = new Running(a);
   shown(actor);
-  const again = actor.upgrade(a);
-  expect([names(again), names(again.upgrade(b))]).toEqual([[], []]);
+  const again = exported(actor, a);
+  expect([names(again), names(exported(again, b))]).toEqual([[], []]);
   again.ask("go");
-  expect(details(again.upgrade(b))).toEqual(["v.unit would get another value"]);
+  expect(details(exported(again, b))).toEqual(["v.unit would get another value"]);
 });
 
 // Deployed actors keep their interpreter. Before this hash changes, quickjs-layout.ts needs the layouts of both.

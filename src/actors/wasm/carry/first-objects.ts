@@ -30,8 +30,8 @@ export class FirstObjects {
   readonly refs: Ref[] = [];
   readonly numbers = new Map<Ref, number>();
   /**
-   * For each object from `#starts` on: the number of its prototype, its count of children, their numbers, and then the first and the
-   * last word of each range.
+   * For each object from `#starts` on: the number of its prototype, its count of children, their numbers, and then the start and the
+   * end of each range, in words.
    */
   readonly #records: Int32Array;
   readonly #starts: Uint32Array;
@@ -56,7 +56,7 @@ export class FirstObjects {
         children.length,
       );
       for (const child of children) records.push(this.#add(child));
-      for (const [i, bound] of ranges.entries()) records.push((bound - (i % 2)) >>> 2);
+      for (const [i, bound] of ranges.entries()) records.push((bound + 3 * (i % 2)) >>> 2);
       starts.push(records.length);
     }
     memory.ranges = undefined;
@@ -82,7 +82,7 @@ export class FirstObjects {
     const records = this.#records;
     const start = this.#starts[number]! + 2;
     for (let i = start + records[start - 1]!; i < this.#starts[number + 1]!; i += 2)
-      for (let word = records[i]!; word <= records[i + 1]!; word++)
+      for (let word = records[i]!; word < records[i + 1]!; word++)
         if (a[word] !== b[word]) return false;
     return true;
   }

@@ -53,10 +53,7 @@ export class FirstState implements Version {
     isPerActor: boolean,
   ) {
     this.program = loaded.program!;
-    this.objects = new Objects(
-      (image ?? templateImage(loaded, loaded.template!)).pages,
-      this.program,
-    );
+    this.objects = objectsOf(loaded, image?.pages);
     this.image = image;
     this.lateFiles = lateFiles;
     this.isPerActor = isPerActor;
@@ -74,6 +71,16 @@ export class FirstState implements Version {
       () => new Pairs(this, next, names),
     );
   }
+}
+
+const templates = new WeakMap<Buffer, Objects>();
+
+/** Returns a reader for a memory of this code. */
+export function objectsOf(loaded: LoadedModule, bytes?: Buffer): Objects {
+  const { pages } = templateImage(loaded, loaded.template!);
+  const template = templates.getOrInsertComputed(pages, () => new Objects(pages, loaded.program!));
+  template.memory.beginWalk();
+  return bytes === undefined ? template : new Objects(bytes, loaded.program!, template);
 }
 
 /** `isWanted` chooses among the files that the top level has not run. */

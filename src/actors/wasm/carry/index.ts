@@ -22,13 +22,14 @@ import {
   type FirstState,
   firstStateOf,
   loadersOf,
+  objectsOf,
 } from "./first-states.ts";
 import type { Held } from "./items.ts";
 import { Losses } from "./losses.ts";
 import { Manifests } from "./manifests.ts";
 import { type MigrationParts, Migrations, requirePrefix } from "./migrations.ts";
 import { isOwn, Names } from "./names.ts";
-import { Objects } from "./objects.ts";
+import type { Objects } from "./objects.ts";
 import { OldView } from "./old-view.ts";
 import { Owners } from "./owners.ts";
 import { parkedIn } from "./parking.ts";
@@ -77,7 +78,7 @@ export function carry(request: CarryRequest): Carried {
   const { from, to, bytes, changes, caches } = request;
   requirePrefix(from.migrations, to.migrations, changes.isRollback);
   try {
-    const [actor, names] = [new Objects(bytes, from.loaded.program!), new Names(changes)];
+    const [actor, names] = [objectsOf(from.loaded, bytes), new Names(changes)];
     const [first, next] = firstStatesOf(request, actor, names);
     const roots = rootsOf(actor, names);
     const hasAddresses = !first.isPerActor || recordedStart(bytes) !== undefined;

@@ -35,10 +35,10 @@ export class Objects {
   readonly #classes = new Map<Ref, ObjectClass>();
   #fieldMaps: ReadonlyMap<number, Pick<Slot, "name" | "key">> | undefined;
 
-  constructor(bytes: Buffer, program: Uint8Array) {
+  constructor(bytes: Buffer, program: Uint8Array, template?: Objects) {
     this.memory = new BoundedMemory(bytes);
     this.values = new QuickJsValues(this.memory);
-    this.scopes = new Scopes(this.memory, this.values, program);
+    this.scopes = new Scopes(this.memory, this.values, program, template?.scopes);
   }
 
   held(slot: number): Held {

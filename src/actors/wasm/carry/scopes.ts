@@ -59,10 +59,18 @@ export class Scopes {
   readonly #memory: BoundedMemory;
   readonly #values: QuickJsValues;
   readonly #outlines: readonly [runtime: ProgramOutline, bundle: ProgramOutline];
+  readonly #template: Scopes | undefined;
   readonly #codes = new Map<number, Code>();
   #variables: readonly TopVariable[] | undefined;
 
-  constructor(memory: BoundedMemory, values: QuickJsValues, program: Uint8Array) {
+  /** `template` is of a memory of the same program that is kept, so that each function is decoded once. */
+  constructor(
+    memory: BoundedMemory,
+    values: QuickJsValues,
+    program: Uint8Array,
+    template?: Scopes,
+  ) {
+    this.#template = template;
     this.#memory = memory;
     this.#values = values;
     this.#outlines = [runtimeOutlineOf(program), outlineOf(program)];
@@ -104,7 +112,9 @@ export class Scopes {
   }
 
   #readCode(bytecode: number): Code {
-    const values = this.#values;
+    const [values, template] = [this.#values, this.#template];
+    if (template !== undefined && values.isAlsoIn(template.#values, bytecode))
+      return template.codeOf(bytecode);
     const identifiers = values.capturedBy(bytecode);
     if (!values.isOfProgram(bytecode))
       return { origin: undefined, file: undefined, captured: identifiers };

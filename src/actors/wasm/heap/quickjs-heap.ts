@@ -61,6 +61,7 @@ export class QuickJsHeap implements Heap {
   readonly memory: BoundedMemory;
   readonly #values: QuickJsValues;
   readonly #outline: ProgramOutline;
+  readonly #template: QuickJsHeap | undefined;
   readonly #codes = new Map<number, Code>();
   readonly #classes = new Map<number, Class>();
   readonly #keys = new Map<number, string>();
@@ -68,7 +69,10 @@ export class QuickJsHeap implements Heap {
   readonly #weakMaps = new Map<number, Variable>();
   readonly #variables: Variable[];
 
-  constructor(bytes: Buffer, program: Uint8Array) {
+  /** `template` is a heap of the same program that is kept, so that each function is decoded once. */
+  constructor(bytes: Buffer, program: Uint8Array, template?: QuickJsHeap) {
+    this.#template = template;
+    template?.memory.beginWalk();
     this.memory = new BoundedMemory(bytes);
     this.#values = new QuickJsValues(this.memory);
     this.#outline = outlineOf(program);
@@ -152,7 +156,9 @@ export class QuickJsHeap implements Heap {
   }
 
   #readCode(bytecode: number): Code {
-    const values = this.#values;
+    const [values, template] = [this.#values, this.#template];
+    if (template !== undefined && values.isAlsoIn(template.#values, bytecode))
+      return template.#code(bytecode);
     const file = values.isOfProgram(bytecode)
       ? this.#outline.fileAt(values.lineOf(bytecode))
       : undefined;

@@ -246,6 +246,23 @@ export class QuickJsValues {
     return found;
   }
 
+  /** Whether another memory of the same program has this bytecode at the same address, and not a later one in its place. */
+  isAlsoIn(other: QuickJsValues, bytecode: number): boolean {
+    const fields = [
+      BYTECODE.line,
+      BYTECODE.column,
+      BYTECODE.file,
+      BYTECODE.cells,
+      BYTECODE.cellCount,
+    ];
+    return (
+      bytecode + BYTECODE.column + 4 <= other.#memory.bytes.length &&
+      fields.every(
+        (offset) => this.#memory.u32(bytecode + offset) === other.#memory.u32(bytecode + offset),
+      )
+    );
+  }
+
   /** False for code that the program has compiled while it ran. */
   isOfProgram(bytecode: number): boolean {
     return !this.atom(this.#memory.u32(bytecode + BYTECODE.file)).startsWith("<");

@@ -48,6 +48,7 @@ const ANY_START: StartInputs = { seed: 1, nowMs: 1 };
 
 /** Templates whose top level runs in each actor have no entry. */
 const indexes = new WeakMap<LoadedModule, FirstIndex>();
+const templateHeaps = new WeakMap<Buffer, QuickJsHeap>();
 const lostNames = new WeakMap<LoadedModule, WeakMap<LoadedModule, LostNames>>();
 
 /** Whether the host can read the memory of this code, and that of `next`. */
@@ -111,8 +112,11 @@ function lostNamesOf(old: LoadedModule, next: LoadedModule): LostNames {
     .getOrInsertComputed(next, () => new LostNames(sourceOf(old), sourceOf(next)));
 }
 
-function heapOf({ guestKind, program }: LoadedModule, bytes: Buffer): Heap {
-  return guestKind === "python" ? new PythonHeap(bytes) : new QuickJsHeap(bytes, program!);
+function heapOf(loaded: LoadedModule, bytes: Buffer): Heap {
+  if (loaded.guestKind === "python") return new PythonHeap(bytes);
+  const [program, { pages }] = [loaded.program!, templateImage(loaded, loaded.template!)];
+  const template = templateHeaps.getOrInsertComputed(pages, () => new QuickJsHeap(pages, program));
+  return new QuickJsHeap(bytes, program, template);
 }
 
 function firstStateOf(actor: ScriptMemory, heap: Heap): FirstState {
