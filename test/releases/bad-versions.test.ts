@@ -130,8 +130,9 @@ test("waits for the work of a version that is taken back, and ends no work of ea
   await ask("game/timer", "work");
   await client.send("default/game/handler", "work");
   expect(await ask("game/handler")).toBe("C 2");
-  expect(await caxton("agent", "rollback", "game")).toMatch(/game\/timer\).*after 1h/);
+  expect(await caxton("agent", "rollback", "game")).toMatch(/game\/handler\).*after 1h/);
   expect(await ask("game/timer")).toBe("C 3");
+  expect(await caxton("agent", "inspect", "game")).toMatch(/timers.*game\/timer/);
   expect(await ask("game/old")).toBe("A 2");
 });
 
@@ -222,9 +223,9 @@ async function restoreBusy(name: string, work: string, spec = {}): Promise<strin
   return caxton("agent", "rollback", name, "--restore", "--yes");
 }
 
-test("a message ends the timers that delay a restore, and the log says so", async () => {
+test("a restore ends the timers of the bad version, and the log says so", async () => {
   const work = `setInterval(() => {}, 1); setTimeout(() => {}, ${HOUR_MS});`;
-  expect(await restoreBusy("ticking", work)).toContain("no new message");
+  await restoreBusy("ticking", work);
   expect(await ask("ticking/x", "c")).toBe("A ac");
   await expect
     .poll(() => caxton("agent", "logs", "ticking"))

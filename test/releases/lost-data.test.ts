@@ -22,13 +22,13 @@ const shop = (version: number) => ({
       return [${version}, ++asks, ...cart.all()].join(" ");
     }`,
   "node_modules/store/index.js": `let ids = 0;
-    export const id = () => ++ids;
-    export function createStore() { const items = []; return { add: (item) => items.push(item), all: () => items }; }`,
+    export const id = () => (ids = [1].values());
+    export function createStore() { const items = []; let cursor; return { add: (item) => (cursor = items.values(), items.push(item)), all: () => items }; }`,
 });
 
 /** Returns the refusal, and the `spec.upgrade` that it suggests. */
-async function refused(name: string, version: number, upgrade = {}) {
-  const error = await node.deploy(name, shop(version), { upgrade }).then(
+async function refused(name: string, files: Record<string, string>, upgrade = {}) {
+  const error = await node.deploy(name, files, { upgrade }).then(
     () => expect.fail("the deployment was not refused"),
     (thrown: unknown) => thrown as CaxtonError,
   );
@@ -40,25 +40,51 @@ async function refused(name: string, version: number, upgrade = {}) {
 test("a refusal names the value, and suggests a line that deletes it only once", async () => {
   await node.deploy("once", shop(1));
   await node.ask("once/a", "tea");
-  const { findings, upgrade } = await refused("once", 2);
+  const { findings, upgrade } = await refused("once", shop(2));
   expect(findings[1]).toMatchObject({
     at: "default/once/a",
-    message: expect.stringContaining("cart.add.items is in a closure") as string,
+    message: expect.stringContaining("cart.add.cursor is an iterator") as string,
   });
   expect(upgrade).toEqual({ dropOnce: ["cart"] });
   expect(await node.ask("once/a")).toBe("1 2 tea");
   await node.deploy("once", shop(2), { upgrade });
   expect(await node.ask("once/a", "jam")).toBe("2 3 jam");
-  expect((await refused("once", 3, upgrade)).upgrade).toEqual({
+  expect((await refused("once", shop(3), upgrade)).upgrade).toEqual({
     dropOnce: ["cart"],
     drop: ["cart"],
   });
 });
 
+test("a refusal suggests the line that keeps the data, which also holds for sleepers and the rollback", async () => {
+  const version = (cents: number, field = "n") => ({
+    "index.ts": `const tea = { cents: ${cents} }, paid = [];
+      export function onMessage({ text }) { if (text) paid.push({ tea, ${field}: 2 }); return [tea.cents, paid[0].tea.cents, paid[0].${field}].join(); }`,
+  });
+  await node.deploy("paid", version(3));
+  for (const key of "ab") await node.ask(`paid/${key}`, "buy");
+  const { upgrade } = await refused("paid", version(4));
+  expect(upgrade).toEqual({ keep: ["paid"] });
+  await node.deploy("paid", version(4), { upgrade });
+  expect(await node.ask("paid/a")).toBe("4,3,2");
+  const renaming = (await refused("paid", version(4, "count"))).upgrade;
+  expect(renaming).toEqual({ rename: { "*.n": "*.count" } });
+  await node.deploy("paid", version(4, "count"), { upgrade: renaming });
+  await node.restart();
+  expect([await node.ask("paid/a"), await node.ask("paid/b")]).toEqual(["4,3,2", "4,3,2"]);
+  await node.restart();
+  await node.kernel.releases.rollback({
+    namespace: "default",
+    name: "paid",
+    to: undefined,
+    restore: false,
+  });
+  expect(await node.ask("paid/a")).toBe("4,3,2");
+});
+
 test("a package's own state is refused until the manifest calls it a cache, which also holds for the rollback", async () => {
   await node.deploy("ids", shop(1));
   await node.ask("ids/a", "id");
-  const { upgrade } = await refused("ids", 2);
+  const { upgrade } = await refused("ids", shop(2));
   expect(upgrade).toEqual({ caches: ["store"] });
   await node.deploy("ids", shop(2), { upgrade });
   expect(await node.ask("ids/a", "id")).toBe("2 2");

@@ -2,9 +2,10 @@
 import { hash } from "node:crypto";
 import { beforeAll, describe, expect, test } from "vitest";
 import { readQuickJs } from "../../../src/actors/wasm/quickjs/interpreter.ts";
+import { HostTrap } from "../../../src/actors/wasm/host/turn-context.ts";
 import type { LoadedModule } from "../../../src/actors/wasm/loaded-module.ts";
 import { checked } from "./checked.ts";
-import { expectBoundedCheck } from "./damaged-memories.ts";
+import { damagedMemories, expectBoundedCheck } from "./damaged-memories.ts";
 import { agent, build, changed, type Changes, type Files, Running, shown } from "./versions.ts";
 
 const details = ({ report }: Running): unknown[] => report!.lost.map(({ detail }) => detail);
@@ -151,6 +152,21 @@ describe("an upgrade that has failed to carry", () => {
     const actor = new Running(code);
     for (const i of rows.keys()) actor.ask(`${i} 0`);
     expectBoundedCheck(actor.solo, Number(process.env["FUZZ"] ?? 150));
+  });
+
+  test("ends with a report or a failure of the actor when the host carries a damaged memory", () => {
+    const [actor, next] = [new Running(code), new Running(code)];
+    for (const i of rows.keys()) actor.ask(`${i} 0`);
+    let failures = 0;
+    for (const bytes of damagedMemories(actor.solo, Number(process.env["FUZZ"] ?? 150))) {
+      try {
+        next.carry(actor, {}, bytes);
+      } catch (error) {
+        if (!(error instanceof HostTrap || error instanceof WebAssembly.RuntimeError)) throw error;
+        failures++;
+      }
+    }
+    expect(failures).toBeGreaterThan(0);
   });
 });
 

@@ -1,4 +1,4 @@
-/** Gives the check of an upgrade memories in which words that it reads are wrong. */
+/** Makes memories in which words that an upgrade reads are wrong. */
 import { expect } from "vitest";
 import { PythonHeap } from "../../../src/actors/wasm/heap/python-heap.ts";
 import { QuickJsHeap } from "../../../src/actors/wasm/heap/quickjs-heap.ts";
@@ -15,10 +15,9 @@ const SETTINGS = {
 };
 const WORDS_MAX = 6;
 
-/** Each check must end with a report. Some must find the memory unreadable, and some a difference. */
-export function expectBoundedCheck(solo: Solo, rounds: number): void {
-  const whole = memoryOf(solo);
-  const { bytes, loaded } = whole;
+/** Damages the objects of the variables whose names are `v` and a number. */
+export function* damagedMemories(solo: Solo, rounds: number): Generator<Buffer> {
+  const [bytes, { loaded }] = [solo.image().pages, solo];
   const heap = loaded.program ? new QuickJsHeap(bytes, loaded.program) : new PythonHeap(bytes);
   const own = heap.variables().filter(({ name }) => /^v\d/.test(name));
   const objects = new Set(
@@ -27,14 +26,13 @@ export function expectBoundedCheck(solo: Solo, rounds: number): void {
   const ranges: number[] = (heap.memory.ranges = []);
   for (const address of objects)
     for (const child of childrenOf(heap.read(address))) objects.add(child);
-  const reasons = new Set<string>();
   for (let seed = 1; seed <= rounds; seed++) {
     const random = new SeededRandom(seed);
     const word = (): number => {
       const at = 2 * random.below(ranges.length / 2);
       return (ranges[at]! + random.below(Math.min(64, ranges[at + 1]! - ranges[at]!))) & ~3;
     };
-    const damaged = { ...whole, bytes: Buffer.from(bytes) };
+    const damaged = Buffer.from(bytes);
     for (let left = random.below(WORDS_MAX); left >= 0; left--) {
       const at = word();
       const values = [
@@ -46,8 +44,18 @@ export function expectBoundedCheck(solo: Solo, rounds: number): void {
         2 ** 31 - 1,
         random.below(70),
       ];
-      damaged.bytes.writeUInt32LE(values[random.below(values.length)]! >>> 0, at);
+      damaged.writeUInt32LE(values[random.below(values.length)]! >>> 0, at);
     }
+    yield damaged;
+  }
+}
+
+/** Each check must end with a report. Some must find the memory unreadable, and some a difference. */
+export function expectBoundedCheck(solo: Solo, rounds: number): void {
+  const whole = memoryOf(solo);
+  const reasons = new Set<string>();
+  for (const bytes of damagedMemories(solo, rounds)) {
+    const damaged = { ...whole, bytes };
     for (const [old, next] of [
       [damaged, whole],
       [whole, damaged],

@@ -1,6 +1,13 @@
 /** An actor that is upgraded through random edits equals a plain run of the newest version, in Node.js, with the same messages. */
 import { runInNewContext } from "node:vm";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import type { LostData } from "../../../src/actors/contract/upgrades.ts";
+import { Builder } from "../../../src/actors/wasm/carry/builder.ts";
+import { Copier } from "../../../src/actors/wasm/carry/copier.ts";
+import { CELL } from "../../../src/actors/wasm/carry/items.ts";
+import { Objects } from "../../../src/actors/wasm/carry/objects.ts";
+import { Writes } from "../../../src/actors/wasm/carry/writes.ts";
+import type { LoadedModule } from "../../../src/actors/wasm/loaded-module.ts";
 import { runBundler } from "../../../src/base/bundling/bundling.ts";
 import { SeededRandom } from "../../../src/base/random.ts";
 import { roundsOr } from "../../support/rounds.ts";
@@ -38,42 +45,141 @@ async function plainRun(version: Version): Promise<(messages: readonly string[])
     ) as unknown;
 }
 
-test("random programs and random edits", { timeout }, async () => {
-  for (let round = seed; round < seed + rounds; round++) {
-    const random = new SeededRandom(round);
-    const message = (): string =>
-      JSON.stringify(
-        Array.from({ length: random.below(25) }, () => [
-          random.below(200),
-          random.below(99),
-          random.below(99),
-        ]),
-      );
-    let version = firstVersion(random);
-    const first = await build(filesOf(version));
-    const actors = Array.from({ length: ACTORS }, () => ({
-      running: new Running(first),
-      messages: [message()],
+interface Trial {
+  readonly where: string;
+  readonly lost: readonly LostData[];
+  /** Undefined after a refusal. */
+  readonly shown: unknown;
+  readonly expected: unknown;
+}
+
+const builds = new Map<string, Promise<LoadedModule>>();
+const built = (version: Version): Promise<LoadedModule> =>
+  builds.getOrInsertComputed(JSON.stringify(version), () => build(filesOf(version)));
+
+/** Yields each upgrade of an actor, up to its first refusal. */
+async function* trials(round: number, kind: "host" | "variables"): AsyncGenerator<Trial> {
+  const random = new SeededRandom(round);
+  const message = (): string =>
+    JSON.stringify(
+      Array.from({ length: random.below(40) }, () => [
+        random.below(200),
+        random.below(99),
+        random.below(99),
+      ]),
+    );
+  let version = firstVersion(random, kind === "host");
+  const first = await built(version);
+  const actors = new Set(
+    Array.from({ length: ACTORS }, () => ({ running: new Running(first), messages: [message()] })),
+  );
+  for (const { running, messages } of actors) running.ask(messages[0]);
+  for (let edit = 1; edit <= EDITS; edit++) {
+    const before = version;
+    version = edited(before, random);
+    const renames = version.variables.map(({ name }, i) => ({
+      from: before.variables[i]!.name,
+      to: name,
+      beforeMigration: 0,
     }));
-    for (const { running, messages } of actors) running.ask(messages[0]);
-    for (let edit = 1; edit <= EDITS; edit++) {
-      const before = version;
-      version = edited(before, random);
-      const renames = version.variables.map(({ name }, i) => ({
-        from: before.variables[i]!.name,
-        to: name,
-        beforeMigration: 0,
-      }));
-      const [code, plain] = [await build(filesOf(version)), await plainRun(version)];
-      for (const actor of actors) {
-        const where = `npm run upgrade-property -- 1 ${round}: edit ${edit}`;
-        actor.running = actor.running.upgrade(code, { renames });
-        expect(actor.running.report!.lost, where).toEqual([]);
-        actor.messages.push(message());
-        expect(JSON.parse(actor.running.ask(actor.messages.at(-1))), where).toEqual(
-          plain(actor.messages),
-        );
-      }
+    const [code, plain] = [await built(version), await plainRun(version)];
+    const messages = Array.from({ length: ACTORS }, message);
+    for (const actor of actors) {
+      actor.running = actor.running.upgrade(code, { renames, kind });
+      actor.messages.push(messages.pop()!);
+      const { lost } = actor.running.report!;
+      if (lost.length > 0) actors.delete(actor);
+      const shown =
+        lost.length > 0
+          ? undefined
+          : (JSON.parse(actor.running.ask(actor.messages.at(-1))) as unknown);
+      yield {
+        where: `npm run upgrade-property -- 1 ${round}: edit ${edit}`,
+        lost,
+        shown,
+        expected: plain(actor.messages),
+      };
     }
   }
-});
+}
+
+test.for(["host", "variables"] as const)(
+  "random programs and random edits, carried by %s",
+  { timeout },
+  async (kind) => {
+    for (let round = seed; round < seed + rounds; round++) {
+      for await (const { where, lost, shown, expected } of trials(round, kind))
+        expect([lost, shown], where).toEqual([[], expected]);
+      if (round > 2) builds.clear();
+    }
+  },
+);
+
+/** Each wraps a method of the carrying. */
+const BREAKS: Record<string, () => unknown> = {
+  "cuts strings": () =>
+    wrap(Builder.prototype, "string", (run, text) => run(text.replace("é", ""))),
+  "leaves the variables of closures empty": () =>
+    wrap(
+      Copier.prototype,
+      "put",
+      (run, ...args) =>
+        (args[1].id === CELL && args[3].parent?.parent !== undefined) || run(...args),
+    ),
+  "skips private fields": () =>
+    wrap(Copier.prototype, "put", (run, target, holder, key, place) =>
+      run(
+        target,
+        holder,
+        key,
+        place,
+        key.name === "#items" ? run.self.plain({ tag: 2, low: 0, at: 0 }) : undefined,
+      ),
+    ),
+  "ignores equal assignments": () => wrap(Writes.prototype, "force", () => undefined),
+  "pairs rows by their position": () =>
+    wrap(Objects.prototype, "show", (run, plain) =>
+      run(plain).replace(/^string:[abc]$/, "string:row"),
+    ),
+  "forgets deletions": () => wrap(Builder.prototype, "remove", () => true),
+};
+
+function wrap<T extends object, K extends keyof T & string>(
+  prototype: T,
+  name: K,
+  broken: T[K] extends (...args: infer A) => infer R
+    ? (run: T[K] & { self: T }, ...args: A) => R
+    : never,
+): unknown {
+  const original = prototype[name] as (...args: unknown[]) => unknown;
+  return vi
+    .spyOn(prototype as Record<string, typeof original>, name as string)
+    .mockImplementation(function (this: T, ...args) {
+      return (broken as typeof original)(
+        Object.assign(original.bind(this), { self: this }),
+        ...args,
+      );
+    });
+}
+
+test.for(Object.keys(BREAKS))(
+  "the check refuses what a carrying has spoiled that %s",
+  { timeout },
+  async (name) => {
+    // The pairs of two versions are kept with their modules.
+    if (name.includes("rows")) builds.clear();
+    BREAKS[name]!();
+    onTestFinished(() => {
+      vi.restoreAllMocks();
+      if (name.includes("rows")) builds.clear();
+    });
+    let refusals = 0;
+    for (const round of [1, 2]) {
+      for await (const { where, lost, shown, expected } of trials(round, "host")) {
+        if (lost.length > 0) refusals++;
+        else expect(shown, where).toEqual(expected);
+      }
+    }
+    expect(refusals).toBeGreaterThan(0);
+  },
+);

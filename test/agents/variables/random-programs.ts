@@ -63,6 +63,27 @@ const KINDS: readonly Kind[] = [
   },
 ];
 
+/** Only the host carries these. `c` is 100 in the first version. */
+const HIDDEN_KINDS: readonly Kind[] = [
+  { first: (c) => `log(${c})`, steps: ["v.add(x)"] },
+  { first: (c) => c, steps: ["v = 100", "0"] },
+  {
+    first: (c, more) => `{ limit: ${c}, ${added(more)} other: ${c} }`,
+    steps: ["v.limit = 100", "v['k' + pool.length] = x"],
+  },
+  {
+    first: (c, more) =>
+      `[{ id: "a", n: 0, price: ${c} }, { id: "b", n: 0 }, { id: "c", n: 0 }]${more % 2 === 1 ? ".reverse()" : ""}`,
+    steps: [
+      "row(v, 'a').n++",
+      "row(v, 'c').n = x",
+      "pool.push(row(v, 'b'))",
+      "row(v, 'a').price = 100",
+    ],
+  },
+];
+const ALL_KINDS = [...KINDS, ...HIDDEN_KINDS];
+
 /** Expressions for `x`. `pool` has earlier values, so that values are shared and form cycles. */
 const VALUES = [
   "n + 0.5",
@@ -89,28 +110,33 @@ export interface Version {
     more: number;
     isMoved: boolean;
   }[];
+  readonly hasClosures: boolean;
   readonly classFields: number;
   /** Each migration doubles the unit in which the steps are counted. */
   readonly migrations: number;
 }
 
-export function firstVersion(random: SeededRandom): Version {
-  const variables = Array.from({ length: 3 + random.below(8) }, (_, i) => ({
-    kind: random.below(KINDS.length),
-    name: `v${i}`,
-    constant: 100,
-    more: 0,
-    isMoved: false,
-  }));
-  return { variables, classFields: 0, migrations: random.below(2) };
+export function firstVersion(random: SeededRandom, hasClosures: boolean): Version {
+  const variables = Array.from(
+    { length: (hasClosures ? HIDDEN_KINDS.length : 0) + 3 + random.below(8) },
+    (_, i) => ({
+      kind: hasClosures && i < HIDDEN_KINDS.length ? KINDS.length + i : random.below(KINDS.length),
+      name: `v${i}`,
+      constant: 100,
+      more: 0,
+      isMoved: false,
+    }),
+  );
+  return { variables, hasClosures, classFields: 0, migrations: random.below(2) };
 }
 
 export function edited(
-  { variables, classFields, migrations }: Version,
+  { variables, hasClosures, classFields, migrations }: Version,
   random: SeededRandom,
 ): Version {
   const one = (probability: number): number => Number(random.chance(probability));
   return {
+    hasClosures,
     classFields: classFields + one(0.4),
     migrations: migrations + random.below(3),
     variables: variables.map((variable) => ({
@@ -124,21 +150,31 @@ export function edited(
 }
 
 /** A message is a list of steps, each of three numbers. The reply describes all variables, with their sharing. */
-export function filesOf({ variables, classFields, migrations }: Version): Record<string, string> {
+export function filesOf({
+  variables,
+  hasClosures,
+  classFields,
+  migrations,
+}: Version): Record<string, string> {
   const declared = (isMoved: boolean): string =>
     variables
       .flatMap((variable, i) => {
         if (variable.isMoved !== isMoved) return [];
         const { kind, name, constant, more } = variable;
-        const steps = KINDS[kind]!.steps.map(
+        const steps = ALL_KINDS[kind]!.steps.map(
           (step) => `(x) => { ${step.replaceAll(/\bv\b/g, name)}; }`,
         );
-        return `let ${name} = ${KINDS[kind]!.first(String(constant), more)};
+        return `let ${name} = ${ALL_KINDS[kind]!.first(String(constant), more)};
           export const get${i} = () => ${name}, steps${i} = () => [${steps.join()}];`;
       })
       .join("\n");
   const shared = `export const pool = [];
     export function helper() {}
+    export const row = (table, id) => table.find((one) => one.id === id);
+    export function log(label) {
+      let count = 0; const items = [];
+      return { add(x) { count++; items.push(x); return this; }, get all() { return [label, count, ...items]; } };
+    }
     export class Box {
       #items = []; ${fields(classFields, (i) => `new${i} = { n: ${i} };`)}
       constructor(label) { this.label = label; }
@@ -148,7 +184,7 @@ export function filesOf({ variables, classFields, migrations }: Version): Record
   const all = variables.map(({ isMoved }, i) =>
     [`${isMoved ? "moved." : ""}get${i}`, `${isMoved ? "moved." : ""}steps${i}`].join(", "),
   );
-  const imports = `import { Box, helper, pool } from "./shared.js";`;
+  const imports = `import { Box, helper, log, pool, row } from "./shared.js";`;
   const index = `${imports} import * as moved from "./moved.js";
     ${declared(false)}
     let count = 0;
@@ -169,7 +205,7 @@ export function filesOf({ variables, classFields, migrations }: Version): Record
     export function onMessage({ text }) {
       const all = [${all.map((pair) => `[${pair}]`).join()}];
       for (const [n, which, step] of JSON.parse(text)) {
-        const pick = pool[n % (pool.length || 1)], makers = [${VALUES.map((value) => `() => (${value})`).join()}];
+        const pick = pool[n % (pool.length || 1)], makers = [${[...VALUES, ...(hasClosures ? ["log(n).add(pick)"] : [])].map((value) => `() => (${value})`).join()}];
         const x = makers[n % makers.length](), steps = all[which % all.length][1]();
         steps[step % (steps.length || 1)]?.(x);
         pool.push(x);

@@ -127,7 +127,11 @@ export class Running {
   }
 
   /** Takes the memory of the old actor, without the check. */
-  carry(old: Running, { caches = [], ...changes }: Changes = {}): void {
+  carry(
+    old: Running,
+    { caches = [], ...changes }: Changes = {},
+    bytes = old.solo.image().pages,
+  ): void {
     const [from, to] = [old, this].map(({ code }) =>
       new Solo(code, { spec: SPEC }).carryCode(migrationsOf(code), pagesOf.get(code)!),
     );
@@ -135,7 +139,7 @@ export class Running {
       carriesTimers: true,
       from: from!,
       to: to!,
-      bytes: old.solo.image().pages,
+      bytes,
       changes: { renames: [], drop: [], isRollback: false, ...changes },
       caches,
       seed: ++seed,

@@ -158,7 +158,7 @@ export class Upgrades {
 
   restore(actor: Actor): void {
     this.backDeadlines.delete(actor);
-    if (losesWork(actor)) {
+    if (losesWork(actor) || ownTimers(actor).length > 0) {
       const text = `began to restore the actor, which drops its unfinished work (${workOf(actor)})`;
       this.host.ports.logError(actor.address, text);
     }

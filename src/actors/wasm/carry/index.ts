@@ -48,6 +48,8 @@ import { Writes } from "./writes.ts";
 export type { CarryCode } from "./first-states.ts";
 export { workbenchOf } from "./workbench.ts";
 
+const NOT_UNDERSTOOD = "the actor's memory has an object that the node does not understand";
+
 export interface CarryRequest extends StartInputs, TimerRequest {
   readonly from: CarryCode;
   readonly to: CarryCode;
@@ -108,6 +110,8 @@ export function carry(request: CarryRequest): Carried {
   } catch (error) {
     if (error instanceof UnreadableMemory)
       failUpgrade(`the actor's memory can't be read: ${error.message}`);
+    // A failure of the host would hold up the actor's messages, and another attempt would end alike.
+    if (error instanceof TypeError) failUpgrade(`${NOT_UNDERSTOOD}: ${error.message}`);
     throw error;
   }
 }

@@ -7,7 +7,7 @@ import { PROPERTY_FLAG, TAG } from "../heap/quickjs-layout.ts";
 import { packageOf } from "../upgrade-check/known-caches.ts";
 import { addressOf, failUpgrade, type Word, wordOf } from "./builder.ts";
 import { builtInsOf, isBookkeeping } from "./first-objects.ts";
-import { type Ref, refsOf } from "./items.ts";
+import { type Ref, refsOf, type Slot } from "./items.ts";
 import { Objects } from "./objects.ts";
 import { isPackage } from "./owners.ts";
 import { type Place, pathOf, stepName, stepText, upFrom } from "./places.ts";
@@ -83,26 +83,25 @@ export class Losses {
     return placeholder;
   }
 
-  /** Returns the longest part of the way that all actors have, such as `services.search`. */
+  /** Returns the longest part of the way that all actors have, such as `services.search`. No part of a package's object can be dropped. */
   #droppable(place: Place): string {
     const { writes, actor } = this.#sides;
     const way = [...upFrom(place)].toReversed().slice(2);
-    const end = way.findIndex(({ holder, step }) => {
-      const isField =
-        typeof step === "object" && step.kind === "field" && /^\.#?[\w$]+$/.test(stepText(step));
-      return (
-        !isField ||
-        writes.numberOf(holder!) === undefined ||
-        (actor.originOf(holder!) ?? AUTHOR) !== AUTHOR
-      );
-    });
-    return (
-      variableOf(place) +
-      way
-        .slice(0, end < 0 ? undefined : end)
-        .map(({ step }) => stepText(step))
-        .join("")
-    );
+    let path = "";
+    for (const [i, { holder, step }] of way.entries()) {
+      const isOwn =
+        writes.numberOf(holder!) !== undefined && (actor.originOf(holder!) ?? AUTHOR) === AUTHOR;
+      if (!isOwn || typeof step !== "object") break;
+      // Several functions share the variables that they have captured.
+      if (step.kind === "cell") return `${variableOf(place)}.${step.name}`;
+      const next = way[i + 1];
+      const isShared =
+        (next?.step as Slot | undefined)?.kind === "cell" &&
+        actor.originOf(next!.holder!) !== AUTHOR;
+      if (step.kind !== "field" || isShared || !/^\.#?[\w$]+$/.test(stepText(step))) break;
+      path += stepText(step);
+    }
+    return variableOf(place) + path;
   }
 
   /** Returns the text for a migration that has used a placeholder. */

@@ -12,6 +12,11 @@ export function markAllUnwritten(memory: Buffer): void {
   memory.fill(0xff, AT_MARKS, AT_MARKS + (memory.length - start) / BYTES_PER_MARK_BYTE);
 }
 
+/** Called when code has assigned first values that is no handler's. */
+export function forgetMarks(memory: Buffer): void {
+  memory.writeUInt32LE(0, AT_WINDOW);
+}
+
 export function hasMarks(memory: Buffer): boolean {
   return memory.readUInt32LE(AT_WINDOW) !== 0;
 }

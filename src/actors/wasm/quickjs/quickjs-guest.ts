@@ -14,7 +14,7 @@ import type { GuestAdapter } from "../host/guest-adapter.ts";
 import { OwnBudget } from "../host/own-budget.ts";
 import { HostTrap } from "../host/turn-context.ts";
 import type { GuestMemory } from "../host/turn-context.ts";
-import { markAllUnwritten } from "../heap/write-marks.ts";
+import { forgetMarks, markAllUnwritten } from "../heap/write-marks.ts";
 import { HOST_EXPORT } from "../rewrite/host-exports.ts";
 import { describeFailure } from "./failure.ts";
 import { fillGaps } from "./fill-gaps.ts";
@@ -132,6 +132,7 @@ export class QuickJsGuest implements GuestAdapter {
   importCarried(request: Buffer): Buffer {
     // The top level runs before the request is allocated, so that its objects get the same addresses as in a new actor.
     this.start();
+    if (request.includes('"kind":"variables"')) forgetMarks(this.bytes());
     return this.takeBytes(this.run(AT_IMPORT_STATE, this.bytesValue(request))) ?? Buffer.alloc(0);
   }
 

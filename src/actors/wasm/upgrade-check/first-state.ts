@@ -5,6 +5,7 @@
  * 2. A slot with an equal value counts as unchanged, unless the memory shows that it was assigned.
  */
 import { AUTHOR, type Content, type Heap, LAZY, type Value, type Variable } from "../heap/heap.ts";
+import { hasMarks } from "../heap/write-marks.ts";
 import { indexOfKeys, variableId } from "./contents.ts";
 import type { FirstIndex } from "./first-index.ts";
 import { type Place, placeIn, placeOf } from "./place.ts";
@@ -109,7 +110,8 @@ export class FirstState {
       return was === now || (!hasAddresses && isAlike(this.read(was), this.#actor.read(now)));
     if (typeof was === "number" || typeof now === "number") return false;
     const isEqual = was.type === now.type && Object.is(was.value, now.value);
-    if (hasAddresses && was.isUnwritten === true) return isEqual && now.isUnwritten === true;
+    if (hasAddresses && was.isUnwritten === true && hasMarks(this.#actor.memory.bytes))
+      return isEqual && now.isUnwritten === true;
     return isEqual && (was.address === now.address || !hasAddresses || mayHaveCopies);
   }
 
