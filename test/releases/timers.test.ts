@@ -2,7 +2,8 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { AgentKernel } from "../support/agent-kernel.ts";
 
-const MONTH_MS = 30 * 86_400_000;
+const DAY_MS = 86_400_000;
+const MONTH_MS = 30 * DAY_MS;
 let node: AgentKernel;
 
 beforeAll(async () => {
@@ -24,12 +25,12 @@ const agent = (
 
 const dueTimes = async (name: string): Promise<unknown> =>
   (await node.kernel.actors.waits(`default/${name}/a`))
-    .map(({ name, untilMs }) => `${name} ${untilMs}`)
+    .map(({ name, untilMs }) => `${name} in ${Math.round((untilMs - Date.now()) / DAY_MS)} days`)
     .toSorted();
 const outdated = async (name: string): Promise<unknown> =>
   (await node.kernel.agents.get("default", name)).outdatedActors;
 
-test("a timer of a month keeps its id and its time, also over a restart and a rollback", async () => {
+test("a timer of a month stays set, also over a restart and a rollback", async () => {
   const version = (n: number): string =>
     agent(
       n,

@@ -476,3 +476,17 @@ test("a file that a handler has loaded keeps its data, and takes its edits", asy
     expected,
   ]);
 });
+
+test("timers keep their times, unless the top level sets another one", async () => {
+  const top =
+    "setInterval(() => 1, 500); setTimeout(() => 2, «600|601»); setTimeout(() => 3, 700);";
+  const program = [top, "setTimeout(() => «4|5», 800)", "0"] as const;
+  const actor = await changed(filesOf(program, 0));
+  actor.solo.nowMs += 100;
+  const { solo } = await upgrade(actor, filesOf(program, 1));
+  solo.nowMs = actor.solo.nowMs;
+  const delays = solo
+    .deliver({})
+    .effects.flatMap((one) => (one.kind === "timer" ? one.delayMs : []));
+  expect(delays).toEqual([400, 601, 600, 700]);
+});

@@ -3,12 +3,13 @@
  *
  * Owns one reference to each value that it returns, until `release`. So no value is freed, and no address is used again, meanwhile.
  */
+import { invariant } from "../../../base/assert.ts";
 import * as at from "../heap/quickjs-layout.ts";
 import { CLASS, OBJECT, TAG, VALUE_BYTES } from "../heap/quickjs-layout.ts";
 import { setMark } from "../heap/write-marks.ts";
 import { HostTrap } from "../host/turn-context.ts";
 import type { WasmInstance } from "../instance.ts";
-import type { QuickJsGuest } from "../quickjs/quickjs-guest.ts";
+import { QuickJsGuest } from "../quickjs/quickjs-guest.ts";
 import type { EngineCalls } from "./engine-calls.ts";
 import { type Held, HOLE, IS_SYMBOL, MARKS, type Ref } from "./items.ts";
 
@@ -47,7 +48,8 @@ export class Builder {
 
   constructor(instance: WasmInstance) {
     this.calls = instance.exports as unknown as EngineCalls;
-    this.#guest = instance.adapter as QuickJsGuest;
+    invariant(instance.adapter instanceof QuickJsGuest, "the instance runs JavaScript");
+    this.#guest = instance.adapter;
     this.context = this.calls.qjs_get_context_ptr();
     // A collection would find no garbage while objects are made.
     this.#threshold = this.calls.qjs_get_gc_threshold();

@@ -4,7 +4,7 @@
  */
 import { AUTHOR } from "../heap/heap.ts";
 import { own, type Word } from "./builder.ts";
-import { type Held, type Ref } from "./items.ts";
+import type { Held, Ref } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import type { TopVariable } from "./scopes.ts";
 import { runtimeCell, type Sides } from "./sides.ts";
@@ -21,11 +21,7 @@ export interface Parked {
 const PARKED = "variables/program.ts:parked";
 /** An `initial` that equals no value lets the runtime's own export take the variable as changed. */
 const PARK = `(parked, file, name, unwritten, value) => parked.set({ file, name, unwritten, initial: typeof value === "function" ? value : Symbol() }, value)`;
-const STAND_IN = `(name, parent) => {
-  const missing = { [name]: function () { throw new Error(name + " belongs to another version of the agent"); } }[name];
-  Object.setPrototypeOf(missing.prototype, parent ?? Object.prototype);
-  return missing;
-}`;
+const STAND_IN = `(name) => ({ [name]: function () { throw new Error(name + " belongs to another version of the agent"); } })[name]`;
 
 export function parkedIn(actor: Objects): Parked[] {
   const cell = runtimeCell(actor, PARKED);
@@ -62,40 +58,40 @@ export class Parking {
   ): void {
     const { builder, next } = this.#sides;
     const map = own(next.objects.cellValue(runtimeCell(next.objects, PARKED)!));
-    const texts = [
-      id.slice(0, -name.length - 1),
-      name,
-      typeof unwritten === "number" ? String(unwritten) : unwritten.join("\0"),
-    ];
-    builder.run(PARK, map, ...texts.map((text) => builder.string(text)), value);
+    const parts = typeof unwritten === "number" ? String(unwritten) : unwritten.join("\0");
+    const file = id.slice(0, -name.length - 1);
+    builder.run(
+      PARK,
+      map,
+      builder.string(file),
+      builder.string(name),
+      builder.string(parts),
+      value,
+    );
   }
 
   /** Returns undefined unless the function is the value of one of the author's variables, in a rollback. */
-  functionFor(code: Ref, parent?: Word): Word | undefined {
+  functionFor(code: Ref): Word | undefined {
     const { actor, names } = this.#sides;
     const isHolder = ({ origin, name, cell }: TopVariable): boolean =>
       origin === AUTHOR && name !== undefined && actor.cellValue(cell) === code;
     const variable = names.changes.isRollback ? actor.scopes.variables().find(isHolder) : undefined;
-    return variable && this.#standIn(code, { id: variable.id, name: variable.name! }, parent);
+    return variable && this.#standIn(code, { id: variable.id, name: variable.name! });
   }
 
   /** Like `functionFor`, for the prototype of a class. */
   classFor(prototype: Ref, parent: Word): Word | undefined {
     const { actor, builder } = this.#sides;
-    const standIn = this.functionFor(actor.classOf(prototype).maker!, parent);
+    const standIn = this.functionFor(actor.classOf(prototype).maker!);
     if (standIn === undefined) return undefined;
     builder.calls.JS_SetPrototype(builder.context, builder.get(standIn, "prototype"), parent);
     return this.#made.getOrInsert(prototype, builder.get(standIn, "prototype"));
   }
 
-  #standIn(code: Ref, variable: Pick<Parked, "id" | "name">, parent?: Word): Word {
+  #standIn(code: Ref, variable: Pick<Parked, "id" | "name">): Word {
     const { builder } = this.#sides;
     return this.#made.getOrInsertComputed(code, () => {
-      const standIn = builder.run(
-        STAND_IN,
-        builder.string(variable.name),
-        ...(parent === undefined ? [] : [parent]),
-      );
+      const standIn = builder.run(STAND_IN, builder.string(variable.name));
       this.park(variable, standIn);
       return standIn;
     });

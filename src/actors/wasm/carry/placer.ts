@@ -312,7 +312,7 @@ export class Placer {
     let due = this.#skipped.flatMap(([target, item, place]) =>
       item.slots.map((slot) => ({ target, item, place, slot })),
     );
-    for (let count = Infinity; due.length < count; copier.finish()) {
+    for (let count = Infinity; due.length < count;) {
       count = due.length;
       due = due.filter(({ target, item, place, slot }) => {
         const key = typeof slot.key === "number" ? copier.made.get(slot.key) : undefined;
@@ -325,6 +325,7 @@ export class Placer {
           );
         return key === undefined;
       });
+      copier.finish();
     }
   }
 }

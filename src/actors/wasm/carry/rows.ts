@@ -21,7 +21,7 @@ type Values = ReadonlyMap<string, string>;
 
 /** Returns pairs of an old row and a new one. */
 export function matchRows(old: Table, next: Table): [Ref, Ref][] {
-  let [before, after] = [old, next].map(
+  const [before, after] = [old, next].map(
     (table) => new Map(table.rows.map((row) => [row, valuesOf(table, row)])),
   );
   const pairs: [Ref, Ref][] = [];

@@ -40,10 +40,10 @@ function exoticOf(builder: Builder, item: Item, inner: (name: string) => Word): 
   const plain = (name: string): Plain => innerOf(item, name) as Plain;
   if (id >= CLASS.map && id <= CLASS.weakSet)
     return builder.run(`() => new ${COLLECTIONS[id - CLASS.map]!}()`);
-  if (id === CLASS.buffers[0])
-    return builder.take(
-      calls.JS_NewArrayBufferCopy(context, ...builder.lend(plain("bytes").text!, "latin1")),
-    );
+  if (id === CLASS.buffers[0]) {
+    const [start, length] = builder.lend(plain("bytes").text!, "latin1");
+    return builder.take(calls.JS_NewArrayBufferCopy(context, start, length));
+  }
   if (id >= CLASS.firstView && id <= CLASS.lastView) {
     const View = VIEWS[id - CLASS.firstView]!;
     const make = `(buffer, offset, bytes) => new ${View}(buffer, offset, bytes / (${View}.BYTES_PER_ELEMENT ?? 1))`;
@@ -63,8 +63,8 @@ function exoticOf(builder: Builder, item: Item, inner: (name: string) => Word): 
   if (id === CLASS.bound) {
     const parts = item.slots.filter(({ kind }) => kind === "inner").map(({ name }) => inner(name));
     return builder.run(
-      "(target, ...rest) => Function.prototype.bind.apply(target, rest)",
-      ...parts,
+      "([target, ...rest]) => Function.prototype.bind.apply(target, rest)",
+      builder.list(parts),
     );
   }
   if (id !== CLASS.promise || plain("state").low === 0) return undefined;

@@ -62,8 +62,7 @@ export class Sources {
       const line = countUpTo(this.#lineStarts.length, (i) => this.#lineStarts[i]! <= position);
       return (line < bundle.firstLine ? runtime : bundle).fileAt(line);
     };
-    fullAncestor(parseProgram(text), (node, _, ancestors) => {
-      const way = ancestors as AnyNode[];
+    fullAncestor(parseProgram(text), (node, _, way) => {
       if (SOURCE_TYPE.test(node.type) && way.length > WRAPPER_DEPTH)
         this.#add(way, fileAt(node.start));
       const [keys, tested] = [keysOf(node), testedBy(node)];
