@@ -274,6 +274,26 @@ test("what exportState leaves out is lost, and what importState converts is not"
   expect(names(exported(actor, code, { kind: "hooks", drop }))).toEqual([]);
 });
 
+test.each([
+  ["new Cart()", "v.list[0]"],
+  ["/a/", "v.list[0]"],
+  ["{ best: Infinity }", "v.list[0].best"],
+])(
+  "exportState does not change the type of %s, unless the manifest keeps it so",
+  async (value, path) => {
+    const source = agent(
+      `class Cart { n = 1; } let v = {}; export const exportState = () => v; export const importState = (s) => void (v = s);`,
+      `v.list = [${value}]; v.make = Cart.name;`,
+      "0",
+    );
+    const [actor, code] = [await changed(source), await build(source)];
+    expect(details(exported(actor, code, { kind: "hooks" }))).toEqual([
+      `${path} would lose its type`,
+    ]);
+    expect(names(exported(actor, code, { kind: "hooks", keep: ["v"] }))).toEqual([]);
+  },
+);
+
 test("an object of a package that starts anew is lost, also in a variable that a migration uses", async () => {
   const version = (list: string): Files => ({
     "index.ts": agent(

@@ -29,9 +29,17 @@ export interface Difference {
   readonly place: Place;
   /**
    * - `shared`: one object has become two, or two have become one.
+   * - `retyped`: the value has the type that JSON would give it.
    * - `unnamed`, `unknown`: the value has arrived, but the new code lacks the name of its field, or the string itself.
    */
-  readonly problem: "missing" | "changed" | "unreadable" | "shared" | "unnamed" | "unknown";
+  readonly problem:
+    | "missing"
+    | "changed"
+    | "unreadable"
+    | "shared"
+    | "retyped"
+    | "unnamed"
+    | "unknown";
   readonly was: Value | undefined;
   /** Undefined for a key that the actor does not have. */
   readonly now: Value | undefined;
@@ -120,7 +128,10 @@ export class Comparison {
       return;
     }
     if (this.#isSameScalar(now, arrived) || isStandIn(old, now) || isStandIn(next, arrived)) return;
-    this.#findings.add({ place, problem: arrived === undefined ? "missing" : "changed", was, now });
+    const isNoJson =
+      typeof now === "object" && typeof now.value === "number" && !Number.isFinite(now.value);
+    const changed = isNoJson && isEmpty(arrived) ? "retyped" : "changed";
+    this.#findings.add({ place, problem: arrived === undefined ? "missing" : changed, was, now });
   }
 
   #isSameScalar(now: Value, arrived: Value | undefined): boolean {
@@ -152,7 +163,8 @@ export class Comparison {
     if (isFirst && this.#followsEdits(place, address, successor)) return;
     const isDefinition = isFirst && isCodeLike(now);
     let problem: Difference["problem"] | undefined;
-    if (!this.#hasClass(now, arrived, before !== undefined)) problem = "changed";
+    if (this.#hasBecomePlain(now, arrived)) problem = "retyped";
+    else if (!this.#hasClass(now, arrived, before !== undefined)) problem = "changed";
     else if (isDefinition && !this.#isSameDefinition(address, successor, now, arrived))
       problem = "changed";
     else if (now.kind === "unreadable" && !isDefinition) problem = "unreadable";
@@ -231,6 +243,22 @@ export class Comparison {
       home.origin === AUTHOR && wayTo(home).some(({ step }) => typeof step === "number");
     const expected = isInList ? this.#counterparts.of(home) : successor;
     return expected === successor || expected === DROPPED;
+  }
+
+  /** An object of a class that the new code no longer has may become a plain one. */
+  #hasBecomePlain(now: Content, arrived: Content): boolean {
+    const { declared } = this.#sides;
+    if (
+      now.kind !== "record" ||
+      arrived.type !== "Object" ||
+      arrived.origin !== undefined ||
+      now.type === "Object"
+    )
+      return false;
+    return (
+      !declared.isDroppedClass(now.type) &&
+      (now.origin !== AUTHOR || declared.hasVariable(now.type))
+    );
   }
 
   /** The new code may choose another class for a first value, such as a `deque` for a list. */

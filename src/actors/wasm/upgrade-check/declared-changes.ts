@@ -104,6 +104,11 @@ export class DeclaredChanges {
     return twins.get(stemOf(renamed))?.find((one) => !old.has(one)) ?? key;
   }
 
+  /** Whether the new code has one of the author's variables with this old name. */
+  hasVariable(name: string): boolean {
+    return this.#byName.get(name)?.some((one) => this.successorOf(one) !== undefined) === true;
+  }
+
   get hasDrops(): boolean {
     return this.#dropped.size > 0;
   }

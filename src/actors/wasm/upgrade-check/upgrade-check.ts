@@ -22,6 +22,7 @@ const PROBLEMS = {
   changed: "would get another value",
   shared: "would change whether it is the same object as another",
   unreadable: "can't be read",
+  retyped: "would lose its type",
   unnamed: "is in a field whose name the new code lacks",
   unknown: "has a value that the old code has set and tested for, and that the new code lacks",
 };
@@ -104,18 +105,18 @@ export class UpgradeCheck implements Findings {
     this.#losses.getOrInsert(loss.name, loss);
   }
 
-  /** Whether the data has arrived, and `keep` says that the new code need not name it. */
+  /** Whether the data has arrived, and `keep` accepts what the new code makes of it. */
   #isAccepted({ problem, place }: Difference): boolean {
     const { keep = [] } = this.#upgrade.changes;
     const isKept =
       keep.includes(`*.${nameOfKey(String(place.step))}`) || this.#isAmong(place.variable, keep);
-    return (problem === "unnamed" || problem === "unknown") && isKept;
+    return ["retyped", "unnamed", "unknown"].includes(problem) && isKept;
   }
 
   /** Whether the program's own `importState` has decided what becomes of the place. */
   #isImported(difference: Difference): boolean {
     const imported = this.#imported;
-    if (imported === undefined) return false;
+    if (imported === undefined || difference.problem === "retyped") return false;
     const { variable } = difference.place;
     const successor = this.#declared.successorOf(variable);
     if (successor !== undefined) return imported.covers(difference, successor);
@@ -159,7 +160,7 @@ export class UpgradeCheck implements Findings {
     const path = name + stepsText(place);
     if (problem === "unnamed")
       return { name: `*.${nameOfKey(String(place.step))}`, reason: "gone", detail: path };
-    if (problem === "unknown")
+    if (problem === "unknown" || problem === "retyped")
       return { name, reason: "changed", detail: `${path} ${PROBLEMS[problem]}` };
     const detail = `${path} ${PROBLEMS[problem]}`;
     if (isOfPackage)
