@@ -74,7 +74,9 @@ test("random programs show at each past turn what they have reported", { timeout
     const deploy = async (): Promise<void> => {
       const before = version?.variables ?? [];
       // An empty list of migrations would be a variable.
-      version = version ? edited(version, random) : { ...firstVersion(random), migrations: 1 };
+      version = version
+        ? edited(version, random)
+        : { ...firstVersion(random, false), migrations: 1 };
       const names = before.map((old, i) => [old.name, version!.variables[i]!.name] as const);
       const rename = Object.fromEntries(names.filter(([from, to]) => from !== to));
       await node.deploy(name, reportingFiles(version), { upgrade: { rename } });

@@ -6,6 +6,7 @@ import {
   FLAG_FAILURE,
   FLAG_REPLY,
   FLAG_TIMER,
+  TOP_LEVEL_TIMERS,
 } from "../../../src/actors/message/envelope-codes.ts";
 import {
   APP_FEATURE,
@@ -53,8 +54,6 @@ const AS_TEXT = 1;
 const WITH_INSTRUCTIONS = 2;
 /** Size of the header of an exported state: the format, and the length of the timers' text as a u32. */
 const HEADER_BYTES = 5;
-/** Ids that are left to timers of the top level. So an id that a handler has stored is never one of theirs in a later version. */
-const TOP_LEVEL_TIMERS = 1000;
 const ONLY_REQUESTS =
   "This agent answers only HTTP requests to its routes (spec.http). To take other messages, export onMessage too.";
 

@@ -1,3 +1,4 @@
+import { TIMERS_FEATURE } from "../message/large-bodies.ts";
 import type { Descendant } from "./lineage.ts";
 import type { AgentManifest } from "./manifest.ts";
 
@@ -27,8 +28,8 @@ export interface AgentRevision extends Descendant {
    * wait until these timers have ended.
    */
   readonly importsTimers?: boolean;
-  /** Whether its runtime goes on with the timers that the host carries. Set if the cluster has the feature `upgradedMemories`. */
-  readonly carriesTimers?: boolean | undefined;
+  /** Set if the cluster had the feature `upgradedMemories` at its deployment. Then every node sets write marks in it, and checks names. */
+  readonly hasHeapUpgrades?: boolean | undefined;
   /** Features that the code's kit has declared (see src/actors/message/large-bodies.ts). */
   readonly features?: readonly string[] | undefined;
   /**
@@ -76,9 +77,12 @@ export function wayBetween(from: CodeFacts, to: CodeFacts): "hooks" | "variables
   return haveRuntime && from.guestKind === to.guestKind ? "variables" : undefined;
 }
 
+/** Whether its runtime goes on with the timers that the host carries. */
+export function carriesTimers({ hasHeapUpgrades, features }: AgentRevision): boolean {
+  return hasHeapUpgrades === true && features?.includes(TIMERS_FEATURE) === true;
+}
+
 /** Whether an upgrade passes on the timers of `setTimeout` and `setInterval`, so that it need not wait for their end. */
 export function passesTimers(from: AgentRevision, to: AgentRevision): boolean {
-  return (
-    to.importsTimers === true || (to.carriesTimers === true && wayBetween(from, to) === "variables")
-  );
+  return to.importsTimers === true || (carriesTimers(to) && wayBetween(from, to) === "variables");
 }

@@ -50,7 +50,7 @@ export interface NewVersion
     BuiltCode,
     Pick<
       AgentRevision,
-      "version" | "manifest" | "lineage" | "sendsOutside" | "carriesTimers" | "keepsHandler"
+      "version" | "manifest" | "lineage" | "sendsOutside" | "hasHeapUpgrades" | "keepsHandler"
     > {}
 
 export class AgentRegistry {
@@ -292,7 +292,7 @@ export class AgentRegistry {
       replayOnly: module.info.replayOnly,
       carriesTrace: true,
       sendsOutside: added.sendsOutside,
-      carriesTimers: added.carriesTimers,
+      hasHeapUpgrades: added.hasHeapUpgrades,
       keepsHandler: added.keepsHandler,
       globals: module.info.mutableGlobals.map((global) => global.exportName),
     };

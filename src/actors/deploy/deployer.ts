@@ -11,7 +11,7 @@ import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { namedMemoryPages } from "../../base/config/named-memory.ts";
 import type { RehearsalReport } from "../../gen/caxton/v1/rehearsal.ts";
 import { formatAddress } from "../message/address.ts";
-import { BOTH_FEATURE, TIMERS_FEATURE } from "../message/large-bodies.ts";
+import { BOTH_FEATURE } from "../message/large-bodies.ts";
 import type { AgentAnnouncer } from "./agent-announcer.ts";
 import type { AgentController } from "./agent-controller.ts";
 import { fullName, type KeptVersion, newestRevision } from "./agent-records.ts";
@@ -152,7 +152,8 @@ export class Deployer {
     const current = [record.revision, newestRevision(record)].map((id) => registry.revision(id));
     const before = { revision: current[0], shares, isLimited: false };
     const added = await new Succession(registry, partitions, before).versionFor(built, manifest);
-    return { code: await trialCodeOf(added), current, resetsMemory };
+    const hasHeapUpgrades = supports(controller.clusterVersion, "upgradedMemories");
+    return { code: await trialCodeOf({ ...added, hasHeapUpgrades }), current, resetsMemory };
   }
 
   /** Runs `spec.upgrade.rehearse`. Rejects if its result stops the deployment. */
@@ -271,9 +272,8 @@ export class Deployer {
     }
     const language = source.kind === "source" ? source.language : "wasm";
     const sendsOutside = supports(controller.clusterVersion, "streams") || undefined;
-    const mayCarry = supports(controller.clusterVersion, "upgradedMemories");
-    const carriesTimers = (mayCarry && added.code.features?.includes(TIMERS_FEATURE)) || undefined;
-    const revision = await registry.addVersion({ ...added, sendsOutside, carriesTimers });
+    const hasHeapUpgrades = supports(controller.clusterVersion, "upgradedMemories") || undefined;
+    const revision = await registry.addVersion({ ...added, sendsOutside, hasHeapUpgrades });
     // Announces the revision first, because the write of the record may fail and still take effect.
     this.ports.announcer.announce([revision]);
     this.ports.faultPoint("deploy.after-version");

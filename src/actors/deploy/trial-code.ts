@@ -6,7 +6,6 @@ import { namedMemoryPages } from "../../base/config/named-memory.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import { type AgentManifest, compileManifest, SCRIPT_CALL_DEPTH_MAX } from "../agent/manifest.ts";
 import type { DeployRequest } from "../contract/kernel.ts";
-import { TIMERS_FEATURE } from "../message/large-bodies.ts";
 import type { LoadedModule } from "../wasm/loaded-module.ts";
 import { decodeDelta } from "../wasm/memory-delta.ts";
 import { withStrictGrowth } from "../wasm/rewrite/memory-limit.ts";
@@ -47,7 +46,12 @@ export async function buildAlone(
     });
     if (outcome.kind === "refused") throw buildRefusal(request, limits, outcome);
     invariant(outcome.kind === "built", "a build without a deployed version has changed");
-    return await trialCodeOf({ ...outcome.built, manifest: outcome.manifest, version: "" });
+    return await trialCodeOf({
+      ...outcome.built,
+      manifest: outcome.manifest,
+      version: "",
+      hasHeapUpgrades: true,
+    });
   } finally {
     await builds.stop();
   }
@@ -75,7 +79,8 @@ export async function trialCodeOf(added: NewVersion): Promise<TrialCode> {
     library: library && { sha256: hash("sha256", library), templateKey: templateKeyOfCode(code) },
     carriesTrace: true,
     sendsOutside: true,
-    carriesTimers: code.features?.includes(TIMERS_FEATURE),
+    features: code.features,
+    hasHeapUpgrades: added.hasHeapUpgrades,
     keepsHandler: added.keepsHandler,
   };
   const module: LoadedModule = {

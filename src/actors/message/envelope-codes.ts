@@ -116,5 +116,7 @@ export const TEXT_FIELDS = (Object.keys(ENVELOPE_FIELDS) as FieldName[]).filter(
 
 /** The runtime for TypeScript gives the timers of sleeps ids from here on. They keep their actor on its version. */
 export const SLEEP_TIMER_ID_MIN = 2 ** 40;
+/** Ids that it leaves to timers of the top level. So an id that a handler has stored is never one of theirs in a later version. */
+export const TOP_LEVEL_TIMERS = 1000;
 /** Configuration that the runtime of TypeScript reads in an export: the ids of the timers to pass on, as JSON. Earlier nodes lack it. */
 export const WANTED_TIMERS_CONFIG = "caxton.wantedTimers";

@@ -5,7 +5,7 @@
  * 1. Both have fuel of their own, which grows with the actor's size. The export also has memory of its own.
  * 2. Neither has effects or changes the actor. An export may ruin the instance that it runs in.
  */
-import { type AgentRevision, wayBetween } from "../agent/agent-revision.ts";
+import { type AgentRevision, carriesTimers, wayBetween } from "../agent/agent-revision.ts";
 import { changesBetween } from "../agent/lineage.ts";
 import type { VariablesReport } from "../contract/upgrades.ts";
 import { encodeEnvelope } from "../message/envelope.ts";
@@ -19,6 +19,7 @@ import type {
 import { canCarry, type Carried, carry, type CarryCode } from "./carry/index.ts";
 import { explainFailure, requireGuestFailure } from "./explain-failure.ts";
 import type { StartInputs } from "./heap/start-record.ts";
+import { forgetMarks, hasMarks } from "./heap/write-marks.ts";
 import { START_FUEL } from "./host/guest-adapter.ts";
 import { HostTrap, type TurnContext } from "./host/turn-context.ts";
 import { PAGE_BYTES, type WasmInstance } from "./instance.ts";
@@ -101,21 +102,16 @@ export class Upgrader {
         to: newCode!,
         bytes: before.bytes,
         wantedTimers,
-        carriesTimers: to.carriesTimers === true,
+        carriesTimers: carriesTimers(to),
       });
     this.turn.revision = to;
-    const blockedTimers = new Map<bigint, string>();
     let carried = carryWith(request.wantedTimers);
-    // Several timers may share a value that can't be carried, and only the first one is blamed.
-    for (let isFirst = true; carried.blockedTimers.size > 0; isFirst = false) {
-      const [reason] = carried.blockedTimers.values();
-      const ids = isFirst ? carried.blockedTimers.keys() : (request.wantedTimers ?? []);
-      for (const id of ids) blockedTimers.getOrInsert(id, carried.blockedTimers.get(id) ?? reason!);
-      const left = request.wantedTimers?.filter((id) => !blockedTimers.has(id)) ?? [];
-      carried = carryWith(left);
-      if (left.length === 0 && carried.blockedTimers.size > 0)
-        throw new HostTrap("UPGRADE_FAILED", reason);
-    }
+    const { blockedTimers } = carried;
+    if (blockedTimers.size > 0)
+      carried = carryWith(request.wantedTimers?.filter((id) => !blockedTimers.has(id)) ?? []);
+    // A timer that the runtime has yet to set can't be left out.
+    for (const reason of carried.blockedTimers.values())
+      throw new HostTrap("UPGRADE_FAILED", reason);
     const { instance } = carried;
     return {
       instance,
@@ -287,7 +283,11 @@ export class Upgrader {
     });
     instance.refresh();
     const way = this.carries(actor, request) ? "host" : wayBetween(from, to)!;
-    const settings = { ...this.settingsOf(from, to), way } as const;
+    const settings = {
+      ...this.settingsOf(from, to),
+      way,
+      checksNames: to.hasHeapUpgrades === true,
+    } as const;
     return checkUpgrade(memoryOf(from, before), memoryOf(to, instance), settings, report);
   }
 
@@ -297,7 +297,14 @@ export class Upgrader {
     const { loaded } = live;
     if (!canCheck(loaded, loaded)) return undefined;
     live.refresh();
-    return { loaded, bytes: isRehearsal ? live.bytes : Buffer.from(live.bytes) };
+    // A node of an earlier release may have imported variables, which leaves marks as if handlers had assigned them.
+    const hasFalseMarks =
+      loaded.guestKind === "quickjs" &&
+      actor.revision.hasHeapUpgrades !== true &&
+      hasMarks(live.bytes);
+    const bytes = isRehearsal && !hasFalseMarks ? live.bytes : Buffer.from(live.bytes);
+    if (hasFalseMarks) forgetMarks(bytes);
+    return { loaded, bytes };
   }
 
   /** Returns the memory of a new instance whose top level has run. */

@@ -411,10 +411,14 @@ export class WasmExecutor implements TurnExecutor {
     let state: Buffer | undefined;
     try {
       const before = isCarried ? undefined : this.upgrader.memoryToCheck(actor, false);
-      const carried = isCarried ? this.carry(actor, request) : undefined;
+      const carried = isCarried ? this.upgrader.carry(actor, request) : undefined;
+      if (carried !== undefined) this.dropped(carried.instance.memoryBytes);
+      // Such a timer may also settle a promise that counts as lost now.
       const timers = this.timersInTheWay(actor, request, carried?.blockedTimers);
       if (timers.length > 0) return { kind: "waits", timers };
-      state = carried?.state ?? this.upgrader.export(actor, request, false);
+      state = carried
+        ? this.stateOf(carried, request)
+        : this.upgrader.export(actor, request, false);
       const report = this.importState(actor, { ...request, state });
       refuseLosses(this.upgrader.check(actor, request, before, actor.live as WasmInstance, report));
       return { kind: "done", state };
@@ -424,13 +428,10 @@ export class WasmExecutor implements TurnExecutor {
     }
   }
 
-  /** Returns the state for the log, if `upgrader.carries`. Throws what `upgrader.failure` explains. */
-  carry(actor: Actor, request: UpgradeRequest): Pick<Carried, "blockedTimers"> & { state: Buffer } {
-    const { instance, report, blockedTimers } = this.upgrader.carry(actor, request);
-    this.dropped(instance.memoryBytes);
+  /** Returns the state for the log. Throws if data would be lost. */
+  stateOf({ instance, report }: Carried, { revision }: UpgradeRequest): Buffer {
     refuseLosses(report);
-    const image = this.memories.imageOf(instance, this.host.revision(request.revision));
-    return { state: stateOfMemory(image), blockedTimers };
+    return stateOfMemory(this.memories.imageOf(instance, this.host.revision(revision)));
   }
 
   /** `blocked` is undefined if the runtimes carry the variables, which they do without timers. */
@@ -451,8 +452,7 @@ export class WasmExecutor implements TurnExecutor {
     const isCarried = this.upgrader.carries(actor, request);
     let state: Buffer | undefined;
     try {
-      if (isCarried)
-        return { kind: "done", report: withTimerNote(this.upgrader.carry(actor, request)) };
+      if (isCarried) return rehearsalOf(this.upgrader.carry(actor, request));
       state = this.upgrader.export(actor, request, true);
       const instance = this.memories.initialised(this.host.revision(request.revision));
       const report = this.upgrader.import(instance, actor, { ...request, state });
@@ -533,11 +533,12 @@ export class WasmExecutor implements TurnExecutor {
   }
 }
 
-function withTimerNote({ report, blockedTimers }: Carried): VariablesReport {
+function rehearsalOf({ report, blockedTimers }: Carried): RehearsalOutcome {
   const [reason] = blockedTimers.values();
-  if (reason === undefined) return report;
+  if (reason === undefined) return { kind: "done", report };
   const text = `keep an actor on its version until they end, or until spec.upgrade.drainMs: ${reason}`;
-  return { ...report, notes: [...report.notes, { name: "timers", text }] };
+  const notes = [...report.notes, { name: "timers", text }];
+  return { kind: "done", report: { ...report, notes }, waits: true };
 }
 
 /** Runs work that calls no guest code, so that any failure is the host's. */

@@ -1,5 +1,6 @@
 /** An upgrade keeps what a handler has written or stored, lets edits of the rest arrive, and otherwise names a way on. */
 import { describe, expect, test } from "vitest";
+import { filesOf, type Program, side, upgraded } from "./edited-programs.ts";
 import {
   agent,
   build,
@@ -11,31 +12,6 @@ import {
   shown,
   upgrade,
 } from "./versions.ts";
-
-/** `«a|b»` in a program is `a` in its old version, and `b` in its new one. */
-const side = (text: string, index: number): string =>
-  text.replaceAll(/«([^|»]*)\|([^»]*)»/g, (_, ...parts: string[]) => parts[index]!);
-
-const PACKAGES: Files = {
-  "node_modules/store/index.js": `export function create(make) { let state; const set = (part) => { state = { ...state, ...part }; };
-    state = make(set); return { get: () => state }; }`,
-  "node_modules/index/index.js": `export class Index { #rows = []; constructor({ fields }) { this.numbers = Object.fromEntries(fields.map((f, i) => [f, i])); }
-    add(row) { this.#rows.push(Object.keys(this.numbers).map((f) => row[f])); } find(field) { return this.#rows.map((row) => row[this.numbers[field]]); } }`,
-  "node_modules/box/index.js": `export class Box { «#items = [];|#list = new Set();» add(one) { «this.#items.push|this.#list.add»(one); return this; }
-    all() { return [...this.«#items|#list»]; } }`,
-};
-
-/** The top level, what a handler does, and what is shown. */
-type Program = readonly [top: string, change: string, view: string];
-
-function filesOf(program: Program, index: number): Files {
-  const all = Object.entries({ ...(PACKAGES as object), "index.ts": agent(...program) });
-  return Object.fromEntries(all.map(([path, text]) => [path, side(text, index)]));
-}
-
-async function upgraded(program: Program, changes?: Changes): Promise<Running> {
-  return upgrade(await changed(filesOf(program, 0)), filesOf(program, 1), changes);
-}
 
 const MEMORY = `function memory() { const facts = []; return { add: (one) => facts.push(one), all: () => facts.map((one) => «"old "|"new "» + one) }; }`;
 
@@ -147,6 +123,18 @@ const ARRIVING: Record<string, readonly [...Program, expected: unknown]> = {
     "«busy = true; busy = false;|» n++",
     "n",
     1,
+  ],
+  "a function whose label another one has got": [
+    "const all = [];",
+    `const «pay|charge» = () => "pay"; «|const pay = () => "refund"; if (m.text === "") all.push(pay);» all.push(«pay|charge»)`,
+    "all[0]()",
+    "pay",
+  ],
+  "the order of fields, and a freezing": [
+    `const recent = { a: 1, b: «2|3» }, rules = { n: «1|2» };`,
+    "delete recent.a; recent.a = 1; Object.freeze(rules)",
+    "[Object.entries(recent).join(), Object.isFrozen(rules), rules.n]",
+    ["b,3,a,1", true, 2],
   ],
 };
 
@@ -271,6 +259,15 @@ const REFUSED: Record<string, Refusal> = {
     { keep: ["T"] },
     [300, 300],
   ],
+  "a Map with objects as keys, one of which is deleted": [
+    `const A = { id: "a" }, B = { id: "b" }, prices = new Map([[A, 1], [B, «2|3»]]);`,
+    "prices.delete(A)",
+    "[prices.has(A), prices.get(B)]",
+    "prices",
+    "another value",
+    { keep: ["prices"] },
+    [false, 2],
+  ],
   "a paid price, which follows": [...PAID, "paid", "T.tea", { drop: ["T"] }, [450, 450]],
   "a stored row that handlers change": [
     `const T = { tea: { cents: «300|450», sold: 0 } }, paid = [];`,
@@ -379,68 +376,20 @@ test.each(Object.entries(REFUSED))(
   },
 );
 
-/** The migration is only in the new version. */
-const SELECTED: Record<
-  string,
-  readonly [...Program, migration: string, text: string, expected: unknown]
-> = {
-  "a package with other fields": [
-    `import { Box } from "box"; const box = new Box(), more = [];`,
-    "box.add(1); more.push(new Box().add(2))",
-    "[box.all(), more[0].all()]",
-    `select: "[box, ...more].map((one) => one.all())", run(v, all) { [v.box, ...v.more] = all.map((items) => new Box().add(items[0])); }`,
-    "the package box",
-    [[1], [2]],
-  ],
-  "a stored function whose code is gone": [
-    "let job;",
-    "«const n = 3; job = () => n|»",
-    "job",
-    `select: "await job()", run(v, n) { v.job = { n }; }`,
-    "can't be identified",
-    { n: 3 },
-  ],
-  "a stored function that needs another variable": [
-    "const make = (a, b) => () => «a|a + b»; let job;",
-    "job = make(1, 2)",
-    "job()",
-    `select: "job()", run(v, a) { v.job = make(a, 0); }`,
-    "uses b",
-    1,
-  ],
-  "a generator": [
-    "function* from(n) { for (;;) yield n++; } let ids;",
-    "ids = from(5); ids.next()",
-    "ids",
-    `select: "ids.next().value", run(v, n) { v.ids = n; }`,
-    "a generator",
-    6,
-  ],
-};
+test("a variable that a rollback has put aside comes back with what was assigned and removed", async () => {
+  const version = (fields: string): Files =>
+    agent(`const s = { ${fields} };`, "s.a = 1; delete s.b", "s");
+  const back = await upgrade(await changed(version("a: 1, b: 1, c: 1")), agent("", "", "0"), {
+    isRollback: true,
+  });
+  const again = await upgrade(back, version("a: 2, b: 2, c: 2, d: 2"));
+  expect([again.report!.lost, shown(again)]).toEqual([[], { a: 1, c: 2, d: 2 }]);
+});
 
-test.each(Object.entries(SELECTED))(
-  "a migration reads %s in the old memory",
-  async (_, [top, change, view, migration, text, expected]) => {
-    const actor = await changed(filesOf([top, change, view], 0));
-    const refused = await upgrade(actor, filesOf([top, change, view], 1));
-    expect(JSON.stringify(refused.report!.lost)).toContain(text);
-    const next = await upgrade(
-      actor,
-      filesOf([`${top} export const migrations = [{ name: "a", ${migration} }];`, change, view], 1),
-    );
-    expect([next.report!.lost, shown(next)]).toEqual([[], expected]);
-  },
-);
-
-test.each([
-  ["nothing.here", /"a" failed: its select fails: ReferenceError/],
-  ["new Promise(() => {})", /its select waits/],
-  ["[1].values()", /its selected value is an iterator/],
-])("a migration fails with the select %s", async (select, reason) => {
-  const migrations = `«|export const migrations = [{ name: "a", select: "${select}", run() {} }];»`;
-  await expect(upgraded([migrations, "", "0"]).then(({ report }) => report)).rejects.toThrow(
-    reason,
-  );
+test("all timers that share a value that can't be carried are named", async () => {
+  const set =
+    "const ids = { all: [1].values() }; setTimeout(() => ids, 500); setTimeout(() => [ids], 600); setTimeout(() => 1, 700)";
+  expect([...(await upgraded(["", set, "0"])).blockedTimers!.keys()]).toEqual([1001n, 1002n]);
 });
 
 test("an edit that does not reach a handler's copy is named", async () => {

@@ -47,6 +47,7 @@ export function checked(
     changes: { renames: [], drop: [], isRollback: false, ...given },
     caches,
     way: kind,
+    checksNames: true,
   };
   return checkUpgrade(memoryOf(old), memoryOf(next), settings, report);
 }

@@ -12,6 +12,7 @@ const SETTINGS = {
   changes: { renames: [], drop: [], isRollback: false },
   caches: [],
   way: "variables" as const,
+  checksNames: true,
 };
 const WORDS_MAX = 6;
 

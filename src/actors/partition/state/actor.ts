@@ -13,6 +13,9 @@ import { TurnIndex } from "./turn-index.ts";
 import type { TurnLog } from "./turn-index.ts";
 import type { ActorFlags } from "./flags/actor-flags.ts";
 
+/** A timeout that can't be carried may set the next one. After as many attempts, an upgrade waits for all timers. */
+const CARRY_ATTEMPTS_MAX = 8;
+
 /**
  * Phases of an actor:
  * - `idle`: the actor has no message that it may handle now.
@@ -183,8 +186,9 @@ export class Actor {
   pin: { readonly revision: AgentRevision; readonly isByManifest: boolean } | undefined = undefined;
   #failedUpgrade: string | undefined = undefined;
   /** The timers that can't be carried to this revision. */
-  blockingTimers: { readonly revision: number; readonly ids: readonly bigint[] } | undefined =
-    undefined;
+  blockingTimers:
+    | { readonly revision: number; readonly ids: readonly bigint[]; readonly attempts: number }
+    | undefined = undefined;
   restorePoint: RestorePoint | undefined = undefined;
   #phase: ActorPhase = IDLE;
   /**
@@ -403,7 +407,11 @@ export class Actor {
   get delaysUpgrade(): boolean {
     const { blockingTimers: blocking } = this;
     if (this.isBusy || blocking?.revision !== this.target.id) return this.isBusy;
-    return blocking.ids.some((id) => this.timers.has(id)) || this.timersFired > 0;
+    const isBlocked =
+      blocking.attempts < CARRY_ATTEMPTS_MAX
+        ? blocking.ids.some((id) => this.timers.has(id))
+        : this.timers.size > 0;
+    return isBlocked || this.timersFired > 0;
   }
 
   /** Whether the actor has an open handler, or a promise that waits for the answer to an ask. */

@@ -11,7 +11,7 @@ import { correlationOf, type PendingMessage } from "./pending-message.ts";
 
 const REASON = "its actor's memory was replaced before the timer was handled";
 
-interface FiredTimer {
+export interface FiredTimer {
   readonly id: bigint;
   readonly message: PendingMessage;
   /** False for the timer of a handler, for the tick of a running interval, and for a timer that was cleared. */
@@ -29,14 +29,22 @@ export function isImported({ revision }: Actor, next: AgentRevision, id: bigint)
  * Returns the ids of the timers that may still run. The actor's memory also has each timeout whose dead letter is gone, because
  * its failed turn was undone.
  */
-export function wantedTimers({ deadLetters }: PartitionState, actor: Actor): bigint[] {
+export function wantedTimers(
+  { deadLetters }: PartitionState,
+  actor: Actor,
+  withFailed = true,
+): bigint[] {
   const fired = firedTimers(actor).map(({ id }) => id);
-  return [...actor.timers.keys(), ...fired, ...deadLetters.timerIdsOf(actor.address)];
+  return [
+    ...actor.timers.keys(),
+    ...fired,
+    ...(withFailed ? deadLetters.timerIdsOf(actor.address) : []),
+  ];
 }
 
 /**
  * Called before an upgrade. Sets the imported timeouts that have fired or failed again, so that the restore point has them and they
- * leave no new dead letters.
+ * leave no new dead letters. Only `importTimers` gets failed ones, because nobody has asked for their retry.
  */
 export function rearmImported(state: PartitionState, actor: Actor, next: AgentRevision): void {
   if (!supports(state.clusterVersion, "firedTimerLetters")) return;
@@ -45,7 +53,9 @@ export function rearmImported(state: PartitionState, actor: Actor, next: AgentRe
   );
   const failed = state.deadLetters
     .timerIdsOf(actor.address)
-    .filter((id) => isImported(actor, next, id) && !actor.timers.has(id));
+    .filter(
+      (id) => next.importsTimers === true && isImported(actor, next, id) && !actor.timers.has(id),
+    );
   for (const { message } of fired) take(state, actor, message);
   for (const id of [...failed, ...fired.map((each) => each.id)])
     state.setTimer({ id, actor, rootSeq: 0, dueMs: 0, everyMs: 0, payload: Buffer.alloc(0) });

@@ -64,7 +64,8 @@ export class Rehearsals {
       if (source.phase.kind === "recovering" || source.unwritten > 0) return false;
       const outcome = failure ?? this.rehearse(source, revision);
       if (outcome !== undefined) {
-        const { address, isBusy, failedUpgrade } = source;
+        const { address, failedUpgrade } = source;
+        const isBusy = source.isBusy || (outcome.kind === "done" && outcome.waits === true);
         results.push({ address, isBusy, hasFailedBefore: failedUpgrade !== undefined, outcome });
         // Other actors would probably use up all their fuel too, and turns wait meanwhile.
         if (outcome.kind === "failed" && outcome.code === "FUEL_EXHAUSTED") left.length = 0;

@@ -299,6 +299,8 @@ export interface UpgradeRequest extends Omit<ReplayImport, "state"> {
   readonly mayBeMemory: boolean;
   /** Ids of the timers that the old code may pass on. By default, all. */
   readonly wantedTimers?: readonly bigint[];
+  /** When the running ones fire, on the clock of `nowMs`. */
+  readonly timersDueMs?: ReadonlyMap<bigint, number>;
   /** Ids of the timers for which the upgrade waits if it can't carry them. It drops others. */
   readonly awaitedTimers?: readonly bigint[];
 }
@@ -321,7 +323,8 @@ export type UpgradeOutcome =
 
 /** Compiled code gives no report. */
 export type RehearsalOutcome =
-  | { readonly kind: "done"; readonly report: VariablesReport | undefined }
+  /** With `waits`, the actor has timers that can't be carried. */
+  | { readonly kind: "done"; readonly report: VariablesReport | undefined; readonly waits?: true }
   | UpgradeFailure;
 
 export type ReplayResult =

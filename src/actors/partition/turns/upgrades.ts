@@ -1,6 +1,6 @@
 /**
- * Brings actors to their target revision. The old code exports the actor's state, and the new code imports this state.
- * The exported state is written to the log, because later replays of the actor start from it.
+ * Brings actors to their target revision. The state of an upgrade is the actor's new memory, or what the old code exports for
+ * the new code. It is written to the log, because later replays of the actor start from it.
  *
  * Owns the deadlines at which actors are upgraded even if they have open handlers.
  * 1. An actor is upgraded between two turns, when it has no work that the new version could not continue, or when its
@@ -19,7 +19,7 @@ import { FLAG_TIMER } from "../../message/envelope-codes.ts";
 import { interruptStream } from "../mail/reader-mail.ts";
 import type { Actor } from "../state/actor.ts";
 import { shortReason } from "../state/availability.ts";
-import { firedTimers, wantedTimers } from "../state/fired-timers.ts";
+import { type FiredTimer, firedTimers, wantedTimers } from "../state/fired-timers.ts";
 import { mustRestore } from "../state/pending-restore.ts";
 import type { IndexedTurn } from "../state/turn-index.ts";
 import { SMALL_ENTRY_BYTES } from "../frames/open-frame.ts";
@@ -143,6 +143,10 @@ export class Upgrades {
   /** Whether the actor's work has ended, or its deadline has passed. */
   private hasDrained(actor: Actor): boolean {
     if (!actor.delaysUpgrade) return true;
+    // The new code would not get a timeout that has fired and can't be carried.
+    const isUntried = ({ id, isTimeout, message }: FiredTimer): boolean =>
+      isTimeout && message.attempts === 0 && actor.blockingTimers?.ids.includes(id) === true;
+    if (!mustRestore(actor) && firedTimers(actor).some(isUntried)) return false;
     return this.deadlineOf(actor) <= this.host.clock.servedMs() && this.host.oldWork.holdMs <= 0;
   }
 
@@ -166,12 +170,22 @@ export class Upgrades {
   }
 
   /** Returns the data for an upgrade that happens now. */
-  requestFor(actor: Actor, { id }: AgentRevision): UpgradeRequest {
+  requestFor(actor: Actor, { id, importsTimers }: AgentRevision): UpgradeRequest {
     const { state, clock, ports } = this.host;
     const isLimited = !supports(state.clusterVersion, "upgradesInParts");
     const inputs = { nowMs: clock.nowMs(), seed: ports.random.nextUint32(), revision: id };
     const mayBeMemory = supports(state.clusterVersion, "upgradedMemories");
-    return { ...inputs, isLimited, mayBeMemory, wantedTimers: wantedTimers(state, actor) };
+    const offsetMs = inputs.nowMs - clock.elapsedMs();
+    const timersDueMs = new Map(
+      actor.timers.values().map((one) => [one.id, Math.round(one.dueMs + offsetMs)]),
+    );
+    return {
+      ...inputs,
+      isLimited,
+      mayBeMemory,
+      timersDueMs,
+      wantedTimers: wantedTimers(state, actor, importsTimers === true),
+    };
   }
 
   /** Upgrades an actor whose memory is live. Writes the log entries of the upgrade when frames have space for them. */
@@ -187,7 +201,9 @@ export class Upgrades {
       return;
     }
     if (outcome.kind === "waits") {
-      actor.blockingTimers = { revision: target.id, ids: outcome.timers };
+      const attempts =
+        actor.blockingTimers?.revision === target.id ? actor.blockingTimers.attempts : 0;
+      actor.blockingTimers = { revision: target.id, ids: outcome.timers, attempts: attempts + 1 };
       this.review(actor);
       this.host.turns.wake(actor);
       return;
@@ -232,7 +248,7 @@ export class Upgrades {
     }
     const hadAnswers = actor.answers.length > 0;
     const hadTimers =
-      wantedTimers(state, actor).length > 0 && passesTimers(actor.revision, revision);
+      wantedTimers(state, actor, false).length > 0 && passesTimers(actor.revision, revision);
     actor.blockingTimers = undefined;
     state.upgraded(actor, revision, parts, nowMs, hadHandlers);
     for (const { handler, code, reason } of broken) {

@@ -104,7 +104,9 @@ export class Stage {
       wantedTimers,
     };
     if (!this.executor.upgrader.carries(copy, request)) return undefined;
-    return this.#carrying(false, () => this.executor.carry(copy, request).state);
+    return this.#carrying(false, () =>
+      this.executor.stateOf(this.executor.upgrader.carry(copy, request), request),
+    );
   }
 
   /** Gives the actor the memory that its code makes of an export. Throws CarryFailure, also if data would be lost. */

@@ -63,8 +63,8 @@ export class CacheWrites {
       upFrom(place)
         .map(({ step }) => stepName(step))
         .find(Boolean) ?? place.root.variable?.identifier;
-    const { tested } = sourcesOf(this.#sides.first.program);
-    return name !== undefined && (tested.has(name) || tested.has(withoutNumber(name)));
+    const { lazy } = sourcesOf(this.#sides.first.program);
+    return name !== undefined && (lazy.has(name) || lazy.has(withoutNumber(name)));
   }
 
   /** Whether an object that a handler has made is a client, a schema or an agent without data. */

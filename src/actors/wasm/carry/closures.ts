@@ -22,24 +22,27 @@ export class Closures {
   /** Returns the end of the sentence "PATH is …" if the function can't be made. */
   shellOf(item: Item, prototype: Word, cellFor: (slot: Slot) => Word): Word | string {
     const { actor, first, next, pairs, builder } = this.#sides;
-    const own = item.slots.filter(({ kind }) => kind === "cell");
+    const stored = item.slots.filter(({ kind }) => kind === "cell");
     if (!actor.values.isOfProgram(item.bytecode)) {
       // Code from `new Function` has no new version.
       const copy = this.#loaded.getOrInsertComputed(item.bytecode, (one) =>
         builder.loadBytecode(this.#save(one)),
       );
-      return builder.closure(prototype, copy, own.map(cellFor));
+      return builder.closure(prototype, copy, stored.map(cellFor));
     }
     const isKnown = first.objects.positionOf(item.bytecode) === actor.positionOf(item.bytecode);
     const bytecode = isKnown ? pairs.code.of(item.bytecode) : undefined;
     const what = this.#describe(isKnown ? item.bytecode : 0);
     if (bytecode === undefined) return `${what}, whose new code can't be identified`;
     const cells: Word[] = [];
-    for (const captured of next.objects.scopes.codeOf(bytecode).captured) {
-      const slot = own.find(({ name }) => name === captured);
+    const oldNames = pairs.code.cellsOf(item.bytecode, bytecode);
+    const code = next.objects.scopes.codeOf(bytecode);
+    for (const [i, captured] of code.captured.entries()) {
+      const slot = stored.find(({ name }) => name === oldNames.get(captured as string));
       const cell =
         typeof captured === "string" ? slot && cellFor(slot) : this.#topCell(captured.id);
-      const name = typeof captured === "string" ? captured : withoutNumber(captured.identifier);
+      const name =
+        typeof captured === "string" ? code.identifiers[i]! : withoutNumber(captured.identifier);
       if (cell === undefined)
         return `${what}, whose new code uses ${name}, which the stored function has not captured`;
       cells.push(cell);

@@ -1,10 +1,11 @@
 /**
  * Finds the new code of a function.
  *
- * 1. A function is found by its label within its parent's new code, or by its text. It is never found by its position.
+ * 1. A function is found by its text if that is unique, or else by its label within its parent's new code. It is never found by its position.
  * 2. Code of a package is found only while its text is the same, because a minifier gives the same names other meanings.
  */
 import { AUTHOR, RUNTIME } from "../heap/heap.ts";
+import { outlineOf, withoutNumber } from "../heap/program-outline.ts";
 import { BYTECODE } from "../heap/quickjs-layout.ts";
 import type { Objects } from "./objects.ts";
 import { type Source, type Sources, sourcesOf } from "./sources.ts";
@@ -32,6 +33,7 @@ export class CodeMatches {
   readonly #groups = new Map<readonly Source[], Map<string, Source[]>>();
   readonly #bytecodes = new Map<Version, Bytecodes>();
   readonly #found = new Map<number, number | undefined>();
+  readonly #cells = new Map<string, ReadonlyMap<string, string>>();
   readonly #byText = new Map<Sources, Map<string, Source[]>>();
 
   /** `renamed` returns the new name of one of the author's variables. */
@@ -50,6 +52,35 @@ export class CodeMatches {
       if (match === undefined || !this.#isUsable(source, match)) return undefined;
       return this.#bytecodesOf(this.#next).bySource.get(match);
     });
+  }
+
+  /**
+   * Returns the old name of each cell of a function's new code that the old code has too. A number at the end of a name may be the
+   * author's, as in `price1` and `price2`. The bundler appends one only where an outer variable has the name.
+   */
+  cellsOf(bytecode: number, other: number): ReadonlyMap<string, string> {
+    return this.#cells.getOrInsertComputed(`${bytecode} ${other}`, () => {
+      const [before, after] = [cellsByStem(this.#old, bytecode), cellsByStem(this.#next, other)];
+      const isOwn = this.#old.objects.scopes.codeOf(bytecode).origin === AUTHOR;
+      const found = [...after].flatMap(([stem, cells]) => {
+        const olds = before.get(stem) ?? [];
+        return cells.flatMap(({ name, identifier }): [string, string][] => {
+          const same = olds.find((one) => one.identifier === identifier);
+          const isRenumbered = olds.length === cells.length && (!isOwn || this.#isNumbered(stem));
+          if (isRenumbered && (same === undefined || !isOwn)) return [[name, name]];
+          return same === undefined ? [] : [[name, same.name]];
+        });
+      });
+      return new Map(found);
+    });
+  }
+
+  #isNumbered(name: string): boolean {
+    // The compiler's own variables begin with this letter.
+    if (name.startsWith("\u01c3")) return true;
+    return [this.#old, this.#next].some(({ program }) =>
+      outlineOf(program).declared.some(({ identifier }) => withoutNumber(identifier) === name),
+    );
   }
 
   /** Whether two functions are of a package whose code differs. */
@@ -88,7 +119,7 @@ export class CodeMatches {
     if (source === undefined) return undefined;
     return this.#matches.getOrInsertComputed(
       source,
-      () => this.#byLabel(source) ?? this.#moved(source),
+      () => this.#moved(source) ?? this.#byLabel(source),
     );
   }
 
@@ -117,7 +148,7 @@ export class CodeMatches {
         Map.groupBy(candidates, (one) => next[view](one)),
       ];
       const [twins, same] = [before.get(old[view](source))!, after.get(old[view](source))];
-      // Of several equal functions, the edited one can't be told.
+      // If one of several equal functions was edited, it is not known which.
       if (same !== undefined)
         return same.length >= twins.length ? same[twins.indexOf(source)] : undefined;
       siblings = siblings.filter((one) => !after.has(old[view](one)));
@@ -133,7 +164,7 @@ export class CodeMatches {
     return groups.get(label) ?? [];
   }
 
-  /** Finds a function of the author that has another label or parent, if its text is unique in both versions. */
+  /** Finds a function of the author whatever its label and parent are, if its text is unique in both versions. */
   #moved(source: Source): Source | undefined {
     const [old, next] = [sourcesOf(this.#old.program), sourcesOf(this.#next.program)];
     const [before, after] = [old, next].map((sources) => {
@@ -160,6 +191,18 @@ export class CodeMatches {
       return { bySource, parents };
     });
   }
+}
+
+/** Returns the cells of a function, except those of a top level, by their names without a number. */
+function cellsByStem(
+  { objects }: Version,
+  bytecode: number,
+): Map<string, { name: string; identifier: string }[]> {
+  const { captured, identifiers } = objects.scopes.codeOf(bytecode);
+  const cells = captured.flatMap((name, i) =>
+    typeof name === "string" ? { name, identifier: identifiers[i]! } : [],
+  );
+  return Map.groupBy(cells, ({ identifier }) => withoutNumber(identifier));
 }
 
 /** A constructor has its class as its source. */

@@ -62,6 +62,7 @@ export class Copier {
   readonly #closures: Closures;
   readonly #strings = new Map<number, Word>();
   readonly #due: { readonly ref: Ref; readonly item: Item; readonly place: Place }[] = [];
+  readonly #order: Ref[] = [];
   #nesting = 0;
 
   constructor(sides: Sides, parts: CopierParts) {
@@ -96,17 +97,22 @@ export class Copier {
     const { edits, manifests } = this.#parts;
     const counterpart = this.#counterpart(number);
     if (counterpart === undefined) return this.made.get(ref) ?? this.#missing(ref, number, place);
+    const isPrototype = place.step === undefined && place.parent !== undefined;
     // A cell is a variable, and takes edits like one.
     if (
       pairs.of(number) === 0 ||
       actor.classId(ref) < 0 ||
-      place.step === undefined ||
+      isPrototype ||
       edits.isDefinition(number)
     )
       return counterpart;
-    const edit = edits.within(number, "stored");
-    if (edit === undefined) return counterpart;
     const home = writes.placeOf(number);
+    // The counterpart of a dropped object lacks what handlers have written, which this reference still needs.
+    const isApart =
+      place.root.isCopied === true || (writes.dirty.has(number) && manifests.isDropped(home));
+    if (isApart && home.root.variable !== undefined) return undefined;
+    const edit = place.step === undefined ? undefined : edits.within(number, "stored");
+    if (edit === undefined) return counterpart;
     const isAround = upFrom(place).some(({ holder }) => holder === ref);
     if (
       isAround ||
@@ -152,7 +158,8 @@ export class Copier {
       const parent = this.#prototype(actor.prototypeOf(ref), place);
       if (names.isDropped(name)) return parent;
       return (
-        this.parking.classFor(ref, parent) ?? losses.ofClass(name, actor.originOf(maker), place)
+        this.parking.classFor(ref, parent) ??
+        this.#note(ref, losses.ofClass(name, actor.originOf(maker), place))
       );
     }
     const { parent, root } = writes.placeOf(number);
@@ -173,8 +180,21 @@ export class Copier {
       throw new UnreadableMemory("it has a chain of objects without an end");
     const word = this.#shell(ref, place);
     this.#nesting--;
+    return this.#note(ref, word);
+  }
+
+  #note(ref: Ref, word: Word): Word {
     this.made.set(ref, word);
+    this.#order.push(ref);
     return word;
+  }
+
+  /** Returns a function that forgets the copies that were made since this call. */
+  mark(): () => void {
+    const count = this.#order.length;
+    return () => {
+      for (const ref of this.#order.splice(count)) this.made.delete(ref);
+    };
   }
 
   #shell(ref: Ref, place: Place): Word {
@@ -225,7 +245,13 @@ export class Copier {
   #fill(ref: Ref, item: Item, place: Place): void {
     const { builder } = this.#sides;
     const shell = this.made.get(ref)!;
-    const { head = [], skipped = 0, gained = [], fresh } = this.#parts.arrivals.get(ref) ?? {};
+    const {
+      first,
+      head = [],
+      skipped = 0,
+      gained = [],
+      fresh,
+    } = this.#parts.arrivals.get(ref) ?? {};
     for (const [i, held] of head.entries()) builder.defineItem(shell, i, own(held));
     for (let i = skipped; i < item.items.length; i++)
       builder.defineItem(
@@ -233,14 +259,14 @@ export class Copier {
         head.length + i - skipped,
         this.word(item.items[i]!, placeIn(place, ref, i)),
       );
-    const keyOf = this.instances.keysFor(ref, item, shell);
+    const keyOf = this.instances.keysFor(item, shell);
     const replaced =
       fresh && new Map([...fresh].map(([id, slot]) => [slotsById(item).get(id), slot]));
     for (const slot of item.slots) {
       const inner = placeIn(place, ref, slot);
       const newer = replaced?.get(slot);
       const key = slot.kind === "field" ? keyOf(slot, inner) : slot;
-      if (newer !== undefined) this.putFresh(shell, newer, item);
+      if (newer !== undefined) this.putFresh(shell, newer, first!);
       else if (
         key !== undefined &&
         !(slot.name === "length" && slot.flags === 0 && item.id === CLASS.array)
@@ -249,20 +275,21 @@ export class Copier {
     }
     for (const slot of gained)
       if (!builder.hasOwn(shell, slot.key === undefined ? slot.name : own(slot.key)))
-        this.putFresh(shell, slot);
+        this.putFresh(shell, slot, first!);
     if (item.id > 0 && (item.bits & IS_EXTENSIBLE) === 0) this.instances.lock(shell, item);
   }
 
-  /** Gives an object of the new memory a slot of the new first state. `holder` is needed for an accessor. */
-  putFresh(target: Word, slot: Slot, holder?: Item): boolean {
+  /** Gives an object of the new memory a slot of `holder`, an object of the new first state. */
+  putFresh(target: Word, slot: Slot, holder: Item): boolean {
     const { builder } = this.#sides;
     if (slot.kind === "entry") builder.change(target, "put", own(slot.key!), own(slot.value));
     else if (slot.kind === "weak") builder.change(own(slot.key!), "put", target, own(slot.value));
-    else if (slot.kind === "inner" && slot.at !== 0) builder.store(slot.at, own(slot.value));
+    else if (slot.kind === "inner" && slot.name === "value")
+      setInner(builder, target, holder, slot.name, () => own(slot.value));
     const key = slot.key === undefined ? slot.name : own(slot.key);
     if (slot.kind === "field")
       return slot.value === LAZY || builder.define(target, key, own(slot.value), slot.flags);
-    if (slot.kind !== "getter" || holder === undefined) return true;
+    if (slot.kind !== "getter") return true;
     return builder.defineAccessor(
       target,
       key,

@@ -29,7 +29,6 @@ interface FurtherCalls {
   JS_GetOwnProperty(context: Context, descriptorOut: Address, object: Word, key: Atom): number;
   JS_SetPrototype(context: Context, object: Word, prototype: Word): number;
   JS_SetConstructorBit(context: Context, object: Word, isOn: number): number;
-  JS_PreventExtensions(context: Context, object: Word): number;
   /** The three take over the references to their values. */
   JS_DefinePropertyValue(
     context: Context,
@@ -82,7 +81,6 @@ const NAMES: Readonly<Record<keyof FurtherCalls, true>> = {
   JS_GetOwnProperty: true,
   JS_SetPrototype: true,
   JS_SetConstructorBit: true,
-  JS_PreventExtensions: true,
   JS_DefinePropertyValue: true,
   JS_DefinePropertyValueUint32: true,
   JS_DefinePropertyGetSet: true,

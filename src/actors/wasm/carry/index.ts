@@ -156,6 +156,8 @@ function build(
   answerCalls(instance, (args) =>
     builder.boxed(migrations.answer(args.map((at) => builder.load(at)))),
   );
+  const isMigrating = to.migrations.length > from.migrations.length;
+  if (isMigrating || variables.all.some(({ parked }) => parked)) migrations.holdFirstValues();
   keepChance(sides, manifests);
   takeEqualAssignments(sides, parts);
   placer.run();
@@ -171,7 +173,6 @@ function build(
     report.conflicts.delete(name);
   }
   placer.takeWeakEntries();
-  const isMigrating = to.migrations.length > from.migrations.length;
   if (isMigrating) {
     migrations.run(to.migrations, from.migrations.length);
     losses.forgetRemovedFields();
@@ -247,7 +248,7 @@ function selected(
   };
   const { copier, losses } = partsOf(request, own);
   const word = copier.word(value, {
-    root: { key: "its selected value", origin: AUTHOR, isWhole: true },
+    root: { key: "its selected value", origin: AUTHOR, isWhole: true, isCopied: true },
   });
   copier.finish();
   copier.instances.finish();

@@ -71,7 +71,7 @@ export class Instances {
   }
 
   /** Gives the shell of an object what only its new class has. */
-  keysFor(ref: Ref, item: Item, shell: Word): KeyFor {
+  keysFor(item: Item, shell: Word): KeyFor {
     const { builder } = this.#sides;
     const plan =
       item.id < 0 || item.bytecode !== 0
@@ -86,7 +86,7 @@ export class Instances {
       if (plan.misfit !== undefined && !isMarked)
         this.#parts.losses.ofField(place, plan.misfit, shell, []);
       isMarked = true;
-      return this.#keyIn(plan, slot, place, item, shell, ref);
+      return this.#keyIn(plan, slot, place, item, shell);
     };
   }
 
@@ -124,14 +124,7 @@ export class Instances {
     );
   }
 
-  #keyIn(
-    plan: Plan,
-    slot: Slot,
-    place: Place,
-    item: Item,
-    shell: Word,
-    ref: Ref,
-  ): NewKey | undefined {
+  #keyIn(plan: Plan, slot: Slot, place: Place, item: Item, shell: Word): NewKey | undefined {
     const { names } = this.#sides;
     const { manifests, cacheWrites, losses } = this.#parts;
     const { old, next, added } = plan;
@@ -166,7 +159,7 @@ export class Instances {
       isLost || next.members.has(name) || added.some((one) => !this.#isTaken(one, item, place));
     const isKept = isHidden || names.changes.isRollback || names.isKept(`${plan.name}.${name}`);
     const isOfAuthor = old.fields.get(name)?.isOwn !== false || isLost;
-    if (isInTheWay && !isKept && isOfAuthor && ref !== 0)
+    if (isInTheWay && !isKept && isOfAuthor)
       losses.ofField(
         place,
         `${plan.name}.${name}`,
@@ -215,16 +208,8 @@ export class Instances {
         PROPERTY_FLAG.all,
       );
     }
-    for (const [object, { id, slots }] of this.#locked.splice(0)) {
-      if (id !== CLASS.array) builder.calls.JS_PreventExtensions(builder.context, object);
-      else
-        builder.run(
-          slots.some(({ name, flags }) => name === "length" && flags === 0)
-            ? "Object.freeze"
-            : "Object.seal",
-          object,
-        );
-    }
+    for (const [object, item] of this.#locked.splice(0))
+      builder.run(`Object.${lockOf(item)}`, object);
   }
 
   #planOf(prototype: Ref): Plan | undefined {
@@ -254,6 +239,16 @@ export class Instances {
       misfit: isChecked ? misfit : undefined,
     };
   }
+}
+
+/** Returns the function of `Object` that has locked an object. */
+function lockOf({ id, slots }: Item): string {
+  const fields = slots.filter(({ kind, key }) => kind === "field" && key === undefined);
+  const have = (flag: number): boolean => fields.some(({ flags }) => (flags & flag) !== 0);
+  if (id === CLASS.array)
+    return fields.some(({ name, flags }) => name === "length" && flags === 0) ? "freeze" : "seal";
+  if (fields.length === 0 || have(PROPERTY_FLAG.configurable)) return "preventExtensions";
+  return have(PROPERTY_FLAG.writable) ? "seal" : "freeze";
 }
 
 function layoutOf(version: Version, prototype: Ref): Layout {

@@ -1,5 +1,5 @@
 /** The form in which the host has the objects of QuickJS while it carries them. */
-import { TAG } from "../heap/quickjs-layout.ts";
+import { CLASS, TAG } from "../heap/quickjs-layout.ts";
 
 /** The address of an object, a cell or a symbol. Addresses are multiples of 8, and the lowest bits tell the three apart. */
 export type Ref = number;
@@ -62,12 +62,12 @@ export interface Item {
   readonly bytecode: number;
 }
 
-/** Slots by an id that is the same in every memory. */
+/** Slots by an id that is the same in every memory. That of an entry with an object as its key has the address of the key. */
 export type SlotsById = ReadonlyMap<string, Slot>;
 
 const indexes = new WeakMap<Item, SlotsById>();
 
-/** Slots with the same kind and name, such as the entries with objects as keys, are numbered. */
+/** Slots with the same kind and name, such as the private fields of two classes, are numbered. */
 export function slotsById(item: Item): SlotsById {
   return indexes.getOrInsertComputed(item, () => {
     const [index, counts] = [new Map<string, Slot>(), new Map<string, number>()];
@@ -81,7 +81,16 @@ export function slotsById(item: Item): SlotsById {
 }
 
 export function idOf({ kind, key, name }: Pick<Slot, "kind" | "key" | "name">): string {
+  if (kind === "entry" && typeof key === "number") return `entry@${key}`;
   return `${kind}${key === undefined ? "." : ":"}${name}`;
+}
+
+/** Whether a program can move the slot to the end, by deleting it and adding it again. */
+export function isOrdered({ id }: Item, { kind, key, value }: Slot): boolean {
+  return (
+    kind === "entry" ||
+    (id === CLASS.object && kind === "field" && key === undefined && value !== LAZY)
+  );
 }
 
 export function innerOf(item: Item, name: string): Held | undefined {

@@ -19,6 +19,9 @@ const PLACEHOLDER = `(host, index) => new Proxy(function () {}, new Proxy({}, { 
 /** An actor with more of them is not upgraded, even if a migration would remove them all. */
 const PLACEHOLDERS_MAX = 100_000;
 
+/** The description of each walks its whole path. */
+const DESCRIBED_MAX = 1000;
+
 export class Losses {
   readonly #sides: Sides;
   readonly #all: {
@@ -125,8 +128,10 @@ export class Losses {
   settle(hasMigrated: boolean): void {
     const { report } = this.#sides;
     const reached = hasMigrated && this.#all.length > 0 ? this.#reachable() : undefined;
-    for (const { placeholder, loss, added } of this.#all) {
-      if (reached?.has(addressOf(placeholder)) === false) continue;
+    const left = this.#all.filter(
+      ({ placeholder }) => reached?.has(addressOf(placeholder)) !== false,
+    );
+    for (const { loss, added } of left.slice(0, DESCRIBED_MAX)) {
       report.lose(loss());
       for (const name of added) report.added.add(name);
     }

@@ -33,7 +33,8 @@ export interface Binding {
   isDeleted: boolean;
 }
 
-const ARGUMENT = `(host) => new Proxy({}, {
+/** Returns the argument, and a function that cuts it off from the host. */
+const ARGUMENT = `(host) => [new Proxy({}, {
   get: (_, name) => (typeof name === "string" ? host("get", name) : undefined),
   set: (_, name, value) => (host("set", name, value), true),
   deleteProperty: (_, name) => (host("delete", name), true),
@@ -41,7 +42,7 @@ const ARGUMENT = `(host) => new Proxy({}, {
   ownKeys: () => host("names").split("\\n").filter(Boolean),
   getOwnPropertyDescriptor: (_, name) => host("names").split("\\n").includes(name)
     ? { get: () => host("get", name), enumerable: true, configurable: true } : undefined,
-})`;
+}), () => { host = () => { throw new TypeError("the argument of a migration was used after its end"); }; }]`;
 /** Returns the keys of the result, unless that is the argument. */
 const RUN = `(migration, variables, selected) => {
   const result = migration.run(variables, selected);
@@ -76,6 +77,8 @@ export class Migrations {
   readonly #addedNames = new Map<Binding, string>();
   /** The objects whose edits stay withheld if the variable still refers to them, by its name. */
   readonly #heldBack = new Map<string, number[]>();
+  /** The objects of handlers, unlike those that migrations have made. */
+  #copies: ReadonlySet<Word> | undefined;
   #index = 0;
   #isUsed = false;
 
@@ -83,16 +86,41 @@ export class Migrations {
     this.#sides = sides;
     this.#parts = parts;
     this.#variables = variables;
-    this.#settling = new Settling(sides, parts.copier);
+    this.#settling = new Settling(
+      sides,
+      parts.copier,
+      (ref) => !(this.#copies ??= new Set(parts.copier.made.values())).has(own(ref)),
+    );
     this.bindings = variables
       .filter(({ isCode }) => !isCode)
       .map((old) => ({ old, successor: old.successor, cell: undefined, isDeleted: false }));
   }
 
+  /** Call it before anything is written. Writes and migrations may drop first values that are needed afterwards. */
+  holdFirstValues(): void {
+    const { builder, next } = this.#sides;
+    const firsts = new Set(
+      next.objects.scopes
+        .variables()
+        .filter(isOwn)
+        .map(({ cell }) => cell),
+    );
+    for (const ref of firsts) {
+      const item = next.objects.read(ref);
+      for (const held of [
+        ...item.items,
+        ...item.slots.flatMap(({ value, at }) => (at === 0 ? [] : value)),
+      ])
+        builder.hold(own(held));
+      for (const child of next.objects.isCode(ref) ? [] : refsOf(item)) firsts.add(child);
+    }
+  }
+
   run(all: readonly string[], first: number): void {
     const { builder, report, next } = this.#sides;
     const exports = agentModule(this.#sides);
-    const argument = builder.run(ARGUMENT, builder.callback());
+    const made = builder.run(ARGUMENT, builder.callback());
+    const argument = builder.get(made, "0");
     const direct = next.objects.scopes.variables().filter(isOwn);
     const valuesOf = (): Word[] =>
       direct.map(({ cell }) => builder.hold(builder.load(builder.slotOfCell(own(cell)))));
@@ -116,6 +144,7 @@ export class Migrations {
         if (old !== undefined && changed.has(successor!)) report.migrated.add(old.root.key);
       report.migrations.push(name);
     }
+    builder.call(builder.get(made, "1"), UNDEFINED, []);
     this.#settle();
   }
 
@@ -187,21 +216,10 @@ export class Migrations {
 
   #open(binding: Binding): Word {
     if (binding.cell !== undefined) return binding.cell;
-    const { builder, report, next } = this.#sides;
+    const { builder, report } = this.#sides;
     const { oldView, copier } = this.#parts;
     const { old, successor } = binding;
     const cell = (binding.cell = successor === undefined ? builder.cell() : own(successor.cell));
-    // The migration may drop first values that are needed afterwards.
-    const firsts = new Set(successor === undefined ? [] : [successor.cell]);
-    for (const ref of firsts) {
-      const item = next.objects.read(ref);
-      for (const held of [
-        ...item.items,
-        ...item.slots.flatMap(({ value, at }) => (at === 0 ? [] : value)),
-      ])
-        builder.hold(own(held));
-      for (const child of next.objects.isCode(ref) ? [] : refsOf(item)) firsts.add(child);
-    }
     if (old === undefined) return cell;
     const { key } = old.root;
     report.migrated.add(key);
@@ -259,7 +277,11 @@ export class Migrations {
       else if (!manifests.isKept(place) && !manifests.random.has(writes.refOf(number)))
         settling.giveBack(pairs.of(number), withheld);
     }
-    const uses = settling.usesFrom(this.#openCells());
+    const cells = next.objects.scopes
+      .variables()
+      .filter(isOwn)
+      .map(({ cell }) => cell);
+    const uses = settling.usesFrom([...cells, ...this.#openCells()]);
     for (const { old, successor, cell, isDeleted } of this.bindings) {
       if (cell === undefined || successor === undefined) continue;
       const fresh: Held = next.objects.cellValue(successor.cell);

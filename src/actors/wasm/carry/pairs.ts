@@ -121,12 +121,20 @@ export class Pairs {
     const [before, after] = [slotsById(was), slotsById(fresh)];
     const slots = new Map<string, Slot>();
     let byKey: Map<Held | undefined, Slot> | undefined;
+    const cells =
+      was.bytecode && fresh.bytecode ? this.code.cellsOf(was.bytecode, fresh.bytecode) : undefined;
+    const same = (id: string, { kind, name }: Slot): Slot | undefined =>
+      kind === "cell"
+        ? fresh.slots.find((one) => one.kind === kind && cells?.get(one.name) === name)
+        : after.get(id);
     for (const [id, slot] of before) {
       const found = hasObjectKey(slot)
         ? (byKey ??= new Map(fresh.slots.map((one) => [one.key, one]))).get(
             this.of(index.numbers.get(slot.key)!),
           )
-        : (this.#renamed(number, was, slot, after) ?? after.get(id) ?? twinIn(slot, before, after));
+        : (this.#renamed(number, was, slot, after) ??
+          same(id, slot) ??
+          twinIn(slot, before, after));
       if (found !== undefined) slots.set(id, found);
     }
     return { was, fresh, slots };

@@ -9,6 +9,7 @@ import type { Edit, Edits } from "./edits.ts";
 import {
   type Held,
   isEmpty,
+  isOrdered,
   type Item,
   type Plain,
   type Ref,
@@ -89,6 +90,15 @@ export class Placer {
         if (hasItems) this.#writeItems(number, change);
         this.#writeSlots(number, change, new Set(ids));
       }
+    }
+    for (const [number, item] of writes.locked) {
+      const place = writes.placeOf(number);
+      if (
+        pairs.of(number) !== 0 &&
+        place.root.origin === AUTHOR &&
+        !this.#parts.manifests.isDropped(place)
+      )
+        this.#parts.copier.instances.lock(own(pairs.of(number)), item);
     }
   }
 
@@ -178,12 +188,12 @@ export class Placer {
     for (const [id, slot] of after) {
       const kept = slots.get(id);
       // The entries after the first one that a handler has added or moved are put again, for their order.
-      isTail ||= slot.kind === "entry" && (positions.get(id) ?? -1) <= last;
+      isTail ||= isOrdered(change.now, slot) && (positions.get(id) ?? -1) <= last;
       last = positions.get(id) ?? last;
-      if (isTail && kept !== undefined && !(ids.has(id) && hasObjectKey(slot)))
-        removeSlot(builder, target, kept);
+      const isMoved = isTail && kept !== undefined && isOrdered(fresh, kept);
+      if (isMoved && !(ids.has(id) && hasObjectKey(slot))) removeSlot(builder, target, kept);
       if (ids.has(id)) this.#writeSlot(number, change.now, id, this.#slotPlace(number, change, id));
-      else if (isTail && kept !== undefined) this.#parts.copier.putFresh(target, kept, fresh);
+      else if (isMoved) this.#parts.copier.putFresh(target, kept, fresh);
     }
   }
 

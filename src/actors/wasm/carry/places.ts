@@ -11,6 +11,8 @@ export interface Root {
   readonly variable?: TopVariable | undefined;
   /** True if its values stay as they are, whatever the new code has in their places. */
   readonly isWhole?: boolean;
+  /** True if even the objects of the top level are copied. */
+  readonly isCopied?: boolean;
 }
 
 export interface Place {
@@ -24,6 +26,8 @@ export interface Place {
 }
 
 const STEPS_SHOWN = 12;
+/** No name in a manifest has as many. */
+const NAMED_STEPS_MAX = 200;
 const NAME_LENGTH_SHOWN = 40;
 
 export function placeIn(parent: Place, holder: Ref, step: Place["step"]): Place {
@@ -60,9 +64,11 @@ export function stepName(step: Place["step"]): string {
   return step.kind === "entry" ? step.name.slice(step.name.indexOf(":") + 1) : step.name;
 }
 
-/** Returns the steps as the names in a manifest have them, such as `.carts.a.items.0`. */
+/** Returns the steps as the names in a manifest have them, such as `.carts.a.items.0`. Of a long way, only the end. */
 export function stepNames(place: Place): string {
-  const names = [...upFrom(place)].flatMap(({ step }) => stepName(step) || []);
+  const names = [...upFrom(place).take(NAMED_STEPS_MAX)].flatMap(
+    ({ step }) => stepName(step) || [],
+  );
   return names
     .map((name) => `.${name}`)
     .toReversed()

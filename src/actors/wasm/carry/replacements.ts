@@ -11,6 +11,8 @@ import type { Sides } from "./sides.ts";
 
 /** Values of the new first state, for the copy of an object. */
 export interface Arrivals {
+  /** The new first value, which has the items and slots below. */
+  readonly first: Item;
   /** Replace the first `skipped` items. */
   readonly head: readonly Held[];
   readonly skipped: number;
@@ -58,7 +60,12 @@ export class Replacements {
         edit.was.items.every((one, i) => this.#isUntouched(one, item.items[i]));
       const isPlain = item.id === CLASS.object && actor.originOf(now) === undefined;
       const [head, skipped] = hasHead ? [edit.fresh.items, edit.was.items.length] : [[], 0];
-      this.arrivals.set(now, { head, skipped, gained: isPlain ? edit.gained : [] });
+      this.arrivals.set(now, {
+        first: edit.fresh,
+        head,
+        skipped,
+        gained: isPlain ? edit.gained : [],
+      });
       if (
         !hasHead &&
         edit.was.items.length > 0 &&

@@ -40,6 +40,8 @@ export interface Code {
   readonly file: ProgramFile | undefined;
   /** For each cell: a variable of a top level, or a name that other versions of the function have for it too. */
   readonly captured: readonly (TopName | string)[];
+  /** The names of these cells in the program's text. */
+  readonly identifiers: readonly string[];
 }
 
 /** The variables around the runtime and the bundle: the runtime's exports, and its wrappers of `await`. */
@@ -117,7 +119,7 @@ export class Scopes {
       return template.codeOf(bytecode);
     const identifiers = values.capturedBy(bytecode);
     if (!values.isOfProgram(bytecode))
-      return { origin: undefined, file: undefined, captured: identifiers };
+      return { origin: undefined, file: undefined, captured: identifiers, identifiers };
     const line = values.lineOf(bytecode);
     const outline = this.#outlines[line > 0 && line < this.#outlines[1].firstLine ? 0 : 1];
     const file = outline.fileAt(line);
@@ -134,7 +136,7 @@ export class Scopes {
       const rank = byStem.get(withoutNumber(one))!.indexOf(one);
       return withoutNumber(one) + (rank === 0 ? "" : rank + 1);
     });
-    return { origin: file === HELPERS_FILE ? undefined : file.origin, file, captured };
+    return { origin: file === HELPERS_FILE ? undefined : file.origin, file, captured, identifiers };
   }
 
   #namesOf(outline: ProgramOutline): ReadonlyMap<Declared, TopName> {

@@ -10,6 +10,7 @@ import {
   type Held,
   idOf,
   type Item,
+  type Plain,
   type Ref,
   refsOf,
   type Slot,
@@ -22,15 +23,21 @@ import type { Sides } from "./sides.ts";
 import { removeSlot, setItems } from "./slot-changes.ts";
 import { HEAD } from "./writes.ts";
 
+/** Stands for an old first value that had all fields of the new one, so that the value gains none. */
+export const WHOLE: Plain = { tag: 0, low: 0, at: 0 };
+
 const CONTAINERS: readonly number[] = [CLASS.object, CLASS.array, CLASS.map, CLASS.set];
 
 export class Settling {
   readonly #sides: Sides;
   readonly #copier: Copier;
+  readonly #isMovable: (ref: Ref) => boolean;
   #live: Objects | undefined;
   readonly #adopted = new Set<Ref>();
 
-  constructor(sides: Sides, copier: Copier) {
+  /** `isMovable` says whether the content of an object may move into a first value. */
+  constructor(sides: Sides, copier: Copier, isMovable: (ref: Ref) => boolean) {
+    this.#isMovable = isMovable;
     this.#sides = sides;
     this.#copier = copier;
   }
@@ -56,8 +63,8 @@ export class Settling {
   giveBack(ref: Ref, { edit, slots, gained, head }: Withheld): void {
     const { builder } = this.#sides;
     const [target, now] = [own(ref), this.live.read(ref)];
-    const find = ({ kind }: Slot, name: string): Slot | undefined =>
-      now.slots.find((one) => one.kind === kind && one.name === name);
+    const byName = new Map(now.slots.map((one) => [`${one.kind} ${one.name}`, one]));
+    const find = ({ kind }: Slot, name: string): Slot | undefined => byName.get(`${kind} ${name}`);
     for (const [id, { name, value }] of slots) {
       const [fresh, present] = [edit.slots.get(id), find(slotsById(edit.was).get(id)!, name)];
       if (present === undefined || own(present.value) !== value) continue;
@@ -116,19 +123,19 @@ export class Settling {
     const [item, first] = [this.live.read(now), next.objects.read(fresh)];
     const isPlain =
       next.objects.originOf(fresh) === undefined && this.live.originOf(now) === undefined;
-    const isFree =
-      uses.get(now) === 1 &&
-      !uses.has(fresh) &&
-      isPlain &&
-      item.id === first.id &&
-      (first.bits & IS_EXTENSIBLE) !== 0;
+    const isOnly = uses.get(now) === 1 && !uses.has(fresh) && this.#isMovable(now);
+    const isFree = isOnly && isPlain && item.id === first.id && (first.bits & IS_EXTENSIBLE) !== 0;
     if (this.#adopted.has(fresh) || !CONTAINERS.includes(item.id) || (now !== fresh && !isFree))
       return own(now);
     this.#adopted.add(fresh);
     this.#fill(
       fresh,
       item,
-      typeof was === "number" ? this.#sides.first.objects.read(was) : undefined,
+      was === WHOLE
+        ? first
+        : typeof was === "number"
+          ? this.#sides.first.objects.read(was)
+          : undefined,
       first,
       uses,
       now === fresh,

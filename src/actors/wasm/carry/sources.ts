@@ -48,8 +48,8 @@ export class Sources {
   readonly top: Source[] = [];
   /** The keys of each object literal in the author's files, joined by commas. */
   readonly literals = new Set<string>();
-  /** The variables and fields that the author's code tests for a value, as `client ??= new OpenAI()` does. */
-  readonly tested = new Set<string>();
+  /** The variables and fields that the author's code fills if they are empty, as `client ??= new OpenAI()` does. */
+  readonly lazy = new Set<string>();
   readonly #text: string;
   readonly #lineStarts = [0];
 
@@ -65,10 +65,10 @@ export class Sources {
     fullAncestor(parseProgram(text), (node, _, way) => {
       if (SOURCE_TYPE.test(node.type) && way.length > WRAPPER_DEPTH)
         this.#add(way, fileAt(node.start));
-      const [keys, tested] = [keysOf(node), testedBy(node)];
-      if ((keys ?? tested) === undefined || fileAt(node.start).origin !== AUTHOR) return;
+      const [keys, lazy] = [keysOf(node), lazyNameIn(way)];
+      if ((keys ?? lazy) === undefined || fileAt(node.start).origin !== AUTHOR) return;
       if (keys !== undefined) this.literals.add(keys);
-      if (tested !== undefined) this.tested.add(tested);
+      if (lazy !== undefined) this.lazy.add(lazy);
     });
     this.all.sort((a, b) => a.start - b.start || b.end - a.end);
     let open: Source | undefined;
@@ -226,10 +226,33 @@ function keysOf(node: AnyNode): string | undefined {
     .join();
 }
 
-function testedBy(node: AnyNode): string | undefined {
-  if (node.type === "UnaryExpression")
-    return node.operator === "!" ? nameOf(node.argument) : undefined;
-  if (node.type === "IfStatement") return nameOf(node.test);
-  const isTest = "operator" in node && /^(\?\?=?|\|\|=?|[=!]==?)$/.test(node.operator);
-  return isTest && "left" in node ? nameOf(node.left) : undefined;
+/** Returns the name that the last node assigns, if a test for the absence of its value leads there. */
+function lazyNameIn(way: readonly AnyNode[]): string | undefined {
+  const node = way.at(-1)!;
+  if (node.type !== "AssignmentExpression") return undefined;
+  const name = nameOf(node.left);
+  const isGuard = (one: AnyNode): boolean => {
+    if (one.type === "LogicalExpression") return isAbout(one.left, name);
+    if (one.type === "IfStatement" || one.type === "ConditionalExpression")
+      return isAbout(one.test, name);
+    // As in `if (client) return client;`.
+    return (
+      one.type === "BlockStatement" &&
+      one.body.some(
+        (each) =>
+          each.end <= node.start &&
+          each.type === "IfStatement" &&
+          each.consequent.type === "ReturnStatement" &&
+          nameOf(each.consequent.argument) === name,
+      )
+    );
+  };
+  const isLazy = /^(\?\?|\|\|)=$/.test(node.operator) || [...way, node.right].some(isGuard);
+  return isLazy ? name : undefined;
+}
+
+/** Whether a condition is about one name, as `!client` and `client === undefined` are. */
+function isAbout(test: AnyNode, name: string): boolean {
+  if (test.type === "UnaryExpression") return isAbout(test.argument, name);
+  return test.type === "BinaryExpression" ? isAbout(test.left, name) : nameOf(test) === name;
 }

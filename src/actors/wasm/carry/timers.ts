@@ -5,6 +5,7 @@
  * 2. The new top level sets its own timers. One with the same callback and delay as before keeps its time.
  * 3. A program with `importTimers` gets a list instead, and sets the timers that it wants.
  */
+import { TOP_LEVEL_TIMERS } from "../../message/envelope-codes.ts";
 import { AUTHOR } from "../heap/heap.ts";
 import { PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
 import { own, UNDEFINED, type Word } from "./builder.ts";
@@ -20,8 +21,7 @@ interface Timer {
   readonly set: Ref;
 }
 
-/** The runtime leaves the ids up to this one to the top level. */
-const TOP_LEVEL_TIMERS = 1000;
+const SET_DUE = "(set, dueMs) => { set.sinceMs = dueMs - set.delayMs; }";
 const IMPORT = `(exports, sets, hasArgs) => exports.importTimers(sets.map(({ name, args, everyMs, delayMs, sinceMs }) =>
   ({ name, args: hasArgs ? args : [], everyMs, dueMs: sinceMs + delayMs })))`;
 
@@ -50,6 +50,8 @@ function scheduleOf(objects: Objects, { ref, set }: Timer): [number, string] {
 export interface TimerRequest {
   /** Ids of the timers that the node still has. By default, all. */
   readonly wantedTimers?: readonly bigint[] | undefined;
+  /** When the node would fire them, which may differ from the times in the memory. */
+  readonly timersDueMs?: ReadonlyMap<bigint, number> | undefined;
   /** Whether the new runtime can go on with timers. */
   readonly carriesTimers: boolean;
 }
@@ -77,12 +79,15 @@ export function carryTimers(
   const timers = [...running, ...timersIn(actor, "waiting")];
   const blocked = new Map<bigint, string>();
   const copy = (held: Held, { id }: Timer): Word => {
-    const [key, count] = [`timer ${id.low}`, losses.count];
+    const [key, count, forget] = [`timer ${id.low}`, losses.count, copier.mark()];
     const word = copier.word(held, { root: { key, origin: AUTHOR, isWhole: true } });
     copier.finish();
     const problem = losses.withdraw(count) ?? report.conflicts.get(key)?.loss.detail;
     report.conflicts.delete(key);
-    if (problem !== undefined) blocked.set(BigInt(id.low), problem);
+    if (problem === undefined) return word;
+    blocked.set(BigInt(id.low), problem);
+    // Another timer may share the value that can't be carried.
+    forget();
     return word;
   };
   if (builder.get(agentModule(sides), "importTimers") !== UNDEFINED) {
@@ -95,19 +100,27 @@ export function carryTimers(
   const waiting = own(next.objects.cellValue(runtimeCell(next.objects, "handlers.ts:waiting")!));
   const fresh = new Set(timersIn(next.objects, "waiting"));
   for (const timer of timers) {
-    if (timer.id.low > TOP_LEVEL_TIMERS)
-      builder.change(waiting, "put", own(timer.id), copy(timer.ref, timer));
-    else keepTime(sides, timer, fresh);
+    const isOfHandler = timer.id.low > TOP_LEVEL_TIMERS;
+    if (isOfHandler) builder.change(waiting, "put", own(timer.id), copy(timer.ref, timer));
+    const set = isOfHandler ? copier.made.get(timer.set) : keepTime(sides, timer, fresh);
+    const dueMs = request.timersDueMs?.get(BigInt(timer.id.low));
+    if (set !== undefined && dueMs !== undefined)
+      builder.run(SET_DUE, set, builder.string(String(dueMs)));
   }
   copier.instances.finish();
   return blocked;
 }
 
-function keepTime({ actor, next, pairs, builder }: Sides, timer: Timer, fresh: Set<Timer>): void {
+/** Returns the `set` of the same timer of the new top level, if it has one. */
+function keepTime(
+  { actor, next, pairs, builder }: Sides,
+  timer: Timer,
+  fresh: Set<Timer>,
+): Word | undefined {
   const [bytecode, delays] = scheduleOf(actor, timer);
   const same = String([bytecode && pairs.code.of(bytecode), delays]);
   const found = fresh.values().find((one) => String(scheduleOf(next.objects, one)) === same);
-  if (found === undefined) return;
+  if (found === undefined) return undefined;
   fresh.delete(found);
   builder.define(
     own(found.set),
@@ -115,4 +128,5 @@ function keepTime({ actor, next, pairs, builder }: Sides, timer: Timer, fresh: S
     own(actor.field(timer.set, "sinceMs")!),
     PROPERTY_FLAG.all,
   );
+  return own(found.set);
 }

@@ -9,8 +9,9 @@ import type { Objects } from "./objects.ts";
 import { type Parked, parkedIn } from "./parking.ts";
 import type { Place, Root } from "./places.ts";
 import type { TopVariable } from "./scopes.ts";
-import { Settling } from "./settling.ts";
+import { Settling, WHOLE } from "./settling.ts";
 import type { Sides } from "./sides.ts";
+import { HEAD } from "./writes.ts";
 
 export interface OldVariable {
   readonly id: string;
@@ -28,6 +29,8 @@ export interface OldVariable {
 }
 
 const ENUMS_SHOWN = 3;
+/** Begins the id of a slot that a handler has removed, among those of `Parked.unwritten`. */
+const REMOVED = "-";
 
 /** Returns the actor's variables in groups. An object that several have belongs to the earliest group. */
 export function rootsOf(actor: Objects, names: Names): Root[][] {
@@ -109,15 +112,25 @@ export class Variables {
         typeof fresh === "number" &&
         actor.formOf(value) === next.objects.formOf(fresh)
       ) {
-        const { items, slots } = next.objects.read(fresh);
+        const first = next.objects.read(fresh);
+        const { items, slots } = first;
+        const present = slotsById(actor.read(value));
         const skipped = typeof unwritten === "number" ? unwritten : 0;
         const newer = slots.filter(
           (slot) => typeof unwritten !== "number" && unwritten.includes(idOf(slot)),
         );
+        const gained = slots.filter(
+          (slot) =>
+            typeof unwritten !== "number" &&
+            slot.name !== "" &&
+            !present.has(idOf(slot)) &&
+            !unwritten.includes(REMOVED + idOf(slot)),
+        );
         const arrivals = {
+          first,
           head: skipped > 0 ? items : [],
           skipped,
-          gained: [],
+          gained,
           fresh: new Map(newer.map((slot) => [idOf(slot), slot])),
         };
         replacements.arrivals.set(value, arrivals);
@@ -127,7 +140,9 @@ export class Variables {
     }
     copier.finish();
     if (back.length === 0) return;
-    const settling = new Settling(this.#sides, copier);
+    const inPlace = back.filter(({ parked }) => parked!.unwritten !== 0);
+    const tops = new Set(inPlace.map(({ value }) => copier.made.get(value as number)));
+    const settling = new Settling(this.#sides, copier, (ref) => tops.has(own(ref)));
     const uses = settling.usesFrom(
       next.objects.scopes
         .variables()
@@ -138,7 +153,7 @@ export class Variables {
       const { cell } = successor!;
       const value = settling.adopt(
         settling.live.cellValue(cell),
-        undefined,
+        WHOLE,
         next.objects.cellValue(cell),
         uses,
       );
@@ -213,12 +228,17 @@ export class Variables {
     const { was = actor.read(value as number), written = new Set(), hasHead = true } = change ?? {};
     const isClean = (held: Held | undefined): boolean =>
       typeof held !== "number" || !writes.dirty.has(writes.numberOf(held) ?? -1);
-    const now = change?.now ?? was;
+    const [now, assigned] = [change?.now ?? was, new Set(writes.assigned.get(inner))];
     if (was.items.length > 0)
-      return hasHead && now.items.slice(0, was.items.length).every(isClean) ? was.items.length : 0;
-    return [...slotsById(now)].flatMap(([id, slot]) =>
-      written.has(id) || slot.name === "" || !isClean(slot.value) ? [] : id,
+      return hasHead && !assigned.has(HEAD) && now.items.slice(0, was.items.length).every(isClean)
+        ? was.items.length
+        : 0;
+    const present = slotsById(now);
+    const removed = [...slotsById(was).keys()].filter((id) => !present.has(id));
+    const unwritten = [...present].flatMap(([id, slot]) =>
+      written.has(id) || assigned.has(id) || slot.name === "" || !isClean(slot.value) ? [] : id,
     );
+    return [...unwritten, ...removed.map((id) => REMOVED + id)];
   }
 
   #refuseReusedName({ root, value, number }: OldVariable): void {

@@ -3,15 +3,16 @@
  *
  * 1. An object is one of the top level only while a variable leads to it through slots that no handler has written. Any other object
  *    is the actor's data.
- * 2. Where the first state was made again, its addresses may differ from the actor's. Such objects are told by their slots alone.
+ * 2. Where the first state was made again, its addresses may differ from the actor's. Such objects are recognised by their slots alone.
  */
 import { AUTHOR, RUNTIME } from "../heap/heap.ts";
-import { CLASS, PROPERTY_FLAG, TAG } from "../heap/quickjs-layout.ts";
+import { CLASS, IS_EXTENSIBLE, PROPERTY_FLAG, TAG } from "../heap/quickjs-layout.ts";
 import { hasMarks, isMarkedUnwritten } from "../heap/write-marks.ts";
 import { builtInsOf, isBookkeeping } from "./first-objects.ts";
 import type { FirstState } from "./first-states.ts";
 import {
   type Held,
+  isOrdered,
   type Item,
   LAZY,
   type Ref,
@@ -45,6 +46,8 @@ export class Writes {
   readonly changes = new Map<number, Change>();
   /** The ids of the slots that handlers have assigned the value that they had, by the numbers of the objects. */
   readonly assigned = new Map<number, string[]>();
+  /** The objects that handlers have frozen or sealed, by their numbers. */
+  readonly locked = new Map<number, Item>();
   /** The objects that handlers have changed, and those on the way to them. */
   readonly dirty = new Set<number>();
   /** Objects that the interpreter has made on demand, such as `Math`, with the slots that have them. */
@@ -227,7 +230,8 @@ export class Writes {
     )
       this.assigned.getOrInsert(number, []).push(HEAD);
     const ids = [...before.keys()];
-    const isReordered = [...after].some(([id, { kind }], i) => kind === "entry" && id !== ids[i]);
+    const isReordered = [...after].some(([id, slot], i) => isOrdered(now, slot) && id !== ids[i]);
+    if ((was.bits & ~now.bits & IS_EXTENSIBLE) !== 0) this.locked.set(number, now);
     if (written.size > 0 || isReordered || !hasHead || now.items.length > was.items.length)
       this.changes.set(number, { was, now, written, hasHead });
   }

@@ -160,7 +160,7 @@ export class BodyScanner {
         else reader.skipNumber();
         break;
       case IMMEDIATE.memory:
-        immediate = this.#skipMemoryArgument();
+        immediate = this.#readMemoryOffset();
         break;
       case IMMEDIATE.fourBytes:
         reader.skip(4);
@@ -370,10 +370,10 @@ export class BodyScanner {
       case VECTOR_IMMEDIATE.none:
         break;
       case VECTOR_IMMEDIATE.memory:
-        this.#skipMemoryArgument();
+        this.#readMemoryOffset();
         break;
       case VECTOR_IMMEDIATE.memoryAndLane:
-        this.#skipMemoryArgument();
+        this.#readMemoryOffset();
         reader.skip(1);
         break;
       case VECTOR_IMMEDIATE.lane:
@@ -388,8 +388,7 @@ export class BodyScanner {
     this.#stack.change(vectorStackEffects[operation]!);
   }
 
-  /** Returns the offset. */
-  #skipMemoryArgument(): number {
+  #readMemoryOffset(): number {
     const MEMORY_INDEX_FOLLOWS = 0x40;
     if (this.#reader.u32() & MEMORY_INDEX_FOLLOWS) this.#reader.skipNumber();
     return this.#reader.u32();

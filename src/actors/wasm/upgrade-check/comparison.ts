@@ -83,6 +83,8 @@ export class Comparison {
   readonly #taken = new Set<number>();
   /** The same for objects that may be copied or shared. */
   readonly #copies = new Map<number, Set<number>>();
+  /** The places of the changes, and those on the way to them. */
+  #changed: ReadonlySet<Place> | undefined;
 
   constructor(sides: Sides, changes: readonly Change[], findings: Findings, lostNames: LostNames) {
     this.#lostNames = lostNames;
@@ -193,7 +195,7 @@ export class Comparison {
 
   /**
    * Whether a stored reference leads to the counterpart of an object of the top level, and may take its edits. That holds for a variable
-   * of a closure, for an object that a manifest drops, and for one that contains the reference. Its data is compared in its own place.
+   * of a closure, for an unchanged object that a manifest drops, and for one that contains the reference. Its data is compared in its own place.
    */
   #followsEdits(place: Place, address: number, successor: number): boolean {
     const { first, old } = this.#sides;
@@ -203,7 +205,14 @@ export class Comparison {
     const isAround = place.depth > home.depth && wayTo(place).includes(home);
     if (!isCell && !isAround && !this.#sides.declared.hasDrops) return false;
     const expected = this.#counterparts.of(home);
-    return expected === DROPPED || ((isCell || isAround) && expected === successor);
+    if (expected === DROPPED) return isCell || !this.#isChanged(home);
+    return (isCell || isAround) && expected === successor;
+  }
+
+  #isChanged(home: Place): boolean {
+    return (this.#changed ??= new Set(this.#changes.flatMap(({ place }) => wayTo(place)))).has(
+      home,
+    );
   }
 
   #findLostNames({ place, was, now, arrived }: Triple<Content>, isFirst: boolean): void {

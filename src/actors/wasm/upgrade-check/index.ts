@@ -33,6 +33,8 @@ export interface CheckSettings {
   readonly caches: readonly string[];
   /** What has carried the state: the host, the runtimes, or the program's own functions. */
   readonly way: "host" | "variables" | "hooks";
+  /** False for a version that an earlier release has accepted, whose actors would otherwise stay behind. */
+  readonly checksNames: boolean;
 }
 
 const EMPTY_REPORT: VariablesReport = {
@@ -78,7 +80,7 @@ export function checkUpgrade(
 function findLosses(
   before: ScriptMemory,
   after: ScriptMemory,
-  { changes, caches, way }: CheckSettings,
+  { changes, caches, way, checksNames }: CheckSettings,
   report: VariablesReport,
 ): LostData[] {
   try {
@@ -95,7 +97,10 @@ function findLosses(
       caches,
       source,
       // The code of a rollback lacks the fields that the later one has added.
-      lostNames: changes.isRollback ? NO_LOST_NAMES : lostNamesOf(before.loaded, after.loaded),
+      lostNames:
+        changes.isRollback || !checksNames
+          ? NO_LOST_NAMES
+          : lostNamesOf(before.loaded, after.loaded),
       report,
       beforeImport,
       migratesHidden: way === "host",

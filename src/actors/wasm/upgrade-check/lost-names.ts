@@ -10,17 +10,17 @@ const QUOTED = String.raw`["']([^"'\\\n]{1,60})["']`;
 /** `a.name`, `name: …`, `name=…` among arguments, `{ name }`, `a["name"]`, `"name": …` and `get("name")`. */
 const FIELD = new RegExp(
   [
-    String.raw`[\w$)\]?]\.(${WORD})`,
+    String.raw`(?<!\.)\.(${WORD})`,
     String.raw`[{,(]\s*(${WORD})(?=:|=[^=>])`,
-    String.raw`(?<=\{[\w$,\s]{0,200})\b(${WORD})(?=\s*[,}])`,
+    String.raw`(?<=[{,]\s{0,80})(${WORD})(?=\s*[,}]| = )`,
     String.raw`(?:\[|\.get\()["'](${WORD})["']`,
     String.raw`["'](${WORD})["']:`,
-    String.raw`^\s+(${WORD})(?=: | = |;)`,
+    String.raw`^[ \t]+(${WORD})(?=: | = |;)`,
   ].join("|"),
   "gm",
 );
 /** `status: "open"`, `status = "open"` and `["status"] = "open"`. */
-const ASSIGNED = new RegExp(String.raw`(${WORD})["']?\]? ?[:=] ?${QUOTED}`, "g");
+const ASSIGNED = new RegExp(String.raw`(?<![\w$])(${WORD})["']?\]? ?[:=] ?${QUOTED}`, "g");
 const TESTED = new RegExp(String.raw`(?:[=!]==? |case )${QUOTED}`, "g");
 
 function namesIn(source: string): Set<string> {

@@ -1,0 +1,126 @@
+/** A migration can read anything in the old memory, and damages nothing in the new one. */
+import { expect, test } from "vitest";
+import { filesOf, type Program, upgraded } from "./edited-programs.ts";
+import { changed, shown, upgrade } from "./versions.ts";
+
+/** The migration is only in the new version. */
+const SELECTED: Record<
+  string,
+  readonly [...Program, migration: string, text: string, expected: unknown]
+> = {
+  "a package with other fields": [
+    `import { Box } from "box"; const box = new Box(), more = [];`,
+    "box.add(1); more.push(new Box().add(2))",
+    "[box.all(), more[0].all()]",
+    `select: "[box, ...more].map((one) => one.all())", run(v, all) { [v.box, ...v.more] = all.map((items) => new Box().add(items[0])); }`,
+    "the package box",
+    [[1], [2]],
+  ],
+  "a stored function whose code is gone": [
+    "let job;",
+    "«const n = 3; job = () => n|»",
+    "job",
+    `select: "await job()", run(v, n) { v.job = { n }; }`,
+    "can't be identified",
+    { n: 3 },
+  ],
+  "a stored function that needs another variable": [
+    "const make = (a, b) => () => «a|a + b»; let job;",
+    "job = make(1, 2)",
+    "job()",
+    `select: "job()", run(v, a) { v.job = make(a, 0); }`,
+    "uses b",
+    1,
+  ],
+  "a stored function that needs a variable with another number": [
+    "const make = (price1, price2) => () => «price1|price2»; let job;",
+    "job = make(1, 2)",
+    "job()",
+    `select: "job()", run(v, a) { v.job = make(0, a); }`,
+    "uses price2",
+    1,
+  ],
+  "a generator": [
+    "function* from(n) { for (;;) yield n++; } let ids;",
+    "ids = from(5); ids.next()",
+    "ids",
+    `select: "ids.next().value", run(v, n) { v.ids = n; }`,
+    "a generator",
+    6,
+  ],
+};
+
+test.each(Object.entries(SELECTED))(
+  "a migration reads %s in the old memory",
+  async (_, [top, change, view, migration, text, expected]) => {
+    const actor = await changed(filesOf([top, change, view], 0));
+    const refused = await upgrade(actor, filesOf([top, change, view], 1));
+    expect(JSON.stringify(refused.report!.lost)).toContain(text);
+    const next = await upgrade(
+      actor,
+      filesOf([`${top} export const migrations = [{ name: "a", ${migration} }];`, change, view], 1),
+    );
+    expect([next.report!.lost, shown(next)]).toEqual([[], expected]);
+  },
+);
+
+test.each([
+  ["nothing.here", /"a" failed: its select fails: ReferenceError/],
+  ["new Promise(() => {})", /its select waits/],
+  ["[1].values()", /its selected value is an iterator/],
+])("a migration fails with the select %s", async (select, reason) => {
+  const migrations = `«|export const migrations = [{ name: "a", select: "${select}", run() {} }];»`;
+  await expect(upgraded([migrations, "", "0"]).then(({ report }) => report)).rejects.toThrow(
+    reason,
+  );
+});
+
+const migration = (fields: string): string =>
+  `«|export const migrations = [{ name: "a", ${fields} }];»`;
+
+test.each([
+  [
+    "a constant",
+    `const FREE = { n: 0 }; let plan = { n: 5 }; ${migration("run(v) { v.plan = FREE; }")}`,
+    "plan.n++",
+    "[plan === FREE, FREE.n]",
+    [true, 0],
+  ],
+  [
+    "an object that two variables have",
+    `let a = [], b; ${migration("run(v) { v.a.push(2); }")}`,
+    "a = b = [1]",
+    "[a === b, b]",
+    [true, [1, 2]],
+  ],
+  [
+    "its argument",
+    `let f; ${migration("run(v) { v.f = () => v.f; }")}`,
+    "",
+    "(() => { try { f(); } catch (error) { return error.message; } })()",
+    "the argument of a migration was used after its end",
+  ],
+])("a migration does not damage %s", async (_, top, change, view, expected) => {
+  const actor = await upgraded([top, change, view]);
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], expected]);
+});
+
+test.each([
+  [
+    "a select",
+    `let n; ${migration(`select: "cart", run(v, cart) { v.n = cart.items; }`)}`,
+    "",
+    "n",
+  ],
+  ["another variable", "let n;", "n = cart", "n.items"],
+])("%s keeps what a dropped variable had", async (_, top, change, view) => {
+  const actor = await upgraded(
+    [
+      `const cart = { items: [] }; ${top}`,
+      `cart.items.push(1); ${change}`,
+      `[${view}, cart.items]`,
+    ],
+    { drop: ["cart"] },
+  );
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], [[1], []]]);
+});
