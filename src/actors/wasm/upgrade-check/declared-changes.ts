@@ -133,7 +133,7 @@ export class DeclaredChanges {
     if (names.length === 0) return false;
     const hasLine = (owner: string): boolean =>
       names.some((name) => this.#dropped.has(`${owner}.${name}`));
-    if (hasLine(holder!.type) || hasLine(this.renamed(holder!.type))) return true;
+    if (hasLine("*") || hasLine(holder!.type) || hasLine(this.renamed(holder!.type))) return true;
     const tops = [variable.name, this.nameOf(variable), this.#renamedVariable(variable)];
     if (String(step).startsWith(KEY.cell) && tops.some(hasLine)) return true;
     if (place.depth > PATH_STEPS_MAX) return false;
