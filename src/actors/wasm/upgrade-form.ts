@@ -13,11 +13,13 @@ const WITH_INSTRUCTIONS = 2;
 const HEADER_BYTES = 5;
 
 export const EXPORT_VARIABLES = Buffer.from('{"kind":"variables"}');
+/** Python's runtime then also exports large variables that are unchanged. Earlier runtimes ignore the second key. */
+export const EXPORT_ALL_VARIABLES = Buffer.from('{"kind":"variables","isComplete":true}');
 export const DESCRIBE = Buffer.from('{"kind":"describe"}');
 
 export function withInstructions(
   kind: "variables" | "hooks",
-  changes: VariableChanges,
+  changes: VariableChanges & { readonly caches?: readonly string[] },
   exported: Buffer,
 ): Buffer {
   return Buffer.concat([headOf({ kind, ...changes }), exported]);
@@ -70,7 +72,11 @@ const reportSchema = z.object({
   migrations: listOf(text),
   migrated: z.array(text).optional(),
   lost: listOf(
-    z.object({ name: text, reason: z.enum(["gone", "class", "value"]), detail: text.optional() }),
+    z.object({
+      name: text,
+      reason: z.enum(["gone", "class", "value", "changed"]),
+      detail: text.optional(),
+    }),
   ),
   notes: listOf(z.object({ name: text, text })),
 });

@@ -33,6 +33,7 @@ import {
   type ScriptMemory,
 } from "./upgrade-check/index.ts";
 import {
+  EXPORT_ALL_VARIABLES,
   EXPORT_VARIABLES,
   parseReport,
   splitInstructions,
@@ -182,7 +183,9 @@ export class Upgrader {
     if (to.migrations === undefined || request.isLimited) return exported;
     const changes = changesBetween(from, to);
     const isPlain = way === "hooks" && !isRehearsal && changes.renames.length === 0;
-    return isPlain ? exported : withInstructions(way, changes, exported);
+    const caches = to.guestKind === "python" ? this.settingsOf(from, to).caches : [];
+    const instructions = caches.length > 0 ? { ...changes, caches } : changes;
+    return isPlain ? exported : withInstructions(way, instructions, exported);
   }
 
   /** Exports from the live instance if that is likely to have the memory for it, and otherwise from a larger copy. */
@@ -229,6 +232,10 @@ export class Upgrader {
     asVariables: boolean,
   ): Buffer {
     const extraFuel = FUEL_PER_MEMORY_BYTE * instance.memoryBytes;
+    const [from, to] = [actor.revision, this.ports.revision(request.revision)];
+    const hasMigration = (to.migrations?.length ?? 0) > (from.migrations?.length ?? 0);
+    const readsAll = hasMigration || (changesBetween(from, to).keep?.length ?? 0) > 0;
+    const asked = readsAll && from.guestKind === "python" ? EXPORT_ALL_VARIABLES : EXPORT_VARIABLES;
     const exported = this.call(
       instance,
       actor,
@@ -236,7 +243,7 @@ export class Upgrader {
       extraFuel,
       () => {
         this.turn.wantedTimers = request.wantedTimers;
-        return instance.adapter.exportState(asVariables ? EXPORT_VARIABLES : undefined);
+        return instance.adapter.exportState(asVariables ? asked : undefined);
       },
     );
     if (exported === undefined) throw new HostTrap("UPGRADE_FAILED", "it exports no state");
