@@ -75,7 +75,7 @@ describe("a field with another name", () => {
     actor.upgrade("state = {'total': 0, 'b': 2}" + list, { renames });
     expect(actor.run("state")).toBe("{'total': 2, 'b': 2}");
     actor.upgrade("state = {'sum': 0}" + list, { isRollback: true });
-    expect(actor.run("state")).toBe("{'total': 2, 'sum': 0}");
+    expect(actor.run("state")).toBe("{'sum': 0, 'total': 2}");
   });
 });
 

@@ -12,6 +12,7 @@ import { WasmInstance } from "../../src/actors/wasm/instance.ts";
 import { largerModule, type LoadedModule } from "../../src/actors/wasm/loaded-module.ts";
 import { deltaOf } from "../../src/actors/wasm/memory-delta.ts";
 import {
+  EXPORT_ALL_VARIABLES,
   EXPORT_VARIABLES,
   parseReport,
   splitInstructions,
@@ -129,21 +130,23 @@ export class PythonActor {
   }
 
   /** Exports from a copy with more memory. */
-  export(kind: "variables" | "hooks" = "variables", fuel = FUEL): Buffer {
+  export(kind: "variables" | "hooks" = "variables", fuel = FUEL, asked = EXPORT_VARIABLES): Buffer {
     const copy = start({ ...this.version, module: largerModule(interpreter, PAGES, 16 * PAGES) });
     copy["instance"].restore(this.solo.image());
-    return control(copy, fuel).exportState(kind === "variables" ? EXPORT_VARIABLES : undefined)!;
+    return control(copy, fuel).exportState(kind === "variables" ? asked : undefined)!;
   }
 
   /** As on a node, the actor keeps its version if the import fails or would lose data. */
   upgrade(
     program: Program,
-    changes: Partial<VariableChanges> & { caches?: string[] } = {},
+    changes: Partial<VariableChanges> & { caches?: string[]; keep?: string[] } = {},
     kind: "variables" | "hooks" = "variables",
   ): VariablesReport {
     const version = build(program, this.module);
     const all = { renames: [], drop: [], isRollback: false, ...changes };
-    const { request, carried } = splitInstructions(withInstructions(kind, all, this.export(kind)))!;
+    const readsAll = "keep" in changes || JSON.stringify(program).includes("migrations =");
+    const exported = this.export(kind, FUEL, readsAll ? EXPORT_ALL_VARIABLES : EXPORT_VARIABLES);
+    const { request, carried } = splitInstructions(withInstructions(kind, all, exported))!;
     const next = start(version);
     const adapter = control(next);
     next["turn"].carried = carried;

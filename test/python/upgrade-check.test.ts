@@ -38,6 +38,11 @@ const FAULTS: Record<string, readonly [first: string, right: string, wrong: stri
   "cached object": ["functools.lru_cache(9)(lambda key: Box(0))", "v('a').n = 1", "v('a')"],
   partial: ["0", "v = functools.partial(max, 1)", "v = functools.partial(max, 2)"],
   exception: ["0", "v = KeyError(1)", "v = KeyError(2)"],
+  "member of a base in C": [
+    "0",
+    "v = ModuleNotFoundError(name='a')",
+    "v = ModuleNotFoundError(name='b')",
+  ],
   bytearray: ["bytearray(9)", "v[8] = 1", ""],
   array: ["array.array('f', [0])", "v[0] = 1", ""],
   "text file": ["io.StringIO()", "v.write('a')", "v.write('b')"],
@@ -135,9 +140,9 @@ test("a finished task is no loss, and a global with underscores is one", () => {
   expect(actor.upgrade(code).lost).toMatchObject([{ name: "__count__" }]);
 });
 
-test("the globals of a package are data, unless the manifest says otherwise", () => {
+test("a global of a package that can't be carried is a loss, unless the manifest says otherwise", () => {
   const files = { "agent.py": "import lib", "lib.py": "rows = []" };
-  const actor = actorAfter(files, "lib.rows.append(1)");
+  const actor = actorAfter(files, "lib.rows.append(x for x in [])");
   expect(actor.upgrade(files).lost).toEqual([
     { name: "lib", reason: "package", detail: "lib.rows would be lost" },
   ]);

@@ -19,6 +19,7 @@ class Person:
     def __hash__(self): return hash(self.__name)
     def name(self): return self.__name
 def double(x): return 2 * x
+def nested(): return c.defaultdict(lambda: c.defaultdict(lambda: 7))
 NOTHING = object()
 value = None
 `;
@@ -51,10 +52,7 @@ describe("values", () => {
       "value = [double, Person, Person('a').name, functools.partial(double, 2), NOTHING]",
       "value[:2] == [double, Person] and (value[2](), value[3](), value[4]) == ('a', 4, NOTHING)",
     ],
-    [
-      "value = c.defaultdict(lambda: c.defaultdict(lambda: 7)); value[1][2] += 1",
-      "(value[1][2], value[1][3], value[4][5]) == (8, 7, 7)",
-    ],
+    ["value = nested(); value[1][2] += 1", "(value[1][2], value[1][3], value[4][5]) == (8, 7, 7)"],
     [
       "value = Name('a'); value.more = 1",
       "type(value) is Name and (value, value.more) == ('a', 1)",
@@ -66,6 +64,10 @@ describe("values", () => {
       "value[0].random() == random.Random(1).random() and value[1].read() == 'b'",
     ],
     ["a = Person('a'); value = [a, weakref.ref(a)]", "value[1]() is value[0]"],
+    [
+      "a = Person('a'); value = [weakref.WeakValueDictionary(a=a), a]",
+      "value[0]['a'] is value.pop() and len(value[0]) == 0",
+    ],
     [
       "value = [asyncio.Lock(), threading.Lock(), asyncio.Queue()]; value[1].acquire(); value[2].put_nowait(1)",
       "not value[1].locked() and value[2].get_nowait() == 1",
@@ -96,7 +98,7 @@ describe("values", () => {
     ["types.SimpleNamespace(rest=(x for x in 'ab'))", "value.rest is a generator"],
     [
       "[(lambda x: lambda: x)(1)]",
-      "value[0] is a function without a top-level name (<lambda>.<locals>.<lambda>)",
+      "value[0] is the function <lambda>.<lambda>, whose code is in no file",
     ],
     ["ctx", "value is the context of a handler"],
     [
@@ -223,35 +225,6 @@ describe("classes", () => {
     ]);
     actor.upgrade(version("NEW OPEN DONE"), rename("Step.PAID", "Step.DONE"));
     expect(actor.run("step")).toBe("<Step.DONE: 3>");
-  });
-});
-
-describe("objects of packages", () => {
-  const lib = `
-import threading
-class Client:
-    def __init__(self, url): self.url, self.lock, self.retry, self.calls = url, threading.Lock(), lambda: url, {}
-`;
-  const version = (url: string) => ({
-    "agent.py": `import lib\nclient = lib.Client("${url}")\nlate = None`,
-    "lib.py": lib,
-  });
-
-  test("keep their data, and take the new settings", () => {
-    const actor = actorAfter(version("a"), "client.calls[1] = 'x'");
-    expect(actor.upgrade(version("b"))).toMatchObject({ kept: ["client"], lost: [], notes: [] });
-    expect(actor.run("client.url, client.retry(), client.calls")).toBe("('b', 'b', {1: 'x'})");
-  });
-
-  test("are lost if their data can't be carried", () => {
-    const actor = actorAfter(
-      version("a"),
-      "global late; late = lib.Client('c'); client.calls[1] = iter(x for x in [])",
-    );
-    const { lost, notes } = actor.upgrade(version("b"));
-    expect([lost.map(({ name }) => name).sort(), notes]).toEqual([["client", "late"], []]);
-    actor.upgrade(version("b"), { drop: ["client", "late"] });
-    expect(actor.run("client.url, client.calls, late")).toBe("('b', {}, None)");
   });
 });
 

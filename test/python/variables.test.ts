@@ -21,7 +21,7 @@ describe("the merge", () => {
       notes: [],
     });
     expect(actor.run("count, PROMPT, prices, sorted(tags)")).toBe(
-      "(3, 'b', {'tea': 9, 'egg': 30, 'deep': {'a': 7, 'b': 2}, 'own': 5, 'new': 50}, ['own', 'z'])",
+      "(3, 'b', {'tea': 9, 'egg': 30, 'deep': {'a': 7, 'b': 2}, 'new': 50, 'own': 5}, ['own', 'z'])",
     );
   });
 
@@ -265,11 +265,18 @@ hidden = {"a": counter()}`;
       version(1),
       "Order.made = 4; Order.all.append(1); next_id(); next_id.calls = 1; hidden['a']()",
     );
-    expect(actor.upgrade(version(10)).lost).toMatchObject([{ name: "hidden" }]);
-    const report = actor.upgrade(version(10), { drop: ["hidden"] });
-    expect(report.kept).toEqual(["Order.made", "Order.all", "next_id.calls", "next_id.n"]);
+    const report = actor.upgrade(version(10));
+    expect(report.kept).toEqual([
+      "Order.made",
+      "Order.all",
+      "next_id.calls",
+      "next_id.n",
+      "hidden",
+    ]);
     expect(report.notes).toEqual([]);
-    expect(actor.run("Order.made, Order.all, next_id(), next_id.calls")).toBe("(4, [1], 11, 1)");
+    expect(actor.run("Order.made, Order.all, next_id(), next_id.calls, hidden['a']()")).toBe(
+      "(4, [1], 11, 1, 11)",
+    );
   });
 });
 
@@ -327,15 +334,15 @@ describe("migrations", () => {
     expect(actor.run("seen")).toBe("[1]");
   });
 
-  test("may rename an object, and read a large constant, which both take later edits", () => {
+  test("may rename an object, and read the old value of a large constant, which both take edits", () => {
     const version = (name: string, text: string) =>
       `${name} = ["${text}"]\nTABLE = "${text}" * 100_000\n`;
     const list =
-      "def move(v): v['turns'] = v.pop('history'); v['turns'].append(len(v['TABLE']))\nmigrations = [move]";
+      "def move(v): v['turns'] = v.pop('history'); v['turns'].append(v['TABLE'][-1])\nmigrations = [move]";
     const actor = actorAfter(version("history", "a"), "history.append(1)");
     expect(actor.export().length).toBeLessThan(2000);
     for (const text of "bc") actor.upgrade(version("turns", text) + list);
-    expect(actor.run("turns, TABLE[0]")).toBe("(['c', 1, 100000], 'c')");
+    expect(actor.run("turns, TABLE[0]")).toBe("(['c', 1, 'a'], 'c')");
   });
 
   test("leave a variable of that name alone", () => {
@@ -371,7 +378,7 @@ describe("export_state", () => {
     `import datetime\n${name} = []\ndef export_state(): return {"${name}": ${name}, "empty": []}\ndef import_state(state): ${name}.extend(state.get("${name}", []))`;
 
   test("is JSON if it can be, and otherwise keeps the types", () => {
-    const actor = actorAfter(hooks("seen"), "seen.append((1, {2: 3}))");
+    const actor = actorAfter(hooks("seen"), "seen.append([1, {'2': 3}])");
     expect(actor.export("hooks").toString()).toBe(
       '\x01\x02\0\0\0[]{"seen": [[1, {"2": 3}]], "empty": []}',
     );
@@ -380,6 +387,29 @@ describe("export_state", () => {
     expect(actor.run("seen")).toBe(before);
     actor.run("seen.append(x for x in [])", "0");
     expect(() => actor.export("hooks")).toThrow("the result of export_state has a generator");
+  });
+
+  test.each([
+    "{7: 1, None: 2, 1.5: 3, True: 4}",
+    "(1, [2])",
+    "b'a', bytearray(b'b'), frozenset({1}), float('inf')",
+    "collections.Counter('aab'), collections.OrderedDict(a=1)",
+    "http.HTTPStatus.OK",
+  ])("keeps the keys and types of %s", (values) => {
+    const code = `import collections, http\n${hooks("seen")}`;
+    const actor = actorAfter(code, `seen.extend([${values}])`);
+    const before = actor.run("seen");
+    expect(actor.upgrade(code, {}, "hooks").lost).toEqual([]);
+    expect(actor.run("seen")).toBe(before);
+  });
+
+  test("keeps one list in two places, and gives a stored function its new code", () => {
+    const version = (step: number) => `${hooks("seen")}\ndef adder(n): return lambda: n + ${step}`;
+    const actor = actorAfter(version(1), "seen.extend([[]] * 2)");
+    actor.upgrade(version(2), {}, "hooks");
+    expect(actor.run("seen.append(adder(10))", "seen[0] is seen[1]")).toBe("True");
+    actor.upgrade(version(3), {}, "hooks");
+    expect(actor.run("seen[2]()")).toBe("13");
   });
 
   test("loses a key that the new code does not read, unless it is renamed", () => {

@@ -107,21 +107,22 @@ def _export_state(request):
         from .upgrade.hooks import packed
 
         return packed(_agent.export_state()) if hasattr(_agent, "export_state") else None
-    if json.loads(request)["kind"] == "describe":
+    asked = json.loads(request)
+    if asked["kind"] == "describe":
         return json.dumps({"migrations": [*_migrations]}).encode()
     from .upgrade.export import export_variables
 
-    return export_variables([*_migrations])
+    return export_variables([*_migrations], asked.get("isComplete", False))
 
 
 def _import_state(data):
     request = json.loads(data[1:]) if data[0] == _WITH_INSTRUCTIONS else None
     if request is not None and request["kind"] == "variables":
-        return json.dumps(Import(request, _migrations).run(_pull)).encode()
+        return Import(request, _migrations).run(_pull).encoded()
     from .upgrade.hooks import import_checked, unpacked
 
     if request is not None:
-        return json.dumps(import_checked(_agent, request, _pull)).encode()
+        return import_checked(_agent, request, _pull).encoded()
     if not hasattr(_agent, "import_state"):
         return 0
     _agent.import_state(unpacked(data, []))

@@ -246,7 +246,7 @@ export class PythonHeap implements Heap {
       const isFunction = this.#types.of(inner).native === "function";
       const { type, origin } = isFunction ? this.#readFunction(new Slots(), inner) : NAMELESS;
       slots.add(`${KEY.cell}function`, this.#value(inner));
-      slots.add(`${KEY.cell}results`, memory.u32(address + at.CACHE.entries) + IS_RESULTS);
+      slots.add(`${KEY.cell}cache`, memory.u32(address + at.CACHE.entries) + IS_RESULTS);
       return slots.content("code", type, origin, true);
     }
     return native === "function" ? this.#readFunction(slots, address) : undefined;
@@ -258,15 +258,20 @@ export class PythonHeap implements Heap {
     const code = field(at.FUNCTION.code);
     const closure = field(at.FUNCTION.closure);
     const cells = closure === 0 ? [] : this.#values.tuple(closure);
-    if (cells.length > 0) {
-      const names = memory.constant(() => this.#values.tuple(memory.u32(code + at.CODE.names)));
-      for (const [i, name] of names.slice(-cells.length).entries())
-        slots.add(KEY.cell + this.#types.text(name), cells[i]!);
+    const names = (): number[] =>
+      memory.constant(() => this.#values.tuple(memory.u32(code + at.CODE.names)));
+    const add = (name: number | undefined, value: Value): unknown =>
+      slots.add(KEY.cell + this.#types.text(name), value);
+    if (cells.length > 0)
+      for (const [i, name] of names().slice(-cells.length).entries()) add(name, cells[i]!);
+    if (field(at.FUNCTION.defaults) !== 0) {
+      const defaults = this.#values.tuple(field(at.FUNCTION.defaults));
+      const [all, first] = [names(), memory.u32(code + at.CODE.parameters) - defaults.length];
+      for (const [i, value] of defaults.entries()) add(all[first + i], this.#value(value));
     }
-    if (field(at.FUNCTION.defaults) !== 0)
-      slots.add(`${KEY.cell}defaults`, field(at.FUNCTION.defaults));
     if (field(at.FUNCTION.keywords) !== 0)
-      slots.add(`${KEY.cell}keywords`, field(at.FUNCTION.keywords));
+      for (const [name, value] of this.#values.dict(field(at.FUNCTION.keywords)))
+        add(name, this.#value(value));
     // A decorator gives its wrapper the module of the wrapped function, but not its file.
     const file = memory.constant(() => this.#types.text(memory.u32(code + at.CODE.file)));
     const module = file.replace(/^<.*|^\/lib\/|(\/__init__)?\.py$/g, "").replaceAll("/", ".");

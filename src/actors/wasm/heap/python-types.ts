@@ -4,9 +4,6 @@ import { type BoundedMemory, UnreadableMemory } from "./bounded-memory.ts";
 import { AUTHOR, RUNTIME } from "./heap.ts";
 import { MEMBER_OF_TYPE, OBJECT, type PythonValues, TYPE, TYPE_FLAG } from "./python-layout.ts";
 
-/** No built-in exception has more classes between itself and OSError. */
-const EXCEPTION_DEPTH_MAX = 2;
-
 export interface PythonType {
   readonly address: number;
   readonly name: string;
@@ -21,13 +18,15 @@ export interface PythonType {
   readonly origin: string;
   readonly flags: number;
   readonly dictOffset: number;
-  /** Names and offsets of the attributes in `__slots__`, and of the objects that a class in C shows as attributes. Those of an `AttributeError` or a `NameError` only serve its traceback. */
+  /** Names and offsets of the attributes in `__slots__`, and of the objects that a class in C shows as attributes. */
   readonly members: readonly (readonly [name: string, offset: number])[];
   /** Names of the items of a named tuple. */
   readonly fields: readonly string[] | undefined;
 }
 
 const BASES_MAX = 256;
+/** The members of these classes only serve a traceback. */
+const OF_TRACEBACKS = /^(BaseException|(Attribute|Name)Error)$/;
 
 export class PythonTypes {
   /** Names of the author's modules. */
@@ -108,15 +107,6 @@ export class PythonTypes {
     const own = this.#nameOf(address);
     const flags = memory.u32(address + TYPE.flags);
     const name = type === address ? own.slice(own.lastIndexOf(".") + 1) : own;
-    // The built-in subclasses of OSError inherit its members.
-    const parent = flags & TYPE_FLAG.exception ? memory.u32(type + TYPE.base) : 0;
-    for (
-      let base = parent, left = EXCEPTION_DEPTH_MAX;
-      base !== 0 && left-- > 0;
-      base = memory.u32(base + TYPE.base)
-    )
-      if (this.#nameOf(base) === "OSError")
-        for (const member of this.#members(base)) members.push(member);
     const module = lineage[0]!.slice(0, Math.max(0, lineage[0]!.length - name.length - 1));
     return {
       address,
@@ -129,11 +119,20 @@ export class PythonTypes {
       origin: this.originOf(module),
       flags,
       dictOffset: memory.i32(address + TYPE.dictOffset),
-      members: /^(Attribute|Name)Error$/.test(native)
-        ? members
-        : [...members, ...this.#members(type)],
+      members: [...members, ...this.#nativeMembers(type)],
       fields: native === "tuple" ? fields : undefined,
     };
+  }
+
+  /** A class in C inherits the members of its bases, as those of `OSError` do. */
+  #nativeMembers(native: number): [string, number][] {
+    const members: [string, number][] = [];
+    let depth = 0;
+    for (let type = native; type !== 0; type = this.#memory.u32(type + TYPE.base)) {
+      if (depth++ > BASES_MAX) throw new UnreadableMemory("it has a class that extends itself");
+      if (!OF_TRACEBACKS.test(this.#nameOf(type))) members.push(...this.#members(type));
+    }
+    return members;
   }
 
   #isNative(type: number): boolean {

@@ -2,11 +2,13 @@
 
 import importlib
 from collections import namedtuple
-from collections.abc import Callable, Container, Iterator
+from collections.abc import Callable, Container, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Any, cast
 
+from . import initial
+from .closures import Codes
 from .fields import COMPUTED, REQUIRED, Default, complete_model, fields_of, has_side_values, is_model, private_prefix
 from .files import assigned, files, is_own, mentioned
 from .retyped import Retyped
@@ -14,6 +16,8 @@ from .shapes import ABSENT, ATOMS, OBJECT, attributes_of, compose, follow, set_a
 
 # Reason, name and the end of the sentence, as in the report for the host.
 Problem = tuple[str, str, str]
+# In a name such as `*.cents`, stands for all dicts and all classes of the author.
+ANY = "*"
 
 
 class Missing:
@@ -33,6 +37,21 @@ def is_stand_in(cls: Any) -> bool:
     return isinstance(cls, type) and "_caxton_class" in vars(cls)
 
 
+def _is_of_author(cls: type) -> bool:
+    return bool(vars(cls)["_caxton_class"][1]) if is_stand_in(cls) else is_own(cls)
+
+
+def _is_shadowed(cls: type, name: str) -> bool:
+    """Whether a property of the author hides the attribute of this name, so that no code would see its value."""
+    descriptor = next((vars(one)[name] for one in cls.__mro__ if name in vars(one)), None)
+    if not hasattr(type(descriptor), "__set__"):
+        return False
+    code = getattr(
+        descriptor.fget if isinstance(descriptor, property) else getattr(descriptor, "__get__", None), "__code__", None
+    )
+    return code is not None and code.co_filename in files and {"__dict__", "vars"}.isdisjoint(code.co_names)
+
+
 class _Plan:
     """What becomes of the attributes of those objects of a class that have the same ones."""
 
@@ -48,7 +67,8 @@ class _Plan:
 
 
 class Classes:
-    def __init__(self, renames: list[tuple[str, str]], drop: list[str], is_rollback: bool) -> None:
+    def __init__(self, renames: list[tuple[str, str]], drop: list[str], is_rollback: bool, keep: Container[str] = ()) -> None:
+        self.keep = keep
         self._renames = renames
         self._drop = drop
         self._is_rollback = is_rollback
@@ -72,6 +92,7 @@ class Classes:
         # The classes whose objects can have a problem.
         self.doubtful: set[type] = {Missing}
         self.retyped = Retyped()
+        self.codes = Codes(self._renamed)
 
     def find(self, file: str, module: str, name: str) -> Any:
         """Returns ABSENT if there is no such definition. One of the author's may have moved to another file."""
@@ -80,16 +101,29 @@ class Classes:
                 return follow(importlib.import_module(module), name)
             except ImportError:
                 return ABSENT
+        variable = self.find_variable(file, name)
+        file, name = self._renamed(file, name)
+        top = name.partition(".")[0]
+        homes = [one for one in files.values() if top in vars(one.module)]
+        homes = [one for one in homes if one.path == file] or [one for one in homes if top in one.declared] or homes
+        found = {id(value): value for value in (follow(one.module, name) for one in homes)}
+        value = found.popitem()[1] if len(found) == 1 else ABSENT
+        # No attribute leads to a function that a decorator has captured.
+        return variable.initial if value is ABSENT and variable is not None and "." in name else value
+
+    def find_variable(self, file: str, name: str) -> initial.Variable | None:
+        file, name = self._renamed(file, name)
+        found = [one for one in (initial.variables if file else initial.of_packages) if one.name == name]
+        found = [one for one in found if one.file == file] or found
+        return found[0] if len(found) == 1 else None
+
+    def _renamed(self, file: str, name: str) -> tuple[str, str]:
         for old, new in self._renames:
             old = old.removeprefix(f"{file}:")
             if (name == old or name.startswith(f"{old}.")) and new not in self.old_names:
                 file, _, new = new.rpartition(":") if ":" in new else (file, "", new)
                 name = new + name[len(old) :]
-        top = name.partition(".")[0]
-        homes = [one for one in files.values() if top in vars(one.module)]
-        homes = [one for one in homes if one.path == file] or [one for one in homes if top in one.declared] or homes
-        found = {id(value): value for value in (follow(one.module, name) for one in homes)}
-        return found.popitem()[1] if len(found) == 1 else ABSENT
+        return file, name
 
     def find_class(self, recipe: list[Any]) -> type:
         _, file, module, name, base, fields, *arguments = recipe
@@ -124,8 +158,10 @@ class Classes:
             raise TypeError(f"the rename of {new} to {old} can't be undone, because {why}")
 
     def renamed_field(self, cls: type, name: str, present: Container[str]) -> str:
-        """Follows renames such as `Cart.items: Cart.lines`, and the rename of a class in its private names."""
+        """Follows renames such as `Cart.items: Cart.lines` or `*.items: *.lines`, and that of a class in its private names."""
         owners = {one.__qualname__ for one in cls.__mro__} | {self._before.get(cls, ("",))[0]}
+        if _is_of_author(cls):
+            owners.add(ANY)
         for old, new in self._renames:
             (owner, _, field), new_field = old.rpartition("."), new.rpartition(".")[2]
             if owner and owner in owners and name == field and name not in present:
@@ -179,10 +215,17 @@ class Classes:
                 else:
                     is_plain = type(value) in (*ATOMS, list, dict, set, tuple)
                     is_data = not is_plain or (bool(value) if default is None else value != default)
-                if not is_data or f"{type(target).__qualname__}.{name}" in self._drop:
+                if not is_data or self._is_dropped(type(target), name):
                     found[f" {name}"] = found.pop(name)
                 elif key in initial:
                     yield target
+
+    def _is_dropped(self, cls: type, name: str) -> bool:
+        return f"{cls.__qualname__}.{name}" in self._drop or (f"{ANY}.{name}" in self._drop and _is_of_author(cls))
+
+    def carried(self) -> Iterable[Any]:
+        """Returns the new classes of the objects that have been read."""
+        return self._before
 
     def new_fields(self, lost: str) -> list[str]:
         """Returns the names that a field such as `Cart.items` may have got."""
@@ -217,15 +260,19 @@ class Classes:
         shape = shapes[cls]
         old_fields = self._before.get(cls, ("", {}))[1]
         fields = fields_of(cls) if cls in self._before else {}
+        fields = {name: default for name, default in fields.items() if not _is_shadowed(cls, name)}
+        has_new_fields = not fields.keys() <= old_fields.keys()
         for at, old in enumerate(names):
             name = self.renamed_field(cls, old, fields)
             if name != old and name in names and self.renamed_field(cls, name, fields) == name:
                 self.refuse_reused_name(f"{cls.__qualname__}.{old}", f"{cls.__qualname__}.{name}")
             has_place = name in fields or name in shape.slots or (shape.has_dict and shape.base is not tuple)
             is_unused = old in self.old_assigned and name not in mentioned and is_own(cls) and not is_stand_in(cls)
-            is_gone = (old in old_fields or is_unused) and name not in fields and name not in assigned and not self._is_rollback
-            is_dropped = f"{cls.__qualname__}.{name}" in self._drop
-            if has_place and not is_gone and not is_dropped:
+            # An assignment such as `other.name = …` may be meant for another class, if this one has a new field instead.
+            is_assigned = (name in assigned and not has_new_fields) or f"{cls.__qualname__}.{name}" in self.keep
+            is_assigned |= name != old and name in mentioned
+            is_gone = (old in old_fields or is_unused) and name not in fields and not is_assigned and not self._is_rollback
+            if has_place and not is_gone and not self._is_dropped(cls, name) and not _is_shadowed(cls, name):
                 plan.names.append(name)
                 continue
             plan.names.append(None)

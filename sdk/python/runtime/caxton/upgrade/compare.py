@@ -1,31 +1,50 @@
-"""Compares values with the old code's initial values."""
+"""Compares the old code's first values with what the actor has now, and with the new code's."""
 
-from collections.abc import Iterable
+from collections import deque
+from collections.abc import Callable, Container, Iterable, Iterator
+from operator import is_
+from types import FunctionType
 from typing import Any
 
 from .classes import Missing
-from .shapes import ABSENT, ATOMS, COMPOSITE, LEAF, OBJECT, OPAQUE, SET, content_of, shapes, split
-
-# Items of longer lists are matched only by their positions.
-_COMPARISONS_MAX = 10_000
+from .closures import Closure
+from .shapes import (
+    ABSENT,
+    ATOMS,
+    COMPOSITE,
+    LEAF,
+    MAPPING,
+    NAMED,
+    OBJECT,
+    OPAQUE,
+    REMADE,
+    SET,
+    content_of,
+    entries_of,
+    is_hashed,
+    shapes,
+    split,
+)
 
 
 class Base:
-    """The old initial values. Their objects are the actor's, so this keeps the contents that they had."""
+    """The old first values. Their objects are the actor's, so this keeps the contents that they had."""
 
-    def __init__(self, values: Iterable[Any], changed: dict[int, list[Any]], may_change: bool) -> None:
-        """`changed` has the initial contents by the ids of the objects. With `may_change`, the others are copied."""
+    def __init__(self, values: Iterable[Any], changed: dict[int, list[Any]], may_change: bool, has_copies: bool = False) -> None:
+        """`changed` has the first contents by the ids of the objects. With `may_change`, the others are copied.
+
+        With `has_copies`, a migration of an earlier release may have left equal copies in place of first values."""
         self._changed = changed
-        self.may_change = may_change
+        self._has_copies = has_copies
         self._copies: dict[int, list[Any]] = {}
         self.objects: dict[int, Any] = {}
         todo = [*values]
         while todo:
             value = todo.pop()
-            if shapes[type(value)].kind >= COMPOSITE and id(value) not in self.objects and _has_parts(value):
+            if shapes[type(value)].kind >= COMPOSITE and id(value) not in self.objects and has_parts(value):
                 content = changed.get(id(value)) or content_of(value)
                 self.objects[id(value)] = value
-                if may_change:
+                if may_change and id(value) not in changed:
                     self._copies[id(value)] = content
                 todo += [part for part in content if type(part) not in ATOMS]
 
@@ -35,12 +54,37 @@ class Base:
     def replace(self, value: Any, content: list[Any]) -> None:
         self._changed[id(value)] = content
 
-    def is_constant_row(self, value: Any) -> bool:
-        """Whether an initial object is unchanged and has only numbers and texts."""
-        return id(value) not in self._changed and ATOMS.issuperset(map(type, self.content(value))) and self.same(value, value)
+    def notice_changes(self) -> None:
+        """Call it after the migrations."""
+        while self._copies:
+            key, before = self._copies.popitem()
+            now = content_of(self.objects[key])
+            if shapes[type(self.objects[key])].kind > COMPOSITE and (len(now) != len(before) or not all(map(is_, now, before))):
+                self._changed.setdefault(key, before)
 
-    def same(self, value: Any, base: Any) -> bool:
-        """Whether a value is what an initial value was."""
+    def has_changed(self, value: Any) -> bool:
+        """Whether the direct contents of a first object may differ from its first ones."""
+        return id(value) in self._changed
+
+    def replacements(self) -> Iterator[Any]:
+        """Yields the values that handlers have put in place of first values in first objects."""
+        for key, before in self._changed.items():
+            value: Any = self.objects.get(key)
+            kind = shapes[type(value)].kind
+            if kind in (OBJECT, MAPPING):
+                attributes, items = split(before)
+                now = split(content_of(value))[0] if attributes else {}
+                yield from (now.get(name) for name, first in attributes.items() if now.get(name) is not first)
+                yield from (one for name, first in entries_of(items).items() if (one := dict.get(value, name)) is not first)
+
+    def is_unwritten(self, value: Any, first: Any) -> bool:
+        """Whether a slot still has its first value. Texts keep their identity in the export, and numbers don't."""
+        if value is first:
+            return True
+        return type(value) is type(first) and (self._has_copies or type(value) in (int, float)) and is_equal_leaf(value, first)
+
+    def same(self, value: Any, base: Any, ignored: Container[int] = ()) -> bool:
+        """Whether a value is what a first value was, or a copy with the same texts. `ignored` has ids of objects."""
         seen = set()
         todo = [(value, base)]
         while todo:
@@ -48,8 +92,10 @@ class Base:
             shape = shapes[type(one)]
             if type(one) is not type(other):
                 return False
-            if shape.kind <= OPAQUE or not _has_parts(one):
-                if id(other) in self._changed or (one is not other and not _equal(one, other, shape.kind)):
+            if one is other and id(one) in ignored:
+                continue
+            if shape.kind <= OPAQUE or not has_parts(one):
+                if id(other) in self._changed or not self.is_unwritten(one, other):
                     return False
             elif (id(one), id(other)) not in seen:
                 seen.add((id(one), id(other)))
@@ -62,37 +108,99 @@ class Base:
                 todo += parts
         return True
 
+    def is_edited(self, old: Any, new: Any) -> bool:
+        """Whether the new code's first value differs from the old code's, apart from the code of functions."""
+        return _differs(old, new, self._first_parts)
 
-def _has_parts(value: Any) -> bool:
-    return type(value) is not Missing and type(value) is not object
+    def would_change(self, old: Any, new: Any, may_gain: bool) -> bool:
+        """Whether the merge would change the data of a first object. Ignores new attributes, and new keys with `may_gain`."""
+        return _differs(old, new, lambda one, other: self._unwritten_parts(one, other, may_gain))
+
+    def _first_parts(self, old: Any, new: Any) -> list[tuple[Any, Any]] | None:
+        shape = shapes[type(old)]
+        if shape.kind == OPAQUE and self.has_changed(old):
+            return []
+        return _paired(shape.kind == SET or shape.base is frozenset, self.content(old), content_of(new))
+
+    def _unwritten_parts(self, old: Any, new: Any, may_gain: bool) -> list[tuple[Any, Any]] | None:
+        shape = shapes[type(old)]
+        if type(old) is Closure or shapes[type(old)].is_definition:
+            return []
+        if shape.kind < OBJECT:
+            return self._first_parts(old, new)
+        first, now, after = split(self.content(old)), split(content_of(old)), split(content_of(new))
+        first[0].pop("__pydantic_fields_set__", None)
+        parts = self._unwritten_fields(first[0], now[0], after[0])
+        if shape.kind == MAPPING and not any(map(has_parts, first[1][: len(first[1]) // 2])):
+            entries = entries_of(first[1]), entries_of(now[1]), entries_of(after[1])
+            if not may_gain and any(key not in entries[0] and key not in entries[1] for key in entries[2]):
+                return None
+            return parts + self._unwritten_fields(*entries)
+        if shape.kind not in (MAPPING, SET) and not self.has_head(now[1], first[1]):
+            return parts
+        items = _paired(shape.kind == SET, [0, *first[1]], [0, *after[1]])
+        return None if items is None else parts + items
+
+    def _unwritten_fields(self, first: dict[Any, Any], now: dict[Any, Any], new: dict[Any, Any]) -> list[tuple[Any, Any]]:
+        return [(value, new.get(key, ABSENT)) for key, value in first.items() if self.is_unwritten(now.get(key, ABSENT), value)]
+
+    def has_head(self, items: list[Any], first: list[Any]) -> bool:
+        """Whether a list begins with its first items, or with copies of them. Handlers have at most appended then."""
+        pairs = zip(items, first, strict=False)
+        return len(items) >= len(first) and all(one is other or self.same(one, other) for one, other in pairs)
 
 
-def _equal(one: Any, other: Any, kind: int) -> bool:
+def has_parts(value: Any) -> bool:
+    cls = type(value)
+    return cls is FunctionType or (shapes[cls].kind > REMADE and cls is not Missing and cls is not object)
+
+
+def is_equal_leaf(one: Any, other: Any) -> bool:
+    if type(one) is not type(other) or shapes[type(one)].kind != LEAF:
+        return False
     # The texts tell 1.0 from 1.00, and two time zones apart.
-    return kind == LEAF and one is not ABSENT and (one == other if type(one) in ATOMS else repr(one) == repr(other))
+    return bool(one == other) if type(one) in ATOMS and type(one) is not float else repr(one) == repr(other)
 
 
-def _paired(is_set: bool, now: list[Any], before: list[Any]) -> list[tuple[Any, Any]] | None:
-    """Returns the parts to compare, or None if two contents differ anyway."""
-    (attributes, items), (old_attributes, old_items) = split(now), split(before)
-    if attributes.keys() != old_attributes.keys() or len(items) != len(old_items):
+def _differs(old: Any, new: Any, parts_of: Callable[[Any, Any], list[tuple[Any, Any]] | None]) -> bool:
+    seen = set()
+    todo = [(old, new)]
+    while todo:
+        one, other = todo.pop()
+        kind = shapes[type(one)].kind
+        if one is other or one is ABSENT or (id(one), id(other)) in seen:
+            continue
+        if type(one) is Missing:
+            # Nothing is known about it, except that it was no plain value.
+            if other is ABSENT or shapes[type(other)].kind == LEAF:
+                return True
+        elif (FunctionType if type(one) is Closure else type(one)) is not type(other) or kind == NAMED:
+            return True
+        elif kind == LEAF:
+            if not is_equal_leaf(one, other):
+                return True
+        elif has_parts(one):
+            seen.add((id(one), id(other)))
+            parts = parts_of(one, other)
+            if parts is None or (_limit_of(one) != _limit_of(other)):
+                return True
+            todo += parts
+    return False
+
+
+def _limit_of(value: Any) -> int | None:
+    limit: int | None = value.maxlen if shapes[type(value)].base is deque else None
+    return limit
+
+
+def _paired(is_set: bool, one: list[Any], other: list[Any]) -> list[tuple[Any, Any]] | None:
+    """Takes two contents. Returns the parts to compare, or None if they differ anyway."""
+    (attributes, items), (other_attributes, other_items) = split(one), split(other)
+    if attributes.keys() != other_attributes.keys() or len(items) != len(other_items):
         return None
-    parts = [(value, old_attributes[name]) for name, value in attributes.items()]
-    if is_set:
-        return parts if {*items} == {*old_items} else None
-    return parts + [*zip(items, old_items, strict=True)]
-
-
-def match_items(base: Base, old: list[Any], new: list[Any]) -> dict[int, int]:
-    """Returns the position in the new initial list of each old item that is still there, as it was or edited."""
-    matches = {at: at for at in range(min(len(old), len(new))) if base.same(new[at], old[at])}
-    free = {at: None for at in range(len(new)) if at not in matches}
-    unmatched = [at for at in range(len(old)) if at not in matches]
-    for at in unmatched if len(unmatched) * len(free) <= _COMPARISONS_MAX else ():
-        other = next((other for other in free if base.same(new[other], old[at])), None)
-        if other is not None:
-            matches[at] = other
-            del free[other]
-    # The others count as edited if there are as many as before.
-    edited = [at for at in unmatched if at not in matches]
-    return matches | dict(zip(edited, free, strict=True)) if len(edited) == len(free) else matches
+    parts = [(value, other_attributes[name]) for name, value in attributes.items()]
+    if not is_set:
+        return parts + [*zip(items, other_items, strict=True)]
+    # Members without a value of their own are other objects in each version, so only their number is compared.
+    rest = {*items} ^ {*other_items}
+    return parts if not any(is_hashed(type(member)) for member in rest) else None

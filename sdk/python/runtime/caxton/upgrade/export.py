@@ -8,29 +8,39 @@ from . import initial
 from .annotations import texts_of, types_of
 from .files import assigned, files
 from .initial import Variable
+from .memos import fingerprints
 from .records import FORMAT
-from .shapes import ABSENT, LEAF, NAMED, shapes
+from .shapes import ABSENT, LEAF, MAPPING, NAMED, OBJECT, SEQUENCE, attributes_of, items_of, shapes
 from .writer import Writer
 
-# An unchanged variable with more contents or characters is not exported. Migrations get the new code's value.
+# An unchanged variable with more contents or characters is exported only on request.
 _CONSTANT_CONTENTS_MAX = 2000
 _CONSTANT_TEXT_MAX = 1 << 16
 
 
-def export_variables(migrations: list[str]) -> bytes:
-    """Writes a header, the variables that the actor has a part in, and then those that only migrations need."""
+def export_variables(migrations: list[str], is_complete: bool) -> bytes:
+    """Writes a header, the variables that the actor has a part in, and then those that only migrations and `keep` need.
+
+    Large ones of these are left out, unless `is_complete`."""
     gc.disable()
     everything = [one for one in initial.current_variables() if _is_data(one)]
-    changes = {one: [*one.changed_objects()] for one in everything}
-    changed = {one for one in everything if changes[one] or one.get() is not one.initial or one in initial.by_chance}
+    changes = {one: found for one in everything if (found := [*one.changed_objects()])}
+    changed = {one for one in everything if one in changes or one.get() is not one.initial or one in initial.by_chance}
     changed.update(initial.parked)
-    writer = Writer(bytes((FORMAT,)))
+    initial.by_chance.update(initial.drawn & changed)
+    # Packages have many variables. Only those that lead to a change or are reached from one are listed.
+    linked = {link for one in changed for link in one.links}
+    everything = [one for one in everything if not one.is_of_package or one in changed or one in linked]
+    numbers = {one: at for at, one in enumerate(everything)}
+    writer = Writer(bytes((FORMAT,)), {id(value) for one in changed if one.is_of_package for value in one.objects})
     header = {
         "migrations": migrations,
         "files": {path: file.module.__name__ for path, file in files.items()},
         "names": [one.name for one in initial.variables],
         "assigned": sorted(assigned),
         "types": dict(_declared_types()),
+        "cached": fingerprints(),
+        "drawn": [numbers[one] for one in everything if one in initial.by_chance],
         "variables": [(one.file, one.name, one.origin is not None, one in initial.parked) for one in everything],
         "notes": [*_notes()],
     }
@@ -40,7 +50,7 @@ def export_variables(migrations: list[str]) -> bytes:
     todo = [*written]
     while todo:
         for variable in todo:
-            _write(writer, everything.index(variable), variable, changes[variable])
+            _write(writer, numbers[variable], variable, changes.get(variable, []))
         # A variable that shares an object with a written one is needed to find that object in the new code.
         todo = [
             one
@@ -52,10 +62,10 @@ def export_variables(migrations: list[str]) -> bytes:
         changed.update(one for one in todo if not changed.isdisjoint(one.links))
     writer.write([])
     large: set[Variable] = set()
-    for at, variable in enumerate(everything):
-        if _is_large(variable) or not large.isdisjoint(variable.links):
+    for variable, at in numbers.items():
+        if not is_complete and (_is_large(variable) or not large.isdisjoint(variable.links)):
             large.add(variable)
-        elif variable not in written:
+        elif variable not in written and not variable.is_of_package:
             _write(writer, at, variable, [])
     writer.write([])
     return writer.output.getvalue()
@@ -81,16 +91,38 @@ def _is_large(variable: Variable) -> bool:
 
 
 def _write(writer: Writer, at: int, variable: Variable, changes: list[tuple[Any, list[Any]]]) -> None:
+    value = variable.get()
     if variable in initial.by_chance:
-        writer.write([at, variable.get(), ABSENT])
-    else:
-        writer.write([at, variable.get(), variable.initial, *(part for change in changes for part in change)])
+        writer.write([at, value, ABSENT])
+        return
+    for target, before in changes:
+        _mark_numbers(target, before)
+    writer.write([at, value, _marked(variable.initial, value), *(part for change in changes for part in change)])
+
+
+def _marked(first: Any, now: Any) -> Any:
+    """Numbers lose their identity in the export. So a first one is replaced if the actor has assigned an equal one."""
+    if now is first or type(first) not in (int, float) or type(now) is not type(first) or now != first:
+        return first
+    return ~first if type(first) is int else float("nan")
+
+
+def _mark_numbers(target: Any, before: list[Any]) -> None:
+    kind, count = shapes[type(target)].kind, before[0]
+    now = attributes_of(target) if kind >= OBJECT else {}
+    for at in range(1, 1 + count):
+        before[at + count] = _marked(before[at + count], now.get(before[at]))
+    start = 1 + 2 * count
+    if kind == MAPPING:
+        count = (len(before) - start) // 2
+        for at in range(start, start + count):
+            before[at + count] = _marked(before[at + count], dict.get(target, before[at]))
+    elif kind == SEQUENCE:
+        for at, item in zip(range(start, len(before)), items_of(target), strict=False):
+            before[at] = _marked(before[at], item)
 
 
 def _notes() -> Iterator[tuple[str, str]]:
-    for one in initial.watched:
-        if one.get() is not one.initial or any(one.changed_objects()):
-            yield one.name, "has a function with data in a closure or a default argument, which is not carried"
     for one in initial.variables:
         value = one.initial
         if one in initial.by_chance and (shapes[type(value)].kind != LEAF or (type(value) is str and " " in value)):

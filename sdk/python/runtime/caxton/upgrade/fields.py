@@ -6,7 +6,7 @@ from functools import partial
 from typing import Any
 
 from .files import instructions, is_own
-from .shapes import ATOMS, attributes_of, shapes
+from .shapes import ATOMS, attributes_of, defaults_of, shapes
 
 # Makes the default of a field for an object.
 Default = Callable[[Any], Any]
@@ -130,8 +130,7 @@ def _assigned_by(method: Any) -> dict[str, Default | str]:
     code = getattr(method, "__code__", None)
     if code is None or not code.co_argcount or code.co_filename.startswith("<"):
         return {}
-    parameters = reversed(code.co_varnames[: code.co_argcount])
-    defaults = dict(zip(parameters, reversed(method.__defaults__ or ()), strict=False)) | (method.__kwdefaults__ or {})
+    defaults = defaults_of(method)
     steps = [(operation, argument) for _, operation, argument in instructions(code)]
     fields: dict[str, Default | str] = {}
     is_straight = True

@@ -46,6 +46,8 @@ assigned: set[str] = set()
 mentioned: set[str] = set()
 # Hashes of the texts and numbers in the author's code, until the top level has ended.
 constants: set[int] = set()
+# The code of all functions and classes in each file of the program, by the name of its module.
+code_lists: dict[str, list[CodeType]] = {}
 _running: dict[str, File] = {}
 
 
@@ -56,17 +58,22 @@ def install(after_file: Callable[[File], None]) -> None:
 
     def exec_module(module: ModuleType) -> None:
         path, _, marshalled = program.modules[module.__name__]
-        if path not in OWN:
+        if is_standard(module.__name__):
             run_other(module)
             return
         module.__file__ = path
         code = marshal.loads(marshalled)
-        file = _running[path] = File(path, module)
+        code_lists[module.__name__] = nested_codes(code)
+        file = File(path, module)
+        if path in OWN:
+            _running[path] = file
         try:
             exec(code, vars(module))
         finally:
-            del _running[path]
+            _running.pop(path, None)
         del program.modules[module.__name__]
+        if path not in OWN:
+            return
         _read_names(file, code)
         _follow_chance(file, code)
         files[path] = file
@@ -119,6 +126,13 @@ def instructions(code: CodeType) -> Iterator[tuple[int, str, int]]:
         elif data[at]:
             yield at, opcode.opname[data[at]], high | data[at + 1]
             high = 0
+
+
+def nested_codes(outer: CodeType) -> list[CodeType]:
+    codes = [outer]
+    for code in codes:
+        codes += [constant for constant in code.co_consts if type(constant) is CodeType]
+    return codes[1:]
 
 
 def rebound_by(code: CodeType) -> list[str]:

@@ -2,32 +2,56 @@
 
 import json
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any
 
 from .classes import Classes
+from .compare import Base
+from .merge import Merge
+from .pairs import Place
 from .reader import Reader
 from .records import FORMAT
+from .report import Report
+from .survey import Survey
 from .watched import Watched
 
 # The first byte of an exported state tells whether the agent's own state is bytes, JSON or records of `writer`. Then come the
 # length of the timers, which only agents in TypeScript have, and the timers.
 _AS_BYTES, _AS_JSON, _AS_RECORDS = 0, 1, 3
 _NO_TIMERS = b"\x02\x00\x00\x00[]"
+_PLAIN = frozenset((type(None), bool, int, float, str))
 
 
 def packed(state: Any) -> bytes:
-    if isinstance(state, (bytes, bytearray)):
+    """Prefers the forms that agents in other languages can read."""
+    if type(state) is bytes:
         return bytes((_AS_BYTES,)) + _NO_TIMERS + state
-    try:
-        return bytes((_AS_JSON,)) + _NO_TIMERS + json.dumps(state, allow_nan=False).encode()
-    except (TypeError, ValueError, RecursionError):
-        from .writer import Writer
+    if _is_json(state):
+        with suppress(ValueError, RecursionError):
+            return bytes((_AS_JSON,)) + _NO_TIMERS + json.dumps(state, allow_nan=False).encode()
+    from .writer import Writer
 
     writer = Writer(bytes((_AS_RECORDS,)) + _NO_TIMERS + bytes((FORMAT,)))
     writer.write([state])
     if writer.missing:
         raise TypeError(f"the result of export_state has {writer.missing[0]}")
     return writer.output.getvalue()
+
+
+def _is_json(state: Any) -> bool:
+    """Whether JSON keeps all keys and types, and which lists and dicts are one object."""
+    seen = set()
+    todo = [state]
+    while todo:
+        value = todo.pop()
+        is_dict = type(value) in (dict, Watched)
+        if type(value) in _PLAIN:
+            continue
+        if id(value) in seen or not (type(value) is list or (is_dict and {str}.issuperset(map(type, value)))):
+            return False
+        seen.add(id(value))
+        todo += [part for part in (dict.values(value) if is_dict else value) if type(part) not in _PLAIN]
+    return True
 
 
 def unpacked(data: bytes, renames: list[tuple[str, str]]) -> Any:
@@ -37,24 +61,25 @@ def unpacked(data: bytes, renames: list[tuple[str, str]]) -> Any:
     classes = Classes(renames, [], False)
     reader = Reader(iter((content, None)).__next__, classes)
     (state,) = reader.read()
-    for node in reader.nodes:
-        for reason, name, text in classes.problems_of(node):
-            problem = f"an object of the state{text}" if reason == "value" else f"the state has {name}, but the new code has not"
-            raise TypeError(problem)
-    return state
+    survey = Survey(Merge(Base((), {}, False)), classes)
+    # In a list, so that an object of a package is not left out.
+    for (reason, name), path in survey.of_value(box := [state], Place("state")).items():
+        raise TypeError(path.replace("[0]", "", 1) if reason == "value" else f"the state has {name}, but the new code has not")
+    survey.redirect()
+    return box[0]
 
 
-def import_checked(agent: Any, request: dict[str, Any], pull: Callable[[], bytes | None]) -> dict[str, list[Any]]:
+def import_checked(agent: Any, request: dict[str, Any], pull: Callable[[], bytes | None]) -> Report:
     """Calls `import_state`. Returns the report for the host, in which keys that nothing has read are lost."""
     renames = [(one["from"], one["to"]) for one in request.get("renames", ())]
     state = unpacked(b"".join(iter(lambda: pull() or b"", b"")), renames)
-    report: dict[str, list[Any]] = {key: [] for key in ("kept", "added", "gone", "migrations", "lost", "notes")}
-    if type(state) is not dict:
-        agent.import_state(state)
-        return report
-    for old, new in renames:
+    report = Report()
+    for old, new in renames if isinstance(state, dict) else ():
         if old in state and new not in state:
             state[new] = state.pop(old)
+    if type(state) not in (dict, Watched):
+        agent.import_state(state)
+        return report
     # Asked first, because the hook may keep the dict and change it.
     has_data = {key: type(value) not in (type(None), list, dict, str, int) or bool(value) for key, value in state.items()}
     Watched.read = set()
@@ -70,10 +95,10 @@ def import_checked(agent: Any, request: dict[str, Any], pull: Callable[[], bytes
     keys = exported if isinstance(exported, dict) else {}
     for key in has_data:
         if key in read or key in keys:
-            report["kept"].append(str(key))
+            report.kept.append(str(key))
         elif has_data[key] and key not in request.get("drop", ()):
-            report["lost"].append({"name": str(key), "reason": "gone", "detail": ""})
+            report.lose(str(key), "gone")
         else:
-            report["gone"].append(str(key))
-    report["added"] = [str(key) for key in keys if key not in has_data]
+            report.gone.append(str(key))
+    report.added = [str(key) for key in keys if key not in has_data]
     return report

@@ -1,9 +1,25 @@
 """Renames and drops single keys and attributes inside a variable. `state["tasks"][0].done` has the name `state.tasks.0.done`."""
 
+from itertools import chain
 from typing import Any
 
-from .compare import Base
-from .shapes import ABSENT, ATOMS, MAPPING, OBJECT, SEQUENCE, attributes_of, entries_of, set_attribute, shapes, split
+from .compare import Base, has_parts
+from .shapes import (
+    ABSENT,
+    ATOMS,
+    MAPPING,
+    OBJECT,
+    OPAQUE,
+    SEQUENCE,
+    add_items,
+    attributes_of,
+    content_of,
+    entries_of,
+    items_of,
+    set_attribute,
+    shapes,
+    split,
+)
 
 
 def name_of(path: str) -> str:
@@ -46,6 +62,43 @@ def move_key(base: Base, value: Any, initial: Any, old: str, new: str | None) ->
         if old.startswith(start) and (new or old).startswith(start) and key in ours:
             moved &= move_key(base, ours[key], part, old.removeprefix(start), new and new.removeprefix(start))
     return moved
+
+
+def move_everywhere(base: Base, roots: dict[str, list[Any]], old: str, new: str | None) -> list[str]:
+    """Renames or drops a key in all dicts that these variables reach. Returns those with a dict that has both keys."""
+    seen: set[int] = set()
+    refused: dict[str, None] = {}
+    for name, todo in roots.items():
+        while todo:
+            value = todo.pop()
+            kind = shapes[type(value)].kind
+            if kind <= OPAQUE or id(value) in seen or not has_parts(value) or shapes[type(value)].is_definition:
+                continue
+            seen.add(id(value))
+            is_first = id(value) in base.objects
+            content = base.content(value) if is_first else []
+            todo += [part for part in chain(content, content_of(value)) if type(part) not in ATOMS]
+            if kind != MAPPING:
+                continue
+            if dict.__contains__(value, old) and new is not None and dict.__contains__(value, new):
+                refused[name] = None
+                continue
+            if is_first:
+                attributes, items = split(content)
+                if old in (entries := entries_of(items)):
+                    base.replace(value, [len(attributes), *attributes, *attributes.values(), *_with_key(entries, old, new)])
+            if dict.__contains__(value, old):
+                items = _with_key(entries_of([*items_of(value)]), old, new)
+                shapes[type(value)].base.clear(value)
+                add_items(value, items)
+    return [*refused]
+
+
+def _with_key(entries: dict[Any, Any], old: str, new: str | None) -> list[Any]:
+    """Returns the items of a mapping. The new key has the position of the old one."""
+    if new is None:
+        del entries[old]
+    return [*(new if type(key) is str and key == old else key for key in entries), *entries.values()]
 
 
 def _move(holder: Any, old: str, new: str | None) -> None:

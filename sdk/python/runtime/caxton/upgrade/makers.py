@@ -1,17 +1,17 @@
 """Follows the recipes of `recipes`. Their names and arguments are part of the stored format."""
 
 import asyncio
-import builtins
 import marshal
 import sys
 import weakref
 from enum import Flag
-from types import CodeType, FunctionType
+from types import CellType, FunctionType
 from typing import Any
 
 from .classes import Classes, Missing, is_stand_in
-from .files import instructions
-from .shapes import ABSENT, set_attribute
+from .closures import Closure, Identity, fingerprint
+from .files import files
+from .shapes import ABSENT, defaults_of, parameters_of, set_attribute
 
 
 def make(classes: Classes, recipe: list[Any]) -> Any:
@@ -27,6 +27,12 @@ def make(classes: Classes, recipe: list[Any]) -> Any:
         found = classes.find(*arguments)
         name = arguments[2] or arguments[1]
         return Missing(recipe, f"{name}, which the new code does not have", name) if found is ABSENT else found
+    if maker == "function":
+        return Closure(Identity(*arguments[0]), arguments[1], classes.codes)
+    if maker == "cell":
+        variable = classes.find_variable(*arguments)
+        is_found = variable is not None and type(variable.holder) is CellType
+        return variable.holder if variable and is_found else Missing(recipe, f"{arguments[1]}, which the new code does not have")
     if maker == "member":
         return _member(classes, recipe)
     if maker in ("call", "new") and (type(arguments[0]) is Missing or is_stand_in(arguments[0])):
@@ -35,7 +41,7 @@ def make(classes: Classes, recipe: list[Any]) -> Any:
     try:
         if maker in ("composite", "long"):
             return classes.compose(arguments[0], arguments[1:] if maker == "composite" else arguments[1])
-        return _MAKERS[maker](*arguments)
+        return _factory(classes, *arguments) if maker == "factory" else _MAKERS[maker](*arguments)
     except MemoryError:
         raise
     except Exception as error:
@@ -84,19 +90,16 @@ def _future(*outcome: Any) -> asyncio.Future[Any]:
     return future
 
 
-def _factory(module: str, interpreter: str, marshalled: bytes, defaults: tuple[Any, ...] | None) -> FunctionType:
-    """A lambda of a defaultdict that a handler has made has no place in the new code. So it keeps its bytecode."""
+def _factory(classes: Classes, module: str, interpreter: str, marshalled: bytes, defaults: tuple[Any, ...] | None) -> Closure:
+    """Earlier releases have exported the bytecode of a defaultdict's lambda, and nothing about its namesakes."""
     if interpreter != sys.implementation.cache_tag:
         raise ValueError("its lambda is from another version of Python")
-    values = vars(sys.modules[module])
-    codes = [marshal.loads(marshalled)]
-    for code in codes:
-        codes += [constant for constant in code.co_consts if type(constant) is CodeType]
-        for _, operation, argument in instructions(code):
-            name = code.co_names[argument >> 1] if operation == "LOAD_GLOBAL" else "object"
-            if name not in values and not hasattr(builtins, name):
-                raise NameError(f"its lambda needs {name}")
-    return FunctionType(codes[0], values, None, defaults)
+    code = marshal.loads(marshalled)
+    file, twins = code.co_filename if code.co_filename in files else "", int(code.co_filename != "<string>")
+    identity = Identity(file, module, code.co_qualname, fingerprint(code), 1, twins, parameters_of(code))
+    closure = Closure(identity, {}, classes.codes)
+    vars(closure).update(defaults_of(FunctionType(code, {}, None, defaults)))
+    return closure
 
 
 _MAKERS: dict[str, Any] = {
@@ -104,5 +107,4 @@ _MAKERS: dict[str, Any] = {
     "new": lambda cls, *arguments: cls.__new__(cls, *arguments),
     "reference": lambda target: weakref.ref(set() if target is None else target),
     "future": _future,
-    "factory": _factory,
 }

@@ -6,7 +6,7 @@ from types import CodeType, FunctionType, ModuleType
 from typing import Any
 
 from . import initial
-from .files import rebound_by
+from .files import nested_codes, rebound_by
 from .shapes import ABSENT
 from .watched import Watched
 
@@ -86,10 +86,7 @@ def run(name: str, migration: Migration, variables: dict[str, Any]) -> set[str]:
 
 
 def _codes(migration: Migration) -> list[CodeType]:
-    codes = [migration.__code__] if type(migration) is FunctionType else []
-    for code in codes:
-        codes += [constant for constant in code.co_consts if type(constant) is CodeType]
-    return codes
+    return [migration.__code__, *nested_codes(migration.__code__)] if type(migration) is FunctionType else []
 
 
 def _changes_global(migration: str, name: str) -> str:

@@ -3,16 +3,17 @@
 import asyncio
 import copyreg
 import logging
-import marshal
 import sys
 import threading
 import weakref
+from collections.abc import Container
 from enum import Enum, Flag
-from types import BuiltinFunctionType, FunctionType, MethodType, ModuleType
+from types import BuiltinFunctionType, CellType, FunctionType, MethodType, ModuleType
 from typing import Any
 
 from ..context import Context, State
 from . import initial
+from .closures import Closure, Codes
 from .fields import plain_defaults
 from .files import files, is_own
 from .shapes import ABSENT, COMPOSITE, LOCKS, NAMED, OBJECT, attributes_of, follow, items_of, shapes
@@ -23,7 +24,9 @@ _ITEMS_MAX = 256
 
 
 class Recipes:
-    def __init__(self) -> None:
+    def __init__(self, changed: Container[int]) -> None:
+        self._changed = changed
+        self._codes = Codes()
         # File and name of the first variable that held each function, class or `object()`.
         self._bound = {
             id(one.initial): (one.file, one.name)
@@ -32,14 +35,14 @@ class Recipes:
         }
         self._globals: dict[str, dict[int, str]] = {}
         self._own: dict[type, bool] = {}
-        # Ids of the functions that a defaultdict calls.
-        self.factories: set[int] = set()
 
     def is_fillable(self, value: Any) -> bool:
         cls = type(value)
         kind = shapes[cls].kind
         if kind != OBJECT:
             return kind > OBJECT
+        if cls is CellType:
+            return id(value) not in initial.cells
         if cls not in self._own:
             self._own[cls] = is_own(cls)
         return self._own[cls] or not (cls in (object, Context, State) or "_caxton_recipe" in vars(cls) or self._global(value))
@@ -48,6 +51,8 @@ class Recipes:
         """Also returns what `__reduce__` adds afterwards: state, items and pairs. That is empty if there is nothing."""
         try:
             recipe = self._special(value)
+            if recipe and recipe[0] == "function":
+                return recipe, [dict(attributes_of(value)), None, None]
             return (recipe, []) if recipe else self._reduced(value)
         except MemoryError:
             raise
@@ -59,6 +64,10 @@ class Recipes:
         shape = shapes[cls]
         if value is ABSENT:
             return ["absent"]
+        if cls is Closure:
+            return ["function", tuple(value._caxton_parts[0]), value._caxton_parts[1]]
+        if cls is CellType:
+            return ["cell", initial.cells[id(value)].file, initial.cells[id(value)].name]
         if "_caxton_recipe" in vars(cls):
             return list(value.recipe)
         if isinstance(value, Enum):
@@ -70,9 +79,13 @@ class Recipes:
             or (cls is BuiltinFunctionType and isinstance(value.__self__, ModuleType))
         ):
             return self._named(value)
-        if cls is MethodType or cls is BuiltinFunctionType:
+        if cls is BuiltinFunctionType:
             name = value.__name__
             return ["call", getattr, value.__self__, name] if getattr(value.__self__, name) == value else None
+        if cls is MethodType and _is_of_class(value):
+            return ["call", getattr, value.__self__, value.__name__]
+        if cls is weakref.ref and value.__callback__ is None:
+            return ["reference", value()]
         if shape.kind == COMPOSITE:
             items = [*items_of(value)]
             return ["composite", cls, *items] if len(items) <= _ITEMS_MAX else ["long", cls, items]
@@ -88,8 +101,6 @@ class Recipes:
             if value.cancelled():
                 return ["future"]
             return ["future", value.exception(), None if value.exception() else value.result()]
-        if cls is weakref.ref and value.__callback__ is None:
-            return ["reference", value()]
         if id(value) in self._bound:
             return self._named(value)
         if found := self._global(value):
@@ -132,9 +143,8 @@ class Recipes:
             if id(value) in self._bound:
                 path, name = self._bound[id(value)]
                 module = files[path].module.__name__
-            elif type(value) is FunctionType and id(value) in self.factories and not value.__closure__:
-                code = marshal.dumps(value.__code__)
-                return ["factory", module, sys.implementation.cache_tag, code, value.__defaults__]
+            elif type(value) is FunctionType:
+                return self._codes.recipe_of(value)
             elif not isinstance(value, type):
                 raise TypeError
             elif module == "builtins":
@@ -146,6 +156,8 @@ class Recipes:
 
     def _global(self, value: Any) -> tuple[str, str] | None:
         """Finds an object that a package has only once, such as a marker for missing values."""
+        if id(value) in self._changed:
+            return None
         for module in [*sys.modules] if type(value) is object else [type(value).__module__]:
             if name := self._globals_of(module).get(id(value)):
                 return module, name
@@ -159,13 +171,17 @@ class Recipes:
         return self._globals[module]
 
 
+def _is_of_class(method: MethodType) -> bool:
+    """Whether its name gives the method even while its object is still empty."""
+    name, owner = getattr(method, "__name__", ""), method.__self__
+    return (hasattr(type(owner), name) or isinstance(owner, type)) and bool(getattr(owner, name, None) == method)
+
+
 def _describe(value: Any) -> str:
     if isinstance(value, asyncio.Future):
         return f"a {'task' if isinstance(value, asyncio.Task) else 'future'} that is not done"
     if isinstance(value, (Context, State)):
         return "the context of a handler"
-    if type(value) is FunctionType:
-        return f"a function without a top-level name ({value.__qualname__})"
     if type(value).__name__ in ("generator", "async_generator", "coroutine"):
         return f"a {type(value).__name__.removeprefix('async_')}"
     return f"an object of the class {type(value).__name__}, which does not give out its state"

@@ -5,6 +5,7 @@ import gc
 import logging
 import sys
 import threading
+import weakref
 from collections import OrderedDict, defaultdict, deque
 from collections.abc import Iterable
 from enum import Enum
@@ -13,6 +14,8 @@ from itertools import chain
 from types import (
     BuiltinFunctionType,
     CellType,
+    CodeType,
+    FunctionType,
     GeneratorType,
     MappingProxyType,
     MemberDescriptorType,
@@ -24,27 +27,30 @@ from types import (
 from typing import Any
 
 from .files import is_own, is_standard
+from .packages import is_definition, package_of
 
 # The kinds of objects:
 # - LEAF is immutable and compared by value.
-# - NAMED is found by its name: classes, functions, modules and web applications.
+# - NAMED is found by its name: classes, functions, modules and web applications. `closures` has the functions without one.
 # - REMADE has no state that outlasts a handler, such as a lock.
 # - OPAQUE has state that only its class can give out.
-# - COMPOSITE is immutable and made of other objects: tuples, bound methods.
+# - COMPOSITE is immutable and made of other objects: tuples, bound methods, weak references.
 # - The others can be made empty, and filled later. Each may have attributes.
 LEAF, NAMED, REMADE, OPAQUE, COMPOSITE, OBJECT, MAPPING, SEQUENCE, SET = range(9)
 
 # Stands for a variable or field that does not exist, and for an initial value that is not known.
 ABSENT: Any = object()
 ATOMS = frozenset((NoneType, bool, int, float, str, bytes))
+# Precedes the attributes of a function, which may have the names of its captured variables.
+ATTRIBUTE = "."
 
 _FILLABLE: dict[type, int] = {
-    **dict.fromkeys((object, SimpleNamespace), OBJECT),
+    **dict.fromkeys((object, SimpleNamespace, CellType), OBJECT),
     **dict.fromkeys((dict, OrderedDict, defaultdict), MAPPING),
     **dict.fromkeys((list, deque), SEQUENCE),
     set: SET,
 }
-_COMPOSITES = (tuple, frozenset, MethodType, BuiltinFunctionType, partial, MappingProxyType)
+_COMPOSITES = (tuple, frozenset, MethodType, BuiltinFunctionType, partial, MappingProxyType, weakref.ref)
 _LEAF_MODULES = ("datetime", "decimal", "uuid", "zoneinfo", "re", "typing", "fractions", "ipaddress", "pathlib")
 LOCKS = (
     *(asyncio.Lock, asyncio.Condition, asyncio.Semaphore),
@@ -58,20 +64,24 @@ _NO_INSTANCES, _IMMUTABLE, _BASE = 1 << 7, 1 << 8, 1 << 10
 class Shape:
     """What all objects of one class have in common."""
 
-    __slots__ = ("base", "has_dict", "kind", "slots")
+    __slots__ = ("base", "has_dict", "is_definition", "kind", "package", "slots")
 
     def __init__(self, cls: type) -> None:
         # The nearest class that is written in C.
         self.base: Any = next(filter(_is_native, cls.__mro__))
         self.kind = _kind_of(cls, self.base)
+        self.is_definition = self.kind > REMADE and is_definition(cls)
+        self.package = package_of(cls) if self.kind > REMADE else ""
         self.has_dict = cls.__dictoffset__ != 0
         self.slots: dict[str, Any] = {
             name: member
             for one in reversed(cls.__mro__)
             if one is defaultdict or not _is_native(one)
             for name, member in vars(one).items()
-            if type(member) is MemberDescriptorType and member.__objclass__ is one
+            if type(member) is MemberDescriptorType and member.__objclass__ is one and not name.startswith("_caxton")
         }
+        if cls is CellType:
+            self.slots["cell_contents"] = vars(cls)["cell_contents"]
 
 
 class _Shapes(dict[type, Shape]):
@@ -127,6 +137,8 @@ def follow(start: Any, path: str) -> Any:
 
 def attributes_of(value: Any) -> dict[str, Any]:
     """Returns a dict that the caller must not change."""
+    if type(value) is FunctionType:
+        return _parts_of(value)
     shape = shapes[type(value)]
     found: dict[str, Any] = object.__getattribute__(value, "__dict__") if shape.has_dict else {}
     if found is value:
@@ -137,16 +149,44 @@ def attributes_of(value: Any) -> dict[str, Any]:
         for name, member in shape.slots.items():
             try:
                 found[name] = member.__get__(value)
-            except AttributeError:
+            except (AttributeError, ValueError):
                 continue
     return found
+
+
+def parameters_of(code: CodeType) -> tuple[str, ...]:
+    return code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
+
+
+def defaults_of(function: FunctionType) -> dict[str, Any]:
+    positional = reversed(function.__code__.co_varnames[: function.__code__.co_argcount])
+    return dict(zip(positional, reversed(function.__defaults__ or ()), strict=False)) | (function.__kwdefaults__ or {})
+
+
+def _parts_of(function: FunctionType) -> dict[str, Any]:
+    """Returns its cells, default arguments and attributes."""
+    cells = dict(zip(function.__code__.co_freevars, function.__closure__ or (), strict=True))
+    return cells | defaults_of(function) | {sys.intern(ATTRIBUTE + name): value for name, value in vars(function).items()}
+
+
+def _set_part(function: FunctionType, name: str, value: Any) -> None:
+    code = function.__code__
+    if name.startswith(ATTRIBUTE):
+        delattr(function, name[1:]) if value is ABSENT else setattr(function, name[1:], value)
+    elif name in code.co_varnames[: code.co_argcount]:
+        defaults = defaults_of(function) | {name: value}
+        function.__defaults__ = tuple(defaults[one] for one in code.co_varnames[: code.co_argcount] if one in defaults)
+    elif name in parameters_of(code):
+        function.__kwdefaults__ = (function.__kwdefaults__ or {}) | {name: value}
 
 
 def set_attribute(target: Any, name: str, value: Any) -> None:
     """Deletes the attribute if the value is ABSENT."""
     cls = type(target)
     member = shapes[cls].slots.get(name)
-    if member is not None:
+    if cls is FunctionType:
+        _set_part(target, name, value)
+    elif member is not None:
         member.__delete__(target) if value is ABSENT else member.__set__(target, value)
     elif value is ABSENT:
         del vars(target)[name]
@@ -163,10 +203,13 @@ def items_of(value: Any) -> Iterable[Any]:
     shape = shapes[type(value)]
     if shape.kind == MAPPING:
         return chain(shape.base.keys(value), shape.base.values(value))
-    if shape.kind == OBJECT:
+    if shape.kind == OBJECT or type(value) is FunctionType:
         return ()
+    if shape.base is weakref.ref:
+        found = attributes_of(value)
+        return weakref.ref.__call__(value), value.__callback__, *found, *found.values()
     if type(value) is MethodType or type(value) is BuiltinFunctionType:
-        return value.__self__, getattr(value, "__func__", value.__name__)
+        return value.__self__, value.__func__ if type(value) is MethodType else value.__name__
     if shape.base is partial:
         return value.func, value.args, value.keywords
     items: Iterable[Any] = gc.get_referents(value) if shape.base is MappingProxyType else shape.base.__iter__(value)
@@ -198,11 +241,16 @@ def compose(cls: Any, items: list[Any]) -> Any:
         return getattr(*items)
     if base is partial:
         return cls(items[0], *items[1], **items[2])
+    if base is weakref.ref:
+        reference = base.__new__(cls, set() if items[0] is None else items[0], None if items[0] is None else items[1])
+        for name, value in entries_of(items[2:]).items():
+            set_attribute(reference, name, value)
+        return reference
     return MappingProxyType(items[0]) if base is MappingProxyType else base.__new__(cls, items)
 
 
 def content_of(value: Any) -> list[Any]:
-    """Returns the number of attributes, their names, their values, and the items. Takes no LEAF, NAMED or REMADE."""
+    """Returns the number of attributes, their names, their values, and the items. Takes a function, or a kind after REMADE."""
     if type(value) is dict:
         return [0, *value, *value.values()]
     shape = shapes[type(value)]
@@ -241,8 +289,6 @@ def _digest(opaque: Any) -> int:
 
 
 def _state_of(value: Any) -> list[Any]:
-    if type(value) is CellType:
-        return gc.get_referents(value)
     if type(value) is GeneratorType:
         frame: Any = value.gi_frame
         return [frame.f_lasti, *gc.get_referents(value)] if frame else []

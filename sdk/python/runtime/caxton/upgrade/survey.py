@@ -1,18 +1,25 @@
-"""Goes through all carried objects once: finds what the new code can't use, and the references to objects that have moved."""
+"""Goes through all that handlers have written: finds what the new code can't use, and the references to moved objects."""
 
 import gc
 import sys
-from collections.abc import Callable, Iterable, Iterator
-from functools import cache
-from itertools import batched, chain
+import weakref
+from collections.abc import Callable, Container, Iterable, Iterator
+from functools import cache, partial
+from itertools import chain
+from types import CellType, FunctionType
 from typing import Any
 
 from .classes import Classes, Missing, is_stand_in
+from .closures import Closure, complete, rebuilt
 from .fields import fields_of, is_model
 from .files import is_own, mentioned
-from .merge import Merge, Place, is_package_object
+from .memos import STALE, cached_properties, cached_properties_of_class
+from .merge import LEFT_TO_CHECK, Merge
+from .pairs import Pair, Place
+from .results import is_immutable
 from .shapes import (
     ABSENT,
+    ATTRIBUTE,
     COMPOSITE,
     MAPPING,
     OBJECT,
@@ -21,50 +28,88 @@ from .shapes import (
     add_items,
     attributes_of,
     compose,
-    content_of,
+    is_hashed,
     items_of,
     set_attribute,
     shapes,
 )
 
-# References to an object with one holder, while `Survey.walk` looks at it.
+# References to an object with one holder, while `Survey._walk` looks at it.
 _REFERENCES_OF_ONE_HOLDER = 4
 _ITEMS_MAX = 512
 _STEPS_SHOWN = 12
 
+# The first path of each loss, by reason and name. The reason "parked" is no loss: see `_can_wait`.
+Losses = dict[tuple[str, str], str]
+
+# Replaced objects whose end would call the callback of a weak reference, which would then remove their successors.
+_watched: list[Any] = []
+
 
 class Survey:
-    def __init__(self, merge: Merge, classes: Classes, drop: list[str], is_rollback: bool) -> None:
+    def __init__(
+        self, merge: Merge, classes: Classes, drop: Container[str] = (), is_rollback: bool = False, stale: Container[str] = ()
+    ) -> None:
+        """`stale` has the cached properties whose code is edited."""
         self._merge = merge
         self._classes = classes
         self._drop = drop
         self._is_rollback = is_rollback
+        self._stale = stale
         self._fields: Callable[[type], Iterable[str]] = cache(fields_of)
         self._seen: set[int] = set()
         self._holders: dict[int, Any] = {}
+        self._functions: list[tuple[FunctionType, Closure]] = []
         # The walk skips what the garbage collector does not track, unless that is true of an object that has moved.
         self._skips_plain = all(_track(old) for old, _ in merge.moved.values())
-        # The first path of each loss, by reason and name. The reason "parked" is no loss: see `_can_wait`.
-        self.lost: dict[tuple[str, str], str] = {}
+        self._lost: Losses = {}
         self.notes: list[tuple[str, str]] = []
-        self._misfits: set[str] = set()
+        self._reported: set[str] = set()
+        for cls in classes.carried():
+            if any(name in stale for name in cached_properties_of_class(cls).values()):
+                classes.doubtful.add(cls)
 
-    def walk(self, root: Any, place: Place, is_pair: bool = False) -> None:
-        """Stops at the objects of other pairs, and at those of the new code."""
-        moved, pairs, taken, doubtful = self._merge.moved, self._merge.pairs, self._merge.taken, self._classes.doubtful
-        path: list[Any] = [root] if is_pair else []
-        iterators = [iter(content_of(root) if is_pair and _is_small(root) else self._parts(root) if is_pair else [root])]
-        if is_pair and type(root) in doubtful:
-            self._check(path, place)
+    def of_value(self, value: Any, place: Place) -> Losses:
+        """Takes the written value of a variable. Stops at the objects that have moved, and at those of the new code."""
+        self._walk([], [value], place)
+        if self._lost and (shapes[type(value)].is_definition or shapes[type(value)].package in self._merge.caches):
+            self._merge.moved[id(value)] = (value, ABSENT)
+            self.notes.append((place.path, LEFT_TO_CHECK))
+            self._losses()
+        return self._losses()
+
+    def of_pair(self, pair: Pair) -> Losses:
+        """Takes a first object, and goes through its written slots."""
+        path, attributes = [pair.ours], pair.written_attributes()
+        if type(pair.ours) in self._classes.doubtful:
+            self._check(path, pair.place, attributes)
+        cached = attributes.keys() & cached_properties(pair.ours).keys()
+        if cached and is_own(type(pair.ours)) and self._merge.is_edited(pair):
+            self._check_cached(path, pair.place, cached)
+        self._walk(path, self._tracked(chain(attributes.values(), pair.written_items())), pair.place)
+        return self._losses()
+
+    def _losses(self) -> Losses:
+        lost, self._lost = self._lost, {}
+        if lost:
+            # The caller may leave this value out. Its objects then count again where another value has them.
+            self._seen.clear()
+        return lost
+
+    def _walk(self, path: list[Any], parts: Iterable[Any], place: Place) -> None:
+        merge, moved, doubtful = self._merge, self._merge.moved, self._classes.doubtful
+        iterators = [iter(parts)]
         while iterators:
             for value in iterators[-1]:
                 key = id(value)
-                if key in moved or key in pairs:
+                if key in moved and merge.follows(value, partial(_place_of, place, path, value), place.is_kept):
                     self._hold(path, key)
-                elif shapes[type(value)].kind > REMADE and key not in taken and key not in self._seen:
+                elif shapes[type(value)].kind > REMADE and key not in merge.taken and key not in self._seen:
                     if sys.getrefcount(value) > _REFERENCES_OF_ONE_HOLDER and type(value) is not Missing:
                         self._seen.add(key)
                     path.append(value)
+                    if type(value) is Closure:
+                        self._rebuild(path, place)
                     is_usable = type(value) not in doubtful or self._check(path, place)
                     iterators.append(iter(self._parts(value) if is_usable else ()))
                     break
@@ -74,11 +119,12 @@ class Survey:
                     self._leave(path)
 
     def _parts(self, value: Any) -> Iterable[Any]:
-        parts: Iterable[Any]
-        if _is_small(value):
-            parts = gc.get_referents(value)
-        else:
-            parts = chain(attributes_of(value).values(), chain.from_iterable(batched(items_of(value), _ITEMS_MAX, strict=False)))
+        if type(value) is Closure:
+            return self._tracked(vars(value).values())
+        is_plain = _is_small(value) and shapes[type(value)].base is not weakref.ref
+        return self._tracked(gc.get_referents(value) if is_plain else chain(attributes_of(value).values(), items_of(value)))
+
+    def _tracked(self, parts: Iterable[Any]) -> Iterable[Any]:
         return filter(gc.is_tracked, parts) if self._skips_plain else parts
 
     def _hold(self, path: list[Any], key: int) -> None:
@@ -89,12 +135,36 @@ class Survey:
         value = path.pop()
         if id(value) in self._holders and shapes[type(value)].kind == COMPOSITE:
             del self._holders[id(value)]
+            if shapes[type(value)].base is weakref.ref and id(target := weakref.ref.__call__(value)) in self._merge.moved:
+                _watched.extend([target] if value.__callback__ else ())
             items = [None if item is ABSENT else item for item in map(self.final, items_of(value))]
             self._merge.moved[id(value)] = (value, compose(type(value), items))
+        elif id(value) in self._holders and is_hashed(type(value)):
+            # Sets must hash it again.
+            self._merge.moved[id(value)] = (value, value)
         self._hold(path, id(value))
 
-    def _check(self, path: list[Any], place: Place) -> bool:
-        """Records the problems of the last object of a path. Returns False if its parts do not matter."""
+    def _rebuild(self, path: list[Any], place: Place) -> None:
+        closure = path[-1]
+        for part in vars(closure).values():
+            # The function needs its cells at once, so this can't wait for the walk.
+            if id(part) in self._merge.moved:
+                self._merge.follows(part, partial(_place_of, place, path, part), place.is_kept)
+        function = rebuilt(closure, self.final)
+        if isinstance(function, str):
+            self._lose("value", "", path, place, f" is {function}")
+        else:
+            self._merge.moved[id(closure)] = (closure, function)
+            self._functions.append((function, closure))
+
+    def _lose(self, reason: str, name: str, path: list[Any], place: Place, text: str) -> None:
+        if (reason, name or place.name) not in self._lost:
+            self._lost[reason, name or place.name] = _path_text(place, path) + text
+
+    def _check(self, path: list[Any], place: Place, written: dict[str, Any] | None = None) -> bool:
+        """Records the problems of the last object of a path. Returns False if its parts do not matter.
+
+        A first object takes all but its `written` attributes from the new code."""
         value = path[-1]
         for reason, name, text in self._classes.problems_of(value):
             if reason == "class" and name in self._drop:
@@ -102,23 +172,26 @@ class Survey:
                 return False
             if reason == "class" and self._is_rollback and self._can_wait(path):
                 reason = "parked"
-            is_foreign = reason == "value" or is_package_object(value)
-            client = next((one for one in path[:2] if is_package_object(one)), None) if is_foreign else None
-            if is_foreign and place.owner is not None:
-                owner = place.owner
-                if not owner.is_remade:
-                    self._note_remade(owner.place.path, _path_text(place, path) + text)
-                owner.is_remade = True
-                self._merge.moved[id(owner.ours)] = (owner.ours, owner.theirs)
-            elif client is not None and client is not value and client is path[0] and place.path == place.name:
-                if id(client) not in self._merge.moved:
-                    self._note_remade(place.name, _path_text(place, path) + text)
-                self._merge.moved[id(client)] = (client, ABSENT)
-            elif (reason, name or place.name) not in self.lost:
-                self.lost[reason, name or place.name] = _path_text(place, path) + text
+            if written is None or reason != "value":
+                self._lose(reason, name, path, place, text)
         for field, text in self._classes.retyped.misfits_of(value, self._to_judge):
-            self._note_misfit(f"{type(value).__qualname__}.{field}", text, path, place)
+            if written is None or field in written:
+                self._note_misfit(f"{type(value).__qualname__}.{field}", text, path, place)
+        cached = cached_properties(value)
+        names = attributes_of(value) if written is None and cached else written or ()
+        self._check_cached(path, place, [name for name in names if cached.get(name, "") in self._stale])
         return type(value) is not Missing
+
+    def _check_cached(self, path: list[Any], place: Place, attributes: Iterable[str]) -> None:
+        for attribute in attributes:
+            name = cached_properties(path[-1])[attribute]
+            if place.is_kept or name in self._reported or name in self._classes.keep:
+                continue
+            if is_immutable(attributes_of(path[-1])[attribute]):
+                self._lose("changed", name, path, place, f".{attribute} {STALE}")
+            else:
+                self._reported.add(name)
+                self.notes.append((name, f"keeps its object, although it {STALE}"))
 
     def _to_judge(self, value: Any) -> Any:
         """What lacks its class is reported as that."""
@@ -126,12 +199,10 @@ class Survey:
         return ABSENT if is_reported else self.final(value)
 
     def _note_misfit(self, name: str, text: str, path: list[Any], place: Place) -> None:
-        if name in self._misfits:
-            return
-        self._misfits.add(name)
         if is_model(type(path[-1])):
-            self.lost["value", name] = _path_text(place, path) + text
-        else:
+            self._lose("value", name, path, place, text)
+        elif name not in self._reported:
+            self._reported.add(name)
             # Nothing enforces the types of a dataclass, and earlier releases have deployed such changes.
             self.notes.append((name, f"is kept as it is, but {_path_text(place, path)}{text}"))
 
@@ -150,28 +221,26 @@ class Survey:
                     return True
         return False
 
-    def _note_remade(self, path: str, why: str) -> None:
-        self.notes.append((path, f"is an object of a package and starts anew, without its data: {why}"))
-
     def final(self, value: Any) -> Any:
         """Returns what takes the place of a value. That is ABSENT if it is dropped."""
         return self._merge.moved[id(value)][1] if id(value) in self._merge.moved else value
 
     def redirect(self) -> None:
-        """Changes all references to objects that have moved. Call it after `Merge.adopt`."""
-        for holder in self._holders.values():
-            pair = self._merge.pairs.get(id(holder))
-            if pair is not None and pair.place.owner is not None and pair.place.owner.is_remade:
-                continue
-            holder = self.final(holder)
-            shape = shapes[type(holder)]
-            if holder is ABSENT or shape.kind <= REMADE:
-                continue
-            for name, value in [*attributes_of(holder).items()]:
-                if (new := self.final(value)) is not value:
-                    set_attribute(holder, name, None if new is ABSENT else new)
-            if shape.kind > OBJECT:
-                self._redirect_items(holder)
+        """Changes all references to objects that have moved. Call it after `Merge.apply`."""
+        for function, closure in self._functions:
+            complete(function, closure, self.final)
+        for key, holder in self._holders.items():
+            if key in self._merge.pairs:
+                self._redirect(self._merge.pairs[key].theirs)
+            if self.final(holder) is holder:
+                self._redirect(holder)
+
+    def _redirect(self, holder: Any) -> None:
+        for name, value in [*attributes_of(holder).items()]:
+            if (new := self.final(value)) is not value:
+                set_attribute(holder, name, None if new is ABSENT else new)
+        if shapes[type(holder)].kind > OBJECT:
+            self._redirect_items(holder)
 
     def _redirect_items(self, holder: Any) -> None:
         moved, shape = self._merge.moved, shapes[type(holder)]
@@ -208,6 +277,12 @@ def _is_dict_of(holder: Any, value: Any) -> bool:
     return type(value) is dict and shapes[type(holder)].has_dict and object.__getattribute__(holder, "__dict__") is value
 
 
+def _place_of(start: Place, path: list[Any], value: Any) -> Place:
+    place = Place(start.name)
+    place.path = _path_text(start, [*path, value])
+    return place
+
+
 def _path_text(place: Place, path: list[Any]) -> str:
     steps = [*_steps(path[:_STEPS_SHOWN])]
     return place.path + "".join(steps) + ("…" if len(path) > _STEPS_SHOWN else "")
@@ -217,7 +292,8 @@ def _steps(path: list[Any]) -> Iterator[str]:
     for at, (parent, child) in enumerate(zip(path, path[1:], strict=False)):
         kind = shapes[type(parent)].kind
         is_attributes = at > 0 and _is_dict_of(path[at - 1], parent)
-        names = (f".{name}" for name, value in (parent if is_attributes else attributes_of(parent)).items() if value is child)
+        attributes = parent if is_attributes else {} if type(parent) is CellType else attributes_of(parent)
+        names = (f".{name.removeprefix(ATTRIBUTE)}" for name, value in attributes.items() if value is child)
         if kind == MAPPING:
             keys = (f"[{key!r:.60}]" for key, value in dict.items(parent) if value is child)
         else:

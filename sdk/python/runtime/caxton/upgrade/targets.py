@@ -21,7 +21,7 @@ def names_of(variables: list[tuple[str, str, bool]]) -> list[str]:
 class Targets:
     def __init__(self) -> None:
         self._by_name: dict[str, list[Variable]] = {}
-        for variable in initial.variables:
+        for variable in (*initial.variables, *initial.of_packages):
             self._by_name.setdefault(variable.name, []).append(variable)
         self.used: dict[Variable, str] = {}
 
@@ -52,7 +52,7 @@ def _unassigned(file: str, name: str) -> list[Variable]:
         Variable(path, name, holder, key)
         for path, start, holder in initial.namespaces
         if start == prefix + dot
-        and (key in assigned if dot else key in files[path].rebound or (path == file and key in assigned))
+        and (key in assigned or not path if dot else key in files[path].rebound or (path == file and key in assigned))
     ]
     found = [one for one in found if one.initial is ABSENT]
     return [one for one in found if one.file == file] or found

@@ -9,8 +9,8 @@ import marshal
 import struct
 import sys
 from _pickle import Pickler
-from collections import defaultdict, deque
-from collections.abc import Iterator
+from collections import deque
+from collections.abc import Container, Iterator
 from itertools import chain, compress, islice
 from operator import not_
 from typing import Any
@@ -44,7 +44,8 @@ Steps = Iterator[Any]
 
 
 class Writer:
-    def __init__(self, start: bytes) -> None:
+    def __init__(self, start: bytes, changed: Container[int] = ()) -> None:
+        """`changed` has the ids of the objects of packages' variables that are written with their contents, and not by name."""
         self.output = io.BytesIO()
         self.output.write(start)
         # The nodes' numbers by their ids. `nodes` keeps the ids from being used again.
@@ -52,7 +53,7 @@ class Writer:
         self.nodes: list[Any] = []
         # Descriptions of the objects that can't be carried.
         self.missing: list[str] = []
-        self._recipes = Recipes()
+        self._recipes = Recipes(changed)
         self._values = {getattr(sys.modules[at], name) for at in _VALUES if at in sys.modules for name in _VALUES[at]}
         self._stack: list[Steps] = []
         self._later: list[Steps] = []
@@ -202,7 +203,6 @@ class Writer:
         self._emptied |= classes.keys()
         self._emit(EMPTY, [limits, names, *map(type, nodes)], classes, False)
         self._number(nodes)
-        self._recipes.factories.update(id(node.default_factory) for node in nodes if isinstance(node, defaultdict))
         if len(self._stack) > _STEPS_MAX and not is_hashed(type(nodes[0])):
             self._later.append(self._fill(nodes))
         else:

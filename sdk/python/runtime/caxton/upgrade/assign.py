@@ -1,0 +1,220 @@
+"""Gives the new code's variables the values of the old ones, and reports what is kept and what is lost."""
+
+from collections.abc import Container
+from typing import Any
+
+from . import initial
+from .classes import Classes
+from .compare import Base
+from .initial import Variable
+from .keys import name_of
+from .memos import STALE
+from .merge import LEFT_TO_CHECK, Merge
+from .packages import is_known
+from .pairs import Place, Slots
+from .report import Report
+from .results import fill, is_immutable
+from .shapes import ABSENT, NAMED, shapes
+from .survey import Losses, Survey
+from .targets import Targets, names_of
+
+# An edit of a large table would have a note for each row.
+_NOTES_MAX = 20
+
+
+class Old:
+    """A variable of the old code, or one that a migration has made."""
+
+    def __init__(self, file: str = "", is_imported: bool = False, is_parked: bool = False) -> None:
+        self.file = file
+        self.is_imported = is_imported
+        self.is_parked = is_parked
+        self.is_by_chance = False
+        self.base = ABSENT
+
+    def has_data(self, value: Any, base: Base, ignored: Container[int] = ()) -> bool:
+        return self.base is ABSENT or not base.same(value, self.base, ignored)
+
+
+class Assignment:
+    def __init__(
+        self, request: dict[str, Any], old: dict[str, Old], values: dict[str, Any], base: Base, classes: Classes, report: Report
+    ) -> None:
+        self._drop: list[str] = request.get("drop", [])
+        self._keep: list[str] = request.get("keep", [])
+        self._caches: list[str] = request.get("caches", [])
+        self._is_rollback: bool = request.get("isRollback", False)
+        self._old = old | {key: Old() for key in values if key not in old}
+        self._values = values
+        self._base = base
+        self._classes = classes
+        self._report = report
+        self._slots = Slots()
+        # The place of each variable that has a value and a successor.
+        self._places: dict[str, Place] = {}
+
+    def run(self, replaced: Container[int], stale: Container[str]) -> None:
+        """`replaced` is as for `Merge`, and `stale` has the cached functions and properties whose code is edited."""
+        old, values = self._old, self._values
+        for key in old:
+            if self._is_named(key, self._drop):
+                values.pop(key, None)
+                self._report.gone.append(key)
+            elif _package_of(key) in self._caches or is_known(_package_of(key)):
+                values.pop(key, None)
+        changed = {key for key in values if old[key].has_data(values[key], self._base)}
+        targets = self._find_targets(changed)
+        merge = self._merge(targets, replaced)
+        parked = self._account(targets, changed, merge)
+        survey = Survey(merge, self._classes, self._drop, self._is_rollback, stale)
+        self._settle(merge, survey)
+        for key in parked:
+            survey.of_value(values[key], Place(key))
+        for key in [key for key in self._places if key in changed and targets[key].name in stale]:
+            self._check_results(key)
+        merge.apply()
+        survey.redirect()
+        self._put(targets, merge, survey)
+        for key, variable in parked.items():
+            variable.put(survey.final(values[key]))
+        self._list_added({*targets.values()})
+
+    def _is_named(self, key: str, names: list[str]) -> bool:
+        """The variables of a class or function count with it."""
+        starts = tuple(f"{name}." for name in names)
+        file, _, plain = key.rpartition(":")
+        return f"{key}.".startswith(starts) or f"{file or self._old[key].file}:{plain}.".startswith(starts)
+
+    def _find_targets(self, changed: set[str]) -> dict[str, Variable]:
+        targets, old = Targets(), self._old
+        places = {key: (key.rpartition(":")[0] or one.file, key.rpartition(":")[2]) for key, one in old.items()}
+        found = {key: targets.exact(key, *places[key], one.is_imported) for key, one in old.items()}
+        for key in sorted(old, key=lambda key: key not in changed):
+            found[key] = found[key] or targets.moved(key, *places[key])
+        return {key: target for key, target in found.items() if target is not None}
+
+    def _merge(self, targets: dict[str, Variable], replaced: Container[int]) -> Merge:
+        merge = Merge(self._base, self._caches, replaced)
+        for key, target in targets.items():
+            old, value = self._old[key], self._values.get(key, ABSENT)
+            if key in self._values and (value is not ABSENT or old.base is not ABSENT):
+                is_filled = old.is_by_chance or key in self._report.migrated
+                place = self._places[key] = Place(key, self._is_named(key, self._keep), is_filled, old.is_by_chance)
+                if value is not ABSENT:
+                    merge.variable(self._slots, value, old.base, target.get(), place)
+        merge.finish()
+        return merge
+
+    def _account(self, targets: dict[str, Variable], changed: set[str], merge: Merge) -> dict[str, Variable]:
+        """Lists the variables that are kept, gone or lost. Returns those that wait for a later version."""
+        report, parked = self._report, {}
+        for key, old in self._old.items():
+            if _package_of(key):
+                continue
+            if key in targets:
+                report.kept += [key] * (key in changed)
+            elif key in changed and (self._is_rollback or old.is_parked):
+                parked[key] = variable = Variable(old.file, key.rpartition(":")[2], {key: old.base}, key)
+                variable.remember({}, self._base.content)
+                initial.parked.append(variable)
+            elif key in changed and self._values[key] is not ABSENT and old.has_data(self._values[key], self._base, merge.moved):
+                if id(self._values[key]) not in merge.moved:
+                    report.lose(key, "gone")
+            elif key not in report.gone and not old.is_parked and not old.is_imported:
+                report.gone.append(key)
+        return parked
+
+    def _settle(self, merge: Merge, survey: Survey) -> None:
+        """Reports what is lost. The state of packages that can't be carried is left out: the check knows the caches."""
+        report = self._report
+        lost: Losses = {}
+        failed = {_package_of(place.name) for _, place, _ in merge.conflicts}
+        written = [place for key, place in self._places.items() if key not in self._slots.unwritten]
+        pairs = [*merge.pairs.values()]
+        # Kept variables decide first which objects stay as copies.
+        for is_kept in (True, False):
+            for place in (place for place in written if place.is_kept == is_kept):
+                found = survey.of_value(self._values[place.name], place)
+                failed.update([_package_of(place.name)] if found else ())
+                lost = lost if _package_of(place.name) else found | lost
+            for pair in (pair for pair in pairs if pair.place.is_kept == is_kept):
+                found, place = survey.of_pair(pair), pair.place
+                if found and _package_of(place.name):
+                    failed.add(_package_of(place.name))
+                elif found and (place.is_in_definition or place.package in self._caches):
+                    report.note(place.path, LEFT_TO_CHECK)
+                    merge.leave_out(lambda one: one is pair or one.place.owner is (place.owner or pair))  # noqa: B023
+                else:
+                    lost = found | lost
+        failed = (failed | {_package_of(place.name) for _, place, _ in merge.conflicts}) - {""}
+        merge.leave_out(lambda pair: _package_of(pair.place.name) in failed)
+        self._places = {key: place for key, place in self._places.items() if _package_of(key) not in failed}
+        for reason, place, text in merge.conflicts:
+            if not _package_of(place.name):
+                lost.setdefault((reason, place.name), place.path + text)
+        self._report_orphans(merge, lost)
+        for (reason, name), detail in lost.items():
+            if reason == "parked":
+                report.note(name, f"is not in this version. Its objects keep their data for a later one, such as {detail}")
+            else:
+                report.lose(name, reason, detail)
+                report.added += self._classes.new_fields(name) if reason == "gone" else []
+        notes = [(place.path, text) for place, text in merge.notes if not _package_of(place.name)]
+        for at, (name, text) in enumerate(survey.notes + notes):
+            if at < _NOTES_MAX or text == LEFT_TO_CHECK:
+                report.note(name, text)
+
+    def _report_orphans(self, merge: Merge, lost: Losses) -> None:
+        for place, gained in merge.orphans:
+            if _package_of(place.name):
+                continue
+            if gained and not self._is_rollback:
+                lost["gone", name_of(place.path)] = place.path
+                self._report.added += map(name_of, gained)
+            else:
+                merge.notes.append((place, "is kept, but the new initial value no longer has it"))
+
+    def _check_results(self, key: str) -> None:
+        """Takes the cache of a function whose code is edited."""
+        pair = self._values[key]
+        first = self._base.content(pair) if self._old[key].base is pair else ()
+        results = [result for result in pair.values() if not any(result is one for one in first)] if type(pair) is dict else []
+        if self._places[key].is_kept or not results:
+            return
+        if any(map(is_immutable, results)):
+            self._report.lose(key, "changed", f"the result of {key.rpartition('.')[0]} {STALE}")
+        else:
+            self._report.note(key, f"keeps its objects, although each {STALE}")
+
+    def _put(self, targets: dict[str, Variable], merge: Merge, survey: Survey) -> None:
+        for variable in (*initial.variables, *initial.of_packages) if merge.choices else ():
+            variable.forget(merge.choices)
+        for key in self._places:
+            value, target = self._values[key], targets[key]
+            if key in self._slots.chosen:
+                target.initial = ABSENT
+            if key not in self._slots.unwritten and (value is ABSENT or survey.final(value) is not ABSENT):
+                target.put(survey.final(value))
+        used = {*targets.values()}
+        for variable in initial.variables:
+            if variable not in used and variable.origin in used:
+                variable.put(variable.origin.get())
+        # Last, because the hashes of the arguments may depend on all else.
+        for key in self._places if not self._report.lost else ():
+            if targets[key] in initial.caches and (targets[key].get() or self._values[key] == {}):
+                fill(initial.caches[targets[key]], targets[key].get())
+
+    def _list_added(self, used: set[Variable]) -> None:
+        report = self._report
+        data = [one for one in initial.variables if one.origin is None and shapes[type(one.initial)].kind != NAMED]
+        names = names_of([(one.file, one.name, False) for one in data])
+        report.added += [name for name, one in zip(names, data, strict=True) if one not in used and "." not in one.name]
+        report.gone = [key for key in report.gone if "." not in key.rpartition(":")[2] or key in self._drop]
+        for listed in (report.added, report.gone):
+            # An empty list of migrations can't be told from a variable.
+            listed[:] = [name for name in listed if name != "migrations"]
+
+
+def _package_of(name: str) -> str:
+    """Returns "" for a variable of the author."""
+    return name[1:].partition(">")[0].partition(".")[0] if name.startswith("<") else ""

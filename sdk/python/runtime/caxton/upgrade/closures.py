@@ -1,0 +1,155 @@
+"""Carries functions that have no name at the top level. They keep what they have captured, and get the new code."""
+
+import importlib
+import sys
+from binascii import crc32
+from collections.abc import Callable
+from types import CellType, CodeType, FunctionType
+from typing import Any, NamedTuple
+
+from .files import code_lists, files, nested_codes
+from .shapes import ABSENT, ATTRIBUTE, parameters_of, set_attribute
+
+_LABELS = ("__name__", "__qualname__", "__module__", "__doc__", "__annotations__")
+
+
+class Identity(NamedTuple):
+    """Says which code a function has. It is stored as a plain tuple."""
+
+    # "" for a function of a package.
+    file: str
+    module: str
+    name: str
+    fingerprint: int
+    # The numbers of functions with this name in its file, and of those that also have this fingerprint.
+    namesakes: int
+    twins: int
+    parameters: tuple[str, ...]
+
+
+class Closure:
+    """Stands for a function until the import ends. Its attributes are those of `shapes.attributes_of` for the function."""
+
+    __slots__ = ("__dict__", "__weakref__", "_caxton_parts")
+    _caxton_recipe = True
+
+    def __init__(self, identity: Identity, labels: dict[str, Any], codes: "Codes") -> None:
+        self._caxton_parts = identity, labels, codes
+
+    def __call__(self, *arguments: Any, **options: Any) -> Any:
+        """Lets a migration read what the function has captured."""
+        function = rebuilt(self, lambda value: value)
+        if isinstance(function, str):
+            raise TypeError(f"the migration calls {function}")
+        complete(function, self, lambda value: value)
+        return function(*arguments, **options)
+
+
+def fingerprint(code: CodeType) -> int:
+    """Returns a number that is the same for equal code on other lines."""
+    constants = [
+        fingerprint(one) if type(one) is CodeType else sorted(map(repr, one)) if type(one) is frozenset else one
+        for one in code.co_consts
+    ]
+    return crc32(ascii((code.co_code, constants, code.co_names, code.co_varnames, code.co_freevars)).encode())
+
+
+class Codes:
+    """Finds the code of functions in this version's files."""
+
+    def __init__(self, renamed: Callable[[str, str], tuple[str, str]] = lambda file, name: (file, name)) -> None:
+        """`renamed` gives the new file and name for the old ones."""
+        self._renamed = renamed
+        self._modules: dict[str, list[CodeType]] = {}
+        self._identities: dict[CodeType, Identity] = {}
+        self._found: dict[Identity, tuple[CodeType, str] | str] = {}
+
+    def recipe_of(self, function: FunctionType) -> list[Any]:
+        code = function.__code__
+        if code not in self._identities:
+            module = function.__globals__.get("__name__", "")
+            # Code from `exec` is in no file, even if it has the globals of one.
+            namesakes = [] if code.co_filename.startswith("<string") else self._named(module, code.co_qualname)
+            number = fingerprint(code)
+            twins = [*map(fingerprint, namesakes)].count(number)
+            file = code.co_filename if code.co_filename in files else ""
+            self._identities[code] = Identity(file, module, code.co_qualname, number, len(namesakes), twins, parameters_of(code))
+        own = {"__name__": code.co_name, "__qualname__": code.co_qualname, "__module__": self._identities[code].module}
+        labels = {name: value for name in _LABELS if (value := getattr(function, name)) and value != own.get(name)}
+        if labels.get("__doc__") in code.co_consts[:1]:
+            labels.pop("__doc__", None)
+        return ["function", tuple(self._identities[code]), labels]
+
+    def find(self, identity: Identity) -> tuple[CodeType, str] | str:
+        """Returns the new code with its module, or the end of a sentence that says why there is none."""
+        if identity not in self._found:
+            self._found[identity] = self._search(identity)
+        return self._found[identity]
+
+    def _search(self, old: Identity) -> tuple[CodeType, str] | str:
+        if not old.twins:
+            return "whose code is in no file"
+        file, name = self._renamed(old.file, old.name) if old.file else ("", old.name)
+        homes = [old.module] if not file else [files[file].module.__name__] if file in files else []
+        found = [(code, module) for module in homes for code in self._named(module, name)]
+        # A lambda of the top level has nothing by which to recognise it in another file.
+        if not found and file and not name.startswith("<"):
+            modules = [one.module.__name__ for one in files.values()]
+            found = [(code, module) for module in modules for code in self._named(module, name)]
+        if not found:
+            return "which the new code does not have"
+        twins = [one for one in found if fingerprint(one[0]) == old.fingerprint]
+        # If one of several equal functions was edited, it may be this one.
+        if len(twins) >= old.twins:
+            return twins[0]
+        if len(found) == old.namesakes == 1:
+            return found[0]
+        return "which was edited and can't be told from others of that name: leave it as it was, or replace it in a migration"
+
+    def _named(self, module: str, name: str) -> list[CodeType]:
+        if module not in self._modules:
+            self._modules[module] = _codes_of(module)
+        return [code for code in self._modules[module] if code.co_qualname == name]
+
+
+def _codes_of(name: str) -> list[CodeType]:
+    try:
+        module = importlib.import_module(name)
+    except (ImportError, ValueError):
+        return []
+    if name in code_lists:
+        return code_lists[name]
+    read = getattr(getattr(module.__spec__, "loader", None), "get_code", None)
+    code = read(name) if read else (sys.modules["_caxton"].library_module(name) or [None])[0]
+    return [] if code is None else nested_codes(code)
+
+
+def rebuilt(closure: Closure, final: Callable[[Any], Any]) -> FunctionType | str:
+    """Returns the function with the new code, or a text that says why there is none. `final` gives the new cells."""
+    identity, _, codes = closure._caxton_parts
+    found = codes.find(identity)
+    start = f"the function {identity.name.replace('.<locals>', '')},"
+    if isinstance(found, str):
+        return f"{start} {found}"
+    code, module = found
+    cells = [final(vars(closure).get(name, ABSENT)) for name in code.co_freevars]
+    for name, cell in zip(code.co_freevars, cells, strict=True):
+        if type(cell) is not CellType:
+            return f"{start} whose new code needs the variable {name}, which it has not captured"
+    # The defaults of new parameters would be known only if the enclosing function ran again.
+    parameters = parameters_of(code)
+    has_defaults = not vars(closure).keys().isdisjoint(identity.parameters)
+    if len(parameters) > len(identity.parameters) or (has_defaults and parameters != identity.parameters):
+        return f"{start} whose new code has other parameters"
+    return FunctionType(code, vars(sys.modules[module]), closure=tuple(cells))
+
+
+def complete(function: FunctionType, closure: Closure, final: Callable[[Any], Any]) -> None:
+    """Gives the result of `rebuilt` its default arguments and attributes."""
+    identity, labels, _ = closure._caxton_parts
+    for name, value in labels.items():
+        setattr(function, name, value)
+    parts = vars(closure)
+    for name in [*reversed(identity.parameters), *(name for name in parts if name.startswith(ATTRIBUTE))]:
+        if name in parts:
+            set_attribute(function, name, None if final(parts[name]) is ABSENT else final(parts[name]))

@@ -1,0 +1,43 @@
+"""Knows which objects and variables belong to packages, and which of these packages are tested."""
+
+from typing import Any
+
+from .files import is_own, is_standard
+
+# The variables of these packages are only caches, and their clients, agents and graphs can be merged field by field.
+_KNOWN = frozenset(
+    """anthropic anyio fastapi httpx httpx2 jsonschema langchain_core langchain_openai langgraph langsmith openai pydantic
+    pydantic_ai pydantic_core starlette typing_extensions""".split()
+)
+# The modules of these packages whose objects are data, such as messages and checkpoints.
+_WITH_DATA = (
+    *("anthropic.types.", "openai.types.", "pydantic_ai.messages.", "pydantic_ai.usage."),
+    *(f"langgraph.{name}." for name in ("cache", "checkpoint", "store")),
+    *(f"langchain_core.{name}." for name in ("caches", "chat_history", "documents", "messages", "stores", "vectorstores")),
+)
+
+
+def is_known(module: str) -> bool:
+    return module.partition(".")[0] in _KNOWN
+
+
+def is_unknown_package(module: Any) -> bool:
+    """Takes the name of a module that is not the author's."""
+    return type(module) is str and not module.startswith("_") and not is_standard(module) and not is_known(module)
+
+
+def is_definition(cls: type) -> bool:
+    """Whether the objects of a class stand for code, as clients, tools and graphs do. A reference to one follows edits."""
+    return not is_own(cls) and is_known(cls.__module__) and not f"{cls.__module__}.".startswith(_WITH_DATA)
+
+
+def package_of(cls: type) -> str:
+    """Returns the package that alone knows how the parts of an object depend on each other, or "" if they can be merged."""
+    if is_definition(cls) or "_caxton_class" in vars(cls):
+        return ""
+    # A class of the author counts if a package sets up its objects, unless it is a model.
+    bases = [one for one in cls.__mro__ if "__init__" in vars(one) and not hasattr(cls, "__pydantic_fields__")]
+    for one in bases if is_own(cls) else [cls]:
+        if not is_own(one) and not is_standard(one.__module__) and not is_definition(one):
+            return one.__module__.partition(".")[0]
+    return ""

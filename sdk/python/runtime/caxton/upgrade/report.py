@@ -1,0 +1,26 @@
+"""The result of an import, as src/actors/wasm/upgrade-form.ts reads it."""
+
+import json
+
+
+class Report:
+    def __init__(self) -> None:
+        self.kept: list[str] = []
+        self.added: list[str] = []
+        self.gone: list[str] = []
+        self.migrations: list[str] = []
+        # The variables that migrations have used.
+        self.migrated: list[str] = []
+        self.lost: list[dict[str, str]] = []
+        self.notes: list[dict[str, str]] = []
+
+    def lose(self, name: str, reason: str, detail: str = "") -> None:
+        """The reason "changed" says that `keep` with this name settles it."""
+        self.lost.append({"name": name, "reason": reason, "detail": detail})
+
+    def note(self, name: str, text: str) -> None:
+        if {"name": name, "text": text} not in self.notes:
+            self.notes.append({"name": name, "text": text})
+
+    def encoded(self) -> bytes:
+        return json.dumps(vars(self)).encode()

@@ -1,0 +1,263 @@
+/** An upgrade in Python never changes what a handler has written or stored, and each refusal has a way on. */
+import { describe, expect, test } from "vitest";
+import { actorAfter, rename } from "./guest.ts";
+
+const FINE = { lost: [], notes: [] };
+const changed = (name: string) => [{ name, reason: "changed" }];
+
+describe("nothing is paired by position", () => {
+  const plans = (rows: string) =>
+    `PLANS = [dict(name=name, price=price) for name, price in [${rows}]]\nusers = {}`;
+
+  test("a removed item does not return", () => {
+    const actor = actorAfter("tools = ['search', 'shell', 'mail']", "tools.remove('mail')");
+    expect(actor.upgrade("tools = ['search', 'mail']")).toMatchObject({
+      lost: [],
+      notes: [{ name: "tools" }],
+    });
+    // The actor's list now equals the first one, and must still count as written.
+    for (const list of ["'search', 'shell'", "'search', 'shell', 'mail'"])
+      actor.upgrade(`tools = [${list}]`);
+    expect(actor.run("tools")).toBe("['search', 'shell']");
+  });
+
+  test("a reference follows its row, and keeps a copy of one that is gone", () => {
+    const actor = actorAfter(
+      plans("('free', 0), ('pro', 20)"),
+      "users.update(a=PLANS[0], b=PLANS[1])",
+    );
+    expect(actor.upgrade(plans("('team', 90), ('free', 0)"))).toMatchObject(FINE);
+    expect(actor.run("users['a'] is PLANS[1], users['b']")).toBe(
+      "(True, {'name': 'pro', 'price': 20})",
+    );
+  });
+
+  test("a written row that is gone is refused, and can be kept", () => {
+    const actor = actorAfter(plans("('free', 0), ('pro', 20)"), "PLANS[1]['sold'] = 1");
+    const next = plans("('free', 0), ('team', 20)");
+    expect(actor.upgrade(next).lost).toMatchObject(changed("PLANS"));
+    expect(actor.upgrade(next, { keep: ["PLANS"] }).lost).toEqual([]);
+    expect(actor.run("PLANS[1]")).toBe("{'name': 'pro', 'price': 20, 'sold': 1}");
+  });
+
+  test("equal rows are told apart by their order only while their number stays", () => {
+    const board = (rows: number) => `board = [[0, 0] for _ in range(${rows})]`;
+    const actor = actorAfter(board(2), "board[1][0] = 1");
+    expect(actor.upgrade(board(2))).toMatchObject(FINE);
+    expect(actor.run("board")).toBe("[[0, 0], [1, 0]]");
+    expect(actor.upgrade(board(3)).lost).toMatchObject(changed("board"));
+  });
+
+  test("a list with data that two variables no longer share is refused", () => {
+    const actor = actorAfter("a = b = []", "a.append(1)");
+    expect(actor.upgrade("a, b = [], []").lost).toMatchObject(changed("b"));
+    actor.upgrade("a, b = [], []", { keep: ["b"] });
+    expect(actor.run("a, b")).toBe("([1], [1])");
+  });
+});
+
+describe("a written value", () => {
+  test("stays if it equals the first one", () => {
+    const version = (currency: string, sum: number) =>
+      `currency, limit = "${currency}", ${sum}\norder = {"currency": "${currency}", "sum": ${sum}.5, "other": "${currency}"}`;
+    const actor = actorAfter(
+      version("USD", 500),
+      "global currency, limit; currency = order['currency'] = 'usd'.upper(); limit = int('500'); order['sum'] = float('500.5')",
+    );
+    for (const [currency, sum] of [
+      ["USD", 500],
+      ["JPY", 900],
+    ] as const)
+      expect(actor.upgrade(version(currency, sum))).toMatchObject(FINE);
+    expect(actor.run("currency, limit, order")).toBe(
+      "('USD', 500, {'currency': 'USD', 'sum': 500.5, 'other': 'JPY'})",
+    );
+  });
+
+  test("in place of a first value gets new fields and a new head, and a note for other edits", () => {
+    const version = (word: string, more = "") =>
+      `settings = {"model": "${word}", "calls": 0, "log": ["${word}"]${more}}`;
+    const actor = actorAfter(
+      version("aa"),
+      "global settings; settings = {**settings, 'calls': 1}; settings['log'].append(1)",
+    );
+    expect(actor.upgrade(version("bb", ", 'new': []"))).toMatchObject({
+      lost: [],
+      notes: [{ name: "settings['model']" }],
+    });
+    expect(actor.run("settings")).toBe("{'model': 'aa', 'calls': 1, 'log': ['bb', 1], 'new': []}");
+  });
+
+  test("in place of a first collection gets the class that the new code has chosen", () => {
+    const actor = actorAfter("recent = []", "global recent; recent = (recent + [1, 2])[-2:]");
+    expect(actor.upgrade("import collections\nrecent = collections.deque(maxlen=2)")).toMatchObject(
+      FINE,
+    );
+    expect(actor.run("recent")).toBe("deque([1, 2], maxlen=2)");
+  });
+
+  test("that was a first value keeps its data in its new place", () => {
+    const version = (word: string) => `chat, archive = {"title": "${word}"}, []`;
+    const actor = actorAfter(
+      version("a"),
+      "global chat; archive.append(chat); chat = {'title': 'own'}",
+    );
+    expect(actor.upgrade(version("b"))).toMatchObject(FINE);
+    expect(actor.run("chat, archive")).toBe("({'title': 'own'}, [{'title': 'a'}])");
+  });
+});
+
+describe("keep", () => {
+  test("gives stored references copies of edited objects, and of no others", () => {
+    const version = (price: number) =>
+      `PRICES = {"tea": {"cents": ${price}}, "jam": {"cents": 1}}\npaid = []`;
+    const actor = actorAfter(version(300), "paid.extend(PRICES.values())");
+    expect(actor.upgrade(version(450)).lost).toEqual([
+      {
+        name: "paid",
+        reason: "changed",
+        detail: "paid[0] refers to a first value that the new code has edited",
+      },
+    ]);
+    expect(actor.upgrade(version(450), { keep: ["paid"] })).toMatchObject(FINE);
+    expect(actor.run("paid[0], PRICES['tea'], paid[1] is PRICES['jam']")).toBe(
+      "({'cents': 300}, {'cents': 450}, True)",
+    );
+    expect(actor.upgrade(version(500))).toMatchObject(FINE);
+  });
+
+  test("carries a variable whole, also one that no handler has written, and closures see it", () => {
+    const version = (word: string) =>
+      `PROMPT = "${word}" * 100_000\nstate = {"${word}": 1, "same": "s${word === "c" ? 2 : 1}", "rows": ["${word}"]}\nread = state.get`;
+    const actor = actorAfter(version("a"), "state['rows'].append(1)");
+    expect(actor.upgrade(version("b"), { keep: ["PROMPT", "state"] }).lost).toEqual([]);
+    expect(actor.run("PROMPT[0], state, read('a')")).toBe(
+      "('a', {'a': 1, 'same': 's1', 'rows': ['a', 1]}, 1)",
+    );
+    actor.upgrade(version("c").replace('"c": 1', '"b": 1'));
+    expect(actor.run("state['same']")).toBe("'s2'");
+  });
+});
+
+describe("packages", () => {
+  const lib = `
+import functools, threading
+class Index:
+    made = 0
+    def __init__(self, fields):
+        self.fields, self.lock, self.rows = fields, threading.Lock(), {}
+        self.size, self.owner = lambda: len(self.rows), [self]
+    def add(self, row): self.rows[len(self.rows)] = [row[field] for field in self.fields]
+default, level, cache = Index("a"), 0, {}
+def remembering(function):
+    calls = []
+    @functools.wraps(function)
+    def wrapper(): calls.append(1); return function(), len(calls)
+    return wrapper
+`;
+  const version = (fields: string, word = "a") => ({
+    "agent.py": `import lib\nindex, late = lib.Index([*"${fields}"]), None\n@lib.remembering\ndef greet(): return "${word}"`,
+    "lib.py": lib,
+  });
+
+  test("an object with data is carried whole, and one without takes edits", () => {
+    const actor = actorAfter(
+      version("a"),
+      "global late; late = lib.Index('b'); late.add({'b': 2})",
+    );
+    expect(actor.upgrade(version("ab"))).toMatchObject(FINE);
+    actor.run("index.add({'a': 1, 'b': 2})");
+    expect(actor.upgrade(version("ab", "b"))).toMatchObject({ kept: ["index", "late"], ...FINE });
+    expect(actor.run("index.rows, index.size(), late.rows, late.size()")).toBe(
+      "({0: [1, 2]}, 1, {0: [2]}, 1)",
+    );
+  });
+
+  test("an object with data and an edit is refused, and can be kept", () => {
+    const actor = actorAfter(version("a"), "index.add({'a': 1})");
+    expect(actor.upgrade(version("ab")).lost).toMatchObject(changed("index"));
+    expect(actor.upgrade(version("ab"), { keep: ["index"] })).toMatchObject(FINE);
+    expect(
+      actor.run("index.add({'a': 2})", "index.rows, index.size(), index.owner[0] is index"),
+    ).toBe("({0: [1], 1: [2]}, 2, True)");
+    expect(actor.upgrade(version("ab", "b"))).toMatchObject(FINE);
+  });
+
+  test("an object with data that can't be carried is refused, unless the package has only caches", () => {
+    const actor = actorAfter(version("a"), "index.rows[0] = (x for x in [])");
+    expect(actor.upgrade(version("a")).lost).toEqual([
+      { name: "index", reason: "value", detail: "index.rows[0] is a generator" },
+    ]);
+    expect(actor.upgrade(version("a"), { caches: ["lib"] })).toMatchObject(FINE);
+    expect(actor.run("index.rows")).toBe("{}");
+  });
+
+  test("their variables, classes and decorators keep their state, and listed caches start empty", () => {
+    const read =
+      "lib.default.rows, lib.level, lib.cache, lib.Index.made, getattr(lib, 'more', 0), greet()";
+    const actor = actorAfter(
+      version("a"),
+      "lib.default.add({'a': 1}); lib.level = lib.Index.made = lib.more = 2; lib.cache[1] = lib.default; greet()",
+    );
+    expect(actor.upgrade(version("a", "b"))).toMatchObject({ kept: ["greet.calls"], ...FINE });
+    expect(actor.run("same = lib.cache.pop(1) is lib.default", `same, ${read}`)).toBe(
+      "(True, {0: [1]}, 2, {}, 2, 2, ('b', 2))",
+    );
+    expect(actor.upgrade(version("a", "c"), { caches: ["lib"] })).toMatchObject(FINE);
+    expect(actor.run(read)).toBe("({}, 0, {}, 0, 0, ('c', 3))");
+  });
+});
+
+describe("fields", () => {
+  const version = (name: string) => `
+import dataclasses
+@dataclasses.dataclass
+class Line: ${name}: int
+total, orders = {"${name}": 0, "unit": "${name}"}, []`;
+  const lines = "total['cents'] = 3; orders.append({'cents': 1, 'lines': (Line(2), {'cents': 4})})";
+
+  test("are renamed in all dicts and objects", () => {
+    const actor = actorAfter(version("cents"), lines);
+    expect(actor.upgrade(version("amount"), rename("*.cents", "*.amount"))).toMatchObject(FINE);
+    expect(actor.run("total, orders")).toBe(
+      "({'amount': 3, 'unit': 'amount'}, [{'amount': 1, 'lines': (Line(amount=2), {'amount': 4})}])",
+    );
+    actor.run("orders.append({'amount': 1, 'sum': 2})");
+    expect(actor.upgrade(version("sum"), rename("*.amount", "*.sum")).lost).toMatchObject([
+      { name: "orders", reason: "value" },
+    ]);
+  });
+
+  test("are dropped in all dicts and objects", () => {
+    const actor = actorAfter(version("cents"), lines);
+    const next = version("amount").replace(": int", ": int = 0");
+    expect(actor.upgrade(next, { drop: ["*.cents"] })).toMatchObject(FINE);
+    expect(actor.run("total, orders")).toBe(
+      "({'amount': 0, 'unit': 'amount'}, [{'lines': (Line(amount=0), {})}])",
+    );
+  });
+
+  const account = (init: string, more = "") =>
+    `class Account:\n def __init__(self): self.${init} = 0\n${more}\nfirst, made = Account(), []\ndef pay(one): one.balance = 7; return one`;
+  const property =
+    " balance = property(lambda self: self._balance, lambda self, n: setattr(self, '_balance', n))";
+
+  test.each([
+    ["pay(first)", "first", "_balance"],
+    ["made.append(pay(Account()))", "made[0]", "_balance"],
+    ["made.append(pay(Account()))", "made[0]", "balance"],
+  ])("that a property hides are refused, and can be renamed: %s, %s, %s", (line, read, init) => {
+    const actor = actorAfter(account("balance"), line);
+    const next = account(init, property);
+    expect(actor.upgrade(next).lost).toMatchObject([{ name: "Account.balance", reason: "gone" }]);
+    expect(actor.upgrade(next, rename("Account.balance", "Account._balance")).lost).toEqual([]);
+    expect(actor.run(`${read}.balance`)).toBe("7");
+  });
+
+  test("are missed even if the code assigns their name on other objects", () => {
+    const actor = actorAfter(account("balance"), "made.append(pay(Account()))");
+    expect(actor.upgrade(account("cents")).lost).toMatchObject([
+      { name: "Account.balance", reason: "gone" },
+    ]);
+  });
+});
