@@ -18,11 +18,15 @@ const PACKAGES =
   requests==2.34.2 requests-toolbelt==1.0.0 sniffio==1.3.1 tenacity==9.2.1 tiktoken==0.14.0 truststore==0.10.5
   urllib3==2.8.1 websockets==17.4 zstandard==0.26.0`.split(/\s+/);
 const ENTRY = `
-import graph, planner
+import edits, graph, planner
 
 async def handle(message, ctx):
+    if message.text.startswith("edits"):
+        return await edits.handle(message, ctx)
     return await (graph if "sync" in message.text else planner).handle(message, ctx)
 `;
+/** The agents in edits.py. */
+const PLACES = ["top", "late", "shared", "cached", "openai"];
 
 const folder = mkdtempSync(join(tmpdir(), "caxton-frameworks-"));
 const home = join(folder, "frameworks");
@@ -38,13 +42,13 @@ async function start(): Promise<void> {
   wire = new Wire(server.endpoint);
 }
 
-async function ask(text: string): Promise<unknown> {
-  const message = { receiver: "default/frameworks/a", content: Buffer.from(text) };
+async function ask(text: string, key = "a"): Promise<unknown> {
+  const message = { receiver: `default/frameworks/${key}`, content: Buffer.from(text) };
   return JSON.parse(Buffer.from((await wire.ask(message, 60_000)).reply!.content).toString());
 }
 
 async function deploy(word: string): Promise<string> {
-  for (const name of ["graph.py", "planner.py"]) {
+  for (const name of ["edits.py", "graph.py", "planner.py"]) {
     const code = readFileSync(join(import.meta.dirname, "agents", name), "utf8");
     writeFileSync(join(home, name), code.replace("$URL", api.url).replaceAll("first", word));
   }
@@ -89,7 +93,17 @@ test("a graph of LangGraph waits at an interrupt, also over kill -9", async () =
 test("an edit keeps the conversation and the checkpoints", { timeout: 600_000 }, async () => {
   const drafted = ["jam", "first draft of jam"];
   expect(await ask("async three jam")).toEqual([...drafted, "Send it?"]);
-  expect(await deploy("second")).not.toContain("warning");
+  for (const name of PLACES) await ask(`edits ${name} tea`, name);
+  const warnings = (await deploy("second")).split("\n").filter((line) => line.includes("warning"));
+  expect(warnings).toEqual([expect.stringContaining("late: was built by a handler and has data")]);
   expect(await ask("async three yes")).toEqual([...drafted, "second verdict: yes"]);
   expect(await ask("tea")).toEqual(["You said: tea costs 3", 12]);
 });
+
+test.each(PLACES)(
+  "the edit of a prompt, a tool and a schema has reached the agent %s",
+  async (name) => {
+    const answer = "second prompt, second price of jam, second_option";
+    expect(await ask(`edits ${name} jam`, name)).toEqual([answer, 8]);
+  },
+);

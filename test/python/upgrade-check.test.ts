@@ -48,6 +48,7 @@ const FAULTS: Record<string, readonly [first: string, right: string, wrong: stri
   "text file": ["io.StringIO()", "v.write('a')", "v.write('b')"],
   "binary file": ["io.BytesIO()", "v.write(b'a')", "v.write(b'b')"],
   counter: ["itertools.count()", "next(v)", ""],
+  "iterator of a range": ["iter(range(9))", "next(v)", ""],
   dice: ["random.Random(1)", "v.random()", ""],
   generator: ["(x for x in range(9))", "next(v)", ""],
   event: ["asyncio.Event()", "v.set()", ""],
@@ -147,6 +148,15 @@ test("a global of a package that can't be carried is a loss, unless the manifest
     { name: "lib", reason: "package", detail: "lib.rows would be lost" },
   ]);
   expect(actor.upgrade(files, { caches: ["lib"] }).lost).toEqual([]);
+});
+
+test("a dict whose keys are from id() is refused until a migration makes them again", () => {
+  const code = "class Box: pass\nboxes = {}\n";
+  const actor = actorAfter(code, "boxes.update((id(box), box) for box in [Box(), Box(), Box()])");
+  expect(actor.upgrade(code).lost[0]!.detail).toContain('boxes["id() of its value');
+  const again = "def again(v): v['boxes'] = {id(box): box for box in v['boxes'].values()}";
+  expect(actor.upgrade(`${code}${again}\nmigrations = [again]`).lost).toEqual([]);
+  expect(actor.run("[key == id(box) for key, box in boxes.items()]")).toBe("[True, True, True]");
 });
 
 test("a migration answers only for the variables that it uses", () => {

@@ -28,6 +28,9 @@ const MARKS = 4;
 export const RESULTS = "lru_cache";
 export const WITHOUT_ARGUMENTS = entryKey(plain("tuple", "[]"));
 
+/** A further slot for each entry whose key is the address of its value. In another memory, the same number finds nothing. */
+const ID_AS_KEY = `${KEY.field}id() of its value`;
+
 /** Attributes of modules and classes that Python and its libraries keep for themselves. */
 const SPECIAL_NAME = /^(__\w+__|_[a-z]\w*[a-z]_|_abc_impl)$/;
 /** In the author's modules, only these are ignored. */
@@ -42,7 +45,7 @@ const WITH_MEMBERS = new Set([
   ...["classmethod", "staticmethod", "property", "re.Pattern", "zoneinfo.ZoneInfo"],
 ]);
 /** Classes in C whose objects have no pointers. */
-const WITHOUT_POINTERS = /^(complex|_random\.Random|pydantic_core\.[\w.]*TzInfo)$/;
+const WITHOUT_POINTERS = /^(complex|range_iterator|_random\.Random|pydantic_core\.[\w.]*TzInfo)$/;
 /** Immutable classes, which Python and `pickle` may share or copy. */
 const VALUE =
   /^(method|slice|range|complex|frozenset|tuple|str|int|float|bytes|re\.|zoneinfo\.|datetime\.|decimal\.|weakref\.|mappingproxy|pydantic_core\.)/;
@@ -292,6 +295,13 @@ export class PythonHeap implements Heap {
     return slots.content("bag", RESULTS);
   }
 
+  /** Whether a key is `id(value)`, or the id of the target of a weak reference. */
+  #isIdOf(key: Value, value: number): boolean {
+    if (typeof key === "number" || key.type !== "int") return false;
+    const isWeak = this.#types.of(value).native === "weakref.ReferenceType";
+    return Number(key.value) === (isWeak ? this.#pointer(value) : value);
+  }
+
   #isImmutable(address: number): boolean {
     return (
       typeof this.#key(address) !== "number" ||
@@ -323,8 +333,11 @@ export class PythonHeap implements Heap {
       case "collections.defaultdict":
       case "collections.OrderedDict": {
         const isOrdered = native === "collections.OrderedDict";
-        for (const [key, value] of isOrdered ? values.orderedDict(address) : values.dict(address))
-          slots.addEntry(this.#key(key), this.#value(value));
+        for (const [key, value] of isOrdered ? values.orderedDict(address) : values.dict(address)) {
+          const known = this.#key(key);
+          slots.addEntry(known, this.#value(value));
+          if (this.#isIdOf(known, value)) slots.add(ID_AS_KEY, known);
+        }
         return "map";
       }
       case "set":

@@ -27,6 +27,8 @@ const WITHOUT_DATA = [
   /^@langchain\/(openai|anthropic)\//,
   /^@langchain\/langgraph\/dist\/(graph|pregel|prebuilt|channels|utils|state)\b/,
   /^(openai|anthropic)($|\/(_client|_base_client|resources)\b)/,
+  /^langgraph\/(graph|pregel|prebuilt|channels|managed|_internal)\b/,
+  /^langchain_core\/(runnables|prompts|tools|language_models|output_parsers)\b/,
   /^(fastapi|starlette)\/(?!datastructures|requests|responses|websockets)/,
 ];
 
@@ -35,7 +37,7 @@ const PUBLIC_CACHES = new Set([".config_checked"]);
 
 /** These hold no data as parts of the objects above. */
 const PARTS =
-  /^(p-queue|eventemitter3|httpx2?|pydantic|annotated_types|@langchain\/core\/dist\/messages\/system)\b/;
+  /^(p-queue|eventemitter3|httpx2?|pydantic|annotated_types|@langchain\/core\/dist\/messages\/system|langchain_core\/messages\/system|langgraph\/types)\b/;
 
 export function hasOnlyCaches(origin: string): boolean {
   return WITH_CACHES.has(packageOf(origin));

@@ -64,14 +64,16 @@ class Assignment:
                 values.pop(key, None)
         changed = {key for key in values if old[key].has_data(values[key], self._base)}
         targets = self._find_targets(changed)
-        merge = self._merge(targets, replaced)
+        merge = self._merge(targets, replaced, stale)
         parked = self._account(targets, changed, merge)
-        survey = Survey(merge, self._classes, self._drop, self._is_rollback, stale)
+        survey = Survey(merge, self._classes, self._drop, self._is_rollback)
         self._settle(merge, survey)
         for key in parked:
             survey.of_value(values[key], Place(key))
-        for key in [key for key in self._places if key in changed and targets[key].name in stale]:
-            self._check_results(key)
+        for key in [
+            key for key in self._places if key in changed and targets[key] in initial.caches and targets[key].name in stale
+        ]:
+            self._check_results(key, merge)
         merge.apply()
         survey.redirect()
         self._put(targets, merge, survey)
@@ -93,8 +95,8 @@ class Assignment:
             found[key] = found[key] or targets.moved(key, *places[key])
         return {key: target for key, target in found.items() if target is not None}
 
-    def _merge(self, targets: dict[str, Variable], replaced: Container[int]) -> Merge:
-        merge = Merge(self._base, self._caches, replaced)
+    def _merge(self, targets: dict[str, Variable], replaced: Container[int], stale: Container[str]) -> Merge:
+        merge = Merge(self._base, self._caches, replaced, stale)
         for key, target in targets.items():
             old, value = self._old[key], self._values.get(key, ABSENT)
             if key in self._values and (value is not ABSENT or old.base is not ABSENT):
@@ -118,7 +120,11 @@ class Assignment:
                 variable.remember({}, self._base.content)
                 initial.parked.append(variable)
             elif key in changed and self._values[key] is not ABSENT and old.has_data(self._values[key], self._base, merge.moved):
-                if id(self._values[key]) not in merge.moved:
+                if self._values[key] is old.base and shapes[type(old.base)].is_definition:
+                    # A tool that was used has caches.
+                    report.note(key, LEFT_TO_CHECK)
+                    report.gone.append(key)
+                elif id(self._values[key]) not in merge.moved:
                     report.lose(key, "gone")
             elif key not in report.gone and not old.is_parked and not old.is_imported:
                 report.gone.append(key)
@@ -174,11 +180,10 @@ class Assignment:
             else:
                 merge.notes.append((place, "is kept, but the new initial value no longer has it"))
 
-    def _check_results(self, key: str) -> None:
+    def _check_results(self, key: str, merge: Merge) -> None:
         """Takes the cache of a function whose code is edited."""
-        pair = self._values[key]
-        first = self._base.content(pair) if self._old[key].base is pair else ()
-        results = [result for result in pair.values() if not any(result is one for one in first)] if type(pair) is dict else []
+        pair = merge.pairs.get(id(self._values[key]))
+        results = [result for key, result in pair.ours.items() if key not in pair.entries.unwritten] if pair else []
         if self._places[key].is_kept or not results:
             return
         if any(map(is_immutable, results)):

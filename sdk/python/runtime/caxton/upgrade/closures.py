@@ -45,12 +45,13 @@ class Closure:
         return function(*arguments, **options)
 
 
+def constant_text(constant: Any) -> str:
+    return repr(sorted(map(repr, constant)) if type(constant) is frozenset else constant)
+
+
 def fingerprint(code: CodeType) -> int:
     """Returns a number that is the same for equal code on other lines."""
-    constants = [
-        fingerprint(one) if type(one) is CodeType else sorted(map(repr, one)) if type(one) is frozenset else one
-        for one in code.co_consts
-    ]
+    constants = [fingerprint(one) if type(one) is CodeType else constant_text(one) for one in code.co_consts]
     return crc32(ascii((code.co_code, constants, code.co_names, code.co_varnames, code.co_freevars)).encode())
 
 

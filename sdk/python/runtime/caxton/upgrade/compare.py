@@ -24,6 +24,7 @@ from .shapes import (
     is_hashed,
     shapes,
     split,
+    text_of,
 )
 
 
@@ -158,8 +159,7 @@ def has_parts(value: Any) -> bool:
 def is_equal_leaf(one: Any, other: Any) -> bool:
     if type(one) is not type(other) or shapes[type(one)].kind != LEAF:
         return False
-    # The texts tell 1.0 from 1.00, and two time zones apart.
-    return bool(one == other) if type(one) in ATOMS and type(one) is not float else repr(one) == repr(other)
+    return bool(one == other) if type(one) in ATOMS and type(one) is not float else text_of(one) == text_of(other)
 
 
 def _differs(old: Any, new: Any, parts_of: Callable[[Any, Any], list[tuple[Any, Any]] | None]) -> bool:

@@ -6,6 +6,7 @@ It keeps each object with a list of its direct contents, and copies no object. O
 import gc
 import sys
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from enum import Enum, EnumType
 from itertools import chain
 from operator import is_
@@ -219,7 +220,9 @@ def data_names(holder: Any) -> list[str]:
 
 def has_name(function: FunctionType) -> bool:
     """Whether a name leads to the function, and not only a place in some value."""
-    return id(function) in _visited or follow(sys.modules.get(function.__module__), function.__qualname__) is function
+    module = sys.modules.get(function.__module__)
+    top, _, rest = function.__qualname__.partition(".")
+    return id(function) in _visited or ("<" not in rest and follow(getattr(module, "__dict__", {}).get(top), rest) is function)
 
 
 def _is_special(name: Any) -> bool:
@@ -253,10 +256,13 @@ def _record_packages(homes: dict[int, Variable]) -> None:
         values = vars(module)
         namespaces.append(("", f"<{name}>.", values))
         for key in data_names(values):
-            if shapes[type(values[key])].kind != NAMED:
-                found.append(Variable("", f"<{name}>.{key}", values, key))
-            elif getattr(values[key], "__module__", None) == name:
-                _add_inner("", f"<{name}>.{key}", values[key], found)
+            # A lazy object may do anything when it is asked for an attribute.
+            with suppress(Exception):
+                cls = type(values[key])
+                if shapes[cls].kind != NAMED:
+                    found.append(Variable("", f"<{name}>.{key}", values, key))
+                elif (cls in (FunctionType, CACHED) or issubclass(cls, type)) and values[key].__module__ == name:
+                    _add_inner("", f"<{name}>.{key}", values[key], found)
     for variable in found:
         try:
             if type(variable.initial) is not tuple or gc.is_tracked(variable.initial):
@@ -330,15 +336,28 @@ def _add_inner(file: str, name: str, definition: Any, found: list[Variable]) -> 
         if is_app(type(values.get("app"))):
             # Middleware has wrapped the application.
             _add_inner(file, name, values["app"], found)
-    elif shapes[type(definition)].kind == NAMED and not isinstance(definition, ModuleType):
+    elif shapes[type(definition)].kind == NAMED and not issubclass(type(definition), ModuleType):
         if type(definition) is CACHED:
             _visited.add(id(definition))
             inner = [Variable(file, f"{name}.cache", {"cache": results_of(definition)}, "cache")]
             caches[inner[0]] = definition
-        _add_inner(file, name, getattr(definition, "__wrapped__", None), found)
+        elif file and is_unknown_package(type(definition).__module__) and shapes[type(definition)].has_dict:
+            # A decorator that is an object.
+            _visited.add(id(definition))
+            values = object.__getattribute__(definition, "__dict__")
+            inner = [Variable(file, f"{name}.{key}", values, key) for key in data_names(values)]
+        _add_inner(file, name, _wrapped_by(definition), found)
     found.extend(inner)
     for variable in inner:
         _add_inner(file, variable.name, variable.initial, found)
+
+
+def _wrapped_by(wrapper: Any) -> Any:
+    """Runs no `__getattr__`."""
+    try:
+        return object.__getattribute__(wrapper, "__wrapped__")
+    except AttributeError:
+        return None
 
 
 def _is_recorded(function: FunctionType, file: str) -> bool:

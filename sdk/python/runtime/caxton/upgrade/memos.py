@@ -1,28 +1,42 @@
-"""Notices when a cached result may no longer be what the new code would compute.
+"""Notices when a value that is made on demand may no longer be what the new code would make.
 
-Nothing tells whether such a result is a cache or the only copy of some data, such as an id. So it is never dropped unasked.
+Nothing tells whether such a value is a cache or the only copy of some data, such as an id. So an edit drops it only if it is
+a client or a graph of a known package, and holds no data.
 """
 
+import sys
 from binascii import crc32
-from collections.abc import Container, Iterator
+from collections.abc import Container, Iterable, Iterator
 from functools import cache, cached_property
 from types import CodeType
 from typing import Any, cast
 
 from . import initial
-from .closures import fingerprint
+from .closures import Closure, constant_text
+from .compare import Base, has_parts
 from .fields import plain_defaults
-from .files import code_lists, files, is_own, nested_codes
-from .shapes import ATOMS
+from .files import code_lists, files, instructions, is_own
+from .packages import KNOWN
+from .shapes import ATOMS, OPAQUE, content_of, parameters_of, shapes
 
 STALE = "is cached, and the code or a value from which it was computed is edited"
 # A flag that the code of a function has, and the body of a class lacks.
 _IS_FUNCTION = 1
+_TESTS = ("POP_JUMP_IF_NONE", "POP_JUMP_IF_NOT_NONE", "TO_BOOL")
+
+# The operation and the argument of an instruction, with the code that it is of.
+Step = tuple[CodeType, str, int]
 
 
 def fingerprints() -> dict[str, int]:
-    """Returns one for each cached function and property of the author, by names such as `get_store.cache` and `Chat.prompt`."""
-    return {name: _fingerprint(code) for name, function in _cached() if (code := getattr(function, "__code__", None))}
+    """Returns one for each cached function (`get_store.cache`) and property (`Chat.prompt`) of the author, and for each global
+    or attribute that a function assigns after it has tested it (`graph`)."""
+    functions = [code for file in files.values() for code in code_lists[file.module.__name__] if code.co_flags & _IS_FUNCTION]
+    steps = {name: _steps(code) for name, function in _cached() if (code := getattr(function, "__code__", None))}
+    for code in functions if any(name in sys.modules for name in KNOWN) else ():
+        for name, making in _made_on_demand(code):
+            steps[name] = steps.get(name, []) + making
+    return {name: _fingerprint(making, functions) for name, making in steps.items()}
 
 
 def _cached() -> Iterator[tuple[str, Any]]:
@@ -32,8 +46,43 @@ def _cached() -> Iterator[tuple[str, Any]]:
     for file, _, holder in initial.namespaces:
         if file and isinstance(holder, type):
             for name, value in vars(holder).items():
-                if isinstance(value, cached_property):
+                if type(value) is cached_property:
                     yield f"{holder.__qualname__}.{name}", value.func
+
+
+def _steps(code: CodeType) -> list[Step]:
+    return [(code, operation, argument) for _, operation, argument in instructions(code)]
+
+
+def _made_on_demand(code: CodeType) -> Iterator[tuple[str, list[Step]]]:
+    """Finds `if graph is None: graph = …`. Yields each such name with the steps between its test and its assignment."""
+    steps = _steps(code)
+    tested: dict[str, int] = {}
+    for at, (_, operation, argument) in enumerate(steps):
+        if operation in _TESTS:
+            _, loading, loaded = steps[at - 1 - (steps[at - 1][1] == "COPY")]
+            if loading in ("LOAD_GLOBAL", "LOAD_ATTR"):
+                tested.setdefault(code.co_names[loaded >> 1], at)
+        elif operation in ("STORE_GLOBAL", "STORE_ATTR") and code.co_names[argument] in tested:
+            yield code.co_names[argument], steps[tested[code.co_names[argument]] + 1 : at]
+
+
+def can_be_made_again(value: Any, base: Base) -> bool:
+    """Whether a value that a handler has made is a client or a graph that holds no data, such as checkpoints."""
+    if not shapes[type(value)].is_definition:
+        return False
+    seen = set()
+    todo = [value]
+    for one in todo:
+        shape = shapes[type(one)]
+        if id(one) in seen or id(one) in base.objects or shape.kind <= OPAQUE or not has_parts(one):
+            continue
+        seen.add(id(one))
+        is_own_closure = type(one) is Closure and one._caxton_parts[0].file and vars(one)
+        if is_own_closure or is_own(type(one)) or (shape.package and type(one).__name__ != "SystemMessage"):
+            return False
+        todo += [part for part in content_of(one) if type(part) not in ATOMS]
+    return True
 
 
 def stale_names(old: dict[str, int], keep: Container[str]) -> set[str]:
@@ -56,20 +105,49 @@ def cached_properties_of_class(cls: Any) -> dict[str, str]:
     return {name: f"{one.__qualname__}.{name}" for name, (one, value) in found.items() if type(value) is cached_property}
 
 
-def _fingerprint(start: CodeType) -> int:
-    """Covers all functions and first values of the author whose names the code uses, directly or through these."""
-    functions = [code for file in files.values() for code in code_lists[file.module.__name__] if code.co_flags & _IS_FUNCTION]
-    codes = [start]
+def _fingerprint(start: list[Step], functions: list[CodeType]) -> int:
+    """Covers the author's functions that the steps call, and the first values that they use, directly or through these."""
+    parts: list[Any] = []
     names: set[str] = set()
-    for code in codes:
-        new = {name for one in (code, *nested_codes(code)) for name in one.co_names} - names - {"__init__"}
-        names |= new
-        codes += [one for one in functions if one.co_name in new or one.co_qualname.removesuffix(".__init__") in new]
-    parts: list[Any] = sorted(map(fingerprint, codes))
+    called = {"__init__"}
+    todo = [start]
+    for steps in todo:
+        for code, operation, argument in steps:
+            if operation == "LOAD_CONST" and type(inner := code.co_consts[argument]) is CodeType:
+                todo.append(_steps(inner))
+            elif operation == "LOAD_CONST":
+                parts.append(constant_text(code.co_consts[argument]))
+            elif operation in ("LOAD_GLOBAL", "LOAD_ATTR"):
+                names.add(name := code.co_names[argument >> 1])
+                parts.append(name)
+                # A function that is only passed on gets its new code wherever it is. A property looks like an attribute.
+                if (argument & 1 or operation == "LOAD_ATTR") and name not in called:
+                    called.add(name)
+                    todo += [_steps(one) for one in functions if name in (one.co_name, one.co_qualname.removesuffix(".__init__"))]
+            elif "JUMP" not in operation and operation != "NOP":
+                parts.append(_step_text(code, operation, argument))
+    # The parameters and the docstring of a tool are in its schema.
+    parts += [(parameters_of(one), one.co_consts[:1]) for one in functions if one.co_name in names and _has_docstring(one)]
     for variable in sorted(initial.variables, key=lambda one: one.name):
         if variable.name.rpartition(".")[2] in names and variable.origin is None and variable not in initial.by_chance:
-            first = variable.initial
-            values = [first, *variable.contents, *(part for link in variable.links for part in link.contents)]
-            parts += [value for value in values if type(value) in ATOMS]
-            parts += [plain_defaults(first)] if isinstance(first, type) and is_own(first) else []
+            parts += _first_texts(variable)
     return crc32(ascii(parts).encode())
+
+
+def _step_text(code: CodeType, operation: str, argument: int) -> Any:
+    """Leaves out the numbers of names and variables, which change with the rest of the function."""
+    if operation == "RETURN_CONST":
+        return constant_text(code.co_consts[argument])
+    return operation, argument if operation.startswith(("BINARY", "COMPARE", "CONTAINS", "IS_", "CALL", "BUILD")) else 0
+
+
+def _has_docstring(code: CodeType) -> bool:
+    return bool(code.co_consts) and type(code.co_consts[0]) is str
+
+
+def _first_texts(variable: initial.Variable) -> Iterable[Any]:
+    first = variable.initial
+    if isinstance(first, type):
+        return [plain_defaults(first), [*vars(first).get("__annotations__", ())]] if is_own(first) else []
+    values = [first, *variable.contents, *(part for link in variable.links for part in link.contents)]
+    return [value for value in values if type(value) in ATOMS]

@@ -18,7 +18,7 @@ from .classes import Missing, is_stand_in
 from .closures import Closure
 from .compare import Base, has_parts, is_equal_leaf
 from .files import is_own, is_standard
-from .memos import cached_properties
+from .memos import cached_properties, can_be_made_again
 from .pairs import Pair, Place, Slots
 from .rows import match_rows
 from .shapes import (
@@ -48,12 +48,16 @@ from .shapes import (
 _LEVELS_MAX = 30
 # The host drops a note with these words, and its check decides whether the object held more than a cache.
 LEFT_TO_CHECK = "is an object of a package and starts anew"
+_BUILT = "was built by a handler and has data, so only its functions get edits. Create its checkpointer or store at the top level"
 
 
 class Merge:
-    def __init__(self, base: Base, caches: Container[str] = (), replaced: Container[int] = ()) -> None:
+    def __init__(
+        self, base: Base, caches: Container[str] = (), replaced: Container[int] = (), stale: Container[str] = ()
+    ) -> None:
         """`caches` are the packages whose state is no data. `replaced` has the ids of the objects that handlers, and not
-        migrations, have put in place of first values."""
+        migrations, have put in place of first values. `stale` is the result of `memos.stale_names`."""
+        self.stale = stale
         self._base = base
         self.caches = caches
         self._replaced = replaced
@@ -132,6 +136,11 @@ class Merge:
             self._follow(ours, theirs, place.released(), partial(slots.unwritten.discard, key))
         elif place.is_filled and not place.is_whole and self._fill(ours, base, theirs, place):
             slots.unwritten.add(key)
+        elif shapes[type(ours)].is_definition and not place.is_kept and base is theirs is None and self._is_stale(key):
+            if can_be_made_again(ours, self._base):
+                slots.unwritten.add(key)
+            else:
+                self.notes.append((place, _BUILT))
         elif ours is theirs:
             slots.chosen.add(key)
         elif theirs is not ABSENT and not place.is_whole:
@@ -139,6 +148,10 @@ class Merge:
                 self._refuse_form(ours, theirs, place)
             elif has_parts(ours) and base is not ABSENT:
                 self._queues[2].append(partial(self._replace, ours, base, theirs, place))
+
+    def _is_stale(self, key: Any) -> bool:
+        """Whether the code fills a variable or attribute on demand, and that code is edited."""
+        return type(key) is str and key.rpartition(":")[2].rpartition(".")[2] in self.stale
 
     def _is_stuck(self, value: Any) -> bool:
         """Whether a first value has changed in a way that can't be written into another object, as a counter does."""
@@ -267,9 +280,14 @@ class Merge:
             if value is not ABSENT and key not in theirs and not place.is_whole and place.owner is None:
                 names = [place.path + step(one) for one in gained if type(one) is type(key) is str]
                 self._queues[3].append(partial(self._note_orphan, slots, key, place.at(step(key)), names))
-        if slots is pair.attributes and shapes[type(pair.ours)].is_definition:
+        if place.path.endswith(".cache") and place.path in self.stale and slots is pair.entries and not place.is_kept:
+            # The results of a cached function.
+            made = [key for key, result in ours.items() if key not in base and can_be_made_again(result, self._base)]
+            slots.unwritten.update(made)
+        cached = cached_properties(pair.ours).keys() & ours.keys() - base.keys() if slots is pair.attributes else ()
+        if cached and shapes[type(pair.ours)].is_definition and self._is_edited(pair.base, pair.theirs):
             # What a client or a tool has computed from its settings would hide an edit of these.
-            slots.unwritten.update(cached_properties(pair.ours).keys() - base.keys())
+            slots.unwritten.update(cached)
 
     def _note_orphan(self, slots: Slots, key: Any, place: Place, gained: list[str]) -> None:
         if key not in slots.unwritten:

@@ -5,7 +5,7 @@ from typing import Any
 from .files import is_own, is_standard
 
 # The variables of these packages are only caches, and their clients, agents and graphs can be merged field by field.
-_KNOWN = frozenset(
+KNOWN = frozenset(
     """anthropic anyio fastapi httpx httpx2 jsonschema langchain_core langchain_openai langgraph langsmith openai pydantic
     pydantic_ai pydantic_core starlette typing_extensions""".split()
 )
@@ -18,7 +18,7 @@ _WITH_DATA = (
 
 
 def is_known(module: str) -> bool:
-    return module.partition(".")[0] in _KNOWN
+    return module.partition(".")[0] in KNOWN
 
 
 def is_unknown_package(module: Any) -> bool:

@@ -6,7 +6,7 @@ from typing import Any
 
 from .closures import Closure, fingerprint
 from .compare import Base, has_parts
-from .shapes import ATOMS, LEAF, MAPPING, SET, content_of, entries_of, shapes, split
+from .shapes import ATOMS, LEAF, MAPPING, SET, content_of, entries_of, shapes, split, text_of
 
 # Fields that usually say which row of a table an object is, the likeliest first.
 _LABELS = ("id", "key", "name", "slug", "sku", "code", "title", "type", "role")
@@ -80,7 +80,7 @@ def _fields(row: Any, content: Callable[[Any], list[Any]], above: Field = ()) ->
         if type(value) is CellType:
             value = split(content(value))[0].get("cell_contents")
         if shapes[type(value)].kind == LEAF:
-            fields.setdefault((*above, key), value if type(value) in ATOMS else (repr(value),))
+            fields.setdefault((*above, key), value if type(value) in ATOMS else (text_of(value),))
         elif not above and has_parts(value) and not callable(value):
             fields |= _fields(value, content, (key,))
     return fields

@@ -3,6 +3,7 @@
 import asyncio
 import gc
 import logging
+import re
 import sys
 import threading
 import weakref
@@ -272,6 +273,11 @@ def entries_of(items: list[Any]) -> dict[Any, Any]:
     return dict(zip(items, items[len(items) // 2 :], strict=False))
 
 
+def text_of(leaf: Any) -> str:
+    """Tells 1.0 from 1.00, and two time zones apart. A type may have a function in it, whose address differs in each version."""
+    return re.sub(" at 0x[0-9a-f]+", "", repr(leaf)) if type(leaf).__module__ == "typing" else repr(leaf)
+
+
 def _digest(opaque: Any) -> int:
     """Returns a number that changes with the state of an object of the kind OPAQUE."""
     digest = 0
@@ -282,6 +288,8 @@ def _digest(opaque: Any) -> int:
         kind = shapes[type(value)].kind
         if type(value) in ATOMS:
             digest = hash((digest, value))
+        elif kind == LEAF:
+            digest = hash((digest, text_of(value)))
         elif kind > REMADE and id(value) not in seen:
             seen[id(value)] = value
             todo += _state_of(value) if kind == OPAQUE else content_of(value)

@@ -47,15 +47,11 @@ _watched: list[Any] = []
 
 
 class Survey:
-    def __init__(
-        self, merge: Merge, classes: Classes, drop: Container[str] = (), is_rollback: bool = False, stale: Container[str] = ()
-    ) -> None:
-        """`stale` has the cached properties whose code is edited."""
+    def __init__(self, merge: Merge, classes: Classes, drop: Container[str] = (), is_rollback: bool = False) -> None:
         self._merge = merge
         self._classes = classes
         self._drop = drop
         self._is_rollback = is_rollback
-        self._stale = stale
         self._fields: Callable[[type], Iterable[str]] = cache(fields_of)
         self._seen: set[int] = set()
         self._holders: dict[int, Any] = {}
@@ -66,7 +62,7 @@ class Survey:
         self.notes: list[tuple[str, str]] = []
         self._reported: set[str] = set()
         for cls in classes.carried():
-            if any(name in stale for name in cached_properties_of_class(cls).values()):
+            if any(name in merge.stale for name in cached_properties_of_class(cls).values()):
                 classes.doubtful.add(cls)
 
     def of_value(self, value: Any, place: Place) -> Losses:
@@ -179,12 +175,12 @@ class Survey:
                 self._note_misfit(f"{type(value).__qualname__}.{field}", text, path, place)
         cached = cached_properties(value)
         names = attributes_of(value) if written is None and cached else written or ()
-        self._check_cached(path, place, [name for name in names if cached.get(name, "") in self._stale])
+        self._check_cached(path, place, [name for name in names if cached.get(name, "") in self._merge.stale])
         return type(value) is not Missing
 
     def _check_cached(self, path: list[Any], place: Place, attributes: Iterable[str]) -> None:
         for attribute in attributes:
-            name = cached_properties(path[-1])[attribute]
+            name = f"{type(path[-1]).__qualname__}.{attribute}"
             if place.is_kept or name in self._reported or name in self._classes.keep:
                 continue
             if is_immutable(attributes_of(path[-1])[attribute]):

@@ -1,0 +1,104 @@
+/** Data in popular packages outlives an edit, without a line in the manifest. One agent has all of them, because a deployment takes long. */
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { type CaxtonClient, connect } from "../../sdk/client-ts/index.ts";
+import { runCommand } from "../support/command-line.ts";
+import { type ServerProcess, startServerProcess } from "../support/server.ts";
+import { manifest } from "../support/wire.ts";
+import { installedPackages } from "./installed-packages.ts";
+
+const PACKAGES =
+  `anytree==2.13.0 bidict==0.24.1 boltons==26.2.0 cachetools==8.0.5 intervaltree==3.2.1
+  more-itertools==11.2.1 networkx==3.6.1 pybreaker==1.4.1 pyee==13.0.1 pygtrie==2.6.2 pyrsistent==0.20.0 schedule==1.2.2 six==1.17.0
+  sortedcontainers==2.4.0 tinydb==4.9.0 transitions==0.9.3`.split(/\s+/);
+
+/** The answer of each package to its third word. An upgrade comes before the second and the third. */
+const ANSWERS = {
+  anytree: ["root", "tea", "jam", "egg"],
+  bidict: [
+    [0, "tea"],
+    [1, "jam"],
+    [2, "egg"],
+  ],
+  boltons: [["egg", "jam"], ["tea", "jam", "egg"], "tea"],
+  cachetools: [
+    ["jam", "egg"],
+    ["tea", "jam", "egg"],
+    ["tea", "jam", "egg"],
+  ],
+  intervaltree: ["tea", "jam", "egg"],
+  more_itertools: [2, 3],
+  networkx: [["start", "tea", "jam", "egg"], 3],
+  pybreaker: [3, "closed"],
+  pyee: ["tea", "jam", "egg"],
+  pygtrie: [
+    ["egg", 2],
+    ["jam", 1],
+    ["tea", 0],
+  ],
+  pyrsistent: { words: ["tea", "jam", "egg"] },
+  schedule: ["tea", "tea", "jam", "tea", "jam", "egg"],
+  sortedcontainers: [
+    ["tea", 0],
+    ["egg", 2],
+    ["jam", 1],
+  ],
+  tinydb: [
+    [1, "tea"],
+    [3, "egg"],
+  ],
+  transitions: ["done", ["tea", "jam", "egg"]],
+};
+
+const folder = mkdtempSync(join(tmpdir(), "caxton-stateful-"));
+const home = join(folder, "stateful");
+const source = readFileSync(join(import.meta.dirname, "agents/stateful.py"), "utf8");
+let server: ServerProcess;
+let client: CaxtonClient;
+
+async function ask(name: string, word: string): Promise<unknown> {
+  const { text } = await client.ask(`default/stateful/${name}`, `${name} ${word}`, {
+    timeoutMs: 120_000,
+  });
+  return JSON.parse(text);
+}
+
+async function deploy(line: string): Promise<void> {
+  writeFileSync(join(home, "agent.py"), source.replace('"first"', `"${line}"`));
+  const { code, stderr } = await runCommand(["agent", "deploy", home], {
+    CAXTON_ENDPOINT: server.endpoint,
+  });
+  expect(code, stderr).toBe(0);
+  expect(stderr).not.toContain("warning");
+}
+
+beforeAll(async () => {
+  mkdirSync(join(home, ".venv/lib/python3"), { recursive: true });
+  symlinkSync(installedPackages(PACKAGES), join(home, ".venv/lib/python3/site-packages"));
+  writeFileSync(join(home, "agent.yaml"), manifest("stateful", "{}"));
+  server = await startServerProcess({ directory: join(folder, "data") });
+  client = connect({ endpoint: server.endpoint });
+  await deploy("first");
+  for (const word of ["tea", "jam"]) {
+    for (const name of Object.keys(ANSWERS)) await ask(name, word);
+    await deploy(`after ${word}`);
+  }
+}, 600_000);
+
+afterAll(async () => {
+  client.close();
+  await server.dispose();
+  rmSync(folder, { recursive: true });
+});
+
+test.each(Object.entries(ANSWERS))("%s keeps its data", async (name, answer) => {
+  expect(await ask(name, "egg")).toEqual([answer]);
+});
+
+test("all actors have the last version", async () => {
+  const inspect = ["agent", "inspect", "default/stateful", "-o", "json"];
+  const { stdout } = await runCommand(inspect, { CAXTON_ENDPOINT: server.endpoint });
+  expect(JSON.parse(stdout)).toMatchObject({ outdatedActors: [] });
+});
