@@ -146,7 +146,14 @@ const breaking = (commit: string): string =>
  */
 const CI: readonly Suite[] = [
   // Builds the interpreter, with its packages in Rust, which takes most of the budget, unless the machine has it from an earlier run.
-  { name: "python", budgetS: 1000, cores: 1, prepare: PYTHON, tests: usual("python") },
+  {
+    name: "python",
+    budgetS: 1000,
+    cores: 1,
+    prepare: PYTHON,
+    tests: usual("python"),
+    needsHistory: true,
+  },
   { name: "cluster-cases", budgetS: 900, cores: 1, tests: usual("cluster-cases") },
   {
     name: "history",
