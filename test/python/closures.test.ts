@@ -206,6 +206,31 @@ main = get()`;
     },
   );
 
+  test("are kept in a function without a name, of the top level or from a handler", () => {
+    const version = (word: string) => `
+import functools
+def make():
+    @functools.cache
+    def rows(n): return [rows(n - 1)] if n else []
+    return {"rows": rows, "word": functools.cache(lambda n: "${word}")}
+class Shelf:
+    def __init__(self): self.box = functools.lru_cache(2)(self.new_box)
+    def new_box(self, key): return [self]
+all = [make(), Shelf()]`;
+    const actor = actorAfter(
+      version("a"),
+      "all.extend([make(), Shelf()])",
+      "for one in all[::2]: one['rows'](1)[0].append(1); one['word'](1)",
+      "for one in all[1::2]: one.box(1).append(2)",
+    );
+    for (const word of "bc") expect(actor.upgrade(version(word))).toMatchObject(FINE);
+    expect(
+      actor.run(
+        "[(one['rows'](2), one['word'](1)) for one in all[::2]], [one.box(1) == [one, 2] for one in all[1::2]]",
+      ),
+    ).toBe("([([[[1]]], 'c'), ([[[1]]], 'c')], [True, True])");
+  });
+
   test("keep the order in which they are evicted", () => {
     const code = "import functools\n@functools.lru_cache(2)\ndef get(key): return []";
     const actor = actorAfter(code, "get('a').append(1); get('b').append(2); get('a')");

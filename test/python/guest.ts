@@ -2,6 +2,8 @@
  * Actors in the real interpreter, without a server. The runtime is compiled once, so that a version of a program costs
  * only its own files and its top level.
  */
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
 import { collectPython } from "../../src/actors/deploy/languages/python.ts";
 import { sandboxHost } from "../../src/actors/deploy/pipeline/sandbox-imports.ts";
 import { runStaticStage } from "../../src/actors/deploy/pipeline/static-stage.ts";
@@ -10,7 +12,7 @@ import type { VariablesReport } from "../../src/actors/contract/upgrades.ts";
 import { FLAG_WANTS_REPLY } from "../../src/actors/message/envelope-codes.ts";
 import { WasmInstance } from "../../src/actors/wasm/instance.ts";
 import { largerModule, type LoadedModule } from "../../src/actors/wasm/loaded-module.ts";
-import { deltaOf } from "../../src/actors/wasm/memory-delta.ts";
+import { deltaOf, type MemoryImage } from "../../src/actors/wasm/memory-delta.ts";
 import {
   EXPORT_ALL_VARIABLES,
   EXPORT_VARIABLES,
@@ -24,6 +26,7 @@ import { checked } from "../agents/variables/checked.ts";
 /** The code of agent.py, or files by their paths. Those that OWN_FILES does not list belong to packages. */
 export type Program = string | Readonly<Record<string, string>>;
 
+const RUNTIME = join(import.meta.dirname, "../../sdk/python/runtime");
 const OWN_FILES = ["agent.py", "state.py", "other.py"];
 /** The memory of an agent whose manifest sets none. */
 const PAGES = 288;
@@ -42,6 +45,7 @@ const runtime = collectPython(
   Infinity,
 );
 if (runtime.kind === "failed") throw new Error(runtime.findings[0]!.message);
+const runtimeProgram = runtime.program;
 const limits = {
   memoryPagesMax: PAGES,
   tableElementsMax: 100_000,
@@ -68,23 +72,54 @@ const fresh = instantiate().image().pages;
 const compiler = instantiate();
 compiler.initialize(FUEL);
 const initialised = compiler.image();
-const compiledRuntime = compiler.adapter.compile!(runtime.program);
-const preparing = instantiate();
-preparing.restore(initialised);
-preparing.adapter.prepare!(compiledRuntime);
-const prepared = preparing.image();
+const preparedImages = new Map<string | undefined, MemoryImage>();
 
-/** Does what a deployment does. Throws if the top level fails. */
-function build(program: Program, module: LoadedModule): LoadedModule & { isRandom: boolean } {
-  const files = typeof program === "string" ? { "agent.py": program } : program;
-  const packed = Object.entries({ ...files, "agent.py": HANDLER + files["agent.py"]! }).map(
-    ([path, text]) => `${path} ${Buffer.byteLength(text)}\n${text}`,
+/** Returns the memory with the runtime of an earlier commit, or with today's. */
+function prepared(commit: string | undefined): MemoryImage {
+  return preparedImages.getOrInsertComputed(commit, () => {
+    const git = (...args: string[]): string =>
+      execFileSync("git", args, { cwd: RUNTIME, encoding: "utf8" });
+    const paths = commit ? git("ls-tree", "-r", "--name-only", commit).trim().split("\n") : [];
+    // Later files of a program replace earlier ones.
+    const earlier = paths
+      .filter((path) => !path.endsWith("library.py"))
+      .map((path) => {
+        const own = path.endsWith("own.py") ? `OWN = {*${JSON.stringify(OWN_FILES)}}\n` : "";
+        return [path, git("show", `${commit}:./${path}`) + own] as const;
+      });
+    const compiled = compile(Buffer.concat([runtimeProgram, packed(earlier)]));
+    const instance = instantiate();
+    instance.restore(initialised);
+    instance.adapter.prepare!(compiled);
+    return instance.image();
+  });
+}
+
+function packed(files: readonly (readonly [path: string, text: string])[]): Buffer {
+  return Buffer.from(
+    files.map(([path, text]) => `${path} ${Buffer.byteLength(text)}\n${text}`).join(""),
   );
+}
+
+function compile(files: Buffer): Uint8Array {
   host.attach(compiler);
   compiler.begin(FUEL);
-  const compiled = compiler.adapter.compile!(Buffer.from(packed.join("")));
+  return compiler.adapter.compile!(files);
+}
+
+/** Does what a deployment does. Throws if the top level fails. */
+function build(
+  program: Program,
+  module: LoadedModule,
+  commit?: string,
+): LoadedModule & { isRandom: boolean } {
+  const files = typeof program === "string" ? { "agent.py": program } : program;
+  const image = prepared(commit);
+  const compiled = compile(
+    packed(Object.entries({ ...files, "agent.py": HANDLER + files["agent.py"]! })),
+  );
   const instance = instantiate(module);
-  instance.restore(prepared);
+  instance.restore(image);
   instance.adapter.prepare!(compiled);
   const unstarted = instance.image();
   const isRandom = host.drawsRandom(1, () => instance.adapter.start!(Number(FUEL)));
@@ -102,10 +137,11 @@ export class PythonActor {
   solo: Solo;
   private version: LoadedModule;
 
-  constructor(program: Program, pages = PAGES) {
+  /** With `commit`, the first version has the runtime of that release. */
+  constructor(program: Program, pages = PAGES, commit?: string) {
     const module = pages === PAGES ? interpreter.module : largerModule(interpreter, PAGES, pages);
     this.module = { ...interpreter, module };
-    const version = build(program, this.module);
+    const version = build(program, this.module, commit);
     this.version = version;
     this.drewRandom = version.isRandom;
     this.solo = start(this.version);
@@ -139,10 +175,14 @@ export class PythonActor {
   /** As on a node, the actor keeps its version if the import fails or would lose data. */
   upgrade(
     program: Program,
-    changes: Partial<VariableChanges> & { caches?: string[]; keep?: string[] } = {},
+    changes: Partial<VariableChanges> & {
+      caches?: string[];
+      keep?: string[];
+      commit?: string;
+    } = {},
     kind: "variables" | "hooks" = "variables",
   ): VariablesReport {
-    const version = build(program, this.module);
+    const version = build(program, this.module, changes.commit);
     const all = { renames: [], drop: [], isRollback: false, ...changes };
     const readsAll = "keep" in changes || JSON.stringify(program).includes("migrations =");
     const exported = this.export(kind, FUEL, readsAll ? EXPORT_ALL_VARIABLES : EXPORT_VARIABLES);

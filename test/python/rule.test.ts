@@ -32,6 +32,16 @@ describe("nothing is paired by position", () => {
     );
   });
 
+  test("rows that differ only in their functions keep their data", () => {
+    const version = (names: string) =>
+      `def a(): pass\ndef b(): pass\nrows = [[one, []] for one in (${names})]`;
+    const actor = actorAfter(version("a, b"), "rows[0][1].append(1)");
+    const { lost } = actor.upgrade(version("b, a"));
+    expect(actor.run("[calls for one, calls in rows if one is a]"), JSON.stringify(lost)).toBe(
+      "[[1]]",
+    );
+  });
+
   test("a written row that is gone is refused, and can be kept", () => {
     const actor = actorAfter(plans("('free', 0), ('pro', 20)"), "PLANS[1]['sold'] = 1");
     const next = plans("('free', 0), ('team', 20)");
@@ -94,6 +104,20 @@ describe("a written value", () => {
       FINE,
     );
     expect(actor.run("recent")).toBe("deque([1, 2], maxlen=2)");
+  });
+
+  test("in a first list stays if the new code begins with None", () => {
+    const actor = actorAfter("a, b = [], {'c': []}", "a.append(1); b['c'].append(2)");
+    expect(actor.upgrade("a, b = None, {'c': None}")).toMatchObject(FINE);
+    expect(actor.run("a, b")).toBe("([1], {'c': [2]})");
+  });
+
+  test("that refers to a first object sees its new fields", () => {
+    const version = (field: string, given: string) =>
+      `import dataclasses\n@dataclasses.dataclass\nclass Shop: orders: list${field}\nshop = Shop([]${given})`;
+    const actor = actorAfter(version("", ""), "shop.orders.append({'shop': shop})");
+    expect(actor.upgrade(version("; fee: int = 0", ", 5"))).toMatchObject(FINE);
+    expect(actor.run("shop.orders[0]['shop'] is shop, shop.fee")).toBe("(True, 5)");
   });
 
   test("that was a first value keeps its data in its new place", () => {
@@ -206,6 +230,31 @@ def remembering(function):
     expect(actor.upgrade(version("a", "c"), { caches: ["lib"] })).toMatchObject(FINE);
     expect(actor.run(read)).toBe("({}, 0, {}, 0, 0, ('c', 3))");
   });
+});
+
+test("what a package has computed from a class of the author is not carried", () => {
+  const lib =
+    "import functools\nknown = {}\n@functools.cache\ndef fields(cls): return [*cls.__annotations__]";
+  const version = (field: string) => ({
+    "agent.py": `import lib\nclass A: ${field}: int`,
+    "lib.py": lib,
+  });
+  const actor = actorAfter(version("a"), "lib.fields(A)");
+  expect(actor.upgrade(version("b"))).toMatchObject(FINE);
+  expect(actor.run("lib.known[A] = lib.fields(A)", "lib.known[A]")).toBe("['b']");
+  expect(actor.upgrade(version("c")).lost).toMatchObject([{ name: "lib", reason: "package" }]);
+});
+
+test("a list that a migration puts into a new dict keeps its written head, and takes later edits", () => {
+  const move =
+    "def move(v): v['state'] = {name: v.pop(name) for name in 'ab'}\nmigrations = [move]";
+  const moved = (text: string) => `state = {name: [{"text": "${text}"}] for name in 'ab'}\n${move}`;
+  const actor = actorAfter(
+    `a, b = [{"text": "x y"}], [{"text": "x y"}]`,
+    "a.append(1); b[0]['text'] = 'own'",
+  );
+  for (const text of ["x y", "y z"]) expect(actor.upgrade(moved(text)).lost).toEqual([]);
+  expect(actor.run("state")).toBe("{'a': [{'text': 'y z'}, 1], 'b': [{'text': 'own'}]}");
 });
 
 describe("fields", () => {

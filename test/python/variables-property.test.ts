@@ -17,9 +17,11 @@ class Color(enum.Enum): RED = 1
 class Pair(typing.NamedTuple): left: object; right: object
 @dataclasses.dataclass(frozen=True, slots=True)
 class Key: name: object
+def hide(box): return lambda: box
 pool = []
 def dump(value, seen):
     """Numbers the mutable objects, so that the text shows which are shared."""
+    if callable(value): return ["closure", dump(value(), seen)]
     if isinstance(value, tuple): return [type(value) is Pair, *(dump(item, seen) for item in value)]
     if not isinstance(value, (Box, dict, list, set, collections.deque)): return value
     if id(value) in seen: return f"#{seen[id(value)]}"
@@ -32,7 +34,7 @@ def dump(value, seen):
 
 /** A part of an initial value. */
 interface Part {
-  readonly kind: "leaf" | "dict" | "box" | "list" | "set";
+  readonly kind: "leaf" | "dict" | "box" | "closure" | "list" | "set";
   text: string;
   readonly parts: Map<string, Part>;
   /** True if the actor has assigned or deleted it. */
@@ -89,8 +91,10 @@ class History {
     return this.#pick([...plain, `datetime.date.fromordinal(${n})`, `decimal.Decimal("${n}.10")`]);
   }
 
-  #part(depth: number): Part {
-    const kind = depth === 0 ? "leaf" : this.#pick(["leaf", "dict", "box", "list", "set"] as const);
+  /** A list has no closures as rows: the check can't tell them apart. */
+  #part(depth: number, isRow = false): Part {
+    const kinds = ["leaf", "dict", "box", isRow ? "box" : "closure", "list", "set"] as const;
+    const kind = depth === 0 ? "leaf" : this.#pick(kinds);
     const part: Part = { kind, text: this.#leaf(), parts: new Map(), isTouched: false };
     for (let left = kind === "leaf" ? 0 : this.#random.below(4); left > 0; left--)
       this.#addPart(part, depth);
@@ -98,16 +102,24 @@ class History {
   }
 
   #addPart(to: Part, depth: number): void {
-    to.parts.set(`k${++this.#counter}`, this.#part(to.kind === "set" ? 0 : depth - 1));
+    to.parts.set(
+      `k${++this.#counter}`,
+      this.#part(to.kind === "set" ? 0 : depth - 1, to.kind === "list"),
+    );
   }
 
   #places(): Place[] {
     const below = (place: Place): Place[] => [
       place,
       ...[...place.part.parts].flatMap(([key, part], at) => {
-        const step = { box: `.${key}`, list: `[${at}]`, dict: `["${key}"]`, set: "", leaf: "" }[
-          place.part.kind
-        ];
+        const step = {
+          box: `.${key}`,
+          closure: `().${key}`,
+          list: `[${at}]`,
+          dict: `["${key}"]`,
+          set: "",
+          leaf: "",
+        }[place.part.kind];
         return below({ path: place.path + step, part, parent: place.part, key });
       }),
     ];
@@ -129,6 +141,7 @@ class History {
       () => `(${inner()},)`,
       () => `Pair(${inner()}, ${inner()})`,
       () => `Box(a=${inner()}, b=${inner()})`,
+      () => `hide(${inner()})`,
       () => `collections.deque([${inner()}])`,
       () => `[*range(${this.#random.below(700)}), ${inner()}]`,
     ];
@@ -150,6 +163,7 @@ class History {
     const value = `[${this.#value(2)}]`;
     if (part.kind === "dict") return `${path}[${this.#leaf()}] = ${value}`;
     if (part.kind === "box") return `${path}.own${++this.#counter} = ${value}`;
+    if (part.kind === "closure") return `${path}().own${++this.#counter} = ${value}`;
     if (part.kind === "list") return `${path}.append(${value})`;
     if (part.kind === "set") return `${path}.add(${this.#leaf()})`;
     if (part.isTouched || parent?.kind === "list") {
@@ -165,7 +179,7 @@ class History {
 
   /** Changes the program, and returns the lines for the manifest. */
   edit(): Partial<VariableChanges> {
-    // Items are matched by value or position, so a list either grows or has its items edited.
+    // Items are matched by their values, so a list either grows or has its items edited.
     const growsLists = this.#random.chance(0.25);
     for (const { part, parent, key } of this.#places().filter(() => this.#random.chance(0.3))) {
       if (this.#stored.has(part)) continue;
@@ -214,6 +228,7 @@ function source({ kind, text, parts }: Part): string {
     [...parts].map(([key, part]) => form(key, source(part))).join(", ");
   if (kind === "dict") return `{${list((key, value) => `"${key}": ${value}`)}}`;
   if (kind === "box") return `Box(${list((key, value) => `${key}=${value}`)})`;
+  if (kind === "closure") return `hide(Box(${list((key, value) => `${key}=${value}`)}))`;
   return kind === "leaf" ? text : `${kind}([${list((_, value) => value)}])`;
 }
 

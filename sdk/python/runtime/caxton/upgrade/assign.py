@@ -1,22 +1,24 @@
 """Gives the new code's variables the values of the old ones, and reports what is kept and what is lost."""
 
 from collections.abc import Container
+from types import FunctionType
 from typing import Any
 
 from . import initial
 from .classes import Classes
 from .compare import Base
-from .initial import Variable
+from .files import is_own
+from .inner import caches
 from .keys import name_of
-from .memos import STALE
+from .memos import AGAIN, STALE, is_immutable
 from .merge import LEFT_TO_CHECK, Merge
 from .packages import is_known
-from .pairs import Place, Slots
+from .pairs import Pair, Place, Slots
 from .report import Report
-from .results import fill, is_immutable
-from .shapes import ABSENT, NAMED, shapes
+from .shapes import ABSENT, COMPOSITE, MAPPING, NAMED, items_of, shapes
 from .survey import Losses, Survey
 from .targets import Targets, names_of
+from .variable import Variable
 
 # An edit of a large table would have a note for each row.
 _NOTES_MAX = 20
@@ -70,9 +72,7 @@ class Assignment:
         self._settle(merge, survey)
         for key in parked:
             survey.of_value(values[key], Place(key))
-        for key in [
-            key for key in self._places if key in changed and targets[key] in initial.caches and targets[key].name in stale
-        ]:
+        for key in [key for key in self._places if key in changed and targets[key] in caches and targets[key].name in stale]:
             self._check_results(key, merge)
         merge.apply()
         survey.redirect()
@@ -145,7 +145,7 @@ class Assignment:
                 lost = lost if _package_of(place.name) else found | lost
             for pair in (pair for pair in pairs if pair.place.is_kept == is_kept):
                 found, place = survey.of_pair(pair), pair.place
-                if found and _package_of(place.name):
+                if _package_of(place.name) and (found or _is_about_code(pair)):
                     failed.add(_package_of(place.name))
                 elif found and (place.is_in_definition or place.package in self._caches):
                     report.note(place.path, LEFT_TO_CHECK)
@@ -189,7 +189,7 @@ class Assignment:
         if any(map(is_immutable, results)):
             self._report.lose(key, "changed", f"the result of {key.rpartition('.')[0]} {STALE}")
         else:
-            self._report.note(key, f"keeps its objects, although each {STALE}")
+            self._report.note(key, f"keeps an object that {STALE}. {AGAIN}")
 
     def _put(self, targets: dict[str, Variable], merge: Merge, survey: Survey) -> None:
         for variable in (*initial.variables, *initial.of_packages) if merge.choices else ():
@@ -204,10 +204,6 @@ class Assignment:
         for variable in initial.variables:
             if variable not in used and variable.origin in used:
                 variable.put(variable.origin.get())
-        # Last, because the hashes of the arguments may depend on all else.
-        for key in self._places if not self._report.lost else ():
-            if targets[key] in initial.caches and (targets[key].get() or self._values[key] == {}):
-                fill(initial.caches[targets[key]], targets[key].get())
 
     def _list_added(self, used: set[Variable]) -> None:
         report = self._report
@@ -218,6 +214,15 @@ class Assignment:
         for listed in (report.added, report.gone):
             # An empty list of migrations can't be told from a variable.
             listed[:] = [name for name in listed if name != "migrations"]
+
+
+def _is_about_code(pair: Pair) -> bool:
+    """Whether a package has stored something under a class or function of the author. An edit may have made that wrong."""
+    keys = [*pair.written_items()] if shapes[type(pair.ours)].kind == MAPPING else []
+    del keys[len(keys) // 2 :]
+    for key in keys:
+        keys += items_of(key) if shapes[type(key)].kind == COMPOSITE else ()
+    return any((isinstance(key, type) or type(key) is FunctionType) and is_own(key) for key in keys)
 
 
 def _package_of(name: str) -> str:

@@ -13,6 +13,7 @@ from .fields import COMPUTED, REQUIRED, Default, complete_model, fields_of, has_
 from .files import assigned, files, is_own, mentioned
 from .retyped import Retyped
 from .shapes import ABSENT, ATOMS, OBJECT, attributes_of, compose, follow, set_attribute, shapes
+from .variable import Variable
 
 # Reason, name and the end of the sentence, as in the report for the host.
 Problem = tuple[str, str, str]
@@ -111,7 +112,7 @@ class Classes:
         # No attribute leads to a function that a decorator has captured.
         return variable.initial if value is ABSENT and variable is not None and "." in name else value
 
-    def find_variable(self, file: str, name: str) -> initial.Variable | None:
+    def find_variable(self, file: str, name: str) -> Variable | None:
         file, name = self._renamed(file, name)
         found = [one for one in (initial.variables if file else initial.of_packages) if one.name == name]
         found = [one for one in found if one.file == file] or found
@@ -230,8 +231,10 @@ class Classes:
     def new_fields(self, lost: str) -> list[str]:
         """Returns the names that a field such as `Cart.items` may have got."""
         owner = lost.rpartition(".")[0]
-        classes = [cls for cls in self._before if cls.__qualname__ == owner]
-        return [f"{owner}.{name}" for cls in classes for name in fields_of(cls) if name not in self._before[cls][1]]
+        return [f"{owner}.{name}" for cls in self._before if cls.__qualname__ == owner for name in self.added_fields(cls)]
+
+    def added_fields(self, cls: type) -> list[str]:
+        return [name for name in fields_of(cls) if name not in self._before[cls][1]] if cls in self._before else []
 
     def compose(self, cls: Any, items: list[Any]) -> Any:
         """Matches the items of a named tuple by their names."""

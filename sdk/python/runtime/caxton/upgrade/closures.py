@@ -4,10 +4,12 @@ import importlib
 import sys
 from binascii import crc32
 from collections.abc import Callable
+from functools import lru_cache
 from types import CellType, CodeType, FunctionType
 from typing import Any, NamedTuple
 
 from .files import code_lists, files, nested_codes
+from .results import CACHED, results_of
 from .shapes import ABSENT, ATTRIBUTE, parameters_of, set_attribute
 
 _LABELS = ("__name__", "__qualname__", "__module__", "__doc__", "__annotations__")
@@ -27,6 +29,10 @@ class Identity(NamedTuple):
     parameters: tuple[str, ...]
 
 
+# That of a function from `functools.lru_cache`. Its labels are the arguments of that.
+_OF_CACHE = Identity("", "", "<cache>", 0, 0, 0, ())
+
+
 class Closure:
     """Stands for a function until the import ends. Its attributes are those of `shapes.attributes_of` for the function."""
 
@@ -43,6 +49,10 @@ class Closure:
             raise TypeError(f"the migration calls {function}")
         complete(function, self, lambda value: value)
         return function(*arguments, **options)
+
+
+def class_of(closure: Closure) -> Any:
+    return CACHED if closure._caxton_parts[0] == _OF_CACHE else FunctionType
 
 
 def constant_text(constant: Any) -> str:
@@ -65,7 +75,9 @@ class Codes:
         self._identities: dict[CodeType, Identity] = {}
         self._found: dict[Identity, tuple[CodeType, str] | str] = {}
 
-    def recipe_of(self, function: FunctionType) -> list[Any]:
+    def recipe_of(self, function: Any) -> list[Any]:
+        if type(function) is CACHED:
+            return ["function", tuple(_OF_CACHE), function.cache_parameters()]
         code = function.__code__
         if code not in self._identities:
             module = function.__globals__.get("__name__", "")
@@ -125,9 +137,12 @@ def _codes_of(name: str) -> list[CodeType]:
     return [] if code is None else nested_codes(code)
 
 
-def rebuilt(closure: Closure, final: Callable[[Any], Any]) -> FunctionType | str:
-    """Returns the function with the new code, or a text that says why there is none. `final` gives the new cells."""
-    identity, _, codes = closure._caxton_parts
+def rebuilt(closure: Closure, final: Callable[[Any], Any]) -> Any:
+    """Returns the function with the new code, or a text that says why there is none. `final` gives its new parts."""
+    identity, labels, codes = closure._caxton_parts
+    if identity == _OF_CACHE:
+        inner = final(vars(closure)["function"])
+        return lru_cache(**labels)(inner) if callable(inner) else "the cache of a function that the new code does not have"
     found = codes.find(identity)
     start = f"the function {identity.name.replace('.<locals>', '')},"
     if isinstance(found, str):
@@ -145,9 +160,12 @@ def rebuilt(closure: Closure, final: Callable[[Any], Any]) -> FunctionType | str
     return FunctionType(code, vars(sys.modules[module]), closure=tuple(cells))
 
 
-def complete(function: FunctionType, closure: Closure, final: Callable[[Any], Any]) -> None:
-    """Gives the result of `rebuilt` its default arguments and attributes."""
+def complete(function: Any, closure: Closure, final: Callable[[Any], Any]) -> None:
+    """Gives the result of `rebuilt` its default arguments and attributes, or its results."""
     identity, labels, _ = closure._caxton_parts
+    if identity == _OF_CACHE:
+        results_of(function).update(final(vars(closure)["cache"]))
+        return
     for name, value in labels.items():
         setattr(function, name, value)
     parts = vars(closure)

@@ -3,15 +3,15 @@
 from collections import deque
 from collections.abc import Callable, Container, Iterable, Iterator
 from operator import is_
-from types import FunctionType
 from typing import Any
 
 from .classes import Missing
-from .closures import Closure
+from .closures import Closure, class_of
 from .shapes import (
     ABSENT,
     ATOMS,
     COMPOSITE,
+    FUNCTIONS,
     LEAF,
     MAPPING,
     NAMED,
@@ -37,6 +37,8 @@ class Base:
         With `has_copies`, a migration of an earlier release may have left equal copies in place of first values."""
         self._changed = changed
         self._has_copies = has_copies
+        # Gives the fields that the new code has added to a class. The old objects have got their defaults.
+        self.added_fields: Callable[[Any], Iterable[str]] = lambda cls: ()
         self._copies: dict[int, list[Any]] = {}
         self.objects: dict[int, Any] = {}
         todo = [*values]
@@ -103,7 +105,7 @@ class Base:
                 before = self.content(other)
                 if shape.kind > OBJECT and len(before) < shape.base.__len__(one):
                     return False
-                parts = _paired(shape.kind == SET or shape.base is frozenset, content_of(one), before)
+                parts = _paired(_is_set(one), content_of(one), before)
                 if parts is None:
                     return False
                 todo += parts
@@ -121,7 +123,7 @@ class Base:
         shape = shapes[type(old)]
         if shape.kind == OPAQUE and self.has_changed(old):
             return []
-        return _paired(shape.kind == SET or shape.base is frozenset, self.content(old), content_of(new))
+        return _paired(_is_set(old), self.content(old), content_of(new))
 
     def _unwritten_parts(self, old: Any, new: Any, may_gain: bool) -> list[tuple[Any, Any]] | None:
         shape = shapes[type(old)]
@@ -130,7 +132,8 @@ class Base:
         if shape.kind < OBJECT:
             return self._first_parts(old, new)
         first, now, after = split(self.content(old)), split(content_of(old)), split(content_of(new))
-        first[0].pop("__pydantic_fields_set__", None)
+        for name in ("__pydantic_fields_set__", *self.added_fields(type(old))):
+            first[0].pop(name, None)
         parts = self._unwritten_fields(first[0], now[0], after[0])
         if shape.kind == MAPPING and not any(map(has_parts, first[1][: len(first[1]) // 2])):
             entries = entries_of(first[1]), entries_of(now[1]), entries_of(after[1])
@@ -153,7 +156,16 @@ class Base:
 
 def has_parts(value: Any) -> bool:
     cls = type(value)
-    return cls is FunctionType or (shapes[cls].kind > REMADE and cls is not Missing and cls is not object)
+    return cls in FUNCTIONS or (shapes[cls].kind > REMADE and cls is not Missing and cls is not object)
+
+
+def is_equal(value: Any, new: Any) -> bool:
+    """Whether a value, as it is now, equals a first value of the new code."""
+    return not _differs(value, new, lambda one, other: _paired(_is_set(one), content_of(one), content_of(other)))
+
+
+def _is_set(value: Any) -> bool:
+    return shapes[type(value)].base in (set, frozenset)
 
 
 def is_equal_leaf(one: Any, other: Any) -> bool:
@@ -174,7 +186,7 @@ def _differs(old: Any, new: Any, parts_of: Callable[[Any, Any], list[tuple[Any, 
             # Nothing is known about it, except that it was no plain value.
             if other is ABSENT or shapes[type(other)].kind == LEAF:
                 return True
-        elif (FunctionType if type(one) is Closure else type(one)) is not type(other) or kind == NAMED:
+        elif (class_of(one) if type(one) is Closure else type(one)) is not type(other) or kind == NAMED:
             return True
         elif kind == LEAF:
             if not is_equal_leaf(one, other):

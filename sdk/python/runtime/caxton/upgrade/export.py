@@ -7,10 +7,10 @@ from typing import Any
 from . import initial
 from .annotations import texts_of, types_of
 from .files import assigned, files
-from .initial import Variable
 from .memos import fingerprints
 from .records import FORMAT
 from .shapes import ABSENT, LEAF, MAPPING, NAMED, OBJECT, SEQUENCE, attributes_of, items_of, shapes
+from .variable import Variable
 from .writer import Writer
 
 # An unchanged variable with more contents or characters is exported only on request.

@@ -16,10 +16,14 @@ from .closures import Closure, constant_text
 from .compare import Base, has_parts
 from .fields import plain_defaults
 from .files import code_lists, files, instructions, is_own
+from .inner import caches, namespaces
 from .packages import KNOWN
-from .shapes import ATOMS, OPAQUE, content_of, parameters_of, shapes
+from .results import function_of
+from .shapes import ATOMS, LEAF, OPAQUE, content_of, parameters_of, shapes
+from .variable import Variable
 
 STALE = "is cached, and the code or a value from which it was computed is edited"
+AGAIN = "To have it computed again, list it in dropOnce"
 # A flag that the code of a function has, and the body of a class lacks.
 _IS_FUNCTION = 1
 _TESTS = ("POP_JUMP_IF_NONE", "POP_JUMP_IF_NOT_NONE", "TO_BOOL")
@@ -40,10 +44,10 @@ def fingerprints() -> dict[str, int]:
 
 
 def _cached() -> Iterator[tuple[str, Any]]:
-    for variable, cached in initial.caches.items():
+    for variable, cached in caches.items():
         if not variable.is_of_package:
-            yield variable.name, cached.__wrapped__
-    for file, _, holder in initial.namespaces:
+            yield variable.name, function_of(cached)
+    for file, _, holder in namespaces:
         if file and isinstance(holder, type):
             for name, value in vars(holder).items():
                 if type(value) is cached_property:
@@ -65,6 +69,12 @@ def _made_on_demand(code: CodeType) -> Iterator[tuple[str, list[Step]]]:
                 tested.setdefault(code.co_names[loaded >> 1], at)
         elif operation in ("STORE_GLOBAL", "STORE_ATTR") and code.co_names[argument] in tested:
             yield code.co_names[argument], steps[tested[code.co_names[argument]] + 1 : at]
+
+
+def is_immutable(value: Any) -> bool:
+    if type(value) in (tuple, frozenset):
+        return all(map(is_immutable, value))
+    return shapes[type(value)].kind == LEAF or isinstance(value, type)
 
 
 def can_be_made_again(value: Any, base: Base) -> bool:
@@ -145,7 +155,7 @@ def _has_docstring(code: CodeType) -> bool:
     return bool(code.co_consts) and type(code.co_consts[0]) is str
 
 
-def _first_texts(variable: initial.Variable) -> Iterable[Any]:
+def _first_texts(variable: Variable) -> Iterable[Any]:
     first = variable.initial
     if isinstance(first, type):
         return [plain_defaults(first), [*vars(first).get("__annotations__", ())]] if is_own(first) else []

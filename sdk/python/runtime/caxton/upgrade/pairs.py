@@ -1,11 +1,11 @@
 """An object of the actor with the new code's object in the same place, and how the one is written into the other."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import chain, compress, filterfalse, islice
 from operator import not_
 from typing import Any
 
-from .shapes import ABSENT, MAPPING, SEQUENCE, SET, attributes_of, items_of, set_attribute, shapes
+from .shapes import ABSENT, ATOMS, ATTRIBUTE, LEAF, MAPPING, SEQUENCE, SET, attributes_of, items_of, set_attribute, shapes
 
 _PATH_LENGTH_MAX = 200
 
@@ -143,3 +143,18 @@ class Pair:
                 base.__delitem__(theirs, key)
             if value is not ABSENT:
                 base.__setitem__(theirs, key, value)
+
+
+def reader_of(holder: Any) -> Callable[[Any], Any]:
+    """Takes a dict, or a set, whose members have the value None."""
+    if shapes[type(holder)].kind == SET:
+        return lambda key: None if set.__contains__(holder, key) else ABSENT
+    return lambda key: dict.get(holder, key, ABSENT)
+
+
+def attribute_step(name: str) -> str:
+    return "" if name == "cell_contents" else f".{name.removeprefix(ATTRIBUTE)}"
+
+
+def entry_step(key: Any) -> str:
+    return f"[{key!r:.60}]" if type(key) in ATOMS or shapes[type(key)].kind == LEAF else "[…]"

@@ -4,6 +4,7 @@ import gc
 import importlib
 import sys
 from collections.abc import Callable
+from functools import cache
 from itertools import chain
 from typing import Any
 
@@ -63,7 +64,9 @@ class Import:
 
     def _replacements(self, base: Base) -> dict[int, Any]:
         """Returns the values that handlers have put in place of first values, by their ids."""
-        of_variables = (value for key, value in self._values.items() if not self._old[key].is_by_chance)
+        of_variables = (
+            value for key, value in self._values.items() if not self._old[key].is_by_chance and value is not self._old[key].base
+        )
         return {id(value): value for value in chain(of_variables, base.replacements())}
 
     def _import_late_files(self, old_files: dict[str, str]) -> None:
@@ -91,6 +94,7 @@ class Import:
         # Earlier releases write no such key.
         has_copies = bool(header["migrations"]) and "drawn" not in header
         base = Base([old.base for old in self._old.values()], changed, has_migrations, has_copies)
+        base.added_fields = cache(self._classes.added_fields)
         for value in [*self._classes.judge_removed(base.objects, base.same)]:
             # A field that the object lacks makes it count as changed.
             count, *rest = base.content(value)

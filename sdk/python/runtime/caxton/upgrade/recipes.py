@@ -8,7 +8,7 @@ import threading
 import weakref
 from collections.abc import Container
 from enum import Enum, Flag
-from types import BuiltinFunctionType, CellType, FunctionType, MethodType, ModuleType
+from types import BuiltinFunctionType, CellType, MethodType, ModuleType
 from typing import Any
 
 from ..context import Context, State
@@ -16,7 +16,8 @@ from . import initial
 from .closures import Closure, Codes
 from .fields import plain_defaults
 from .files import files, is_own
-from .shapes import ABSENT, COMPOSITE, LOCKS, NAMED, OBJECT, attributes_of, follow, items_of, shapes
+from .shapes import ABSENT, COMPOSITE, FUNCTIONS, LOCKS, NAMED, OBJECT, attributes_of, follow, items_of, shapes
+from .variable import cells
 
 # The name of a maker, and its arguments.
 Recipe = list[Any]
@@ -42,7 +43,7 @@ class Recipes:
         if kind != OBJECT:
             return kind > OBJECT
         if cls is CellType:
-            return id(value) not in initial.cells
+            return id(value) not in cells
         if cls not in self._own:
             self._own[cls] = is_own(cls)
         return self._own[cls] or not (cls in (object, Context, State) or "_caxton_recipe" in vars(cls) or self._global(value))
@@ -67,7 +68,7 @@ class Recipes:
         if cls is Closure:
             return ["function", tuple(value._caxton_parts[0]), value._caxton_parts[1]]
         if cls is CellType:
-            return ["cell", initial.cells[id(value)].file, initial.cells[id(value)].name]
+            return ["cell", cells[id(value)].file, cells[id(value)].name]
         if "_caxton_recipe" in vars(cls):
             return list(value.recipe)
         if isinstance(value, Enum):
@@ -143,7 +144,7 @@ class Recipes:
             if id(value) in self._bound:
                 path, name = self._bound[id(value)]
                 module = files[path].module.__name__
-            elif type(value) is FunctionType:
+            elif type(value) in FUNCTIONS:
                 return self._codes.recipe_of(value)
             elif not isinstance(value, type):
                 raise TypeError

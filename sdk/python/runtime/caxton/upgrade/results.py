@@ -1,52 +1,88 @@
-"""Reads and fills the caches of `functools.lru_cache`, whose results may be an actor's only store."""
+"""Reads and fills the caches of `functools.lru_cache`, whose results may be an actor's only store.
+
+An upgrade sees each cache as a dict. That is brought up to date only before an export, and written back after an import.
+"""
 
 import functools
 import gc
 from enum import Enum
-from types import FunctionType
+from types import FunctionType, MethodType, NoneType
 from typing import Any
 
-from .shapes import ATOMS, LEAF, shapes
+from .own import OWN
 
 CACHED: Any = type(functools.cache(len))
 # Number of objects that a cached function refers to after its entries: the dict, the function, the mark, and others.
 _FIELDS = 6
+_PLAIN = frozenset((NoneType, bool, int, float, str, bytes))
 _VALUE_MODULES = ("datetime", "decimal", "re", "zoneinfo")
+
+_dicts: dict[Any, dict[Any, Any]] = {}
 
 
 class Keywords:
     """Stands in a key for the mark that the interpreter puts before keyword arguments."""
 
 
-def is_immutable(value: Any) -> bool:
-    if type(value) in (tuple, frozenset):
-        return all(map(is_immutable, value))
-    return shapes[type(value)].kind == LEAF or isinstance(value, type)
+def function_of(cached: Any) -> Any:
+    return gc.get_referents(cached)[1 - _FIELDS]
 
 
 def results_of(cached: Any) -> dict[Any, Any]:
-    """Returns the results by their arguments, the oldest first. Leaves out those that can be computed again."""
+    """Returns the same dict each time."""
+    if cached not in _dicts:
+        _dicts[cached] = _read(cached)
+    return _dicts[cached]
+
+
+def read_all() -> None:
+    for cached, results in _dicts.items():
+        results.clear()
+        results.update(_read(cached))
+
+
+def write_all() -> None:
+    for cached, results in _dicts.items():
+        now = _read(cached)
+        if results.keys() != now.keys() or any(results[key] is not now[key] for key in now):
+            _write(cached, results)
+        # A result that the function evicts must not stay here.
+        results.clear()
+
+
+def _read(cached: Any) -> dict[Any, Any]:
+    """Returns the results by their arguments, the oldest first. Leaves out those that can be computed again.
+
+    A package's results for arguments are among these: they are often about classes, which the new code may have edited."""
     parts = gc.get_referents(cached)
     entries, _, mark = parts[-_FIELDS:][:3]
     links = parts[1:-_FIELDS]
     pairs = zip(links[::3], links[1::3], strict=True) if links else entries.items()
+    function = _plain_function(cached)
+    is_of_package = function is not None and function.__code__.co_filename not in OWN
     return {
         tuple(Keywords if part is mark else part for part in key) if type(key) is tuple else key: result
         for key, result in pairs
-        if (type(key) is tuple and not key) or not _is_plain(result)
+        if (type(key) is tuple and not key) or not (is_of_package or _is_plain(result))
     }
+
+
+def _plain_function(cached: Any) -> FunctionType | None:
+    function = function_of(cached)
+    function = function.__func__ if type(function) is MethodType else function
+    return function if type(function) is FunctionType else None
 
 
 def _is_plain(result: Any) -> bool:
     """Covers no more than the check of an upgrade lets go."""
     parts = result if type(result) is tuple else [result]
-    return ATOMS.issuperset(map(type, parts)) or isinstance(result, Enum) or type(result).__module__ in _VALUE_MODULES
+    return _PLAIN.issuperset(map(type, parts)) or isinstance(result, Enum) or type(result).__module__ in _VALUE_MODULES
 
 
-def fill(cached: Any, results: dict[Any, Any]) -> None:
-    """Replaces the results. Only a call adds one, so the function gets other code for that time."""
-    function = gc.get_referents(cached)[1 - _FIELDS]
-    if type(function) is not FunctionType:
+def _write(cached: Any, results: dict[Any, Any]) -> None:
+    """Only a call adds a result, so the function gets other code for that time. The check reports any other kind of callable."""
+    function = _plain_function(cached)
+    if function is None:
         return
     code, box = function.__code__, [None]
     stub = (lambda *arguments, **options: ....pop()).__code__  # type: ignore[attr-defined]

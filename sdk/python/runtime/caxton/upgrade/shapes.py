@@ -29,6 +29,7 @@ from typing import Any
 
 from .files import is_own, is_standard
 from .packages import is_definition, package_of
+from .results import CACHED, function_of, results_of
 
 # The kinds of objects:
 # - LEAF is immutable and compared by value.
@@ -44,6 +45,7 @@ ABSENT: Any = object()
 ATOMS = frozenset((NoneType, bool, int, float, str, bytes))
 # Precedes the attributes of a function, which may have the names of its captured variables.
 ATTRIBUTE = "."
+FUNCTIONS = (FunctionType, CACHED)
 
 _FILLABLE: dict[type, int] = {
     **dict.fromkeys((object, SimpleNamespace, CellType), OBJECT),
@@ -140,6 +142,8 @@ def attributes_of(value: Any) -> dict[str, Any]:
     """Returns a dict that the caller must not change."""
     if type(value) is FunctionType:
         return _parts_of(value)
+    if type(value) is CACHED:
+        return {"function": function_of(value), "cache": results_of(value)}
     shape = shapes[type(value)]
     found: dict[str, Any] = object.__getattribute__(value, "__dict__") if shape.has_dict else {}
     if found is value:
@@ -204,7 +208,7 @@ def items_of(value: Any) -> Iterable[Any]:
     shape = shapes[type(value)]
     if shape.kind == MAPPING:
         return chain(shape.base.keys(value), shape.base.values(value))
-    if shape.kind == OBJECT or type(value) is FunctionType:
+    if shape.kind == OBJECT or type(value) in FUNCTIONS:
         return ()
     if shape.base is weakref.ref:
         found = attributes_of(value)
@@ -290,7 +294,7 @@ def _digest(opaque: Any) -> int:
             digest = hash((digest, value))
         elif kind == LEAF:
             digest = hash((digest, text_of(value)))
-        elif kind > REMADE and id(value) not in seen:
+        elif kind > REMADE and id(value) not in seen and "_caxton_recipe" not in vars(type(value)):
             seen[id(value)] = value
             todo += _state_of(value) if kind == OPAQUE else content_of(value)
     return digest

@@ -6,17 +6,17 @@ import weakref
 from collections.abc import Callable, Container, Iterable, Iterator
 from functools import cache, partial
 from itertools import chain
-from types import CellType, FunctionType
+from types import CellType
 from typing import Any
 
 from .classes import Classes, Missing, is_stand_in
-from .closures import Closure, complete, rebuilt
+from .closures import Closure, class_of, complete, rebuilt
 from .fields import fields_of, is_model
 from .files import is_own, mentioned
-from .memos import STALE, cached_properties, cached_properties_of_class
+from .memos import AGAIN, STALE, cached_properties, cached_properties_of_class, is_immutable
 from .merge import LEFT_TO_CHECK, Merge
 from .pairs import Pair, Place
-from .results import is_immutable
+from .results import CACHED, write_all
 from .shapes import (
     ABSENT,
     ATTRIBUTE,
@@ -55,7 +55,7 @@ class Survey:
         self._fields: Callable[[type], Iterable[str]] = cache(fields_of)
         self._seen: set[int] = set()
         self._holders: dict[int, Any] = {}
-        self._functions: list[tuple[FunctionType, Closure]] = []
+        self._functions: list[tuple[Any, Closure]] = []
         # The walk skips what the garbage collector does not track, unless that is true of an object that has moved.
         self._skips_plain = all(_track(old) for old, _ in merge.moved.values())
         self._lost: Losses = {}
@@ -104,7 +104,10 @@ class Survey:
                     if sys.getrefcount(value) > _REFERENCES_OF_ONE_HOLDER and type(value) is not Missing:
                         self._seen.add(key)
                     path.append(value)
-                    if type(value) is Closure:
+                    if type(value) is Closure and class_of(value) is CACHED:
+                        # A cache needs its new function, so it is made last. A cycle must see that it moves.
+                        moved[key] = (value, value)
+                    elif type(value) is Closure:
                         self._rebuild(path, place)
                     is_usable = type(value) not in doubtful or self._check(path, place)
                     iterators.append(iter(self._parts(value) if is_usable else ()))
@@ -112,7 +115,7 @@ class Survey:
             else:
                 iterators.pop()
                 if iterators:
-                    self._leave(path)
+                    self._leave(path, place)
 
     def _parts(self, value: Any) -> Iterable[Any]:
         if type(value) is Closure:
@@ -127,7 +130,9 @@ class Survey:
         if path and key in self._merge.moved:
             self._holders[id(path[-1])] = path[-1]
 
-    def _leave(self, path: list[Any]) -> None:
+    def _leave(self, path: list[Any], place: Place) -> None:
+        if type(path[-1]) is Closure and class_of(path[-1]) is CACHED:
+            self._rebuild(path, place)
         value = path.pop()
         if id(value) in self._holders and shapes[type(value)].kind == COMPOSITE:
             del self._holders[id(value)]
@@ -187,7 +192,7 @@ class Survey:
                 self._lose("changed", name, path, place, f".{attribute} {STALE}")
             else:
                 self._reported.add(name)
-                self.notes.append((name, f"keeps its object, although it {STALE}"))
+                self.notes.append((name, f"keeps its object, which {STALE}. {AGAIN}"))
 
     def _to_judge(self, value: Any) -> Any:
         """What lacks its class is reported as that."""
@@ -223,13 +228,15 @@ class Survey:
 
     def redirect(self) -> None:
         """Changes all references to objects that have moved. Call it after `Merge.apply`."""
-        for function, closure in self._functions:
-            complete(function, closure, self.final)
         for key, holder in self._holders.items():
             if key in self._merge.pairs:
                 self._redirect(self._merge.pairs[key].theirs)
             if self.final(holder) is holder:
                 self._redirect(holder)
+        for function, closure in self._functions:
+            complete(function, closure, self.final)
+        # Last, because the hashes of their arguments may depend on all else.
+        write_all()
 
     def _redirect(self, holder: Any) -> None:
         for name, value in [*attributes_of(holder).items()]:

@@ -4,8 +4,9 @@ from collections import Counter
 
 from . import initial
 from .files import assigned, files
-from .initial import Variable
+from .inner import namespaces
 from .shapes import ABSENT
+from .variable import Variable
 
 
 def names_of(variables: list[tuple[str, str, bool]]) -> list[str]:
@@ -50,7 +51,7 @@ def _unassigned(file: str, name: str) -> list[Variable]:
     prefix, dot, key = name.rpartition(".")
     found = [
         Variable(path, name, holder, key)
-        for path, start, holder in initial.namespaces
+        for path, start, holder in namespaces
         if start == prefix + dot
         and (key in assigned or not path if dot else key in files[path].rebound or (path == file and key in assigned))
     ]

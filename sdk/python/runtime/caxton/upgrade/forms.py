@@ -1,0 +1,40 @@
+"""Decides whether an object of the new code can stand for one of the actor."""
+
+from types import FunctionType, NoneType
+from typing import Any
+
+from .classes import Missing, is_stand_in
+from .closures import Closure, class_of
+from .files import is_standard
+from .shapes import ABSENT, ATOMS, NAMED, OBJECT, REMADE, shapes
+
+
+def is_code(value: Any) -> bool:
+    return type(value) in (Missing, Closure, FunctionType) or shapes[type(value)].kind == REMADE
+
+
+def fits(ours: Any, theirs: Any) -> bool:
+    """Whether the new code's object can stand for the actor's. A collection may get another class, such as a deque."""
+    if type(ours) is Closure:
+        return type(theirs) is class_of(ours)
+    kind = shapes[type(ours)].kind
+    is_converted = kind > OBJECT and kind == shapes[type(theirs)].kind and not shapes[type(theirs)].package
+    return theirs is not ABSENT and (type(ours) is type(theirs) or (is_converted and is_standard(type(ours).__module__)))
+
+
+def has_other_form(ours: Any, theirs: Any) -> bool:
+    """Whether code that expects the new value would fail with the actor's. None says nothing about the form."""
+    classes = type(ours), type(theirs)
+    if any(cls in (NoneType, object, Missing, Closure) or is_stand_in(cls) or shapes[cls].kind == NAMED for cls in classes):
+        return False
+    are_numbers = isinstance(ours, (int, float)) and classes[1] in (bool, int, float)
+    is_exact = classes[0] is int and classes[1].__name__ in ("Decimal", "Fraction")
+    return not (are_numbers or is_exact or issubclass(*classes) or (issubclass(*classes[::-1]) and classes[0] not in ATOMS))
+
+
+def takes_state(value: Any) -> bool:
+    return type(value) is bytearray or (type(value).__module__, type(value).__name__) == ("random", "Random")
+
+
+def give_state(ours: Any, theirs: Any) -> None:
+    theirs.setstate(ours.getstate()) if hasattr(ours, "getstate") else theirs.__init__(ours)

@@ -1,0 +1,133 @@
+"""Finds the variables inside a class, a function or a web application."""
+
+from enum import EnumType
+from types import CellType, FunctionType, ModuleType
+from typing import Any
+
+from .files import assigned, is_own
+from .own import OWN
+from .packages import is_unknown_package
+from .results import CACHED, results_of
+from .shapes import (
+    NAMED,
+    OBJECT,
+    REMADE,
+    attributes_of,
+    defaults_of,
+    is_app,
+    shapes,
+)
+from .variable import Variable, cells, visited
+
+# Attributes of a web application that are not carried as a whole, even if the author assigns them.
+_APP_ATTRIBUTES = ("state", "openapi_schema")
+_LIBRARY_ATTRIBUTES = ("_abc_impl", "_is_protocol", "_is_runtime_protocol", "_fields", "_field_defaults")
+
+# The modules, classes and functions that have variables: file, start of the variables' names, and holder.
+namespaces: list[tuple[str, str, Any]] = []
+# The function of each variable with cached results.
+caches: dict[Variable, Any] = {}
+# Values that are code, although they look like variables.
+ignored: list[Any] = []
+
+
+def data_names(holder: Any) -> list[str]:
+    """Returns the names in a namespace that can be variables."""
+    if type(holder) is dict:
+        return [
+            name
+            for name, value in holder.items()
+            if not _is_special(name) and type(value) is not ModuleType and not any(value is one for one in ignored)
+        ]
+    return [
+        name
+        for name, value in vars(holder).items()
+        if not _is_special(name) and name not in _LIBRARY_ATTRIBUTES and not hasattr(type(value), "__get__")
+    ]
+
+
+def _is_special(name: Any) -> bool:
+    return type(name) is not str or (name.startswith("__") and name.endswith("__"))
+
+
+def add_inner(file: str, name: str, definition: Any, found: list[Variable]) -> None:
+    """Adds the variables of a class, a function or a web application. `file` is "" for those of a package."""
+    if id(definition) in visited:
+        return
+    inner: list[Variable] = []
+    if issubclass(type(definition), type):
+        is_wanted = is_own(definition) if file else name.startswith(f"<{definition.__module__}>")
+        if is_wanted and not isinstance(definition, EnumType):
+            visited.add(id(definition))
+            namespaces.append((file, f"{name}.", definition))
+            inner = [Variable(file, f"{name}.{key}", definition, key) for key in data_names(definition)]
+            for key, method in vars(definition).items():
+                if hasattr(type(method), "__get__") or _is_special(key):
+                    add_inner(file, f"{name}.{key}", method, found)
+    elif type(definition) is FunctionType and _is_recorded(definition, file):
+        visited.add(id(definition))
+        inner = _function_variables(file, name, definition)
+    elif is_app(type(definition)):
+        visited.add(id(definition))
+        values = attributes_of(definition)
+        inner = [Variable(file, f"{name}.{key}", values, key) for key in values if key in assigned and key not in _APP_ATTRIBUTES]
+        state = getattr(values.get("state"), "_state", None)
+        if type(state) is dict:
+            namespaces.append((file, f"{name}.state.", state))
+            inner += [Variable(file, f"{name}.state.{key}", state, key) for key in data_names(state)]
+        if is_app(type(values.get("app"))):
+            # Middleware has wrapped the application.
+            add_inner(file, name, values["app"], found)
+    elif shapes[type(definition)].kind == NAMED and not issubclass(type(definition), ModuleType):
+        if type(definition) is CACHED:
+            visited.add(id(definition))
+            inner = [Variable(file, f"{name}.cache", {"cache": results_of(definition)}, "cache")]
+            caches[inner[0]] = definition
+        elif file and is_unknown_package(type(definition).__module__) and shapes[type(definition)].has_dict:
+            # A decorator that is an object.
+            visited.add(id(definition))
+            values = object.__getattribute__(definition, "__dict__")
+            inner = [Variable(file, f"{name}.{key}", values, key) for key in data_names(values)]
+        add_inner(file, name, _wrapped_by(definition), found)
+    found.extend(inner)
+    for variable in inner:
+        add_inner(file, variable.name, variable.initial, found)
+
+
+def _wrapped_by(wrapper: Any) -> Any:
+    """Runs no `__getattr__`."""
+    if type(wrapper) is property:
+        return wrapper.fget
+    try:
+        return object.__getattribute__(wrapper, "__wrapped__")
+    except AttributeError:
+        return None
+
+
+def _is_recorded(function: FunctionType, file: str) -> bool:
+    """A decorator of a package counts, because it may keep data in its closure. Most of its other functions have no state."""
+    if function.__code__.co_filename in OWN:
+        return bool(file)
+    is_nested = "<locals>" in function.__code__.co_qualname
+    has_defaults = not file and any(shapes[type(value)].kind > OBJECT for value in defaults_of(function).values())
+    return (is_nested or has_defaults) and is_unknown_package(function.__globals__.get("__name__"))
+
+
+def _function_variables(file: str, name: str, function: FunctionType) -> list[Variable]:
+    values = vars(function)
+    namespaces.append((file, f"{name}.", values))
+    found = {key: Variable(file, f"{name}.{key}", values, key) for key in data_names(values)}
+    defaults = {key: value for key, value in defaults_of(function).items() if shapes[type(value)].kind > REMADE}
+    others: list[tuple[str, Any, str]] = [(key, defaults, key) for key in defaults]
+    others += [
+        (key, cell, "cell_contents")
+        for key, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True)
+        if id(cell) not in cells and key != "__class__"
+    ]
+    for key, holder, slot in others:
+        # An attribute may have the name of a captured variable.
+        key += "_" * (key in found)
+        found[key] = Variable(file, f"{name}.{key}", holder, slot)
+        if type(holder) is CellType:
+            cells[id(holder)] = found[key]
+    return [*found.values()]

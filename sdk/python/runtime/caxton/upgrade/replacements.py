@@ -1,0 +1,112 @@
+"""A value that a handler has put in place of a first one is written as a whole. Only new fields and the head of a list arrive."""
+
+from collections import deque
+from collections.abc import Callable, Iterable
+from functools import partial
+from itertools import islice
+from typing import TYPE_CHECKING, Any
+
+from .closures import Closure
+from .compare import has_parts, is_equal_leaf
+from .forms import fits
+from .pairs import Place, attribute_step, entry_step, reader_of
+from .shapes import (
+    ABSENT,
+    COMPOSITE,
+    MAPPING,
+    NAMED,
+    OPAQUE,
+    SEQUENCE,
+    SET,
+    add_items,
+    attributes_of,
+    content_of,
+    entries_of,
+    items_of,
+    set_attribute,
+    shapes,
+    split,
+)
+
+if TYPE_CHECKING:
+    from .merge import Merge
+
+# Written values are compared with the first ones to this depth.
+_LEVELS_MAX = 30
+
+
+class Replacements:
+    def __init__(self, merge: "Merge") -> None:
+        self._merge = merge
+        # Ids of the objects that have got their new fields.
+        self._extended: set[int] = set()
+
+    def extend(self, ours: Any, base: Any, theirs: Any, place: Place, level: int = 0) -> None:
+        """Takes the written value, and the old and the new first one."""
+        merge, kind = self._merge, shapes[type(ours)].kind
+        if ours is base:
+            merge.reunite(ours, theirs, place)
+        is_alike = type(ours) is type(base) and fits(ours, theirs) and has_parts(ours) and type(ours) is not Closure
+        is_reference = ours is not base and id(ours) in merge.base.objects
+        if is_reference or id(ours) in merge.moved or id(ours) in self._extended or level > _LEVELS_MAX:
+            return
+        self._extended.add(id(ours))
+        if is_alike and type(ours) is not type(theirs):
+            # Only the new code's object has the class that the new code expects.
+            if not merge.is_free(ours, theirs):
+                merge.refuse_form(ours, theirs, place)
+            else:
+                merge.pair(ours, base, theirs, place)
+            return
+        if not is_alike or kind in (OPAQUE, COMPOSITE, SET) or shapes[type(ours)].package or shapes[type(ours)].is_definition:
+            if (is_alike or merge.base.same(ours, base)) and merge.base.is_edited(base, theirs):
+                merge.note_edit(place)
+            return
+        (attributes, items), (their_attributes, their_items) = split(merge.base.content(base)), split(content_of(theirs))
+        put: Callable[[Any, Any], None] = partial(set_attribute, ours)
+        self._fields(attributes_of(ours), attributes, their_attributes, put, attribute_step, place, level)
+        if kind == MAPPING:
+            put = partial(shapes[type(ours)].base.__setitem__, ours)
+            self._fields(ours, entries_of(items), entries_of(their_items), put, entry_step, place, level)
+        elif kind == SEQUENCE and items and merge.has_head([*islice(items_of(ours), len(items))], items):
+            merge.pair_rows(items, their_items, place)
+            merge.taken.update(map(id, their_items))
+            # The survey must not take the first items for stored references.
+            _replace_start(ours, len(items), their_items)
+        elif kind == SEQUENCE:
+            merge.write_list(items, their_items, place, True)
+
+    def _fields(
+        self,
+        ours: Any,
+        base: dict[Any, Any],
+        theirs: dict[Any, Any],
+        put: Callable[[Any, Any], None],
+        step: Callable[[Any], str],
+        place: Place,
+        level: int,
+    ) -> None:
+        merge, read = self._merge, reader_of(ours)
+        gained = [key for key in theirs if key not in base and read(key) is ABSENT and not has_parts(key)]
+        for key in gained:
+            merge.taken.add(id(theirs[key]))
+            merge.edits.append(partial(put, key, theirs[key]))
+        for key, first in base.items():
+            value, inner = read(key), place.at(step(key))
+            if value is ABSENT or has_parts(key) or key == "__pydantic_fields_set__":
+                continue
+            if key not in theirs:
+                merge.orphans.append((inner, [place.path + step(one) for one in gained if type(one) is type(key) is str]))
+            elif shapes[type(value)].kind > NAMED:
+                self.extend(value, first, theirs[key], inner, level + 1)
+            elif (value is first or is_equal_leaf(value, first)) and merge.base.is_edited(first, theirs[key]):
+                merge.note_edit(inner)
+
+
+def _replace_start(sequence: Any, count: int, items: Iterable[Any]) -> None:
+    if isinstance(sequence, list):
+        list.__setitem__(sequence, slice(count), items)
+    else:
+        items = [*items, *islice(deque.__iter__(sequence), count, None)]
+        deque.clear(sequence)
+        add_items(sequence, items)

@@ -1,0 +1,165 @@
+"""A variable, with what it held after the top level.
+
+It keeps each object with a list of its direct contents, and copies no object. Ordinary turns touch none of this.
+"""
+
+import sys
+from collections.abc import Callable, Iterator
+from enum import Enum
+from operator import is_
+from types import CellType
+from typing import Any
+
+from .files import constants
+from .shapes import (
+    ABSENT,
+    ATOMS,
+    COMPOSITE,
+    FUNCTIONS,
+    LEAF,
+    MAPPING,
+    REMADE,
+    SEQUENCE,
+    content_of,
+    follow,
+    shapes,
+)
+
+# References to an object that has one holder, while `Variable.remember` looks at it.
+_REFERENCES_OF_ONE_HOLDER = 4
+# A larger variable of a package is a table. It would take too much memory to record it.
+PACKAGE_CONTENTS_MAX = 5000
+
+
+class Variable:
+    """A global, an attribute of a class or function (`Cart.made`), a variable of a closure (`next_id.count`), a default
+    argument (`add.seen`), or the results of a cached function (`get_store.cache`).
+
+    Those of packages have names such as `<lib.db>.rows`."""
+
+    __slots__ = ("contents", "file", "holder", "initial", "key", "links", "name", "objects", "origin")
+
+    def __init__(self, file: str, name: str, holder: Any, key: str) -> None:
+        self.file = file
+        self.name = name
+        # A dict, a class or a cell.
+        self.holder = holder
+        self.key = key
+        self.initial = self.get()
+        # For a name that the file only imports: the variable that it copies, or ABSENT if a package has it.
+        self.origin: Variable | None = None
+        # The objects that this variable is the first to reach, and their contents in a row.
+        self.objects: tuple[Any, ...] = ()
+        self.contents: Any = ()
+        # Earlier variables whose objects it reaches.
+        self.links: tuple[Variable, ...] = ()
+
+    @property
+    def is_of_package(self) -> bool:
+        return self.name.startswith("<")
+
+    def get(self) -> Any:
+        if type(self.holder) is not CellType:
+            return (self.holder if type(self.holder) is dict else vars(self.holder)).get(self.key, ABSENT)
+        try:
+            return self.holder.cell_contents
+        except ValueError:
+            return ABSENT
+
+    def put(self, value: Any) -> None:
+        if value is self.get():
+            return
+        if type(self.holder) is not dict:
+            delattr(self.holder, self.key) if value is ABSENT else setattr(self.holder, self.key, value)
+        elif value is ABSENT:
+            del self.holder[self.key]
+        else:
+            self.holder[self.key] = value
+
+    def remember(self, homes: dict[int, "Variable"], content: Callable[[Any], list[Any]] = content_of) -> None:
+        """Records the objects of the initial value that are not in `homes` yet."""
+        objects, contents = [], []
+        links: dict[Variable, None] = {}
+        todo = [self.initial]
+        while todo:
+            value = todo.pop()
+            kind = shapes[type(value)].kind
+            if kind == REMADE:
+                # Only its place tells which object of the new code this is.
+                objects.append(value)
+                contents.append(0)
+            is_nameless = type(value) in FUNCTIONS and not has_name(value)
+            if (kind <= REMADE and not is_nameless) or value is ABSENT or id(value) in cells:
+                continue
+            if sys.getrefcount(value) > _REFERENCES_OF_ONE_HOLDER:
+                if id(value) in homes:
+                    links[homes[id(value)]] = None
+                    continue
+                homes[id(value)] = self
+            parts = content(value)
+            objects.append(value)
+            contents.append(len(parts))
+            contents += parts
+            todo += [part for part in parts if type(part) not in ATOMS]
+            del parts
+            if len(contents) > PACKAGE_CONTENTS_MAX and self.is_of_package:
+                raise MemoryError
+        links.pop(self, None)
+        self.objects, self.contents, self.links = tuple(objects), contents or (), tuple(links)
+
+    def changed_objects(self) -> Iterator[tuple[Any, list[Any]]]:
+        """Yields the objects whose direct contents differ from the initial ones, with the initial ones."""
+        at = 0
+        for value in self.objects:
+            end = at + 1 + self.contents[at]
+            before, at = list(self.contents[at + 1 : end]), end
+            if before and shapes[type(value)].kind != COMPOSITE:
+                now = content_of(value)
+                if len(now) != len(before) or not all(map(is_, now, before)):
+                    yield value, before
+
+    def forget(self, choices: dict[int, set[Any]]) -> None:
+        """Makes fields count as changed. Takes their names or keys by the ids of their objects, and 0 for a whole list."""
+        at = 0
+        for value in self.objects:
+            start, at = at + 1, at + 1 + self.contents[at]
+            if id(value) in choices:
+                count = self.contents[start]
+                entries = start + 1 + 2 * count
+                if shapes[type(value)].kind == SEQUENCE and 0 in choices[id(value)]:
+                    self.contents[entries] = ABSENT
+                    continue
+                for first, length in ((start + 1, count), (entries, (at - entries) // 2)):
+                    for key_at in range(first, first + length):
+                        if self.contents[key_at] in choices[id(value)]:
+                            self.contents[key_at + length] = ABSENT
+
+    def forget_computed(self) -> bool:
+        """Makes all fields count as changed whose values the code does not spell out, such as ids. False if that fails."""
+        at = 0
+        for value in self.objects:
+            start, at = at + 1, at + 1 + self.contents[at]
+            kind = shapes[type(value)].kind
+            count = self.contents[start] if start < at else 0
+            items = start + 1 + 2 * count
+            keys = range(items, (items + at) // 2 if kind == MAPPING else items if kind == SEQUENCE else at)
+            for position in range(start + 1 + count, at):
+                part = self.contents[position]
+                if shapes[type(part)].kind == LEAF and not isinstance(part, Enum) and hash(part) not in constants:
+                    if position in keys:
+                        return False
+                    self.contents[position] = ABSENT
+        return bool(self.objects)
+
+
+# The variables of closures, by the ids of their cells.
+cells: dict[int, Variable] = {}
+# Ids of the functions and classes whose variables are recorded.
+visited: set[int] = set()
+
+
+def has_name(function: Any) -> bool:
+    """Whether a name leads to the function, and not only a place in some value."""
+    module = sys.modules.get(getattr(function, "__module__", ""))
+    top, _, rest = getattr(function, "__qualname__", "").partition(".")
+    return id(function) in visited or ("<" not in rest and follow(getattr(module, "__dict__", {}).get(top), rest) is function)

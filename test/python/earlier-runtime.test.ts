@@ -1,0 +1,75 @@
+/** Actors pass between the runtime of the last release and today's, in both directions. */
+import { expect, test } from "vitest";
+import { PREVIOUS } from "../upgrade/versions.ts";
+import { actorAfter, PythonActor } from "./guest.ts";
+
+function earlierActor(program: string, ...lines: string[]): PythonActor {
+  const actor = new PythonActor(program, undefined, PREVIOUS);
+  actor.run(...lines, "0");
+  return actor;
+}
+
+const version = (word: string) => `
+import collections, dataclasses, functools, itertools, threading, uuid
+@dataclasses.dataclass
+class Turn: text: str
+def counter():
+    n = 0
+    def following():
+        nonlocal n
+        n += 1
+        return n
+    return following
+@functools.cache
+def square(n): return n * n
+next_id, ids, session = counter(), itertools.count(), uuid.uuid4()
+history = [{"role": "system", "content": "${word}"}]
+state = {"prompt": "${word}", "unit": "${word}", "lock": threading.Lock(), "show": lambda: "${word}", "rows": [counter()]}
+quota = collections.defaultdict(lambda: collections.defaultdict(int))
+def use():
+    history.append(Turn(str(session))); state["unit"] = "".join("old"); quota[1][2] += next_id() + next(ids) + square(2)`;
+const READ = `history[0]["content"], history[1] == Turn(str(session)), state["prompt"], state["unit"], state["show"](), quota[1][2], next_id(), next(ids)`;
+
+test("an actor of the last release is upgraded by the rule", () => {
+  const actor = earlierActor(version("old"), "use()");
+  expect(actor.upgrade(version("new")).lost).toEqual([]);
+  expect(actor.run(READ)).toBe("('new', True, 'new', 'old', 'new', 5, 2, 1)");
+});
+
+test("an actor is rolled back to the last release", () => {
+  const actor = actorAfter(version("new"), "use()");
+  expect(actor.upgrade(version("odd"), { isRollback: true, commit: PREVIOUS }).lost).toEqual([]);
+  expect(actor.run(READ)).toBe("('odd', True, 'odd', 'old', 'odd', 5, 2, 1)");
+});
+
+test("a lambda that the last release has exported as bytecode gets the new code", () => {
+  const quota = (n: number) =>
+    `from collections import defaultdict\nquota = defaultdict(lambda: defaultdict(lambda: ${n}))`;
+  const actor = earlierActor(quota(5), "quota[1][2] -= 1");
+  expect(actor.upgrade(quota(9)).lost).toEqual([]);
+  expect(actor.run("quota[1][2], quota[1][3]")).toBe("(4, 9)");
+});
+
+test("a default that a migration of the last release has moved takes edits", () => {
+  const moved = (word: string) =>
+    `state = {"prompt": "${word} text"}\ndef move(v): v["state"] = {"prompt": v.pop("prompt")}\nmigrations = [move]`;
+  const actor = earlierActor(`prompt = "old text"`);
+  actor.upgrade(moved("old"), { commit: PREVIOUS });
+  expect(actor.upgrade(moved("new")).lost).toEqual([]);
+  expect(actor.run("state")).toBe("{'prompt': 'new text'}");
+});
+
+test("data that the last release does not export is refused", () => {
+  const { lost } = earlierActor(version("old"), `state["rows"][0]()`).upgrade(version("new"));
+  expect(lost).toMatchObject([{ name: "state" }]);
+});
+
+test("the result of export_state in the last release is imported", () => {
+  const code =
+    "seen = []\ndef export_state(): return seen\ndef import_state(state): seen.extend(state)";
+  for (const value of ["[1]", "{2}"]) {
+    const actor = earlierActor(code, `seen.append(${value})`);
+    expect(actor.upgrade(code, {}, "hooks").lost).toEqual([]);
+    expect(actor.run("seen[0]")).toBe(value);
+  }
+});
