@@ -39,6 +39,8 @@ interface Part {
   readonly parts: Map<string, Part>;
   /** True if the actor has assigned or deleted it. */
   isTouched: boolean;
+  /** The field `id` of a row, by which an upgrade finds it. */
+  readonly id: number | undefined;
 }
 
 interface Variable {
@@ -91,11 +93,17 @@ class History {
     return this.#pick([...plain, `datetime.date.fromordinal(${n})`, `decimal.Decimal("${n}.10")`]);
   }
 
-  /** A list has no closures as rows: the check can't tell them apart. */
+  /** The rows of a list have an id, because their other fields may all be edited. */
   #part(depth: number, isRow = false): Part {
-    const kinds = ["leaf", "dict", "box", isRow ? "box" : "closure", "list", "set"] as const;
+    const kinds = [
+      "leaf",
+      "dict",
+      "box",
+      ...(isRow ? [] : (["closure", "list", "set"] as const)),
+    ] as const;
+    const id = isRow ? ++this.#counter : undefined;
     const kind = depth === 0 ? "leaf" : this.#pick(kinds);
-    const part: Part = { kind, text: this.#leaf(), parts: new Map(), isTouched: false };
+    const part: Part = { kind, text: this.#leaf(), parts: new Map(), isTouched: false, id };
     for (let left = kind === "leaf" ? 0 : this.#random.below(4); left > 0; left--)
       this.#addPart(part, depth);
     return part;
@@ -188,7 +196,9 @@ class History {
       } else if (part.kind !== "leaf") this.#addPart(part, 2);
       else if (!part.isTouched && parent?.kind !== "list" && this.#random.chance(0.3))
         parent?.parts.delete(key!);
-      else if (!part.isTouched || parent?.kind !== "set") part.text = this.#leaf();
+      else if (!part.isTouched) part.text = this.#leaf();
+      // Another type would be refused.
+      else if (parent?.kind !== "set") part.text = "None";
     }
     this.#addVariable();
     const moved = this.#pick(this.#variables);
@@ -223,9 +233,12 @@ class History {
   }
 }
 
-function source({ kind, text, parts }: Part): string {
+function source({ kind, text, parts, id }: Part): string {
   const list = (form: (key: string, value: string) => string): string =>
-    [...parts].map(([key, part]) => form(key, source(part))).join(", ");
+    [
+      ...(id === undefined ? [] : [form("id", String(id))]),
+      ...[...parts].map(([key, part]) => form(key, source(part))),
+    ].join(", ");
   if (kind === "dict") return `{${list((key, value) => `"${key}": ${value}`)}}`;
   if (kind === "box") return `Box(${list((key, value) => `${key}=${value}`)})`;
   if (kind === "closure") return `hide(Box(${list((key, value) => `${key}=${value}`)}))`;
