@@ -27,6 +27,7 @@ const FAULTS: Record<string, readonly [first: string, right: string, wrong: stri
   "named tuple": ["0", "v = Point(1, 2)", "v = Point(2, 1)"],
   deque: ["c.deque()", "v.extend(range(200))", "v.extend([*range(199), 0])"],
   set: ["set()", "v.update([Box(1), Box(2)])", "v.update([Box(1), Box(3)])"],
+  "member beside first ones": ["{Box(2)}", "v.add(Box(1))", "v.add(Box(3))"],
   "shared list": ["0", "v = [[]] * 2", "v = [[], []]"],
   attribute: ["Box(0)", "v.n = 1", ""],
   "attribute after vars": ["Box(0)", "vars(v).update((str(i), i) for i in range(40))", ""],
@@ -126,6 +127,14 @@ test.each([
 ])("%s is no loss", (_, statements) => {
   const code = "class Box:\n def __init__(self, n): self.n = n\nv = None";
   expect(actorAfter(code, "global v", statements).upgrade(code).lost).toEqual([]);
+});
+
+test("objects that a handler adds to a set are found among its first ones", () => {
+  const version = (days: string) =>
+    `from datetime import date\nv = {date(2024, 1, day) for day in ${days}}`;
+  const actor = actorAfter(version("[]"), "v.update([date(2024, 1, 2), date(2024, 1, 4)])");
+  expect(actor.upgrade(version("[1, 3, 5]")).lost).toEqual([]);
+  expect(actor.run("sorted(one.day for one in v)")).toBe("[1, 2, 3, 4, 5]");
 });
 
 test("a field of an exception that does not arrive is a loss", () => {

@@ -361,6 +361,9 @@ export class Comparison {
       was !== undefined && (isFirst || was.items.length > 0) && first.hasHead(was, now);
     const from = isAppended ? was.items.length : 0;
     let [items, others] = [now.items.slice(from), arrived.items];
+    // A set has no head, so its first members may be anywhere among the added ones.
+    if (now.kind === "bag" && isAppended && others.length > items.length)
+      others = this.#orders.next.withTexts(others, this.#orders.old.textsOf(items));
     // The objects of a dropped class may have left.
     if (others.length < items.length)
       items = items.filter(

@@ -21,6 +21,20 @@ export class SetOrder {
     return texts.toSorted(([a], [b]) => Number(a > b) - Number(a < b)).map(([, member]) => member);
   }
 
+  textsOf(members: readonly Value[]): string[] {
+    return this.sorted(members).map((member) => this.#textOf(member, 0));
+  }
+
+  /** Returns one member for each of another memory's `textsOf`, up to the first text that none has. */
+  withTexts(members: readonly Value[], texts: readonly string[]): Value[] {
+    const found: Value[] = [];
+    for (const member of this.sorted(members)) {
+      const text = texts[found.length];
+      if (text !== undefined && this.#textOf(member, 0).startsWith(text)) found.push(member);
+    }
+    return found;
+  }
+
   /** Not a hash of the whole, so that a new field at the end of all members leaves their order as it is. */
   #textOf(value: Value, depth: number): string {
     if (typeof value !== "number") return this.#shortened(String(value.value));
