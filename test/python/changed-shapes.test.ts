@@ -102,20 +102,20 @@ describe("migrations", () => {
 
   test("leave the defaults that they move open to later edits", () => {
     const actor = actorAfter(
-      "history = [{'content': 'a'}]\nmodel = size = 'a'\nn = 0",
+      "history = [{'content': 'a'}, {'content': 'z'}]\nmodel = size = 'a'\nn = 0",
       "global n; n = 1; history.append({'content': 'hi'})",
     );
     const version = (text: string) => `
-history = [{'text': '${text}'}]
+history = [{'text': '${text}'}, {'text': 'z'}]
 state = {'model': '${text}', 'n': 0}
 length = '${text}'
 def shape(v):
     for turn in v['history']: turn['text'] = turn.pop('content')
     v.update(state={'model': v.pop('model'), 'n': v.pop('n')}, length=v.pop('size'))
 migrations = [shape]`;
-    for (const text of "ab") actor.upgrade(version(text));
+    for (const text of "ab") expect(actor.upgrade(version(text)).lost).toEqual([]);
     expect(actor.run("history, state, length")).toBe(
-      "([{'text': 'b'}, {'text': 'hi'}], {'model': 'b', 'n': 1}, 'b')",
+      "([{'text': 'b'}, {'text': 'z'}, {'text': 'hi'}], {'model': 'b', 'n': 1}, 'b')",
     );
   });
 });

@@ -177,7 +177,6 @@ export class PythonActor {
     program: Program,
     changes: Partial<VariableChanges> & {
       caches?: string[];
-      keep?: string[];
       commit?: string;
     } = {},
     kind: "variables" | "hooks" = "variables",

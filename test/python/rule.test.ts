@@ -308,5 +308,7 @@ total, orders = {"${name}": 0, "unit": "${name}"}, []`;
     expect(actor.upgrade(account("cents")).lost).toMatchObject([
       { name: "Account.balance", reason: "gone" },
     ]);
+    expect(actor.upgrade(account("cents"), { keep: ["Account.balance"] }).lost).toEqual([]);
+    expect(actor.run("vars(made[0])")).toBe("{'balance': 7, 'cents': 0}");
   });
 });

@@ -272,7 +272,9 @@ class Classes:
             has_place = name in fields or name in shape.slots or (shape.has_dict and shape.base is not tuple)
             is_unused = old in self.old_assigned and name not in mentioned and is_own(cls) and not is_stand_in(cls)
             # An assignment such as `other.name = …` may be meant for another class, if this one has a new field instead.
-            is_assigned = (name in assigned and not has_new_fields) or f"{cls.__qualname__}.{name}" in self.keep
+            is_assigned = (name in assigned and not has_new_fields) or any(
+                f"{one}.{name}" in self.keep for one in (cls.__qualname__, ANY)
+            )
             is_assigned |= name != old and name in mentioned
             is_gone = (old in old_fields or is_unused) and name not in fields and not is_assigned and not self._is_rollback
             if has_place and not is_gone and not self._is_dropped(cls, name) and not _is_shadowed(cls, name):

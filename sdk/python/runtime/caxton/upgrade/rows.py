@@ -1,6 +1,7 @@
 """Finds the rows of an old table in the new one: by what tells each from the others, and not by its position."""
 
-from collections.abc import Callable
+from bisect import bisect_left
+from collections.abc import Callable, Iterable
 from types import CellType, FunctionType
 from typing import Any
 
@@ -28,29 +29,43 @@ def match_rows(base: Base, old: list[Any], new: list[Any]) -> dict[int, int]:
     wanted = [at for at, row in enumerate(old) if has_parts(row)]
     if not wanted or (len(old) == len(new) and not any(map(base.is_edited, old, new))):
         return {at: at for at in wanted}
-    before = {at: _fields(old[at], base.content) for at in wanted}
-    after = {at: _fields(row, content_of) for at, row in enumerate(new) if has_parts(row)}
-    indexes: dict[tuple[Field, ...], list[dict[Any, list[int]]]] = {}
+    tables = _Tables({at: _fields(old[at], base.content) for at in wanted}, new)
+    matches = {at: tables.find(at, _fields(old[at], content_of)) for at in wanted}
+    return {at: other for at, other in matches.items() if other is not None}
 
-    def alike(at: int, by: tuple[Field, ...]) -> list[list[int]]:
-        if by not in indexes:
-            indexes[by] = [_index(before, by), _index(after, by)]
-        label = tuple(map(before[at].get, by))
-        return [index.get(label, []) for index in indexes[by]]
 
-    matches = {}
-    ranks: dict[int, int] = {}
-    for at in wanted:
-        now = _fields(old[at], content_of)
-        unwritten = sorted((field for field, value in before[at].items() if now.get(field) == value), key=_rank(before[at]))
-        by = next(((field,) for field in unwritten[:_FIELDS_MAX] if len(alike(at, (field,))[0]) == 1), None)
-        # Without a label, all its first fields must be the same. The code of equal functions may be edited.
-        olds, news = alike(at, by or tuple(field for field in before[at] if field[-1] != _CODE))
-        # Nothing but their order tells equal rows apart, so their number must be the same.
-        if len(olds) == len(news):
-            rank = ranks[id(olds)] = olds.index(at, ranks.get(id(olds), 0))
-            matches[at] = news[rank]
-    return matches
+class _Tables:
+    """The fields of the rows of the old and the new first table, by their positions."""
+
+    def __init__(self, old: dict[int, dict[Field, Any]], new: list[Any]) -> None:
+        self._old = old
+        self._new = {at: _fields(row, content_of) for at, row in enumerate(new) if has_parts(row)}
+        self._indexes: dict[tuple[Field, ...], list[dict[Any, list[int]]]] = {}
+
+    def find(self, at: int, now: dict[Field, Any]) -> int | None:
+        """Takes the position of an old row, and the fields that it has now."""
+        first = self._old[at]
+        unwritten = sorted((field for field, value in first.items() if now.get(field) == value), key=_rank(first))
+        for field in unwritten[:_FIELDS_MAX]:
+            olds, news = self._alike(first, [field])
+            if len(olds) == 1:
+                return news[0] if len(news) == 1 else None
+        # The row has no label. The code of equal functions may be edited, and so may a field that is written anyway.
+        for fields in (first, unwritten):
+            olds, news = self._alike(first, [field for field in fields if field[-1] != _CODE])
+            # Nothing but their order tells equal rows apart, so their number must be the same.
+            if len(olds) == len(news) and (fields is first or all(self._old[one] == first for one in olds)):
+                return news[bisect_left(olds, at)]
+        # A migration may have given it the new code's fields.
+        olds, news = self._alike(now, now)
+        return news[0] if len(news) == 1 and not olds else None
+
+    def _alike(self, row: dict[Field, Any], fields: Iterable[Field]) -> list[list[int]]:
+        """Returns the old and the new rows that have the row's values in these fields."""
+        by = tuple(fields)
+        if by not in self._indexes:
+            self._indexes[by] = [_index(self._old, by), _index(self._new, by)]
+        return [index.get(tuple(map(row.get, by)), []) for index in self._indexes[by]]
 
 
 def _index(rows: dict[int, dict[Field, Any]], by: tuple[Field, ...]) -> dict[Any, list[int]]:
