@@ -232,6 +232,22 @@ def remembering(function):
   });
 });
 
+test("the export has no variables of a package that are unchanged", () => {
+  const lib = `import functools
+class Wrapper:
+    def __init__(self, function): functools.update_wrapper(self, function)
+    def __call__(self): pass
+globals().update((f"f{i}", Wrapper(len)) for i in range(200))
+globals().update((f"t{i}", [i]) for i in range(200))`;
+  const actor = actorAfter({ "agent.py": "import lib", "lib.py": lib }, "lib.t7.append(1)");
+  expect(
+    actor
+      .export()
+      .toString()
+      .match(/<lib>\.\w\d+/g),
+  ).toEqual(["<lib>.t7"]);
+});
+
 test("what a package has computed from a class of the author is not carried", () => {
   const lib =
     "import functools\nknown = {}\n@functools.cache\ndef fields(cls): return [*cls.__annotations__]";

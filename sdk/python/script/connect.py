@@ -20,7 +20,7 @@ _EXPORT_STATE = 5
 _kept: list[Any] = []
 
 
-def export_variables(_migrations: object) -> bytes:
+def export_variables(*_: object) -> bytes:
     """Takes the place of the program's function for exports."""
     # A collection would be repeated in each copy, and would run finalizers of the author.
     gc.disable()

@@ -23,7 +23,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
 
     Large ones of these are left out, unless `is_complete`."""
     gc.disable()
-    everything = [one for one in initial.current_variables() if _is_data(one)]
+    everything = [one for one in initial.variables_to_export() if _is_data(one)]
     changes = {one: found for one in everything if (found := [*one.changed_objects()])}
     changed = {one for one in everything if one in changes or one.get() is not one.initial or one in initial.by_chance}
     changed.update(initial.parked)

@@ -4,12 +4,11 @@ import gc
 import sys
 from collections.abc import Iterable
 from contextlib import suppress
-from itertools import chain
 from types import FunctionType, ModuleType
 from typing import Any
 
 from .files import File, constants, files, is_own, is_standard
-from .inner import add_inner, data_names, ignored, namespaces
+from .inner import add_inner, caches, data_names, ignored, namespaces, wrapped_by
 from .own import OWN
 from .packages import is_unknown_package
 from .results import CACHED, read_all
@@ -83,17 +82,24 @@ def _record_packages(homes: dict[int, Variable]) -> None:
             # A lazy object may do anything when it is asked for an attribute.
             with suppress(Exception):
                 cls = type(values[key])
+                is_plain = cls is FunctionType and not _is_decorated(values[key])
                 if shapes[cls].kind != NAMED:
                     found.append(Variable("", f"<{name}>.{key}", values, key))
-                elif (cls in (FunctionType, CACHED) or issubclass(cls, type)) and values[key].__module__ == name:
+                elif (cls is CACHED or is_plain or issubclass(cls, type)) and values[key].__module__ == name:
                     add_inner("", f"<{name}>.{key}", values[key], found)
     for variable in found:
         try:
-            if type(variable.initial) is not tuple or gc.is_tracked(variable.initial):
+            is_constant = type(variable.initial) is tuple and not gc.is_tracked(variable.initial)
+            if not is_constant and not _is_decorated(variable.initial):
                 variable.remember(homes, _package_content)
         except Exception:
             variable.objects = ()
         of_packages.append(variable)
+
+
+def _is_decorated(value: Any) -> bool:
+    """A package may have thousands of such functions, whose contents would take too much memory."""
+    return callable(value) and wrapped_by(value) is not None
 
 
 def _package_content(value: Any) -> list[Any]:
@@ -133,17 +139,27 @@ def _add_globals(file: File) -> None:
 
 
 def current_variables() -> list[Variable]:
-    """Returns all variables, also those that the actor has made by assigning them. Call it only in an export."""
+    """Returns the variables to show to the author, and runs no code of the program. sdk/python/script/connect.py calls it."""
+    return [one for one in (*variables, *_made(variables, is_of_author=True), *parked) if one not in caches]
+
+
+def variables_to_export() -> list[Variable]:
     read_all()
-    known = {(id(one.holder), one.key) for one in chain(variables, of_packages)}
+    # The functions and classes in the modules of packages are not recorded.
+    of_handlers = [one for one in _made(of_packages, is_of_author=False) if shapes[type(one.get())].kind != NAMED]
+    return [*variables, *_made(variables, is_of_author=True), *parked, *of_packages, *of_handlers]
+
+
+def _made(recorded: list[Variable], is_of_author: bool) -> list[Variable]:
+    """Returns the variables that the actor has made by assigning them."""
+    known = {(id(one.holder), one.key) for one in recorded}
     made = [
         Variable(file, prefix + key, holder, key)
         for file, prefix, holder in namespaces
+        if bool(file) == is_of_author
         for key in data_names(holder)
         if (id(holder), key) not in known
     ]
-    # The functions and classes in the modules of packages are not recorded.
-    made = [one for one in made if one.file or shapes[type(one.initial)].kind != NAMED]
     for variable in made:
         variable.initial = ABSENT
-    return list(chain(variables, made, parked, of_packages))
+    return made

@@ -88,13 +88,13 @@ def add_inner(file: str, name: str, definition: Any, found: list[Variable]) -> N
             visited.add(id(definition))
             values = object.__getattribute__(definition, "__dict__")
             inner = [Variable(file, f"{name}.{key}", values, key) for key in data_names(values)]
-        add_inner(file, name, _wrapped_by(definition), found)
+        add_inner(file, name, wrapped_by(definition), found)
     found.extend(inner)
     for variable in inner:
         add_inner(file, variable.name, variable.initial, found)
 
 
-def _wrapped_by(wrapper: Any) -> Any:
+def wrapped_by(wrapper: Any) -> Any:
     """Runs no `__getattr__`."""
     if type(wrapper) is property:
         return wrapper.fget
@@ -113,11 +113,16 @@ def _is_recorded(function: FunctionType, file: str) -> bool:
     return (is_nested or has_defaults) and is_unknown_package(function.__globals__.get("__name__"))
 
 
+def _may_hold_data(default: Any) -> bool:
+    """A default such as FastAPI's `Depends` is a declaration."""
+    return shapes[type(default)].kind > REMADE and not type(default).__module__.startswith(("fastapi.", "pydantic."))
+
+
 def _function_variables(file: str, name: str, function: FunctionType) -> list[Variable]:
     values = vars(function)
     namespaces.append((file, f"{name}.", values))
     found = {key: Variable(file, f"{name}.{key}", values, key) for key in data_names(values)}
-    defaults = {key: value for key, value in defaults_of(function).items() if shapes[type(value)].kind > REMADE}
+    defaults = {key: value for key, value in defaults_of(function).items() if _may_hold_data(value)}
     others: list[tuple[str, Any, str]] = [(key, defaults, key) for key in defaults]
     others += [
         (key, cell, "cell_contents")
