@@ -130,7 +130,8 @@ export class PythonTypes {
     let depth = 0;
     for (let type = native; type !== 0; type = this.#memory.u32(type + TYPE.base)) {
       if (depth++ > BASES_MAX) throw new UnreadableMemory("it has a class that extends itself");
-      if (!OF_TRACEBACKS.test(this.#nameOf(type))) members.push(...this.#members(type));
+      if (OF_TRACEBACKS.test(this.#nameOf(type))) continue;
+      for (const member of this.#members(type)) members.push(member);
     }
     return members;
   }

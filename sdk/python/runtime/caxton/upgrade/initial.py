@@ -8,7 +8,7 @@ from types import FunctionType, ModuleType
 from typing import Any
 
 from .files import File, constants, files, is_own, is_standard
-from .inner import add_inner, caches, data_names, ignored, namespaces, wrapped_by
+from .inner import add_inner, data_names, ignored, namespaces, unlisted, wrapped_by
 from .own import OWN
 from .packages import is_unknown_package
 from .results import CACHED, read_all
@@ -140,7 +140,7 @@ def _add_globals(file: File) -> None:
 
 def current_variables() -> list[Variable]:
     """Returns the variables to show to the author, and runs no code of the program. sdk/python/script/connect.py calls it."""
-    return [one for one in (*variables, *_made(variables, is_of_author=True), *parked) if one not in caches]
+    return [one for one in (*variables, *_made(variables, is_of_author=True), *parked) if one not in unlisted]
 
 
 def variables_to_export() -> list[Variable]:

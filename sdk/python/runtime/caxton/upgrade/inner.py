@@ -27,6 +27,8 @@ _LIBRARY_ATTRIBUTES = ("_abc_impl", "_is_protocol", "_is_runtime_protocol", "_fi
 namespaces: list[tuple[str, str, Any]] = []
 # The function of each variable with cached results.
 caches: dict[Variable, Any] = {}
+# The variables that an inspection does not list: default arguments, caches, and those of a package's decorator.
+unlisted: set[Variable] = set()
 # Values that are code, although they look like variables.
 ignored: list[Any] = []
 
@@ -67,6 +69,7 @@ def add_inner(file: str, name: str, definition: Any, found: list[Variable]) -> N
     elif type(definition) is FunctionType and _is_recorded(definition, file):
         visited.add(id(definition))
         inner = _function_variables(file, name, definition)
+        unlisted.update(inner if file and definition.__code__.co_filename not in OWN else ())
     elif is_app(type(definition)):
         visited.add(id(definition))
         values = attributes_of(definition)
@@ -88,6 +91,7 @@ def add_inner(file: str, name: str, definition: Any, found: list[Variable]) -> N
             visited.add(id(definition))
             values = object.__getattribute__(definition, "__dict__")
             inner = [Variable(file, f"{name}.{key}", values, key) for key in data_names(values)]
+        unlisted.update(inner)
         add_inner(file, name, wrapped_by(definition), found)
     found.extend(inner)
     for variable in inner:
@@ -135,4 +139,6 @@ def _function_variables(file: str, name: str, function: FunctionType) -> list[Va
         found[key] = Variable(file, f"{name}.{key}", holder, slot)
         if type(holder) is CellType:
             cells[id(holder)] = found[key]
+        elif file:
+            unlisted.add(found[key])
     return [*found.values()]
