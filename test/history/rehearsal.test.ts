@@ -241,6 +241,17 @@ export function onMessage(message) {
     expect(rehearsal).toMatchObject({ actors: 1, turnsCompared: 2, differentTurns: 1 });
   });
 
+  test("a dry run also gives the new code the data that the old code has made", async () => {
+    const code = (item: string, read: string): string =>
+      `const rows = []; export function onMessage({ text }) { rows.push(${item}); return rows.map((row) => ${read}).join(); }`;
+    await agents.deploy("rows", code("text", "row"));
+    for (const text of ["a", "b"]) await ask("rows/a", text);
+    const folder = agents.write("rows", code("{ text }", "row.text.trim()"));
+    expect(await agents.ok("agent", "deploy", folder, "--dry-run")).toMatch(
+      /after an upgrade just before this turn: .*TypeError/,
+    );
+  });
+
   test("reports new failures, and failures that are gone", async () => {
     const broken = await agents.replay("cart/alice", cart(BROKEN));
     expect(broken.findings).toMatchObject([{ kind: "new_failure", turn: 3 }]);

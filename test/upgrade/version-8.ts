@@ -1,4 +1,4 @@
-/** Data that only cluster version 8 writes: numbers of sockets, pauses of removed schedules, and dropped restore points. */
+/** Data that only cluster version 8 writes: numbers of sockets, pauses of removed schedules, dropped restore points and upgraded memories. */
 import { expect, onTestFinished } from "vitest";
 import { type CaxtonClient, connect } from "../../sdk/client-ts/index.ts";
 import { runCommand } from "../support/command-line.ts";
@@ -12,6 +12,7 @@ import type { Node } from "./nodes.ts";
 export const VERSION_8_SETS = ["partitions.count=2"];
 
 const [ROOM, COUNTER] = ["default/room/one", "default/counter/one"];
+const CLOSURE = "default/closure/one";
 const COUNTER_SCHEDULE = { namespace: "default", agent: "counter", name: "yearly" };
 const WITH_SCHEDULE = manifest("counter", '{schedules: [{name: yearly, cron: "0 0 1 1 *"}]}');
 /** The turn of this frame fails until the room is fixed. So only the partition remembers its number. */
@@ -44,6 +45,17 @@ export async function fillVersion8(earlier: Node): Promise<(upgraded: Node) => P
   await sendFrame(guest, BID);
   await askRoom(client, ROOM, { put: ["fixed", 1] });
 
+  for (const step of [1, 10]) {
+    const files = {
+      "index.ts": `const add = ((n) => () => (n += ${step}))(0); export const onMessage = () => String(add());`,
+    };
+    await client.deploy({
+      manifest: manifest("closure"),
+      source: { $case: "bundle", value: { language: "typescript", files } },
+    });
+    await earlier.wire.askText(CLOSURE, "");
+  }
+
   await earlier.wire.deploy(WITH_SCHEDULE, fixtureModule("counter-v1"));
   await client.schedules.pauseSchedule(COUNTER_SCHEDULE);
   await earlier.wire.askText(COUNTER, "add");
@@ -58,6 +70,7 @@ export async function fillVersion8(earlier: Node): Promise<(upgraded: Node) => P
     for (const frame of [BID, '{"n":2}\nsay next']) await sendFrame(resumed, frame);
     resumed.socket.close();
     expect((await askRoom(now, ROOM)).said).toEqual(["say next"]);
+    expect(await upgraded.wire.askText(CLOSURE, "")).toBe("21");
 
     await upgraded.wire.deploy(WITH_SCHEDULE, fixtureModule("counter-v2"));
     const { schedules } = await now.schedules.listSchedules(COUNTER_SCHEDULE);

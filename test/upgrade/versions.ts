@@ -22,8 +22,8 @@ export const PREVIOUS_CLUSTER_VERSION = 7;
 export const UNLOGGED_EVICTIONS = "34f44d5d";
 /** Frames of version 5, checkpoints of version 10, the first format of the archive, failed turns that can be run again, and reverts. */
 export const HISTORY_FORMATS = "34f44d5d";
-/** Checkpoints of version 11, and settings and digests in the log (cluster version 8). */
-export const CHECKPOINT_11 = "65c0296c";
+/** Checkpoints of version 11, and settings, digests and upgraded memories in the log (cluster version 8). */
+export const CHECKPOINT_11 = "bb98262b";
 
 export const RELEASES = [OLDEST, CLUSTER_VERSION_1, PREVIOUS] as const;
 /** One commit for each stored format that is not the format of a release. */
