@@ -272,7 +272,10 @@ export class Deployer {
     }
     const language = source.kind === "source" ? source.language : "wasm";
     const sendsOutside = supports(controller.clusterVersion, "streams") || undefined;
-    const hasHeapUpgrades = supports(controller.clusterVersion, "upgradedMemories") || undefined;
+    // Actors keep their memory if only the manifest changes, and with it marks that can't be trusted.
+    const isUntrusted = added.memoryKey === newest?.memoryKey && newest?.hasHeapUpgrades !== true;
+    const hasHeapUpgrades =
+      (!isUntrusted && supports(controller.clusterVersion, "upgradedMemories")) || undefined;
     const revision = await registry.addVersion({ ...added, sendsOutside, hasHeapUpgrades });
     // Announces the revision first, because the write of the record may fail and still take effect.
     this.ports.announcer.announce([revision]);

@@ -124,11 +124,17 @@ const ARRIVING: Record<string, readonly [...Program, expected: unknown]> = {
     "n",
     1,
   ],
-  "a function whose label another one has got": [
-    "const all = [];",
-    `const «pay|charge» = () => "pay"; «|const pay = () => "refund"; if (m.text === "") all.push(pay);» all.push(«pay|charge»)`,
-    "all[0]()",
-    "pay",
+  "a listener whose old text a new one has": [
+    "const all = {}, on = (name, run) => (all[name] = run);",
+    `on("order", () => «1|2»); «|on("refund", () => 1);»`,
+    "all.order()",
+    2,
+  ],
+  "a variable that the bundler numbers, because an outer one has got its name": [
+    "«|const price = 9; globalThis.other = () => price;» const make = (price) => () => price; let job;",
+    "job = make(1)",
+    "job()",
+    1,
   ],
   "the order of fields, and a freezing": [
     `const recent = { a: 1, b: «2|3» }, rules = { n: «1|2» };`,
@@ -413,12 +419,13 @@ test("a file that a handler has loaded keeps its data, and takes its edits", asy
       `(await import("./late.ts")).show()`,
     ),
     "late.ts": side(
-      `const s = { text: «"old"|"new"», seen: new Set() }; «|const more = 1;» export const add = () => s.seen.add(1), show = () => [s, «0|more»];`,
+      `const s = { text: «"old"|"new"», seen: new Set() }, limits = new Map([[{ id: "free" }, «1|2»]]); «|const more = 1;»
+      export const add = () => s.seen.add(1), show = () => [s, «0|more», ...limits.values()];`,
       index,
     ),
   });
   const actor = await upgrade(await changed(files(0)), files(1));
-  const expected = [{ text: "new", seen: [1] }, 1];
+  const expected = [{ text: "new", seen: [1] }, 1, 2];
   expect([actor.report!.lost, shown(actor), shown(actor.upgrade(actor.code))]).toEqual([
     [],
     expected,

@@ -4,6 +4,7 @@ import { mapTrace } from "../../../src/actors/wasm/quickjs/stack-trace.ts";
 import {
   agent,
   build,
+  CARRIERS,
   changed,
   type Changes,
   type Files,
@@ -136,6 +137,7 @@ describe("the merge", () => {
       ["state.count", "Chat.turns", "state.list[0].count"],
       ["state.total", "Chat.msgs", "state.list[0].total"],
     ]);
+    expect(before.upgrade(code, { kind: "variables" }).report!.lost).toEqual(lost);
     const renames = drop.map((name, i) => rename(name, added[i]!));
     const after = before.upgrade(code, { renames });
     expect(after.report).toMatchObject({ lost: [], notes: [] });
@@ -216,7 +218,8 @@ describe("variables", () => {
     const before = await changed(version("history", "Turn", "let note = '', unused = 1;"));
     const next = await build(version("turns", "Step", "let note = 'new', unused = 2;"));
     const lost = (changes: Changes): unknown => before.upgrade(next, changes).report!.lost;
-    expect(lost({})).toEqual([{ name: "history", reason: "gone", detail: "" }]);
+    for (const kind of CARRIERS)
+      expect(lost({ kind })).toEqual([{ name: "history", reason: "gone", detail: "" }]);
     const renames = [rename("history", "turns")];
     expect(lost({ renames })).toEqual([{ name: "Turn", reason: "class", detail: "history[0]" }]);
     expect(lost({ renames, drop: ["Turn"] })).toEqual([]);
@@ -276,7 +279,8 @@ describe("variables", () => {
       isRollback: true,
     };
     const different = await after("b = 5; a = 7;");
-    expect(() => different.upgrade(older, thrice)).toThrow("can't be undone");
+    for (const kind of CARRIERS)
+      expect(() => different.upgrade(older, { ...thrice, kind })).toThrow("can't be undone");
   });
 
   test("are parked at a rollback, with their classes, and return later", async () => {

@@ -1,6 +1,16 @@
 /** Migrations change the shape of an actor's data, and an upgrade asks for one where the data would get another meaning. */
 import { describe, expect, test } from "vitest";
-import { agent, build, changed, type Files, rename, Running, shown, upgrade } from "./versions.ts";
+import {
+  agent,
+  build,
+  CARRIERS,
+  changed,
+  type Files,
+  rename,
+  Running,
+  shown,
+  upgrade,
+} from "./versions.ts";
 
 test("a member of an enum can't get another value without a migration", async () => {
   const version = (members: string, more = ""): Files => ({
@@ -18,7 +28,10 @@ test("a member of an enum can't get another value without a migration", async ()
   const [before, after] = [new Running(old), new Running(code)];
   expect(shown(before.upgrade(code), "go")).toEqual([true, 2]);
   for (const actor of [before, after]) actor.ask("go");
-  expect(() => before.upgrade(code)).toThrow(/\(Status.Paid from 1 to 2\).* their old values/);
+  for (const kind of CARRIERS)
+    expect(() => before.upgrade(code, { kind })).toThrow(
+      /\(Status.Paid from 1 to 2\).* their old values/,
+    );
   expect(() => after.upgrade(old, { isRollback: true })).toThrow(/from 2 to 1.* --restore/);
   expect(shown(await upgrade(before, version("Open, Sent = 2, Paid = 1")))).toEqual([true, 2]);
   const converting = `export const migrations = [{ name: "sent", run: (v) => (v.status *= 2) }];`;
@@ -51,7 +64,10 @@ describe("migrations", () => {
       [],
     ]);
     const reordered = await build(last(`${INDEX}, ${SPLIT}`));
-    expect(() => actor.upgrade(reordered)).toThrow(/has run the migration "split".*at its end/);
+    for (const kind of CARRIERS)
+      expect(() => actor.upgrade(reordered, { kind })).toThrow(
+        /has run the migration "split".*at its end/,
+      );
     expect(() => before.upgrade(reordered)).toThrow(/the migration "index" failed/);
   });
 

@@ -33,12 +33,20 @@ const SELECTED: Record<
     1,
   ],
   "a stored function that needs a variable with another number": [
-    "const make = (price1, price2) => () => «price1|price2»; let job;",
+    "let price; const make = (price1, price2) => () => «price1|price2»; let job;",
     "job = make(1, 2)",
     "job()",
     `select: "job()", run(v, a) { v.job = make(0, a); }`,
     "uses price2",
     1,
+  ],
+  "a stored function whose label another one has got": [
+    "let job;",
+    `const «pay|charge» = () => "pay"; «|const pay = () => "refund"; if (!m) job = pay;» job = «pay|charge»`,
+    "job",
+    `select: "job()", run(v, text) { v.job = text; }`,
+    "can't be identified",
+    "pay",
   ],
   "a generator": [
     "function* from(n) { for (;;) yield n++; } let ids;",

@@ -79,6 +79,9 @@ export interface Changes {
   readonly caches?: readonly string[];
 }
 
+/** The program carries its variables itself below cluster version 8. */
+export const CARRIERS = ["host", "variables"] as const;
+
 let seed = 0;
 
 export class Running {

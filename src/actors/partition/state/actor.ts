@@ -13,7 +13,7 @@ import { TurnIndex } from "./turn-index.ts";
 import type { TurnLog } from "./turn-index.ts";
 import type { ActorFlags } from "./flags/actor-flags.ts";
 
-/** A timeout that can't be carried may set the next one. After as many attempts, an upgrade waits for all timers. */
+/** A timeout that can't be carried may set the next one. After as many attempts, an upgrade waits for all timeouts. */
 const CARRY_ATTEMPTS_MAX = 8;
 
 /**
@@ -407,11 +407,10 @@ export class Actor {
   get delaysUpgrade(): boolean {
     const { blockingTimers: blocking } = this;
     if (this.isBusy || blocking?.revision !== this.target.id) return this.isBusy;
-    const isBlocked =
-      blocking.attempts < CARRY_ATTEMPTS_MAX
-        ? blocking.ids.some((id) => this.timers.has(id))
-        : this.timers.size > 0;
-    return isBlocked || this.timersFired > 0;
+    const mayBlock =
+      blocking.attempts >= CARRY_ATTEMPTS_MAX &&
+      this.timers.values().some(({ everyMs }) => everyMs === 0);
+    return mayBlock || blocking.ids.some((id) => this.timers.has(id)) || this.timersFired > 0;
   }
 
   /** Whether the actor has an open handler, or a promise that waits for the answer to an ask. */

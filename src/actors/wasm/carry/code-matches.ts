@@ -1,11 +1,11 @@
 /**
  * Finds the new code of a function.
  *
- * 1. A function is found by its text if that is unique, or else by its label within its parent's new code. It is never found by its position.
+ * 1. A function is found by its label within its parent's new code, or by its text. It is never found by its position.
  * 2. Code of a package is found only while its text is the same, because a minifier gives the same names other meanings.
  */
 import { AUTHOR, RUNTIME } from "../heap/heap.ts";
-import { outlineOf, withoutNumber } from "../heap/program-outline.ts";
+import { withoutNumber } from "../heap/program-outline.ts";
 import { BYTECODE } from "../heap/quickjs-layout.ts";
 import type { Objects } from "./objects.ts";
 import { type Source, type Sources, sourcesOf } from "./sources.ts";
@@ -56,7 +56,7 @@ export class CodeMatches {
 
   /**
    * Returns the old name of each cell of a function's new code that the old code has too. A number at the end of a name may be the
-   * author's, as in `price1` and `price2`. The bundler appends one only where an outer variable has the name.
+   * author's, as in `price1` and `price2`. The bundler appends one where an outer variable has the name, so an edit may change it.
    */
   cellsOf(bytecode: number, other: number): ReadonlyMap<string, string> {
     return this.#cells.getOrInsertComputed(`${bytecode} ${other}`, () => {
@@ -64,23 +64,29 @@ export class CodeMatches {
       const isOwn = this.#old.objects.scopes.codeOf(bytecode).origin === AUTHOR;
       const found = [...after].flatMap(([stem, cells]) => {
         const olds = before.get(stem) ?? [];
+        // The compiler's own variables begin with this letter.
+        const isByRank = !isOwn || stem.startsWith("\u01c3");
         return cells.flatMap(({ name, identifier }): [string, string][] => {
           const same = olds.find((one) => one.identifier === identifier);
-          const isRenumbered = olds.length === cells.length && (!isOwn || this.#isNumbered(stem));
-          if (isRenumbered && (same === undefined || !isOwn)) return [[name, name]];
-          return same === undefined ? [] : [[name, same.name]];
+          const ranked =
+            olds.length === cells.length ? olds.find((one) => one.name === name) : undefined;
+          const isRenumbered =
+            ranked !== undefined &&
+            (isByRank || (same === undefined && !this.#hasName(other, ranked.identifier)));
+          const old = isRenumbered ? ranked : same;
+          return old === undefined ? [] : [[name, old.name]];
         });
       });
       return new Map(found);
     });
   }
 
-  #isNumbered(name: string): boolean {
-    // The compiler's own variables begin with this letter.
-    if (name.startsWith("\u01c3")) return true;
-    return [this.#old, this.#next].some(({ program }) =>
-      outlineOf(program).declared.some(({ identifier }) => withoutNumber(identifier) === name),
-    );
+  /** Whether the functions around a new one still have a variable. */
+  #hasName(bytecode: number, identifier: string): boolean {
+    let source = sourceOf(this.#next, bytecode);
+    while (source?.parent !== undefined) source = source.parent;
+    const use = new RegExp(`(?<![\\w$.])${RegExp.escape(identifier)}(?![\\w$:])`);
+    return source === undefined || use.test(sourcesOf(this.#next.program).textOf(source));
   }
 
   /** Whether two functions are of a package whose code differs. */
@@ -117,10 +123,16 @@ export class CodeMatches {
 
   #match(source: Source | undefined): Source | undefined {
     if (source === undefined) return undefined;
-    return this.#matches.getOrInsertComputed(
-      source,
-      () => this.#moved(source) ?? this.#byLabel(source),
-    );
+    return this.#matches.getOrInsertComputed(source, () => {
+      const [labelled, moved] = [this.#byLabel(source), this.#moved(source)];
+      if (labelled === undefined || moved === undefined) return labelled ?? moved;
+      const isNamed = source.parent === undefined || source.label.includes('"');
+      const isSame =
+        sourcesOf(this.#old.program).stemsOf(source) ===
+        sourcesOf(this.#next.program).stemsOf(labelled);
+      // Otherwise either the function was edited and another one has its old text, or it was renamed and another one has its label.
+      return isNamed || isSame ? labelled : undefined;
+    });
   }
 
   #byLabel(source: Source): Source | undefined {

@@ -80,6 +80,19 @@ export function slotsById(item: Item): SlotsById {
   });
 }
 
+/** Gives the entries with objects as keys the ids of those of `other`, in their order. For objects whose addresses can't be compared. */
+export function takeIdsOf(other: Item, item: Item): void {
+  const ids = other.slots.filter(hasObjectKey).map(idOf).values();
+  const pairs = [...slotsById(item)].map(
+    ([id, slot]) => [hasObjectKey(slot) ? (ids.next().value ?? `new ${id}`) : id, slot] as const,
+  );
+  indexes.set(item, new Map(pairs));
+}
+
+export function hasObjectKey(slot: Slot): slot is Slot & { readonly key: Ref } {
+  return slot.kind === "entry" && typeof slot.key === "number";
+}
+
 export function idOf({ kind, key, name }: Pick<Slot, "kind" | "key" | "name">): string {
   if (kind === "entry" && typeof key === "number") return `entry@${key}`;
   return `${kind}${key === undefined ? "." : ":"}${name}`;

@@ -10,6 +10,7 @@ import { CodeMatches, sourceOf, type Version } from "./code-matches.ts";
 import { builtInsOf, isBookkeeping } from "./first-objects.ts";
 import type { FirstState } from "./first-states.ts";
 import {
+  hasObjectKey,
   type Held,
   idOf,
   isBrand,
@@ -244,10 +245,6 @@ export class Pairs {
     const { slots } = this.read(number);
     for (const [id, slot] of slotsById(was)) this.#join(slot.value, slots.get(id)?.value, "");
   }
-}
-
-export function hasObjectKey(slot: Slot): slot is Slot & { readonly key: Ref } {
-  return slot.kind === "entry" && typeof slot.key === "number";
 }
 
 /** Finds a field that has become private or public. */

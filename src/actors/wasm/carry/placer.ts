@@ -7,6 +7,7 @@ import type { CacheWrites } from "./cache-writes.ts";
 import type { Copier, NewKey } from "./copier.ts";
 import type { Edit, Edits } from "./edits.ts";
 import {
+  hasObjectKey,
   type Held,
   isEmpty,
   isOrdered,
@@ -20,7 +21,6 @@ import type { Losses } from "./losses.ts";
 import type { Manifests } from "./manifests.ts";
 import type { Objects } from "./objects.ts";
 import type { Owners } from "./owners.ts";
-import { hasObjectKey } from "./pairs.ts";
 import { type Place, pathOf, placeIn } from "./places.ts";
 import type { Replacements } from "./replacements.ts";
 import { IN_MIGRATION, variableOf } from "./report.ts";

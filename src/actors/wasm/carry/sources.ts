@@ -231,10 +231,11 @@ function lazyNameIn(way: readonly AnyNode[]): string | undefined {
   const node = way.at(-1)!;
   if (node.type !== "AssignmentExpression") return undefined;
   const name = nameOf(node.left);
-  const isGuard = (one: AnyNode): boolean => {
-    if (one.type === "LogicalExpression") return isAbout(one.left, name);
+  const isGuard = (one: AnyNode, child: AnyNode | undefined): boolean => {
+    if (one.type === "LogicalExpression")
+      return child !== one.left && isSetIf(one.left, name) === (one.operator !== "&&");
     if (one.type === "IfStatement" || one.type === "ConditionalExpression")
-      return isAbout(one.test, name);
+      return child !== one.test && isSetIf(one.test, name) === (child === one.alternate);
     // As in `if (client) return client;`.
     return (
       one.type === "BlockStatement" &&
@@ -243,16 +244,25 @@ function lazyNameIn(way: readonly AnyNode[]): string | undefined {
           each.end <= node.start &&
           each.type === "IfStatement" &&
           each.consequent.type === "ReturnStatement" &&
-          nameOf(each.consequent.argument) === name,
+          isSetIf(each.test, name) === true,
       )
     );
   };
-  const isLazy = /^(\?\?|\|\|)=$/.test(node.operator) || [...way, node.right].some(isGuard);
+  const isLazy =
+    /^(\?\?|\|\|)=$/.test(node.operator) ||
+    way.some((one, i) => isGuard(one, way[i + 1])) ||
+    (node.right.type === "LogicalExpression" && isGuard(node.right, undefined));
   return isLazy ? name : undefined;
 }
 
-/** Whether a condition is about one name, as `!client` and `client === undefined` are. */
-function isAbout(test: AnyNode, name: string): boolean {
-  if (test.type === "UnaryExpression") return isAbout(test.argument, name);
-  return test.type === "BinaryExpression" ? isAbout(test.left, name) : nameOf(test) === name;
+/** Whether a name has a value if a condition such as `!client` or `client === undefined` is true. Undefined for other conditions. */
+function isSetIf(test: AnyNode, name: string): boolean | undefined {
+  if (test.type === "UnaryExpression") {
+    const inner = isSetIf(test.argument, name);
+    return inner === undefined || test.operator !== "!" ? inner : !inner;
+  }
+  if (test.type !== "BinaryExpression") return nameOf(test) === name || undefined;
+  return isSetIf(test.left, name) && /^[=!]=/.test(test.operator)
+    ? test.operator.startsWith("!")
+    : undefined;
 }

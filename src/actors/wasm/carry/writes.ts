@@ -19,6 +19,7 @@ import {
   type Slot,
   slotAddressOf,
   slotsById,
+  takeIdsOf,
 } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import { type Place, placeIn, type Root } from "./places.ts";
@@ -206,6 +207,7 @@ export class Writes {
       this.#first.objects.read(this.#first.index.refs[number]!),
       this.#actor.read(ref),
     ];
+    if (this.#isMoved(number)) takeIdsOf(was, now);
     const [before, after] = [slotsById(was), slotsById(now)];
     const written = new Set([...before.keys()].filter((id) => !after.has(id)));
     for (const [id, slot] of after) {
