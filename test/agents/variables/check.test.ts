@@ -265,7 +265,7 @@ test("what exportState leaves out is lost, and what importState converts is not"
       `let sum = 0, ${other} = 0, timer; const all = { kept: 0, list: [] };
       export const exportState = () => sum;
       export const importState = (s) => { sum = [s]; all.kept = globalThis.a = "new"; };`,
-      `sum++; ${other}++; all.kept++; all.list.push(1); all.added = 1; globalThis.a = globalThis.b = 1; timer = setTimeout(() => {}, 9);`,
+      `sum++; ${other}++; all.kept++; all.list.push(1); all.added = 1; globalThis.a = globalThis.b = 1; ({}).${other} = setTimeout(() => {}, 9); timer = setTimeout(() => {}, 9);`,
       "0",
     );
   const [actor, code] = [await changed(version("owed")), await build(version("due"))];

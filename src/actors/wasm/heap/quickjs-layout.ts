@@ -43,7 +43,7 @@ export const BYTECODE = {
   line: 60,
   column: 64,
 };
-export const CAPTURED = { bytes: 8, name: 4 };
+const CAPTURED = { bytes: 8, name: 4 };
 export const CELL = { value: 12 };
 export const MAP = { records: 4 };
 export const RECORD = { isDeleted: 4, map: 8, link: 12, key: 32, value: 40 };

@@ -87,7 +87,9 @@ export class Caches {
 
   /** Whether the place seems to hold the id of a timer, which means nothing in another memory. */
   isTimerId({ place, now }: Difference): boolean {
-    return typeof now === "object" && now.type === "number" && this.#isUsedIn(place, TIMER);
+    const isVariable = place.step === "" || place.step === KEY.internal;
+    const pattern = isVariable ? String.raw`(?<!\.)${TIMER}` : TIMER;
+    return typeof now === "object" && now.type === "number" && this.#isUsedIn(place, pattern);
   }
 
   #isKnown(origin: string): boolean {
