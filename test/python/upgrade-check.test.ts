@@ -20,6 +20,7 @@ const FAULTS: Record<string, readonly [first: string, right: string, wrong: stri
   "member of an enum": ["0", "v = Color.RED", "v = Color.BLUE"],
   "type of a key": ["{}", "v[7] = 1", "v['7'] = 1"],
   "tuple as a key": ["{}", "v[1, 2] = 1", "v[1, 3] = 1"],
+  "date as a key": ["{}", "v[d.date(2024, 1, 2)] = 1", "v[d.date(2024, 2, 1)] = 1"],
   "deleted key": ["{'a': 1, 'b': 1}", "del v['a']", ""],
   "order of a dict": ["{}", "v.update(a=1, b=1)", "v.update(b=1, a=1)"],
   "order of an OrderedDict": ["c.OrderedDict(a=1, b=1)", "v.move_to_end('a')", ""],
@@ -131,8 +132,8 @@ test.each([
 
 test("objects that a handler adds to a set are found among its first ones", () => {
   const version = (days: string) =>
-    `from datetime import date\nv = {date(2024, 1, day) for day in ${days}}`;
-  const actor = actorAfter(version("[]"), "v.update([date(2024, 1, 2), date(2024, 1, 4)])");
+    `from datetime import datetime\nv = {datetime(2024, 1, day) for day in ${days}}`;
+  const actor = actorAfter(version("[]"), "v.update([datetime(2024, 1, 2), datetime(2024, 1, 4)])");
   expect(actor.upgrade(version("[1, 3, 5]")).lost).toEqual([]);
   expect(actor.run("sorted(one.day for one in v)")).toBe("[1, 2, 3, 4, 5]");
 });

@@ -78,8 +78,8 @@ class History {
     this.#variables.push({ name: `v${++this.#counter}`, isMoved: false, value: this.#part(3) });
   }
 
-  /** No two are equal. */
-  #leaf(): string {
+  /** No two are equal. The check refuses an edit of a set's objects if a handler has changed that set, so members are plain. */
+  #leaf(isMember = false): string {
     const n = ++this.#counter;
     const plain = [
       `${n}`,
@@ -88,7 +88,7 @@ class History {
       `${n}**30`,
       `b"${n}"`,
       `(${n}, "a")`,
-      `Key(${n})`,
+      ...(isMember ? [] : [`Key(${n})`]),
     ];
     return this.#pick([...plain, `datetime.date.fromordinal(${n})`, `decimal.Decimal("${n}.10")`]);
   }
@@ -110,10 +110,9 @@ class History {
   }
 
   #addPart(to: Part, depth: number): void {
-    to.parts.set(
-      `k${++this.#counter}`,
-      this.#part(to.kind === "set" ? 0 : depth - 1, to.kind === "list"),
-    );
+    const part = this.#part(to.kind === "set" ? 0 : depth - 1, to.kind === "list");
+    if (to.kind === "set") part.text = this.#leaf(true);
+    to.parts.set(`k${++this.#counter}`, part);
   }
 
   #places(): Place[] {
@@ -173,7 +172,7 @@ class History {
     if (part.kind === "box") return `${path}.own${++this.#counter} = ${value}`;
     if (part.kind === "closure") return `${path}().own${++this.#counter} = ${value}`;
     if (part.kind === "list") return `${path}.append(${value})`;
-    if (part.kind === "set") return `${path}.add(${this.#leaf()})`;
+    if (part.kind === "set") return `${path}.add(${this.#leaf(true)})`;
     if (part.isTouched || parent?.kind === "list") {
       const statement = `pool.append(${value}); pool[${this.#random.below(this.#pooled + 1)}].append(${this.#value(1)})`;
       this.#pooled++;
@@ -196,7 +195,7 @@ class History {
       } else if (part.kind !== "leaf") this.#addPart(part, 2);
       else if (!part.isTouched && parent?.kind !== "list" && this.#random.chance(0.3))
         parent?.parts.delete(key!);
-      else if (!part.isTouched) part.text = this.#leaf();
+      else if (!part.isTouched) part.text = this.#leaf(parent?.kind === "set");
       // Another type would be refused.
       else if (parent?.kind !== "set") part.text = "None";
     }

@@ -309,11 +309,16 @@ export class PythonHeap implements Heap {
     );
   }
 
-  /** Returns a tuple of scalars as one scalar. */
+  /** Returns a date, or a tuple of scalars, as one scalar. */
   #key(address: number, depth = 0): Value {
     const value = this.#value(address);
     if (typeof value !== "number") return value;
     const { native, isNative } = this.#types.of(address);
+    if (native === "datetime.date" && isNative) {
+      const [from, to] = at.MOMENTS[native]!;
+      const bytes = Buffer.from(this.memory.text(address + from, to - from), "latin1");
+      return plain("date", `${bytes.readUInt16BE(0)}-${bytes[2]!}-${bytes[3]!}`);
+    }
     if (native !== "tuple" || !isNative || depth > KEY_DEPTH_MAX) return value;
     const parts = this.#values.tuple(address).map((item) => this.#key(item, depth + 1));
     if (parts.some((part) => typeof part === "number")) return value;
