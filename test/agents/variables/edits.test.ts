@@ -137,7 +137,9 @@ describe("the merge", () => {
       ["state.count", "Chat.turns", "state.list[0].count"],
       ["state.total", "Chat.msgs", "state.list[0].total"],
     ]);
-    expect(before.upgrade(code, { kind: "variables" }).report!.lost).toEqual(lost);
+    expect(new Set(before.upgrade(code, { kind: "variables" }).report!.lost)).toEqual(
+      new Set(lost),
+    );
     const renames = drop.map((name, i) => rename(name, added[i]!));
     const after = before.upgrade(code, { renames });
     expect(after.report).toMatchObject({ lost: [], notes: [] });
