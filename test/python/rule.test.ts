@@ -328,3 +328,31 @@ total, orders = {"${name}": 0, "unit": "${name}"}, []`;
     expect(actor.run("vars(made[0])")).toBe("{'balance': 7, 'cents': 0}");
   });
 });
+
+test.each([
+  [
+    "a number that has returned to its first value",
+    "board = [[0.0, 0.0] for _ in range(3)]",
+    "board[1][0] += 5; board[1][0] -= 5; board[2][1] = 1.5",
+    "board",
+    "[[0.0, 0.0], [0.0, 0.0], [0.0, 1.5]]",
+  ],
+  [
+    "a default argument that is no container",
+    "import itertools\ndef next_id(c=itertools.count()): return next(c)",
+    "next_id()",
+    "next_id()",
+    "1",
+  ],
+  [
+    "a cached result of a written list",
+    "import functools\ntools = ['a', 'b']\n@functools.cache\ndef prompt(): return ','.join(tools)",
+    "tools.remove('a'); prompt()",
+    "prompt()",
+    "'b'",
+  ],
+])("edits elsewhere keep %s", (_, code, change, view, expected) => {
+  const actor = actorAfter(code, change);
+  for (const more of ["a = 1", "a = 2"]) expect(actor.upgrade(`${code}\n${more}`).lost).toEqual([]);
+  expect(actor.run(view)).toBe(expected);
+});

@@ -26,7 +26,7 @@ import { type Place, placeIn, stepsText, wayTo } from "./place.ts";
 const CONTEXTS = /^(HandlerContext|Context|State)$/;
 
 /** Code that makes a value when it finds the place empty, as `client ??= new OpenAI()` does. */
-const LAZY_USE = String.raw`NAME *(\?\?|\|\||or\b|is (not )?None|===? (null|void 0|None))|(!|\bnot )([\w$]+\.)*NAME|cached_property\s+def NAME`;
+const LAZY_USE = String.raw`NAME *(\?\?|\|\||or\b|is None|is not None:\s+return|===? (null|void 0|None))|(!|\bnot )([\w$]+\.)*NAME|cached_property\s+def NAME`;
 /** The bundler declares the variables of the top level with `var`. */
 const TIMER = String.raw`(?<!(const|let) )NAME (\?\?|\|\|)?= set(Timeout|Interval)\(`;
 

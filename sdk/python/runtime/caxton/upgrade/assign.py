@@ -134,7 +134,7 @@ class Assignment:
         """Reports what is lost. The state of packages that can't be carried is left out: the check knows the caches."""
         report = self._report
         lost: Losses = {}
-        failed = {_package_of(place.name) for _, place, _ in merge.conflicts}
+        failed: set[str] = set()
         written = [place for key, place in self._places.items() if key not in self._slots.unwritten]
         pairs = [*merge.pairs.values()]
         # Kept variables decide first which objects stay as copies.

@@ -74,6 +74,8 @@ class Codes:
         self._modules: dict[str, list[CodeType]] = {}
         self._identities: dict[CodeType, Identity] = {}
         self._found: dict[Identity, tuple[CodeType, str] | str] = {}
+        # The functions that an earlier release has exported. They show some of their namesakes.
+        self.factories: set[Identity] = set()
 
     def recipe_of(self, function: Any) -> list[Any]:
         if type(function) is CACHED:
@@ -115,7 +117,8 @@ class Codes:
         # If one of several equal functions was edited, it may be this one.
         if len(twins) >= old.twins:
             return twins[0]
-        if len(found) == old.namesakes == 1:
+        has_namesake = any(one != old and (one.module, one.name) == (old.module, old.name) for one in self.factories)
+        if len(found) == old.namesakes == 1 and not has_namesake:
             return found[0]
         return "which was edited and can't be told from others of that name: leave it as it was, or replace it in a migration"
 

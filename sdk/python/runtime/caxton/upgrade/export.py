@@ -97,14 +97,17 @@ def _write(writer: Writer, at: int, variable: Variable, changes: list[tuple[Any,
         return
     for target, before in changes:
         _mark_numbers(target, before)
-    writer.write([at, value, _marked(variable.initial, value), *(part for change in changes for part in change)])
+    first = variable.initial
+    if _marked(first, value) is not first:
+        # ABSENT would mean that the variable has no first value.
+        first = ~first if type(first) is int else float("nan")
+    writer.write([at, value, first, *(part for change in changes for part in change)])
 
 
 def _marked(first: Any, now: Any) -> Any:
-    """Numbers lose their identity in the export. So a first one is replaced if the actor has assigned an equal one."""
-    if now is first or type(first) not in (int, float) or type(now) is not type(first) or now != first:
-        return first
-    return ~first if type(first) is int else float("nan")
+    """Numbers lose their identity in the export. So a first one is left out if the actor has assigned an equal one."""
+    is_assigned = now is not first and type(first) in (int, float) and type(now) is type(first) and now == first
+    return ABSENT if is_assigned else first
 
 
 def _mark_numbers(target: Any, before: list[Any]) -> None:

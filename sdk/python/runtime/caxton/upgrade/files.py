@@ -58,7 +58,7 @@ def install(after_file: Callable[[File], None]) -> None:
 
     def exec_module(module: ModuleType) -> None:
         path, _, marshalled = program.modules[module.__name__]
-        if is_standard(module.__name__):
+        if path not in OWN and is_standard(module.__name__):
             run_other(module)
             return
         module.__file__ = path

@@ -17,7 +17,7 @@ from .shapes import (
     is_app,
     shapes,
 )
-from .variable import Variable, cells, visited
+from .variable import DefaultArgument, Variable, cells, visited
 
 # Attributes of a web application that are not carried as a whole, even if the author assigns them.
 _APP_ATTRIBUTES = ("state", "openapi_schema")
@@ -126,8 +126,9 @@ def _function_variables(file: str, name: str, function: FunctionType) -> list[Va
     values = vars(function)
     namespaces.append((file, f"{name}.", values))
     found = {key: Variable(file, f"{name}.{key}", values, key) for key in data_names(values)}
-    defaults = {key: value for key, value in defaults_of(function).items() if _may_hold_data(value)}
-    others: list[tuple[str, Any, str]] = [(key, defaults, key) for key in defaults]
+    others: list[tuple[str, Any, str]] = [
+        (key, function, key) for key, value in defaults_of(function).items() if _may_hold_data(value)
+    ]
     others += [
         (key, cell, "cell_contents")
         for key, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True)
@@ -136,7 +137,7 @@ def _function_variables(file: str, name: str, function: FunctionType) -> list[Va
     for key, holder, slot in others:
         # An attribute may have the name of a captured variable.
         key += "_" * (key in found)
-        found[key] = Variable(file, f"{name}.{key}", holder, slot)
+        found[key] = (DefaultArgument if holder is function else Variable)(file, f"{name}.{key}", holder, slot)
         if type(holder) is CellType:
             cells[id(holder)] = found[key]
         elif file:

@@ -97,6 +97,7 @@ def _factory(classes: Classes, module: str, interpreter: str, marshalled: bytes,
     code = marshal.loads(marshalled)
     file, twins = code.co_filename if code.co_filename in files else "", int(code.co_filename != "<string>")
     identity = Identity(file, module, code.co_qualname, fingerprint(code), 1, twins, parameters_of(code))
+    classes.codes.factories.add(identity)
     closure = Closure(identity, {}, classes.codes)
     vars(closure).update(defaults_of(FunctionType(code, {}, None, defaults)))
     return closure

@@ -31,6 +31,9 @@ _TESTS = ("POP_JUMP_IF_NONE", "POP_JUMP_IF_NOT_NONE", "TO_BOOL")
 # The operation and the argument of an instruction, with the code that it is of.
 Step = tuple[CodeType, str, int]
 
+# The fingerprints from before this version's import, which makes variables forget first values.
+_before_import: dict[str, int] = {}
+
 
 def fingerprints() -> dict[str, int]:
     """Returns one for each cached function (`get_store.cache`) and property (`Chat.prompt`) of the author, and for each global
@@ -40,7 +43,7 @@ def fingerprints() -> dict[str, int]:
     for code in functions if any(name in sys.modules for name in KNOWN) else ():
         for name, making in _made_on_demand(code):
             steps[name] = steps.get(name, []) + making
-    return {name: _fingerprint(making, functions) for name, making in steps.items()}
+    return {name: _fingerprint(making, functions) for name, making in steps.items()} | _before_import
 
 
 def _cached() -> Iterator[tuple[str, Any]]:
@@ -97,11 +100,8 @@ def can_be_made_again(value: Any, base: Base) -> bool:
 
 def stale_names(old: dict[str, int], keep: Container[str]) -> set[str]:
     """Takes the old version's `fingerprints`. Returns the names whose code or inputs are edited."""
-    return (
-        {name for name, number in fingerprints().items() if old.get(name, number) != number and name not in keep}
-        if old
-        else set()
-    )
+    _before_import.update(fingerprints())
+    return {name for name, number in _before_import.items() if old.get(name, number) != number and name not in keep}
 
 
 def cached_properties(value: Any) -> dict[str, str]:

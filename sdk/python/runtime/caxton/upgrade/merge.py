@@ -3,7 +3,7 @@
 A value has three versions: the actor's (`ours`), the old first one (`base`) and the new first one (`theirs`).
 
 1. The merge follows the slots that no handler has written, and pairs the first objects in them with the new code's.
-2. It only plans until `apply`, so that all comparisons see the objects as they came.
+2. It changes no first object until `apply`, so that all comparisons see these as they came.
 3. `apply` writes into the new code's objects, because closures and packages may hold these.
 """
 
@@ -228,14 +228,14 @@ class Merge:
     def _keep(self, slots: Slots, ours: Any, base: Any, theirs: Any, place: Place) -> None:
         is_free = self.is_free(ours, theirs) and (ours is base or base is ABSENT)
         is_alike = type(ours) is type(theirs) and (not isinstance(ours, deque) or ours.maxlen == theirs.maxlen)
-        if is_free and is_alike and shapes[type(ours)].kind >= OBJECT and has_parts(ours) and self._is_edited(base, theirs):
+        if is_free and is_alike and shapes[type(ours)].kind >= OBJECT and has_parts(ours) and self._may_be_edited(base, theirs):
             slots.unwritten.add(place.name)
             self._judged.add(id(ours))
             self.pair(ours, base, theirs, place)
         else:
             self._slot(slots, place.name, ours, base, theirs, place)
 
-    def _is_edited(self, base: Any, theirs: Any) -> bool:
+    def _may_be_edited(self, base: Any, theirs: Any) -> bool:
         return base is ABSENT or self.base.is_edited(base, theirs)
 
     def pair(self, ours: Any, base: Any, theirs: Any, place: Place) -> None:
@@ -311,7 +311,7 @@ class Merge:
         """The values that a client or a tool has computed from its settings would hide an edit of these."""
         if shapes[type(pair.ours)].is_definition:
             cached = cached_properties(pair.ours).keys() & attributes_of(pair.ours).keys() - first.keys()
-            pair.attributes.unwritten.update(cached if cached and self._is_edited(pair.base, pair.theirs) else ())
+            pair.attributes.unwritten.update(cached if cached and self._may_be_edited(pair.base, pair.theirs) else ())
 
     def _note_orphan(self, slots: Slots, key: Any, place: Place, gained: list[str]) -> None:
         if key not in slots.unwritten:

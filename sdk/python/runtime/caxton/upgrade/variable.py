@@ -21,7 +21,9 @@ from .shapes import (
     REMADE,
     SEQUENCE,
     content_of,
+    defaults_of,
     follow,
+    set_attribute,
     shapes,
 )
 
@@ -150,6 +152,19 @@ class Variable:
                         return False
                     self.contents[position] = ABSENT
         return bool(self.objects)
+
+
+class DefaultArgument(Variable):
+    __slots__ = ("_function",)
+
+    def __init__(self, file: str, name: str, function: Any, key: str) -> None:
+        super().__init__(file, name, defaults_of(function), key)
+        self._function = function
+
+    def put(self, value: Any) -> None:
+        super().put(value)
+        if value is not ABSENT:
+            set_attribute(self._function, self.key, value)
 
 
 # The variables of closures, by the ids of their cells.
