@@ -59,12 +59,22 @@ export function lineageAfter(
   return step.rename.length + step.drop.length === 0 ? lineage : [...lineage, step];
 }
 
+/** The new name of a field such as `Cart.items` may lack its owner. Only the program tells it from the name of a variable. */
+function spellings(name: string, old: string): string[] {
+  const owner = /^(.*\.)[^.:]*$/.exec(old)?.[1];
+  return owner === undefined || /[.:]/.test(name) ? [name] : [name, owner + name];
+}
+
 /** Undoes the steps that only `from` has, and then takes those that only `to` has. */
 export function changesBetween(from: Descendant, to: Descendant): VariableChanges {
   const only = (one: Descendant, other: Descendant): LineageStep[] =>
     (one.lineage ?? []).filter(({ id }) => other.lineage?.some((step) => step.id === id) !== true);
   const undone = only(from, to)
-    .flatMap(({ rename }) => rename.map(([to, from]) => ({ from, to, beforeMigration: 0 })))
+    .flatMap(({ rename }) =>
+      rename.flatMap(([to, name]) =>
+        spellings(name, to).map((from) => ({ from, to, beforeMigration: 0 })),
+      ),
+    )
     .toReversed();
   const steps = only(to, from);
   const taken = steps.flatMap(({ rename, migrationsBefore: beforeMigration }) =>

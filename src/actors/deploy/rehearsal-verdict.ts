@@ -21,7 +21,7 @@ const HINTS: Partial<Record<LostData["reason"], string>> = {
   changed:
     "To combine the data with the edit, convert it in a migration. To let stored references follow the edit, dropOnce the edited variable: see docs/releases.md.",
   value:
-    "To keep it, build the value again in a migration, which can read the old memory with `select`: see docs/releases.md. If the agent has exportState, add it there.",
+    "To keep it, build the value again in a migration, which in TypeScript can read the old memory with `select`: see docs/releases.md. A renamed function needs a line in spec.upgrade.rename. If the agent has exportState or export_state, add the value there.",
   unreadable: "The actors can keep their version, with spec.upgrade.existingActors: pin.",
 };
 

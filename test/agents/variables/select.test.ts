@@ -48,6 +48,14 @@ const SELECTED: Record<
     "can't be identified",
     "pay",
   ],
+  "an object of a package whose order is edited": [
+    `import { Sorted } from "sorted"; const order = (a, b) => «a - b|b - a», board = new Sorted(order);`,
+    "board.add(1); board.add(2)",
+    "board.rows",
+    `run(v) { v.board.rows.sort(order); }`,
+    "board is ordered by a function",
+    [2, 1],
+  ],
   "a generator": [
     "function* from(n) { for (;;) yield n++; } let ids;",
     "ids = from(5); ids.next()",

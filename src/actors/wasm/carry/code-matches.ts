@@ -89,6 +89,18 @@ export class CodeMatches {
     return source === undefined || use.test(sourcesOf(this.#next.program).textOf(source));
   }
 
+  /** Whether two functions are of the author, and their code differs. */
+  isEdited(bytecode: number, other: number): boolean {
+    const [old, next] = [sourceOf(this.#old, bytecode), sourceOf(this.#next, other)];
+    return old?.origin === AUTHOR && next !== undefined && !this.#isSame(old, next);
+  }
+
+  #isSame(old: Source, next: Source): boolean {
+    return (
+      sourcesOf(this.#old.program).stemsOf(old) === sourcesOf(this.#next.program).stemsOf(next)
+    );
+  }
+
   /** Whether two functions are of a package whose code differs. */
   isUpdated(bytecode: number, other: number): boolean {
     const [old, next] = [sourceOf(this.#old, bytecode), sourceOf(this.#next, other)];
@@ -96,10 +108,7 @@ export class CodeMatches {
   }
 
   #isUsable(old: Source, next: Source): boolean {
-    if (old.origin === AUTHOR || old.origin === RUNTIME) return true;
-    return (
-      sourcesOf(this.#old.program).stemsOf(old) === sourcesOf(this.#next.program).stemsOf(next)
-    );
+    return old.origin === AUTHOR || old.origin === RUNTIME || this.#isSame(old, next);
   }
 
   /** The compiler adds functions that set the fields of a class. Each follows the last method of its class. */
@@ -127,11 +136,9 @@ export class CodeMatches {
       const [labelled, moved] = [this.#byLabel(source), this.#moved(source)];
       if (labelled === undefined || moved === undefined) return labelled ?? moved;
       const isNamed = source.parent === undefined || source.label.includes('"');
-      const isSame =
-        sourcesOf(this.#old.program).stemsOf(source) ===
-        sourcesOf(this.#next.program).stemsOf(labelled);
+
       // Otherwise either the function was edited and another one has its old text, or it was renamed and another one has its label.
-      return isNamed || isSame ? labelled : undefined;
+      return isNamed || this.#isSame(source, labelled) ? labelled : undefined;
     });
   }
 

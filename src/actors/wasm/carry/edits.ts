@@ -20,6 +20,8 @@ export interface Edit extends Pair {
 /** For a stored reference, only unwritten data counts, and new fields may arrive. Within an object of a package, all counts. */
 type Strictness = "stored" | "package";
 
+const ORDERING = /^[#_]*(key|cmp|compar|hash|sort)/i;
+
 export class Edits {
   readonly #sides: Sides;
   readonly #owners: Owners;
@@ -101,6 +103,18 @@ export class Edits {
     }
     for (const number of ways.keys()) found.getOrInsert(number, undefined);
     return undefined;
+  }
+
+  /** Whether the edit changes a function by which an object of a package sorts or finds its items. */
+  changesOrder(number: number): boolean {
+    const { first, next, pairs } = this.#sides;
+    const { was, slots } = this.of(number);
+    return [...slotsById(was)].some(([id, { name, value }]) => {
+      const fresh = slots.get(id)?.value;
+      if (!ORDERING.test(name) || typeof value !== "number" || typeof fresh !== "number")
+        return false;
+      return pairs.code.isEdited(first.objects.bytecodeOf(value), next.objects.bytecodeOf(fresh));
+    });
   }
 
   #isEnd(number: number, strictness: Strictness): boolean {

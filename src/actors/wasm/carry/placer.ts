@@ -127,6 +127,11 @@ export class Placer {
     const number = writes.numberOf(owner.ref)!;
     if (isStatic || pairs.of(number) === 0) return;
     this.usedOwners.add(owner.ref);
+    if (this.#parts.edits.changesOrder(number))
+      report.conflict(
+        owner.place.parent!,
+        `is ordered by a function that the edit changes${IN_MIGRATION}`,
+      );
     const edit = this.#parts.edits.within(number, "package");
     if (edit === undefined) return;
     const text = `has data, and the edit changes ${pathOf(owner.place.parent!)}${edit}, which belongs to the package ${packageOf(owner.origin)}`;

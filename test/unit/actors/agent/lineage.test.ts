@@ -34,6 +34,7 @@ test("an actor that has slept gets the lines of all versions, between their migr
       { from: "turns", to: "log", beforeMigration: 1 },
     ],
     drop: ["cache", "socket"],
+    keep: [],
     isRollback: false,
   });
 });
@@ -54,6 +55,15 @@ test("a rollback undoes the renames in reverse, and drops nothing", () => {
     isRollback: true,
   });
   expect(changesBetween(fourth, second).drop).toEqual([]);
+});
+
+test("a rollback undoes the rename of a field whose new name lacks its owner", () => {
+  const renamed = deployed(first, { rename: { "Cart.items": "lines" } });
+  expect(changesBetween(renamed, first).renames).toContainEqual({
+    from: "Cart.lines",
+    to: "Cart.items",
+    beforeMigration: 0,
+  });
 });
 
 test("an actor that stayed on a version that was taken back finds the next one", () => {

@@ -10,7 +10,7 @@ from .compare import Base
 from .files import is_own
 from .inner import caches
 from .keys import name_of
-from .memos import AGAIN, STALE, is_immutable
+from .memos import AGAIN, ORDER, STALE, is_immutable
 from .merge import LEFT_TO_CHECK, Merge
 from .packages import is_known
 from .pairs import Pair, Place, Slots
@@ -74,6 +74,9 @@ class Assignment:
             survey.of_value(values[key], Place(key))
         for key in [key for key in self._places if key in changed and targets[key] in caches and targets[key].name in stale]:
             self._check_results(key, merge)
+        for key in self._places:
+            if key in changed and targets[key].name + ORDER in stale and key not in self._report.migrated:
+                self._report.lose(key, "value", f"{key} is ordered by a function that the edit changes")
         merge.apply()
         survey.redirect()
         self._put(targets, merge, survey)

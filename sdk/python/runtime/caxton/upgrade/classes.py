@@ -296,7 +296,7 @@ class Classes:
                 self.doubtful.add(cls)
         is_described = any(hasattr(type(getattr(cls, name, None)), "__set__") for name in set(names) - shape.slots.keys())
         plan.is_plain = plan.names == list(names) and not plan.defaults and not is_described and "__dict__" not in names
-        if is_model(cls) and (not plan.is_plain or has_side_values(cls)):
+        if is_model(cls) and (not plan.is_plain or has_side_values(cls) or "__pydantic_fields_set__" not in names):
             plan.renamed = {old: new for old, new in zip(names, plan.names, strict=True) if old != new}
         return plan
 

@@ -73,6 +73,10 @@ def complete_model(model: Any, renamed: dict[str, str | None]) -> None:
     cls, values = type(model), vars(model)
     # The order of the attributes is that of `repr` and of the keys in JSON.
     values.update({name: values.pop(name) for name in cls.__pydantic_fields__ if name in values})
+    # An object of a dataclass that has become a model has none of these.
+    first = {"__pydantic_fields_set__": {*values}, "__pydantic_extra__": None, "__pydantic_private__": None}
+    for name in first.keys() - attributes_of(model).keys():
+        object.__setattr__(model, name, first[name])
     given = attributes_of(model).get("__pydantic_fields_set__") or set()
     for old in given & renamed.keys():
         given.remove(old)

@@ -8,7 +8,7 @@ import sys
 from binascii import crc32
 from collections.abc import Container, Iterable, Iterator
 from functools import cache, cached_property
-from types import CodeType
+from types import CodeType, FunctionType
 from typing import Any, cast
 
 from . import initial
@@ -19,11 +19,14 @@ from .files import code_lists, files, instructions, is_own
 from .inner import caches, namespaces
 from .packages import KNOWN
 from .results import function_of
-from .shapes import ATOMS, LEAF, OPAQUE, content_of, parameters_of, shapes
+from .shapes import ATOMS, LEAF, OBJECT, OPAQUE, attributes_of, content_of, parameters_of, shapes
 from .variable import Variable
 
 STALE = "is cached, and the code or a value from which it was computed is edited"
 AGAIN = "To have it computed again, list it in dropOnce"
+# Follows the name of a variable, for the fingerprint of the functions that order its items.
+ORDER = ".<order>"
+_ORDERING = ("key", "cmp", "compar", "hash", "sort")
 # A flag that the code of a function has, and the body of a class lacks.
 _IS_FUNCTION = 1
 _TESTS = ("POP_JUMP_IF_NONE", "POP_JUMP_IF_NOT_NONE", "TO_BOOL")
@@ -37,12 +40,15 @@ _before_import: dict[str, int] = {}
 
 def fingerprints() -> dict[str, int]:
     """Returns one for each cached function (`get_store.cache`) and property (`Chat.prompt`) of the author, and for each global
-    or attribute that a function assigns after it has tested it (`graph`)."""
+    or attribute that a function assigns after it has tested it (`graph`). See also `ORDER`."""
     functions = [code for file in files.values() for code in code_lists[file.module.__name__] if code.co_flags & _IS_FUNCTION]
     steps = {name: _steps(code) for name, function in _cached() if (code := getattr(function, "__code__", None))}
     for code in functions if any(name in sys.modules for name in KNOWN) else ():
         for name, making in _made_on_demand(code):
             steps[name] = steps.get(name, []) + making
+    for variable in initial.variables:
+        for code in _ordering_codes(variable):
+            steps[variable.name + ORDER] = steps.get(variable.name + ORDER, []) + _steps(code)
     return {name: _fingerprint(making, functions) for name, making in steps.items()} | _before_import
 
 
@@ -55,6 +61,15 @@ def _cached() -> Iterator[tuple[str, Any]]:
             for name, value in vars(holder).items():
                 if type(value) is cached_property:
                     yield f"{holder.__qualname__}.{name}", value.func
+
+
+def _ordering_codes(variable: Variable) -> Iterator[CodeType]:
+    """Finds the author's functions by which objects of packages sort or find their items."""
+    for one in variable.objects:
+        if shapes[type(one)].package and shapes[type(one)].kind >= OBJECT:
+            for name, value in attributes_of(one).items():
+                if type(value) is FunctionType and is_own(value) and name.lstrip("_").startswith(_ORDERING):
+                    yield value.__code__
 
 
 def _steps(code: CodeType) -> list[Step]:
