@@ -15,7 +15,7 @@ const LABEL_WIDTH = 10;
 const JSON_LINE_MAX = 100;
 const CONTENT_MARGIN = `${" ".repeat(LABEL_WIDTH + 2)}| `;
 const NOTICES: Readonly<Partial<Record<string, string>>> = {
-  "import-timers": "none: the code sets its timers again (importTimers)",
+  "import-timers": "none: the code sets its timers again",
   "end-handlers": "none: the code learns that the node has ended open handlers",
 };
 

@@ -65,6 +65,8 @@ test("an interval goes on with the new code, and with what it has captured", asy
   await node.ask("tick/a", "set");
   await expect.poll(() => node.ask("tick/a")).toBe("1 set!#1");
   await node.deploy("tick", version(2));
+  // A tick, and no message, causes this upgrade.
+  await expect.poll(() => outdated("tick")).toEqual([]);
   await expect.poll(() => node.ask("tick/a")).toBe("2 set!#1 set!#2");
   await node.ask("tick/a", "clear");
   expect(await dueTimes("tick")).toEqual([]);

@@ -39,7 +39,13 @@ import { requirePassed } from "./rehearsal-gate.ts";
 import { manifestOf, type Trial, trialCodeOf } from "./trial-code.ts";
 import type { RehearsalSample } from "../contract/rehearsal.ts";
 import { Succession } from "./succession.ts";
-import { type AgentRevision, hasSameMemory, wayBetween } from "../agent/agent-revision.ts";
+import { templateKeyOfCode } from "./same-source.ts";
+import {
+  type AgentRevision,
+  hasSameMemory,
+  memoryKeyOf,
+  wayBetween,
+} from "../agent/agent-revision.ts";
 import { VECTORS_FEATURE } from "../wasm/host/vector-form.ts";
 import type { UpgradePreview } from "../contract/upgrades.ts";
 
@@ -273,7 +279,9 @@ export class Deployer {
     const language = source.kind === "source" ? source.language : "wasm";
     const sendsOutside = supports(controller.clusterVersion, "streams") || undefined;
     // Actors keep their memory if only the manifest changes, and with it marks that can't be trusted.
-    const isUntrusted = added.memoryKey === newest?.memoryKey && newest?.hasHeapUpgrades !== true;
+    const memoryKey = added.memoryKey ?? templateKeyOfCode(added.code);
+    const isUntrusted =
+      newest !== undefined && newest.hasHeapUpgrades !== true && memoryKeyOf(newest) === memoryKey;
     const hasHeapUpgrades =
       (!isUntrusted && supports(controller.clusterVersion, "upgradedMemories")) || undefined;
     const revision = await registry.addVersion({ ...added, sendsOutside, hasHeapUpgrades });

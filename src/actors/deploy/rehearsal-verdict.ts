@@ -15,11 +15,11 @@ const PURPOSES = {
   keep: "To let existing actors keep the data as it is, without the edit",
   dropOnce: "To delete the data, and take the new code's value",
   drop: "To delete the data at each deployment, as long as the line stays",
-  caches: "If that state is only a cache",
+  caches: "To delete that state, if it is only a cache",
 };
 const HINTS: Partial<Record<LostData["reason"], string>> = {
   changed:
-    "To combine the data with the edit, convert it in a migration. To let stored references follow the edit, dropOnce the edited variable: see docs/releases.md.",
+    "To combine the data with the edit, convert it in a migration. If it refers to a constant and should follow the edit, dropOnce that constant instead: see docs/releases.md.",
   value:
     "To keep it, build the value again in a migration, which in TypeScript can read the old memory with `select`: see docs/releases.md. A renamed function needs a line in spec.upgrade.rename. If the agent has exportState or export_state, add the value there.",
   unreadable: "The actors can keep their version, with spec.upgrade.existingActors: pin.",
@@ -140,6 +140,9 @@ function remedies(
       named("changed").map((name) => /^(globalThis\.[^.]*|.*:[^.]*|[^.]*)/.exec(name)![0]),
     ),
     ...missing.filter((name) => name.startsWith("*.")),
+    ...losses
+      .filter(({ reason, detail }) => reason === "package" && detail?.includes("the edit changes"))
+      .map(({ name }) => name),
   ].filter((name) => settings.keep?.includes(name) !== true);
   for (const [key, names] of [
     ["keep", keepable] as const,

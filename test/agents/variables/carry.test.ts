@@ -136,6 +136,12 @@ const ARRIVING: Record<string, readonly [...Program, expected: unknown]> = {
     "job()",
     1,
   ],
+  "a first member that a handler has added again": [
+    `const admins = new Set(["ann"«, "bob"|»]);`,
+    `admins.add("bob")`,
+    "admins",
+    ["ann", "bob"],
+  ],
   "the order of fields, and a freezing": [
     `const recent = { a: 1, b: «2|3» }, rules = { n: «1|2» };`,
     "delete recent.a; recent.a = 1; Object.freeze(rules)",
@@ -273,6 +279,24 @@ const REFUSED: Record<string, Refusal> = {
     "another value",
     { keep: ["prices"] },
     [false, 2],
+  ],
+  "a row of a list that a handler has sorted": [
+    `const menu = [{ name: "tea", price: «3|4» }, { name: "egg", price: 1 }];`,
+    "menu.reverse()",
+    "menu[1].price",
+    "menu",
+    "the edit changes its items",
+    { keep: ["menu"] },
+    3,
+  ],
+  "the name of a field that the code also uses otherwise": [
+    "const notes = [];",
+    "notes.push({ «text|body»: m.text })",
+    "notes.map((n) => n.«text|body»)",
+    "*.text",
+    "notes[0].text",
+    { renames: [rename("*.text", "*.body")] },
+    ["go"],
   ],
   "a paid price, which follows": [...PAID, "paid", "T.tea", { drop: ["T"] }, [450, 450]],
   "a stored row that handlers change": [

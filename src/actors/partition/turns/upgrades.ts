@@ -17,7 +17,7 @@ import { type AgentRevision, passesTimers } from "../../agent/agent-revision.ts"
 import { drainBackMs } from "../../agent/upgrade-settings.ts";
 import { FLAG_TIMER } from "../../message/envelope-codes.ts";
 import { interruptStream } from "../mail/reader-mail.ts";
-import type { Actor } from "../state/actor.ts";
+import { type Actor, dueMsOfCopy } from "../state/actor.ts";
 import { shortReason } from "../state/availability.ts";
 import { type FiredTimer, firedTimers, wantedTimers } from "../state/fired-timers.ts";
 import { mustRestore } from "../state/pending-restore.ts";
@@ -177,7 +177,7 @@ export class Upgrades {
     const mayBeMemory = supports(state.clusterVersion, "upgradedMemories");
     const offsetMs = inputs.nowMs - clock.elapsedMs();
     const timersDueMs = new Map(
-      actor.timers.values().map((one) => [one.id, Math.round(one.dueMs + offsetMs)]),
+      actor.timers.values().map((one) => [one.id, Math.round(dueMsOfCopy(one) + offsetMs)]),
     );
     return {
       ...inputs,

@@ -1,7 +1,7 @@
 /** Takes the slots that handlers have assigned the value that they had. Only the marks in the memory show them. */
 import { AUTHOR } from "../heap/heap.ts";
 import { setMark } from "../heap/write-marks.ts";
-import { slotAddressOf } from "./items.ts";
+import { slotAddressOf, slotsById } from "./items.ts";
 import type { PlacerParts } from "./placer.ts";
 import { placeIn } from "./places.ts";
 import type { Sides } from "./sides.ts";
@@ -20,10 +20,11 @@ export function takeEqualAssignments(
     if (home.root.origin !== AUTHOR || pairs.of(number) === 0 || manifests.isDropped(home))
       continue;
     for (const id of owners.of(placeIn(home, writes.refOf(number), 0)) === undefined ? ids : []) {
-      const { fresh, slots, edited, isListEdited } = edits.of(number);
+      const { was, fresh, slots, edited, isListEdited } = edits.of(number);
       const slot = slots.get(id);
-      if (id === HEAD ? isListEdited : slot !== undefined && edited.has(id))
-        writes.force(number, id);
+      // A field that the edit removes is no longer of use, but an entry is data.
+      const isUsed = slot !== undefined || slotsById(was).get(id)?.kind === "entry";
+      if (id === HEAD ? isListEdited : isUsed && edited.has(id)) writes.force(number, id);
       else if (slot !== undefined) setMark(builder.bytes, slot.at, false);
       else if (id === HEAD)
         for (const item of fresh.items) setMark(builder.bytes, slotAddressOf(item), false);

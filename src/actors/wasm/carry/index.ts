@@ -167,8 +167,8 @@ function build(
   for (const { number, root } of variables.all)
     if (number !== undefined && names.isKept(root.key)) oldView.restore(number, false);
   // Restoring an object can store references to further ones.
-  for (const [name, { heldBack }] of report.conflicts) {
-    if (!names.isKept(name)) continue;
+  for (const [name, { loss, heldBack }] of report.conflicts) {
+    if (!names.isKept(loss.name)) continue;
     for (const number of heldBack) oldView.restore(number, false);
     report.conflicts.delete(name);
   }

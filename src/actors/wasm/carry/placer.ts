@@ -232,6 +232,16 @@ export class Placer {
       if (!this.#parts.manifests.isKept(place) || typeof slot.value === "number")
         replacements.add(place, was.value, slot.value, fresh.value);
     }
+    const isTaken =
+      was === undefined &&
+      now.id === CLASS.map &&
+      !hasObjectKey(slot) &&
+      slotsById(edit.fresh).has(id);
+    if (isTaken)
+      report.note(
+        variableOf(place),
+        `has an entry of a handler at ${pathOf(place)}, so the new first entry with that key arrives only in new actors`,
+      );
     if (was !== undefined && fresh === undefined && slot.kind !== "entry")
       this.#leaveField(edit, place, target);
     const key = fresh === undefined ? this.#keyWithout(place, now) : newKeyOf(fresh, slot);
@@ -304,7 +314,7 @@ export class Placer {
     const { copier, edits } = this.#parts;
     const [place, ref] = [writes.placeOf(number), writes.refOf(number)];
     const { fresh, isListEdited } = edits.of(number);
-    if (!hasHead && isListEdited)
+    if (!hasHead && (isListEdited || this.#hasEditedRow(was, now)))
       report.conflict(
         place,
         "was changed by a handler in another way than by appending, and the edit changes its items",
@@ -319,6 +329,20 @@ export class Placer {
         reason: "changed",
         detail: `${pathOf(place)} has data, and the new code freezes it`,
       });
+  }
+
+  /** Whether the edit changes a row of the top level that a changed list still has. */
+  #hasEditedRow(was: Item, now: Item): boolean {
+    const { first, writes } = this.#sides;
+    const present = new Set(now.items);
+    return was.items.some((row) => {
+      if (typeof row !== "number" || (writes.hasAddresses && !present.has(row))) return false;
+      const number = first.index.numbers.get(row)!;
+      return (
+        !this.#parts.edits.isDefinition(number) &&
+        this.#parts.edits.within(number, "stored") !== undefined
+      );
+    });
   }
 
   /** A package may keep parts of its objects in a WeakMap that is otherwise a cache, as zod does with descriptions. */

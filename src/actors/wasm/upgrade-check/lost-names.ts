@@ -21,10 +21,26 @@ const FIELD = new RegExp(
 );
 /** `status: "open"`, `status = "open"` and `["status"] = "open"`. */
 const ASSIGNED = new RegExp(String.raw`(?<![\w$])(${WORD})["']?\]? ?[:=] ?${QUOTED}`, "g");
+const ACCESS = new RegExp(String.raw`(?<![\w$])${WORD}\.${WORD}(?![\w$(])`, "g");
+const KEY_IN_LITERAL = new RegExp(String.raw`[{,]\s{0,80}["']?(${WORD})["']?:`, "g");
 const TESTED = new RegExp(String.raw`(?:[=!]==? |case )${QUOTED}`, "g");
 
 function namesIn(source: string): Set<string> {
   return new Set(source.matchAll(FIELD).map((match) => match.slice(1).find(Boolean)!));
+}
+
+/** Finds the names that stay in use elsewhere: `note.text` is gone, and `note.body` has come with a literal that has `body`. */
+function replacedNames(old: string, next: string, added: readonly string[]): string[] {
+  const [before, after] = [old, next].map((source) => new Set(source.match(ACCESS)));
+  const made = new Set(next.matchAll(KEY_IN_LITERAL).map(([, name]) => name!));
+  const isNewField = (name: string): boolean => made.has(name) && added.includes(name);
+  const parts = (accesses: Set<string>): string[][] => [...accesses].map((one) => one.split("."));
+  const owners = new Set(
+    parts(after!.difference(before!)).flatMap(([owner, name]) => (isNewField(name!) ? owner! : [])),
+  );
+  return parts(before!.difference(after!)).flatMap(([owner, name]) =>
+    owners.has(owner!) ? name! : [],
+  );
 }
 
 export class LostNames {
@@ -40,8 +56,9 @@ export class LostNames {
     const isQuoted = (text: string): boolean =>
       next.includes(`"${text}"`) || next.includes(`'${text}'`);
     this.#old = before;
-    this.#fields = new Set([...before].filter((name) => !after.has(name) && !isQuoted(name)));
     this.added = [...after].filter((name) => !before.has(name));
+    const unused = [...before].filter((name) => !after.has(name) && !isQuoted(name));
+    this.#fields = new Set([...unused, ...replacedNames(old, next, this.added)]);
     const gone = new Set(
       old
         .matchAll(TESTED)
