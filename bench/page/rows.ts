@@ -86,7 +86,7 @@ export const ROWS: readonly Row[] = [
     ["the first word of a route", "comes {added_p50_ms} ms later than without Caxton, {ai_sdk_added_p50_ms} ms with the AI SDK", "5 ms"],
     ["10,000 idle WebSockets with their actors", "{mb_for_10000_sockets} MB", "300 MB"],
   ] },
-  { command: "upgrade --rounds 2 --actors 1000", lines: [
+  { command: "upgrade --rounds 4 --actors 20", lines: [
     ["upgrading an actor", "{upgrade_p50_ms_at_100_kb} ms with 100 KB of variables, {upgrade_p50_ms_at_10000_kb} ms with 10 MB", "10 ms at 100 KB"],
   ] },
   { command: "history --seconds 4", lines: [

@@ -46,6 +46,17 @@ describe("the packages in the interpreter", () => {
     expect(actor.drewRandom).toBe(false);
   });
 
+  test("the objects of a dataclass that becomes a model are complete", () => {
+    const version = (head: string) =>
+      `import dataclasses, pydantic\n${head}: title: str; done: bool = False\ntasks = []`;
+    const actor = new PythonActor(version("@dataclasses.dataclass\nclass Task"), PYDANTIC_PAGES);
+    actor.run("tasks.append(Task('a'))");
+    expect(actor.upgrade(version("class Task(pydantic.BaseModel)")).lost).toEqual([]);
+    expect(actor.run("tasks[0].done = True", "tasks[0].model_dump()")).toBe(
+      "{'title': 'a', 'done': True}",
+    );
+  });
+
   test("the compiled packages of LangGraph work, and each actor has its own UUIDs", () => {
     const program = "import meteorjson, ormsgpack, uuid_utils, xxhash";
     const [one, other] = [new PythonActor(program), new PythonActor(program)];

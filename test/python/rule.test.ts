@@ -356,3 +356,13 @@ test.each([
   for (const more of ["a = 1", "a = 2"]) expect(actor.upgrade(`${code}\n${more}`).lost).toEqual([]);
   expect(actor.run(view)).toBe(expected);
 });
+
+test("an edit of the function that orders an object of a package is refused", () => {
+  const version = (key: string, more = "") => ({
+    "agent.py": `import lib\nboard = lib.Sorted(lambda row: ${key})\n${more}`,
+    "lib.py": "class Sorted:\n    def __init__(self, key): self._key, self.rows = key, []",
+  });
+  const actor = actorAfter(version("row"), "board.rows.append(1)");
+  expect(actor.upgrade(version("row", "a = 1")).lost).toEqual([]);
+  expect(actor.upgrade(version("-row")).lost).toMatchObject([{ name: "board", reason: "value" }]);
+});

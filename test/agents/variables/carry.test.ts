@@ -131,7 +131,7 @@ const ARRIVING: Record<string, readonly [...Program, expected: unknown]> = {
     2,
   ],
   "a variable that the bundler numbers, because an outer one has got its name": [
-    "«|const price = 9; globalThis.other = () => price;» const make = (price) => () => price; let job;",
+    "«|const price = 9; globalThis.other = () => price;» const make = (price) => () => [price, `a price`][0]; let job;",
     "job = make(1)",
     "job()",
     1,
@@ -141,6 +141,12 @@ const ARRIVING: Record<string, readonly [...Program, expected: unknown]> = {
     `admins.add("bob")`,
     "admins",
     ["ann", "bob"],
+  ],
+  "a field whose name the code now reads in another way": [
+    "const notes = [];",
+    "«notes.push({ text: m.text })|const { text } = m; notes.push({ text, from: m.from })»",
+    "notes",
+    [{ text: "go" }],
   ],
   "the order of fields, and a freezing": [
     `const recent = { a: 1, b: «2|3» }, rules = { n: «1|2» };`,
@@ -297,6 +303,15 @@ const REFUSED: Record<string, Refusal> = {
     "notes[0].text",
     { renames: [rename("*.text", "*.body")] },
     ["go"],
+  ],
+  "what a package has stored in its own variable": [
+    `import { add, hi, use } from "texts"; add("de", { hi: «"Hallo"|"Guten Tag"» });`,
+    `use("de")`,
+    "hi()",
+    "texts",
+    "the edit changes",
+    { keep: ["texts"] },
+    "Hallo",
   ],
   "a paid price, which follows": [...PAID, "paid", "T.tea", { drop: ["T"] }, [450, 450]],
   "a stored row that handlers change": [

@@ -5,7 +5,7 @@
  * 2. Code of a package is found only while its text is the same, because a minifier gives the same names other meanings.
  */
 import { AUTHOR, RUNTIME } from "../heap/heap.ts";
-import { withoutNumber } from "../heap/program-outline.ts";
+import { outlineOf, withoutNumber } from "../heap/program-outline.ts";
 import { BYTECODE } from "../heap/quickjs-layout.ts";
 import type { Objects } from "./objects.ts";
 import { type Source, type Sources, sourcesOf } from "./sources.ts";
@@ -83,6 +83,9 @@ export class CodeMatches {
 
   /** Whether the functions around a new one still have a variable. */
   #hasName(bytecode: number, identifier: string): boolean {
+    // The bundler leaves no inner variable with the name of an outer one.
+    if (outlineOf(this.#next.program).declared.some((one) => one.identifier === identifier))
+      return false;
     let source = sourceOf(this.#next, bytecode);
     while (source?.parent !== undefined) source = source.parent;
     const use = new RegExp(`(?<![\\w$.])${RegExp.escape(identifier)}(?![\\w$:])`);
@@ -135,7 +138,8 @@ export class CodeMatches {
     return this.#matches.getOrInsertComputed(source, () => {
       const [labelled, moved] = [this.#byLabel(source), this.#moved(source)];
       if (labelled === undefined || moved === undefined) return labelled ?? moved;
-      const isNamed = source.parent === undefined || source.label.includes('"');
+      const isNamed =
+        (source.parent === undefined && source.isDeclared) || source.label.includes('"');
 
       // Otherwise either the function was edited and another one has its old text, or it was renamed and another one has its label.
       return isNamed || this.#isSame(source, labelled) ? labelled : undefined;

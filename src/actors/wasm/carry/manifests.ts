@@ -1,7 +1,6 @@
 /** Says what `drop` and `keep` of the manifests mean for the places of an actor. */
 import { AUTHOR } from "../heap/heap.ts";
 import { IS_EXTENSIBLE } from "../heap/quickjs-layout.ts";
-import { packageOf } from "../upgrade-check/known-caches.ts";
 import type { Edits } from "./edits.ts";
 import { type Ref, type Slot, slotsById } from "./items.ts";
 import { ANY_OWNER } from "./names.ts";
@@ -57,7 +56,6 @@ export class Manifests {
   isKept(place: Place): boolean {
     const { names } = this.#sides;
     if (place.root.isWhole === true || names.isKept(variableOf(place))) return true;
-    if (isPackage(place.root.origin) && names.isKept(packageOf(place.root.origin))) return true;
     return this.random.size > 0 && upFrom(place).some(({ holder }) => this.random.has(holder!));
   }
 

@@ -333,15 +333,16 @@ export class Placer {
 
   /** Whether the edit changes a row of the top level that a changed list still has. */
   #hasEditedRow(was: Item, now: Item): boolean {
-    const { first, writes } = this.#sides;
+    const { first, writes, pairs } = this.#sides;
+    const { edits } = this.#parts;
     const present = new Set(now.items);
     return was.items.some((row) => {
       if (typeof row !== "number" || (writes.hasAddresses && !present.has(row))) return false;
       const number = first.index.numbers.get(row)!;
-      return (
-        !this.#parts.edits.isDefinition(number) &&
-        this.#parts.edits.within(number, "stored") !== undefined
-      );
+      // A row that has a place elsewhere is a stored reference, which the copier judges.
+      if (writes.refOf(number) !== 0 || pairs.of(number) === 0 || edits.isDefinition(number))
+        return false;
+      return edits.of(number).gained.length > 0 || edits.within(number, "stored") !== undefined;
     });
   }
 

@@ -17,6 +17,8 @@ export interface Source {
   readonly nameEnd: number;
   /** The names on the way from its parent to it, such as `bus on "order"`. They don't depend on the order of statements. */
   readonly label: string;
+  /** Whether a declaration gives it its name. */
+  readonly isDeclared: boolean;
   readonly file: string;
   readonly origin: string;
   /** Undefined in a top level. */
@@ -97,6 +99,7 @@ export class Sources {
       end,
       nameEnd,
       label,
+      isDeclared: node.type.endsWith("Declaration") || parent.type === "VariableDeclarator",
       file: path,
       origin,
       parent: undefined,
@@ -244,7 +247,8 @@ function lazyNameIn(way: readonly AnyNode[]): string | undefined {
           each.end <= node.start &&
           each.type === "IfStatement" &&
           each.consequent.type === "ReturnStatement" &&
-          isSetIf(each.test, name) === true,
+          nameOf(each.consequent.argument) === name &&
+          isSetIf(each.test, name) !== false,
       )
     );
   };

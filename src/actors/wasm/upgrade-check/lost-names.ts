@@ -38,8 +38,11 @@ function replacedNames(old: string, next: string, added: readonly string[]): str
   const owners = new Set(
     parts(after!.difference(before!)).flatMap(([owner, name]) => (isNewField(name!) ? owner! : [])),
   );
+  const keysIn = (source: string, name: string): number =>
+    source.split(new RegExp(String.raw`[{,]\s{0,80}["']?${RegExp.escape(name)}["']?\s{0,80}[:,}]`))
+      .length;
   return parts(before!.difference(after!)).flatMap(([owner, name]) =>
-    owners.has(owner!) ? name! : [],
+    owners.has(owner!) && keysIn(next, name!) < keysIn(old, name!) ? name! : [],
   );
 }
 

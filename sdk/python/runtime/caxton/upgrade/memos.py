@@ -34,9 +34,6 @@ _TESTS = ("POP_JUMP_IF_NONE", "POP_JUMP_IF_NOT_NONE", "TO_BOOL")
 # The operation and the argument of an instruction, with the code that it is of.
 Step = tuple[CodeType, str, int]
 
-# The fingerprints from before this version's import, which makes variables forget first values.
-_before_import: dict[str, int] = {}
-
 
 def fingerprints() -> dict[str, int]:
     """Returns one for each cached function (`get_store.cache`) and property (`Chat.prompt`) of the author, and for each global
@@ -49,7 +46,7 @@ def fingerprints() -> dict[str, int]:
     for variable in initial.variables:
         for code in _ordering_codes(variable):
             steps[variable.name + ORDER] = steps.get(variable.name + ORDER, []) + _steps(code)
-    return {name: _fingerprint(making, functions) for name, making in steps.items()} | _before_import
+    return {name: _fingerprint(making, functions, not name.endswith(ORDER)) for name, making in steps.items()}
 
 
 def _cached() -> Iterator[tuple[str, Any]]:
@@ -115,8 +112,7 @@ def can_be_made_again(value: Any, base: Base) -> bool:
 
 def stale_names(old: dict[str, int], keep: Container[str]) -> set[str]:
     """Takes the old version's `fingerprints`. Returns the names whose code or inputs are edited."""
-    _before_import.update(fingerprints())
-    return {name for name, number in _before_import.items() if old.get(name, number) != number and name not in keep}
+    return {name for name, number in fingerprints().items() if old.get(name, number) != number and name not in keep}
 
 
 def cached_properties(value: Any) -> dict[str, str]:
@@ -130,8 +126,10 @@ def cached_properties_of_class(cls: Any) -> dict[str, str]:
     return {name: f"{one.__qualname__}.{name}" for name, (one, value) in found.items() if type(value) is cached_property}
 
 
-def _fingerprint(start: list[Step], functions: list[CodeType]) -> int:
-    """Covers the author's functions that the steps call, and the first values that they use, directly or through these."""
+def _fingerprint(start: list[Step], functions: list[CodeType], with_defaults: bool) -> int:
+    """Covers the author's functions that the steps call, and the first values that they use, directly or through these.
+
+    `with_defaults` also covers the attributes of classes."""
     parts: list[Any] = []
     names: set[str] = set()
     called = {"__init__"}
@@ -154,7 +152,8 @@ def _fingerprint(start: list[Step], functions: list[CodeType]) -> int:
     # The parameters and the docstring of a tool are in its schema.
     parts += [(parameters_of(one), one.co_consts[:1]) for one in functions if one.co_name in names and _has_docstring(one)]
     for variable in sorted(initial.variables, key=lambda one: one.name):
-        if variable.name.rpartition(".")[2] in names and variable.origin is None and variable not in initial.by_chance:
+        name = variable.name.rpartition(".")[2] if with_defaults else variable.name
+        if name in names and variable.origin is None and variable not in initial.by_chance:
             parts += _first_texts(variable)
     return crc32(ascii(parts).encode())
 
@@ -170,7 +169,9 @@ def _has_docstring(code: CodeType) -> bool:
     return bool(code.co_consts) and type(code.co_consts[0]) is str
 
 
+@cache
 def _first_texts(variable: Variable) -> Iterable[Any]:
+    """The result is from before the import, which makes variables forget the first values that handlers have replaced."""
     first = variable.initial
     if isinstance(first, type):
         return [plain_defaults(first), [*vars(first).get("__annotations__", ())]] if is_own(first) else []
