@@ -20,13 +20,16 @@ const biller = (version: number) => `
     if (text === "long wait") setTimeout(() => ctx.sleep(${DAY_MS}), 1);
     return [${version}, ...billed].join();
   }`;
+/** An upgrade by these functions passes no timers on. */
+const exporting = (version: number) =>
+  `${biller(version)} export const exportState = () => billed, importState = (all) => void billed.push(...all);`;
 const SPEC = { attemptsMax: 1, upgrade: { drainMs: 0 } };
 const OUTDATED = { code: "DEAD_LETTER_OUTDATED" };
 
 let node: AgentKernel;
 beforeAll(async () => {
   node = await AgentKernel.start(["snapshots.intervalMs=100"]);
-  await node.deploy("biller", biller(1), SPEC);
+  await node.deploy("biller", exporting(1), SPEC);
 });
 afterAll(() => node.stop());
 
@@ -60,7 +63,7 @@ test("a retry is refused when the actor has lost the callback, and the dead lett
   await node.kernel.actors.reset("default/biller/reset");
   await node.ask("biller/waits", "long wait");
   await until(async () => (await node.kernel.actors.get("default/biller/waits")).status === "open");
-  ids.push(await letterAfter(() => node.deploy("biller", biller(2), SPEC)));
+  ids.push(await letterAfter(() => node.deploy("biller", exporting(2), SPEC)));
   await expect(retry(ids[1]!)).rejects.toMatchObject(OUTDATED);
   expect(await node.ask("biller/upgraded", "mend")).toBe("2");
   ids.push(await failedTimerOf("deleted"));
@@ -68,7 +71,7 @@ test("a retry is refused when the actor has lost the callback, and the dead lett
   for (const id of ids.slice(0, -1)) await expect(retry(id)).rejects.toMatchObject(OUTDATED);
 
   await node.kernel.agents.delete("default", "biller");
-  await node.deploy("biller", biller(3), SPEC);
+  await node.deploy("biller", exporting(3), SPEC);
   await node.ask("biller/deleted", "bob");
   await expect(retry(ids.at(-1)!)).rejects.toMatchObject(OUTDATED);
   expect(await node.ask("biller/deleted")).toBe("3");
@@ -90,12 +93,24 @@ const rollBack = (name: string) =>
   node.kernel.releases.rollback({ namespace: "default", name, to: undefined, restore: true });
 
 test("a retry is refused when the deadline of a busy actor has passed", async () => {
-  await node.deploy("drained", biller(1), SPEC);
+  await node.deploy("drained", exporting(1), SPEC);
   const id = await mendedLetterOf("drained");
   await node.ask("drained/a", "bob");
   await node.kernel.agents.suspend("default", "drained", "");
-  await node.deploy("drained", biller(2), SPEC);
+  await node.deploy("drained", exporting(2), SPEC);
   await expect(retry(id)).rejects.toMatchObject(OUTDATED);
+});
+
+test("a retry before an upgrade that carries the timers runs the new callback, and no other", async () => {
+  await node.deploy("carried", biller(1), SPEC);
+  const id = await mendedLetterOf("carried");
+  await node.ask("carried/a", "bob");
+  await node.kernel.agents.suspend("default", "carried", "");
+  await node.deploy("carried", biller(2), SPEC);
+  await retry(id);
+  await node.kernel.agents.resume("default", "carried");
+  await until(async () => (await node.ask("carried/a")) === "2,ann");
+  expect(await node.deadLetters("carried")).toEqual([]);
 });
 
 test("a retry is refused when a restore is due, although the version imports timers", async () => {
@@ -110,7 +125,7 @@ test("a retry is refused when a restore is due, although the version imports tim
 
 /** Ways to replace the memory of the actor `a`, and the version that it runs afterwards. */
 const REPLACEMENTS = {
-  upgrade: [3, (name) => node.deploy(name, biller(3), SPEC)],
+  upgrade: [3, (name) => node.deploy(name, exporting(3), SPEC)],
   reset: [2, (name) => node.kernel.actors.reset(`default/${name}/a`)],
   restore: [1, rollBack],
   revert: [
@@ -126,9 +141,9 @@ const REPLACEMENTS = {
 test("a retry that waits while the memory is replaced is a dead letter again, and fires no other timer", async () => {
   const found: Record<string, unknown> = {};
   for (const [name, [version, replace]] of Object.entries(REPLACEMENTS)) {
-    await node.deploy(name, biller(1), SPEC);
+    await node.deploy(name, exporting(1), SPEC);
     await node.ask(`${name}/a`);
-    await node.deploy(name, biller(2), SPEC);
+    await node.deploy(name, exporting(2), SPEC);
     const id = await mendedLetterOf(name);
     await node.kernel.agents.suspend("default", name, "");
     // Comes first, and sets a timer that may get the id of the retried one.
