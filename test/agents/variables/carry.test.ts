@@ -148,6 +148,12 @@ const ARRIVING: Record<string, readonly [...Program, expected: unknown]> = {
     "notes",
     [{ text: "go" }],
   ],
+  "long strings, also as keys": [
+    `const make = () => ["aé", "a€", "a😀", "a\\ud800"].map((one) => one.repeat(5000)); let all, keyed;`,
+    "all = make(); keyed = Object.fromEntries(all.map((one, i) => [one, i]))",
+    "make().map((one, i) => one === all[i] && keyed[one] === i)",
+    [true, true, true, true],
+  ],
   "the order of fields, and a freezing": [
     `const recent = { a: 1, b: «2|3» }, rules = { n: «1|2» };`,
     "delete recent.a; recent.a = 1; Object.freeze(rules)",

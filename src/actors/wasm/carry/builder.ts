@@ -132,7 +132,19 @@ export class Builder {
     return [start, length];
   }
 
+  /** Is written in place, because a copy in the scratch memory may not fit beside it. */
+  #longString(text: string): Word {
+    const isWide = /[\u0100-\uffff]/.test(text);
+    const word = this.run(
+      `(n) => "${isWide ? "\\u0100" : " "}".repeat(n)`,
+      wordOf(TAG.int, text.length),
+    );
+    this.bytes.write(text, addressOf(word) + at.STRING.characters, isWide ? "utf16le" : "latin1");
+    return word;
+  }
+
   string(text: string): Word {
+    if (text.length > TEXT_SPACE_MIN) return this.#longString(text);
     const { calls, context } = this;
     const isUtf8 = text.isWellFormed();
     const [start, length] = this.lend(text, isUtf8 ? "utf8" : "utf16le");

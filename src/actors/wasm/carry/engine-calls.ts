@@ -21,7 +21,6 @@ interface FurtherCalls {
   JS_NewObject(context: Context): Word;
   JS_NewObjectProtoClass(context: Context, prototype: Word, id: number): Word;
   JS_NewArray(context: Context): Word;
-  JS_NewArrayBufferCopy(context: Context, at: Address, bytes: number): Word;
   JS_NewProxy(context: Context, target: Word, handler: Word): Word;
   JS_NewSettledPromise(context: Context, isRejected: number, value: Word): Word;
   JS_GetClassProto(context: Context, id: number): Word;
@@ -73,7 +72,6 @@ const NAMES: Readonly<Record<keyof FurtherCalls, true>> = {
   JS_NewObject: true,
   JS_NewObjectProtoClass: true,
   JS_NewArray: true,
-  JS_NewArrayBufferCopy: true,
   JS_NewProxy: true,
   JS_NewSettledPromise: true,
   JS_GetClassProto: true,

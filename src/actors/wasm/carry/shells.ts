@@ -3,6 +3,7 @@ import * as at from "../heap/quickjs-layout.ts";
 import { CLASS, OBJECT, TAG } from "../heap/quickjs-layout.ts";
 import { addressOf, type Builder, UNDEFINED, type Word, wordOf } from "./builder.ts";
 import { type Held, innerOf, type Item, type Plain } from "./items.ts";
+import { writeBytes } from "./slot-changes.ts";
 
 /** In the order of the interpreter's classes. */
 const VIEWS =
@@ -41,8 +42,14 @@ function exoticOf(builder: Builder, item: Item, inner: (name: string) => Word): 
   if (id >= CLASS.map && id <= CLASS.weakSet)
     return builder.run(`() => new ${COLLECTIONS[id - CLASS.map]!}()`);
   if (id === CLASS.buffers[0]) {
-    const [start, length] = builder.lend(plain("bytes").text!, "latin1");
-    return builder.take(calls.JS_NewArrayBufferCopy(context, start, length));
+    // A copy in the scratch memory may not fit beside it.
+    const bytes = plain("bytes").text!;
+    const buffer = builder.run(
+      "(length) => new ArrayBuffer(length)",
+      wordOf(TAG.int, bytes.length),
+    );
+    writeBytes(builder, buffer, bytes);
+    return buffer;
   }
   if (id >= CLASS.firstView && id <= CLASS.lastView) {
     const View = VIEWS[id - CLASS.firstView]!;

@@ -15,7 +15,7 @@ const BLOCK = { type: -5, typeMask: 0x7f };
 /** Each block that values refer to has the number of these references before it. */
 export const REFERENCE_COUNT = -4;
 const COLLECTED = { object: 0, bytecode: 1 };
-const STRING = { flags: 4, atom: 8, characters: 24 };
+export const STRING = { flags: 4, atom: 8, characters: 24 };
 const ROPE = { left: 8, right: 16, depthMax: 256 };
 const NEXT_LINK = 4;
 
