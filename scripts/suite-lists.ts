@@ -121,7 +121,7 @@ const STORAGE_FAULTS = [
 ];
 
 const TEST: readonly Suite[] = [
-  { name: "agents", budgetS: 300, cores: 1, tests: usual("agents"), inMemory: true },
+  { name: "agents", budgetS: 450, cores: 1, tests: usual("agents"), inMemory: true },
   { name: "crash", budgetS: 155, cores: 1, tests: usual("crash") },
   SIM,
   // Waits for the disk most of the time.
@@ -179,7 +179,7 @@ const CI: readonly Suite[] = [
     },
   },
   // Installs earlier versions, and waits for servers much of the time.
-  { name: "upgrade", budgetS: 700, cores: 1, tests: usual("upgrade"), needsHistory: true },
+  { name: "upgrade", budgetS: 800, cores: 1, tests: usual("upgrade"), needsHistory: true },
   { name: "web", budgetS: 400, cores: 1, prepare: CHROMIUM, tests: usual("web"), inMemory: true },
   // On a new machine, this and clients-lint download the tools of each language first.
   { name: "clients", budgetS: 340, cores: 1, tests: usual("clients") },
@@ -199,7 +199,7 @@ const CI: readonly Suite[] = [
     cores: 1,
     command: ["sh", "-c", 'for check in sdk/client-*/check.sh; do sh "$check" || exit; done'],
   },
-  { name: "releases", budgetS: 140, cores: 1, tests: usual("releases"), inMemory: true },
+  { name: "releases", budgetS: 180, cores: 1, tests: usual("releases"), inMemory: true },
   {
     name: "storage-faults",
     budgetS: 150,

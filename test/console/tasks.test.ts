@@ -351,7 +351,9 @@ test("resumes and promotes a rollout", async () => {
 
 test("says why an actor keeps its old code, and forgets a deleted actor's turns", async () => {
   const address = "shop/clock/one";
-  const source = `export function onMessage() { setTimeout(() => {}, 3_600_000); return "set"; }`;
+  // An upgrade by these functions passes no timers on.
+  const source = `export function onMessage() { setTimeout(() => {}, 3_600_000); return "set"; }
+    export const exportState = () => 0, importState = () => {};`;
   await deploy(callers.admin, "shop/clock", source, { flags: { loud: true } });
   await callers.admin.ask(address, "private");
   const page = await open(`actors/${address}`);
