@@ -248,7 +248,7 @@ function lazyNameIn(way: readonly AnyNode[]): string | undefined {
           each.type === "IfStatement" &&
           each.consequent.type === "ReturnStatement" &&
           nameOf(each.consequent.argument) === name &&
-          isSetIf(each.test, name) !== false,
+          isSetIf(each.test, name) === true,
       )
     );
   };
