@@ -23,12 +23,20 @@ async function answer(url: string, headers: Record<string, string> = {}) {
   return `${response.statusCode} ${await text(response)}`;
 }
 
+/** Another program may hold the port already, and may free it before the server listens, as the servers of other tests do. */
+async function startWithDefaultPortTaken() {
+  for (;;) {
+    const holder = createServer().listen(8476, "127.0.0.1");
+    await once(holder, "listening").catch(() => undefined);
+    onTestFinished(() => void holder.close());
+    const started = await start({ hasDefaultConsole: true });
+    if (holder.listening || new URL(started.server.consoleUrl).port !== "8476") return started;
+    await started.server.dispose();
+  }
+}
+
 test("yields its default port, but fails if a port that was set is taken", async () => {
-  const holder = createServer().listen(8476, "127.0.0.1");
-  // Another program may hold it already.
-  await once(holder, "listening").catch(() => undefined);
-  onTestFinished(() => void holder.close());
-  const { server, address } = await start({ hasDefaultConsole: true });
+  const { server, address } = await startWithDefaultPortTaken();
   const { port } = new URL(server.consoleUrl);
   expect(port).not.toBe("8476");
   await expect.poll(() => server.lines.join()).toContain("its default port is in use");
