@@ -39,6 +39,17 @@ test.each(Object.entries(WITH_CACHES))("an agent with %s takes an edit", async (
   expect(upgraded.upgrade(actor.code, { isRollback: true }).report!.lost).toEqual([]);
 });
 
+test("a running machine of xstate can be kept from an edit", async () => {
+  const { actor, edited } =
+    await usedAndEdited(`import { createActor, createMachine } from "xstate";
+    const machine = createMachine({ initial: "open", states: { open: { on: { a: "paid" } }, paid: { on: { c: "first" } }, first: {} } });
+    const order = createActor(machine).start();
+    export function onMessage({ text }) { order.send({ type: text }); return order.getSnapshot().value; }`);
+  expect(actor.upgrade(edited).report!.lost).toMatchObject([{ name: "order", reason: "changed" }]);
+  const kept = actor.upgrade(edited, { keep: ["order"] });
+  expect([kept.report!.lost, kept.ask("c")]).toEqual([[], "first"]);
+});
+
 test.each(Object.entries({ ...STATEFUL, ...WITH_DATA }))(
   "the data of %s outlives an edit and its rollback",
   async (_, [top, write, read]) => {

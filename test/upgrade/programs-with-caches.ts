@@ -52,8 +52,10 @@ export const WITH_CACHES: Readonly<Record<string, string>> = {
   zod: zod("zod"),
   "zod 3": zod("zod/v3"),
   openai: program(
-    `import OpenAI from "openai"; const client = new OpenAI(options), history = [{ role: "system", content: "first" }]; let late;`,
-    `for (const one of [client, (late ??= new OpenAI(options))])
+    `import OpenAI from "openai"; const client = new OpenAI(options), history = [{ role: "system", content: "first" }]; let late;
+    function connect() { if (late) return; late = new OpenAI({ ...options, project: "first" }); }`,
+    `connect(); if (late.project !== "first") return late.project;
+    for (const one of [client, late])
       history.push((await one.chat.completions.create({ model: "m", messages: history })).choices[0].message)`,
   ),
   "@anthropic-ai/sdk": program(
@@ -105,6 +107,14 @@ export const WITH_CACHES: Readonly<Record<string, string>> = {
     const app = new Hono().use(cors()).get("/a/:id", (c) => c.text(c.req.param("id"))).get("/first", (c) => c.json({})).get("/b/*", (c) => c.text(""));`,
     `for (const path of ["/a/1", "/b/c"]) await app.request(path)`,
   ),
+  "packages that have only noted their work": program(
+    `import Fuse from "fuse.js"; import Handlebars from "handlebars"; import i18next from "i18next"; import PQueue from "p-queue";
+    const fuse = new Fuse([{ q: "first" }], { keys: ["q"] }), queue = new PQueue({ concurrency: "first".length });
+    const render = Handlebars.compile("first{{#each all}}{{this}}{{/each}}");
+    i18next.init({ lng: "en", initAsync: false, resources: { en: { translation: { hi: "first" } } } });`,
+    `const all = [fuse.search("first")[0].item.q, await queue.add(() => render({ all: [""] })), i18next.t("hi", { count: 1 })];
+    if (all.some((one) => one !== "first") || queue.concurrency !== "first".length) return all.join()`,
+  ),
 };
 
 /** For each: the top level, what a handler does with `text`, and an expression that shows the data. */
@@ -115,6 +125,21 @@ export const WITH_DATA: Readonly<
     `${MODEL} import OpenAI from "openai"; let client;`,
     "client = new OpenAI({ ...options, apiKey: text })",
     "client.apiKey",
+  ],
+  "a client that the first message has given its key": [
+    `${MODEL} import OpenAI from "openai"; let client;`,
+    "const apiKey = text.trim(); client ??= new OpenAI({ ...options, apiKey })",
+    "client.apiKey",
+  ],
+  "a client that a user has replaced": [
+    `${MODEL} import OpenAI from "openai"; let client; const use = (apiKey) => (client = new OpenAI({ ...options, apiKey }));`,
+    `client ??= new OpenAI(options); if (text === "a") use(text)`,
+    "client.apiKey",
+  ],
+  "the partials of handlebars": [
+    `import Handlebars from "handlebars"; const render = Handlebars.compile("{{> a}}");`,
+    `Handlebars.registerPartial(text, "{{n}}" + text)`,
+    "render({ n: 1 })",
   ],
   "@openai/agents with sessions that handlers have made": [
     `${MODEL} ${AGENTS} const sessions = new Map(); let session;`,

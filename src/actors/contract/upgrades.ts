@@ -14,6 +14,8 @@ export interface LostData {
    */
   readonly reason: "gone" | "class" | "value" | "changed" | "package" | "unreadable";
   readonly detail?: string | undefined;
+  /** The edited variable that the data refers to. If that is dropped, the data follows the edit. */
+  readonly constant?: string | undefined;
 }
 
 /** Says what happens to the variables of actors. All lists have names. */

@@ -17,9 +17,10 @@ const PURPOSES = {
   drop: "To delete the data at each deployment, as long as the line stays",
   caches: "To delete that state, if it is only a cache",
 };
+const TO_FOLLOW = "To let the stored references follow the edit, which deletes no data";
 const HINTS: Partial<Record<LostData["reason"], string>> = {
-  changed:
-    "To combine the data with the edit, convert it in a migration. If it refers to a constant and should follow the edit, dropOnce that constant instead: see docs/releases.md.",
+  gone: "If it has moved into another object, or has another form, move it in a migration: see docs/releases.md.",
+  changed: "To combine the data with the edit, convert it in a migration: see docs/releases.md.",
   value:
     "To keep it, build the value again in a migration, which in TypeScript can read the old memory with `select`: see docs/releases.md. A renamed function needs a line in spec.upgrade.rename. If the agent has exportState or export_state, add the value there.",
   unreadable: "The actors can keep their version, with spec.upgrade.existingActors: pin.",
@@ -144,17 +145,20 @@ function remedies(
       .filter(({ reason, detail }) => reason === "package" && detail?.includes("the edit changes"))
       .map(({ name }) => name),
   ].filter((name) => settings.keep?.includes(name) !== true);
-  for (const [key, names] of [
-    ["keep", keepable] as const,
-    ["caches", named("package")] as const,
+  const constants = [...new Set(losses.flatMap(({ constant }) => constant ?? []))];
+  const lines: (readonly [keyof typeof PURPOSES, readonly string[], string?])[] = [
+    ["keep", keepable],
+    ["dropOnce", constants.filter((name) => settings.dropOnce?.includes(name) !== true), TO_FOLLOW],
+    ["caches", named("package")],
     ...byKey,
-  ]) {
+  ];
+  for (const [key, names, purpose = PURPOSES[key]] of lines) {
     if (names.length === 0) continue;
     const line = `${key}: [${[...(settings[key] ?? []), ...names].map(quoted).join(", ")}]`;
     findings.push({
       at: `spec.upgrade.${key}`,
       message: `does not list ${names.join(", ")}`,
-      hint: `${PURPOSES[key]}, ${pasteLine(settings, line)}`,
+      hint: `${purpose}, ${pasteLine(settings, line)}`,
     });
   }
   return findings;

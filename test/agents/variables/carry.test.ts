@@ -1,17 +1,7 @@
 /** An upgrade keeps what a handler has written or stored, lets edits of the rest arrive, and otherwise names a way on. */
 import { describe, expect, test } from "vitest";
 import { filesOf, type Program, side, upgraded } from "./edited-programs.ts";
-import {
-  agent,
-  build,
-  changed,
-  type Changes,
-  type Files,
-  rename,
-  Running,
-  shown,
-  upgrade,
-} from "./versions.ts";
+import { agent, build, changed, type Files, rename, Running, shown, upgrade } from "./versions.ts";
 
 const MEMORY = `function memory() { const facts = []; return { add: (one) => facts.push(one), all: () => facts.map((one) => «"old "|"new "» + one) }; }`;
 
@@ -33,6 +23,24 @@ const ARRIVING: Record<string, readonly [...Program, expected: unknown]> = {
     `«|if (m.text === "x") all.push(() => "other");» all.push(() => "a" + m.text); all.push(() => "b")`,
     "all.map((one) => one())",
     ["ago", "b"],
+  ],
+  "an edited one of several callbacks, to which another one is added": [
+    "const undo = [];",
+    `«|if (m.text === "x") undo.push(() => 0);» if (m.text > "a") undo.push(() => 1); if (m.text > "b") undo.push(() => «2|3»)`,
+    "undo.map((one) => one())",
+    [1, 3],
+  ],
+  "a captured variable that is renamed": [
+    "const jobs = [];",
+    `const «n|name» = m.text + "!"; jobs.push(() => «n|name»)`,
+    "jobs[0]()",
+    "go!",
+  ],
+  "a closure in a list that gains another function": [
+    "const count = (n) => () => ++n, trim = () => (text) => text.trim(), chain = [«|trim(), »count(0)];",
+    "chain.at(-1)()",
+    "m.text || chain.at(-1)()",
+    2,
   ],
   "a class that a handler has made": [
     "let one;",
@@ -254,179 +262,6 @@ describe("an assignment of the first value is kept", () => {
   });
 });
 
-/** The name and a part of the text of the loss, the way on, and what is shown then. */
-type Refusal = readonly [...Program, name: string, text: string, way: Changes, expected: unknown];
-
-const PAID = [
-  `const T = { tea: { cents: «300|450» } }, paid = [];`,
-  "paid.push(T.tea)",
-  "[paid[0].cents, T.tea.cents]",
-] as const;
-const LINES = [
-  "const lines = [];",
-  "lines.push({ «cents|amount»: 7 })",
-  "[lines, lines[0].«cents|amount»]",
-] as const;
-
-const REFUSED: Record<string, Refusal> = {
-  "a paid price, which is kept": [
-    ...PAID,
-    "paid",
-    "the edit changes T.tea.cents",
-    { keep: ["paid"] },
-    [300, 450],
-  ],
-  "a paid price, whose table is kept": [
-    ...PAID,
-    "paid",
-    "paid[0] refers to T.tea",
-    { keep: ["T"] },
-    [300, 300],
-  ],
-  "a Map with objects as keys, one of which is deleted": [
-    `const A = { id: "a" }, B = { id: "b" }, prices = new Map([[A, 1], [B, «2|3»]]);`,
-    "prices.delete(A)",
-    "[prices.has(A), prices.get(B)]",
-    "prices",
-    "another value",
-    { keep: ["prices"] },
-    [false, 2],
-  ],
-  "a row of a list that a handler has sorted": [
-    `const menu = [{ name: "tea", price: «3|4» }, { name: "egg", price: 1 }];`,
-    "menu.reverse()",
-    "menu[1].price",
-    "menu",
-    "the edit changes its items",
-    { keep: ["menu"] },
-    3,
-  ],
-  "the name of a field that the code also uses otherwise": [
-    "const notes = [];",
-    "notes.push({ «text|body»: m.text })",
-    "notes.map((n) => n.«text|body»)",
-    "*.text",
-    "notes[0].text",
-    { renames: [rename("*.text", "*.body")] },
-    ["go"],
-  ],
-  "what a package has stored in its own variable": [
-    `import { add, hi, use } from "texts"; add("de", { hi: «"Hallo"|"Guten Tag"» });`,
-    `use("de")`,
-    "hi()",
-    "texts",
-    "the edit changes",
-    { keep: ["texts"] },
-    "Hallo",
-  ],
-  "a paid price, which follows": [...PAID, "paid", "T.tea", { drop: ["T"] }, [450, 450]],
-  "a stored row that handlers change": [
-    `const T = { tea: { cents: «300|450», sold: 0 } }, paid = [];`,
-    "paid.push(T.tea); T.tea.sold++",
-    "[paid[0], paid[0] === T.tea]",
-    "paid",
-    "T.tea.cents",
-    { keep: ["paid"] },
-    [{ cents: 300, sold: 1 }, true],
-  ],
-  "the options of a package's object": [
-    `import { Index } from "index"; const index = new Index({ fields: [«|"title", »"text"] }), find = ((one) => () => one.find("text"))(index);`,
-    `index.add({ text: "a" })`,
-    "[find(), index.numbers]",
-    "index",
-    "belongs to the package index",
-    { keep: ["index"] },
-    [["a"], { text: 0 }],
-  ],
-  "a list that handlers have shortened": [
-    `const tools = ["a", «"b", |»"c"];`,
-    "tools.pop()",
-    "tools",
-    "tools",
-    "than by appending",
-    { keep: ["tools"] },
-    ["a", "b"],
-  ],
-  "a row with data that the new table lacks": [
-    `const rows = [{ id: «"a"|"b"», n: 0 }];`,
-    "rows[0].n++",
-    "rows",
-    "rows",
-    "no such row",
-    { keep: ["rows"] },
-    [{ id: "a", n: 1 }],
-  ],
-  "the size of a buffer": [
-    "const bytes = new Uint8Array(«2|3»);",
-    "bytes[1] = 7",
-    "[...bytes]",
-    "bytes",
-    "another size",
-    { keep: ["bytes"] },
-    [0, 7],
-  ],
-  "the name of a variable in a closure": [
-    "const next = ((«n|count») => () => ++«n|count»)(0);",
-    "next()",
-    "m.text || next()",
-    "next.n",
-    "",
-    { renames: [rename("next.n", "next.count")] },
-    2,
-  ],
-  "the name of a field of records": [
-    ...LINES,
-    "*.cents",
-    "lines[0].cents",
-    { renames: [rename("*.cents", "*.amount")] },
-    [[{ amount: 7 }], 7],
-  ],
-  "the name of a field that is dropped": [
-    ...LINES,
-    "*.cents",
-    "",
-    { drop: ["*.cents"] },
-    [[{}], null],
-  ],
-  "the name of a field that stays": [
-    ...LINES,
-    "*.cents",
-    "",
-    { keep: ["*.cents"] },
-    [[{ cents: 7 }], null],
-  ],
-  "a status": [
-    "const orders = [];",
-    `orders.push({ status: «"open"|"new"» })`,
-    `orders.map(({ status }) => status === «"open"|"new"»)`,
-    "orders",
-    "orders[0].status has a value",
-    { keep: ["orders"] },
-    [false],
-  ],
-};
-
-test.each(Object.entries(REFUSED))(
-  "an edit of %s is refused, with a way on",
-  async (_, [top, change, view, name, text, way, expected]) => {
-    const [actor, code] = [
-      await changed(filesOf([top, change, view], 0)),
-      await build(filesOf([top, change, view], 1)),
-    ];
-    expect(actor.upgrade(code).report!.lost).toMatchObject([
-      { name, detail: expect.stringContaining(text) as string },
-    ]);
-    const next = actor.upgrade(code, way);
-    const again = next.upgrade(code);
-    expect([next.report!.lost, again.report!.lost, shown(next), shown(again)]).toEqual([
-      [],
-      [],
-      expected,
-      expected,
-    ]);
-  },
-);
-
 test("a variable that a rollback has put aside comes back with what was assigned and removed", async () => {
   const version = (fields: string): Files =>
     agent(`const s = { ${fields} };`, "s.a = 1; delete s.b", "s");
@@ -443,17 +278,76 @@ test("all timers that share a value that can't be carried are named", async () =
   expect([...(await upgraded(["", set, "0"])).blockedTimers!.keys()]).toEqual([1001n, 1002n]);
 });
 
-test("an edit that does not reach a handler's copy is named", async () => {
-  const actor = await upgraded([`let s = { model: «"a"|"b"», n: 0 };`, "s = { ...s, n: 1 }", "s"]);
-  expect([actor.report!.notes, shown(actor)]).toEqual([
-    [
-      {
-        name: "s",
-        text: expect.stringContaining("the edit of s.model arrives only in new actors") as string,
-      },
-    ],
-    { model: "a", n: 1 },
-  ]);
+const BOT = `class Bot { model = «"a"|"b"»; say() { return 1; } }`;
+
+test.each<readonly [string, ...Program, note: string | undefined]>([
+  [
+    "a handler's copy",
+    `let s = { model: «"a"|"b"», n: 0 };`,
+    "s = { ...s, n: 1 }",
+    "s.model",
+    "the edit of s.model arrives only in new actors",
+  ],
+  [
+    "an object that is made on demand",
+    `${BOT} let s;`,
+    "s ??= new Bot()",
+    "s.model",
+    "has set s on its first use",
+  ],
+  [
+    "a table that is filled once",
+    `const all = []; let s = false; function init() { all.push(«"a"|"b"»); s = true; }`,
+    "if (!s) init()",
+    "all[0]",
+    "has set s on its first use",
+  ],
+  [
+    "a record without a new field",
+    "const s = [];",
+    `s.push({ model: "a"«|, tags: []» })`,
+    "s[0].model",
+    "has objects without tags",
+  ],
+  [
+    "nothing, if only a method and a log line are edited",
+    `class Bot { model = "a"; say() { return «1|2»; } } let s;`,
+    `if (!s) { console.log(«1|2»); s = new Bot(); }`,
+    "s.model",
+    undefined,
+  ],
+])("a warning of an edit that does not arrive names %s", async (_, top, change, view, note) => {
+  const actor = await upgraded([top, change, view]);
+  const notes =
+    note === undefined ? [] : [{ name: "s", text: expect.stringContaining(note) as string }];
+  expect([actor.report!.lost, actor.report!.notes, shown(actor)]).toEqual([[], notes, "a"]);
+});
+
+test("a deleted first key stays deleted over versions that lack it", async () => {
+  const version = (...keys: string[]): Files =>
+    agent(
+      `const KEYS = ${JSON.stringify(keys)}, set = new Set(KEYS), o = { inner: Object.fromEntries(KEYS.map((key) => [key, 1])) };`,
+      `set.delete("a"); delete o.inner.a`,
+      "[set, Reflect.ownKeys(o.inner)]",
+    );
+  let actor = await changed(version("a", "b"));
+  const [without, again] = [await build(version("b")), await build(version("a", "b", "c"))];
+  for (const code of [without, without, again, without, again]) {
+    actor = actor.upgrade(code);
+    const keys = code === again ? ["b", "c"] : ["b"];
+    expect([actor.report!.lost, shown(actor)]).toEqual([[], [keys, keys]]);
+  }
+});
+
+test("a rollback over the rename of a field leaves a variable with that name alone", async () => {
+  const program = [
+    "class Cart { «lines|items» = []; } const cart = new Cart(), lines = [];",
+    "cart.«lines|items».push(1); lines.push(2)",
+    "[cart, lines]",
+  ] as const;
+  const renames = [rename("lines", "Cart.items"), rename("Cart.lines", "Cart.items")];
+  const actor = await upgraded(program, { renames, isRollback: true });
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], [{ items: [1] }, [2]]]);
 });
 
 test("a file that a handler has loaded keeps its data, and takes its edits", async () => {

@@ -7,12 +7,12 @@ import {
   isPart,
   isPublicCache,
   isSetting,
+  isWorkingField,
   packageOf,
 } from "../upgrade-check/known-caches.ts";
-import { withoutNumber } from "../heap/program-outline.ts";
 import { CELL, type Held, isEmpty, type Ref, refsOf } from "./items.ts";
 import type { Owners } from "./owners.ts";
-import { type Place, stepName, stepNames, upFrom } from "./places.ts";
+import { type Place, placeName, stepName, stepNames, upFrom } from "./places.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
 import { GLOBAL } from "./writes.ts";
@@ -44,6 +44,13 @@ export class CacheWrites {
       return true;
     const owner = this.#owners.of(place, true);
     if (owner !== undefined && this.#isListed(owner.origin)) return true;
+    const keeper = this.#owners.of(place)?.origin ?? origin;
+    if (
+      upFrom(place).some((one) =>
+        isWorkingField(keeper, stepName(one.step) || (one.parent ? "" : (variable?.name ?? ""))),
+      )
+    )
+      return true;
     const name = stepName(place.step);
     if (owner !== undefined && holdsNoData(owner.origin)) {
       const isNew = isEmpty(was) || (typeof was === "number" && first.objects.isCode(was));
@@ -55,16 +62,8 @@ export class CacheWrites {
     }
     if (!isEmpty(was) || typeof now !== "number") return false;
     const isOfPackages = key === GLOBAL.key && name.startsWith("[");
-    return (isOfPackages || this.#isMadeOnDemand(place)) && this.isDefinition(now);
-  }
-
-  #isMadeOnDemand(place: Place): boolean {
-    const name =
-      upFrom(place)
-        .map(({ step }) => stepName(step))
-        .find(Boolean) ?? place.root.variable?.identifier;
-    const { lazy } = sourcesOf(this.#sides.first.program);
-    return name !== undefined && (lazy.has(name) || lazy.has(withoutNumber(name)));
+    if (!this.isDefinition(now)) return false;
+    return isOfPackages || sourcesOf(first.program).firstUses.remade.has(placeName(place));
   }
 
   /** Whether an object that a handler has made is a client, a schema or an agent without data. */

@@ -38,7 +38,11 @@ export class Closures {
     const oldNames = pairs.code.cellsOf(item.bytecode, bytecode);
     const code = next.objects.scopes.codeOf(bytecode);
     for (const [i, captured] of code.captured.entries()) {
-      const slot = stored.find(({ name }) => name === oldNames.get(captured as string));
+      const old =
+        typeof captured === "string" &&
+        (oldNames.get(captured) ??
+          pairs.code.renamedCell(item.bytecode, bytecode, code.identifiers[i]!));
+      const slot = stored.find(({ name }) => name === old);
       const cell =
         typeof captured === "string" ? slot && cellFor(slot) : this.#topCell(captured.id);
       const name =

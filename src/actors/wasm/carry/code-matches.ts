@@ -72,7 +72,9 @@ export class CodeMatches {
             olds.length === cells.length ? olds.find((one) => one.name === name) : undefined;
           const isRenumbered =
             ranked !== undefined &&
-            (isByRank || (same === undefined && !this.#hasName(other, ranked.identifier)));
+            (isByRank ||
+              (same === undefined &&
+                this.#isReplaced(bytecode, ranked.identifier, other, identifier)));
           const old = isRenumbered ? ranked : same;
           return old === undefined ? [] : [[name, old.name]];
         });
@@ -81,15 +83,34 @@ export class CodeMatches {
     });
   }
 
-  /** Whether the functions around a new one still have a variable. */
-  #hasName(bytecode: number, identifier: string): boolean {
-    // The bundler leaves no inner variable with the name of an outer one.
-    if (outlineOf(this.#next.program).declared.some((one) => one.identifier === identifier))
-      return false;
-    let source = sourceOf(this.#next, bytecode);
-    while (source?.parent !== undefined) source = source.parent;
-    const use = new RegExp(`(?<![\\w$.])${RegExp.escape(identifier)}(?![\\w$:])`);
-    return source === undefined || use.test(sourcesOf(this.#next.program).textOf(source));
+  /** Whether the functions around two versions of a function each have only one of the two variables. */
+  #isReplaced(bytecode: number, identifier: string, other: number, newIdentifier: string): boolean {
+    return (
+      !hasLocal(this.#next, other, identifier) && !hasLocal(this.#old, bytecode, newIdentifier)
+    );
+  }
+
+  /** Returns the old name of a cell that the author has renamed, if its declaration and the function are the same otherwise. */
+  renamedCell(bytecode: number, other: number, newIdentifier: string): string | undefined {
+    const { captured, identifiers } = this.#old.objects.scopes.codeOf(bytecode);
+    const textsOf = (version: Version, one: number, identifier: string): string[] => {
+      const declaration = new RegExp(`(?:const|let|var) ${RegExp.escape(identifier)} = (.*)`, "g");
+      const values = textAround(version, one)
+        .matchAll(declaration)
+        .map(([, value]) => value!);
+      const own = sourcesOf(version.program).textOf(sourceOf(version, one)!);
+      return [own.replaceAll(usesOf(identifier), "\0"), ...values];
+    };
+    if (this.#old.objects.scopes.codeOf(bytecode).origin !== AUTHOR || !sourceOf(this.#next, other))
+      return undefined;
+    const texts = textsOf(this.#next, other, newIdentifier);
+    return captured.find(
+      (name, i): name is string =>
+        typeof name === "string" &&
+        texts.length === 2 &&
+        String(textsOf(this.#old, bytecode, identifiers[i]!)) === String(texts) &&
+        this.#isReplaced(bytecode, identifiers[i]!, other, newIdentifier),
+    );
   }
 
   /** Whether two functions are of the author, and their code differs. */
@@ -164,13 +185,17 @@ export class CodeMatches {
       candidates = all.filter((one) => one.origin === AUTHOR);
       siblings = this.#labelled(old.top, label).filter((one) => one.origin === AUTHOR);
     }
-    for (const view of ["textOf", "stemsOf"] as const) {
+    for (const view of ["textOf", "stemsOf", "conditionsOf"] as const) {
       if (siblings.length === 1 && candidates.length === 1) break;
       const [before, after] = [
         Map.groupBy(siblings, (one) => old[view](one)),
         Map.groupBy(candidates, (one) => next[view](one)),
       ];
       const [twins, same] = [before.get(old[view](source))!, after.get(old[view](source))];
+      if (view === "conditionsOf")
+        return twins.length === 1 && same?.length === 1 && source.conditions.length > 0
+          ? same[0]
+          : undefined;
       // If one of several equal functions was edited, it is not known which.
       if (same !== undefined)
         return same.length >= twins.length ? same[twins.indexOf(source)] : undefined;
@@ -214,6 +239,25 @@ export class CodeMatches {
       return { bySource, parents };
     });
   }
+}
+
+function usesOf(identifier: string): RegExp {
+  return new RegExp(`(?<![\\w$.])${RegExp.escape(identifier)}(?![\\w$:])`, "g");
+}
+
+/** Returns the text of the outermost function around a function. */
+function textAround(version: Version, bytecode: number): string {
+  let source = sourceOf(version, bytecode);
+  while (source?.parent !== undefined) source = source.parent;
+  return source === undefined ? "" : sourcesOf(version.program).textOf(source);
+}
+
+/** Whether the functions around a function have a variable. The bundler leaves no inner variable with the name of an outer one. */
+function hasLocal(version: Version, bytecode: number, identifier: string): boolean {
+  if (outlineOf(version.program).declared.some((one) => one.identifier === identifier))
+    return false;
+  const text = textAround(version, bytecode);
+  return text === "" || usesOf(identifier).test(text);
 }
 
 /** Returns the cells of a function, except those of a top level, by their names without a number. */

@@ -33,6 +33,7 @@ import {
 } from "./items.ts";
 import type { Losses } from "./losses.ts";
 import type { Manifests } from "./manifests.ts";
+import { fieldNoter } from "./missed-edits.ts";
 import { Parking } from "./parking.ts";
 import { type Place, pathOf, placeIn, upFrom } from "./places.ts";
 import type { Arrivals } from "./replacements.ts";
@@ -60,6 +61,7 @@ export class Copier {
   readonly #sides: Sides;
   readonly #parts: CopierParts;
   readonly #closures: Closures;
+  readonly #noteFields: (item: Item, place: Place) => void;
   readonly #strings = new Map<number, Word>();
   readonly #due: { readonly ref: Ref; readonly item: Item; readonly place: Place }[] = [];
   readonly #order: Ref[] = [];
@@ -68,6 +70,7 @@ export class Copier {
   constructor(sides: Sides, parts: CopierParts) {
     this.#sides = sides;
     this.#parts = parts;
+    this.#noteFields = fieldNoter(sides);
     this.parking = new Parking(sides, this.made);
     this.instances = new Instances(sides, { ...parts, parking: this.parking });
     this.#closures = new Closures(sides, (bytecode) => parts.saveBytecode(bytecode));
@@ -117,7 +120,7 @@ export class Copier {
     if (
       isAround ||
       manifests.isDropped(home) ||
-      (manifests.isKept(home) && !manifests.isRigid(number))
+      ((manifests.isKept(home) || manifests.isReachedByKept(number)) && !manifests.isRigid(number))
     )
       return counterpart;
     const isWhole = manifests.isKept(place);
@@ -128,6 +131,9 @@ export class Copier {
         place,
         `refers to ${pathOf(home)}, and the edit changes ${pathOf(home)}${edit}`,
         isCopied ? undefined : number,
+        writes.dirty.has(writes.numberOf(home.root.variable?.cell ?? 0) ?? -1)
+          ? undefined
+          : home.root,
       );
     return isCopied ? undefined : counterpart;
   }
@@ -252,6 +258,7 @@ export class Copier {
       gained = [],
       fresh,
     } = this.#parts.arrivals.get(ref) ?? {};
+    if (first === undefined) this.#noteFields(item, place);
     for (const [i, held] of head.entries()) builder.defineItem(shell, i, own(held));
     for (let i = skipped; i < item.items.length; i++)
       builder.defineItem(

@@ -28,7 +28,7 @@ import type { Held } from "./items.ts";
 import { Losses } from "./losses.ts";
 import { Manifests } from "./manifests.ts";
 import { type MigrationParts, Migrations, requirePrefix } from "./migrations.ts";
-import { isOwn, Names } from "./names.ts";
+import { isField, isOwn, Names } from "./names.ts";
 import type { Objects } from "./objects.ts";
 import { OldView } from "./old-view.ts";
 import { Owners } from "./owners.ts";
@@ -41,6 +41,7 @@ import type { TopVariable } from "./scopes.ts";
 import { select, type Selection } from "./selection.ts";
 import type { Sides } from "./sides.ts";
 import { carryTimers, type TimerRequest } from "./timers.ts";
+import { carryTombstones } from "./tombstones.ts";
 import { rootsOf, Variables } from "./variables.ts";
 import { answerCalls } from "./workbench.ts";
 import { Writes } from "./writes.ts";
@@ -71,7 +72,7 @@ export interface Carried {
 /** False if a migration that has yet to run needs a field under the name that it had before a later rename. */
 export function canCarry({ renames }: VariableChanges, ran: readonly string[]): boolean {
   return !renames.some(
-    ({ from, beforeMigration }) => /\.[^.:]*$/.test(from) && beforeMigration > ran.length,
+    ({ from, beforeMigration }) => isField(from) && beforeMigration > ran.length,
   );
 }
 
@@ -160,6 +161,7 @@ function build(
   if (isMigrating || variables.all.some(({ parked }) => parked)) migrations.holdFirstValues();
   keepChance(sides, manifests);
   takeEqualAssignments(sides, parts);
+  carryTombstones(sides, parts);
   placer.run();
   copier.finish();
   variables.takeParked();

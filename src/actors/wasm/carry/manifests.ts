@@ -1,9 +1,10 @@
 /** Says what `drop` and `keep` of the manifests mean for the places of an actor. */
 import { AUTHOR } from "../heap/heap.ts";
 import { IS_EXTENSIBLE } from "../heap/quickjs-layout.ts";
+import { holdsNoData } from "../upgrade-check/known-caches.ts";
 import type { Edits } from "./edits.ts";
-import { type Ref, type Slot, slotsById } from "./items.ts";
-import { ANY_OWNER } from "./names.ts";
+import { type Held, type Ref, type Slot, slotsById } from "./items.ts";
+import { ANY_OWNER, isOwn, keysOf } from "./names.ts";
 import { isPackage, type Owners } from "./owners.ts";
 import { type Place, stepName, stepNames, upFrom } from "./places.ts";
 import { variableOf } from "./report.ts";
@@ -15,6 +16,7 @@ export class Manifests {
   readonly #sides: Sides;
   readonly #owners: Owners;
   readonly #edits: Edits;
+  #reached: Set<number> | undefined;
 
   constructor(sides: Sides, owners: Owners, edits: Edits) {
     this.#sides = sides;
@@ -57,6 +59,29 @@ export class Manifests {
     const { names } = this.#sides;
     if (place.root.isWhole === true || names.isKept(variableOf(place))) return true;
     return this.random.size > 0 && upFrom(place).some(({ holder }) => this.random.has(holder!));
+  }
+
+  /** Whether an object gets its old content because a variable in `keep` leads to it, through slots that no handler has written. */
+  isReachedByKept(number: number): boolean {
+    const { actor, writes, names } = this.#sides;
+    if (this.#reached !== undefined) return this.#reached.has(number);
+    const reached = (this.#reached = new Set<number>());
+    const add = (held: Held): void => {
+      const found = typeof held === "number" ? writes.numberOf(held) : undefined;
+      if (found !== undefined && !holdsNoData(actor.originOf(held as Ref) ?? ""))
+        reached.add(found);
+    };
+    for (const [{ cell }, key] of keysOf(actor.scopes.variables().filter(isOwn)))
+      if (names.isKept(key)) add(cell);
+    for (const one of reached) {
+      const change = writes.changes.get(one);
+      const now = change?.now ?? actor.read(writes.refOf(one));
+      for (const [id, { value }] of slotsById(now))
+        if (change?.written.has(id) !== true) add(value);
+      if (change?.hasHead !== false)
+        for (const item of now.items.slice(0, change?.was.items.length)) add(item);
+    }
+    return reached.has(number);
   }
 
   /** Whether the counterpart of an object can't be given the old content: it is frozen, or it differs in what is fixed when it is made. */

@@ -13,6 +13,8 @@ const dotted = (name: string): string => name.replaceAll(/\[(\d+)\]/g, ".$1");
 const lastPart = (name: string): string => name.slice(name.lastIndexOf(".") + 1);
 const nameIn = (key: string): string => key.slice(key.lastIndexOf(":") + 1);
 
+export const isField = (name: string): boolean => /\.[^.:]*$/.test(name);
+
 export const isOwn = ({ origin, name }: TopVariable): boolean =>
   origin === AUTHOR && name !== undefined;
 
@@ -31,7 +33,9 @@ export class Names {
   readonly #fields: ReadonlySet<string>;
 
   constructor(changes: VariableChanges) {
-    this.changes = changes;
+    // A variable can't become a field. The lineage has such a rename as one reading of an undone `Cart.items: lines`.
+    const renames = changes.renames.filter(({ from, to }) => isField(from) || !isField(to));
+    this.changes = { ...changes, renames };
     this.#dropped = new Set(changes.drop.map(dotted));
     const all = [...this.#dropped, ...changes.renames.map(({ from }) => dotted(from))];
     this.#fields = new Set(all.filter((name) => name.includes(".")).map(lastPart));

@@ -19,6 +19,7 @@ import {
 } from "./items.ts";
 import type { Losses } from "./losses.ts";
 import type { Manifests } from "./manifests.ts";
+import { noteFirstUse } from "./missed-edits.ts";
 import type { Objects } from "./objects.ts";
 import type { Owners } from "./owners.ts";
 import { type Place, pathOf, placeIn } from "./places.ts";
@@ -26,6 +27,7 @@ import type { Replacements } from "./replacements.ts";
 import { IN_MIGRATION, variableOf } from "./report.ts";
 import type { Sides } from "./sides.ts";
 import { newKeyOf, removeSlot, setItems, writeBytes } from "./slot-changes.ts";
+import { hasTombstones } from "./tombstones.ts";
 import type { Change } from "./writes.ts";
 
 export interface PlacerParts {
@@ -112,6 +114,7 @@ export class Placer {
     const { manifests, cacheWrites } = this.#parts;
     const place = this.#slotPlace(number, change, id);
     const [was, now] = [slotsById(change.was).get(id), slotsById(change.now).get(id)];
+    if (now !== undefined && hasTombstones(now)) return false;
     // A pattern sets this property by itself.
     if (change.now.id === CLASS.regExp && now?.name === "lastIndex") return false;
     return !manifests.isDroppedField(place) && !cacheWrites.contains(place, was?.value, now?.value);
@@ -223,6 +226,8 @@ export class Placer {
         report.conflict(place, "has data, and other first bytes in the new code");
       return;
     }
+    if (typeof was?.value === "object" && !this.#parts.manifests.isKept(place))
+      noteFirstUse(this.#sides, place);
     if (fresh !== undefined && fresh.at !== 0) builder.hold(own(fresh.value));
     if (was !== undefined && fresh !== undefined) {
       const problem =
@@ -291,7 +296,10 @@ export class Placer {
     const { manifests, losses, owners } = this.#parts;
     const slot = place.step as Slot;
     const { objects } = next;
-    const added = gained.filter(({ value }) => typeof value !== "number" || !objects.isCode(value));
+    const isMethod = typeof slot.value === "number" && actor.isCode(slot.value);
+    const added = gained.filter(
+      ({ value }) => isMethod === (typeof value === "number" && objects.isCode(value)),
+    );
     const isMember = [
       fresh,
       ...objects.chainOf(fresh.prototype).map((one) => objects.read(one)),

@@ -1,4 +1,5 @@
 /** A place says how a variable leads to a value of the actor, for messages and for the names in a manifest. */
+import { withoutNumber } from "../heap/program-outline.ts";
 import type { Ref, Slot } from "./items.ts";
 import type { TopVariable } from "./scopes.ts";
 
@@ -62,6 +63,15 @@ export function stepName(step: Place["step"]): string {
   if (typeof step !== "object") return step === undefined ? "" : String(step);
   if (step.kind === "inner") return "";
   return step.kind === "entry" ? step.name.slice(step.name.indexOf(":") + 1) : step.name;
+}
+
+/** Returns the name by which the code assigns the place. */
+export function placeName(place: Place): string {
+  const step = upFrom(place).find((one) => stepName(one.step) !== "")?.step;
+  const isField = step !== undefined && (step as Slot).kind !== "cell";
+  return isField
+    ? stepName(step)
+    : withoutNumber(stepName(step) || (place.root.variable?.identifier ?? ""));
 }
 
 /** Returns the steps as the names in a manifest have them, such as `.carts.a.items.0`. Of a long way, only the end. */

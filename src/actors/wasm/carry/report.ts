@@ -2,7 +2,7 @@
 import type { LostData, VariablesReport } from "../../contract/upgrades.ts";
 import { packageOf } from "../upgrade-check/known-caches.ts";
 import { AUTHOR } from "../heap/heap.ts";
-import { type Place, pathOf, stepName, upFrom } from "./places.ts";
+import { type Place, pathOf, type Root, stepName, upFrom } from "./places.ts";
 import { GLOBAL } from "./writes.ts";
 
 /** Number of entries that each list of a report has at most. */
@@ -35,8 +35,8 @@ export class Report {
     this.#lost.getOrInsert(loss.name, loss);
   }
 
-  /** `problem` continues a sentence that begins with the path of the place. */
-  conflict(place: Place, problem: string, heldBack?: number): void {
+  /** `problem` continues a sentence that begins with the path of the place. `constant` is the edited variable, if that has no data. */
+  conflict(place: Place, problem: string, heldBack?: number, constant?: Root): void {
     const name = variableOf(place);
     const conflict = this.conflicts.getOrInsertComputed(name, () => {
       const detail = `${pathOf(place)} ${problem}`;
@@ -45,9 +45,16 @@ export class Report {
         origin === AUTHOR
           ? { name, reason: problem.endsWith(IN_MIGRATION) ? "value" : "changed", detail }
           : { name: packageOf(origin), reason: "package", detail };
-      return { loss, heldBack: new Set() };
+      const follows = origin === AUTHOR && constant?.variable?.origin === AUTHOR;
+      return { loss: follows ? { ...loss, constant: constant.key } : loss, heldBack: new Set() };
     });
     if (heldBack !== undefined) conflict.heldBack.add(heldBack);
+  }
+
+  /** Takes back the losses in the closures and fields of a variable to which a migration has given another value. */
+  withdraw(variable: string): void {
+    for (const [name, { reason }] of this.#lost)
+      if (reason === "gone" && name.startsWith(`${variable}.`)) this.#lost.delete(name);
   }
 
   note(name: string, text: string): void {

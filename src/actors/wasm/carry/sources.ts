@@ -2,12 +2,9 @@
 import type { AnyNode, Class } from "acorn";
 import { fullAncestor } from "acorn-walk";
 import { AUTHOR } from "../heap/heap.ts";
-import {
-  outlineOf,
-  parseProgram,
-  runtimeOutlineOf,
-  withoutNumber,
-} from "../heap/program-outline.ts";
+import { outlineOf, parseProgram, runtimeOutlineOf } from "../heap/program-outline.ts";
+import { FirstUses } from "./first-uses.ts";
+import { keyName, nameOf } from "./node-names.ts";
 
 /** A function, a class or a static block. */
 export interface Source {
@@ -17,6 +14,8 @@ export interface Source {
   readonly nameEnd: number;
   /** The names on the way from its parent to it, such as `bus on "order"`. They don't depend on the order of statements. */
   readonly label: string;
+  /** The ranges of the conditions of the `if` statements on that way. */
+  readonly conditions: readonly { readonly start: number; readonly end: number }[];
   /** Whether a declaration gives it its name. */
   readonly isDeclared: boolean;
   readonly file: string;
@@ -30,10 +29,10 @@ export interface Source {
 
 const SOURCE_TYPE =
   /^(ArrowFunctionExpression|(Function|Class)(Expression|Declaration)|StaticBlock)$/;
+/** The nodes that say something about literals and first uses. */
+const READ_TYPE = /^(Object|Assignment|Logical|Conditional|If|Block)|Declarat/;
 /** Fields that tell the objects of a list apart. */
 const NAMING_FIELD = /^(id|key|name|type)$/;
-/** A longer string is a text that authors edit, and no name. */
-const NAME_LENGTH_MAX = 40;
 /** The runtime and the bundle are each in one function. */
 const WRAPPER_DEPTH = 5;
 
@@ -50,8 +49,7 @@ export class Sources {
   readonly top: Source[] = [];
   /** The keys of each object literal in the author's files, joined by commas. */
   readonly literals = new Set<string>();
-  /** The variables and fields that the author's code fills if they are empty, as `client ??= new OpenAI()` does. */
-  readonly lazy = new Set<string>();
+  readonly firstUses = new FirstUses();
   readonly #text: string;
   readonly #lineStarts = [0];
 
@@ -67,11 +65,13 @@ export class Sources {
     fullAncestor(parseProgram(text), (node, _, way) => {
       if (SOURCE_TYPE.test(node.type) && way.length > WRAPPER_DEPTH)
         this.#add(way, fileAt(node.start));
-      const [keys, lazy] = [keysOf(node), lazyNameIn(way)];
-      if ((keys ?? lazy) === undefined || fileAt(node.start).origin !== AUTHOR) return;
+      if (!READ_TYPE.test(node.type) || fileAt(node.start).origin !== AUTHOR) return;
+      const keys = keysOf(node);
       if (keys !== undefined) this.literals.add(keys);
-      if (lazy !== undefined) this.lazy.add(lazy);
+      const isTop = !way.slice(WRAPPER_DEPTH, -1).some(({ type }) => SOURCE_TYPE.test(type));
+      this.firstUses.add(way, isTop);
     });
+    this.firstUses.finish();
     this.all.sort((a, b) => a.start - b.start || b.end - a.end);
     let open: Source | undefined;
     for (const source of this.all) {
@@ -89,8 +89,13 @@ export class Sources {
       (parent.type === "Property" && (parent.method || parent.kind !== "init"));
     const { start, end } = isMethod && parent.value === node ? parent : node;
     const labels = [node.type.endsWith("Declaration") ? nameOf((node as Class).id) : ""];
-    for (let i = way.length - 2; i > 0 && !SOURCE_TYPE.test(way[i]!.type); i--)
-      labels.push(labelIn(way[i]!, way[i + 1]!));
+    const conditions = [];
+    for (let i = way.length - 2; i > 0 && !SOURCE_TYPE.test(way[i]!.type); i--) {
+      const [outer, inner] = [way[i]!, way[i + 1]!];
+      labels.push(labelIn(outer, inner));
+      if (outer.type === "IfStatement" && inner === outer.consequent)
+        conditions.push({ start: outer.test.start, end: outer.test.end });
+    }
     const label = labels.filter(Boolean).toReversed().join(" ");
     const fields = node.type.startsWith("Class") ? fieldsOf(node as Class) : undefined;
     const nameEnd = node.type === "StaticBlock" ? start + "static {".length : node.start;
@@ -99,6 +104,7 @@ export class Sources {
       end,
       nameEnd,
       label,
+      conditions,
       isDeclared: node.type.endsWith("Declaration") || parent.type === "VariableDeclarator",
       file: path,
       origin,
@@ -129,8 +135,12 @@ export class Sources {
   }
 
   /** Returns the text without its indentation. */
-  textOf({ start, end }: Source): string {
+  textOf({ start, end }: Pick<Source, "start" | "end">): string {
     return this.#text.slice(start, end).replaceAll(/\n */g, "\n");
+  }
+
+  conditionsOf({ conditions }: Source): string {
+    return conditions.map((one) => this.textOf(one)).join("\n");
   }
 
   /** Returns the text without the numbers that the bundler may have appended to names. */
@@ -148,23 +158,6 @@ function countUpTo(length: number, isBefore: (index: number) => boolean): number
     else to = middle;
   }
   return from;
-}
-
-/** Returns the last name in an expression such as `this.bus.on`, or "". */
-function nameOf(node: AnyNode | null | undefined): string {
-  if (node?.type === "Identifier") return withoutNumber(node.name);
-  if (node?.type === "MemberExpression") return keyName(node.property, node.computed);
-  return node?.type === "Literal" &&
-    typeof node.value === "string" &&
-    node.value.length <= NAME_LENGTH_MAX
-    ? JSON.stringify(node.value)
-    : "";
-}
-
-function keyName(key: AnyNode, isComputed: boolean): string {
-  if (key.type === "Literal") return String(key.value);
-  if (key.type === "PrivateIdentifier") return `#${key.name}`;
-  return key.type === "Identifier" && !isComputed ? key.name : `[${nameOf(key)}]`;
 }
 
 /** Returns what a node says about the function that is in its child. */
@@ -227,46 +220,4 @@ function keysOf(node: AnyNode): string | undefined {
   return node.properties
     .map((one) => (one.type === "Property" ? keyName(one.key, one.computed) : "…"))
     .join();
-}
-
-/** Returns the name that the last node assigns, if a test for the absence of its value leads there. */
-function lazyNameIn(way: readonly AnyNode[]): string | undefined {
-  const node = way.at(-1)!;
-  if (node.type !== "AssignmentExpression") return undefined;
-  const name = nameOf(node.left);
-  const isGuard = (one: AnyNode, child: AnyNode | undefined): boolean => {
-    if (one.type === "LogicalExpression")
-      return child !== one.left && isSetIf(one.left, name) === (one.operator !== "&&");
-    if (one.type === "IfStatement" || one.type === "ConditionalExpression")
-      return child !== one.test && isSetIf(one.test, name) === (child === one.alternate);
-    // As in `if (client) return client;`.
-    return (
-      one.type === "BlockStatement" &&
-      one.body.some(
-        (each) =>
-          each.end <= node.start &&
-          each.type === "IfStatement" &&
-          each.consequent.type === "ReturnStatement" &&
-          nameOf(each.consequent.argument) === name &&
-          isSetIf(each.test, name) === true,
-      )
-    );
-  };
-  const isLazy =
-    /^(\?\?|\|\|)=$/.test(node.operator) ||
-    way.some((one, i) => isGuard(one, way[i + 1])) ||
-    (node.right.type === "LogicalExpression" && isGuard(node.right, undefined));
-  return isLazy ? name : undefined;
-}
-
-/** Whether a name has a value if a condition such as `!client` or `client === undefined` is true. Undefined for other conditions. */
-function isSetIf(test: AnyNode, name: string): boolean | undefined {
-  if (test.type === "UnaryExpression") {
-    const inner = isSetIf(test.argument, name);
-    return inner === undefined || test.operator !== "!" ? inner : !inner;
-  }
-  if (test.type !== "BinaryExpression") return nameOf(test) === name || undefined;
-  return isSetIf(test.left, name) && /^[=!]=/.test(test.operator)
-    ? test.operator.startsWith("!")
-    : undefined;
 }

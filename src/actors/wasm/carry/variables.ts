@@ -11,6 +11,7 @@ import type { Place, Root } from "./places.ts";
 import type { TopVariable } from "./scopes.ts";
 import { Settling, WHOLE } from "./settling.ts";
 import type { Sides } from "./sides.ts";
+import { deletedIds } from "./tombstones.ts";
 import { HEAD } from "./writes.ts";
 
 export interface OldVariable {
@@ -234,7 +235,7 @@ export class Variables {
         ? was.items.length
         : 0;
     const present = slotsById(now);
-    const removed = [...slotsById(was).keys()].filter((id) => !present.has(id));
+    const removed = deletedIds(actor, was, now);
     const unwritten = [...present].flatMap(([id, slot]) =>
       written.has(id) || assigned.has(id) || slot.name === "" || !isClean(slot.value) ? [] : id,
     );

@@ -243,7 +243,7 @@ export class QuickJsHeap implements Heap {
     let key = this.#keys.get(atom);
     if (key === undefined) {
       key = KEY.field + this.#values.atom(atom);
-      if (atom === 0 || BRAND.test(key)) key = "";
+      if (atom === 0 || BRAND.test(key) || key === KEY.field + at.TOMBSTONES) key = "";
       this.#keys.set(atom, key);
     }
     return key;

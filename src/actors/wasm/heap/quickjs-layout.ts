@@ -55,6 +55,9 @@ export const PROMISE = { isHandled: 20, result: 24 };
 export const GENERATOR = { locals: 40, position: 52, stackEnd: 64 };
 export const ITERATOR_BYTES = 16;
 
+/** The private field in which an upgrade notes the keys that handlers have deleted. */
+export const TOMBSTONES = "<deleted>";
+
 export const CLASS = {
   object: 1,
   array: 2,

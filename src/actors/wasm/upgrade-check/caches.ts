@@ -18,6 +18,7 @@ import {
   isPart,
   isPublicCache,
   isSetting,
+  isWorkingField,
   packageOf,
 } from "./known-caches.ts";
 import { type Place, placeIn, stepsText, wayTo } from "./place.ts";
@@ -26,7 +27,7 @@ import { type Place, placeIn, stepsText, wayTo } from "./place.ts";
 const CONTEXTS = /^(HandlerContext|Context|State)$/;
 
 /** Code that makes a value when it finds the place empty, as `client ??= new OpenAI()` does. */
-const LAZY_USE = String.raw`NAME *(\?\?|\|\||or\b|is None|is not None:\s+return|===? (null|void 0|None))|(!|\bnot )([\w$]+\.)*NAME|cached_property\s+def NAME`;
+const LAZY_USE = String.raw`NAME *(\?\?|\|\||or\b|is None|is not None:\s+return|===? (null|void 0|None))|(!|\bnot )([\w$]+\.)*NAME|if \(([\w$]+\.)*NAME\) return|cached_property\s+def NAME`;
 /** The bundler declares the variables of the top level with `var`. */
 const TIMER = String.raw`(?<!(const|let) )NAME (\?\?|\|\|)?= set(Timeout|Interval)\(`;
 
@@ -53,6 +54,7 @@ export class Caches {
     const { first, old } = this.#ports;
     const { origin, isOfPackage, variable, step } = place;
     if (this.#isListed(origin) || (isOfPackage && this.#isListed(variable.origin))) return true;
+    if (wayTo(place).some((one) => isWorkingField(one.origin, nameAt(one)))) return true;
     const made = typeof now === "number" ? old.read(now) : undefined;
     if (origin === RUNTIME && isRuntimeCache(place)) return true;
     if (isOfPackage) {
@@ -101,8 +103,8 @@ export class Caches {
   }
 
   /** Whether the author's code has the name of the place in this pattern. */
-  #isUsedIn({ step, variable }: Place, pattern: string): boolean {
-    const name = step === "" || step === KEY.internal ? variable.name : nameOfKey(String(step));
+  #isUsedIn(place: Place, pattern: string): boolean {
+    const name = nameAt(place);
     if (!/^#?[\w$]+$/.test(name)) return false;
     // The bundler may have appended a number.
     const source = pattern.replaceAll("NAME", () => `(?<![\\w$])${RegExp.escape(name)}\\d*\\b`);
@@ -137,6 +139,10 @@ export class Caches {
     for (const address of seen) this.#cleared.add(address);
     return false;
   }
+}
+
+function nameAt({ step, variable }: Place): string {
+  return step === "" || step === KEY.internal ? variable.name : nameOfKey(String(step));
 }
 
 /** A message decodes its parts on demand, and functions of the standard library have caches in their closures. */

@@ -1,5 +1,5 @@
 /** Finds what the new memory has in the places of the old top level: by names, and in a table by what tells the row from the others. */
-import { type Content, entryKey, type Heap, nameOfKey, type Value } from "../heap/heap.ts";
+import { type Content, entryKey, type Heap, KEY, nameOfKey, type Value } from "../heap/heap.ts";
 import { indexOfKeys, isCode, type Keys } from "./contents.ts";
 import type { DeclaredChanges } from "./declared-changes.ts";
 import type { Change, FirstState } from "./first-state.ts";
@@ -92,7 +92,18 @@ export class Counterparts {
       label === undefined
         ? fields.filter(({ length }, i) => length === 1 || i < CANDIDATES_MAX)
         : [label];
-    const [before, after] = [alike(old, table, by), alike(next, newTable, by)];
+    let [before, after] = [alike(old, table, by), alike(next, newTable, by)];
+    // Functions without names differ by the variables that they have captured.
+    if (before.length !== after.length && isCode(row)) {
+      const hasCells =
+        (heap: Heap, { items }: Content) =>
+        (i: number): boolean =>
+          cellsOf(heap.read(items[i] as number)) === cellsOf(row);
+      [before, after] = [
+        before.filter(hasCells(old, table)),
+        after.filter(hasCells(next, newTable)),
+      ];
+    }
     if (before.length !== after.length) return undefined;
     return newTable.items[after[indexIn(before, index)] ?? -1];
   }
@@ -142,6 +153,10 @@ export class Counterparts {
     });
     return JSON.stringify([row.kind === "code" ? declared.renamed(row.type) : "", texts]);
   }
+}
+
+function cellsOf({ keys }: Content): string {
+  return String(keys.filter((key) => key.startsWith(KEY.cell)).toSorted());
 }
 
 function fieldsOf(content: Content): Keys {

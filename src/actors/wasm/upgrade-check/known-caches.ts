@@ -35,6 +35,14 @@ const WITHOUT_DATA = [
 /** Their fields that are caches, although they are public and have a first value. */
 const PUBLIC_CACHES = new Set([".config_checked"]);
 
+/** Packages that hold data, with the names of the fields and variables in which they only note their work. */
+const WORKING_FIELDS = new Map([
+  ["fuse.js", ["_lastQuery", "_lastSearcher"]],
+  ["handlebars", ["compiled", "Parser", "yy", "blockParams", "knownHelpers"]],
+  ["i18next", ["pluralRulesCache", "nonEmptyBundles"]],
+  ["p-queue", ["#idAssigner"]],
+]);
+
 /** These hold no data as parts of the objects above. */
 const PARTS =
   /^(p-queue|eventemitter3|httpx2?|pydantic|annotated_types|@langchain\/core\/dist\/messages\/system|langchain_core\/messages\/system|langgraph\/types)\b/;
@@ -54,6 +62,10 @@ export function holdsNoData(origin: string): boolean {
 
 export function isPublicCache(key: string): boolean {
   return PUBLIC_CACHES.has(key);
+}
+
+export function isWorkingField(origin: string, name: string): boolean {
+  return WORKING_FIELDS.get(packageOf(origin))?.includes(name) === true;
 }
 
 export function isPart(origin: string): boolean {

@@ -22,27 +22,48 @@ const FIELD = new RegExp(
 /** `status: "open"`, `status = "open"` and `["status"] = "open"`. */
 const ASSIGNED = new RegExp(String.raw`(?<![\w$])(${WORD})["']?\]? ?[:=] ?${QUOTED}`, "g");
 const ACCESS = new RegExp(String.raw`(?<![\w$])${WORD}\.${WORD}(?![\w$(])`, "g");
-const KEY_IN_LITERAL = new RegExp(String.raw`[{,]\s{0,80}["']?(${WORD})["']?:`, "g");
+/** `{ name: …`, `{ name }`, `"name": …`, `a.name = …` and `a["name"] = …`. */
+const SET = new RegExp(
+  String.raw`(?<=[{,]\s{0,80})(?:["']?(${WORD})["']?:|(${WORD})(?=\s*[,}]))|(?:\.(${WORD})|\[["'](${WORD})["']\]) = `,
+  "g",
+);
+/** Braces that take an object apart, as in `const { name } =` and `({ name }) =>`. */
+const PATTERN = /(?<=(?:const|let|var) )\{[^{}]*\}|\{[^{}]*\}(?=[\w$, ]{0,80}\) (?:=>|\{))/g;
 const TESTED = new RegExp(String.raw`(?:[=!]==? |case )${QUOTED}`, "g");
 
 function namesIn(source: string): Set<string> {
   return new Set(source.matchAll(FIELD).map((match) => match.slice(1).find(Boolean)!));
 }
 
-/** Finds the names that stay in use elsewhere: `note.text` is gone, and `note.body` has come with a literal that has `body`. */
+/** Counts the matches of a pattern by the names in them. */
+function countsIn(source: string, pattern: RegExp): (name: string) => number {
+  const all = Map.groupBy(source.matchAll(pattern), (match) => match.slice(1).find(Boolean));
+  return (name) => all.get(name)?.length ?? 0;
+}
+
+/**
+ * Finds the names that stay in use elsewhere, as `text` does for messages. The new code sets such a field less often, and a new one instead.
+ * Either `note.text` has become `note.body`, or nothing sets `text` any more and less code uses it.
+ */
 function replacedNames(old: string, next: string, added: readonly string[]): string[] {
+  const [oldSets, newSets] = [old, next].map((one) => countsIn(one.replaceAll(PATTERN, ""), SET));
+  const [oldUses, newUses] = [old, next].map((one) => countsIn(one, FIELD));
+  const fields = added.filter((name) => newSets!(name) > 0);
   const [before, after] = [old, next].map((source) => new Set(source.match(ACCESS)));
-  const made = new Set(next.matchAll(KEY_IN_LITERAL).map(([, name]) => name!));
-  const isNewField = (name: string): boolean => made.has(name) && added.includes(name);
   const parts = (accesses: Set<string>): string[][] => [...accesses].map((one) => one.split("."));
   const owners = new Set(
-    parts(after!.difference(before!)).flatMap(([owner, name]) => (isNewField(name!) ? owner! : [])),
+    parts(after!.difference(before!)).flatMap(([owner, name]) =>
+      fields.includes(name!) ? owner! : [],
+    ),
   );
-  const keysIn = (source: string, name: string): number =>
-    source.split(new RegExp(String.raw`[{,]\s{0,80}["']?${RegExp.escape(name)}["']?\s{0,80}[:,}]`))
-      .length;
-  return parts(before!.difference(after!)).flatMap(([owner, name]) =>
-    owners.has(owner!) && keysIn(next, name!) < keysIn(old, name!) ? name! : [],
+  const ofOwners = parts(before!.difference(after!)).flatMap(([owner, name]) =>
+    owners.has(owner!) ? name! : [],
+  );
+  const isReadLess = (name: string): boolean => newUses!(name) < oldUses!(name) - oldSets!(name);
+  return [...(fields.length > 0 ? namesIn(old) : [])].filter(
+    (name) =>
+      newSets!(name) < oldSets!(name) &&
+      (ofOwners.includes(name) || (newSets!(name) === 0 && isReadLess(name))),
   );
 }
 

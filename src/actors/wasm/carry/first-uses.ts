@@ -1,0 +1,146 @@
+/** Finds the author's code that runs only while a variable or field is empty, as in `bot ??= new Bot()` and `if (!ready) init()`. */
+import type { AnyNode, AssignmentExpression } from "acorn";
+import { recursive, type RecursiveVisitors } from "acorn-walk";
+import { nameOf } from "./node-names.ts";
+
+/** The handlers of the SDK. Their first parameter is the message. */
+const HANDLER = /^(on[A-Z]\w*|fetch)$/;
+const FUNCTION_TYPE = /^(ArrowFunctionExpression|Function(Expression|Declaration))$/;
+
+export class FirstUses {
+  /** The names whose values the code would make again. No other code assigns them, and no message goes into them. */
+  readonly remade = new Set<string>();
+  /** For each name: a text that changes if the code that fills it does. */
+  readonly code = new Map<string, string>();
+  readonly #guarded: (readonly [name: string, node: AnyNode])[] = [];
+  /** The declarations of the top level, by their identifiers. */
+  readonly #declared = new Map<string, AnyNode>();
+  readonly #assignments: { node: AssignmentExpression; isOfMessage: boolean }[] = [];
+
+  /** Takes the way to each node of the author's files. `isTop` is false within functions. */
+  add(way: readonly AnyNode[], isTop: boolean): void {
+    const node = way.at(-1)!;
+    for (const one of guardedBy(node)) this.#guarded.push(one);
+    const isDeclaration = /^(VariableDeclarator|(Function|Class)Declaration)$/.test(node.type);
+    const id = isDeclaration && "id" in node ? node.id : undefined;
+    if (isTop && id?.type === "Identifier") this.#declared.set(id.name, node);
+    if (!isTop && node.type === "AssignmentExpression" && !isEmpty(node.right))
+      this.#assignments.push({ node, isOfMessage: usesMessage(way, node.right) });
+  }
+
+  /** Call it after the last node. */
+  finish(): void {
+    const assignments = Map.groupBy(this.#assignments.splice(0), ({ node }) => nameOf(node.left));
+    for (const [name, guarded] of Map.groupBy(this.#guarded.splice(0), ([one]) => one)) {
+      const { words, reached } = this.#follow(guarded.map(([, node]) => node));
+      const all = assignments.get(name) ?? [];
+      const inside = all.filter(({ node, isOfMessage }) => reached.has(node) && !isOfMessage);
+      if (inside.length > 0) this.code.set(name, words.join(" "));
+      if (inside.length > 0 && inside.length === all.length) this.remade.add(name);
+    }
+    this.#declared.clear();
+  }
+
+  /** Reads what runs at once. Functions that are only stored get their new code anyway. */
+  #follow(starts: readonly AnyNode[]): { words: string[]; reached: Set<AnyNode> } {
+    const [words, reached, due] = [[] as string[], new Set<AnyNode>(), new Set(starts)];
+    const follow = (identifier: string, isCalled: boolean): void => {
+      const node = this.#declared.get(identifier);
+      const value = node?.type === "VariableDeclarator" ? node.init : node;
+      if (!value || !FUNCTION_TYPE.test(value.type)) due.add(value ?? starts[0]!);
+      else if (isCalled && "body" in value) due.add(value.body as AnyNode);
+    };
+    const visitors: RecursiveVisitors<undefined> = {
+      Function: () => undefined,
+      Literal: ({ raw }) => void words.push(raw!),
+      TemplateElement: ({ value }) => void words.push(value.raw),
+      Identifier: ({ name }) => follow(name, false),
+      MethodDefinition: ({ kind, value }, _, walk) => {
+        if (kind === "constructor") for (const one of [...value.params, value.body]) walk(one, _);
+      },
+      AssignmentExpression: (node, _, walk) => {
+        reached.add(node);
+        walk(node.right, _);
+      },
+      CallExpression: ({ callee, arguments: args }, _, walk) => {
+        if (callee.type === "MemberExpression" && nameOf(callee.object) === "console") return;
+        words.push(nameOf(callee));
+        if (callee.type === "Identifier") follow(callee.name, true);
+        for (const one of [callee, ...args]) walk(one, _);
+      },
+    };
+    for (const node of due) recursive(node, undefined, visitors);
+    return { words, reached };
+  }
+}
+
+/** Returns the parts of a node that run only if a name has no value. */
+function guardedBy(node: AnyNode): (readonly [name: string, node: AnyNode])[] {
+  if (node.type === "AssignmentExpression") {
+    const [name, { right }] = [nameOf(node.left), node];
+    const keepsValue = right.type === "LogicalExpression" && guardedBy(right)[0]?.[0] === name;
+    return keepsValue || /^(\?\?|\|\|)=$/.test(node.operator) ? [[name, node]] : [];
+  }
+  if (node.type === "LogicalExpression") {
+    const { name, isSet } = testOf(node.left);
+    return name !== "" && isSet === (node.operator !== "&&") ? [[name, node.right]] : [];
+  }
+  if (node.type === "IfStatement" || node.type === "ConditionalExpression") {
+    const { name, isSet } = testOf(node.test);
+    const branch = isSet ? node.alternate : node.consequent;
+    return name !== "" && branch ? [[name, branch]] : [];
+  }
+  if (node.type !== "BlockStatement") return [];
+  // As in `if (client) return client;`.
+  return node.body.flatMap((one, i) => {
+    if (one.type !== "IfStatement" || one.consequent.type !== "ReturnStatement") return [];
+    const { name, isSet } = testOf(one.test);
+    return name !== "" && isSet ? node.body.slice(i + 1).map((rest) => [name, rest] as const) : [];
+  });
+}
+
+/** Returns the name that a condition such as `!client` or `client === undefined` tests, and whether that has a value if it is true. */
+function testOf(test: AnyNode): { name: string; isSet: boolean } {
+  if (test.type === "UnaryExpression" && test.operator === "!") {
+    const { name, isSet } = testOf(test.argument);
+    return { name, isSet: !isSet };
+  }
+  if (test.type === "BinaryExpression" && /^[=!]=/.test(test.operator) && isEmpty(test.right))
+    return { name: testOf(test.left).name, isSet: test.operator.startsWith("!") };
+  return { name: test.type === "Literal" ? "" : nameOf(test), isSet: true };
+}
+
+function isEmpty(node: AnyNode): boolean {
+  if (node.type === "Literal") return node.raw === "null" || node.value === false;
+  return node.type === "UnaryExpression" ? node.operator === "void" : nameOf(node) === "undefined";
+}
+
+/** Whether an expression uses the message of the handler around it, or a variable that is computed from it. */
+function usesMessage(way: readonly AnyNode[], value: AnyNode): boolean {
+  const handler = way.find((one, i) => FUNCTION_TYPE.test(one.type) && isHandler(one, way[i - 1]!));
+  const message = handler && "params" in handler ? handler.params[0] : undefined;
+  if (message === undefined) return false;
+  const tainted = identifiersIn(message);
+  const uses = (node: AnyNode): boolean => !identifiersIn(node).isDisjointFrom(tainted);
+  recursive(handler!, undefined, {
+    VariableDeclarator: ({ id, init }) => {
+      if (init && uses(init)) for (const name of identifiersIn(id)) tainted.add(name);
+    },
+  });
+  return uses(value);
+}
+
+function isHandler(node: AnyNode, parent: AnyNode): boolean {
+  const names = [node, parent].map((one) => ("id" in one ? one.id : "key" in one ? one.key : null));
+  return names.some((one) => HANDLER.test(nameOf(one)));
+}
+
+function identifiersIn(node: AnyNode): Set<string> {
+  const names = new Set<string>();
+  const add = ({ name }: { name: string }): void => void names.add(name);
+  recursive(node, undefined, {
+    Identifier: add,
+    VariablePattern: add,
+  } as RecursiveVisitors<undefined>);
+  return names;
+}

@@ -1,0 +1,23 @@
+/** Reads the names in a program's syntax tree, without the numbers that the bundler has appended. */
+import type { AnyNode } from "acorn";
+import { withoutNumber } from "../heap/program-outline.ts";
+
+/** A longer string is a text that authors edit, and no name. */
+const NAME_LENGTH_MAX = 40;
+
+/** Returns the last name in an expression such as `this.bus.on`, or "". */
+export function nameOf(node: AnyNode | null | undefined): string {
+  if (node?.type === "Identifier") return withoutNumber(node.name);
+  if (node?.type === "MemberExpression") return keyName(node.property, node.computed);
+  return node?.type === "Literal" &&
+    typeof node.value === "string" &&
+    node.value.length <= NAME_LENGTH_MAX
+    ? JSON.stringify(node.value)
+    : "";
+}
+
+export function keyName(key: AnyNode, isComputed: boolean): string {
+  if (key.type === "Literal") return String(key.value);
+  if (key.type === "PrivateIdentifier") return `#${key.name}`;
+  return key.type === "Identifier" && !isComputed ? key.name : `[${nameOf(key)}]`;
+}

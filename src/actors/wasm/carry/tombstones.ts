@@ -1,0 +1,47 @@
+/**
+ * Keeps a first key deleted over versions that lack it. While a version has the key, its absence shows the deletion. Otherwise the object
+ * has the id of the slot in a private field, which no program can see.
+ */
+import { AUTHOR } from "../heap/heap.ts";
+import { PROPERTY_FLAG, TOMBSTONES } from "../heap/quickjs-layout.ts";
+import { own } from "./builder.ts";
+import { type Item, type Slot, slotsById } from "./items.ts";
+import type { Objects } from "./objects.ts";
+import type { PlacerParts } from "./placer.ts";
+import { placeIn } from "./places.ts";
+import type { Sides } from "./sides.ts";
+import { removeSlot } from "./slot-changes.ts";
+
+export function hasTombstones({ key, name }: Slot): boolean {
+  return key !== undefined && name === TOMBSTONES;
+}
+
+/** Returns the ids of the first slots that handlers have deleted, in this version or in earlier ones. */
+export function deletedIds(actor: Objects, was: Item, now: Item): string[] {
+  const earlier = actor.text(now.slots.find(hasTombstones)?.value) ?? "[]";
+  const own = [...slotsById(was)].flatMap(([id, { key }]) => (typeof key === "number" ? [] : id));
+  const all = new Set([...(JSON.parse(earlier) as string[]), ...own]);
+  return [...all].filter((id) => !slotsById(now).has(id));
+}
+
+/** Call it before the written slots are placed, because a rename may give one of them the name of a deleted one. */
+export function carryTombstones(
+  { actor, writes, pairs, builder }: Sides,
+  { edits, manifests, owners }: PlacerParts,
+): void {
+  for (const [number, { was, now }] of writes.changes) {
+    const [home, ids] = [writes.placeOf(number), deletedIds(actor, was, now)];
+    if (ids.length === 0 || home.root.origin !== AUTHOR || pairs.of(number) === 0) continue;
+    if (manifests.isDropped(home) || owners.of(placeIn(home, writes.refOf(number), 0))) continue;
+    const [{ slots, gained, fresh }, target] = [edits.of(number), own(pairs.of(number))];
+    const [absent, arriving] = [[] as string[], new Set(gained)];
+    for (const id of ids.filter((one) => !slots.has(one))) {
+      const slot = slotsById(fresh).get(id);
+      if (slot === undefined) absent.push(id);
+      else if (arriving.has(slot)) removeSlot(builder, target, slot);
+    }
+    if (absent.length === 0) continue;
+    const [key, text] = [builder.symbol(TOMBSTONES, "private"), JSON.stringify(absent)];
+    builder.define(target, key, builder.string(text), PROPERTY_FLAG.configurable);
+  }
+}

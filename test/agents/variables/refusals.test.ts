@@ -1,0 +1,228 @@
+/** An upgrade that would change what a handler has written or stored is refused, and names a way on. */
+import { expect, test } from "vitest";
+import { filesOf, type Program, upgraded } from "./edited-programs.ts";
+import { build, changed, type Changes, rename, shown } from "./versions.ts";
+
+/** The name and a part of the text of the loss, the way on, and what is shown then. */
+type Refusal = readonly [...Program, name: string, text: string, way: Changes, expected: unknown];
+
+const PAID = [
+  `const T = { tea: { cents: «300|450» } }, paid = [];`,
+  "paid.push(T.tea)",
+  "[paid[0].cents, T.tea.cents]",
+] as const;
+const LINES = [
+  "const lines = [];",
+  "lines.push({ «cents|amount»: 7 })",
+  "[lines, lines[0].«cents|amount»]",
+] as const;
+
+const REFUSED: Record<string, Refusal> = {
+  "a paid price, which is kept": [
+    ...PAID,
+    "paid",
+    "the edit changes T.tea.cents",
+    { keep: ["paid"] },
+    [300, 450],
+  ],
+  "a paid price, whose table is kept": [
+    ...PAID,
+    "paid",
+    "paid[0] refers to T.tea",
+    { keep: ["T"] },
+    [300, 300],
+  ],
+  "a Map with objects as keys, one of which is deleted": [
+    `const A = { id: "a" }, B = { id: "b" }, prices = new Map([[A, 1], [B, «2|3»]]);`,
+    "prices.delete(A)",
+    "[prices.has(A), prices.get(B)]",
+    "prices",
+    "another value",
+    { keep: ["prices"] },
+    [false, 2],
+  ],
+  "a row of a list that a handler has sorted": [
+    `const menu = [{ name: "tea", price: «3|4» }, { name: "egg", price: 1 }];`,
+    "menu.reverse()",
+    "menu[1].price",
+    "menu",
+    "the edit changes its items",
+    { keep: ["menu"] },
+    3,
+  ],
+  "the name of a field that the code also uses otherwise": [
+    "const notes = [];",
+    "notes.push({ «text|body»: m.text })",
+    "notes.map((n) => n.«text|body»)",
+    "*.text",
+    "notes[0].text",
+    { renames: [rename("*.text", "*.body")] },
+    ["go"],
+  ],
+  "the name of a field that the code now takes from the message": [
+    "const notes = [];",
+    "«notes.push({ text: m.text })|const { text } = m; notes.push({ body: text })»",
+    "notes.map((«n|row») => «n.text|row.body»)",
+    "*.text",
+    "notes[0].text",
+    { renames: [rename("*.text", "*.body")] },
+    ["go"],
+  ],
+  "the name of a field that is only assigned": [
+    "const notes = [];",
+    "const note = {}; note.«text|body» = m.text; notes.push(note)",
+    "notes.map((note) => note.«text|body»)",
+    "*.text",
+    "notes[0].text",
+    { renames: [rename("*.text", "*.body")] },
+    ["go"],
+  ],
+  "what a package has stored in its own variable": [
+    `import { add, hi, use } from "texts"; add("de", { hi: «"Hallo"|"Guten Tag"» });`,
+    `use("de")`,
+    "hi()",
+    "texts",
+    "the edit changes",
+    { keep: ["texts"] },
+    "Hallo",
+  ],
+  "a paid price, which follows": [...PAID, "paid", "T.tea", { drop: ["T"] }, [450, 450]],
+  "a stored row that handlers change": [
+    `const T = { tea: { cents: «300|450», sold: 0 } }, paid = [];`,
+    "paid.push(T.tea); T.tea.sold++",
+    "[paid[0], paid[0] === T.tea]",
+    "paid",
+    "T.tea.cents",
+    { keep: ["paid"] },
+    [{ cents: 300, sold: 1 }, true],
+  ],
+  "the options of a package's object": [
+    `import { Index } from "index"; const index = new Index({ fields: [«|"title", »"text"] }), find = ((one) => () => one.find("text"))(index);`,
+    `index.add({ text: "a" })`,
+    "[find(), index.numbers]",
+    "index",
+    "belongs to the package index",
+    { keep: ["index"] },
+    [["a"], { text: 0 }],
+  ],
+  "a list that handlers have shortened": [
+    `const tools = ["a", «"b", |»"c"];`,
+    "tools.pop()",
+    "tools",
+    "tools",
+    "than by appending",
+    { keep: ["tools"] },
+    ["a", "b"],
+  ],
+  "a row with data that the new table lacks": [
+    `const rows = [{ id: «"a"|"b"», n: 0 }];`,
+    "rows[0].n++",
+    "rows",
+    "rows",
+    "no such row",
+    { keep: ["rows"] },
+    [{ id: "a", n: 1 }],
+  ],
+  "the size of a buffer": [
+    "const bytes = new Uint8Array(«2|3»);",
+    "bytes[1] = 7",
+    "[...bytes]",
+    "bytes",
+    "another size",
+    { keep: ["bytes"] },
+    [0, 7],
+  ],
+  "the name of a variable in a closure": [
+    "const next = ((«n|count») => () => ++«n|count»)(0);",
+    "next()",
+    "m.text || next()",
+    "next.n",
+    "",
+    { renames: [rename("next.n", "next.count")] },
+    2,
+  ],
+  "the name of a field of records": [
+    ...LINES,
+    "*.cents",
+    "lines[0].cents",
+    { renames: [rename("*.cents", "*.amount")] },
+    [[{ amount: 7 }], 7],
+  ],
+  "the name of a field that is dropped": [
+    ...LINES,
+    "*.cents",
+    "",
+    { drop: ["*.cents"] },
+    [[{}], null],
+  ],
+  "the name of a field that stays": [
+    ...LINES,
+    "*.cents",
+    "",
+    { keep: ["*.cents"] },
+    [[{ cents: 7 }], null],
+  ],
+  "a status": [
+    "const orders = [];",
+    `orders.push({ status: «"open"|"new"» })`,
+    `orders.map(({ status }) => status === «"open"|"new"»)`,
+    "orders",
+    "orders[0].status has a value",
+    { keep: ["orders"] },
+    [false],
+  ],
+};
+
+test.each(Object.entries(REFUSED))(
+  "an edit of %s is refused, with a way on",
+  async (_, [top, change, view, name, text, way, expected]) => {
+    const [actor, code] = [
+      await changed(filesOf([top, change, view], 0)),
+      await build(filesOf([top, change, view], 1)),
+    ];
+    expect(actor.upgrade(code).report!.lost).toMatchObject([
+      { name, detail: expect.stringContaining(text) as string },
+    ]);
+    const next = actor.upgrade(code, way);
+    const again = next.upgrade(code);
+    expect([next.report!.lost, again.report!.lost, shown(next), shown(again)]).toEqual([
+      [],
+      [],
+      expected,
+      expected,
+    ]);
+  },
+);
+
+test("the refusal of a stored reference names the constant that it could follow", async () => {
+  expect((await upgraded(PAID)).report!.lost).toMatchObject([{ name: "paid", constant: "T" }]);
+  const withData = await upgraded([PAID[0], `${PAID[1]}; T.jam = 1`, PAID[2]]);
+  expect(withData.report!.lost).toEqual([expect.not.objectContaining({ constant: "T" })]);
+});
+
+test.each<readonly [string, ...Program]>([
+  [
+    "has taken the place of a hoisted one",
+    "«|const price1 = 1;» let job;",
+    "const «price1 = 1, |»price2 = 2; job = () => price«1|2»; m.seen = price1 + price2",
+    "job()",
+  ],
+  [
+    "has another value",
+    "let job;",
+    "const «id = 1|user = { id: 1 }»; job = () => «id|user»",
+    "job()",
+  ],
+])("a stored function is refused if its new variable %s", async (_, ...program) => {
+  expect((await upgraded(program)).report!.lost).toMatchObject([
+    { name: "job", detail: expect.stringContaining("has not captured") as string },
+  ]);
+});
+
+test("a migration builds a closure again that the new code wraps", async () => {
+  const top = `const count = (n) => () => ++n, logged = (run) => () => run(); const next = «count(0)|logged(count(0))»;`;
+  expect((await upgraded([top, "next()", "0"])).report!.lost).toMatchObject([{ name: "next.n" }]);
+  const run = `«|export const migrations = [{ name: "a", select: "next() - 1", run(v, n) { v.next = logged(count(n)); } }];»`;
+  const actor = await upgraded([top + run, "next()", "next()"]);
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], 3]);
+});
