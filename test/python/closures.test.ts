@@ -130,6 +130,11 @@ describe("a function that a handler has made", () => {
       "jobs.append(lambda: -n)\n jobs.append(lambda: n)",
       "can't be told from others",
     ],
+    [
+      "jobs.extend([lambda: n, lambda: n])",
+      "jobs.extend([lambda: -n, lambda: n])",
+      "can't be told from others",
+    ],
     ["jobs.append(lambda: n)", "jobs.append(lambda: n + m)", "needs the variable m"],
     ["jobs.append(lambda: n)", "jobs.append(lambda k=1: n + k)", "other parameters"],
     ["jobs.append(lambda: n)", "pass", "the new code does not have"],
@@ -140,6 +145,19 @@ describe("a function that a handler has made", () => {
       new RegExp(`^jobs\\[0\\] is the function plan.<lambda>, .*${why}`),
     );
   });
+
+  test.each(["k=1", "j=n, k=1", "*, k=1"])(
+    "with an edited literal in the defaults %s is refused, and can be kept",
+    (parameters) => {
+      const version = (k: string, sign = "+") =>
+        stored(`jobs.append(lambda ${parameters.replace("1", k)}: n ${sign} k)`);
+      const actor = actorAfter(version("1"), "plan(5)");
+      expect(actor.upgrade(version("1", "-"))).toMatchObject(FINE);
+      expect(actor.upgrade(version("2")).lost).toMatchObject([{ name: "jobs", reason: "changed" }]);
+      expect(actor.upgrade(version("2"), { keep: ["jobs"] })).toMatchObject(FINE);
+      expect(actor.run("jobs[0]()")).toBe("6");
+    },
+  );
 
   test("follows a rename of the function that has made it", () => {
     const actor = actorAfter(stored("jobs.append(lambda: n)"), "plan(5)");
@@ -229,6 +247,15 @@ all = [make(), Shelf()]`;
         "[(one['rows'](2), one['word'](1)) for one in all[::2]], [one.box(1) == [one, 2] for one in all[1::2]]",
       ),
     ).toBe("([([[[1]]], 'c'), ([[[1]]], 'c')], [True, True])");
+  });
+
+  test("are freed with their function", () => {
+    const code = "import functools\nall = []\ndef make(): return functools.cache(lambda: [])";
+    const actor = actorAfter(code, "all.append(make()); all[0]()");
+    actor.upgrade(code);
+    expect(
+      actor.run("import gc, weakref; gone = weakref.ref(all.pop()); gc.collect()", "gone()"),
+    ).toBe("None");
   });
 
   test("keep the order in which they are evicted", () => {

@@ -42,12 +42,14 @@ test("an actor is rolled back to the last release", () => {
   expect(actor.run(READ)).toBe("('odd', True, 'odd', 'old', 'odd', 5, 2, 1)");
 });
 
-test("a lambda that the last release has exported as bytecode gets the new code", () => {
+test("a lambda that the last release has exported as bytecode gets the new code, and can return", () => {
   const quota = (n: number) =>
     `from collections import defaultdict\nquota = defaultdict(lambda: defaultdict(lambda: ${n}))`;
   const actor = earlierActor(quota(5), "quota[1][2] -= 1");
   expect(actor.upgrade(quota(9)).lost).toEqual([]);
   expect(actor.run("quota[1][2], quota[1][3]")).toBe("(4, 9)");
+  expect(actor.upgrade(quota(9), { isRollback: true, commit: PREVIOUS }).lost).toEqual([]);
+  expect(actor.run("quota[1][2], quota[1][4]")).toBe("(4, 9)");
 });
 
 test("a default that a migration of the last release has moved takes edits", () => {

@@ -136,6 +136,24 @@ test("conversations live through a week of ordinary changes", { timeout: 300_000
   expect(await ask("chat/waiting")).toBe("2 Be brief. waiting with free");
 });
 
+test("an agent in TypeScript imports the tuples and number keys of export_state as JSON", async () => {
+  await deploy(
+    "leaving",
+    "def handle(message, ctx): return ''\ndef export_state(): return {1: (2, 3)}",
+  );
+  await ask("leaving/x");
+  rmSync(join(folder, "leaving/agent.py"));
+  writeFileSync(
+    join(folder, "leaving/index.ts"),
+    `let state;
+export function importState(given) { state = given[1]; }
+export function onMessage() { return JSON.stringify(state); }`,
+  );
+  const { code, stderr } = await caxton("agent", "deploy", join(folder, "leaving"));
+  expect(code, stderr).toBe(0);
+  expect(await ask("leaving/x")).toBe("[2,3]");
+});
+
 const models = (more: string): string => `
 import attrs, pydantic
 from shop import cart

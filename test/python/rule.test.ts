@@ -11,7 +11,7 @@ describe("nothing is paired by position", () => {
 
   test("a removed item does not return", () => {
     const actor = actorAfter("tools = ['search', 'shell', 'mail']", "tools.remove('mail')");
-    expect(actor.upgrade("tools = ['search', 'mail']")).toMatchObject({
+    expect(actor.upgrade("tools = ['search', 'shell', 'post']")).toMatchObject({
       lost: [],
       notes: [{ name: "tools" }],
     });
@@ -19,6 +19,32 @@ describe("nothing is paired by position", () => {
     for (const list of ["'search', 'shell'", "'search', 'shell', 'mail'"])
       actor.upgrade(`tools = [${list}]`);
     expect(actor.run("tools")).toBe("['search', 'shell']");
+  });
+
+  test.each(["todo.pop(0)", "global todo; todo = todo[1:]"])(
+    "an edit of a queue is refused after %s, and the queue can be kept",
+    (line) => {
+      const actor = actorAfter("todo = ['a', 'b']", line);
+      const next = "todo = ['a', 'b', 'c']";
+      expect(actor.upgrade(next).lost).toMatchObject(changed("todo"));
+      expect(actor.upgrade(next, { keep: ["todo"] })).toMatchObject(FINE);
+      expect(actor.upgrade(next)).toMatchObject(FINE);
+      expect(actor.run("todo")).toBe("['b']");
+    },
+  );
+
+  test("a deleted key does not return after versions without it", () => {
+    const version = (keys: string) =>
+      `d, s, r = dict.fromkeys("${keys}", 1), set("${keys}"), dict.fromkeys("${keys}", 1)`;
+    const actor = actorAfter(
+      version("abc"),
+      "global r; del d['b'], d['c']; s.difference_update('bc'); r = {'a': 1}",
+    );
+    for (const keys of ["a", "ad"]) expect(actor.upgrade(version(keys))).toMatchObject(FINE);
+    actor.run("d['c'] = 2; s.add('c')", "0");
+    expect(actor.upgrade(version("a")).lost).toEqual([]);
+    expect(actor.upgrade(version("abc"), { isRollback: true }).lost).toEqual([]);
+    expect(actor.run("d, sorted(s), 'b' in r")).toBe("({'a': 1, 'c': 2}, ['a', 'c'], False)");
   });
 
   test("a reference follows its row, and keeps a copy of one that is gone", () => {
@@ -210,10 +236,24 @@ def remembering(function):
   test("an object with data that can't be carried is refused, unless the package has only caches", () => {
     const actor = actorAfter(version("a"), "index.rows[0] = (x for x in [])");
     expect(actor.upgrade(version("a")).lost).toEqual([
-      { name: "index", reason: "value", detail: "index.rows[0] is a generator" },
+      {
+        name: "index",
+        reason: "value",
+        detail: `index.rows[0] is a generator. If lib has only caches, list it in spec.upgrade.caches`,
+      },
     ]);
     expect(actor.upgrade(version("a"), { caches: ["lib"] })).toMatchObject(FINE);
     expect(actor.run("index.rows")).toBe("{}");
+  });
+
+  test("that only a handler has imported keep their variables, or are refused", () => {
+    const late = { "agent.py": "", "lib.py": lib };
+    const actor = actorAfter(late, "import lib; lib.level = 2; lib.default.add({'a': 1})");
+    for (const _ of "ab") expect(actor.upgrade(late)).toMatchObject(FINE);
+    expect(actor.run("import lib", "lib.level, lib.default.rows")).toBe("(2, {0: [1]})");
+    actor.run("import lib; lib.cache[1] = (x for x in [])", "0");
+    expect(actor.upgrade(late).lost).toMatchObject([{ name: "lib", reason: "package" }]);
+    expect(actor.upgrade(late, { caches: ["lib"] })).toMatchObject(FINE);
   });
 
   test("their variables, classes and decorators keep their state, and listed caches start empty", () => {
@@ -302,6 +342,48 @@ total, orders = {"${name}": 0, "unit": "${name}"}, []`;
     );
   });
 
+  const chat = (init: string) => `
+import collections
+LIMIT, chats = 5, []
+class Chat:
+    def __init__(self, name, size=1):
+        self.name, self.turns = name, []
+        self.size = size
+        self.mood = 0
+        if size > 9: print(size)
+        ${init}
+    def cheer(self): self.mood += 1`;
+
+  test("that are new are computed from constants and from fields that never change", () => {
+    const actor = actorAfter(chat(""), "chats.append(Chat('Ann', 3))");
+    for (const unknown of ["len(self.turns)", "self.mood", "[self]", "1 / 0", "1 if size else 2"])
+      expect(actor.upgrade(chat(`self.x = ${unknown}`)).lost, unknown).toMatchObject([
+        { name: "chats", reason: "value" },
+      ]);
+    const init =
+      "self.a = LIMIT; self.b = collections.defaultdict(int); self.c = f'{self.name.lower()}{size * self.a}'";
+    expect(actor.upgrade(chat(init))).toMatchObject(FINE);
+    expect(actor.run("chats[0].a, chats[0].b[0], chats[0].c")).toBe("(5, 0, 'ann15')");
+  });
+
+  test("take variables by a rename, and give them back in a rollback", () => {
+    const apart = "items, total = [], 0";
+    const joined = `
+import dataclasses
+@dataclasses.dataclass(slots=True)
+class State: items: list; total: int
+state = State([], 0)`;
+    const actor = actorAfter(apart, "global total; items.append(1); total = 2");
+    const renames = actor
+      .upgrade(joined)
+      .lost.map(({ name, newName }) => ({ from: name, to: newName!, beforeMigration: 0 }));
+    expect(actor.upgrade(joined, { renames }).lost).toEqual([]);
+    expect(actor.run("state.total += 1", "state")).toBe("State(items=[1], total=3)");
+    const undone = renames.map((one) => ({ ...one, from: one.to, to: one.from }));
+    expect(actor.upgrade(apart, { renames: undone, isRollback: true })).toMatchObject(FINE);
+    expect(actor.run("items, total")).toBe("([1], 3)");
+  });
+
   const account = (init: string, more = "") =>
     `class Account:\n def __init__(self): self.${init} = 0\n${more}\nfirst, made = Account(), []\ndef pay(one): one.balance = 7; return one`;
   const property =
@@ -355,6 +437,30 @@ test.each([
   const actor = actorAfter(code, change);
   for (const more of ["a = 1", "a = 2"]) expect(actor.upgrade(`${code}\n${more}`).lost).toEqual([]);
   expect(actor.run(view)).toBe(expected);
+});
+
+test("one refusal offers the new names of a variable, a class and a function", () => {
+  const version = (list: string, cls: string, next: string) =>
+    `class ${cls}: pass\ndef ${next}(): pass\n${list}, step = [], None`;
+  const actor = actorAfter(
+    version("inbox", "Msg", "ask"),
+    "global step; inbox.append(Msg()); step = ask",
+  );
+  const next = version("mails", "Mail", "prompt");
+  const renames = actor
+    .upgrade(next)
+    .lost.map(({ name, newName }) => ({ from: name, to: newName!, beforeMigration: 0 }));
+  expect(actor.upgrade(next, { renames })).toMatchObject(FINE);
+  expect(actor.run("type(mails[0]) is Mail, step is prompt")).toBe("(True, True)");
+});
+
+test("a value that a handler has made on demand is kept, with a note if its source is edited", () => {
+  const version = (word: string, more = "") =>
+    `PROMPT, bot = "${word}", None\ndef get():\n global bot\n if bot is None: bot = [PROMPT]\n${more}`;
+  const actor = actorAfter(version("a"), "get()");
+  expect(actor.upgrade(version("a", "other = 1"))).toMatchObject(FINE);
+  expect(actor.upgrade(version("b"))).toMatchObject({ lost: [], notes: [{ name: "bot" }] });
+  expect(actor.run("bot")).toBe("['a']");
 });
 
 test("an edit of the function that orders an object of a package is refused", () => {

@@ -10,11 +10,11 @@ import { manifest } from "../support/wire.ts";
 import { installedPackages } from "./installed-packages.ts";
 
 const PACKAGES =
-  `anytree==2.13.0 bidict==0.24.1 boltons==26.2.0 cachetools==8.0.5 intervaltree==3.2.1
+  `anytree==2.13.0 bidict==0.24.1 boltons==26.2.0 cachetools==8.0.5 intervaltree==3.2.1 Jinja2==3.1.6 MarkupSafe==3.0.4
   more-itertools==11.2.1 networkx==3.6.1 pybreaker==1.4.1 pyee==13.0.1 pygtrie==2.6.2 pyrsistent==0.20.0 schedule==1.2.2 six==1.17.0
   sortedcontainers==2.4.0 tinydb==4.9.0 transitions==0.9.3`.split(/\s+/);
 
-/** The answer of each package to its third word. An upgrade comes before the second and the third. */
+/** The answer of each package to its third word. An upgrade comes before the second and the third. It edits a template, the size of a cache and a list of tables. */
 const ANSWERS = {
   anytree: ["root", "tea", "jam", "egg"],
   bidict: [
@@ -29,6 +29,7 @@ const ANSWERS = {
     ["tea", "jam", "egg"],
   ],
   intervaltree: ["tea", "jam", "egg"],
+  jinja2: "egg 3",
   more_itertools: [2, 3],
   networkx: [["start", "tea", "jam", "egg"], 3],
   pybreaker: [3, "closed"],
@@ -65,8 +66,8 @@ async function ask(name: string, word: string): Promise<unknown> {
   return JSON.parse(text);
 }
 
-async function deploy(line: string): Promise<void> {
-  writeFileSync(join(home, "agent.py"), source.replace('"first"', `"${line}"`));
+async function deploy(version: number): Promise<void> {
+  writeFileSync(join(home, "agent.py"), source.replace("VERSION = 1", `VERSION = ${version}`));
   const { code, stderr } = await runCommand(["agent", "deploy", home], {
     CAXTON_ENDPOINT: server.endpoint,
   });
@@ -80,10 +81,10 @@ beforeAll(async () => {
   writeFileSync(join(home, "agent.yaml"), manifest("stateful", "{}"));
   server = await startServerProcess({ directory: join(folder, "data") });
   client = connect({ endpoint: server.endpoint });
-  await deploy("first");
-  for (const word of ["tea", "jam"]) {
+  await deploy(1);
+  for (const [i, word] of ["tea", "jam"].entries()) {
     for (const name of Object.keys(ANSWERS)) await ask(name, word);
-    await deploy(`after ${word}`);
+    await deploy(i + 2);
   }
 }, 600_000);
 

@@ -1,5 +1,6 @@
 /** The check of an upgrade finds what handlers in Python have written and the new memory lacks, whichever code has carried it. */
 import { describe, expect, test } from "vitest";
+import { hasOnlyCaches } from "../../src/actors/wasm/upgrade-check/known-caches.ts";
 import { checked } from "../agents/variables/checked.ts";
 import { expectBoundedCheck } from "../agents/variables/damaged-memories.ts";
 import { actorAfter, PythonActor } from "./guest.ts";
@@ -167,6 +168,21 @@ test("a dict whose keys are from id() is refused until a migration makes them ag
   const again = "def again(v): v['boxes'] = {id(box): box for box in v['boxes'].values()}";
   expect(actor.upgrade(`${code}${again}\nmigrations = [again]`).lost).toEqual([]);
   expect(actor.run("[key == id(box) for key, box in boxes.items()]")).toBe("[True, True, True]");
+});
+
+test("a dict that counts objects by their id() is refused until a migration gives it other keys", () => {
+  const code = "rows, counts = [], {}\ndef count(row): counts[id(row)] = 1\n";
+  const actor = actorAfter(code, "rows.extend([['a'], ['b']]); count(rows[1])");
+  expect(actor.upgrade(code).lost[0]!.detail).toContain("counts has id() of objects as keys");
+  const again =
+    "def again(v): v['counts'] = {row[0]: v['counts'].get(id(row)) for row in v['rows']}";
+  expect(actor.upgrade(`${code}${again}\nmigrations = [again]`).lost).toEqual([]);
+  expect(actor.run("counts")).toBe("{'a': None, 'b': 1}");
+});
+
+test("the check knows the caches of each package whose variables the runtime leaves out", () => {
+  const known = new PythonActor("from caxton.upgrade.packages import KNOWN").run("' '.join(KNOWN)");
+  expect(known.match(/\w+/g)!.filter((name) => !hasOnlyCaches(name))).toEqual([]);
 });
 
 test("a migration answers only for the variables that it uses", () => {

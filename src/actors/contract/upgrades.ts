@@ -16,6 +16,8 @@ export interface LostData {
   readonly detail?: string | undefined;
   /** The edited variable that the data refers to. If that is dropped, the data follows the edit. */
   readonly constant?: string | undefined;
+  /** The name that it seems to have in the new code. */
+  readonly newName?: string | undefined;
 }
 
 /** Says what happens to the variables of actors. All lists have names. */

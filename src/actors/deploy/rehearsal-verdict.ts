@@ -119,7 +119,10 @@ function remedies(
   const [missing, droppable] = [named("gone", "class"), named("gone", "value", "changed")];
   const findings: Finding[] = [];
   if (missing.length > 0) {
-    const guesses = missing.map((name) => [name, guessName(name, missing, added)] as const);
+    const known = new Map(losses.map(({ name, newName }) => [name, newName]));
+    const guesses = missing.map(
+      (name) => [name, known.get(name) ?? guessName(name, missing, added)] as const,
+    );
     // A name can't be on both sides, and the lineage remembers the earlier line.
     const earlier = Object.entries(settings.rename ?? {}).filter(
       ([from, to]) => !missing.includes(to) && guesses.every(([, guess]) => guess !== from),

@@ -10,12 +10,20 @@ import { trap } from "./host/turn-context.ts";
 
 /** First byte of a state with instructions. States of `exportState` in TypeScript and Python begin with another one. */
 const WITH_INSTRUCTIONS = 2;
+const PYTHON_RECORDS = 3;
 const HEADER_BYTES = 5;
 
 export const EXPORT_VARIABLES = Buffer.from('{"kind":"variables"}');
 /** Python's runtime then also exports large variables that are unchanged. Earlier runtimes ignore the second key. */
 export const EXPORT_ALL_VARIABLES = Buffer.from('{"kind":"variables","isComplete":true}');
+/** Asks Python's runtime for the result of `export_state` as JSON, also if that turns tuples into lists and keys into strings. */
+export const EXPORT_JSON = Buffer.from('{"kind":"json"}');
 export const DESCRIBE = Buffer.from('{"kind":"describe"}');
+
+/** Whether a result of Python's `export_state` is in the form that only Python reads. */
+export function isOnlyForPython(exported: Buffer | undefined): boolean {
+  return exported?.[0] === PYTHON_RECORDS;
+}
 
 export function withInstructions(
   kind: "variables" | "hooks",
@@ -74,8 +82,9 @@ const reportSchema = z.object({
   lost: listOf(
     z.object({
       name: text,
-      reason: z.enum(["gone", "class", "value", "changed"]),
+      reason: z.enum(["gone", "class", "value", "changed", "package"]),
       detail: text.optional(),
+      newName: text.optional(),
     }),
   ),
   notes: listOf(z.object({ name: text, text })),

@@ -34,7 +34,9 @@ import {
 } from "./upgrade-check/index.ts";
 import {
   EXPORT_ALL_VARIABLES,
+  EXPORT_JSON,
   EXPORT_VARIABLES,
+  isOnlyForPython,
   parseReport,
   splitInstructions,
   withInstructions,
@@ -243,7 +245,11 @@ export class Upgrader {
       extraFuel,
       () => {
         this.turn.wantedTimers = request.wantedTimers;
-        return instance.adapter.exportState(asVariables ? asked : undefined);
+        const state = instance.adapter.exportState(asVariables ? asked : undefined);
+        const leavesPython = from.guestKind === "python" && to.guestKind !== "python";
+        return leavesPython && isOnlyForPython(state)
+          ? instance.adapter.exportState(EXPORT_JSON)
+          : state;
       },
     );
     if (exported === undefined) throw new HostTrap("UPGRADE_FAILED", "it exports no state");

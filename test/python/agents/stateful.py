@@ -4,6 +4,7 @@ import anytree
 import bidict
 import cachetools
 import intervaltree
+import jinja2
 import more_itertools
 import networkx
 import pybreaker
@@ -16,11 +17,14 @@ import tinydb
 import transitions
 from boltons import cacheutils, dictutils, setutils
 
+VERSION = 1
+
 recent = cachetools.LRUCache(2)
-expiring = cachetools.TTLCache(9, ttl=3600)
+expiring = cachetools.TTLCache(VERSION, ttl=3600)
 ranking = sortedcontainers.SortedDict(lambda word: word[::-1])
 graph = networkx.DiGraph()
 database = tinydb.TinyDB(storage=tinydb.storages.MemoryStorage)
+tables = [database.table(f"t{n}") for n in range(VERSION)]
 frozen = pyrsistent.pmap({"words": pyrsistent.pvector()})
 numbers = bidict.OrderedBidict()
 bolts = cacheutils.LRU(2), dictutils.OrderedMultiDict(), setutils.IndexedSet()
@@ -31,6 +35,7 @@ breaker = pybreaker.CircuitBreaker(fail_max=9)
 tickets = more_itertools.peekable(range(9))
 emitter = pyee.EventEmitter()
 heard = []
+pages = jinja2.Environment(loader=jinja2.DictLoader({"page": "{{ word }} " + str(VERSION)}))
 
 
 class Order:
@@ -127,6 +132,10 @@ def use_schedule(word):
     return heard
 
 
+def use_jinja2(word):
+    return pages.get_template("page").render(word=word)
+
+
 def use_pyee(word):
     emitter.on("said", lambda answers: answers.append(word))
     emitter.emit("said", answers := [])
@@ -134,6 +143,6 @@ def use_pyee(word):
 
 
 def handle(message, ctx):
-    print("first")
+    print("version", VERSION)
     name, word = message.text.split()
     return [globals()[f"use_{name}"](word)]

@@ -19,6 +19,8 @@ from typing import IO, Any, Self
 
 import _caxton  # type: ignore[import-not-found]
 
+from .upgrade.initial import importing
+
 type AnyPath = str | bytes | os.PathLike[str] | int
 
 _boot = sys.modules["_caxton_boot"]
@@ -148,6 +150,10 @@ class _Scan(Iterator[_Entry]):
 
 
 class _Loader(SourceFileLoader):
+    def exec_module(self, module: ModuleType) -> None:
+        with importing(module.__name__):
+            super().exec_module(module)
+
     def get_data(self, path: str) -> bytes:
         return _read(path)
 

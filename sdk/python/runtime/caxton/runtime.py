@@ -103,11 +103,11 @@ def _deliver(data):
 
 def _export_state(request):
     """docs/storage-format.md describes the requests. Without one, the agent's own function exports."""
-    if not request:
+    asked = json.loads(request) if request else None
+    if asked is None or asked["kind"] == "json":
         from .upgrade.hooks import packed
 
-        return packed(_agent.export_state()) if hasattr(_agent, "export_state") else None
-    asked = json.loads(request)
+        return packed(_agent.export_state(), asked is None) if hasattr(_agent, "export_state") else None
     if asked["kind"] == "describe":
         return json.dumps({"migrations": [*_migrations]}).encode()
     from .upgrade.export import export_variables
@@ -140,7 +140,7 @@ standard.install()
 if "caxton.library" in sys.modules["_caxton_boot"].Program.modules:
     importlib.import_module("caxton.library").install()
 adapters.install()
-files.install(initial.add_late)
+files.install(initial.add_late, initial.importing)
 for number, function in (
     (_FAILED, _fail),
     (_START, _start),

@@ -38,7 +38,7 @@ const OF_MODULE =
   /^__(name|doc|package|loader|spec|file|path|cached|builtins|annotations|warningregistry)__$/;
 /** Classes whose objects have no state that outlasts a handler. */
 const WITHOUT_DATA =
-  /^(logging\.|_?thread|threading\.(?!Event|local)|asyncio\.(locks\.(?!Event)|events\.|base_events\.)|concurrent\.futures\.thread|typing\.(?!Generic$|Protocol$)|_abc\.|operator\.|_contextvars\.|types\.(GenericAlias|UnionType)|\w+[_-](descriptor|wrapper)$|_?collections\._tuplegetter|code$|ellipsis$|NotImplementedType$|traceback$|frame$)|^pydantic_core\.[\w.]*(Url|UndefinedType|Validator|Serializer)$/;
+  /^(logging\.|_?thread|threading\.(?!Event|local)|asyncio\.(locks\.(?!Event)|events\.|base_events\.)|concurrent\.futures\.thread|typing\.(?!Generic$|Protocol$)|_abc\.|operator\.|_contextvars\.|types\.(GenericAlias|UnionType)|\w+[_-](descriptor|wrapper)$|_?collections\._tuplegetter|code$|ellipsis$|NotImplementedType$|traceback$|frame$|jinja2\.utils\.LRUCache$)|^pydantic_core\.[\w.]*(Url|UndefinedType|Validator|Serializer)$/;
 /** Classes in C whose objects consist of their members and their `__dict__`. */
 const WITH_MEMBERS = new Set([
   ...["types.SimpleNamespace", "method", "functools.partial", "slice", "range"],

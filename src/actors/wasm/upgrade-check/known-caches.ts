@@ -8,9 +8,8 @@ const WITH_CACHES = new Set(
   `zod hono xstate lodash uuid nanoid luxon mustache openai @anthropic-ai/sdk @openai/agents-core @openai/agents-openai
   ai @ai-sdk/provider-utils @ai-sdk/openai @ai-sdk/openai-compatible @ai-sdk/anthropic
   @langchain/core @langchain/langgraph @langchain/langgraph-checkpoint @langchain/openai @langchain/anthropic langsmith
-  anthropic pydantic pydantic_ai langchain_core langgraph jsonschema httpx httpx2 anyio fastapi starlette`.split(
-    /\s+/,
-  ),
+  anthropic pydantic pydantic_core typing_extensions pydantic_ai langchain_core langchain_openai langgraph jsonschema
+  httpx httpx2 anyio fastapi starlette`.split(/\s+/),
 );
 
 /** The exceptions among their variables: what a handler can set through the package's functions, and the ids of lodash. */
@@ -29,6 +28,7 @@ const WITHOUT_DATA = [
   /^(openai|anthropic)($|\/(_client|_base_client|resources)\b)/,
   /^langgraph\/(graph|pregel|prebuilt|channels|managed|_internal)\b/,
   /^langchain_core\/(runnables|prompts|tools|language_models|output_parsers)\b/,
+  /^langchain_openai\//,
   /^(fastapi|starlette)\/(?!datastructures|requests|responses|websockets)/,
 ];
 

@@ -10,15 +10,16 @@ from .compare import Base
 from .files import is_own
 from .inner import caches
 from .keys import name_of
-from .memos import AGAIN, ORDER, STALE, is_immutable
+from .memos import AGAIN, ORDER, STALE
 from .merge import LEFT_TO_CHECK, Merge
 from .packages import is_known
 from .pairs import Pair, Place, Slots
 from .report import Report
-from .shapes import ABSENT, COMPOSITE, MAPPING, NAMED, items_of, shapes
+from .shapes import ABSENT, COMPOSITE, MAPPING, NAMED, is_immutable, items_of, shapes
+from .successors import ANY_CLASS, ANY_FUNCTION, guess_successor
 from .survey import Losses, Survey
-from .targets import Targets, names_of
-from .variable import Variable
+from .targets import Field, Targets, names_of
+from .variable import Variable, package_in
 
 # An edit of a large table would have a note for each row.
 _NOTES_MAX = 20
@@ -32,6 +33,10 @@ class Old:
         self.is_imported = is_imported
         self.is_parked = is_parked
         self.is_by_chance = False
+        # True if it has keys from `id`.
+        self.has_ids = False
+        # Its name in the old code, if `rename` has changed that.
+        self.first_name = ""
         self.base = ABSENT
 
     def has_data(self, value: Any, base: Base, ignored: Container[int] = ()) -> bool:
@@ -62,7 +67,7 @@ class Assignment:
             if self._is_named(key, self._drop):
                 values.pop(key, None)
                 self._report.gone.append(key)
-            elif _package_of(key) in self._caches or is_known(_package_of(key)):
+            elif package_in(key) in self._caches or is_known(package_in(key)):
                 values.pop(key, None)
         changed = {key for key in values if old[key].has_data(values[key], self._base)}
         targets = self._find_targets(changed)
@@ -82,7 +87,11 @@ class Assignment:
         self._put(targets, merge, survey)
         for key, variable in parked.items():
             variable.put(survey.final(values[key]))
+        for (reason, name), detail in survey.compute_fields().items():
+            self._report.lose(name, reason, detail)
         self._list_added({*targets.values()})
+        # The check does not follow a variable into an object.
+        self._report.migrated += [old[key].first_name for key, target in targets.items() if type(target) is Field]
 
     def _is_named(self, key: str, names: list[str]) -> bool:
         """The variables of a class or function count with it."""
@@ -96,6 +105,10 @@ class Assignment:
         found = {key: targets.exact(key, *places[key], one.is_imported) for key, one in old.items()}
         for key in sorted(old, key=lambda key: key not in changed):
             found[key] = found[key] or targets.moved(key, *places[key])
+            # An object that a handler has replaced would not get the value.
+            owner = key.rpartition(".")[0]
+            if old[key].first_name and (owner not in self._values or self._values[owner] is old[owner].base):
+                found[key] = found[key] or targets.field(key, places[key][1])
         return {key: target for key, target in found.items() if target is not None}
 
     def _merge(self, targets: dict[str, Variable], replaced: Container[int], stale: Container[str]) -> Merge:
@@ -114,7 +127,7 @@ class Assignment:
         """Lists the variables that are kept, gone or lost. Returns those that wait for a later version."""
         report, parked = self._report, {}
         for key, old in self._old.items():
-            if _package_of(key):
+            if package_in(key):
                 continue
             if key in targets:
                 report.kept += [key] * (key in changed)
@@ -128,7 +141,7 @@ class Assignment:
                     report.note(key, LEFT_TO_CHECK)
                     report.gone.append(key)
                 elif id(self._values[key]) not in merge.moved:
-                    report.lose(key, "gone")
+                    report.lose(key, "gone", "", guess_successor(key, old.base, self._classes.old_names))
             elif key not in report.gone and not old.is_parked and not old.is_imported:
                 report.gone.append(key)
         return parked
@@ -137,6 +150,9 @@ class Assignment:
         """Reports what is lost. The state of packages that can't be carried is left out: the check knows the caches."""
         report = self._report
         lost: Losses = {}
+        # One refusal names a renamed variable and the renamed classes of its objects.
+        for key in [one["name"] for one in report.lost if one["name"] in self._values]:
+            lost |= {loss: path for loss, path in survey.of_value(self._values[key], Place(key)).items() if loss[0] == "class"}
         failed: set[str] = set()
         written = [place for key, place in self._places.items() if key not in self._slots.unwritten]
         pairs = [*merge.pairs.values()]
@@ -144,38 +160,49 @@ class Assignment:
         for is_kept in (True, False):
             for place in (place for place in written if place.is_kept == is_kept):
                 found = survey.of_value(self._values[place.name], place)
-                failed.update([_package_of(place.name)] if found else ())
-                lost = lost if _package_of(place.name) else found | lost
+                failed.update([package_in(place.name)] if found else ())
+                lost = lost if package_in(place.name) else found | lost
             for pair in (pair for pair in pairs if pair.place.is_kept == is_kept):
                 found, place = survey.of_pair(pair), pair.place
-                if _package_of(place.name) and (found or _is_about_code(pair)):
-                    failed.add(_package_of(place.name))
+                if package_in(place.name) and (found or _is_about_code(pair)):
+                    failed.add(package_in(place.name))
                 elif found and (place.is_in_definition or place.package in self._caches):
                     report.note(place.path, LEFT_TO_CHECK)
                     merge.leave_out(lambda one: one is pair or one.place.owner is (place.owner or pair))  # noqa: B023
                 else:
-                    lost = found | lost
-        failed = (failed | {_package_of(place.name) for _, place, _ in merge.conflicts}) - {""}
-        merge.leave_out(lambda pair: _package_of(pair.place.name) in failed)
-        self._places = {key: place for key, place in self._places.items() if _package_of(key) not in failed}
+                    way = f". If {place.package} has only caches, list it in spec.upgrade.caches" * bool(place.package)
+                    lost = {loss: path + way * (loss[0] == "value") for loss, path in found.items()} | lost
+        failed = (failed | {package_in(place.name) for _, place, _ in merge.conflicts}) - {""}
+        # The check has no first state of these.
+        for package in sorted(failed & {name.partition(".")[0] for name in initial.late_modules}):
+            report.lose(package, "package", "a handler has imported it, and it has variables that can't be carried")
+        merge.leave_out(lambda pair: package_in(pair.place.name) in failed)
+        self._places = {key: place for key, place in self._places.items() if package_in(key) not in failed}
         for reason, place, text in merge.conflicts:
-            if not _package_of(place.name):
+            if not package_in(place.name):
                 lost.setdefault((reason, place.name), place.path + text)
         self._report_orphans(merge, lost)
+        for place in merge.missed_edits:
+            if self._is_rollback or package_in(place.name):
+                merge.note_edit(place)
+            else:
+                text = "is a list in which handlers have removed or changed first items, and the new code has edited these"
+                lost.setdefault(("changed", place.name), f"{place.path} {text}")
         for (reason, name), detail in lost.items():
             if reason == "parked":
                 report.note(name, f"is not in this version. Its objects keep their data for a later one, such as {detail}")
             else:
-                report.lose(name, reason, detail)
+                like = {"class": ANY_CLASS, "gone": ANY_FUNCTION}.get(reason)
+                report.lose(name, reason, detail, like and guess_successor(name, like, self._classes.old_names))
                 report.added += self._classes.new_fields(name) if reason == "gone" else []
-        notes = [(place.path, text) for place, text in merge.notes if not _package_of(place.name)]
+        notes = [(place.path, text) for place, text in merge.notes if not package_in(place.name)]
         for at, (name, text) in enumerate(survey.notes + notes):
             if at < _NOTES_MAX or text == LEFT_TO_CHECK:
                 report.note(name, text)
 
     def _report_orphans(self, merge: Merge, lost: Losses) -> None:
         for place, gained in merge.orphans:
-            if _package_of(place.name):
+            if package_in(place.name):
                 continue
             if gained and not self._is_rollback:
                 lost["gone", name_of(place.path)] = place.path
@@ -199,7 +226,10 @@ class Assignment:
             variable.forget(merge.choices)
         for key in self._places:
             value, target = self._values[key], targets[key]
-            if key in self._slots.chosen:
+            if key in self._slots.chosen and type(target) is Field:
+                for variable in initial.variables:
+                    variable.forget({id(target.holder): {target.key}})
+            elif key in self._slots.chosen:
                 target.initial = ABSENT
             if key not in self._slots.unwritten and (value is ABSENT or survey.final(value) is not ABSENT):
                 target.put(survey.final(value))
@@ -226,8 +256,3 @@ def _is_about_code(pair: Pair) -> bool:
     for key in keys:
         keys += items_of(key) if shapes[type(key)].kind == COMPOSITE else ()
     return any((isinstance(key, type) or type(key) is FunctionType) and is_own(key) for key in keys)
-
-
-def _package_of(name: str) -> str:
-    """Returns "" for a variable of the author."""
-    return name[1:].partition(">")[0].partition(".")[0] if name.startswith("<") else ""

@@ -11,6 +11,7 @@ from . import initial
 from .closures import Codes
 from .fields import COMPUTED, REQUIRED, Default, complete_model, fields_of, has_side_values, is_model, private_prefix
 from .files import assigned, files, is_own, mentioned
+from .formulas import formula_of
 from .retyped import Retyped
 from .shapes import ABSENT, ATOMS, OBJECT, attributes_of, compose, follow, set_attribute, shapes
 from .variable import Variable
@@ -31,6 +32,8 @@ class Missing:
         self.what = what
         self.name = name
         self.is_class = is_class
+        # Lets a migration tell which function this was.
+        self.__name__ = name
 
 
 def is_stand_in(cls: Any) -> bool:
@@ -320,9 +323,13 @@ class Classes:
             type.__delattr__(cls, name) if before is ABSENT else type.__setattr__(cls, name, before)
 
     def problems_of(self, value: Any) -> Iterator[Problem]:
-        """Takes an object of a class in `doubtful`. The name is empty if it is that of the variable."""
+        """Takes an object of a class in `doubtful`. The name is empty if it is that of the variable.
+
+        The reason "name" says that a function of the author is gone."""
         cls = type(value)
-        if cls is Missing:
+        if cls is Missing and value.recipe[0] == "name" and value.recipe[1]:
+            yield "name", value.name, f" is {value.what}"
+        elif cls is Missing:
             yield ("class", value.name, "") if value.is_class else ("value", "", f" is {value.what}")
         elif is_stand_in(cls):
             yield "class", cls.__qualname__, ""
@@ -331,8 +338,17 @@ class Classes:
                 yield "gone", f"{cls.__qualname__}.{name}", f".{name}"
         for name in self._needed.get(cls, ()):
             if (getattr(value, name) if isinstance(value, tuple) else attributes_of(value).get(name, _UNSET)) is _UNSET:
-                text = f"the new field {name} of {cls.__qualname__}: give the field a default, or set it in a migration"
-                yield "value", "", f" lacks {text}"
+                if name not in self.fields_to_compute(value):
+                    yield "value", "", lacks_field(cls, name)
+
+    def fields_to_compute(self, value: Any) -> list[str]:
+        """Returns the new fields for which the class of an object has a formula."""
+        cls: Any = type(value)
+        return [name for name, default in self._needed.get(cls, {}).items() if default == COMPUTED and formula_of(cls, name)]
+
+
+def lacks_field(cls: type, name: str) -> str:
+    return f" lacks the new field {name} of {cls.__qualname__}: give the field a default, or set it in a migration"
 
 
 # In a named tuple, in place of a new field that has no default.

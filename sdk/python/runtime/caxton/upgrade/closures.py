@@ -1,18 +1,22 @@
 """Carries functions that have no name at the top level. They keep what they have captured, and get the new code."""
 
 import importlib
+import opcode
 import sys
 from binascii import crc32
 from collections.abc import Callable
 from functools import lru_cache
+from itertools import takewhile
 from types import CellType, CodeType, FunctionType
 from typing import Any, NamedTuple
 
-from .files import code_lists, files, nested_codes
-from .results import CACHED, results_of
+from .files import code_lists, files, instructions, nested_codes
+from .results import CACHED, fill_later
 from .shapes import ABSENT, ATTRIBUTE, parameters_of, set_attribute
 
 _LABELS = ("__name__", "__qualname__", "__module__", "__doc__", "__annotations__")
+# The arguments of SET_FUNCTION_ATTRIBUTE for positional defaults and for those of keywords.
+_DEFAULTS = (1, 2)
 
 
 class Identity(NamedTuple):
@@ -27,8 +31,12 @@ class Identity(NamedTuple):
     namesakes: int
     twins: int
     parameters: tuple[str, ...]
+    # A fingerprint of the literals in its default arguments, which are in the code around it. None if that is not known.
+    literals: int | None = None
 
 
+# Follows the bytecode in the recipe `factory`, and precedes the identity.
+IDENTITY_MARK = b"\0<identity>"
 # That of a function from `functools.lru_cache`. Its labels are the arguments of that.
 _OF_CACHE = Identity("", "", "<cache>", 0, 0, 0, ())
 
@@ -73,6 +81,7 @@ class Codes:
         self._renamed = renamed
         self._modules: dict[str, list[CodeType]] = {}
         self._identities: dict[CodeType, Identity] = {}
+        self._literals: dict[CodeType, int | None] = {}
         self._found: dict[Identity, tuple[CodeType, str] | str] = {}
         # The functions that an earlier release has exported. They show some of their namesakes.
         self.factories: set[Identity] = set()
@@ -88,7 +97,9 @@ class Codes:
             number = fingerprint(code)
             twins = [*map(fingerprint, namesakes)].count(number)
             file = code.co_filename if code.co_filename in files else ""
-            self._identities[code] = Identity(file, module, code.co_qualname, number, len(namesakes), twins, parameters_of(code))
+            self._identities[code] = Identity(
+                file, module, code.co_qualname, number, len(namesakes), twins, parameters_of(code), self.literals_of(module, code)
+            )
         own = {"__name__": code.co_name, "__qualname__": code.co_qualname, "__module__": self._identities[code].module}
         labels = {name: value for name in _LABELS if (value := getattr(function, name)) and value != own.get(name)}
         if labels.get("__doc__") in code.co_consts[:1]:
@@ -116,16 +127,53 @@ class Codes:
         twins = [one for one in found if fingerprint(one[0]) == old.fingerprint]
         # If one of several equal functions was edited, it may be this one.
         if len(twins) >= old.twins:
-            return twins[0]
+            return next((one for one in twins if self.literals_of(one[1], one[0]) == old.literals), twins[0])
         has_namesake = any(one != old and (one.module, one.name) == (old.module, old.name) for one in self.factories)
-        if len(found) == old.namesakes == 1 and not has_namesake:
+        # The compiler repeats some code, such as a `finally` block.
+        are_alike = len(found) == old.namesakes == old.twins and len({fingerprint(code) for code, _ in found}) == 1
+        if are_alike and not has_namesake:
             return found[0]
         return "which was edited and can't be told from others of that name: leave it as it was, or replace it in a migration"
 
     def _named(self, module: str, name: str) -> list[CodeType]:
+        """Lists code once for each expression that makes a function of it. Equal lambdas on one line share their code."""
+        named = [code for code in self._codes(module) if code.co_qualname == name]
+        return [code for code in named for _ in range(max(1, len(self._sites(module, code))))]
+
+    def literals_of(self, module: str, code: CodeType) -> int | None:
+        if code not in self._literals:
+            texts = sorted({ascii(_default_literals(*site)) for site in self._sites(module, code)})
+            self._literals[code] = crc32("".join(texts).encode()) if texts else None
+        return self._literals[code]
+
+    def _sites(self, module: str, code: CodeType) -> list[tuple[CodeType, list[tuple[int, str, int]], int]]:
+        """Returns the functions that load the code, each with its instructions and the index of the one that does so."""
+        outers = [(one, [*instructions(one)]) for one in self._codes(module) if any(part is code for part in one.co_consts)]
+        return [
+            (outer, steps, at)
+            for outer, steps in outers
+            for at, (_, operation, argument) in enumerate(steps)
+            if operation == "LOAD_CONST" and outer.co_consts[argument] is code
+        ]
+
+    def _codes(self, module: str) -> list[CodeType]:
         if module not in self._modules:
             self._modules[module] = _codes_of(module)
-        return [code for code in self._modules[module] if code.co_qualname == name]
+        return self._modules[module]
+
+
+def _default_literals(outer: CodeType, steps: list[tuple[int, str, int]], at: int) -> list[str]:
+    """Before its code, the stack gets the defaults, annotations and cells of a function. The steps after it say which it has."""
+    literals = []
+    for _, _, flag in takewhile(lambda step: step[1] == "SET_FUNCTION_ATTRIBUTE", steps[at + 2 :]):
+        depth = 0
+        while depth < 1 and at > 0:
+            at -= 1
+            _, operation, argument = steps[at]
+            depth += opcode.stack_effect(opcode.opmap[operation], argument)
+            if operation == "LOAD_CONST" and flag in _DEFAULTS and type(outer.co_consts[argument]) is not CodeType:
+                literals.append(constant_text(outer.co_consts[argument]))
+    return literals
 
 
 def _codes_of(name: str) -> list[CodeType]:
@@ -138,6 +186,13 @@ def _codes_of(name: str) -> list[CodeType]:
     read = getattr(getattr(module.__spec__, "loader", None), "get_code", None)
     code = read(name) if read else (sys.modules["_caxton"].library_module(name) or [None])[0]
     return [] if code is None else nested_codes(code)
+
+
+def has_edited_defaults(closure: Closure) -> bool:
+    """Only the enclosing function can compute the new ones, and it does not run again."""
+    identity, _, codes = closure._caxton_parts
+    found = codes.find(identity) if identity.file and identity.literals is not None else ""
+    return not isinstance(found, str) and codes.literals_of(found[1], found[0]) not in (None, identity.literals)
 
 
 def rebuilt(closure: Closure, final: Callable[[Any], Any]) -> Any:
@@ -167,7 +222,7 @@ def complete(function: Any, closure: Closure, final: Callable[[Any], Any]) -> No
     """Gives the result of `rebuilt` its default arguments and attributes, or its results."""
     identity, labels, _ = closure._caxton_parts
     if identity == _OF_CACHE:
-        results_of(function).update(final(vars(closure)["cache"]))
+        fill_later(function, final(vars(closure)["cache"]))
         return
     for name, value in labels.items():
         setattr(function, name, value)

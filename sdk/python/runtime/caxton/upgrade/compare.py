@@ -19,6 +19,7 @@ from .shapes import (
     OPAQUE,
     REMADE,
     SET,
+    attributes_of,
     content_of,
     entries_of,
     is_hashed,
@@ -40,6 +41,8 @@ class Base:
         # Gives the fields that the new code has added to a class. The old objects have got their defaults.
         self.added_fields: Callable[[Any], Iterable[str]] = lambda cls: ()
         self._copies: dict[int, list[Any]] = {}
+        # Ids of the objects that migrations have changed, and no handler.
+        self.migrated: set[int] = set()
         self.objects: dict[int, Any] = {}
         todo = [*values]
         while todo:
@@ -64,6 +67,7 @@ class Base:
             now = content_of(self.objects[key])
             if shapes[type(self.objects[key])].kind > COMPOSITE and (len(now) != len(before) or not all(map(is_, now, before))):
                 self._changed.setdefault(key, before)
+                self.migrated.add(key)
 
     def has_changed(self, value: Any) -> bool:
         """Whether the direct contents of a first object may differ from its first ones."""
@@ -114,6 +118,24 @@ class Base:
     def is_edited(self, old: Any, new: Any) -> bool:
         """Whether the new code's first value differs from the old code's, apart from the code of functions."""
         return _differs(old, new, self._first_parts)
+
+    def is_edited_beside(self, old: Any, new: Any, name: str | None) -> bool:
+        """Like `is_edited`, but this attribute may get another number, or further keys that the actor lacks."""
+        if name is None:
+            return self.is_edited(old, new)
+        first, after = split(self.content(old))[0].get(name), attributes_of(new).get(name)
+
+        def parts_of(one: Any, other: Any) -> list[tuple[Any, Any]] | None:
+            if one is first and type(one) is dict:
+                entries = entries_of(split(self.content(one))[1])
+                is_taken = any(key in one and key not in entries for key in other)
+                return None if is_taken else [(value, other.get(key, ABSENT)) for key, value in entries.items()]
+            parts = self._first_parts(one, other)
+            if parts and one is old and type(first) in (int, float) and type(after) in (int, float):
+                del parts[[*split(self.content(old))[0]].index(name)]
+            return parts
+
+        return _differs(old, new, parts_of)
 
     def would_change(self, old: Any, new: Any, may_gain: bool) -> bool:
         """Whether the merge would change the data of a first object. Ignores new attributes, and new keys with `may_gain`."""

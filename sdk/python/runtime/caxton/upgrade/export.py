@@ -5,11 +5,13 @@ from collections.abc import Iterator
 from typing import Any
 
 from . import initial
+from .addresses import replace_ids
 from .annotations import texts_of, types_of
 from .files import assigned, files
 from .memos import fingerprints
 from .records import FORMAT
 from .shapes import ABSENT, LEAF, MAPPING, NAMED, OBJECT, SEQUENCE, attributes_of, items_of, shapes
+from .tombstones import add_to_first_contents
 from .variable import Variable
 from .writer import Writer
 
@@ -23,7 +25,12 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
 
     Large ones of these are left out, unless `is_complete`."""
     gc.disable()
+    # First, because it reads the first values.
+    cached = fingerprints()
+    for variable in initial.variables:
+        add_to_first_contents(variable)
     everything = [one for one in initial.variables_to_export() if _is_data(one)]
+    with_ids = replace_ids([one for one in everything if not one.is_of_package])
     changes = {one: found for one in everything if (found := [*one.changed_objects()])}
     changed = {one for one in everything if one in changes or one.get() is not one.initial or one in initial.by_chance}
     changed.update(initial.parked)
@@ -31,6 +38,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
     # Packages have many variables. Only those that lead to a change or are reached from one are listed.
     linked = {link for one in changed for link in one.links}
     everything = [one for one in everything if not one.is_of_package or one in changed or one in linked]
+    packages = {one.package for one in everything}
     numbers = {one: at for at, one in enumerate(everything)}
     writer = Writer(bytes((FORMAT,)), {id(value) for one in changed if one.is_of_package for value in one.objects})
     header = {
@@ -39,7 +47,9 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "names": [one.name for one in initial.variables],
         "assigned": sorted(assigned),
         "types": dict(_declared_types()),
-        "cached": fingerprints(),
+        "cached": cached,
+        "ids": [numbers[one] for one in with_ids],
+        "packages": [name for name in initial.late_modules if name.partition(".")[0] in packages],
         "drawn": [numbers[one] for one in everything if one in initial.by_chance],
         "variables": [(one.file, one.name, one.origin is not None, one in initial.parked) for one in everything],
         "notes": [*_notes()],

@@ -7,6 +7,7 @@ import random
 import sys
 import time
 from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, nullcontext
 from types import CodeType, FrameType, ModuleType
 from typing import Any
 
@@ -51,8 +52,8 @@ code_lists: dict[str, list[CodeType]] = {}
 _running: dict[str, File] = {}
 
 
-def install(after_file: Callable[[File], None]) -> None:
-    """Takes over the import of the author's files. `after_file` is called when the top level of one has ended."""
+def install(after_file: Callable[[File], None], around_other: Callable[[str], AbstractContextManager[None]]) -> None:
+    """Takes over the import of the program's files. `after_file` is called when the top level of one of the author has ended."""
     program = sys.modules["_caxton_boot"].Program
     run_other = program.exec_module
 
@@ -68,7 +69,8 @@ def install(after_file: Callable[[File], None]) -> None:
         if path in OWN:
             _running[path] = file
         try:
-            exec(code, vars(module))
+            with nullcontext() if path in OWN else around_other(module.__name__):
+                exec(code, vars(module))
         finally:
             _running.pop(path, None)
         del program.modules[module.__name__]

@@ -22,12 +22,12 @@ _NO_TIMERS = b"\x02\x00\x00\x00[]"
 _PLAIN = frozenset((type(None), bool, int, float, str))
 
 
-def packed(state: Any) -> bytes:
-    """Prefers the forms that agents in other languages can read."""
-    if type(state) is bytes:
+def packed(state: Any, is_for_python: bool) -> bytes:
+    """Prefers the forms that agents in other languages can read. For these, tuples become lists and keys become texts."""
+    if type(state) is bytes or (isinstance(state, (bytes, bytearray)) and not is_for_python):
         return bytes((_AS_BYTES,)) + _NO_TIMERS + state
-    if _is_json(state):
-        with suppress(ValueError, RecursionError):
+    if not is_for_python or _is_json(state):
+        with suppress(TypeError, ValueError, RecursionError):
             return bytes((_AS_JSON,)) + _NO_TIMERS + json.dumps(state, allow_nan=False).encode()
     from .writer import Writer
 
@@ -66,6 +66,8 @@ def unpacked(data: bytes, renames: list[tuple[str, str]]) -> Any:
     for (reason, name), path in survey.of_value(box := [state], Place("state")).items():
         raise TypeError(path.replace("[0]", "", 1) if reason == "value" else f"the state has {name}, but the new code has not")
     survey.redirect()
+    for path in survey.compute_fields().values():
+        raise TypeError(path.replace("[0]", "", 1))
     return box[0]
 
 

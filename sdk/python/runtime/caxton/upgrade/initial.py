@@ -2,8 +2,8 @@
 
 import gc
 import sys
-from collections.abc import Iterable
-from contextlib import suppress
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
 from types import FunctionType, ModuleType
 from typing import Any
 
@@ -33,6 +33,9 @@ parked: list[Variable] = []
 by_chance: set[Variable] = set()
 # Objects of packages that were made with random numbers. They count as such once the actor has changed them.
 drawn: set[Variable] = set()
+# The modules of packages that handlers have imported, and those of them whose variables are not recorded yet.
+late_modules: list[str] = []
+_importing: list[str] = []
 is_started = False
 
 
@@ -42,7 +45,7 @@ def start(migrations: Any) -> None:
     is_started = True
     ignored.append(migrations)
     homes = _record(files.values())
-    _record_packages(homes)
+    _record_packages([*sys.modules], homes)
     constants.clear()
 
 
@@ -50,6 +53,22 @@ def add_late(file: File) -> None:
     """Records a file that a handler imports."""
     if is_started:
         _record([file])
+
+
+@contextmanager
+def importing(name: str) -> Iterator[None]:
+    """Surrounds the top level of a package's module. If a handler imports it, its variables are recorded afterwards."""
+    is_late = is_started and is_unknown_package(name)
+    is_outermost = not _importing
+    _importing.extend([name] * is_late)
+    try:
+        yield
+    finally:
+        if is_late and is_outermost:
+            names = [one for one in _importing if one in sys.modules]
+            _importing.clear()
+            late_modules.extend(names)
+            _record_packages(names, {})
 
 
 def _record(new_files: Iterable[File]) -> dict[int, Variable]:
@@ -70,10 +89,11 @@ def _record(new_files: Iterable[File]) -> dict[int, Variable]:
     return homes
 
 
-def _record_packages(homes: dict[int, Variable]) -> None:
+def _record_packages(names: list[str], homes: dict[int, Variable]) -> None:
     """Leaves out what it can't record. The check of an upgrade reports a change of that."""
     found: list[Variable] = []
-    for name, module in [*sys.modules.items()]:
+    for name in names:
+        module = sys.modules.get(name)
         if type(module) is not ModuleType or not is_unknown_package(name) or vars(module).get("__file__") in OWN:
             continue
         values = vars(module)

@@ -9,7 +9,7 @@ from types import CellType, FunctionType
 from typing import Any
 
 from .classes import Classes, Missing, is_stand_in
-from .closures import Closure, Identity, fingerprint
+from .closures import IDENTITY_MARK, Closure, Identity, fingerprint
 from .files import files
 from .shapes import ABSENT, defaults_of, parameters_of, set_attribute
 
@@ -92,6 +92,8 @@ def _future(*outcome: Any) -> asyncio.Future[Any]:
 
 def _factory(classes: Classes, module: str, interpreter: str, marshalled: bytes, defaults: tuple[Any, ...] | None) -> Closure:
     """Earlier releases have exported the bytecode of a defaultdict's lambda, and nothing about its namesakes."""
+    if IDENTITY_MARK in marshalled:
+        return Closure(Identity(*marshal.loads(marshalled.rpartition(IDENTITY_MARK)[2])), {}, classes.codes)
     if interpreter != sys.implementation.cache_tag:
         raise ValueError("its lambda is from another version of Python")
     code = marshal.loads(marshalled)

@@ -4,7 +4,6 @@ Nothing tells whether such a value is a cache or the only copy of some data, suc
 a client or a graph of a known package, and holds no data.
 """
 
-import sys
 from binascii import crc32
 from collections.abc import Container, Iterable, Iterator
 from functools import cache, cached_property
@@ -17,9 +16,9 @@ from .compare import Base, has_parts
 from .fields import plain_defaults
 from .files import code_lists, files, instructions, is_own
 from .inner import caches, namespaces
-from .packages import KNOWN
+from .packages import is_made_again
 from .results import function_of
-from .shapes import ATOMS, LEAF, OBJECT, OPAQUE, attributes_of, content_of, parameters_of, shapes
+from .shapes import ATOMS, OBJECT, OPAQUE, attributes_of, content_of, parameters_of, shapes
 from .variable import Variable
 
 STALE = "is cached, and the code or a value from which it was computed is edited"
@@ -40,13 +39,16 @@ def fingerprints() -> dict[str, int]:
     or attribute that a function assigns after it has tested it (`graph`). See also `ORDER`."""
     functions = [code for file in files.values() for code in code_lists[file.module.__name__] if code.co_flags & _IS_FUNCTION]
     steps = {name: _steps(code) for name, function in _cached() if (code := getattr(function, "__code__", None))}
-    for code in functions if any(name in sys.modules for name in KNOWN) else ():
+    for code in functions:
         for name, making in _made_on_demand(code):
             steps[name] = steps.get(name, []) + making
+    found = {name: _fingerprint(making, functions, initial.variables) for name, making in steps.items()}
+    # In a function that orders items, an attribute is one of an item. So its first value in a class decides nothing.
+    of_modules = [one for one in initial.variables if "." not in one.name]
     for variable in initial.variables:
-        for code in _ordering_codes(variable):
-            steps[variable.name + ORDER] = steps.get(variable.name + ORDER, []) + _steps(code)
-    return {name: _fingerprint(making, functions, not name.endswith(ORDER)) for name, making in steps.items()}
+        if ordering := [step for code in _ordering_codes(variable) for step in _steps(code)]:
+            found[variable.name + ORDER] = _fingerprint(ordering, functions, of_modules)
+    return found
 
 
 def _cached() -> Iterator[tuple[str, Any]]:
@@ -86,15 +88,9 @@ def _made_on_demand(code: CodeType) -> Iterator[tuple[str, list[Step]]]:
             yield code.co_names[argument], steps[tested[code.co_names[argument]] + 1 : at]
 
 
-def is_immutable(value: Any) -> bool:
-    if type(value) in (tuple, frozenset):
-        return all(map(is_immutable, value))
-    return shapes[type(value)].kind == LEAF or isinstance(value, type)
-
-
 def can_be_made_again(value: Any, base: Base) -> bool:
     """Whether a value that a handler has made is a client or a graph that holds no data, such as checkpoints."""
-    if not shapes[type(value)].is_definition:
+    if not shapes[type(value)].is_definition or not is_made_again(type(value)):
         return False
     seen = set()
     todo = [value]
@@ -126,10 +122,8 @@ def cached_properties_of_class(cls: Any) -> dict[str, str]:
     return {name: f"{one.__qualname__}.{name}" for name, (one, value) in found.items() if type(value) is cached_property}
 
 
-def _fingerprint(start: list[Step], functions: list[CodeType], with_defaults: bool) -> int:
-    """Covers the author's functions that the steps call, and the first values that they use, directly or through these.
-
-    `with_defaults` also covers the attributes of classes."""
+def _fingerprint(start: list[Step], functions: list[CodeType], variables: list[Variable]) -> int:
+    """Covers the author's functions that the steps call, and the first values of those `variables` that they use."""
     parts: list[Any] = []
     names: set[str] = set()
     called = {"__init__"}
@@ -151,9 +145,8 @@ def _fingerprint(start: list[Step], functions: list[CodeType], with_defaults: bo
                 parts.append(_step_text(code, operation, argument))
     # The parameters and the docstring of a tool are in its schema.
     parts += [(parameters_of(one), one.co_consts[:1]) for one in functions if one.co_name in names and _has_docstring(one)]
-    for variable in sorted(initial.variables, key=lambda one: one.name):
-        name = variable.name.rpartition(".")[2] if with_defaults else variable.name
-        if name in names and variable.origin is None and variable not in initial.by_chance:
+    for variable in sorted((one for one in variables if one.name.rpartition(".")[2] in names), key=lambda one: one.name):
+        if variable.origin is None and variable not in initial.by_chance:
             parts += _first_texts(variable)
     return crc32(ascii(parts).encode())
 

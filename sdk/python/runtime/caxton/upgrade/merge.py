@@ -10,7 +10,7 @@ A value has three versions: the actor's (`ours`), the old first one (`base`) and
 from collections import deque
 from collections.abc import Callable, Container
 from functools import partial
-from itertools import islice
+from itertools import islice, zip_longest
 from typing import Any
 
 from .classes import Missing
@@ -18,7 +18,8 @@ from .closures import Closure
 from .compare import Base, has_parts, is_equal, is_equal_leaf
 from .files import is_own
 from .forms import fits, give_state, has_other_form, is_code, takes_state
-from .memos import cached_properties, can_be_made_again
+from .memos import AGAIN, cached_properties, can_be_made_again
+from .packages import editable_attribute
 from .pairs import Pair, Place, Slots, attribute_step, entry_step, reader_of
 from .replacements import Replacements
 from .rows import match_rows
@@ -41,6 +42,7 @@ from .shapes import (
     shapes,
     split,
 )
+from .tombstones import remember_deleted
 
 # The queues of steps. An object is paired where the top level has put it first. So packages and functions wait, which may hold
 # the author's objects. Then come the values that handlers have written, and last the steps that need to know all pairs.
@@ -48,6 +50,8 @@ _OWN, _FOREIGN, _WRITTEN, _LAST = range(4)
 # The host drops a note with these words, and its check decides whether the object held more than a cache.
 LEFT_TO_CHECK = "is an object of a package and starts anew"
 _BUILT = "was built by a handler and has data, so only its functions get edits. Create its checkpointer or store at the top level"
+
+_ON_DEMAND = f"was made on demand and is kept, but the code or a value from which it was made is edited. {AGAIN}"
 
 
 class Merge:
@@ -71,6 +75,8 @@ class Merge:
         self.notes: list[tuple[Place, str]] = []
         # Written fields that the new first value lacks, each with the paths of those that it has gained.
         self.orphans: list[tuple[Place, list[str]]] = []
+        # Lists that handlers have rewritten, so that an edit has no clear position in them.
+        self.missed_edits: list[Place] = []
         # Slots in which the actor has written what is now the first value, by the id of the new code's object.
         self.choices: dict[int, set[Any]] = {}
         self._claimed: set[int] = set()
@@ -94,7 +100,7 @@ class Merge:
         while queue := next(filter(None, self._queues), None):
             queue.popleft()()
         for owner in self._owners.values():
-            if self.base.is_edited(owner.base, owner.theirs):
+            if self.base.is_edited_beside(owner.base, owner.theirs, editable_attribute(type(owner.base))):
                 self._refuse_whole(owner)
 
     def follows(self, value: Any, place: Callable[[], Place], is_kept: bool) -> bool:
@@ -140,11 +146,11 @@ class Merge:
             self._follow(ours, theirs, place.released(), partial(self._leave_in_slot, slots, key, holder))
         elif place.is_filled and not place.is_whole and self._fill(ours, base, theirs, place):
             slots.unwritten.add(key)
-        elif shapes[type(ours)].is_definition and not place.is_kept and base is theirs is None and self._is_stale(key):
+        elif theirs is None and ours is not None and (base is None or base is ABSENT) and self._is_stale(key, place):
             if can_be_made_again(ours, self.base):
                 slots.unwritten.add(key)
             else:
-                self.notes.append((place, _BUILT))
+                self.notes.append((place, _BUILT if type(ours).__module__.startswith("langgraph.") else _ON_DEMAND))
         elif ours is theirs:
             slots.chosen.add(key)
         elif theirs is not ABSENT and not place.is_whole:
@@ -158,9 +164,9 @@ class Merge:
         if holder is not None:
             self._add(holder)
 
-    def _is_stale(self, key: Any) -> bool:
+    def _is_stale(self, key: Any, place: Place) -> bool:
         """Whether the code fills a variable or attribute on demand, and that code is edited."""
-        return type(key) is str and key.rpartition(":")[2].rpartition(".")[2] in self.stale
+        return not place.is_kept and type(key) is str and key.rpartition(":")[2].rpartition(".")[2] in self.stale
 
     def _is_stuck(self, value: Any) -> bool:
         """Whether a first value has changed in a way that can't be written into another object, as a counter does."""
@@ -303,6 +309,8 @@ class Merge:
                 self._slot(slots, key, value, first, theirs.get(key, ABSENT), place.at(step(key)), pair)
             elif key in base or (place.is_whole and slots is pair.entries):
                 slots.deleted.append(key)
+                if slots is pair.entries and key not in theirs and place.owner is None and id(ours) not in self.base.migrated:
+                    remember_deleted(pair.theirs, key)
             if value is not ABSENT and key not in theirs and not place.is_whole and place.owner is None:
                 names = [place.path + step(one) for one in gained if type(one) is type(key) is str]
                 self._queues[_LAST].append(partial(self._note_orphan, slots, key, place.at(step(key)), names))
@@ -346,7 +354,7 @@ class Merge:
         elif pair.base is ABSENT and place.is_filled and self._begins_with(pair.ours, theirs):
             pair.head = len(theirs)
         else:
-            self.write_list(base, theirs, place, pair.base is not ABSENT)
+            self.write_list(pair.ours, base, theirs, place, pair.base is not ABSENT)
             if theirs:
                 # The next version must not take the start of the list for its first items.
                 pair.entries.chosen.add(0)
@@ -370,11 +378,23 @@ class Merge:
             for row, other in zip(base, theirs, strict=True) if not self.base.is_edited(base, theirs) else ():
                 self._follow(row, other, place, None)
 
-    def write_list(self, base: list[Any], theirs: list[Any], place: Place, has_base: bool) -> None:
+    def write_list(self, ours: Any, base: list[Any], theirs: list[Any], place: Place, has_base: bool) -> None:
         for at, other in match_rows(self.base, base, theirs).items():
             self.later(partial(self.reunite, base[at], theirs[other], place.at(f"[{at}]")))
         if has_base and not place.is_whole and place.owner is None and self.base.is_edited(base, theirs):
-            self.note_edit(place)
+            self.missed_edits.append(place) if self._concerns(ours, base, theirs) else self.note_edit(place)
+
+    def _concerns(self, ours: Any, base: list[Any], theirs: list[Any]) -> bool:
+        """Whether the edit of a written list adds items to a list that began with the first ones, or changes one that is left."""
+        items = [*items_of(ours)]
+        if is_equal(items, theirs):
+            return False
+        present = {*map(id, items)}
+        is_left = [id(item) in present for item in base]
+        if len(theirs) > len(base):
+            return any(is_left) or id(ours) in self.base.objects
+        rows = zip_longest(is_left, base, theirs, fillvalue=ABSENT)
+        return any(left and self.base.is_edited(old, new) for left, old, new in rows)
 
     def reunite(self, ours: Any, theirs: Any, place: Place) -> None:
         """Takes a first value inside a written one. It is the new code's object if that makes no difference."""

@@ -4,6 +4,7 @@ from typing import Any
 
 from .files import is_own, is_standard
 
+# src/actors/wasm/upgrade-check/known-caches.ts must allow what these lists let go.
 # The variables of these packages are only caches, and their clients, agents and graphs can be merged field by field.
 KNOWN = frozenset(
     """anthropic anyio fastapi httpx httpx2 jsonschema langchain_core langchain_openai langgraph langsmith openai pydantic
@@ -15,6 +16,27 @@ _WITH_DATA = (
     *(f"langgraph.{name}." for name in ("cache", "checkpoint", "store")),
     *(f"langchain_core.{name}." for name in ("caches", "chat_history", "documents", "messages", "stores", "vectorstores")),
 )
+# If a handler has made an object of these on demand, and it holds no data, an edit lets the handler make it again.
+_MADE_AGAIN = ("anthropic", "langchain_core", "langchain_openai", "langgraph", "openai")
+# The one attribute of each of these classes whose edit leaves the data of an object valid. A dict there may only gain keys.
+_EDITABLE = {"cachetools.Cache": "_Cache__maxsize", "tinydb.database.TinyDB": "_tables"}
+
+
+def _name_of(cls: type) -> str:
+    return f"{cls.__module__}.{cls.__name__}"
+
+
+def is_made_again(cls: type) -> bool:
+    return cls.__module__.partition(".")[0] in _MADE_AGAIN
+
+
+def is_cache(cls: type) -> bool:
+    """Whether the objects of a class start empty in each version. jinja2 keeps compiled templates in these."""
+    return _name_of(cls) == "jinja2.utils.LRUCache"
+
+
+def editable_attribute(cls: type) -> str | None:
+    return next(filter(None, map(_EDITABLE.get, map(_name_of, cls.__mro__))), None)
 
 
 def is_known(module: str) -> bool:

@@ -4,6 +4,7 @@ import gc
 import importlib
 import sys
 from collections.abc import Callable
+from contextlib import suppress
 from functools import cache
 from itertools import chain
 from typing import Any
@@ -18,8 +19,8 @@ from .migrations import Migration, check_order, run
 from .own import OWN
 from .reader import Reader
 from .report import Report
-from .shapes import ABSENT, COMPOSITE, OPAQUE, shapes, split
-from .targets import names_of
+from .shapes import ABSENT, COMPOSITE, MAPPING, OPAQUE, entries_of, shapes, split
+from .targets import field_in, names_of
 
 
 class Import:
@@ -36,6 +37,8 @@ class Import:
         self._old: dict[str, Old] = {}
         # The values by name. A variable that the actor has no part in is here only for migrations and `keep`.
         self._values: dict[str, Any] = {}
+        # The variables from which `rename` has taken a field.
+        self._emptied: list[str] = []
         self._report = Report()
 
     def run(self, pull: Callable[[], bytes | None]) -> Report:
@@ -45,6 +48,10 @@ class Import:
         (header,) = reader.read()
         check_order(header["migrations"], [*self._migrations], self._is_rollback)
         self._import_late_files(header["files"])
+        for module in header.get("packages", ()):
+            # The new code may no longer have the package.
+            with suppress(ImportError):
+                importlib.import_module(module)
         stale = stale_names(header.get("cached", {}), self._keep)
         self._classes.old_names = {*header["names"]}
         self._classes.old_assigned = {*header.get("assigned", ())}
@@ -57,6 +64,11 @@ class Import:
             self._move_key(base, name, None)
         base.notice_changes()
         Assignment(self._request, self._old, self._values, base, self._classes, self._report).run(replaced, stale)
+        for name, old in self._old.items():
+            if old.has_ids and name in self._values and name not in self._report.migrated:
+                self._report.lose(name, "value", f"{name} has id() of objects as keys: give it other keys in a migration")
+        # The check does not follow a field out of its object.
+        self._report.migrated += self._emptied
         for name, text in header["notes"]:
             self._report.note(name, text)
         gc.enable()
@@ -79,6 +91,8 @@ class Import:
         listed = header["variables"]
         names = names_of([entry[:3] for entry in listed])
         self._old = {name: Old(file, *flags) for name, (file, _, *flags) in zip(names, listed, strict=True)}
+        for at in header.get("ids", ()):
+            self._old[names[at]].has_ids = True
         for at in header.get("drawn", ()):
             self._old[names[at]].is_by_chance = True
         changed: dict[int, list[Any]] = {}
@@ -140,6 +154,7 @@ class Import:
     def _rename(self, rename: dict[str, Any], base: Base) -> None:
         """The variables of a class or function follow it."""
         old, new = rename["from"], rename["to"]
+        self._take_out(base, old, new)
         if not self._move_key(base, old, new):
             self._classes.refuse_reused_name(old, new)
         for key in [*(self._old | self._values)]:
@@ -148,11 +163,27 @@ class Import:
                 name = new + qualified[len(old) :]
                 if name not in self._old and name not in self._values:
                     self._old = {name if one == key else one: value for one, value in self._old.items()}
+                    if name in self._old:
+                        self._old[name].first_name = self._old[name].first_name or key
                     if key in self._values:
                         self._values[name] = self._values.pop(key)
                 elif self._is_rollback and not is_one_value(self._values.get(key), self._values.get(name)):
                     if self._has_data(base, key) or self._has_data(base, name):
                         self._classes.refuse_reused_name(old, new)
+
+    def _take_out(self, base: Base, old: str, new: str) -> None:
+        """Makes a variable of a field, as the rollback of `rename: {items: state.items}` does."""
+        owner, _, field = old.rpartition(".")
+        is_new = "." not in new and new not in self._old and any(one.name == new for one in initial.variables)
+        if not is_new or owner not in self._old or (value := field_in(self._values.get(owner), field)) is ABSENT:
+            return
+        first = self._old[owner].base
+        self._old[new], self._values[new] = Old(self._old[owner].file), value
+        if self._values[owner] is first:
+            attributes, items = split(base.content(first))
+            self._old[new].base = (entries_of(items) if shapes[type(first)].kind == MAPPING else attributes).get(field, ABSENT)
+        self._move_key(base, old, None)
+        self._emptied.append(owner)
 
     def _has_data(self, base: Base, key: str) -> bool:
         return key in self._values and self._old.get(key, Old()).has_data(self._values[key], base)

@@ -3,19 +3,22 @@
 import asyncio
 import copyreg
 import logging
+import marshal
 import sys
 import threading
 import weakref
+from collections import defaultdict
 from collections.abc import Container
 from enum import Enum, Flag
-from types import BuiltinFunctionType, CellType, MethodType, ModuleType
+from types import BuiltinFunctionType, CellType, FunctionType, MethodType, ModuleType
 from typing import Any
 
 from ..context import Context, State
 from . import initial
-from .closures import Closure, Codes
+from .closures import IDENTITY_MARK, Closure, Codes
 from .fields import plain_defaults
 from .files import files, is_own
+from .packages import is_cache
 from .shapes import ABSENT, COMPOSITE, FUNCTIONS, LOCKS, NAMED, OBJECT, attributes_of, follow, items_of, shapes
 from .variable import cells
 
@@ -35,11 +38,14 @@ class Recipes:
             if one.origin is None and (shapes[type(one.initial)].kind == NAMED or type(one.initial) is object)
         }
         self._globals: dict[str, dict[int, str]] = {}
+        self._factories: set[int] = set()
         self._own: dict[type, bool] = {}
 
     def is_fillable(self, value: Any) -> bool:
         cls = type(value)
         kind = shapes[cls].kind
+        if isinstance(value, defaultdict):
+            self._factories.add(id(attributes_of(value).get("default_factory")))
         if kind != OBJECT:
             return kind > OBJECT
         if cls is CellType:
@@ -90,6 +96,8 @@ class Recipes:
         if shape.kind == COMPOSITE:
             items = [*items_of(value)]
             return ["composite", cls, *items] if len(items) <= _ITEMS_MAX else ["long", cls, items]
+        if is_cache(cls):
+            return ["call", cls, value.capacity]
         if isinstance(value, logging.Logger):
             return ["call", logging.getLogger, value.name]
         if isinstance(value, asyncio.AbstractEventLoop):
@@ -145,7 +153,7 @@ class Recipes:
                 path, name = self._bound[id(value)]
                 module = files[path].module.__name__
             elif type(value) in FUNCTIONS:
-                return self._codes.recipe_of(value)
+                return self._function(value)
             elif not isinstance(value, type):
                 raise TypeError
             elif module == "builtins":
@@ -154,6 +162,14 @@ class Recipes:
         if isinstance(value, type) and shapes[value].base is not value:
             return ["class", path, module, name, shapes[value].base, plain_defaults(value)]
         return ["name", path, module, name]
+
+    def _function(self, function: Any) -> Recipe:
+        """Releases before cluster version 8 read only the bytecode of a defaultdict's lambda. A rollback to them needs that."""
+        recipe = self._codes.recipe_of(function)
+        if id(function) not in self._factories or type(function) is not FunctionType or attributes_of(function) or recipe[2]:
+            return recipe
+        data = marshal.dumps(function.__code__) + IDENTITY_MARK + marshal.dumps(recipe[1], 4)
+        return ["factory", function.__module__, sys.implementation.cache_tag, data, None]
 
     def _global(self, value: Any) -> tuple[str, str] | None:
         """Finds an object that a package has only once, such as a marker for missing values."""

@@ -27,6 +27,7 @@ from .shapes import (
     shapes,
     split,
 )
+from .tombstones import remember_deleted
 
 if TYPE_CHECKING:
     from .merge import Merge
@@ -67,14 +68,18 @@ class Replacements:
         self._fields(attributes_of(ours), attributes, their_attributes, put, attribute_step, place, level)
         if kind == MAPPING:
             put = partial(shapes[type(ours)].base.__setitem__, ours)
-            self._fields(ours, entries_of(items), entries_of(their_items), put, entry_step, place, level)
+            first, new = entries_of(items), entries_of(their_items)
+            self._fields(ours, first, new, put, entry_step, place, level)
+            for key in first:
+                if key not in new and not dict.__contains__(ours, key):
+                    remember_deleted(theirs, key)
         elif kind == SEQUENCE and items and merge.has_head([*islice(items_of(ours), len(items))], items):
             merge.pair_rows(items, their_items, place)
             merge.taken.update(map(id, their_items))
             # The survey must not take the first items for stored references.
             _replace_start(ours, len(items), their_items)
         elif kind == SEQUENCE:
-            merge.write_list(items, their_items, place, True)
+            merge.write_list(ours, items, their_items, place, True)
 
     def _fields(
         self,

@@ -18,6 +18,7 @@ _PLAIN = frozenset((NoneType, bool, int, float, str, bytes))
 _VALUE_MODULES = ("datetime", "decimal", "re", "zoneinfo")
 
 _dicts: dict[Any, dict[Any, Any]] = {}
+_made: list[tuple[Any, dict[Any, Any]]] = []
 
 
 class Keywords:
@@ -41,7 +42,14 @@ def read_all() -> None:
         results.update(_read(cached))
 
 
+def fill_later(cached: Any, results: dict[Any, Any]) -> None:
+    """Takes a cache that an import has made. `write_all` fills it, and keeps no reference to it."""
+    _made.append((cached, dict(results)))
+
+
 def write_all() -> None:
+    while _made:
+        _write(*_made.pop())
     for cached, results in _dicts.items():
         now = _read(cached)
         if results.keys() != now.keys() or any(results[key] is not now[key] for key in now):

@@ -28,7 +28,7 @@ from types import (
 from typing import Any
 
 from .files import is_own, is_standard
-from .packages import is_definition, package_of
+from .packages import is_cache, is_definition, package_of
 from .results import CACHED, function_of, results_of
 
 # The kinds of objects:
@@ -107,7 +107,7 @@ def _kind_of(cls: type, base: type) -> int:
         return COMPOSITE
     if is_app(cls) or issubclass(cls, (type, ModuleType)) or (not is_own(cls) and hasattr(cls, "__get__")):
         return NAMED
-    if issubclass(cls, (*LOCKS, logging.Logger, logging.Handler, asyncio.AbstractEventLoop)):
+    if issubclass(cls, (*LOCKS, logging.Logger, logging.Handler, asyncio.AbstractEventLoop)) or is_cache(cls):
         return REMADE
     kind = _FILLABLE.get(base, OPAQUE)
     reducers = [one for one in cls.__mro__[:-1] if "__reduce__" in vars(one) or "__reduce_ex__" in vars(one)]
@@ -129,6 +129,12 @@ def note_app(app: Any) -> None:
 def is_hashed(cls: Any) -> bool:
     """Whether the hash of an object depends on its contents."""
     return cls.__hash__ not in (None, object.__hash__)
+
+
+def is_immutable(value: Any) -> bool:
+    if type(value) in (tuple, frozenset):
+        return all(map(is_immutable, value))
+    return shapes[type(value)].kind == LEAF or isinstance(value, type)
 
 
 def follow(start: Any, path: str) -> Any:

@@ -9,11 +9,12 @@ from itertools import chain
 from types import CellType
 from typing import Any
 
-from .classes import Classes, Missing, is_stand_in
-from .closures import Closure, class_of, complete, rebuilt
+from .classes import Classes, Missing, is_stand_in, lacks_field
+from .closures import Closure, class_of, complete, has_edited_defaults, rebuilt
 from .fields import fields_of, is_model
 from .files import is_own, mentioned
-from .memos import AGAIN, STALE, cached_properties, cached_properties_of_class, is_immutable
+from .formulas import compute
+from .memos import AGAIN, STALE, cached_properties, cached_properties_of_class
 from .merge import LEFT_TO_CHECK, Merge
 from .pairs import Pair, Place
 from .results import CACHED, write_all
@@ -29,6 +30,7 @@ from .shapes import (
     attributes_of,
     compose,
     is_hashed,
+    is_immutable,
     items_of,
     set_attribute,
     shapes,
@@ -59,6 +61,8 @@ class Survey:
         # The walk skips what the garbage collector does not track, unless that is true of an object that has moved.
         self._skips_plain = all(_track(old) for old, _ in merge.moved.values())
         self._lost: Losses = {}
+        # Objects that lack a new field, each with that field, its variable and its path.
+        self._to_compute: list[tuple[Any, str, str, str]] = []
         self.notes: list[tuple[str, str]] = []
         self._reported: set[str] = set()
         for cls in classes.carried():
@@ -154,6 +158,8 @@ class Survey:
         function = rebuilt(closure, self.final)
         if isinstance(function, str):
             self._lose("value", "", path, place, f" is {function}")
+        elif has_edited_defaults(closure) and not place.is_kept:
+            self._lose("changed", "", path, place, " is a function that a handler has made, and its default arguments are edited")
         else:
             self._merge.moved[id(closure)] = (closure, function)
             self._functions.append((function, closure))
@@ -168,13 +174,19 @@ class Survey:
         A first object takes all but its `written` attributes from the new code."""
         value = path[-1]
         for reason, name, text in self._classes.problems_of(value):
-            if reason == "class" and name in self._drop:
+            if reason in ("class", "name") and name in self._drop:
                 self._merge.moved[id(value)] = (value, ABSENT)
                 return False
             if reason == "class" and self._is_rollback and self._can_wait(path):
                 reason = "parked"
-            if written is None or reason != "value":
+            if reason == "name" and not self._is_rollback:
+                self._lose("gone", name, path, place, "")
+            elif reason == "name":
+                self._lose("value", "", path, place, text)
+            elif written is None or reason != "value":
                 self._lose(reason, name, path, place, text)
+        for name in self._classes.fields_to_compute(value) if written is None else ():
+            self._to_compute.append((value, name, place.name, _path_text(place, path)))
         for field, text in self._classes.retyped.misfits_of(value, self._to_judge):
             if written is None or field in written:
                 self._note_misfit(f"{type(value).__qualname__}.{field}", text, path, place)
@@ -237,6 +249,14 @@ class Survey:
             complete(function, closure, self.final)
         # Last, because the hashes of their arguments may depend on all else.
         write_all()
+
+    def compute_fields(self) -> Losses:
+        """Call it last, because `__init__` may read globals."""
+        lost: Losses = {}
+        for value, field, name, path in self._to_compute:
+            if field not in attributes_of(value) and not compute(value, field):
+                lost.setdefault(("value", name), path + lacks_field(type(value), field))
+        return lost
 
     def _redirect(self, holder: Any) -> None:
         for name, value in [*attributes_of(holder).items()]:

@@ -1,11 +1,12 @@
 """Finds the variable of the new code that gets the value of an old one."""
 
 from collections import Counter
+from typing import Any
 
 from . import initial
 from .files import assigned, files
 from .inner import namespaces
-from .shapes import ABSENT
+from .shapes import ABSENT, MAPPING, OBJECT, attributes_of, set_attribute, shapes
 from .variable import Variable
 
 
@@ -17,6 +18,31 @@ def names_of(variables: list[tuple[str, str, bool]]) -> list[str]:
         name if (everywhere if is_imported else declared)[name] == 1 else f"{file}:{name}"
         for file, name, is_imported in variables
     ]
+
+
+def field_in(holder: Any, name: str) -> Any:
+    """Returns ABSENT unless this is a dict with the key, or an object with the attribute that no package has made."""
+    shape = shapes[type(holder)]
+    if shape.package or shape.is_definition or shape.kind not in (MAPPING, OBJECT):
+        return ABSENT
+    return dict.get(holder if shape.kind == MAPPING else attributes_of(holder), name, ABSENT)
+
+
+class Field(Variable):
+    """A field of a first object, to which `rename` moves a variable."""
+
+    __slots__ = ()
+
+    def get(self) -> Any:
+        return field_in(self.holder, self.key)
+
+    def put(self, value: Any) -> None:
+        if shapes[type(self.holder)].kind != MAPPING:
+            set_attribute(self.holder, self.key, value)
+        elif value is ABSENT:
+            shapes[type(self.holder)].base.__delitem__(self.holder, self.key)
+        else:
+            shapes[type(self.holder)].base.__setitem__(self.holder, self.key, value)
 
 
 class Targets:
@@ -39,6 +65,11 @@ class Targets:
         declared = [one for one in origins if one is not None and one not in self.used]
         declared = declared or [one for one in named if one.origin is None]
         return self._use(key, declared or [one for one in named if one.file == file] or _unassigned(file, name))
+
+    def field(self, key: str, name: str) -> Variable | None:
+        owner, _, field = name.rpartition(".")
+        owners = [one for one in self._by_name.get(owner, ()) if one.origin is None and field_in(one.get(), field) is not ABSENT]
+        return self._use(key, [Field(one.file, name, one.get(), field) for one in owners])
 
     def _use(self, key: str, found: list[Variable]) -> Variable | None:
         if len(found) != 1 or found[0] in self.used:

@@ -60,6 +60,10 @@ class Variable:
     def is_of_package(self) -> bool:
         return self.name.startswith("<")
 
+    @property
+    def package(self) -> str:
+        return package_in(self.name)
+
     def get(self) -> Any:
         if type(self.holder) is not CellType:
             return (self.holder if type(self.holder) is dict else vars(self.holder)).get(self.key, ABSENT)
@@ -109,38 +113,38 @@ class Variable:
         links.pop(self, None)
         self.objects, self.contents, self.links = tuple(objects), contents or (), tuple(links)
 
+    def spans(self) -> Iterator[tuple[Any, int, int]]:
+        """Yields each object with the start and the end of its part of `contents`."""
+        end = 0
+        for value in self.objects:
+            start, end = end + 1, end + 1 + self.contents[end]
+            yield value, start, end
+
     def changed_objects(self) -> Iterator[tuple[Any, list[Any]]]:
         """Yields the objects whose direct contents differ from the initial ones, with the initial ones."""
-        at = 0
-        for value in self.objects:
-            end = at + 1 + self.contents[at]
-            before, at = list(self.contents[at + 1 : end]), end
+        for value, start, end in self.spans():
+            before = list(self.contents[start:end])
             if before and shapes[type(value)].kind != COMPOSITE:
                 now = content_of(value)
                 if len(now) != len(before) or not all(map(is_, now, before)):
                     yield value, before
 
     def forget(self, choices: dict[int, set[Any]]) -> None:
-        """Makes fields count as changed. Takes their names or keys by the ids of their objects, and 0 for a whole list."""
-        at = 0
-        for value in self.objects:
-            start, at = at + 1, at + 1 + self.contents[at]
+        """Makes slots count as changed. Takes their names, keys, members or indexes by the ids of their objects."""
+        for value, start, end in self.spans():
             if id(value) in choices:
-                count = self.contents[start]
-                entries = start + 1 + 2 * count
-                if shapes[type(value)].kind == SEQUENCE and 0 in choices[id(value)]:
-                    self.contents[entries] = ABSENT
-                    continue
-                for first, length in ((start + 1, count), (entries, (at - entries) // 2)):
-                    for key_at in range(first, first + length):
-                        if self.contents[key_at] in choices[id(value)]:
-                            self.contents[key_at + length] = ABSENT
+                kind, count = shapes[type(value)].kind, self.contents[start]
+                items_at = start + 1 + 2 * count
+                items = self.contents[items_at:end]
+                keys = items[: len(items) // 2] if kind == MAPPING else range(len(items)) if kind == SEQUENCE else items
+                for names, last in ((self.contents[start + 1 : start + 1 + count], items_at), (keys, end)):
+                    for at, name in enumerate(names, last - len(names)):
+                        if name in choices[id(value)]:
+                            self.contents[at] = ABSENT
 
     def forget_computed(self) -> bool:
         """Makes all fields count as changed whose values the code does not spell out, such as ids. False if that fails."""
-        at = 0
-        for value in self.objects:
-            start, at = at + 1, at + 1 + self.contents[at]
+        for value, start, at in self.spans():
             kind = shapes[type(value)].kind
             count = self.contents[start] if start < at else 0
             items = start + 1 + 2 * count
@@ -171,6 +175,11 @@ class DefaultArgument(Variable):
 cells: dict[int, Variable] = {}
 # Ids of the functions and classes whose variables are recorded.
 visited: set[int] = set()
+
+
+def package_in(name: str) -> str:
+    """Takes the name of a variable. Returns "" for one of the author."""
+    return name[1:].partition(">")[0].partition(".")[0] if name.startswith("<") else ""
 
 
 def has_name(function: Any) -> bool:

@@ -1,0 +1,25 @@
+"""Guesses the new name of what the new code lacks, for the `rename` line that a refusal offers."""
+
+from collections.abc import Container
+from types import FunctionType
+from typing import Any
+
+from . import initial
+from .shapes import ABSENT, NAMED, shapes
+from .targets import field_in
+
+# Stand for the old value of a class and of a function.
+ANY_CLASS, ANY_FUNCTION = object, lambda: None
+
+
+def guess_successor(name: str, old: Any, old_names: Container[str]) -> str | None:
+    """Looks for a field with this name in a new object, and else for the only new variable of the same kind."""
+    declared = [one for one in initial.variables if one.origin is None and "." not in one.name]
+    added = [one for one in declared if one.name not in old_names]
+    found = [f"{one.name}.{name}" for one in added if field_in(one.initial, name) is not ABSENT]
+    found = found or [one.name for one in added if _kind_of(one.initial) is _kind_of(old)]
+    return found[0] if len(found) == 1 and "." not in name else None
+
+
+def _kind_of(value: Any) -> type:
+    return type if isinstance(value, type) else FunctionType if shapes[type(value)].kind == NAMED else type(value)

@@ -1,0 +1,32 @@
+"""Remembers deleted first keys while the actor runs a version without them. A later version may have them again."""
+
+from typing import Any
+
+from .shapes import MAPPING, is_hashed, shapes
+from .variable import Variable
+
+# The keys or members, by the id of a first dict or set.
+_deleted: dict[int, list[Any]] = {}
+
+
+def remember_deleted(first: Any, key: Any) -> None:
+    """A key that is known only by its identity can't be in a later version."""
+    if is_hashed(type(key)):
+        _deleted.setdefault(id(first), []).append(key)
+
+
+def add_to_first_contents(variable: Variable) -> None:
+    """Call it before an export. Each key that is still absent then counts as a first key that a handler has deleted."""
+    if _deleted.keys().isdisjoint(map(id, variable.objects)):
+        return
+    contents: list[Any] = []
+    for value, start, end in variable.spans():
+        content = variable.contents[start:end]
+        keys = [key for key in _deleted.get(id(value), ()) if not shapes[type(value)].base.__contains__(value, key)]
+        if keys and shapes[type(value)].kind == MAPPING:
+            values_at = (1 + 2 * content[0] + len(content)) // 2
+            content = [*content[:values_at], *keys, *content[values_at:], *(None for _ in keys)]
+        else:
+            content += keys
+        contents += (len(content), *content)
+    variable.contents = contents
