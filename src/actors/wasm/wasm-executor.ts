@@ -10,10 +10,9 @@ import { TURN_OVERHEAD_BYTES } from "../../storage/frame-codec.ts";
 import { invariant } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Scheduler } from "../../base/scheduler.ts";
-import type { VariablesReport } from "../contract/upgrades.ts";
-import { type AgentRevision, passesTimers } from "../agent/agent-revision.ts";
+import type { AgentRevision } from "../agent/agent-revision.ts";
 import type { Actor, Handler } from "../partition/state/actor.ts";
-import { HostFailure, orHostFailure } from "../partition/turns/host-failures.ts";
+import { HostFailure, inHost, orHostFailure } from "../partition/turns/host-failures.ts";
 import { PendingMessage } from "../partition/state/pending-message.ts";
 import {
   cancelHandlers,
@@ -37,7 +36,7 @@ import type {
   ReplayBase,
 } from "../partition/turns/turn-batch.ts";
 import { ActorMemories } from "./actor-memories.ts";
-import type { Carried } from "./carry/index.ts";
+import { ActorUpgrades } from "./actor-upgrades.ts";
 import { mapTrace } from "./guest-adapters.ts";
 import { envelopeFlags } from "../message/envelope.ts";
 import { digestInFrame2 } from "../message/older-effects.ts";
@@ -48,7 +47,6 @@ import type { LoadedModule } from "./loaded-module.ts";
 import type { SharedTemplates } from "./sharing/shared-templates.ts";
 import { type LongTurnOutcome, withoutResult } from "./long-turns/job.ts";
 import type { LongTurnThread } from "./long-turns/long-turn-thread.ts";
-import { memoryIn, refuseLosses, stateOfMemory } from "./upgrade-form.ts";
 import { Upgrader } from "./upgrader.ts";
 import { LiveInstances } from "./live-instances.ts";
 import type { LiveInstanceBounds } from "./live-instances.ts";
@@ -106,6 +104,7 @@ export class WasmExecutor implements TurnExecutor {
   private readonly replays = new Map<Actor, Replay>();
   private readonly liveInstances: LiveInstances;
   readonly upgrader: Upgrader;
+  readonly upgrades: ActorUpgrades;
   private readonly longTurnThread: LongTurnThread | undefined;
   /** Fuel of the last turn. The next turn usually gets the same, and a conversion to a bigint is slow. */
   private lastFuel = { amount: 0, bigint: 0n };
@@ -136,6 +135,7 @@ export class WasmExecutor implements TurnExecutor {
       module: (revision) => this.memories.moduleOf(revision),
       mapTrace: (revision, text) => this.mapTrace(revision, text),
     });
+    this.upgrades = new ActorUpgrades(host, this.upgrader, this.memories, this.liveInstances);
     this.longTurnThread = options.longTurnThread;
   }
 
@@ -402,93 +402,18 @@ export class WasmExecutor implements TurnExecutor {
 
   upgrade(actor: Actor, request: UpgradeRequest): UpgradeOutcome {
     this.turn.replayState = undefined;
-    // The image becomes the actor's restore point, or restores its memory after a failure.
-    inHost(() => {
-      this.host.leaving(actor);
-      this.memories.recall(actor);
-    });
-    const isCarried = this.upgrader.carries(actor, request);
-    let state: Buffer | undefined;
-    try {
-      const before = isCarried ? undefined : this.upgrader.memoryToCheck(actor, false);
-      const carried = isCarried ? this.upgrader.carry(actor, request) : undefined;
-      if (carried !== undefined) this.dropped(carried.instance.memoryBytes);
-      // Such a timer may also settle a promise that counts as lost now.
-      const timers = this.timersInTheWay(actor, request, carried?.blockedTimers);
-      if (timers.length > 0) return { kind: "waits", timers };
-      state = carried
-        ? this.stateOf(carried, request)
-        : this.upgrader.export(actor, request, false);
-      const report = this.importState(actor, { ...request, state });
-      refuseLosses(this.upgrader.check(actor, request, before, actor.live as WasmInstance, report));
-      return { kind: "done", state };
-    } catch (thrown) {
-      this.liveInstances.drop(actor);
-      return this.upgrader.failure(thrown, state === undefined && !isCarried);
-    }
-  }
-
-  /** Returns the state for the log. Throws if data would be lost. */
-  stateOf({ instance, report }: Carried, { revision }: UpgradeRequest): Buffer {
-    refuseLosses(report);
-    return stateOfMemory(this.memories.imageOf(instance, this.host.revision(revision)));
-  }
-
-  /** `blocked` is undefined if the runtimes carry the variables, which they do without timers. */
-  private timersInTheWay(
-    { revision }: Actor,
-    { revision: id, awaitedTimers = [] }: UpgradeRequest,
-    blocked: ReadonlyMap<bigint, string> | undefined,
-  ): bigint[] {
-    const to = this.host.revision(id);
-    if (to.importsTimers === true || !passesTimers(revision, to)) return [];
-    return awaitedTimers.filter((timer) => blocked?.has(timer) !== false);
+    return this.upgrades.upgrade(actor, request);
   }
 
   rehearse(actor: Actor, request: UpgradeRequest): RehearsalOutcome {
     this.turn.replayState = undefined;
-    inHost(() => this.memories.recall(actor));
-    const { memoryBytes } = actor.live!;
-    const isCarried = this.upgrader.carries(actor, request);
-    let state: Buffer | undefined;
-    try {
-      if (isCarried) return rehearsalOf(this.upgrader.carry(actor, request));
-      state = this.upgrader.export(actor, request, true);
-      const instance = this.memories.initialised(this.host.revision(request.revision));
-      const report = this.upgrader.import(instance, actor, { ...request, state });
-      const before = this.upgrader.memoryToCheck(actor, true);
-      return {
-        kind: "done",
-        report: this.upgrader.check(actor, request, before, instance, report),
-      };
-    } catch (thrown) {
-      return this.upgrader.failure(thrown, state === undefined && !isCarried);
-    } finally {
-      // Memory that can't be copied was exported in place.
-      if (actor.revision.replayOnly) this.liveInstances.drop(actor);
-      this.dropped(2 * memoryBytes);
-    }
-  }
-
-  /** Gives the actor a new instance with an exported state. Throws what `upgrader.failure` explains. */
-  importState(actor: Actor, imported: ReplayImport): VariablesReport | undefined {
-    const revision = this.host.revision(imported.revision);
-    this.liveInstances.drop(actor);
-    const image = revision.guestKind === "quickjs" ? memoryIn(imported.state) : undefined;
-    if (image !== undefined) {
-      inHost(() => this.memories.load(actor, revision, image));
-      return undefined;
-    }
-    this.memories.makeSpace(revision);
-    const report = this.upgrader.import(this.memories.create(actor, revision), actor, imported);
-    this.liveInstances.ran(actor);
-    return report;
+    return this.upgrades.rehearse(actor, request);
   }
 
   replayImport(actor: Actor, imported: ReplayImport): ReplayResult {
     this.turn.replayState = this.replays.get(actor)!.state;
     try {
-      this.importState(actor, imported);
+      this.upgrades.importState(actor, imported);
       return OK;
     } catch (thrown) {
       return diverged(
@@ -530,23 +455,6 @@ export class WasmExecutor implements TurnExecutor {
   relieve(): void {
     this.memories.dropUnused();
     this.liveInstances.relieve();
-  }
-}
-
-function rehearsalOf({ report, blockedTimers }: Carried): RehearsalOutcome {
-  const [reason] = blockedTimers.values();
-  if (reason === undefined) return { kind: "done", report };
-  const text = `keep an actor on its version until they end, or until spec.upgrade.drainMs: ${reason}`;
-  const notes = [...report.notes, { name: "timers", text }];
-  return { kind: "done", report: { ...report, notes }, waits: true };
-}
-
-/** Runs work that calls no guest code, so that any failure is the host's. */
-function inHost(work: () => void): void {
-  try {
-    work();
-  } catch (thrown) {
-    throw new HostFailure(thrown);
   }
 }
 

@@ -77,3 +77,12 @@ export class HostFailures {
     host.ports.logError(actor.address, text, LOG_WARN);
   }
 }
+
+/** Runs work that calls no guest code, so that any failure is the host's. */
+export function inHost(work: () => void): void {
+  try {
+    work();
+  } catch (thrown) {
+    throw new HostFailure(thrown);
+  }
+}

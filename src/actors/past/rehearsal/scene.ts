@@ -73,7 +73,11 @@ export class Scene {
     this.#standIn = new StandIn(stage, actor);
     if (image !== undefined) stage.executor.memories.recreate(actor, actor.revision, image);
     if (carried !== undefined)
-      stage.executor.importState(actor, { ...first, revision: actor.revision.id, state: carried });
+      stage.executor.upgrades.importState(actor, {
+        ...first,
+        revision: actor.revision.id,
+        state: carried,
+      });
     if (exported !== undefined) {
       const way = wayBetween(exported.from, code.revision);
       const bytes = way && exported.ways[way];

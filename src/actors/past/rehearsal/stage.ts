@@ -105,7 +105,7 @@ export class Stage {
     };
     if (!this.executor.upgrader.carries(copy, request)) return undefined;
     return this.#carrying(false, () =>
-      this.executor.stateOf(this.executor.upgrader.carry(copy, request), request),
+      this.executor.upgrades.stateOf(this.executor.upgrader.carry(copy, request), request),
     );
   }
 
@@ -116,7 +116,7 @@ export class Stage {
       to.migrations === undefined ? bytes : withInstructions(way, changesBetween(from, to), bytes);
     this.#carrying(false, () => {
       const imported = { revision: to.id, nowMs, seed: 0, state };
-      refuseLosses(this.executor.importState(actor, imported));
+      refuseLosses(this.executor.upgrades.importState(actor, imported));
     });
   }
 

@@ -1,0 +1,128 @@
+/** Replaces an actor's instance by one with the memory that the `Upgrader` has made, or only tries that for a deployment. */
+import { type AgentRevision, passesTimers } from "../agent/agent-revision.ts";
+import type { VariablesReport } from "../contract/upgrades.ts";
+import type { Actor } from "../partition/state/actor.ts";
+import { inHost } from "../partition/turns/host-failures.ts";
+import type {
+  RehearsalOutcome,
+  ReplayImport,
+  UpgradeOutcome,
+  UpgradeRequest,
+} from "../partition/turns/turn-batch.ts";
+import type { ActorMemories } from "./actor-memories.ts";
+import type { Carried } from "./carry/index.ts";
+import type { WasmInstance } from "./instance.ts";
+import type { LiveInstances } from "./live-instances.ts";
+import { memoryIn, refuseLosses, stateOfMemory } from "./upgrade-form.ts";
+import type { Upgrader } from "./upgrader.ts";
+
+interface UpgradeHost {
+  revision(id: number): AgentRevision;
+  /** Called before the actor's old memory is dropped. */
+  leaving(actor: Actor): void;
+}
+
+export class ActorUpgrades {
+  private readonly host: UpgradeHost;
+  private readonly upgrader: Upgrader;
+  private readonly memories: ActorMemories;
+  private readonly liveInstances: LiveInstances;
+
+  constructor(host: UpgradeHost, upgrader: Upgrader, memories: ActorMemories, live: LiveInstances) {
+    this.host = host;
+    this.upgrader = upgrader;
+    this.memories = memories;
+    this.liveInstances = live;
+  }
+
+  upgrade(actor: Actor, request: UpgradeRequest): UpgradeOutcome {
+    // The image becomes the actor's restore point, or restores its memory after a failure.
+    inHost(() => {
+      this.host.leaving(actor);
+      this.memories.recall(actor);
+    });
+    const isCarried = this.upgrader.carries(actor, request);
+    let state: Buffer | undefined;
+    try {
+      const before = isCarried ? undefined : this.upgrader.memoryToCheck(actor, false);
+      const carried = isCarried ? this.upgrader.carry(actor, request) : undefined;
+      if (carried !== undefined) this.liveInstances.dropped(carried.instance.memoryBytes);
+      // Such a timer may also settle a promise that counts as lost now.
+      const timers = this.timersInTheWay(actor, request, carried?.blockedTimers);
+      if (timers.length > 0) return { kind: "waits", timers };
+      state = carried
+        ? this.stateOf(carried, request)
+        : this.upgrader.export(actor, request, false);
+      const report = this.importState(actor, { ...request, state });
+      refuseLosses(this.upgrader.check(actor, request, before, actor.live as WasmInstance, report));
+      return { kind: "done", state };
+    } catch (thrown) {
+      this.liveInstances.drop(actor);
+      return this.upgrader.failure(thrown, state === undefined && !isCarried);
+    }
+  }
+
+  /** Returns the state for the log. Throws if data would be lost. */
+  stateOf({ instance, report }: Carried, { revision }: UpgradeRequest): Buffer {
+    refuseLosses(report);
+    return stateOfMemory(this.memories.imageOf(instance, this.host.revision(revision)));
+  }
+
+  /** `blocked` is undefined if the runtimes carry the variables, which they do without timers. */
+  private timersInTheWay(
+    { revision }: Actor,
+    { revision: id, awaitedTimers = [] }: UpgradeRequest,
+    blocked: ReadonlyMap<bigint, string> | undefined,
+  ): bigint[] {
+    const to = this.host.revision(id);
+    if (to.importsTimers === true || !passesTimers(revision, to)) return [];
+    return awaitedTimers.filter((timer) => blocked?.has(timer) !== false);
+  }
+
+  rehearse(actor: Actor, request: UpgradeRequest): RehearsalOutcome {
+    inHost(() => this.memories.recall(actor));
+    const { memoryBytes } = actor.live!;
+    const isCarried = this.upgrader.carries(actor, request);
+    let state: Buffer | undefined;
+    try {
+      if (isCarried) return rehearsalOf(this.upgrader.carry(actor, request));
+      state = this.upgrader.export(actor, request, true);
+      const instance = this.memories.initialised(this.host.revision(request.revision));
+      const report = this.upgrader.import(instance, actor, { ...request, state });
+      const before = this.upgrader.memoryToCheck(actor, true);
+      return {
+        kind: "done",
+        report: this.upgrader.check(actor, request, before, instance, report),
+      };
+    } catch (thrown) {
+      return this.upgrader.failure(thrown, state === undefined && !isCarried);
+    } finally {
+      // Memory that can't be copied was exported in place.
+      if (actor.revision.replayOnly) this.liveInstances.drop(actor);
+      this.liveInstances.dropped(2 * memoryBytes);
+    }
+  }
+
+  /** Gives the actor a new instance with an exported state. Throws what `upgrader.failure` explains. */
+  importState(actor: Actor, imported: ReplayImport): VariablesReport | undefined {
+    const revision = this.host.revision(imported.revision);
+    this.liveInstances.drop(actor);
+    const image = revision.guestKind === "quickjs" ? memoryIn(imported.state) : undefined;
+    if (image !== undefined) {
+      inHost(() => this.memories.load(actor, revision, image));
+      return undefined;
+    }
+    this.memories.makeSpace(revision);
+    const report = this.upgrader.import(this.memories.create(actor, revision), actor, imported);
+    this.liveInstances.ran(actor);
+    return report;
+  }
+}
+
+function rehearsalOf({ report, blockedTimers }: Carried): RehearsalOutcome {
+  const [reason] = blockedTimers.values();
+  if (reason === undefined) return { kind: "done", report };
+  const text = `keep an actor on its version until they end, or until spec.upgrade.drainMs: ${reason}`;
+  const notes = [...report.notes, { name: "timers", text }];
+  return { kind: "done", report: { ...report, notes }, waits: true };
+}
