@@ -274,6 +274,21 @@ test("what exportState leaves out is lost, and what importState converts is not"
   expect(names(exported(actor, code, { kind: "hooks", drop }))).toEqual([]);
 });
 
+test("a new variable of importState answers only for those that exportState reads", async () => {
+  const version = (sum: string, owed: string): string =>
+    agent(
+      `let ${sum} = 0, ${owed} = 0; const read = () => ${sum};
+      export const exportState = () => read(), importState = (s) => void (${sum} = s);`,
+      `${sum}++; ${owed}++`,
+      "0",
+    );
+  const [actor, code] = [
+    await changed(version("sum", "owed")),
+    await build(version("total", "due")),
+  ];
+  expect(names(exported(actor, code, { kind: "hooks" }))).toEqual(["owed"]);
+});
+
 test.each([
   ["new Cart()", "v.list[0]"],
   ["/a/", "v.list[0]"],

@@ -5,6 +5,7 @@ import { AUTHOR, type Heap, KEY, nameOfKey, RUNTIME, type Variable } from "../he
 import { Caches } from "./caches.ts";
 import { Comparison, type Difference, type Findings } from "./comparison.ts";
 import { DeclaredChanges } from "./declared-changes.ts";
+import { exportedNames } from "./exported-names.ts";
 import type { FirstState } from "./first-state.ts";
 import { ImportedPlaces } from "./imported-places.ts";
 import { packageOf } from "./known-caches.ts";
@@ -52,6 +53,7 @@ export class UpgradeCheck implements Findings {
   readonly #losses = new Map<string, LostData>();
   readonly #settled = new Set<Variable>();
   readonly #imported: ImportedPlaces | undefined;
+  #exported: ReadonlySet<string> | undefined;
   /** The variables in which the runtime may not have carried an object. */
   readonly #doubted: readonly string[];
 
@@ -108,8 +110,10 @@ export class UpgradeCheck implements Findings {
   /** Whether the data has arrived, and `keep` accepts what the new code makes of it. */
   #isAccepted({ problem, place }: Difference): boolean {
     const { keep = [] } = this.#upgrade.changes;
+    const field = nameOfKey(String(place.step));
     const isKept =
-      keep.includes(`*.${nameOfKey(String(place.step))}`) || this.#isAmong(place.variable, keep);
+      ["*", place.holder?.type].some((owner) => keep.includes(`${owner}.${field}`)) ||
+      this.#isAmong(place.variable, keep);
     return ["retyped", "unnamed", "unknown"].includes(problem) && isKept;
   }
 
@@ -120,7 +124,9 @@ export class UpgradeCheck implements Findings {
     const { variable } = difference.place;
     const successor = this.#declared.successorOf(variable);
     if (successor !== undefined) return imported.covers(difference, successor);
-    return imported.hasFilledNewVariable || this.#isAmong(variable, this.#upgrade.report.kept);
+    if (this.#isAmong(variable, this.#upgrade.report.kept)) return true;
+    this.#exported ??= exportedNames(this.#upgrade.source());
+    return imported.hasFilledNewVariable && this.#exported.has(variable.name);
   }
 
   /**
