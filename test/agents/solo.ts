@@ -53,6 +53,8 @@ import { loadConfig } from "../../src/base/config/config.ts";
 import { CaxtonError } from "../../src/base/errors.ts";
 import type { Message } from "../../src/actors/message/message.ts";
 
+const { limits } = loadConfig({});
+
 export type Effect =
   | { readonly kind: "send" | "reply"; readonly message: Message }
   | {
@@ -118,7 +120,7 @@ export class Solo {
 
   constructor(loaded: LoadedModule, options: SoloOptions = {}) {
     const text = `apiVersion: caxton/v1\nkind: Agent\nmetadata: {name: solo}\nspec: {${options.spec ?? ""}}`;
-    const manifest = compileManifest(text, loadConfig({}).limits);
+    const manifest = compileManifest(text, limits);
     const names = { id: 1, agent: "default/solo", version: "1", moduleSha256: "" };
     this.revision = { ...names, manifest, replayOnly: false, templateSha256: undefined };
     const address = options.address ?? "default/solo/one";

@@ -11,7 +11,7 @@ import {
   runtimeOutlineOf,
   withoutNumber,
 } from "../heap/program-outline.ts";
-import { CLASS, FUNCTION, OBJECT, type QuickJsValues } from "../heap/quickjs-layout.ts";
+import type { QuickJsValues } from "../heap/quickjs-layout.ts";
 import { IS_CELL, type Ref } from "./items.ts";
 
 /** A variable of a top level, as the program's text has it. */
@@ -85,14 +85,8 @@ export class Scopes {
 
   #findVariables(): TopVariable[] {
     const memory = this.#memory;
-    const [cells, seen] = [new Map<TopName, Ref>(), new Set<number>()];
-    const functions: readonly number[] = CLASS.functions;
-    for (const object of this.#values.objects()) {
-      if (!functions.includes(memory.u16(object + OBJECT.class))) continue;
-      const bytecode = memory.u32(object + OBJECT.data);
-      if (seen.has(bytecode)) continue;
-      seen.add(bytecode);
-      const list = memory.u32(object + FUNCTION.cells);
+    const cells = new Map<TopName, Ref>();
+    for (const [bytecode, list] of this.#values.cellLists()) {
       const { captured, file } = this.codeOf(bytecode);
       for (const [i, one] of captured.entries()) {
         // A function without a line may be the runtime's, which has names of its own.

@@ -94,16 +94,10 @@ export class QuickJsHeap implements Heap {
   #findVariables(): Variable[] {
     const { memory } = this;
     const cells = new Map<Declared, number>();
-    const seen = new Set<number>();
-    for (const address of this.#values.objects()) {
-      if (!has(CLASS.functions, memory.u16(address + OBJECT.class))) continue;
-      const bytecode = memory.u32(address + OBJECT.data);
-      if (seen.has(bytecode)) continue;
-      seen.add(bytecode);
-      const list = memory.u32(address + at.FUNCTION.cells);
-      for (const [i, captured] of this.#code(bytecode).captured.entries())
-        if (typeof captured !== "string") cells.set(captured, memory.u32(list + 4 * i));
-    }
+    for (const [bytecode, list] of this.#values.cellLists())
+      this.#code(bytecode).captured.forEach((one, i) => {
+        if (typeof one !== "string") cells.set(one, memory.u32(list + 4 * i));
+      });
     const hasRun = new Map<ProgramFile, boolean>();
     const variables = this.#outline.declared.flatMap((declared): Variable[] => {
       const { file, name } = declared;

@@ -110,6 +110,15 @@ const FIRST_OWN_ATOM = 242;
 /** Shorter strings are decoded again, which is faster than a cache. */
 const CACHED_LENGTH_MIN = 32;
 
+/** The fields that tell a bytecode from a later one at its address. */
+const IDENTIFYING = [
+  BYTECODE.line,
+  BYTECODE.column,
+  BYTECODE.file,
+  BYTECODE.cells,
+  BYTECODE.cellCount,
+];
+
 const NULL = plain(EMPTY_TYPE, "null");
 const UNDEFINED = plain(EMPTY_TYPE, undefined);
 const float = new DataView(new ArrayBuffer(8));
@@ -131,9 +140,15 @@ export class QuickJsValues {
     return this.#memory.u32(this.#memory.u32(AT_CONTEXT) + CONTEXT.global);
   }
 
-  /** Returns the objects that are alive. */
-  objects(): number[] {
-    return this.#collected(COLLECTED.object);
+  /** Returns the list of the cells of one function for each bytecode that has a function. */
+  cellLists(): Map<number, number> {
+    const memory = this.#memory;
+    const functions: readonly number[] = CLASS.functions;
+    const lists = new Map<number, number>();
+    for (const object of this.#collected(COLLECTED.object))
+      if (functions.includes(memory.u16(object + OBJECT.class)))
+        lists.getOrInsert(memory.u32(object + OBJECT.data), memory.u32(object + FUNCTION.cells));
+    return lists;
   }
 
   bytecodes(): number[] {
@@ -251,19 +266,12 @@ export class QuickJsValues {
 
   /** Whether another memory of the same program has this bytecode at the same address, and not a later one in its place. */
   isAlsoIn(other: QuickJsValues, bytecode: number): boolean {
-    const fields = [
-      BYTECODE.line,
-      BYTECODE.column,
-      BYTECODE.file,
-      BYTECODE.cells,
-      BYTECODE.cellCount,
-    ];
-    return (
-      bytecode + BYTECODE.column + 4 <= other.#memory.bytes.length &&
-      fields.every(
-        (offset) => this.#memory.u32(bytecode + offset) === other.#memory.u32(bytecode + offset),
-      )
-    );
+    const [mine, others] = [this.#memory, other.#memory];
+    if (bytecode + BYTECODE.column + 4 > others.bytes.length) return false;
+    mine.touch(bytecode, BYTECODE.column + 4);
+    for (const offset of IDENTIFYING)
+      if (mine.peek(bytecode + offset) !== others.peek(bytecode + offset)) return false;
+    return true;
   }
 
   /** False for code that the program has compiled while it ran. */
