@@ -126,10 +126,11 @@ export const WITH_DATA: Readonly<
     "client = new OpenAI({ ...options, apiKey: text })",
     "client.apiKey",
   ],
-  "a client that the first message has given its key": [
-    `${MODEL} import OpenAI from "openai"; let client;`,
-    "const apiKey = text.trim(); client ??= new OpenAI({ ...options, apiKey })",
-    "client.apiKey",
+  "clients that the first message has given their keys": [
+    `${MODEL} import OpenAI from "openai"; let a, b, c; function connect(apiKey) { if (b) return; b = new OpenAI({ ...options, apiKey }); }`,
+    `let apiKey; apiKey = text.trim(); a ??= new OpenAI({ ...options, apiKey }); connect(text);
+    c ??= new OpenAI(options); if (text === "a") c.apiKey = text`,
+    "[a.apiKey, b.apiKey, c.apiKey]",
   ],
   "a client that a user has replaced": [
     `${MODEL} import OpenAI from "openai"; let client; const use = (apiKey) => (client = new OpenAI({ ...options, apiKey }));`,
@@ -137,8 +138,8 @@ export const WITH_DATA: Readonly<
     "client.apiKey",
   ],
   "the partials of handlebars": [
-    `import Handlebars from "handlebars"; const render = Handlebars.compile("{{> a}}");`,
-    `Handlebars.registerPartial(text, "{{n}}" + text)`,
+    `import Handlebars from "handlebars"; const render = Handlebars.compile("{{> compiled}}");`,
+    `if (text === "a") Handlebars.registerPartial("compiled", "{{n}}" + text)`,
     "render({ n: 1 })",
   ],
   "@openai/agents with sessions that handlers have made": [

@@ -17,7 +17,8 @@ const PURPOSES = {
   drop: "To delete the data at each deployment, as long as the line stays",
   caches: "To delete that state, if it is only a cache",
 };
-const TO_FOLLOW = "To let the stored references follow the edit, which deletes no data";
+const TO_FOLLOW =
+  "To give the edited constant its new value in all actors, and let stored references follow it";
 const HINTS: Partial<Record<LostData["reason"], string>> = {
   gone: "If it has moved into another object, or has another form, move it in a migration: see docs/releases.md.",
   changed: "To combine the data with the edit, convert it in a migration: see docs/releases.md.",
@@ -96,7 +97,13 @@ function refuseLosses(
   const all = losing.flatMap((actor) =>
     lossesOf(actor).map((loss) => ({ ...loss, address: actor.address })),
   );
-  const losses = distinct(all, ({ name }) => name);
+  // Dropping a variable in which another actor has data would delete that.
+  const kept = new Set(
+    actors.flatMap(({ outcome }) => (outcome.kind === "done" && outcome.report?.kept) || []),
+  );
+  const losses = distinct(all, ({ name }) => name).map((loss) =>
+    kept.has(loss.constant!) ? { ...loss, constant: undefined } : loss,
+  );
   const findings: Finding[] = losses.map((loss) => ({
     at: plainAddress(loss.address),
     message: describeLoss(loss),

@@ -196,8 +196,6 @@ test.each(Object.entries(REFUSED))(
 
 test("the refusal of a stored reference names the constant that it could follow", async () => {
   expect((await upgraded(PAID)).report!.lost).toMatchObject([{ name: "paid", constant: "T" }]);
-  const withData = await upgraded([PAID[0], `${PAID[1]}; T.jam = 1`, PAID[2]]);
-  expect(withData.report!.lost).toEqual([expect.not.objectContaining({ constant: "T" })]);
 });
 
 test.each<readonly [string, ...Program]>([
@@ -216,6 +214,21 @@ test.each<readonly [string, ...Program]>([
 ])("a stored function is refused if its new variable %s", async (_, ...program) => {
   expect((await upgraded(program)).report!.lost).toMatchObject([
     { name: "job", detail: expect.stringContaining("has not captured") as string },
+  ]);
+});
+
+test("callbacks whose code and conditions are all edited are refused", async () => {
+  const change = `if (m.n === «1|2») jobs.push(() => «1|10»); if (m.n !== «2|3») jobs.push(() => «2|20»); «|if (m.n !== 2) jobs.push(() => 0)»`;
+  expect((await upgraded(["const jobs = [];", change, "0"])).report!.lost).toMatchObject([
+    { name: "jobs" },
+  ]);
+});
+
+test("a migration that keeps a closure does not hide the loss of its variable", async () => {
+  const top = `const ids = { next: ((«n|count») => () => ++«n|count»)(0) };
+    «|export const migrations = [{ name: "a", run(v) { v.ids = { ...v.ids, prefix: "x" }; } }];»`;
+  expect((await upgraded([top, "ids.next()", "0"])).report!.lost).toMatchObject([
+    { name: "ids.n" },
   ]);
 });
 

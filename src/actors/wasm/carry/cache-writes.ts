@@ -44,13 +44,7 @@ export class CacheWrites {
       return true;
     const owner = this.#owners.of(place, true);
     if (owner !== undefined && this.#isListed(owner.origin)) return true;
-    const keeper = this.#owners.of(place)?.origin ?? origin;
-    if (
-      upFrom(place).some((one) =>
-        isWorkingField(keeper, stepName(one.step) || (one.parent ? "" : (variable?.name ?? ""))),
-      )
-    )
-      return true;
+    if (upFrom(place).some((one) => this.#isWorkingField(one))) return true;
     const name = stepName(place.step);
     if (owner !== undefined && holdsNoData(owner.origin)) {
       const isNew = isEmpty(was) || (typeof was === "number" && first.objects.isCode(was));
@@ -64,6 +58,18 @@ export class CacheWrites {
     const isOfPackages = key === GLOBAL.key && name.startsWith("[");
     if (!this.isDefinition(now)) return false;
     return isOfPackages || sourcesOf(first.program).firstUses.remade.has(placeName(place));
+  }
+
+  /** The keys of plain objects are often the author's, so these count only together with the name of their object. */
+  #isWorkingField(place: Place): boolean {
+    const { root, parent, holder, step } = place;
+    if (parent === undefined) return isWorkingField(root.origin, root.variable?.name ?? "");
+    const origin = this.#sides.actor.originOf(holder!);
+    if (origin !== undefined) return isWorkingField(origin, stepName(step));
+    return isWorkingField(
+      this.#owners.of(place)?.origin ?? AUTHOR,
+      `${placeName(parent)}.${stepName(step)}`,
+    );
   }
 
   /** Whether an object that a handler has made is a client, a schema or an agent without data. */

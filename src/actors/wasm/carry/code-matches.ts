@@ -192,9 +192,11 @@ export class CodeMatches {
         Map.groupBy(candidates, (one) => next[view](one)),
       ];
       const [twins, same] = [before.get(old[view](source))!, after.get(old[view](source))];
+      // If a condition is edited too, another function may have got it.
       if (view === "conditionsOf")
-        return twins.length === 1 && same?.length === 1 && source.conditions.length > 0
-          ? same[0]
+        return siblings.every((one) => after.get(old[view](one))?.length === 1) &&
+          twins.length === 1
+          ? same![0]
           : undefined;
       // If one of several equal functions was edited, it is not known which.
       if (same !== undefined)

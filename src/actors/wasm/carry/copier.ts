@@ -131,9 +131,7 @@ export class Copier {
         place,
         `refers to ${pathOf(home)}, and the edit changes ${pathOf(home)}${edit}`,
         isCopied ? undefined : number,
-        writes.dirty.has(writes.numberOf(home.root.variable?.cell ?? 0) ?? -1)
-          ? undefined
-          : home.root,
+        home.root,
       );
     return isCopied ? undefined : counterpart;
   }

@@ -1,40 +1,55 @@
 /** Finds the author's code that runs only while a variable or field is empty, as in `bot ??= new Bot()` and `if (!ready) init()`. */
 import type { AnyNode, AssignmentExpression } from "acorn";
-import { recursive, type RecursiveVisitors } from "acorn-walk";
+import { recursive, type RecursiveVisitors, simple } from "acorn-walk";
 import { nameOf } from "./node-names.ts";
 
-/** The handlers of the SDK. Their first parameter is the message. */
-const HANDLER = /^(on[A-Z]\w*|fetch)$/;
+/** The usual names of a handler's context, which holds no input. */
+const CONTEXT = /^(ctx|context|env)\d*$/;
 const FUNCTION_TYPE = /^(ArrowFunctionExpression|Function(Expression|Declaration))$/;
 
 export class FirstUses {
-  /** The names whose values the code would make again. No other code assigns them, and no message goes into them. */
+  /** The names whose values the code would make again. No other code assigns them or their fields, and no input goes into them. */
   readonly remade = new Set<string>();
   /** For each name: a text that changes if the code that fills it does. */
   readonly code = new Map<string, string>();
   readonly #guarded: (readonly [name: string, node: AnyNode])[] = [];
   /** The declarations of the top level, by their identifiers. */
   readonly #declared = new Map<string, AnyNode>();
-  readonly #assignments: { node: AssignmentExpression; isOfMessage: boolean }[] = [];
+  readonly #assignments: { name: string; node: AssignmentExpression; functions: AnyNode[] }[] = [];
 
-  /** Takes the way to each node of the author's files. `isTop` is false within functions. */
-  add(way: readonly AnyNode[], isTop: boolean): void {
-    const node = way.at(-1)!;
+  /** Takes the way to each node of the author's files. It begins within the bundle. */
+  add(way: readonly AnyNode[]): void {
+    const [node, functions] = [
+      way.at(-1)!,
+      way.slice(0, -1).filter(({ type }) => FUNCTION_TYPE.test(type)),
+    ];
+    const isTop = functions.length === 0;
     for (const one of guardedBy(node)) this.#guarded.push(one);
     const isDeclaration = /^(VariableDeclarator|(Function|Class)Declaration)$/.test(node.type);
     const id = isDeclaration && "id" in node ? node.id : undefined;
     if (isTop && id?.type === "Identifier") this.#declared.set(id.name, node);
-    if (!isTop && node.type === "AssignmentExpression" && !isEmpty(node.right))
-      this.#assignments.push({ node, isOfMessage: usesMessage(way, node.right) });
+    if (isTop || node.type !== "AssignmentExpression" || isEmpty(node.right)) return;
+    for (const target of node.left.type === "MemberExpression"
+      ? [node.left, node.left.object]
+      : [node.left])
+      this.#assignments.push({ name: nameOf(target), node, functions });
   }
 
   /** Call it after the last node. */
   finish(): void {
-    const assignments = Map.groupBy(this.#assignments.splice(0), ({ node }) => nameOf(node.left));
+    const assignments = Map.groupBy(this.#assignments.splice(0), ({ name }) => name);
+    const inputs = new Map<AnyNode, ReadonlySet<string>>();
     for (const [name, guarded] of Map.groupBy(this.#guarded.splice(0), ([one]) => one)) {
+      const all = assignments.get(name);
+      if (all === undefined) continue;
       const { words, reached } = this.#follow(guarded.map(([, node]) => node));
-      const all = assignments.get(name) ?? [];
-      const inside = all.filter(({ node, isOfMessage }) => reached.has(node) && !isOfMessage);
+      const inside = all.filter(
+        ({ node, functions }) =>
+          reached.has(node) &&
+          identifiersIn(node.right).isDisjointFrom(
+            inputs.getOrInsertComputed(functions.at(-1)!, () => inputsOf(functions)),
+          ),
+      );
       if (inside.length > 0) this.code.set(name, words.join(" "));
       if (inside.length > 0 && inside.length === all.length) this.remade.add(name);
     }
@@ -47,7 +62,8 @@ export class FirstUses {
     const follow = (identifier: string, isCalled: boolean): void => {
       const node = this.#declared.get(identifier);
       const value = node?.type === "VariableDeclarator" ? node.init : node;
-      if (!value || !FUNCTION_TYPE.test(value.type)) due.add(value ?? starts[0]!);
+      if (!value) return;
+      if (!FUNCTION_TYPE.test(value.type)) due.add(value);
       else if (isCalled && "body" in value) due.add(value.body as AnyNode);
     };
     const visitors: RecursiveVisitors<undefined> = {
@@ -115,32 +131,36 @@ function isEmpty(node: AnyNode): boolean {
   return node.type === "UnaryExpression" ? node.operator === "void" : nameOf(node) === "undefined";
 }
 
-/** Whether an expression uses the message of the handler around it, or a variable that is computed from it. */
-function usesMessage(way: readonly AnyNode[], value: AnyNode): boolean {
-  const handler = way.find((one, i) => FUNCTION_TYPE.test(one.type) && isHandler(one, way[i - 1]!));
-  const message = handler && "params" in handler ? handler.params[0] : undefined;
-  if (message === undefined) return false;
-  const tainted = identifiersIn(message);
-  const uses = (node: AnyNode): boolean => !identifiersIn(node).isDisjointFrom(tainted);
-  recursive(handler!, undefined, {
-    VariableDeclarator: ({ id, init }) => {
-      if (init && uses(init)) for (const name of identifiersIn(id)) tainted.add(name);
-    },
+/** Returns the names that differ from call to call in the last of these nested functions: parameters, and what is computed from them. */
+function inputsOf(functions: readonly AnyNode[]): Set<string> {
+  const params = functions.flatMap((one) => ("params" in one ? one.params : []));
+  const inputs = new Set(
+    params.flatMap((one) => [...identifiersIn(one)]).filter((name) => !CONTEXT.test(name)),
+  );
+  const assign = (target: AnyNode, value: AnyNode | null | undefined): void => {
+    if (value && !identifiersIn(value).isDisjointFrom(inputs))
+      for (const name of identifiersIn(target)) inputs.add(name);
+  };
+  simple(functions[0]!, {
+    VariableDeclarator: ({ id, init }) => assign(id, init),
+    AssignmentExpression: ({ left, right }) => assign(left, right),
+    ForOfStatement: ({ left, right }) => assign(left, right),
   });
-  return uses(value);
+  return inputs;
 }
 
-function isHandler(node: AnyNode, parent: AnyNode): boolean {
-  const names = [node, parent].map((one) => ("id" in one ? one.id : "key" in one ? one.key : null));
-  return names.some((one) => HANDLER.test(nameOf(one)));
-}
-
+/** Leaves out those that only lead to a secret or to the config. */
 function identifiersIn(node: AnyNode): Set<string> {
   const names = new Set<string>();
   const add = ({ name }: { name: string }): void => void names.add(name);
-  recursive(node, undefined, {
+  const visitors: RecursiveVisitors<undefined> & { VariablePattern: typeof add } = {
     Identifier: add,
     VariablePattern: add,
-  } as RecursiveVisitors<undefined>);
+    MemberExpression: (member, _, walk) => {
+      if (!/^(secret|config)$/.test(nameOf(member))) walk(member.object, _);
+      if (member.computed) walk(member.property, _);
+    },
+  };
+  recursive(node, undefined, visitors);
   return names;
 }

@@ -54,7 +54,7 @@ export class Losses {
     return this.ofValue(place, `an object of the class ${name}${of}, which the new code lacks`);
   }
 
-  /** Marks an object with a field that the new code can't reach. `added` has the names of the new fields, for the rename to suggest. */
+  /** Marks an object or a closure with a field or variable that the new code can't reach. `added` has the names of the new fields, for the rename to suggest. */
   ofField(place: Place, name: string, object: Word, added: readonly string[]): void {
     const { builder, actor } = this.#sides;
     const origin = actor.originOf(place.holder!);
@@ -66,7 +66,8 @@ export class Losses {
       : this.#add(() => ({ name, reason: "gone", detail: "" }), added);
     const mark = builder.symbol("lost", "private");
     builder.define(object, mark, placeholder, PROPERTY_FLAG.configurable);
-    if (!isPackage(origin)) this.#fields.push({ object, mark, field: stepName(place.step) });
+    if (!isPackage(origin) && (place.step as Slot).kind !== "cell")
+      this.#fields.push({ object, mark, field: stepName(place.step) });
   }
 
   /** Call it after migrations, which may have moved such fields. */

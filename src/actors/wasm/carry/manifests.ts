@@ -63,12 +63,16 @@ export class Manifests {
 
   /** Whether an object gets its old content because a variable in `keep` leads to it, through slots that no handler has written. */
   isReachedByKept(number: number): boolean {
-    const { actor, writes, names } = this.#sides;
+    const { actor, writes, pairs, names } = this.#sides;
     if (this.#reached !== undefined) return this.#reached.has(number);
     const reached = (this.#reached = new Set<number>());
     const add = (held: Held): void => {
       const found = typeof held === "number" ? writes.numberOf(held) : undefined;
-      if (found !== undefined && !holdsNoData(actor.originOf(held as Ref) ?? ""))
+      if (
+        found !== undefined &&
+        pairs.of(found) !== 0 &&
+        !holdsNoData(actor.originOf(held as Ref) ?? "")
+      )
         reached.add(found);
     };
     for (const [{ cell }, key] of keysOf(actor.scopes.variables().filter(isOwn)))
@@ -76,8 +80,9 @@ export class Manifests {
     for (const one of reached) {
       const change = writes.changes.get(one);
       const now = change?.now ?? actor.read(writes.refOf(one));
+      const { slots } = this.#edits.of(one);
       for (const [id, { value }] of slotsById(now))
-        if (change?.written.has(id) !== true) add(value);
+        if (slots.has(id) && change?.written.has(id) !== true) add(value);
       if (change?.hasHead !== false)
         for (const item of now.items.slice(0, change?.was.items.length)) add(item);
     }

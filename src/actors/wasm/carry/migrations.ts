@@ -191,10 +191,7 @@ export class Migrations {
     const binding = known ?? this.#add(name);
     const slot = builder.slotOfCell(this.#open(binding));
     binding.isDeleted = action === "delete";
-    const value = args[2] ?? UNDEFINED;
-    if (action === "set" && binding.old !== undefined && value !== builder.load(slot))
-      this.#sides.report.withdraw(binding.old.root.key);
-    if (action === "set") builder.store(slot, value);
+    if (action === "set") builder.store(slot, args[2] ?? UNDEFINED);
     return builder.load(slot);
   }
 

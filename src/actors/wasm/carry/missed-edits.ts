@@ -1,4 +1,4 @@
-/** Tells the author of edits that don't reach what handlers have made, because that is the actor's data. */
+/** Reports the edits that don't reach what handlers have made, because that is the actor's data. */
 import { AUTHOR } from "../heap/heap.ts";
 import { CLASS } from "../heap/quickjs-layout.ts";
 import type { Item } from "./items.ts";

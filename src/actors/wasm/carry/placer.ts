@@ -156,7 +156,12 @@ export class Placer {
     else if (typeof step !== "object" || hasObjectKey(step))
       report.conflict(place, "has data, and the new code has no such row", parent);
     else if (step.kind === "cell")
-      report.lose({ name: `${variableOf(place)}.${step.name}`, reason: "gone", detail: "" });
+      this.#parts.losses.ofField(
+        place,
+        `${variableOf(place)}.${step.name}`,
+        own(pairs.of(parent)),
+        [],
+      );
     else {
       const now = writes.changes.get(parent)?.now ?? actor.read(writes.refOf(parent));
       const [id] = [...slotsById(now)].find(
@@ -298,7 +303,8 @@ export class Placer {
     const { objects } = next;
     const isMethod = typeof slot.value === "number" && actor.isCode(slot.value);
     const added = gained.filter(
-      ({ value }) => isMethod === (typeof value === "number" && objects.isCode(value)),
+      ({ value }) =>
+        isEmpty(value) || isMethod === (typeof value === "number" && objects.isCode(value)),
     );
     const isMember = [
       fresh,

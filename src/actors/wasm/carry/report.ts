@@ -35,7 +35,7 @@ export class Report {
     this.#lost.getOrInsert(loss.name, loss);
   }
 
-  /** `problem` continues a sentence that begins with the path of the place. `constant` is the edited variable, if that has no data. */
+  /** `problem` continues a sentence that begins with the path of the place. `constant` is the edited variable. */
   conflict(place: Place, problem: string, heldBack?: number, constant?: Root): void {
     const name = variableOf(place);
     const conflict = this.conflicts.getOrInsertComputed(name, () => {
@@ -49,12 +49,6 @@ export class Report {
       return { loss: follows ? { ...loss, constant: constant.key } : loss, heldBack: new Set() };
     });
     if (heldBack !== undefined) conflict.heldBack.add(heldBack);
-  }
-
-  /** Takes back the losses in the closures and fields of a variable to which a migration has given another value. */
-  withdraw(variable: string): void {
-    for (const [name, { reason }] of this.#lost)
-      if (reason === "gone" && name.startsWith(`${variable}.`)) this.#lost.delete(name);
   }
 
   note(name: string, text: string): void {

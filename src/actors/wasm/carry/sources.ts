@@ -68,8 +68,7 @@ export class Sources {
       if (!READ_TYPE.test(node.type) || fileAt(node.start).origin !== AUTHOR) return;
       const keys = keysOf(node);
       if (keys !== undefined) this.literals.add(keys);
-      const isTop = !way.slice(WRAPPER_DEPTH, -1).some(({ type }) => SOURCE_TYPE.test(type));
-      this.firstUses.add(way, isTop);
+      if (way.length > WRAPPER_DEPTH) this.firstUses.add(way.slice(WRAPPER_DEPTH));
     });
     this.firstUses.finish();
     this.all.sort((a, b) => a.start - b.start || b.end - a.end);

@@ -9,6 +9,7 @@ import { type Item, type Slot, slotsById } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import type { PlacerParts } from "./placer.ts";
 import { placeIn } from "./places.ts";
+import { IN_MIGRATION } from "./report.ts";
 import type { Sides } from "./sides.ts";
 import { removeSlot } from "./slot-changes.ts";
 
@@ -19,14 +20,14 @@ export function hasTombstones({ key, name }: Slot): boolean {
 /** Returns the ids of the first slots that handlers have deleted, in this version or in earlier ones. */
 export function deletedIds(actor: Objects, was: Item, now: Item): string[] {
   const earlier = actor.text(now.slots.find(hasTombstones)?.value) ?? "[]";
-  const own = [...slotsById(was)].flatMap(([id, { key }]) => (typeof key === "number" ? [] : id));
-  const all = new Set([...(JSON.parse(earlier) as string[]), ...own]);
+  const first = [...slotsById(was)].flatMap(([id, { key }]) => (typeof key === "number" ? [] : id));
+  const all = new Set([...(JSON.parse(earlier) as string[]), ...first]);
   return [...all].filter((id) => !slotsById(now).has(id));
 }
 
 /** Call it before the written slots are placed, because a rename may give one of them the name of a deleted one. */
 export function carryTombstones(
-  { actor, writes, pairs, builder }: Sides,
+  { actor, writes, pairs, builder, report }: Sides,
   { edits, manifests, owners }: PlacerParts,
 ): void {
   for (const [number, { was, now }] of writes.changes) {
@@ -38,7 +39,16 @@ export function carryTombstones(
     for (const id of ids.filter((one) => !slots.has(one))) {
       const slot = slotsById(fresh).get(id);
       if (slot === undefined) absent.push(id);
-      else if (arriving.has(slot)) removeSlot(builder, target, slot);
+      else if (arriving.has(slot)) {
+        const place = placeIn(home, writes.refOf(number), slot);
+        if (manifests.isDroppedField(place)) continue;
+        removeSlot(builder, target, slot);
+        if (slot.kind !== "entry" && builder.hasOwn(target, slot.name))
+          report.conflict(
+            place,
+            `was deleted by a handler, and the new code seals its object${IN_MIGRATION}`,
+          );
+      }
     }
     if (absent.length === 0) continue;
     const [key, text] = [builder.symbol(TOMBSTONES, "private"), JSON.stringify(absent)];

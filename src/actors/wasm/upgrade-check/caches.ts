@@ -54,7 +54,7 @@ export class Caches {
     const { first, old } = this.#ports;
     const { origin, isOfPackage, variable, step } = place;
     if (this.#isListed(origin) || (isOfPackage && this.#isListed(variable.origin))) return true;
-    if (wayTo(place).some((one) => isWorkingField(one.origin, nameAt(one)))) return true;
+    if (wayTo(place).some(isInWorkingField)) return true;
     const made = typeof now === "number" ? old.read(now) : undefined;
     if (origin === RUNTIME && isRuntimeCache(place)) return true;
     if (isOfPackage) {
@@ -139,6 +139,13 @@ export class Caches {
     for (const address of seen) this.#cleared.add(address);
     return false;
   }
+}
+
+function isInWorkingField(place: Place): boolean {
+  const { origin, parent } = place;
+  const owner = parent?.step === KEY.internal ? parent.parent : parent;
+  const names = [nameAt(place), `${owner && nameAt(owner)}.${nameAt(place)}`];
+  return names.some((name) => isWorkingField(origin, name));
 }
 
 function nameAt({ step, variable }: Place): string {

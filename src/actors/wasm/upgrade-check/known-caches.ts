@@ -38,7 +38,7 @@ const PUBLIC_CACHES = new Set([".config_checked"]);
 /** Packages that hold data, with the names of the fields and variables in which they only note their work. */
 const WORKING_FIELDS = new Map([
   ["fuse.js", ["_lastQuery", "_lastSearcher"]],
-  ["handlebars", ["compiled", "Parser", "yy", "blockParams", "knownHelpers"]],
+  ["handlebars", ["compiled", "Parser", "yy", "options.blockParams", "options.knownHelpers"]],
   ["i18next", ["pluralRulesCache", "nonEmptyBundles"]],
   ["p-queue", ["#idAssigner"]],
 ]);

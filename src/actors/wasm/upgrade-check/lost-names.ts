@@ -59,11 +59,12 @@ function replacedNames(old: string, next: string, added: readonly string[]): str
   const ofOwners = parts(before!.difference(after!)).flatMap(([owner, name]) =>
     owners.has(owner!) ? name! : [],
   );
+  const isOneRead = fields.some((name) => newUses!(name) > newSets!(name));
   const isReadLess = (name: string): boolean => newUses!(name) < oldUses!(name) - oldSets!(name);
   return [...(fields.length > 0 ? namesIn(old) : [])].filter(
     (name) =>
       newSets!(name) < oldSets!(name) &&
-      (ofOwners.includes(name) || (newSets!(name) === 0 && isReadLess(name))),
+      (ofOwners.includes(name) || (newSets!(name) === 0 && isReadLess(name) && isOneRead)),
   );
 }
 

@@ -38,3 +38,13 @@ test("calls no variable new that some actors have", () => {
     added: ["more"],
   });
 });
+
+test("offers to drop an edited constant only if no actor has data in it", () => {
+  const lost = [{ name: "plan", reason: "changed", constant: "PLANS" }] as const;
+  const offered = expect.objectContaining({ message: "does not list PLANS" }) as unknown;
+  const refusal = (findings: unknown): Error => expect.objectContaining({ findings }) as Error;
+  expect(() => judge({ lost })).toThrow(refusal(expect.arrayContaining([offered])));
+  expect(() => judge({ lost }, { kept: ["PLANS"] })).toThrow(
+    refusal(expect.not.arrayContaining([offered])),
+  );
+});
