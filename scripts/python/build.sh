@@ -141,8 +141,17 @@ build_zlib() {
   cd - >/dev/null
 }
 
+# The source may have the patch of an earlier run.
+patch_source() {
+  [ ! -f "$work/source/caxton.patch" ] || logged patch -d "$work/source" -p1 --reverse -i caxton.patch
+  rm -f "$work/source/caxton.patch"
+  logged patch -d "$work/source" -p1 --forward -i "$recipe/assignments.patch"
+  cp "$recipe/assignments.patch" "$work/source/caxton.patch"
+}
+
 build_wasm() {
   say "building Python for WebAssembly"
+  patch_source
   build_zlib
   rm -rf "$work/wasm"
   mkdir -p "$work/wasm"
@@ -170,7 +179,7 @@ link() {
   mkdir -p "$out"
   logged "$python" "$recipe/library.py" "$work/source/Lib" "$extensions/site" "$work/tools/usr/share/zoneinfo" "$out"
   emulated="-D_WASI_EMULATED_SIGNAL -D_WASI_EMULATED_GETPID -D_WASI_EMULATED_PROCESS_CLOCKS"
-  for file in interpreter library; do
+  for file in interpreter assignments library; do
     # shellcheck disable=SC2086 # This is a list.
     logged "$work/tools/clang" -O2 $emulated -I"$work/source/Include" -I"$work/source/Include/internal" -I"$work/wasm" \
       -I"$out" -c "$recipe/$file.c" -o "$out/$file.o"
@@ -181,7 +190,7 @@ link() {
   # Without -O, because clang would then run a wasm-opt that it happens to find. All that Python itself needs comes before
   # the first mark, because the constants between the marks are missing until a package is imported.
   # shellcheck disable=SC2046 # This is a list.
-  logged "$work/tools/clang" -mexec-model=reactor "$out/interpreter.o" "$out/library.o" \
+  logged "$work/tools/clang" -mexec-model=reactor "$out/interpreter.o" "$out/assignments.o" "$out/library.o" \
     "$work/wasm/libpython$version.a" $(find "$work/wasm/Modules" -name '*.a') "$work/zlib/libz.a" -o "$out/python.wasm" \
     -lwasi-emulated-signal -lwasi-emulated-getpid -lwasi-emulated-process-clocks -lm -ldl -lc \
     "$("$work/tools/clang" -print-libgcc-file-name)" "$out/start.o" "$extensions/rust.a" "$extensions/xxhash.a" "$out/end.o" \
@@ -212,7 +221,7 @@ write_notices() {
 }
 
 has_python() {
-  [ -n "$(find "$work/wasm/built" -newer "$recipe/build.sh" 2>/dev/null)" ]
+  [ -n "$(find "$work/wasm/built" -newer "$recipe/build.sh" -newer "$recipe/assignments.patch" 2>/dev/null)" ]
 }
 
 build_python() {
@@ -229,7 +238,7 @@ if command -v flock >/dev/null 2>&1; then
   exec 9>"$folder/lock"
   flock -n 9 || fail "another run is building it"
 fi
-need make cc dpkg-deb dpkg-source apt-get xz /usr/bin/python3
+need make cc patch dpkg-deb dpkg-source apt-get xz /usr/bin/python3
 [ -d "$work/tools" ] || fetch_compiler
 [ -d "$work/source" ] || fetch_sources
 if ! has_packages; then

@@ -222,7 +222,13 @@ static PyObject *serve(PyObject *module, PyObject *arguments) {
   Py_RETURN_NONE;
 }
 
+/* See assignments.c. */
+PyObject *caxton_watch(PyObject *module, PyObject *arguments);
+PyObject *caxton_assigned_in(PyObject *module, PyObject *object);
+
 static PyMethodDef methods[] = {{"serve", serve, METH_VARARGS},
+                                {"watch", caxton_watch, METH_VARARGS},
+                                {"assigned_in", caxton_assigned_in, METH_O},
                                 {"library_module", library_module, METH_O},
                                 {"send", give_send, METH_O},
                                 {"ask", ask, METH_VARARGS},

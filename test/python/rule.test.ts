@@ -110,6 +110,84 @@ describe("a written value", () => {
     );
   });
 
+  describe("stays if it is the very same object:", () => {
+    /** The line of the top level with the value `$`, the assignment, and the expression that reads it. */
+    const SLOTS = {
+      global: ["a = $", "a = $", "a"],
+      "global that had another value": ["b = $", "b = 7; b = $", "b"],
+      "imported global": ["from state import c", "c = $", "c"],
+      key: ["d = {'k': $, 'other': $}", "d[''.join('k')] = $", "d['k']"],
+      "key that was removed": ["e = {1: $}", "e.clear(); e.update({1: $})", "e[1]"],
+      attribute: ["f = Box($)", "setattr(f, 'n', $)", "f.n"],
+      slot: ["g = Slotted($)", "g.n = $", "g.n"],
+      "attribute of a class": ["class H: n = $", "H.n = $", "H.n"],
+      "captured variable": ["i = cell($)", "i($)", "i()"],
+      "validated field": ["k = Model(n=$)", "k.n = $", "k.n"],
+      member: ["j = {$}", "j.add($)", "[*j & {False}][0]"],
+    } as const;
+    const lines = (at: number, value: string) =>
+      Object.values(SLOTS).map((row) => row[at]!.replaceAll("$", value));
+    const version = (value: string, plan: string) => ({
+      "state.py": `c = ${value}`,
+      "agent.py": `
+import pydantic
+class Model(pydantic.BaseModel, validate_assignment=True): n: bool
+class Box:
+    def __init__(self, n): self.n = n
+class Slotted(Box): __slots__ = ("n",)
+def cell(n):
+    def use(*new):
+        nonlocal n
+        if new: n = new[0]
+        return n
+    return use
+FREE, PRO = ["free"], ["pro"]
+plan, user, rows, idle = ${plan}, {"plan": ${plan}}, [${value}], Box(${value})
+${lines(0, value).join("\n")}
+def assign():
+    global a, b, c, plan, rows
+    ${lines(1, "False").join("; ")}; plan = user["plan"] = FREE; rows += [1]; Box(False)`,
+    });
+
+    test("in each kind of slot", () => {
+      const actor = actorAfter(version("False", "FREE"), "assign()");
+      expect(actor.upgrade(version("False", "FREE"))).toMatchObject(FINE);
+      expect(actor.upgrade(version("True", "PRO"))).toMatchObject(FINE);
+      expect(actor.run(`[${lines(2, "").join()}]`)).toBe(
+        `[${lines(2, "").fill("False").join(", ")}]`,
+      );
+      expect(actor.run("plan is user['plan'] is FREE, d['other'], idle.n, rows[0]")).toBe(
+        "(True, True, True, True)",
+      );
+    });
+
+    test("by instructions that the interpreter has specialized for other objects", () => {
+      const code = (value: string) => `
+class Slotted: __slots__ = ("n",)
+class Wide: pass
+def make():
+    wide, slotted = Wide(), Slotted()
+    wide.__dict__, slotted.n = {"n": ${value}}, ${value}
+    return wide, slotted
+def assign(wide, slotted, rows): wide.n = slotted.n = rows[1] = False
+(wide, slotted), on = make(), [${value}, ${value}]`;
+      const actor = actorAfter(
+        code("False"),
+        "for _ in range(50): assign(*make(), [0, 0])",
+        "assign(wide, slotted, on)",
+      );
+      expect(actor.upgrade(code("True")).lost).toMatchObject(changed("on"));
+      expect(actor.upgrade(code("True"), { keep: ["on"] }).lost).toEqual([]);
+      expect(actor.run("wide.n, slotted.n")).toBe("(False, False)");
+    });
+
+    test("as an item of a list, whose edit is refused", () => {
+      const actor = actorAfter("on = [False, False]", "on[1] = False");
+      expect(actor.upgrade("on = [False, False]")).toMatchObject(FINE);
+      expect(actor.upgrade("on = [True, True]").lost).toMatchObject(changed("on"));
+    });
+  });
+
   test("in place of a first value gets new fields and a new head, and a note for other edits", () => {
     const version = (word: string, more = "") =>
       `settings = {"model": "${word}", "calls": 0, "log": ["${word}"]${more}}`;
@@ -361,9 +439,11 @@ class Chat:
         { name: "chats", reason: "value" },
       ]);
     const init =
-      "self.a = LIMIT; self.b = collections.defaultdict(int); self.c = f'{self.name.lower()}{size * self.a}'";
+      "self.a = LIMIT; self.b = collections.defaultdict(int); self.c = f'{self.name.lower()}{size * self.a}'; self.d = size";
     expect(actor.upgrade(chat(init))).toMatchObject(FINE);
-    expect(actor.run("chats[0].a, chats[0].b[0], chats[0].c")).toBe("(5, 0, 'ann15')");
+    expect(actor.run("chats[0].a, chats[0].b[0], chats[0].c, chats[0].d")).toBe(
+      "(5, 0, 'ann15', 3)",
+    );
   });
 
   test("take variables by a rename, and give them back in a rollback", () => {
@@ -449,7 +529,8 @@ test("one refusal offers the new names of a variable, a class and a function", (
   const next = version("mails", "Mail", "prompt");
   const renames = actor
     .upgrade(next)
-    .lost.map(({ name, newName }) => ({ from: name, to: newName!, beforeMigration: 0 }));
+    .lost.filter(({ reason }) => reason !== "value")
+    .map(({ name, newName }) => ({ from: name, to: newName!, beforeMigration: 0 }));
   expect(actor.upgrade(next, { renames })).toMatchObject(FINE);
   expect(actor.run("type(mails[0]) is Mail, step is prompt")).toBe("(True, True)");
 });

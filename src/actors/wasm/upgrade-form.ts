@@ -116,6 +116,6 @@ export function describeLoss({ name, reason, detail = "" }: LostData): string {
   if (reason === "package") return `the package ${name} has changed its own state: ${detail}`;
   if (reason === "unreadable") return `${name} can't be checked: ${detail}`;
   if (reason === "value") return `${name} can't be carried: ${detail}`;
-  const kind = name.includes(".") ? "class or member" : "class";
-  return `the new code has no ${kind} ${name}${detail === "" ? "" : `, which ${detail} needs`}`;
+  const other = name.includes(".") ? " or member" : /^[a-z_]/.test(name) ? " or function" : "";
+  return `the new code has no class${other} ${name}${detail === "" ? "" : `, which ${detail} needs`}`;
 }

@@ -152,7 +152,11 @@ class Assignment:
         lost: Losses = {}
         # One refusal names a renamed variable and the renamed classes of its objects.
         for key in [one["name"] for one in report.lost if one["name"] in self._values]:
-            lost |= {loss: path for loss, path in survey.of_value(self._values[key], Place(key)).items() if loss[0] == "class"}
+            lost |= {
+                loss: path
+                for loss, path in survey.of_value(self._values[key], Place(key)).items()
+                if loss[0] in ("class", "function")
+            }
         failed: set[str] = set()
         written = [place for key, place in self._places.items() if key not in self._slots.unwritten]
         pairs = [*merge.pairs.values()]
@@ -192,8 +196,9 @@ class Assignment:
             if reason == "parked":
                 report.note(name, f"is not in this version. Its objects keep their data for a later one, such as {detail}")
             else:
-                like = {"class": ANY_CLASS, "gone": ANY_FUNCTION}.get(reason)
-                report.lose(name, reason, detail, like and guess_successor(name, like, self._classes.old_names))
+                like = {"class": ANY_CLASS, "function": ANY_FUNCTION}.get(reason)
+                new_name = like and guess_successor(name, like, self._classes.old_names)
+                report.lose(name, "class" if like else reason, detail, new_name)
                 report.added += self._classes.new_fields(name) if reason == "gone" else []
         notes = [(place.path, text) for place, text in merge.notes if not package_in(place.name)]
         for at, (name, text) in enumerate(survey.notes + notes):
@@ -222,8 +227,9 @@ class Assignment:
             self._report.note(key, f"keeps an object that {STALE}. {AGAIN}")
 
     def _put(self, targets: dict[str, Variable], merge: Merge, survey: Survey) -> None:
-        for variable in (*initial.variables, *initial.of_packages) if merge.choices else ():
-            variable.forget(merge.choices)
+        choices = merge.choices()
+        for variable in (*initial.variables, *initial.of_packages) if choices else ():
+            variable.forget(choices)
         for key in self._places:
             value, target = self._values[key], targets[key]
             if key in self._slots.chosen and type(target) is Field:

@@ -259,7 +259,7 @@ class Classes:
             self.removed.setdefault(id(target), (target, {}))[1][name] = values[at]
         return {name: value for name, value in zip(plan.names, values, strict=True) if name is not None}
 
-    def _plan(self, cls: type, names: tuple[str, ...]) -> _Plan:
+    def _plan(self, cls: Any, names: tuple[str, ...]) -> _Plan:
         if (cls, names) in self._plans:
             return self._plans[cls, names]
         plan = self._plans[cls, names] = _Plan()
@@ -292,6 +292,9 @@ class Classes:
             is_new = name not in old_fields or name in names
             if name in plan.names or not is_new:
                 continue
+            # The default of a parameter says nothing if old objects have got an argument for it.
+            if (formula := formula_of(cls, name)) and not old_fields.keys().isdisjoint(formula.arguments.values()):
+                default = COMPUTED
             if callable(default):
                 plan.defaults[name] = default
             elif default in (REQUIRED, COMPUTED) and (default == REQUIRED or not hasattr(cls, name) or name in shape.slots):
@@ -325,11 +328,11 @@ class Classes:
     def problems_of(self, value: Any) -> Iterator[Problem]:
         """Takes an object of a class in `doubtful`. The name is empty if it is that of the variable.
 
-        The reason "name" says that a function of the author is gone."""
+        The reason "function" says that one of the author is gone. The host gets it as "class"."""
         cls = type(value)
-        if cls is Missing and value.recipe[0] == "name" and value.recipe[1]:
-            yield "name", value.name, f" is {value.what}"
-        elif cls is Missing:
+        if cls is Missing and value.recipe[0] == "name" and value.recipe[1] and not self._is_rollback:
+            yield "function", value.name, ""
+        if cls is Missing:
             yield ("class", value.name, "") if value.is_class else ("value", "", f" is {value.what}")
         elif is_stand_in(cls):
             yield "class", cls.__qualname__, ""

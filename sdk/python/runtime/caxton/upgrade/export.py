@@ -7,6 +7,7 @@ from typing import Any
 from . import initial
 from .addresses import replace_ids
 from .annotations import texts_of, types_of
+from .assignments import forget_assigned
 from .files import assigned, files
 from .memos import fingerprints
 from .records import FORMAT
@@ -27,6 +28,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
     gc.disable()
     # First, because it reads the first values.
     cached = fingerprints()
+    forget_assigned(initial.variables)
     for variable in initial.variables:
         add_to_first_contents(variable)
     everything = [one for one in initial.variables_to_export() if _is_data(one)]
@@ -90,7 +92,8 @@ def _declared_types() -> Iterator[tuple[str, dict[str, list[str]]]]:
 def _is_data(variable: Variable) -> bool:
     value = variable.get()
     if variable.origin is not None:
-        return value is not (variable.initial if variable.origin is ABSENT else variable.origin.get())
+        is_assigned = variable.initial is ABSENT
+        return is_assigned or value is not (variable.initial if variable.origin is ABSENT else variable.origin.get())
     return value is not variable.initial or (value is not ABSENT and shapes[type(value)].kind != NAMED)
 
 

@@ -1,12 +1,13 @@
 """Gives an old object a new field that `__init__` computes, by running only the statement that assigns it."""
 
 import opcode
+from collections.abc import Iterator
 from functools import cache
 from types import CodeType, FunctionType
 from typing import Any, NamedTuple
 
 from .files import code_lists, files, instructions, is_own
-from .shapes import ABSENT, attributes_of, defaults_of, is_immutable, parameters_of, set_attribute
+from .shapes import ABSENT, attributes_of, is_immutable, parameters_of, set_attribute
 
 _INITIALIZERS = ("__init__", "__post_init__", "__attrs_post_init__")
 _ENDS = ("RESUME", "STORE_ATTR", "STORE_FAST", "STORE_GLOBAL", "STORE_SUBSCR", "POP_TOP")
@@ -27,8 +28,8 @@ class Formula(NamedTuple):
     function: FunctionType
     # The fields that it reads from `self`.
     fields: list[str]
-    # For each parameter that it reads: the field that `__init__` stores it in, or else its default in a list.
-    arguments: dict[str, str | list[Any]]
+    # For each parameter that it reads: the field that `__init__` stores it in.
+    arguments: dict[str, str]
 
 
 @cache
@@ -47,10 +48,10 @@ def compute(target: Any, name: str) -> bool:
     if formula is None:
         return False
     values = attributes_of(target)
-    for field in (*formula.fields, *(one for one in formula.arguments.values() if isinstance(one, str))):
+    for field in (*formula.fields, *formula.arguments.values()):
         if field in _reassigned() or not is_immutable(values.get(field, ABSENT)):
             return False
-    arguments = {key: values[one] if isinstance(one, str) else one[0] for key, one in formula.arguments.items()}
+    arguments = {key: values[field] for key, field in formula.arguments.items()}
     try:
         value = formula.function(target, *map(arguments.get, parameters_of(formula.function.__code__)[1:]))
     except MemoryError:
@@ -72,40 +73,44 @@ def _reassigned() -> set[str]:
 
 
 def _formula(method: FunctionType, name: str) -> Formula | None:
-    code, defaults = method.__code__, defaults_of(method)
+    code = method.__code__
+    statements = dict(_unconditional_stores(code))
+    # A parameter that is assigned has more than one value.
+    assigned = {one for step in instructions(code) if step[1].startswith("STORE_FAST") for one in _locals_of(code, step)}
+    sources: dict[str, str] = {}
+    for field, steps in statements.items():
+        read = _locals_of(code, steps[0]) if len(steps) == 2 and steps[0][1] == "LOAD_FAST_LOAD_FAST" else ["", ""]
+        if field != name and read[1] == code.co_varnames[0] and read[0] not in assigned:
+            sources.setdefault(read[0], field)
+    return _of_statement(method, statements[name][:-1], statements[name][-1][0], sources) if name in statements else None
+
+
+def _unconditional_stores(code: CodeType) -> Iterator[tuple[str, list[Step]]]:
+    """Yields the attributes that are assigned outside of all branches, each with the steps of its statement."""
     steps = [*instructions(code)]
-    parameters = parameters_of(code)
-    sources: dict[str, str | list[Any]] = {key: [value] for key, value in defaults.items()}
     start = branch_end = 0
-    for end, (at, operation, argument) in enumerate(steps):
+    for end, (_, operation, argument) in enumerate(steps):
         if operation.startswith(("POP_JUMP", "FOR_ITER", "JUMP_FORWARD")):
             # The distance counts from the next instruction.
             branch_end = max(branch_end, steps[end + 1][0] + 2 * argument)
-        if operation.startswith("STORE_FAST"):
-            # A parameter may have another value from here on.
-            sources, parameters = {}, ()
-        statement = steps[start:end]
-        if operation == "STORE_ATTR" and code.co_names[argument] == name:
-            return _of_statement(method, statement, at, sources) if steps[start][0] >= branch_end else None
-        if operation == "STORE_ATTR" and len(statement) == 1 and len(read := _locals_of(code, statement[0])) == 2:
-            sources.update({read[0]: code.co_names[argument]} if read[0] in parameters else {})
+        if operation == "STORE_ATTR" and steps[start][0] >= branch_end:
+            yield code.co_names[argument], steps[start : end + 1]
         start = end + 1 if operation in _ENDS else start
-    return None
 
 
 def _locals_of(code: CodeType, step: Step) -> list[str]:
     _, operation, argument = step
-    if operation == "LOAD_FAST_LOAD_FAST":
+    if operation.count("FAST") == 2:
         return [code.co_varnames[argument >> 4], code.co_varnames[argument & 15]]
-    return [code.co_varnames[argument]] if operation.startswith("LOAD_FAST") else []
+    return [*code.co_varnames[argument : argument + 1]] if "FAST" in operation else []
 
 
-def _of_statement(method: FunctionType, steps: list[Step], end: int, sources: dict[str, str | list[Any]]) -> Formula | None:
+def _of_statement(method: FunctionType, steps: list[Step], end: int, sources: dict[str, str]) -> Formula | None:
     """Takes the steps that load the value and then the object."""
     code = method.__code__
     own = code.co_varnames[0]
     fields = []
-    arguments: dict[str, str | list[Any]] = {}
+    arguments: dict[str, str] = {}
     depth = 0
     for at, step in enumerate(steps):
         _, operation, argument = step

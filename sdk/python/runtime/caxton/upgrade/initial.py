@@ -7,6 +7,7 @@ from contextlib import contextmanager, suppress
 from types import FunctionType, ModuleType
 from typing import Any
 
+from .assignments import watch
 from .files import File, constants, files, is_own, is_standard
 from .inner import add_inner, data_names, ignored, namespaces, unlisted, wrapped_by
 from .own import OWN
@@ -86,6 +87,11 @@ def _record(new_files: Iterable[File]) -> dict[int, Variable]:
         except Exception:
             # Such as for lack of memory. The program must run anyway, and the variable then counts as changed.
             variable.initial = ABSENT
+    try:
+        watch(variables[first:])
+    except MemoryError:
+        for variable in variables[first:]:
+            variable.initial = variable.initial if shapes[type(variable.initial)].kind == NAMED else ABSENT
     return homes
 
 

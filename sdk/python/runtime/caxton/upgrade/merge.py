@@ -77,8 +77,6 @@ class Merge:
         self.orphans: list[tuple[Place, list[str]]] = []
         # Lists that handlers have rewritten, so that an edit has no clear position in them.
         self.missed_edits: list[Place] = []
-        # Slots in which the actor has written what is now the first value, by the id of the new code's object.
-        self.choices: dict[int, set[Any]] = {}
         self._claimed: set[int] = set()
         # Ids of the objects whose references need no further comparison.
         self._judged: set[int] = set()
@@ -154,10 +152,22 @@ class Merge:
         elif ours is theirs:
             slots.chosen.add(key)
         elif theirs is not ABSENT and not place.is_whole:
-            if type(ours) is type(base) and has_other_form(ours, theirs) and not fits(ours, theirs):
+            if base is ABSENT and not place.is_filled and has_parts(ours):
+                self._queues[_LAST].append(partial(self._note_choice, slots, key, ours, theirs))
+            is_plain_choice = base is ABSENT and type(ours) in ATOMS and not place.is_filled
+            if (type(ours) is type(base) or is_plain_choice) and has_other_form(ours, theirs) and not fits(ours, theirs):
                 self.refuse_form(ours, theirs, place)
             elif has_parts(ours) and base is not ABSENT:
                 self.later(partial(self._replacements.extend, ours, base, theirs, place))
+
+    def _note_choice(self, slots: Slots, key: Any, ours: Any, theirs: Any) -> None:
+        """Takes a written slot. It may refer to the object of the top level that the new code has there anyway."""
+        if id(ours) in self.moved and self.moved[id(ours)][1] is theirs:
+            slots.chosen.add(key)
+
+    def choices(self) -> dict[int, set[Any]]:
+        """Returns the slots in which the actor has written what is now the first value, by the id of the new code's object."""
+        return {id(pair.theirs): keys for pair in self.pairs.values() if (keys := pair.attributes.chosen | pair.entries.chosen)}
 
     def _leave_in_slot(self, slots: Slots, key: Any, holder: Pair | None) -> None:
         slots.unwritten.discard(key)
@@ -283,8 +293,6 @@ class Merge:
         # An unchanged object counts as written if it holds one that can't be paired.
         if shape.kind != COMPOSITE and (is_changed or pair.written_attributes() or [*islice(pair.written_items(), 1)]):
             self._add(pair)
-        if chosen := pair.attributes.chosen | pair.entries.chosen:
-            self.choices[id(theirs)] = chosen
 
     def _add(self, pair: Pair) -> None:
         self.pairs[id(pair.ours)] = pair

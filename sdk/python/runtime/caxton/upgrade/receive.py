@@ -11,6 +11,7 @@ from typing import Any
 
 from . import initial
 from .assign import Assignment, Old
+from .assignments import unwatched
 from .classes import ANY, Classes
 from .compare import Base
 from .keys import is_one_value, move_everywhere, move_key
@@ -63,7 +64,8 @@ class Import:
         for name in self._drop:
             self._move_key(base, name, None)
         base.notice_changes()
-        Assignment(self._request, self._old, self._values, base, self._classes, self._report).run(replaced, stale)
+        with unwatched():
+            Assignment(self._request, self._old, self._values, base, self._classes, self._report).run(replaced, stale)
         for name, old in self._old.items():
             if old.has_ids and name in self._values and name not in self._report.migrated:
                 self._report.lose(name, "value", f"{name} has id() of objects as keys: give it other keys in a migration")

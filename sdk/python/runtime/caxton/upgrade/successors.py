@@ -13,11 +13,12 @@ ANY_CLASS, ANY_FUNCTION = object, lambda: None
 
 
 def guess_successor(name: str, old: Any, old_names: Container[str]) -> str | None:
-    """Looks for a field with this name in a new object, and else for the only new variable of the same kind."""
+    """Looks for a field with this name in a new object, then for new variables of the same kind, then in all objects."""
     declared = [one for one in initial.variables if one.origin is None and "." not in one.name]
     added = [one for one in declared if one.name not in old_names]
-    found = [f"{one.name}.{name}" for one in added if field_in(one.initial, name) is not ABSENT]
-    found = found or [one.name for one in added if _kind_of(one.initial) is _kind_of(old)]
+    fields = {one: f"{one.name}.{name}" for one in declared if field_in(one.initial, name) is not ABSENT}
+    alike = [one.name for one in added if _kind_of(one.initial) is _kind_of(old)]
+    found = [fields[one] for one in added if one in fields] or alike or [*fields.values()]
     return found[0] if len(found) == 1 and "." not in name else None
 
 

@@ -174,16 +174,12 @@ class Survey:
         A first object takes all but its `written` attributes from the new code."""
         value = path[-1]
         for reason, name, text in self._classes.problems_of(value):
-            if reason in ("class", "name") and name in self._drop:
+            if reason == "class" and name in self._drop:
                 self._merge.moved[id(value)] = (value, ABSENT)
                 return False
             if reason == "class" and self._is_rollback and self._can_wait(path):
                 reason = "parked"
-            if reason == "name" and not self._is_rollback:
-                self._lose("gone", name, path, place, "")
-            elif reason == "name":
-                self._lose("value", "", path, place, text)
-            elif written is None or reason != "value":
+            if written is None or reason != "value":
                 self._lose(reason, name, path, place, text)
         for name in self._classes.fields_to_compute(value) if written is None else ():
             self._to_compute.append((value, name, place.name, _path_text(place, path)))

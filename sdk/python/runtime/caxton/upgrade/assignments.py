@@ -1,0 +1,104 @@
+"""Finds the slots that handlers have assigned their first values, as `dark = False` does.
+
+Such a slot has the same object as before, so only the interpreter can tell: see scripts/python/assignments.c.
+"""
+
+from collections.abc import Container, Iterator
+from contextlib import contextmanager
+from typing import Any
+
+import _caxton  # type: ignore[import-not-found]
+
+from .fields import is_model
+from .shapes import (
+    ABSENT,
+    ATOMS,
+    OBJECT,
+    attributes_of,
+    is_immutable,
+    shapes,
+)
+from .variable import Variable
+
+# The start and the end of the contents of a variable's objects, by their ids.
+Spans = dict[int, tuple[int, int]]
+
+# The interpreter has its notes in these.
+_tables: list[bytearray] = []
+
+
+def watch(variables: list[Variable]) -> None:
+    """Call it when the first values are recorded."""
+    holders = {id(one.holder): one.holder for one in variables}
+    _caxton.watch(_tables, [*holders.values(), *(part for one in variables for value in one.objects for part in _owners(value))])
+
+
+@contextmanager
+def unwatched() -> Iterator[None]:
+    """Surrounds assignments that are no handler's."""
+    tables = [*_tables]
+    _tables.clear()
+    try:
+        yield
+    finally:
+        _tables[:0] = tables
+
+
+def forget_assigned(variables: list[Variable]) -> None:
+    """Call it before an export. Makes these slots count as changed."""
+    holders = {id(one.holder): one.holder for one in variables}
+    assigned = {key: {*_caxton.assigned_in(holder)} for key, holder in holders.items()}
+    for variable in variables:
+        if variable.key in assigned[id(variable.holder)] and _is_choice(variable.initial, {*map(id, variable.objects)}):
+            variable.initial = ABSENT
+        has_models = any(map(is_model, {*map(type, variable.objects)}))
+        if has_models or any(_caxton.assigned_in(part) for value in variable.objects for part in _owners(value)):
+            spans = {id(value): (start, end) for value, start, end in variable.spans()}
+            variable.forget({id(one): {*_choices_in(one, variable, spans)} for one in _merged_objects(variable, dict(spans))})
+
+
+def _owners(value: Any) -> tuple[Any, ...]:
+    """Returns the objects in which the slots of a value are."""
+    shape = shapes[type(value)]
+    if shape.kind < OBJECT:
+        return ()
+    return (value, object.__getattribute__(value, "__dict__")) if shape.has_dict else (value,)
+
+
+def _choices_in(value: Any, variable: Variable, spans: Spans) -> Iterator[Any]:
+    shape = shapes[type(value)]
+    for owner in _owners(value):
+        for name in _caxton.assigned_in(owner):
+            if owner is not value or shape.kind == OBJECT:
+                part = attributes_of(value)[name]
+            else:
+                part = shape.base.__getitem__(value, name) if issubclass(shape.base, (dict, list)) else None
+            # `history[0] = SYSTEM` leaves the list with its first items, as a copy of them would.
+            if is_immutable(part) if shape.base is list else _is_choice(part, spans):
+                yield name
+    if is_model(type(value)):
+        yield from _validated_fields(value, variable, spans)
+
+
+def _validated_fields(model: Any, variable: Variable, spans: Spans) -> Iterator[str]:
+    """With `validate_assignment`, pydantic makes a new dict for each assignment. It adds the name to a set, too."""
+    values = attributes_of(model)
+    names = values["__pydantic_fields_set__"]
+    first = variable.contents[slice(*spans[id(names)])] if id(names) in spans else names
+    assigned = {*names} - {*first} | {*_caxton.assigned_in(names)}
+    return (name for name in assigned if name in values and _is_choice(values[name], spans))
+
+
+def _is_choice(value: Any, own: Container[int]) -> bool:
+    """`rows += more` only extends the variable's own list, but `plan = FREE` chooses the object of another variable."""
+    return is_immutable(value) or id(value) not in own
+
+
+def _merged_objects(variable: Variable, spans: Spans) -> Iterator[Any]:
+    """Leaves out the objects of packages with their parts. They set their own fields all the time, and are not merged."""
+    todo = [*variable.objects[:1]]
+    for value in todo:
+        shape = shapes[type(value)]
+        if id(value) in spans and not shape.package and not shape.is_definition:
+            yield value
+            todo += [part for part in variable.contents[slice(*spans.pop(id(value)))] if type(part) not in ATOMS]
