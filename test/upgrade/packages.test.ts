@@ -50,6 +50,34 @@ test("a running machine of xstate can be kept from an edit", async () => {
   expect([kept.report!.lost, kept.ask("c")]).toEqual([[], "first"]);
 });
 
+test("an edited formula is refused while its result is stored", async () => {
+  const { actor, edited } = await usedAndEdited(`import { atom, createStore } from "jotai/vanilla";
+    import { computed, signal } from "@preact/signals-core";
+    const WORD = "first", store = createStore(), count = atom(0), texts = signal([""]);
+    const label = atom((get) => get(count) + "first"), joined = computed(() => texts.value.map(() => WORD).join());
+    export function onMessage() { store.set(count, 1); return store.get(label) + joined.value; }`);
+  expect(
+    actor
+      .upgrade(edited)
+      .report!.lost.map(({ name }) => name)
+      .toSorted(),
+  ).toEqual(["joined", "store"]);
+  const next = actor.upgrade(edited, { drop: ["joined"], keep: ["store"] });
+  expect([next.report!.lost, next.ask()]).toEqual([[], "1firstsecond"]);
+});
+
+test("a document of yjs that is kept has the part that the edit adds", async () => {
+  const source = (
+    more: string,
+  ): string => `import * as Y from "yjs"; const doc = new Y.Doc(), body = doc.getText("body");
+    ${more && `const notes = doc.getArray("notes");`}
+    export function onMessage({ text }) { body.insert(0, text); ${more}; return JSON.stringify(doc); }`;
+  const actor = new Running(await built(source("")));
+  actor.ask("a");
+  const kept = actor.upgrade(await built(source("notes.push([1])")), { keep: ["doc", "body"] });
+  expect([kept.report!.lost, kept.ask("b")]).toEqual([[], '{"body":"ba","notes":[1]}']);
+});
+
 test.each(Object.entries({ ...STATEFUL, ...WITH_DATA }))(
   "the data of %s outlives an edit and its rollback",
   async (_, [top, write, read]) => {

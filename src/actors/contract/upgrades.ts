@@ -16,7 +16,7 @@ export interface LostData {
   readonly detail?: string | undefined;
   /** The edited variable that the data refers to. If that is dropped, the data follows the edit. */
   readonly constant?: string | undefined;
-  /** The name that it seems to have in the new code. */
+  /** The name that it seems to have in the new code. "" if nothing there could take its data. */
   readonly newName?: string | undefined;
 }
 

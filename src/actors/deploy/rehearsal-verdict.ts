@@ -123,13 +123,16 @@ function remedies(
 ): Finding[] {
   const named = (...reasons: LostData["reason"][]): string[] =>
     losses.filter(({ reason }) => reasons.includes(reason)).map(({ name }) => name);
-  const [missing, droppable] = [named("gone", "class"), named("gone", "value", "changed")];
+  const known = new Map(losses.map(({ name, newName }) => [name, newName]));
+  const missing = named("gone", "class").filter((name) => known.get(name) !== "");
+  const droppable = named("gone", "value", "changed");
   const findings: Finding[] = [];
   if (missing.length > 0) {
-    const known = new Map(losses.map(({ name, newName }) => [name, newName]));
-    const guesses = missing.map(
-      (name) => [name, known.get(name) ?? guessName(name, missing, added)] as const,
-    );
+    const byNewName = Map.groupBy(missing, (name) => known.get(name));
+    const guesses = missing.map((name) => {
+      const newName = byNewName.get(known.get(name))!.length === 1 ? known.get(name) : undefined;
+      return [name, newName ?? guessName(name, missing, added)] as const;
+    });
     // A name can't be on both sides, and the lineage remembers the earlier line.
     const earlier = Object.entries(settings.rename ?? {}).filter(
       ([from, to]) => !missing.includes(to) && guesses.every(([, guess]) => guess !== from),

@@ -221,7 +221,7 @@ describe("variables", () => {
     const next = await build(version("turns", "Step", "let note = 'new', unused = 2;"));
     const lost = (changes: Changes): unknown => before.upgrade(next, changes).report!.lost;
     for (const kind of CARRIERS)
-      expect(lost({ kind })).toEqual([{ name: "history", reason: "gone", detail: "" }]);
+      expect(lost({ kind })).toMatchObject([{ name: "history", reason: "gone", detail: "" }]);
     const renames = [rename("history", "turns")];
     expect(lost({ renames })).toEqual([{ name: "Turn", reason: "class", detail: "history[0]" }]);
     expect(lost({ renames, drop: ["Turn"] })).toEqual([]);

@@ -41,6 +41,33 @@ const REFUSED: Record<string, Refusal> = {
     { keep: ["prices"] },
     [false, 2],
   ],
+  "the only text that names a stored row": [
+    `const QUIZ = [{ q: «"Captial?"|"Capital?"», a: "Lima" }, { q: "Size?", a: "2" }], asked = new Set();`,
+    "asked.add(QUIZ[0])",
+    "[asked.has(QUIZ[0]), QUIZ[0].q]",
+    "asked",
+    "the edit changes QUIZ[0].q",
+    { drop: ["QUIZ"] },
+    [true, "Capital?"],
+  ],
+  "the name of a row with data": [
+    `const stock = [{ name: «"tea"|"jam"», price: 3, sold: 0 }, { name: "egg", price: 1, sold: 0 }];`,
+    "stock[0].sold++",
+    "stock[0]",
+    "stock",
+    "tells it from the other rows",
+    { keep: ["stock"] },
+    { name: "tea", price: 3, sold: 1 },
+  ],
+  "a stored row that leads to data, and back": [
+    `const hall = { text: «"a"|"b"», items: [1] }, yard = { south: hall }; hall.north = yard; let room;`,
+    "hall.items.pop(); room = yard",
+    "[room.south.north === room, room.south.items, hall.text]",
+    "room",
+    "the edit changes",
+    { keep: ["room"] },
+    [true, [], "a"],
+  ],
   "a row of a list that a handler has sorted": [
     `const menu = [{ name: "tea", price: «3|4» }, { name: "egg", price: 1 }];`,
     "menu.reverse()",
@@ -215,6 +242,22 @@ test.each<readonly [string, ...Program]>([
   expect((await upgraded(program)).report!.lost).toMatchObject([
     { name: "job", detail: expect.stringContaining("has not captured") as string },
   ]);
+});
+
+test("a refusal names each lost field, and only new variables that could take the data", async () => {
+  const fields = await upgraded([
+    "const all = [];",
+    "all.push({ «first_name: 1, last_name: 2|firstName: 1, lastName: 2» })",
+    "0",
+  ]);
+  expect(fields.report!.lost).toMatchObject([{ name: "*.first_name" }, { name: "*.last_name" }]);
+  const top = "const «facts = new Map(), log = []|memory = { facts: new Map() }, lines = []»;";
+  const variables = await upgraded([
+    top,
+    "«facts.set(1, 1); log|memory.facts.set(1, 1); lines».push(1)",
+    "0",
+  ]);
+  expect(variables.report!.lost).toMatchObject([{ newName: "" }, { newName: "lines" }]);
 });
 
 test("callbacks whose code and conditions are all edited are refused", async () => {

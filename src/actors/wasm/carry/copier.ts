@@ -100,6 +100,9 @@ export class Copier {
     const { edits, manifests } = this.#parts;
     const counterpart = this.#counterpart(number);
     if (counterpart === undefined) return this.made.get(ref) ?? this.#missing(ref, number, place);
+    // A store may keep the results of a reactive value under it as a key.
+    const formula = (place.step as Slot | undefined)?.key === ref && edits.formulas.get(number);
+    if (formula) report.conflict(place, `has a result of ${formula}, whose formula is edited`);
     const isPrototype = place.step === undefined && place.parent !== undefined;
     // A cell is a variable, and takes edits like one.
     if (
@@ -125,7 +128,7 @@ export class Copier {
       return counterpart;
     const isWhole = manifests.isKept(place);
     // Nothing can tell a constant from its copy, except a comparison with `===`.
-    const isCopied = manifests.isRigid(number) || (isWhole && !writes.dirty.has(number));
+    const isCopied = manifests.isRigid(number) || (isWhole && !writes.leadsToChange(number));
     if (!isWhole || !isCopied)
       report.conflict(
         place,

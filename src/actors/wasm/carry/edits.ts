@@ -3,6 +3,7 @@ import { AUTHOR } from "../heap/heap.ts";
 import { CLASS } from "../heap/quickjs-layout.ts";
 import { holdsNoData } from "../upgrade-check/known-caches.ts";
 import { type Held, isBrand, LAZY, type Slot, slotsById } from "./items.ts";
+import { isOwn } from "./names.ts";
 import { isPackage, type Owners } from "./owners.ts";
 import type { Pair } from "./pairs.ts";
 import { stepText } from "./places.ts";
@@ -20,12 +21,16 @@ export interface Edit extends Pair {
 /** For a stored reference, only unwritten data counts, and new fields may arrive. Within an object of a package, all counts. */
 type Strictness = "stored" | "package";
 
+const DERIVING = /^(computed|atom|derived|createSelector)$/;
+/** The function `computed` of this package has another name in the bundle. */
+const MINIFIED_SIGNALS = /^@preact\/signals/;
 const ORDERING = /^[#_]*(key|cmp|compar|hash|sort)/i;
 
 export class Edits {
   readonly #sides: Sides;
   readonly #owners: Owners;
   readonly #known = new Map<number, Edit>();
+  #formulas: Map<number, string> | undefined;
   readonly #found = {
     stored: new Map<number, string | undefined>(),
     package: new Map<number, string | undefined>(),
@@ -117,6 +122,24 @@ export class Edits {
     });
   }
 
+  /** The reactive values whose formulas are edited, with the names of their variables. */
+  get formulas(): ReadonlyMap<number, string> {
+    if (this.#formulas !== undefined) return this.#formulas;
+    const { first, next, pairs } = this.#sides;
+    const [old, fresh] = [first, next].map(({ program }) => sourcesOf(program).firstUses.formulas);
+    this.#formulas = new Map();
+    for (const { id, name, cell, identifier } of old!.size === 0
+      ? []
+      : first.objects.scopes.variables().filter(isOwn)) {
+      const [value, successor] = [first.objects.cellValue(cell), pairs.successors.get(id)];
+      const [was, is] = [old!.get(identifier), fresh!.get(successor?.identifier ?? "")];
+      if (typeof value !== "number" || !was || !is || was.code === is.code) continue;
+      if (DERIVING.test(was.callee) || MINIFIED_SIGNALS.test(first.objects.originOf(value) ?? ""))
+        this.#formulas.set(first.index.numbers.get(value)!, name!);
+    }
+    return this.#formulas;
+  }
+
   #isEnd(number: number, strictness: Strictness): boolean {
     const { objects, index } = this.#sides.first;
     const ref = index.refs[number]!;
@@ -133,10 +156,10 @@ export class Edits {
     const { was, fresh, edited, gained, isListEdited } = this.of(number);
     const change = strictness === "stored" ? writes.changes.get(number) : undefined;
     const ref = writes.refOf(number);
-    const isOwn =
+    const isOfAuthor =
       strictness === "package" && was.bytecode === 0 && ref !== 0 && actor.originOf(ref) === AUTHOR;
     const ownFields =
-      isOwn && this.#owners.lineageOf(ref).origin !== undefined
+      isOfAuthor && this.#owners.lineageOf(ref).origin !== undefined
         ? this.#owners.lineageOf(ref).fields
         : undefined;
     const counts = (id: string, { kind, name }: Slot): boolean =>
@@ -154,7 +177,7 @@ export class Edits {
         .join();
     const mayGain =
       strictness === "stored" ||
-      isOwn ||
+      isOfAuthor ||
       was.bytecode !== 0 ||
       (was.id === CLASS.object && sourcesOf(first.program).literals.has(literal()));
     const slot =

@@ -1,4 +1,7 @@
-/** Finds the author's code that runs only while a variable or field is empty, as in `bot ??= new Bot()` and `if (!ready) init()`. */
+/**
+ * Finds the author's code whose result a handler keeps from its first use. It runs only while a variable or field is empty, as in
+ * `bot ??= new Bot()` and `if (!ready) init()`, or it is the formula of a reactive value, as in `total = computed(…)`.
+ */
 import type { AnyNode, AssignmentExpression } from "acorn";
 import { recursive, type RecursiveVisitors, simple } from "acorn-walk";
 import { nameOf } from "./node-names.ts";
@@ -12,6 +15,8 @@ export class FirstUses {
   readonly remade = new Set<string>();
   /** For each name: a text that changes if the code that fills it does. */
   readonly code = new Map<string, string>();
+  /** The same for the calls with a function that give variables their values, by the identifiers of these. */
+  readonly formulas = new Map<string, { readonly callee: string; readonly code: string }>();
   readonly #guarded: (readonly [name: string, node: AnyNode])[] = [];
   /** The declarations of the top level, by their identifiers. */
   readonly #declared = new Map<string, AnyNode>();
@@ -53,11 +58,21 @@ export class FirstUses {
       if (inside.length > 0) this.code.set(name, words.join(" "));
       if (inside.length > 0 && inside.length === all.length) this.remade.add(name);
     }
+    for (const [identifier, node] of this.#declared) {
+      const call = node.type === "VariableDeclarator" ? node.init : undefined;
+      if (
+        call?.type !== "CallExpression" ||
+        !call.arguments.some(({ type }) => FUNCTION_TYPE.test(type))
+      )
+        continue;
+      const code = this.#follow(call.arguments, true).words.join(" ");
+      this.formulas.set(identifier, { callee: nameOf(call.callee), code });
+    }
     this.#declared.clear();
   }
 
-  /** Reads what runs at once. Functions that are only stored get their new code anyway. */
-  #follow(starts: readonly AnyNode[]): { words: string[]; reached: Set<AnyNode> } {
+  /** Reads what runs at once. Functions that are only stored get their new code anyway, so only `isDeep` reads them. */
+  #follow(starts: readonly AnyNode[], isDeep = false): { words: string[]; reached: Set<AnyNode> } {
     const [words, reached, due] = [[] as string[], new Set<AnyNode>(), new Set(starts)];
     const follow = (identifier: string, isCalled: boolean): void => {
       const node = this.#declared.get(identifier);
@@ -67,10 +82,19 @@ export class FirstUses {
       else if (isCalled && "body" in value) due.add(value.body as AnyNode);
     };
     const visitors: RecursiveVisitors<undefined> = {
-      Function: () => undefined,
+      Function: ({ body }, _, walk) => void (isDeep && walk(body, _)),
+      BinaryExpression: ({ left, operator, right }, _, walk) => {
+        words.push(operator);
+        for (const one of [left, right]) walk(one, _);
+      },
+      MemberExpression: (member, _, walk) => {
+        words.push(nameOf(member));
+        for (const one of member.computed ? [member.object, member.property] : [member.object])
+          walk(one, _);
+      },
       Literal: ({ raw }) => void words.push(raw!),
       TemplateElement: ({ value }) => void words.push(value.raw),
-      Identifier: ({ name }) => follow(name, false),
+      Identifier: ({ name }) => follow(name, isDeep),
       MethodDefinition: ({ kind, value }, _, walk) => {
         if (kind === "constructor") for (const one of [...value.params, value.body]) walk(one, _);
       },

@@ -4,6 +4,8 @@ import { holdsNoData } from "../upgrade-check/known-caches.ts";
 import { own, type Word } from "./builder.ts";
 import type { Edit } from "./edits.ts";
 import { type Held, type Plain, type Slot, slotsById } from "./items.ts";
+import { isOwn } from "./names.ts";
+import { isPackage } from "./owners.ts";
 import type { PlacerParts } from "./placer.ts";
 import { type Place, placeIn } from "./places.ts";
 import type { Sides } from "./sides.ts";
@@ -26,6 +28,7 @@ export class OldView {
   readonly #parts: PlacerParts;
   readonly #due: number[] = [];
   readonly #seen = new Set<number>();
+  #named: ReadonlySet<Held> | undefined;
 
   constructor(sides: Sides, parts: PlacerParts) {
     this.#sides = sides;
@@ -110,7 +113,12 @@ export class OldView {
       const isHidden =
         kind === "entry" ||
         (kind === "field" && key === undefined && (hidesNewFields || isOfPackage));
-      return isHidden && !isCode && !now.slots.some((one) => one.name === name && name !== "");
+      return (
+        isHidden &&
+        !isCode &&
+        !this.#isOfVariable(value) &&
+        !now.slots.some((one) => one.name === name && name !== "")
+      );
     });
     for (const slot of gained) removeSlot(builder, target, slot);
     const head =
@@ -119,6 +127,21 @@ export class OldView {
         : undefined;
     if (slots.size + gained.length > 0 || head !== undefined)
       this.withheld.set(number, { edit, slots, gained, head });
+  }
+
+  /** A variable would keep an object that its package no longer knows, such as a new part of a document. */
+  #isOfVariable(value: Held): boolean {
+    const { objects } = this.#sides.next;
+    const variables = (): Held[] =>
+      objects.scopes
+        .variables()
+        .filter(isOwn)
+        .map(({ cell }) => objects.cellValue(cell));
+    return (
+      typeof value === "number" &&
+      isPackage(objects.originOf(value)) &&
+      (this.#named ??= new Set(variables())).has(value)
+    );
   }
 
   #isCopied(ref: number): boolean {

@@ -48,6 +48,8 @@ export class Pairs {
   readonly successors = new Map<string, TopVariable>();
   /** Objects that the new version has not made yet, such as `Math`, with their parents and slots. */
   readonly lazy = new Map<number, { readonly holder: number; readonly slot: Slot }>();
+  /** The rows whose counterparts may be other rows. They are paired so that a stored reference to one is refused, and can follow the edit. */
+  readonly resembling: number[] = [];
   readonly #old: FirstState;
   readonly #next: Version;
   readonly #names: Names;
@@ -165,16 +167,17 @@ export class Pairs {
     return was.slots.some(isNamed) ? undefined : [...after.values()].find(isNamed);
   }
 
-  #join(was: Held | undefined, fresh: Held | undefined, path: string): void {
-    if (typeof was !== "number" || typeof fresh !== "number") return;
+  #join(was: Held | undefined, fresh: Held | undefined, path: string): boolean {
+    if (typeof was !== "number" || typeof fresh !== "number") return false;
     const { objects, index } = this.#old;
     const number = index.numbers.get(was)!;
-    if (this.#counterparts[number] !== 0 || this.#taken.has(fresh)) return;
+    if (this.#counterparts[number] !== 0 || this.#taken.has(fresh)) return false;
     const isCode = objects.isCode(was) && this.#next.objects.isCode(fresh);
-    if (!isCode && objects.formOf(was) !== this.#next.objects.formOf(fresh)) return;
+    if (!isCode && objects.formOf(was) !== this.#next.objects.formOf(fresh)) return false;
     this.#counterparts[number] = fresh;
     this.#taken.add(fresh);
     this.#due.push({ number, path: path.length > PATH_LENGTH_MAX ? "" : path });
+    return true;
   }
 
   #walk(): void {
@@ -240,7 +243,18 @@ export class Pairs {
         codeName: (bytecode) => start(this.#next, bytecode),
       },
     );
-    for (const [row, newRow] of found) this.#join(row, newRow, pathTo(positions.get(row)!));
+    for (const [row, newRow, onlyResemble] of found) {
+      if (!onlyResemble) this.#join(row, newRow, pathTo(positions.get(row)!));
+      else if (
+        !objects.isCode(row) &&
+        (objects.originOf(row) ?? AUTHOR) === AUTHOR &&
+        this.#join(row, newRow, "")
+      ) {
+        // The functions of another row must not stand in for its own.
+        this.#due.pop();
+        this.resembling.push(index.numbers.get(row)!);
+      }
+    }
     if (!was.slots.some(hasObjectKey)) return;
     const { slots } = this.read(number);
     for (const [id, slot] of slotsById(was)) this.#join(slot.value, slots.get(id)?.value, "");

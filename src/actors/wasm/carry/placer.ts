@@ -93,6 +93,14 @@ export class Placer {
         this.#writeSlots(number, change, new Set(ids));
       }
     }
+    for (const [number, name] of this.#parts.edits.formulas)
+      this.#refuseIfWritten(number, `has a result of ${name}, whose formula is edited`);
+    for (const number of pairs.resembling)
+      this.#refuseIfWritten(
+        number,
+        "has data, and the edit changes what tells it from the other rows",
+        writes.parentOf(number),
+      );
     for (const [number, item] of writes.locked) {
       const place = writes.placeOf(number);
       if (
@@ -102,6 +110,12 @@ export class Placer {
       )
         this.#parts.copier.instances.lock(own(pairs.of(number)), item);
     }
+  }
+
+  #refuseIfWritten(number: number, problem: string, heldBack?: number): void {
+    const { writes, report } = this.#sides;
+    if (writes.dirty.has(number) && !this.#parts.manifests.isDropped(writes.placeOf(number)))
+      report.conflict(writes.placeOf(number), problem, heldBack);
   }
 
   #slotPlace(number: number, { was, now }: Change, id: string | undefined): Place {
@@ -154,7 +168,11 @@ export class Placer {
     const { step } = place;
     if (parent === undefined) this.gone.add(number);
     else if (typeof step !== "object" || hasObjectKey(step))
-      report.conflict(place, "has data, and the new code has no such row", parent);
+      report.conflict(
+        place,
+        "has data, and the new code has no such row, or another number of equal ones",
+        parent,
+      );
     else if (step.kind === "cell")
       this.#parts.losses.ofField(
         place,

@@ -4,6 +4,8 @@ import type { Objects } from "./objects.ts";
 
 /** Fields that usually say which row an object is, the likeliest first. */
 const NAMING_FIELDS = ["id", "key", "name", "slug", "sku", "code", "title", "type", "role"];
+/** A row with another value in such a field is another row. The others are texts, which authors also edit. */
+const IDENTIFIER = /(^|\0)(id|key|slug|sku|code)$/;
 /** Depth to which the objects in a row count as its content. */
 const DEPTH_MAX = 2;
 /** Number of values in a row that are compared. */
@@ -19,19 +21,21 @@ export interface Table {
 /** The plain values in a row by their paths, those near the top first. */
 type Values = ReadonlyMap<string, string>;
 
-/** Returns pairs of an old row and a new one. */
-export function matchRows(old: Table, next: Table): [Ref, Ref][] {
+/** An old row and a new one. If they only resemble each other, the new one is either the old one with an edit, or another row. */
+export type RowPair = readonly [was: Ref, fresh: Ref, onlyResemble: boolean];
+
+export function matchRows(old: Table, next: Table): RowPair[] {
   const [before, after] = [old, next].map(
     (table) => new Map(table.rows.map((row) => [row, valuesOf(table, row)])),
   );
-  const pairs: [Ref, Ref][] = [];
-  const matchBy = (label: (values: Values) => string | undefined): void => {
+  const pairs: RowPair[] = [];
+  const matchBy = (label: (values: Values) => string | undefined, onlyResemble = false): void => {
     const others = Map.groupBy(after!.keys(), (row) => label(after!.get(row)!));
     for (const [text, rows] of Map.groupBy(before!.keys(), (row) => label(before!.get(row)!))) {
       const found = text === undefined ? undefined : others.get(text);
-      if (found?.length !== rows.length) continue;
+      if (found?.length !== rows.length || (onlyResemble && rows.length > 1)) continue;
       for (const [i, row] of rows.entries()) {
-        pairs.push([row, found[i]!]);
+        pairs.push([row, found[i]!, onlyResemble]);
         before!.delete(row);
         after!.delete(found[i]!);
       }
@@ -45,6 +49,10 @@ export function matchRows(old: Table, next: Table): [Ref, Ref][] {
   // An edit may have added a field to all rows.
   const paths = [...all[0]!.keys()];
   if (paths.length > 0) matchBy((values) => JSON.stringify(paths.map((one) => values.get(one))));
+  if (path === undefined || IDENTIFIER.test(path)) return pairs;
+  for (const one of paths) matchBy((values) => values.get(one), true);
+  if (!NAMING_FIELDS.includes(path.split("\0").at(-1)!))
+    matchBy((values) => String([...values.keys()]), true);
   return pairs;
 }
 

@@ -2,7 +2,7 @@
 import { AUTHOR } from "../heap/heap.ts";
 import { outlineOf } from "../heap/program-outline.ts";
 import { failUpgrade, own } from "./builder.ts";
-import { type Held, idOf, slotsById } from "./items.ts";
+import { type Held, idOf, isEmpty, slotsById } from "./items.ts";
 import type { Binding, MigrationParts } from "./migrations.ts";
 import { isOwn, keysOf, type Names } from "./names.ts";
 import type { Objects } from "./objects.ts";
@@ -196,6 +196,7 @@ export class Variables {
             name: names.renamed(root.key),
             reason: isClass ? "class" : "gone",
             detail: "",
+            newName: this.#newNameOf(old, keys),
           });
         else {
           const value =
@@ -216,6 +217,21 @@ export class Variables {
       const isCode = typeof value === "number" && next.objects.isCode(value);
       if (!taken.has(variable) && !isCode && variable.name !== "exports") report.added.add(key);
     }
+  }
+
+  /** Returns the only new variable whose value has the same form. "" if there is none, and undefined if there are several. */
+  #newNameOf({ value }: OldVariable, keys: ReadonlyMap<TopVariable, string>): string | undefined {
+    const { actor, next } = this.#sides;
+    const formOf = (objects: Objects, held: Held): string =>
+      typeof held === "number" ? objects.formOf(held) : "plain";
+    const taken = new Set(this.all.map(({ successor }) => successor));
+    const fitting = [...keys].filter(([one]) => {
+      const fresh = next.objects.cellValue(one.cell);
+      return (
+        !taken.has(one) && (isEmpty(fresh) || formOf(next.objects, fresh) === formOf(actor, value))
+      );
+    });
+    return fitting.length > 1 ? undefined : (fitting[0]?.[1] ?? "");
   }
 
   #unwrittenOf({ value, number }: OldVariable): Parked["unwritten"] {

@@ -63,6 +63,7 @@ export class Writes {
   readonly #moved = new Map<Ref, number>();
   readonly #places = new Map<number, Place>();
   readonly #steps = new Map<number, ReadonlyMap<Ref, Place["step"]>>();
+  readonly #unchanged = new Set<number>();
   readonly #order: number[] = [];
   #done = 0;
 
@@ -120,6 +121,20 @@ export class Writes {
     const written = new Set([...change.written, ...(id === HEAD ? [] : [id])]);
     this.changes.set(number, { ...change, written, hasHead: change.hasHead && id !== HEAD });
     this.#markDirty(number);
+  }
+
+  /** Whether an object, or one that it refers to, has changed. Functions and their variables don't count. */
+  leadsToChange(start: number): boolean {
+    const { index, objects } = this.#first;
+    const seen = new Set([start]);
+    for (const number of seen) {
+      if (this.dirty.has(number)) return true;
+      if (this.#unchanged.has(number)) continue;
+      for (const child of index.childrenOf(number))
+        if (!objects.isCode(index.refs[child]!)) seen.add(child);
+    }
+    for (const number of seen) this.#unchanged.add(number);
+    return false;
   }
 
   /** Returns the number of one of the actor's objects, if it is one of the top level. */

@@ -68,7 +68,7 @@ export class UpgradeCheck implements Findings {
     this.#doubted = doubts.map(({ name }) => name.replace(STEPS_IN_VARIABLE, ""));
   }
 
-  /** Returns at most one loss for each variable and each package. Throws UnreadableMemory. */
+  /** Returns at most one loss for each variable, package and lost name. Throws UnreadableMemory. */
   run(): LostData[] {
     const { first, old, next } = this.#upgrade;
     const packages = new Set(next.variables().map(({ origin }) => packageOf(origin)));
@@ -103,7 +103,8 @@ export class UpgradeCheck implements Findings {
     if (isAllowed || (isReplaceable && this.#caches.isTimerId(difference))) return;
     if (isIdleAssignment(difference) || this.#caches.contains(difference)) return;
     const loss = this.#lossOf(difference);
-    this.#settled.add(place.variable);
+    // Further fields of the variable may need a line of their own.
+    if (difference.problem !== "unnamed") this.#settled.add(place.variable);
     this.#losses.getOrInsert(loss.name, loss);
   }
 
