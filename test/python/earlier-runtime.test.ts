@@ -1,7 +1,7 @@
 /** Actors pass between the runtime of the last release and today's, in both directions. */
 import { expect, test } from "vitest";
 import { PREVIOUS } from "../upgrade/versions.ts";
-import { actorAfter, PythonActor } from "./guest.ts";
+import { actorAfter, PythonActor, rename } from "./guest.ts";
 
 function earlierActor(program: string, ...lines: string[]): PythonActor {
   const actor = new PythonActor(program, undefined, PREVIOUS);
@@ -59,6 +59,12 @@ test("a default that a migration of the last release has moved takes edits", () 
   actor.upgrade(moved("old"), { commit: PREVIOUS });
   expect(actor.upgrade(moved("new")).lost).toEqual([]);
   expect(actor.run("state")).toBe("{'prompt': 'new text'}");
+});
+
+test("a rollback to the last release is refused if it can't take a variable out of an object", () => {
+  const actor = actorAfter("state = {'items': []}", "state['items'].append(1)");
+  const back = { ...rename("state.items", "items"), isRollback: true, commit: PREVIOUS };
+  expect(actor.upgrade("items = []", back).lost).toMatchObject([{ name: "state" }]);
 });
 
 test("data that the last release does not export is refused", () => {

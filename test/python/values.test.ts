@@ -207,6 +207,7 @@ describe("classes", () => {
     const actor = actorAfter(version("Cart"), "kept.append(Cart().set()); Cart.made = 1");
     expect(actor.upgrade(version("Basket")).lost).toContainEqual({
       name: "Cart",
+      newName: "Basket",
       reason: "class",
       detail: "kept[0]",
     });

@@ -143,8 +143,11 @@ export class UpgradeCheck implements Findings {
       ? this.#isAmong(variable, report.migrated)
       : report.migrations.length > 0;
     if (isMigrated && (isGone || this.#upgrade.migratesHidden)) return true;
-    if (isHidden || !(isMigrated || (isGone && changes.isRollback) || !first.hadRun(variable)))
-      return false;
+    // The runtimes of earlier releases can't give a field back to the variable that it was.
+    const hasLeft = ({ from, to }: VariableChanges["renames"][number]): boolean =>
+      from.startsWith(`${variable.name}.`) && !to.includes(".");
+    const isParked = isGone && changes.isRollback && !changes.renames.some(hasLeft);
+    if (isHidden || !(isMigrated || isParked || !first.hadRun(variable))) return false;
     const isForeign =
       isPackage(origin) || (typeof now === "number" && isPackage(old.read(now).origin));
     return !isForeign || !this.#isAmong(variable, this.#doubted);
