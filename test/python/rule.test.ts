@@ -535,6 +535,15 @@ test("one refusal offers the new names of a variable, a class and a function", (
   expect(actor.run("type(mails[0]) is Mail, step is prompt")).toBe("(True, True)");
 });
 
+test("the refusal for the state of a renamed function offers the new name of the function", () => {
+  const version = (name: string) =>
+    `def ${name}(seen=[]):\n seen.append(1); ${name}.n += 1; return len(seen), ${name}.n\n${name}.n = 0`;
+  const actor = actorAfter(version("tick"), "tick()");
+  expect(actor.upgrade(version("count")).lost[0]).toMatchObject({ name: "tick", newName: "count" });
+  expect(actor.upgrade(version("count"), rename("tick", "count"))).toMatchObject(FINE);
+  expect(actor.run("count()")).toBe("(2, 2)");
+});
+
 test("a value that a handler has made on demand is kept, with a note if its source is edited", () => {
   const version = (word: string, more = "") =>
     `PROMPT, bot = "${word}", None\ndef get():\n global bot\n if bot is None: bot = [PROMPT]\n${more}`;

@@ -141,10 +141,20 @@ class Assignment:
                     report.note(key, LEFT_TO_CHECK)
                     report.gone.append(key)
                 elif id(self._values[key]) not in merge.moved:
-                    report.lose(key, "gone", "", guess_successor(key, old.base, self._classes.old_names))
+                    self._lose_variable(key)
             elif key not in report.gone and not old.is_parked and not old.is_imported:
                 report.gone.append(key)
         return parked
+
+    def _lose_variable(self, key: str) -> None:
+        """A variable of a function or class that seems to be renamed is reported as that, because it follows its rename."""
+        names, (owner, dot, _) = self._classes.old_names, key.partition(".")
+        is_orphan = dot and ":" not in key and all(one.name != owner for one in initial.variables)
+        found = [name for like in (ANY_CLASS, ANY_FUNCTION) if is_orphan and (name := guess_successor(owner, like, names))]
+        if len(found) == 1:
+            self._report.lose(owner, "gone", "", found[0])
+        else:
+            self._report.lose(key, "gone", "", guess_successor(key, self._old[key].base, names))
 
     def _settle(self, merge: Merge, survey: Survey) -> None:
         """Reports what is lost. The state of packages that can't be carried is left out: the check knows the caches."""
