@@ -112,3 +112,13 @@ test("an actor that the deployment has not tried keeps its version and its data,
     { reason: "upgrade-failed", examples: ["default/late/a"] },
   ]);
 });
+
+test("an enum can't change its values while an actor has key-value state", async () => {
+  const version = (members: string): string => `enum Status { ${members} }
+    export function onMessage(_, ctx) { ctx.state.put("status", Status.Paid); return ""; }`;
+  await node.deploy("enum", version("New, Paid"));
+  await node.ask("enum/a");
+  await expect(node.deploy("enum", version("New, Held, Paid"))).rejects.toMatchObject({
+    findings: [{ message: expect.stringContaining("Status.Paid from 1 to 2") as string }],
+  });
+});

@@ -122,7 +122,7 @@ export class ActorUpgrades {
 function rehearsalOf({ report, blockedTimers }: Carried): RehearsalOutcome {
   const [reason] = blockedTimers.values();
   if (reason === undefined) return { kind: "done", report };
-  const text = `keep an actor on its version until they end, or until spec.upgrade.drainMs: ${reason}`;
+  const text = `keep an actor on its version until they end, or until spec.upgrade.drainMs: ${reason}. An export importTimers would end them`;
   const notes = [...report.notes, { name: "timers", text }];
   return { kind: "done", report: { ...report, notes }, waits: true };
 }

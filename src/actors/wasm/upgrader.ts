@@ -104,6 +104,7 @@ export class Upgrader {
         from: oldCode!,
         to: newCode!,
         bytes: before.bytes,
+        hasState: actor.state.size > 0,
         wantedTimers,
         carriesTimers: carriesTimers(to),
       });

@@ -66,6 +66,24 @@ const ARRIVING: Record<string, readonly [...Program, expected: unknown]> = {
     "[store.get().n, store.get().tag, store.get().clear?.(), store.get().n]",
     [1, "t", null, 0],
   ],
+  "a store whose state loses actions": [
+    `import { create } from "store"; const store = create((set) => ({ n: 0, «clear: () => set({ n: 0 }),|» more: { add: () => set({ n: 1 }), «undo: () => set({ n: -1 })|» } }));`,
+    "store.get().more.add()",
+    "[store.get().n, Object.keys(store.get()), Object.keys(store.get().more)]",
+    [1, ["n", "more"], ["add"]],
+  ],
+  "a field that gets an underscore and accessors": [
+    "class Account { «sum = 0;|_sum = 0; get sum() { return this._sum; }» } const top = new Account(), all = [];",
+    "all.push(top, new Account()); «for (const one of all) one.sum++|»",
+    "all.map((one) => one.sum)",
+    [1, 1],
+  ],
+  "the values of a Map with classes as keys": [
+    "class A {} «|class B {}» const all = new Map([«|[B, []], »[A, []]]);",
+    "all.get(A).push(1)",
+    "[...all.values()]",
+    [[], [1]],
+  ],
   "a system prompt in a state that handlers replace": [
     `let state = { turns: [{ text: «"old"|"new"» }], n: 0 };`,
     "state = { ...state, turns: [...state.turns, 1] }",
@@ -272,12 +290,6 @@ test("a variable that a rollback has put aside comes back with what was assigned
   expect([again.report!.lost, shown(again)]).toEqual([[], { a: 1, c: 2, d: 2 }]);
 });
 
-test("all timers that share a value that can't be carried are named", async () => {
-  const set =
-    "const ids = { all: [1].values() }; setTimeout(() => ids, 500); setTimeout(() => [ids], 600); setTimeout(() => 1, 700)";
-  expect([...(await upgraded(["", set, "0"])).blockedTimers!.keys()]).toEqual([1001n, 1002n]);
-});
-
 const BOT = `class Bot { model = «"a"|"b"»; say() { return 1; } }`;
 
 test.each<readonly [string, ...Program, note: string | undefined]>([
@@ -370,18 +382,4 @@ test("a file that a handler has loaded keeps its data, and takes its edits", asy
     expected,
     expected,
   ]);
-});
-
-test("timers keep their times, unless the top level sets another one", async () => {
-  const top =
-    "setInterval(() => 1, 500); setTimeout(() => 2, «600|601»); setTimeout(() => 3, 700);";
-  const program = [top, "setTimeout(() => «4|5», 800)", "0"] as const;
-  const actor = await changed(filesOf(program, 0));
-  actor.solo.nowMs += 100;
-  const { solo } = await upgrade(actor, filesOf(program, 1));
-  solo.nowMs = actor.solo.nowMs;
-  const delays = solo
-    .deliver({})
-    .effects.flatMap((one) => (one.kind === "timer" ? one.delayMs : []));
-  expect(delays).toEqual([400, 601, 600, 700]);
 });

@@ -260,6 +260,27 @@ test("a refusal names each lost field, and only new variables that could take th
   expect(variables.report!.lost).toMatchObject([{ newName: "" }, { newName: "lines" }]);
 });
 
+test("the static fields of a class don't pass to a function", async () => {
+  const program = [
+    "«class Users { static all = []; }|const all = []; function add() {}»",
+    "«Users.all.push(1)|add()»",
+    "«0|all»",
+  ] as const;
+  expect((await upgraded(program)).report!.lost).toMatchObject([{ name: "Users", newName: "" }]);
+  const renamed = await upgraded(program, { renames: [rename("Users", "add")] });
+  expect(renamed.report!.lost).toMatchObject([{ name: "add.all" }]);
+});
+
+test("a value from random numbers that an edit computes again gets a warning, and can be kept", async () => {
+  const top = `const WORDS = [«"a"|"b"»], word = WORDS[Math.floor(Math.random())];`;
+  const [edited, kept] = [
+    await upgraded([top, "", "word"]),
+    await upgraded([top, "", "word"], { keep: ["word"] }),
+  ];
+  expect([edited.report!.notes, shown(edited)]).toMatchObject([[{ name: "word" }], "b"]);
+  expect([kept.report!.notes, shown(kept)]).toEqual([[], "a"]);
+});
+
 test("callbacks whose code and conditions are all edited are refused", async () => {
   const change = `if (m.n === «1|2») jobs.push(() => «1|10»); if (m.n !== «2|3») jobs.push(() => «2|20»); «|if (m.n !== 2) jobs.push(() => 0)»`;
   expect((await upgraded(["const jobs = [];", change, "0"])).report!.lost).toMatchObject([

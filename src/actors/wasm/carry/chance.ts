@@ -13,25 +13,27 @@ import { contentOf } from "./rows.ts";
 import type { TopVariable } from "./scopes.ts";
 import type { Sides } from "./sides.ts";
 
-interface KeptPart {
+interface RandomPart {
   readonly variable: TopVariable;
   readonly successor: TopVariable;
   readonly path: readonly string[];
   readonly isDropped: boolean;
+  /** Whether the code that makes it differs, or a constant that this code uses. */
+  readonly isEdited: boolean;
 }
 
-function keptParts(first: Version, next: Version, names: Names): KeptPart[] {
+function randomParts(first: Version, next: Version, names: Names): RandomPart[] {
   const ownOf = ({ objects }: Version): TopVariable[] => objects.scopes.variables().filter(isOwn);
   const chanceOf = ({ program }: Version, { file, name }: TopVariable) =>
     (outlineOf(program).chance.get(file.path) ?? []).filter(([of]) => of === name);
   const keys = keysOf(ownOf(first));
   return [...names.successors(keys, ownOf(next))].flatMap(([variable, successor]) => {
     const others = chanceOf(next, successor).map((one) => String(one.slice(1)));
-    const same = chanceOf(first, variable).filter((one) => others.includes(String(one.slice(1))));
-    return same.map(([, path]) => ({
+    return chanceOf(first, variable).map((one) => ({
       variable,
       successor,
-      path,
+      path: one[1],
+      isEdited: !others.includes(String(one.slice(1))),
       isDropped: names.isDropped(keys.get(variable)!),
     }));
   });
@@ -54,18 +56,19 @@ export function needsNewSeed(first: Version, next: Version, names: Names): boole
         ? ""
         : objects.show(value);
   };
-  return keptParts(first, next, names).some(
-    ({ variable, successor, path, isDropped }) =>
-      isDropped || contentAt(first, variable, path) !== contentAt(next, successor, path),
+  return randomParts(first, next, names).some(
+    ({ variable, successor, path, isDropped, isEdited }) =>
+      !isEdited &&
+      (isDropped || contentAt(first, variable, path) !== contentAt(next, successor, path)),
   );
 }
 
 /** Lets the parts count as the actor's. */
 export function keepChance(
-  { first, next, writes, actor, names }: Sides,
+  { first, next, writes, actor, names, report }: Sides,
   manifests: Manifests,
 ): void {
-  for (const { variable, path, isDropped } of keptParts(first, next, names)) {
+  for (const { variable, path, isDropped, isEdited } of randomParts(first, next, names)) {
     let holder = first.index.numbers.get(variable.cell);
     let id = idOf({ kind: "inner", name: "value", key: undefined });
     const valueNow = (): Held | undefined =>
@@ -78,7 +81,15 @@ export function keepChance(
       id = idOf({ kind: "field", name, key: undefined });
     }
     const value = isDropped ? undefined : valueNow();
-    if (typeof value === "object") writes.force(holder!, id);
+    if (isEdited) {
+      const isUnwritten =
+        typeof value === "object" && writes.changes.get(holder!)?.written.has(id) !== true;
+      if (isUnwritten && !names.isKept(variable.name!))
+        report.note(
+          variable.name!,
+          "comes from random numbers or the time, and the edit computes it again. To prevent that, list it in spec.upgrade.keep",
+        );
+    } else if (typeof value === "object") writes.force(holder!, id);
     else if (value !== undefined && writes.numberOf(value) !== undefined)
       manifests.random.add(value);
   }

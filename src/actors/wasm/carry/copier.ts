@@ -257,6 +257,7 @@ export class Copier {
       head = [],
       skipped = 0,
       gained = [],
+      removed = [],
       fresh,
     } = this.#parts.arrivals.get(ref) ?? {};
     if (first === undefined) this.#noteFields(item, place);
@@ -271,6 +272,7 @@ export class Copier {
     const replaced =
       fresh && new Map([...fresh].map(([id, slot]) => [slotsById(item).get(id), slot]));
     for (const slot of item.slots) {
+      if (removed.some((id) => slotsById(item).get(id) === slot)) continue;
       const inner = placeIn(place, ref, slot);
       const newer = replaced?.get(slot);
       const key = slot.kind === "field" ? keyOf(slot, inner) : slot;

@@ -110,6 +110,19 @@ export class Edits {
     return undefined;
   }
 
+  /** Whether a field has one of the author's functions, such as an action of a store, and the new first value lacks it. */
+  isRemovedMethod(number: number, id: string): boolean {
+    const { objects } = this.#sides.first;
+    const { was, slots } = this.of(number);
+    const { kind, value } = slotsById(was).get(id)!;
+    const isMethod =
+      kind === "field" &&
+      typeof value === "number" &&
+      objects.isCode(value) &&
+      objects.originOf(value) === AUTHOR;
+    return isMethod && !slots.has(id) && !ORDERING.test(slotsById(was).get(id)!.name);
+  }
+
   /** Whether the edit changes a function by which an object of a package sorts or finds its items. */
   changesOrder(number: number): boolean {
     const { first, next, pairs } = this.#sides;
@@ -181,7 +194,7 @@ export class Edits {
       was.bytecode !== 0 ||
       (was.id === CLASS.object && sourcesOf(first.program).literals.has(literal()));
     const slot =
-      slots.find(([id]) => edited.has(id))?.[1] ??
+      slots.find(([id]) => edited.has(id) && !this.isRemovedMethod(number, id))?.[1] ??
       gained.find(({ kind }) => !mayGain || kind === "entry");
     const isUpdated =
       was.bytecode !== 0 && slots.length > 0 && pairs.code.isUpdated(was.bytecode, fresh.bytecode);

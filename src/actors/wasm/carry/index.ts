@@ -56,6 +56,8 @@ export interface CarryRequest extends StartInputs, TimerRequest {
   readonly to: CarryCode;
   /** The actor's memory. */
   readonly bytes: Buffer;
+  /** Whether the actor has key-value state. */
+  readonly hasState?: boolean;
   readonly changes: VariableChanges;
   /** The packages in `spec.upgrade.caches`. */
   readonly caches: readonly string[];
@@ -180,7 +182,8 @@ function build(
     losses.forgetRemovedFields();
   }
   variables.settle(migrations.bindings);
-  if (!isMigrating && report.kept.size > 0) variables.requireSameEnums();
+  if (!isMigrating && (report.kept.size > 0 || request.hasState === true))
+    variables.requireSameEnums();
   builder.allowCollection();
   copier.instances.finish();
   const blocked = carryTimers(sides, parts, request);

@@ -8,7 +8,7 @@ import type { NewKey } from "./copier.ts";
 import { IS_SYMBOL, isBrand, isEmpty, type Item, type Ref, type Slot, SYMBOL } from "./items.ts";
 import type { Losses } from "./losses.ts";
 import type { Manifests } from "./manifests.ts";
-import { twinOf } from "./names.ts";
+import { twinsOf } from "./names.ts";
 import { isPackage } from "./owners.ts";
 import type { Parking } from "./parking.ts";
 import type { Place } from "./places.ts";
@@ -140,7 +140,10 @@ export class Instances {
       return undefined;
     }
     let name = this.#renamed(slot, place, item);
-    if (!next.fields.has(name) && added.includes(twinOf(name))) name = twinOf(name);
+    const isFree = (twin: string): boolean =>
+      added.includes(twin) && !item.slots.some((one) => one.name === twin && one.flags !== HIDDEN);
+    if (!next.fields.has(name) && (old.fields.get(name)?.isOwn ?? true))
+      name = twinsOf(name).find(isFree) ?? name;
     const isHidden = slot.key === undefined && name.startsWith("#");
     if (
       name === slot.name &&
@@ -172,7 +175,9 @@ export class Instances {
   /** Whether a new field gets the value of an old one. */
   #isTaken(name: string, item: Item, place: Place): boolean {
     return item.slots.some((step) =>
-      [twinOf(step.name), this.#parts.manifests.renamedField({ ...place, step })].includes(name),
+      [...twinsOf(step.name), this.#parts.manifests.renamedField({ ...place, step })].includes(
+        name,
+      ),
     );
   }
 

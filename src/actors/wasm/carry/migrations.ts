@@ -86,11 +86,7 @@ export class Migrations {
     this.#sides = sides;
     this.#parts = parts;
     this.#variables = variables;
-    this.#settling = new Settling(
-      sides,
-      parts.copier,
-      (ref) => !(this.#copies ??= new Set(parts.copier.made.values())).has(own(ref)),
-    );
+    this.#settling = new Settling(sides, parts.copier, (ref) => this.#isMade(ref));
     this.bindings = variables
       .filter(({ isCode }) => !isCode)
       .map((old) => ({ old, successor: old.successor, cell: undefined, isDeleted: false }));
@@ -254,6 +250,21 @@ export class Migrations {
     );
   }
 
+  /** Whether a migration has given a variable an object that it has made. */
+  #isReplaced(key: string): boolean {
+    const { successor } = this.bindings.find(({ old }) => old?.root.key === key) ?? {};
+    const value = successor && this.#settling.live.cellValue(successor.cell);
+    return (
+      typeof value === "number" &&
+      value !== this.#sides.next.objects.cellValue(successor!.cell) &&
+      this.#isMade(value)
+    );
+  }
+
+  #isMade(ref: Ref): boolean {
+    return !(this.#copies ??= new Set(this.#parts.copier.made.values())).has(own(ref));
+  }
+
   #settle(): void {
     const { builder, pairs, writes, report, first, next } = this.#sides;
     const { oldView, placer, manifests } = this.#parts;
@@ -269,12 +280,13 @@ export class Migrations {
       const isInPackage =
         placer.usedOwners.has(writes.refOf(number)) ||
         upFrom(place).some(({ holder }) => placer.usedOwners.has(holder!));
-      if (stay.has(number) || isInPackage)
-        report.note(
-          place.root.key,
-          "has data that its edit would change, so the edit arrives only in new actors",
-        );
-      else if (!manifests.isKept(place) && !manifests.random.has(writes.refOf(number)))
+      if (stay.has(number) || isInPackage) {
+        if (!this.#isReplaced(place.root.key))
+          report.note(
+            place.root.key,
+            "has data that its edit would change, so the edit arrives only in new actors",
+          );
+      } else if (!manifests.isKept(place) && !manifests.random.has(writes.refOf(number)))
         settling.giveBack(pairs.of(number), withheld);
     }
     const cells = next.objects.scopes

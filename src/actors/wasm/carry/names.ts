@@ -135,7 +135,8 @@ export class Names {
   }
 }
 
-/** Returns the public name of a private field, and the private name of a public one. */
-export function twinOf(field: string): string {
-  return field.startsWith("#") ? field.slice(1) : `#${field}`;
+/** Returns the names that a field may have after it has become private or public. */
+export function twinsOf(field: string): string[] {
+  const stem = field.replace(/^[#_]/, "");
+  return [stem, `#${stem}`, `_${stem}`].filter((name) => name !== field);
 }

@@ -20,7 +20,7 @@ import {
   type Slot,
   slotsById,
 } from "./items.ts";
-import { ANY_OWNER, isOwn, keysOf, type Names, twinOf } from "./names.ts";
+import { ANY_OWNER, isOwn, keysOf, type Names, twinsOf } from "./names.ts";
 import { stepName } from "./places.ts";
 import { matchRows } from "./rows.ts";
 import type { TopVariable } from "./scopes.ts";
@@ -267,7 +267,9 @@ function twinIn(
   before: ReadonlyMap<string, Slot>,
   after: ReadonlyMap<string, Slot>,
 ): Slot | undefined {
-  const name = twinOf(slot.name);
-  const id = idOf({ kind: "field", name, key: name.startsWith("#") ? 0 : undefined });
-  return slot.kind !== "field" || before.has(id) ? undefined : after.get(id);
+  const ids = twinsOf(slot.name).map((name) =>
+    idOf({ kind: "field", name, key: name.startsWith("#") ? 0 : undefined }),
+  );
+  const id = ids.find((one) => !before.has(one) && after.has(one));
+  return slot.kind === "field" && id !== undefined ? after.get(id) : undefined;
 }

@@ -249,7 +249,8 @@ export class Placer {
         report.conflict(place, "has data, and other first bytes in the new code");
       return;
     }
-    if (typeof was?.value === "object" && !this.#parts.manifests.isKept(place))
+    const isFunction = typeof slot.value === "number" && actor.isCode(slot.value);
+    if (typeof was?.value === "object" && !isFunction && !this.#parts.manifests.isKept(place))
       noteFirstUse(this.#sides, place);
     if (fresh !== undefined && fresh.at !== 0) builder.hold(own(fresh.value));
     if (was !== undefined && fresh !== undefined) {
@@ -330,7 +331,8 @@ export class Placer {
     ].some(({ slots }) => slots.some(({ name, kind }) => name === slot.name && kind === "getter"));
     if (names.changes.isRollback || manifests.isKept(place) || owners.of(place) !== undefined)
       return;
-    if (added.length === 0 && !isMember && slot.key === undefined) return;
+    const isStatic = actor.isCode(place.holder!);
+    if (added.length === 0 && !isMember && !isStatic && slot.key === undefined) return;
     const isOfClass = actor.originOf(place.holder!) === AUTHOR;
     const owner = isOfClass ? names.renamed(manifests.ownersOf(place)[0]!) : pathOf(place.parent!);
     losses.ofField(

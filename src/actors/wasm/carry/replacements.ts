@@ -18,6 +18,8 @@ export interface Arrivals {
   readonly skipped: number;
   /** Added if the object lacks them. */
   readonly gained: readonly Slot[];
+  /** The ids of the slots that still have a method of the old first value, which the new one lacks. */
+  readonly removed?: readonly string[];
   /** Replace the slots with these ids. */
   readonly fresh?: ReadonlyMap<string, Slot>;
 }
@@ -65,6 +67,12 @@ export class Replacements {
         head,
         skipped,
         gained: isPlain ? edit.gained : [],
+        removed: [...edit.edited].filter(
+          (id) =>
+            this.#edits.isRemovedMethod(number, id) &&
+            writes.hasAddresses &&
+            slotsById(item).get(id)?.value === slotsById(edit.was).get(id)!.value,
+        ),
       });
       if (
         !hasHead &&

@@ -2,7 +2,8 @@
  * Passes the timers of the old runtime to the new one, which sets them in its next turn.
  *
  * 1. A timer of a handler keeps its id, its time and its callback, which gets the new code.
- * 2. The new top level sets its own timers. One with the same callback and delay as before keeps its time.
+ * 2. The new top level sets its own timers. One with the same callback and delay as before keeps its time, and one whose
+ *    callback had a timer that has fired or was cleared is not set.
  * 3. A program with `importTimers` gets a list instead, and sets the timers that it wants.
  */
 import { TOP_LEVEL_TIMERS } from "../../message/envelope-codes.ts";
@@ -90,18 +91,26 @@ export function carryTimers(
     forget();
     return word;
   };
-  if (builder.get(agentModule(sides), "importTimers") !== UNDEFINED) {
+  const hasImport = builder.get(agentModule(sides), "importTimers") !== UNDEFINED;
+  const fresh = new Set(request.carriesTimers ? timersIn(next.objects, "waiting") : []);
+  const waiting = (): Word =>
+    own(next.objects.cellValue(runtimeCell(next.objects, "handlers.ts:waiting")!));
+  // With `importTimers`, a program may count on its top level to begin a chain of timers again.
+  if (!hasImport || timers.every(({ id }) => id.low <= TOP_LEVEL_TIMERS))
+    for (const ended of endedAmong(sides, fresh)) {
+      builder.change(waiting(), "delete", own(ended.id));
+      fresh.delete(ended);
+    }
+  if (hasImport) {
     const sets = builder.list(timers.map((timer) => copy(timer.set, timer)));
     copier.instances.finish();
     builder.run(IMPORT, agentModule(sides), sets, BigInt(blocked.size === 0));
     return new Map();
   }
   if (!request.carriesTimers) return blocked;
-  const waiting = own(next.objects.cellValue(runtimeCell(next.objects, "handlers.ts:waiting")!));
-  const fresh = new Set(timersIn(next.objects, "waiting"));
   for (const timer of timers) {
     const isOfHandler = timer.id.low > TOP_LEVEL_TIMERS;
-    if (isOfHandler) builder.change(waiting, "put", own(timer.id), copy(timer.ref, timer));
+    if (isOfHandler) builder.change(waiting(), "put", own(timer.id), copy(timer.ref, timer));
     const set = isOfHandler ? copier.made.get(timer.set) : keepTime(sides, timer, fresh);
     const dueMs = request.timersDueMs?.get(BigInt(timer.id.low));
     if (set !== undefined && dueMs !== undefined)
@@ -109,6 +118,35 @@ export function carryTimers(
   }
   copier.instances.finish();
   return blocked;
+}
+
+/** Returns the timers of the new top level that stand for ones that have ended in the actor. */
+function endedAmong({ first, actor, next, pairs }: Sides, fresh: ReadonlySet<Timer>): Timer[] {
+  if (fresh.size === 0) return [];
+  const ids = new Set(
+    [...timersIn(actor, "timers"), ...timersIn(actor, "waiting")].map(({ id }) => id.low),
+  );
+  // A file that a handler has loaded has set its timers as that handler's, which are carried.
+  const goesOn = ({ id }: Timer): boolean => id.low <= TOP_LEVEL_TIMERS && ids.has(id.low);
+  const olds = new Set(
+    timersIn(first.objects, "waiting").toSorted((a, b) => Number(goesOn(b)) - Number(goesOn(a))),
+  );
+  const [left, ended] = [new Set(fresh), [] as Timer[]];
+  for (const mayHaveOtherDelay of [false, true])
+    for (const old of olds) {
+      const [bytecode, delays] = scheduleOf(first.objects, old);
+      const found = left.values().find((one) => {
+        const [code, others] = scheduleOf(next.objects, one);
+        return (
+          code === (bytecode && pairs.code.of(bytecode)) && (mayHaveOtherDelay || others === delays)
+        );
+      });
+      if (found === undefined) continue;
+      olds.delete(old);
+      left.delete(found);
+      if (!goesOn(old)) ended.push(found);
+    }
+  return ended;
 }
 
 /** Returns the `set` of the same timer of the new top level, if it has one. */

@@ -1,8 +1,9 @@
 /** Lists the author's variables of an actor, and says what becomes of those that the new code lacks. */
 import { AUTHOR } from "../heap/heap.ts";
 import { outlineOf } from "../heap/program-outline.ts";
+import { PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
 import { failUpgrade, own } from "./builder.ts";
-import { type Held, idOf, isEmpty, slotsById } from "./items.ts";
+import { type Held, idOf, isEmpty, type Ref, slotsById } from "./items.ts";
 import type { Binding, MigrationParts } from "./migrations.ts";
 import { isOwn, keysOf, type Names } from "./names.ts";
 import type { Objects } from "./objects.ts";
@@ -223,7 +224,7 @@ export class Variables {
   #newNameOf({ value }: OldVariable, keys: ReadonlyMap<TopVariable, string>): string | undefined {
     const { actor, next } = this.#sides;
     const formOf = (objects: Objects, held: Held): string =>
-      typeof held === "number" ? objects.formOf(held) : "plain";
+      typeof held === "number" ? objects.formOf(held) + fieldsOfCode(objects, held) : "plain";
     const taken = new Set(this.all.map(({ successor }) => successor));
     const fitting = [...keys].filter(([one]) => {
       const fresh = next.objects.cellValue(one.cell);
@@ -273,13 +274,20 @@ export class Variables {
 
   /** Data has only the values of an enum's members, so these must not change. */
   requireSameEnums(): void {
-    const { first, next, names } = this.#sides;
+    const { first, next, names, report } = this.#sides;
     const byName = Map.groupBy(outlineOf(next.program).enums, ([name]) => name);
     const changes = outlineOf(first.program).enums.flatMap(([name, value, file]) => {
       const named =
         byName.get(name) ?? byName.get(name.replace(/^[^.]*/, (one) => names.renamed(one))) ?? [];
       const inFile = named.filter((one) => one[2] === file);
       const values = (inFile.length > 0 ? inFile : named).map((one) => one[1]);
+      const [owner] = name.split(".", 1);
+      const heir =
+        values.length === 0 &&
+        outlineOf(next.program).enums.find(
+          (one) => one[0].startsWith(`${owner!}.`) && one[1] === value,
+        );
+      if (heir) report.note(owner!, `stored values of ${name} now mean ${heir[0]}`);
       return values.length === 0 || values.includes(value)
         ? []
         : [`${name} from ${value} to ${values[0]!}`];
@@ -294,4 +302,17 @@ export class Variables {
       `an enum has changed (${shown}), so the actor's stored values may get another meaning. ${fix}`,
     );
   }
+}
+
+/** The data of a function or class is in its fields and in the variables that it has captured. */
+function fieldsOfCode(objects: Objects, ref: Ref): string {
+  const slots = objects.isCode(ref) ? objects.read(ref).slots : [];
+  const data = slots.filter(
+    ({ kind, flags }) => kind === "cell" || (flags & PROPERTY_FLAG.enumerable) !== 0,
+  );
+  return String(
+    data
+      .map(({ name }) => name)
+      .filter((name) => !name.startsWith("<") && name !== objects.nameOf(ref)),
+  );
 }

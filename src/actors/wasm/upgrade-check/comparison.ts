@@ -328,7 +328,12 @@ export class Comparison {
     for (const key of written) {
       const newKey = declared.newKeyOf(key, present, after);
       found.add(newKey);
-      this.#compareSlot(place, now, key, before.get(key), present.get(key)!, after.get(newKey));
+      const value = present.get(key)!;
+      const isFirstValue = triple.mayGain === true || before.get(key) === value;
+      // The edit has removed a method of the top level.
+      if (!after.has(newKey) && key.startsWith(KEY.field) && isFirstValue && this.#isOwnCode(value))
+        continue;
+      this.#compareSlot(place, now, key, before.get(key), value, after.get(newKey));
     }
     const mayGain =
       triple.mayGain === true || was !== undefined || now.origin !== undefined || isCode(now);
@@ -353,6 +358,11 @@ export class Comparison {
         was: undefined,
         now: undefined,
       });
+  }
+
+  #isOwnCode(value: Value): boolean {
+    const content = typeof value === "number" ? this.#sides.old.read(value) : NOTHING;
+    return isCode(content) && content.origin === AUTHOR;
   }
 
   #compareItems({ place, was, now, arrived }: Triple<Content>, isFirst: boolean): void {

@@ -62,9 +62,23 @@ export class Counterparts {
     if (above === DROPPED || declared.isDropped(place)) return DROPPED;
     if (typeof above !== "number") return undefined;
     const content = this.#contents.getOrInsertComputed(above, () => next.read(above));
-    if (typeof step === "number") return this.#row(holder!, step, content);
+    if (typeof step === "number")
+      return this.#row(holder!, step, content) ?? this.#valueByKey(holder!, step, content);
     const keys = this.#keysOf(content);
     return keys.get(declared.newKeyOf(step, this.#keysOf(holder!), keys));
+  }
+
+  /** The items of a map with objects as keys are each key, followed by its value. */
+  #valueByKey(map: Content, index: number, newMap: Content): Value | undefined {
+    if (
+      map.kind !== "map" ||
+      map.type === "Set" ||
+      index % 2 === 0 ||
+      typeof map.items[index - 1] !== "number"
+    )
+      return undefined;
+    const at = newMap.items.indexOf(this.#row(map, index - 1, newMap) ?? -1);
+    return at < 0 ? undefined : newMap.items[at + 1];
   }
 
   #keysOf(content: Content): Keys {

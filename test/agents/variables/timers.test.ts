@@ -1,0 +1,40 @@
+/** An upgrade passes on the timers that an actor has, and no others. */
+import { expect, test } from "vitest";
+import { filesOf, upgraded } from "./edited-programs.ts";
+import { changed, type Running, upgrade } from "./versions.ts";
+
+/** Returns the delays of the timers that the next turn sets. */
+function delaysOf({ solo }: Running): number[] {
+  return solo.deliver({}).effects.flatMap((one) => (one.kind === "timer" ? one.delayMs : []));
+}
+
+test("all timers that share a value that can't be carried are named", async () => {
+  const set =
+    "const ids = { all: [1].values() }; setTimeout(() => ids, 500); setTimeout(() => [ids], 600); setTimeout(() => 1, 700)";
+  expect([...(await upgraded(["", set, "0"])).blockedTimers!.keys()]).toEqual([1001n, 1002n]);
+});
+
+test("timers keep their times, unless the top level sets another one", async () => {
+  const top =
+    "setInterval(() => 1, 500); setTimeout(() => 2, «600|601»); setTimeout(() => 3, 700);";
+  const program = [top, "setTimeout(() => «4|5», 800)", "0"] as const;
+  const actor = await changed(filesOf(program, 0));
+  actor.solo.nowMs += 100;
+  const next = await upgrade(actor, filesOf(program, 1));
+  next.solo.nowMs = actor.solo.nowMs;
+  expect(delaysOf(next)).toEqual([400, 601, 600, 700]);
+});
+
+test.each(["", "export function importTimers() {}"])(
+  "a timer of the top level that has ended is not set again, with `%s`",
+  async (more) => {
+    const top = `const tick = () => 1, a = setTimeout(() => «1|2», «100|101»), b = setInterval(tick, 200); setInterval(tick, «300|301»); «|setTimeout(() => 0, 400);»`;
+    const actor = await upgraded([top + more, "clearTimeout(a); clearInterval(b)", "0"]);
+    const again = actor.upgrade(actor.code);
+    again.solo.nowMs = actor.solo.nowMs;
+    expect([delaysOf(actor), delaysOf(again)]).toEqual([
+      [301, 400],
+      [301, 400],
+    ]);
+  },
+);
