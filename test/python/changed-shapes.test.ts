@@ -222,3 +222,31 @@ items = []`,
     expect(actor.upgrade(version(1)).notes).toEqual([]);
   },
 );
+
+test("one refusal offers the new names of a variable, a class and a function", () => {
+  const version = (list: string, cls: string, next: string) =>
+    `class ${cls}: pass\ndef ${next}(): pass\n${list}, step = [], None`;
+  const actor = actorAfter(
+    version("inbox", "Msg", "ask"),
+    "global step; inbox.append(Msg()); step = ask",
+  );
+  const next = version("mails", "Mail", "prompt");
+  const renames = actor
+    .upgrade(next)
+    .lost.filter(({ reason }) => reason !== "value")
+    .map(({ name, newName }) => ({ from: name, to: newName!, beforeMigration: 0 }));
+  expect(actor.upgrade(next, { renames })).toMatchObject({ lost: [], notes: [] });
+  expect(actor.run("type(mails[0]) is Mail, step is prompt")).toBe("(True, True)");
+});
+
+test("the refusal for the state of a renamed function offers the new name of the function", () => {
+  const version = (name: string) =>
+    `def ${name}(seen=[]):\n seen.append(1); ${name}.n += 1; return len(seen), ${name}.n\n${name}.n = 0`;
+  const actor = actorAfter(version("tick"), "tick()");
+  expect(actor.upgrade(version("count")).lost[0]).toMatchObject({ name: "tick", newName: "count" });
+  expect(actor.upgrade(version("count"), rename("tick", "count"))).toMatchObject({
+    lost: [],
+    notes: [],
+  });
+  expect(actor.run("count()")).toBe("(2, 2)");
+});
