@@ -452,13 +452,14 @@ class Chat:
 import dataclasses
 @dataclasses.dataclass(slots=True)
 class State: items: list; total: int
-state = State([], 0)`;
+state = State([], 0)
+def add(): state.total += 1`;
     const actor = actorAfter(apart, "global total; items.append(1); total = 2");
     const renames = actor
       .upgrade(joined)
       .lost.map(({ name, newName }) => ({ from: name, to: newName!, beforeMigration: 0 }));
     expect(actor.upgrade(joined, { renames }).lost).toEqual([]);
-    expect(actor.run("state.total += 1", "state")).toBe("State(items=[1], total=3)");
+    expect(actor.run("add()", "state")).toBe("State(items=[1], total=3)");
     const undone = renames.map((one) => ({ ...one, from: one.to, to: one.from }));
     expect(actor.upgrade(apart, { renames: undone, isRollback: true })).toMatchObject(FINE);
     expect(actor.run("items, total")).toBe("([1], 3)");

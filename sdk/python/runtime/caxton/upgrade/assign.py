@@ -104,7 +104,7 @@ class Assignment:
         places = {key: (key.rpartition(":")[0] or one.file, key.rpartition(":")[2]) for key, one in old.items()}
         found = {key: targets.exact(key, *places[key], one.is_imported) for key, one in old.items()}
         for key in sorted(old, key=lambda key: key not in changed):
-            found[key] = found[key] or targets.moved(key, *places[key])
+            found[key] = found[key] or targets.moved(key, *places[key], places[key][1] in self._classes.old_names)
             # An object that a handler has replaced would not get the value.
             owner = key.rpartition(".")[0]
             if old[key].first_name and (owner not in self._values or self._values[owner] is old[owner].base):

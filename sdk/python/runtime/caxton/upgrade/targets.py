@@ -57,14 +57,14 @@ class Targets:
         found = [one for one in self._by_name.get(name, ()) if one.file == file and (is_imported or one.origin is None)]
         return self._use(key, found)
 
-    def moved(self, key: str, file: str, name: str) -> Variable | None:
+    def moved(self, key: str, file: str, name: str, was_declared: bool) -> Variable | None:
         """Finds a variable in another file, or one that exists only after a function has assigned it."""
         named = [one for one in self._by_name.get(name, ()) if one not in self.used]
         # A file that imports the name says where it has moved to.
         origins = [one.origin for one in named if one.file == file and one.origin not in (None, ABSENT)]
         declared = [one for one in origins if one is not None and one not in self.used]
         declared = declared or [one for one in named if one.origin is None]
-        return self._use(key, declared or [one for one in named if one.file == file] or _unassigned(file, name))
+        return self._use(key, declared or [one for one in named if one.file == file] or _unassigned(file, name, was_declared))
 
     def field(self, key: str, name: str) -> Variable | None:
         owner, _, field = name.rpartition(".")
@@ -78,13 +78,18 @@ class Targets:
         return found[0]
 
 
-def _unassigned(file: str, name: str) -> list[Variable]:
+def _unassigned(file: str, name: str, was_declared: bool) -> list[Variable]:
+    """`other.total = …` may assign a global. If the top level no longer declares that, it more likely has become a field."""
     prefix, dot, key = name.rpartition(".")
     found = [
         Variable(path, name, holder, key)
         for path, start, holder in namespaces
         if start == prefix + dot
-        and (key in assigned or not path if dot else key in files[path].rebound or (path == file and key in assigned))
+        and (
+            key in assigned or not path
+            if dot
+            else key in files[path].rebound or (path == file and key in assigned and not was_declared)
+        )
     ]
     found = [one for one in found if one.initial is ABSENT]
     return [one for one in found if one.file == file] or found
