@@ -1,6 +1,6 @@
 /** An upgrade keeps what a handler has written or stored, lets edits of the rest arrive, and otherwise names a way on. */
 import { describe, expect, test } from "vitest";
-import { filesOf, type Program, side, upgraded } from "./edited-programs.ts";
+import { type Program, side, upgraded } from "./edited-programs.ts";
 import { agent, build, changed, type Files, rename, Running, shown, upgrade } from "./versions.ts";
 
 const MEMORY = `function memory() { const facts = []; return { add: (one) => facts.push(one), all: () => facts.map((one) => «"old "|"new "» + one) }; }`;
@@ -71,6 +71,18 @@ const ARRIVING: Record<string, readonly [...Program, expected: unknown]> = {
     "store.get().more.add()",
     "[store.get().n, Object.keys(store.get()), Object.keys(store.get().more)]",
     [1, ["n", "more"], ["add"]],
+  ],
+  "an entry of a handler that the first value loses": [
+    "const notify = () => 1; let all = { «ann: notify|» };",
+    "all = { ann: notify, bob: notify }",
+    "Object.keys(all)",
+    ["ann", "bob"],
+  ],
+  "a computed key that a handler has assigned its first value": [
+    "const on = { «go: true, |»stop: true };",
+    "on[m.text] = true",
+    "on",
+    { stop: true, go: true },
   ],
   "a field that gets an underscore and accessors": [
     "class Account { «sum = 0;|_sum = 0; get sum() { return this._sum; }» } const top = new Account(), all = [];",

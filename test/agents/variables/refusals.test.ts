@@ -281,8 +281,10 @@ test("a value from random numbers that an edit computes again gets a warning, an
   expect([kept.report!.notes, shown(kept)]).toEqual([[], "a"]);
 });
 
-test("callbacks whose code and conditions are all edited are refused", async () => {
-  const change = `if (m.n === «1|2») jobs.push(() => «1|10»); if (m.n !== «2|3») jobs.push(() => «2|20»); «|if (m.n !== 2) jobs.push(() => 0)»`;
+test.each([
+  "if (m.n === «1|2») jobs.push(() => «1|10»); if (m.n !== «2|3») jobs.push(() => «2|20»); «|if (m.n !== 2) jobs.push(() => 0)»",
+  "«jobs.push(() => 1)|if (m.text) jobs.push(() => 10); jobs.push(() => 2)»",
+])("edited callbacks are refused if their conditions are edited too: %s", async (change) => {
   expect((await upgraded(["const jobs = [];", change, "0"])).report!.lost).toMatchObject([
     { name: "jobs" },
   ]);

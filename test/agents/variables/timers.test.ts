@@ -28,13 +28,18 @@ test("timers keep their times, unless the top level sets another one", async () 
 test.each(["", "export function importTimers() {}"])(
   "a timer of the top level that has ended is not set again, with `%s`",
   async (more) => {
-    const top = `const tick = () => 1, a = setTimeout(() => «1|2», «100|101»), b = setInterval(tick, 200); setInterval(tick, «300|301»); «|setTimeout(() => 0, 400);»`;
-    const actor = await upgraded([top + more, "clearTimeout(a); clearInterval(b)", "0"]);
+    const top = `const tick = () => 1, a = setTimeout(() => «1|2», «100|101»), b = setInterval(tick, 200); setInterval(tick, «300|301»); «|setTimeout(() => 0, 400);»
+ const later = (run, ms) => setTimeout(() => run(), ms), poll = () => 3, c = later(«tick, 5|poll, 500»), d = «setTimeout|setInterval»(poll, 600);`;
+    const actor = await upgraded([
+      top + more,
+      "clearTimeout(a); clearInterval(b); clearTimeout(c); clearTimeout(d)",
+      "0",
+    ]);
     const again = actor.upgrade(actor.code);
     again.solo.nowMs = actor.solo.nowMs;
     expect([delaysOf(actor), delaysOf(again)]).toEqual([
-      [301, 400],
-      [301, 400],
+      [301, 400, 500, 600],
+      [301, 400, 500, 600],
     ]);
   },
 );

@@ -192,12 +192,15 @@ export class CodeMatches {
         Map.groupBy(candidates, (one) => next[view](one)),
       ];
       const [twins, same] = [before.get(old[view](source))!, after.get(old[view](source))];
-      // If a condition is edited too, another function may have got it.
-      if (view === "conditionsOf")
-        return siblings.every((one) => after.get(old[view](one))?.length === 1) &&
-          twins.length === 1
-          ? same![0]
-          : undefined;
+      if (view === "conditionsOf") {
+        const text = old[view](source);
+        const added = [...after.keys()].filter((one) => !before.has(one));
+        // If conditions are edited too, or one is put around the function, another function may have got its old ones.
+        const isUnclear =
+          added.some((one) => one.endsWith(text)) ||
+          (added.length > 0 && before.keys().some((one) => !after.has(one)));
+        return !isUnclear && twins.length === 1 && same?.length === 1 ? same[0] : undefined;
+      }
       // If one of several equal functions was edited, it is not known which.
       if (same !== undefined)
         return same.length >= twins.length ? same[twins.indexOf(source)] : undefined;

@@ -110,7 +110,7 @@ export class Edits {
     return undefined;
   }
 
-  /** Whether a field has one of the author's functions, such as an action of a store, and the new first value lacks it. */
+  /** Whether a field has one of the author's functions, such as an action of a store, that the edit has deleted. */
   isRemovedMethod(number: number, id: string): boolean {
     const { objects } = this.#sides.first;
     const { was, slots } = this.of(number);
@@ -120,7 +120,12 @@ export class Edits {
       typeof value === "number" &&
       objects.isCode(value) &&
       objects.originOf(value) === AUTHOR;
-    return isMethod && !slots.has(id) && !ORDERING.test(slotsById(was).get(id)!.name);
+    return (
+      isMethod &&
+      !slots.has(id) &&
+      this.#sides.pairs.code.of(objects.bytecodeOf(value)) === undefined &&
+      !ORDERING.test(slotsById(was).get(id)!.name)
+    );
   }
 
   /** Whether the edit changes a function by which an object of a package sorts or finds its items. */

@@ -2,12 +2,15 @@
  * Finds the author's code whose result a handler keeps from its first use. It runs only while a variable or field is empty, as in
  * `bot ??= new Bot()` and `if (!ready) init()`, or it is the formula of a reactive value, as in `total = computed(…)`.
  */
-import type { AnyNode, AssignmentExpression } from "acorn";
+import type { AnyNode, AssignmentExpression, CallExpression } from "acorn";
 import { recursive, type RecursiveVisitors, simple } from "acorn-walk";
+import { withoutNumber } from "../heap/program-outline.ts";
 import { nameOf } from "./node-names.ts";
 
-/** The usual names of a handler's context, which holds no input. */
-const CONTEXT = /^(ctx|context|env)\d*$/;
+/** The usual name of a handler's context, which holds no input. */
+const CONTEXT = /^ctx\d*$/;
+/** What a context with another name has for a client. */
+const OF_CONTEXT = /^(context|env|c)\.(secret|config)$/;
 const FUNCTION_TYPE = /^(ArrowFunctionExpression|Function(Expression|Declaration))$/;
 
 export class FirstUses {
@@ -55,17 +58,13 @@ export class FirstUses {
             inputs.getOrInsertComputed(functions.at(-1)!, () => inputsOf(functions)),
           ),
       );
-      if (inside.length > 0) this.code.set(name, words.join(" "));
+      if (inside.length > 0) this.code.set(name, words.filter(Boolean).join(" "));
       if (inside.length > 0 && inside.length === all.length) this.remade.add(name);
     }
     for (const [identifier, node] of this.#declared) {
       const call = node.type === "VariableDeclarator" ? node.init : undefined;
-      if (
-        call?.type !== "CallExpression" ||
-        !call.arguments.some(({ type }) => FUNCTION_TYPE.test(type))
-      )
-        continue;
-      const code = this.#follow(call.arguments, true).words.join(" ");
+      if (call?.type !== "CallExpression" || !hasFunction(call)) continue;
+      const code = this.#follow(call.arguments, true).words.filter(Boolean).join(" ");
       this.formulas.set(identifier, { callee: nameOf(call.callee), code });
     }
     this.#declared.clear();
@@ -77,15 +76,30 @@ export class FirstUses {
     const follow = (identifier: string, isCalled: boolean): void => {
       const node = this.#declared.get(identifier);
       const value = node?.type === "VariableDeclarator" ? node.init : node;
-      if (!value) return;
-      if (!FUNCTION_TYPE.test(value.type)) due.add(value);
-      else if (isCalled && "body" in value) due.add(value.body as AnyNode);
+      if (value && FUNCTION_TYPE.test(value.type)) {
+        if (isCalled && "body" in value) due.add(value.body as AnyNode);
+        return;
+      }
+      // A formula depends on which signal it reads, but not on the first value of that.
+      const isSignal =
+        isDeep &&
+        value?.type === "CallExpression" &&
+        !this.#declared.has(nameOf(value.callee)) &&
+        !hasFunction(value);
+      if (isSignal) words.push(withoutNumber(identifier));
+      else if (value) due.add(value);
+    };
+    const record = (node: AnyNode): void => {
+      if (!isLogging(node))
+        words.push("operator" in node ? node.operator : node.type.replace(/.*Statement$/, ""));
     };
     const visitors: RecursiveVisitors<undefined> = {
-      Function: ({ body }, _, walk) => void (isDeep && walk(body, _)),
-      BinaryExpression: ({ left, operator, right }, _, walk) => {
-        words.push(operator);
-        for (const one of [left, right]) walk(one, _);
+      Expression: (node, _, walk) => {
+        record(node);
+        walk(node, _);
+      },
+      Function: ({ body }) => {
+        if (isDeep) due.add(body);
       },
       MemberExpression: (member, _, walk) => {
         words.push(nameOf(member));
@@ -98,20 +112,32 @@ export class FirstUses {
       MethodDefinition: ({ kind, value }, _, walk) => {
         if (kind === "constructor") for (const one of [...value.params, value.body]) walk(one, _);
       },
-      AssignmentExpression: (node, _, walk) => {
+      AssignmentExpression: (node) => {
         reached.add(node);
-        walk(node.right, _);
+        due.add(node.right);
       },
-      CallExpression: ({ callee, arguments: args }, _, walk) => {
-        if (callee.type === "MemberExpression" && nameOf(callee.object) === "console") return;
-        words.push(nameOf(callee));
+      CallExpression: (node) => {
+        const { callee, arguments: args } = node;
+        if (isLogging(node)) return;
         if (callee.type === "Identifier") follow(callee.name, true);
-        for (const one of [callee, ...args]) walk(one, _);
+        for (const one of [callee, ...args]) due.add(one);
       },
     };
-    for (const node of due) recursive(node, undefined, visitors);
+    for (const node of due) {
+      record(node);
+      recursive(node, undefined, visitors);
+    }
     return { words, reached };
   }
+}
+
+function hasFunction(call: CallExpression): boolean {
+  return call.arguments.some(({ type }) => FUNCTION_TYPE.test(type));
+}
+
+function isLogging(node: AnyNode): boolean {
+  const callee = node.type === "CallExpression" ? node.callee : undefined;
+  return callee?.type === "MemberExpression" && nameOf(callee.object) === "console";
 }
 
 /** Returns the parts of a node that run only if a name has no value. */
@@ -181,7 +207,7 @@ function identifiersIn(node: AnyNode): Set<string> {
     Identifier: add,
     VariablePattern: add,
     MemberExpression: (member, _, walk) => {
-      if (!/^(secret|config)$/.test(nameOf(member))) walk(member.object, _);
+      if (!OF_CONTEXT.test(`${nameOf(member.object)}.${nameOf(member)}`)) walk(member.object, _);
       if (member.computed) walk(member.property, _);
     },
   };

@@ -137,7 +137,7 @@ export class Pairs {
           )
         : (this.#renamed(number, was, slot, after) ??
           same(id, slot) ??
-          twinIn(slot, before, after));
+          twinIn(slot, before, after, objects.originOf(index.refs[number]!) === AUTHOR));
       if (found !== undefined) slots.set(id, found);
     }
     return { was, fresh, slots };
@@ -261,15 +261,16 @@ export class Pairs {
   }
 }
 
-/** Finds a field that has become private or public. */
+/** Finds a field that has become private or public. An underscore means that only in the author's classes. */
 function twinIn(
   slot: Slot,
   before: ReadonlyMap<string, Slot>,
   after: ReadonlyMap<string, Slot>,
+  isOfOwnClass: boolean,
 ): Slot | undefined {
-  const ids = twinsOf(slot.name).map((name) =>
-    idOf({ kind: "field", name, key: name.startsWith("#") ? 0 : undefined }),
-  );
+  const ids = twinsOf(slot.name)
+    .filter((name) => isOfOwnClass || ![name, slot.name].some((one) => one.startsWith("_")))
+    .map((name) => idOf({ kind: "field", name, key: name.startsWith("#") ? 0 : undefined }));
   const id = ids.find((one) => !before.has(one) && after.has(one));
   return slot.kind === "field" && id !== undefined ? after.get(id) : undefined;
 }

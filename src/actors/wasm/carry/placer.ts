@@ -93,8 +93,8 @@ export class Placer {
         this.#writeSlots(number, change, new Set(ids));
       }
     }
-    for (const [number, name] of this.#parts.edits.formulas)
-      this.#refuseIfWritten(number, `has a result of ${name}, whose formula is edited`);
+    for (const number of this.#parts.edits.formulas.keys())
+      this.#refuseIfWritten(number, "has a stored result, and its formula is edited");
     for (const number of pairs.resembling)
       this.#refuseIfWritten(
         number,

@@ -51,7 +51,7 @@ export function matchRows(old: Table, next: Table): RowPair[] {
   if (paths.length > 0) matchBy((values) => JSON.stringify(paths.map((one) => values.get(one))));
   if (path === undefined || IDENTIFIER.test(path)) return pairs;
   for (const one of paths) matchBy((values) => values.get(one), true);
-  if (!NAMING_FIELDS.includes(path.split("\0").at(-1)!))
+  if (paths.length === 1 && !NAMING_FIELDS.includes(path))
     matchBy((values) => String([...values.keys()]), true);
   return pairs;
 }

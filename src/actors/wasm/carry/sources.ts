@@ -29,8 +29,8 @@ export interface Source {
 
 const SOURCE_TYPE =
   /^(ArrowFunctionExpression|(Function|Class)(Expression|Declaration)|StaticBlock)$/;
-/** The nodes that say something about literals and first uses. */
-const READ_TYPE = /^(Object|Assignment|Logical|Conditional|If|Block)|Declarat/;
+/** The nodes that say something about literals, members and first uses. */
+const READ_TYPE = /^(Object|Member|Assignment|Logical|Conditional|If|Block)|Declarat/;
 /** Fields that tell the objects of a list apart. */
 const NAMING_FIELD = /^(id|key|name|type)$/;
 /** The runtime and the bundle are each in one function. */
@@ -49,6 +49,8 @@ export class Sources {
   readonly top: Source[] = [];
   /** The keys of each object literal in the author's files, joined by commas. */
   readonly literals = new Set<string>();
+  /** The names that the author's files have after a dot. */
+  readonly members = new Set<string>();
   readonly firstUses = new FirstUses();
   readonly #text: string;
   readonly #lineStarts = [0];
@@ -68,7 +70,8 @@ export class Sources {
       if (!READ_TYPE.test(node.type) || fileAt(node.start).origin !== AUTHOR) return;
       const keys = keysOf(node);
       if (keys !== undefined) this.literals.add(keys);
-      if (way.length > WRAPPER_DEPTH) this.firstUses.add(way.slice(WRAPPER_DEPTH));
+      if (node.type === "MemberExpression") this.members.add(nameOf(node));
+      else if (way.length > WRAPPER_DEPTH) this.firstUses.add(way.slice(WRAPPER_DEPTH));
     });
     this.firstUses.finish();
     this.all.sort((a, b) => a.start - b.start || b.end - a.end);

@@ -10,7 +10,7 @@ import { TOP_LEVEL_TIMERS } from "../../message/envelope-codes.ts";
 import { AUTHOR } from "../heap/heap.ts";
 import { PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
 import { own, UNDEFINED, type Word } from "./builder.ts";
-import type { Held, Plain, Ref } from "./items.ts";
+import { type Held, isEmpty, type Plain, type Ref } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import type { PlacerParts } from "./placer.ts";
 import { agentModule, runtimeCell, type Sides } from "./sides.ts";
@@ -32,6 +32,10 @@ function timersIn(objects: Objects, name: "timers" | "waiting"): Timer[] {
     const set = objects.field(value, "set");
     return typeof set === "number" ? { id: key as Plain, ref: value as Ref, set } : [];
   });
+}
+
+function repeats(objects: Objects, { set }: Timer): boolean {
+  return !isEmpty(objects.field(set, "everyMs"));
 }
 
 /** Returns the bytecode of a timer's callback, or 0, and its delays. */
@@ -135,11 +139,17 @@ function endedAmong({ first, actor, next, pairs }: Sides, fresh: ReadonlySet<Tim
   for (const mayHaveOtherDelay of [false, true])
     for (const old of olds) {
       const [bytecode, delays] = scheduleOf(first.objects, old);
+      const hasOwnCode =
+        bytecode !== 0 &&
+        first.objects.scopes.codeOf(bytecode).captured.every((one) => typeof one !== "string");
       const found = left.values().find((one) => {
         const [code, others] = scheduleOf(next.objects, one);
-        return (
-          code === (bytecode && pairs.code.of(bytecode)) && (mayHaveOtherDelay || others === delays)
-        );
+        // A callback with captured variables may be the wrapper of many, so only its delay tells which one it is.
+        const isAlike =
+          mayHaveOtherDelay &&
+          hasOwnCode &&
+          repeats(first.objects, old) === repeats(next.objects, one);
+        return code === (bytecode && pairs.code.of(bytecode)) && (isAlike || others === delays);
       });
       if (found === undefined) continue;
       olds.delete(old);

@@ -223,13 +223,15 @@ export class Variables {
   /** Returns the only new variable whose value has the same form. "" if there is none, and undefined if there are several. */
   #newNameOf({ value }: OldVariable, keys: ReadonlyMap<TopVariable, string>): string | undefined {
     const { actor, next } = this.#sides;
-    const formOf = (objects: Objects, held: Held): string =>
-      typeof held === "number" ? objects.formOf(held) + fieldsOfCode(objects, held) : "plain";
     const taken = new Set(this.all.map(({ successor }) => successor));
     const fitting = [...keys].filter(([one]) => {
       const fresh = next.objects.cellValue(one.cell);
+      if (taken.has(one) || isEmpty(fresh)) return !taken.has(one);
+      if (typeof value !== "number" || typeof fresh !== "number")
+        return typeof value === typeof fresh;
       return (
-        !taken.has(one) && (isEmpty(fresh) || formOf(next.objects, fresh) === formOf(actor, value))
+        actor.formOf(value) === next.objects.formOf(fresh) &&
+        fieldsOfCode(actor, value).isSubsetOf(fieldsOfCode(next.objects, fresh))
       );
     });
     return fitting.length > 1 ? undefined : (fitting[0]?.[1] ?? "");
@@ -305,12 +307,12 @@ export class Variables {
 }
 
 /** The data of a function or class is in its fields and in the variables that it has captured. */
-function fieldsOfCode(objects: Objects, ref: Ref): string {
+function fieldsOfCode(objects: Objects, ref: Ref): Set<string> {
   const slots = objects.isCode(ref) ? objects.read(ref).slots : [];
   const data = slots.filter(
     ({ kind, flags }) => kind === "cell" || (flags & PROPERTY_FLAG.enumerable) !== 0,
   );
-  return String(
+  return new Set(
     data
       .map(({ name }) => name)
       .filter((name) => !name.startsWith("<") && name !== objects.nameOf(ref)),

@@ -331,7 +331,12 @@ export class Comparison {
       const value = present.get(key)!;
       const isFirstValue = triple.mayGain === true || before.get(key) === value;
       // The edit has removed a method of the top level.
-      if (!after.has(newKey) && key.startsWith(KEY.field) && isFirstValue && this.#isOwnCode(value))
+      if (
+        !after.has(newKey) &&
+        key.startsWith(KEY.field) &&
+        isFirstValue &&
+        this.#isOwnMethod(value)
+      )
         continue;
       this.#compareSlot(place, now, key, before.get(key), value, after.get(newKey));
     }
@@ -360,9 +365,15 @@ export class Comparison {
       });
   }
 
-  #isOwnCode(value: Value): boolean {
-    const content = typeof value === "number" ? this.#sides.old.read(value) : NOTHING;
-    return isCode(content) && content.origin === AUTHOR;
+  /** Whether it is one of the author's functions, and no variable holds it. */
+  #isOwnMethod(value: Value): boolean {
+    const { old } = this.#sides;
+    const content = typeof value === "number" ? old.read(value) : NOTHING;
+    return (
+      isCode(content) &&
+      content.origin === AUTHOR &&
+      !old.variables().some((one) => one.value === value)
+    );
   }
 
   #compareItems({ place, was, now, arrived }: Triple<Content>, isFirst: boolean): void {
