@@ -334,6 +334,13 @@ test.each<readonly [string, ...Program, note: string | undefined]>([
     "has objects without tags",
   ],
   [
+    "a new field from an argument",
+    `class Bot { model = "a"; constructor(«|public zone») {} } let s;`,
+    `s = new Bot("UTC")`,
+    "s.model",
+    "Bot.zone stays undefined",
+  ],
+  [
     "nothing, if only a method and a log line are edited",
     `class Bot { model = "a"; say() { return «1|2»; } } let s;`,
     `if (!s) { console.log(«1|2»); s = new Bot(); }`,

@@ -23,6 +23,7 @@ import {
   CELL,
   type Held,
   IS_SYMBOL,
+  isEmpty,
   type Item,
   LAZY,
   type Plain,
@@ -78,7 +79,18 @@ export class Copier {
 
   /** Returns the new value for one that the actor has in this place. `finish` fills the objects. */
   word(held: Held, place: Place): Word {
-    if (typeof held !== "number") return this.plain(held);
+    if (typeof held !== "number") {
+      if (
+        this.#parts.edits.wantsObject(place) &&
+        !isEmpty(held) &&
+        !this.#sides.names.changes.isRollback
+      )
+        this.#sides.report.conflict(
+          place,
+          "is a plain value, but the new code stores objects there",
+        );
+      return this.plain(held);
+    }
     const number = this.#sides.writes.numberOf(held);
     const found = number === undefined ? undefined : this.#ofTopLevel(held, number, place);
     return found ?? this.made.get(held) ?? this.#make(held, place);
@@ -268,7 +280,7 @@ export class Copier {
         head.length + i - skipped,
         this.word(item.items[i]!, placeIn(place, ref, i)),
       );
-    const keyOf = this.instances.keysFor(item, shell);
+    const keyOf = this.instances.keysFor(ref, item, shell, place);
     const replaced =
       fresh && new Map([...fresh].map(([id, slot]) => [slotsById(item).get(id), slot]));
     for (const slot of item.slots) {

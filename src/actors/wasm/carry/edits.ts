@@ -6,7 +6,7 @@ import { type Held, isBrand, LAZY, type Slot, slotsById } from "./items.ts";
 import { isOwn } from "./names.ts";
 import { isPackage, type Owners } from "./owners.ts";
 import type { Pair } from "./pairs.ts";
-import { stepText } from "./places.ts";
+import { type Place, placeName, stepName, stepText } from "./places.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
 
@@ -30,6 +30,7 @@ export class Edits {
   readonly #sides: Sides;
   readonly #owners: Owners;
   readonly #known = new Map<number, Edit>();
+  #reformed: ReadonlySet<string> | undefined;
   #formulas: Map<number, string> | undefined;
   readonly #found = {
     stored: new Map<number, string | undefined>(),
@@ -138,6 +139,16 @@ export class Edits {
         return false;
       return pairs.code.isEdited(first.objects.bytecodeOf(value), next.objects.bytecodeOf(fresh));
     });
+  }
+
+  /** Whether the place is in a collection to which the new code adds only objects, unlike the old code. */
+  wantsObject({ parent, step, root }: Place): boolean {
+    const [old, next] = [this.#sides.first.program, this.#sides.next.program];
+    if (parent === undefined || root.origin !== AUTHOR || root.isWhole === true) return false;
+    this.#reformed ??= sourcesOf(old).storedForms.changedIn(sourcesOf(next).storedForms);
+    return (
+      this.#reformed.size > 0 && stepName(step) !== "" && this.#reformed.has(placeName(parent))
+    );
   }
 
   /** The reactive values whose formulas are edited, with the names of their variables. */

@@ -11,7 +11,8 @@ import type { Manifests } from "./manifests.ts";
 import { twinsOf } from "./names.ts";
 import { isPackage } from "./owners.ts";
 import type { Parking } from "./parking.ts";
-import type { Place } from "./places.ts";
+import { type Place, placeIn } from "./places.ts";
+import { variableOf } from "./report.ts";
 import { runtimeCell, type Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
 
@@ -71,8 +72,8 @@ export class Instances {
   }
 
   /** Gives the shell of an object what only its new class has. */
-  keysFor(item: Item, shell: Word): KeyFor {
-    const { builder } = this.#sides;
+  keysFor(ref: Ref, item: Item, shell: Word, home: Place): KeyFor {
+    const { builder, report } = this.#sides;
     const plan =
       item.id < 0 || item.bytecode !== 0
         ? undefined
@@ -80,7 +81,16 @@ export class Instances {
     if (plan === undefined) return (slot, place) => this.plainKey(slot, place, item);
     for (const brand of plan.next.brands)
       builder.define(shell, own(brand), UNDEFINED, PROPERTY_FLAG.all);
-    for (const name of plan.added) this.#make(plan, shell, name);
+    for (const name of plan.added)
+      if (
+        !this.#make(plan, shell, name) &&
+        plan.next.fields.get(name)!.isOwn &&
+        !this.#isTaken(name, item, placeIn(home, ref, 0))
+      )
+        report.note(
+          variableOf(home),
+          `has objects whose new field ${plan.name}.${name} stays undefined, because no constructor runs. A migration can set it`,
+        );
     let isMarked = false;
     return (slot, place) => {
       if (plan.misfit !== undefined && !isMarked)

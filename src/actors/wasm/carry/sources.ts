@@ -5,6 +5,7 @@ import { AUTHOR } from "../heap/heap.ts";
 import { outlineOf, parseProgram, runtimeOutlineOf } from "../heap/program-outline.ts";
 import { FirstUses } from "./first-uses.ts";
 import { keyName, nameOf } from "./node-names.ts";
+import { StoredForms } from "./stored-forms.ts";
 
 /** A function, a class or a static block. */
 export interface Source {
@@ -29,8 +30,8 @@ export interface Source {
 
 const SOURCE_TYPE =
   /^(ArrowFunctionExpression|(Function|Class)(Expression|Declaration)|StaticBlock)$/;
-/** The nodes that say something about literals, members and first uses. */
-const READ_TYPE = /^(Object|Member|Assignment|Logical|Conditional|If|Block)|Declarat/;
+/** The nodes of the author's files that the fields of `Sources` are made from. */
+const READ_TYPE = /^(Object|Member|Call|Assignment|Logical|Conditional|If|Block)|Declarat/;
 /** Fields that tell the objects of a list apart. */
 const NAMING_FIELD = /^(id|key|name|type)$/;
 /** The runtime and the bundle are each in one function. */
@@ -51,6 +52,7 @@ export class Sources {
   readonly literals = new Set<string>();
   /** The names that the author's files have after a dot. */
   readonly members = new Set<string>();
+  readonly storedForms = new StoredForms();
   readonly firstUses = new FirstUses();
   readonly #text: string;
   readonly #lineStarts = [0];
@@ -70,6 +72,7 @@ export class Sources {
       if (!READ_TYPE.test(node.type) || fileAt(node.start).origin !== AUTHOR) return;
       const keys = keysOf(node);
       if (keys !== undefined) this.literals.add(keys);
+      if (/^(Call|Assignment)/.test(node.type)) this.storedForms.add(node);
       if (node.type === "MemberExpression") this.members.add(nameOf(node));
       else if (way.length > WRAPPER_DEPTH) this.firstUses.add(way.slice(WRAPPER_DEPTH));
     });
