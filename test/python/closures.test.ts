@@ -309,3 +309,9 @@ ${more}`;
     expect(actor.run("history()")).toBe("['a', 1]");
   });
 });
+
+test("a table of 100 lambdas is exported with the least fuel of an upgrade", () => {
+  const rows = Array.from({ length: 100 }, (_, i) => `${i}: lambda x: x + ${i}`);
+  const actor = actorAfter(`table = {${rows.join(",\n")}}`, "table[-1] = 1");
+  expect(() => actor.export("variables", 10n ** 9n)).not.toThrow();
+});

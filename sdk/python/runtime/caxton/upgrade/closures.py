@@ -1,16 +1,16 @@
 """Carries functions that have no name at the top level. They keep what they have captured, and get the new code."""
 
-import importlib
 import opcode
 import sys
 from binascii import crc32
 from collections.abc import Callable
-from functools import lru_cache
+from functools import cache, lru_cache
 from itertools import takewhile
 from types import CellType, CodeType, FunctionType
 from typing import Any, NamedTuple
 
-from .files import code_lists, files, instructions, nested_codes
+from .code_index import CodeIndex
+from .files import files
 from .results import CACHED, fill_later
 from .shapes import ABSENT, ATTRIBUTE, parameters_of, set_attribute
 
@@ -79,7 +79,8 @@ class Codes:
     def __init__(self, renamed: Callable[[str, str], tuple[str, str]] = lambda file, name: (file, name)) -> None:
         """`renamed` gives the new file and name for the old ones."""
         self._renamed = renamed
-        self._modules: dict[str, list[CodeType]] = {}
+        self._index = cache(CodeIndex)
+        self._fingerprints: dict[int, tuple[int, CodeType]] = {}
         self._identities: dict[CodeType, Identity] = {}
         self._literals: dict[CodeType, int | None] = {}
         self._found: dict[Identity, tuple[CodeType, str] | str] = {}
@@ -93,9 +94,9 @@ class Codes:
         if code not in self._identities:
             module = function.__globals__.get("__name__", "")
             # Code from `exec` is in no file, even if it has the globals of one.
-            namesakes = [] if code.co_filename.startswith("<string") else self._named(module, code.co_qualname)
+            namesakes = [] if code.co_filename.startswith("<string") else self._index(module).named(code.co_qualname)
             number = fingerprint(code)
-            twins = [*map(fingerprint, namesakes)].count(number)
+            twins = [*map(self._fingerprint, namesakes)].count(number)
             file = code.co_filename if code.co_filename in files else ""
             self._identities[code] = Identity(
                 file, module, code.co_qualname, number, len(namesakes), twins, parameters_of(code), self.literals_of(module, code)
@@ -117,14 +118,14 @@ class Codes:
             return "whose code is in no file"
         file, name = self._renamed(old.file, old.name) if old.file else ("", old.name)
         homes = [old.module] if not file else [files[file].module.__name__] if file in files else []
-        found = [(code, module) for module in homes for code in self._named(module, name)]
+        found = [(code, module) for module in homes for code in self._index(module).named(name)]
         # A lambda of the top level has nothing by which to recognise it in another file.
         if not found and file and not name.startswith("<"):
             modules = [one.module.__name__ for one in files.values()]
-            found = [(code, module) for module in modules for code in self._named(module, name)]
+            found = [(code, module) for module in modules for code in self._index(module).named(name)]
         if not found:
             return "which the new code does not have"
-        twins = [one for one in found if fingerprint(one[0]) == old.fingerprint]
+        twins = [one for one in found if self._fingerprint(one[0]) == old.fingerprint]
         # If one of several equal functions was edited, it may be this one.
         if len(twins) >= old.twins:
             return next((one for one in twins if self.literals_of(one[1], one[0]) == old.literals), twins[0])
@@ -135,31 +136,17 @@ class Codes:
             return found[0]
         return "which was edited and can't be told from others of that name: leave it as it was, or replace it in a migration"
 
-    def _named(self, module: str, name: str) -> list[CodeType]:
-        """Lists code once for each expression that makes a function of it. Equal lambdas on one line share their code."""
-        named = [code for code in self._codes(module) if code.co_qualname == name]
-        return [code for code in named for _ in range(max(1, len(self._sites(module, code))))]
+    def _fingerprint(self, code: CodeType) -> int:
+        """Each function is compared with all its namesakes. The entry holds the code, so that its id is not used again."""
+        if id(code) not in self._fingerprints:
+            self._fingerprints[id(code)] = fingerprint(code), code
+        return self._fingerprints[id(code)][0]
 
     def literals_of(self, module: str, code: CodeType) -> int | None:
         if code not in self._literals:
-            texts = sorted({ascii(_default_literals(*site)) for site in self._sites(module, code)})
+            texts = sorted({ascii(_default_literals(*site)) for site in self._index(module).sites(code)})
             self._literals[code] = crc32("".join(texts).encode()) if texts else None
         return self._literals[code]
-
-    def _sites(self, module: str, code: CodeType) -> list[tuple[CodeType, list[tuple[int, str, int]], int]]:
-        """Returns the functions that load the code, each with its instructions and the index of the one that does so."""
-        outers = [(one, [*instructions(one)]) for one in self._codes(module) if any(part is code for part in one.co_consts)]
-        return [
-            (outer, steps, at)
-            for outer, steps in outers
-            for at, (_, operation, argument) in enumerate(steps)
-            if operation == "LOAD_CONST" and outer.co_consts[argument] is code
-        ]
-
-    def _codes(self, module: str) -> list[CodeType]:
-        if module not in self._modules:
-            self._modules[module] = _codes_of(module)
-        return self._modules[module]
 
 
 def _default_literals(outer: CodeType, steps: list[tuple[int, str, int]], at: int) -> list[str]:
@@ -174,18 +161,6 @@ def _default_literals(outer: CodeType, steps: list[tuple[int, str, int]], at: in
             if operation == "LOAD_CONST" and flag in _DEFAULTS and type(outer.co_consts[argument]) is not CodeType:
                 literals.append(constant_text(outer.co_consts[argument]))
     return literals
-
-
-def _codes_of(name: str) -> list[CodeType]:
-    try:
-        module = importlib.import_module(name)
-    except (ImportError, ValueError):
-        return []
-    if name in code_lists:
-        return code_lists[name]
-    read = getattr(getattr(module.__spec__, "loader", None), "get_code", None)
-    code = read(name) if read else (sys.modules["_caxton"].library_module(name) or [None])[0]
-    return [] if code is None else nested_codes(code)
 
 
 def has_edited_defaults(closure: Closure) -> bool:
