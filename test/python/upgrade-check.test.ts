@@ -180,6 +180,14 @@ test("a dict that counts objects by their id() is refused until a migration give
   expect(actor.run("counts")).toBe("{'a': None, 'b': 1}");
 });
 
+test("ordinary numbers are no ids, even if some equal one", () => {
+  const code = "rows, users = [[], []], {}\ndef tag(row): return id(row)\n";
+  const actor = actorAfter(code, "users.update({tag(rows[0]): 1, tag(rows[1]): 2, 1234567: 3})");
+  const before = actor.run("users");
+  expect(actor.upgrade(code).lost).toEqual([]);
+  expect(actor.run("users")).toBe(before);
+});
+
 test("the check knows the caches of each package whose variables the runtime leaves out", () => {
   const known = new PythonActor("from caxton.upgrade.packages import KNOWN").run("' '.join(KNOWN)");
   expect(known.match(/\w+/g)!.filter((name) => !hasOnlyCaches(name))).toEqual([]);

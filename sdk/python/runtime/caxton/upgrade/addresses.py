@@ -10,6 +10,9 @@ from .files import code_lists, files, instructions
 from .shapes import ATOMS, MAPPING, OPAQUE, SET, add_items, items_of, shapes
 from .variable import Variable
 
+# Objects are aligned, and the memory has 32 bits.
+_ADDRESSES = range(1024, 1 << 32, 4)
+
 
 def replace_ids(variables: list[Variable]) -> list[Variable]:
     """Call it before an export. Returns the variables with such keys, which then are the new ids for a migration to read."""
@@ -21,7 +24,7 @@ def replace_ids(variables: list[Variable]) -> list[Variable]:
     for variable, holder in holders:
         items = [*items_of(holder)]
         count = shapes[type(holder)].base.__len__(holder)
-        positions = [at for at, key in enumerate(items[:count]) if type(key) is int and key in objects]
+        positions = _positions_of_ids(items[:count], objects)
         for at in positions:
             items[at] = Missing(["call", id, objects[items[at]]], "")
         if positions:
@@ -29,6 +32,14 @@ def replace_ids(variables: list[Variable]) -> list[Variable]:
             shapes[type(holder)].base.clear(holder)
             add_items(holder, items)
     return [*found]
+
+
+def _positions_of_ids(keys: list[Any], objects: dict[int, Any]) -> list[int]:
+    """Among many ordinary numbers, some equal an address by chance."""
+    numbers = {at: key for at, key in enumerate(keys) if type(key) is int}
+    positions = [at for at, key in numbers.items() if key in objects]
+    are_plausible = all(key in _ADDRESSES for key in numbers.values())
+    return positions if are_plausible and 2 * len(positions) > len(numbers) else []
 
 
 def _uses_id() -> bool:
