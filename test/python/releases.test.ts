@@ -139,7 +139,7 @@ test("conversations live through a week of ordinary changes", { timeout: 300_000
 test("an agent in TypeScript imports the tuples and number keys of export_state as JSON", async () => {
   await deploy(
     "leaving",
-    "def handle(message, ctx): return ''\ndef export_state(): return {1: (2, 3)}",
+    "rows = [(2, 3)]\ndef handle(message, ctx): return ''\ndef export_state(): return {1: rows.pop()}",
   );
   await ask("leaving/x");
   rmSync(join(folder, "leaving/agent.py"));

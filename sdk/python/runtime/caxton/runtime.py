@@ -101,13 +101,22 @@ def _deliver(data):
     return handlers.run()
 
 
+# The last result of `export_state`.
+_exported: list[object] = []
+
+
 def _export_state(request):
     """docs/storage-format.md describes the requests. Without one, the agent's own function exports."""
     asked = json.loads(request) if request else None
     if asked is None or asked["kind"] == "json":
         from .upgrade.hooks import packed
 
-        return packed(_agent.export_state(), asked is None) if hasattr(_agent, "export_state") else None
+        if not hasattr(_agent, "export_state"):
+            return None
+        # The host asks for JSON after a result that only Python reads. A second call could find the state drained.
+        if asked is None or not _exported:
+            _exported[:] = [_agent.export_state()]
+        return packed(_exported[0], asked is None)
     if asked["kind"] == "describe":
         return json.dumps({"migrations": [*_migrations]}).encode()
     from .upgrade.export import export_variables
