@@ -29,7 +29,7 @@ const ANSWERS = {
     ["tea", "jam", "egg"],
   ],
   intervaltree: ["tea", "jam", "egg"],
-  jinja2: "egg 3",
+  jinja2: ["egg 3", ["egg", "jam", "tea"]],
   more_itertools: [2, 3],
   networkx: [["start", "tea", "jam", "egg"], 3],
   pybreaker: [3, "closed"],

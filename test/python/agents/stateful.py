@@ -35,6 +35,7 @@ breaker = pybreaker.CircuitBreaker(fail_max=9)
 tickets = more_itertools.peekable(range(9))
 emitter = pyee.EventEmitter()
 heard = []
+visits = jinja2.utils.LRUCache(9)
 pages = jinja2.Environment(loader=jinja2.DictLoader({"page": "{{ word }} " + str(VERSION)}))
 
 
@@ -133,7 +134,8 @@ def use_schedule(word):
 
 
 def use_jinja2(word):
-    return pages.get_template("page").render(word=word)
+    visits[word] = True
+    return [pages.get_template("page").render(word=word), visits.keys()]
 
 
 def use_pyee(word):

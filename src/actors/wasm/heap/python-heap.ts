@@ -38,7 +38,7 @@ const OF_MODULE =
   /^__(name|doc|package|loader|spec|file|path|cached|builtins|annotations|warningregistry)__$/;
 /** Classes whose objects have no state that outlasts a handler. */
 const WITHOUT_DATA =
-  /^(logging\.|_?thread|threading\.(?!Event|local)|asyncio\.(locks\.(?!Event)|events\.|base_events\.)|concurrent\.futures\.thread|typing\.(?!Generic$|Protocol$)|_abc\.|operator\.|_contextvars\.|types\.(GenericAlias|UnionType)|\w+[_-](descriptor|wrapper)$|_?collections\._tuplegetter|code$|ellipsis$|NotImplementedType$|traceback$|frame$|jinja2\.utils\.LRUCache$)|^pydantic_core\.[\w.]*(Url|UndefinedType|Validator|Serializer)$/;
+  /^(logging\.|_?thread|threading\.(?!Event|local)|asyncio\.(locks\.(?!Event)|events\.|base_events\.)|concurrent\.futures\.thread|typing\.(?!Generic$|Protocol$)|_abc\.|operator\.|_contextvars\.|types\.(GenericAlias|UnionType)|\w+[_-](descriptor|wrapper)$|_?collections\._tuplegetter|code$|ellipsis$|NotImplementedType$|traceback$|frame$)|^pydantic_core\.[\w.]*(Url|UndefinedType|Validator|Serializer)$/;
 /** Classes in C whose objects consist of their members and their `__dict__`. */
 const WITH_MEMBERS = new Set([
   ...["types.SimpleNamespace", "method", "functools.partial", "slice", "range"],
@@ -49,7 +49,11 @@ const WITHOUT_POINTERS = /^(complex|range_iterator|_random\.Random|pydantic_core
 /** Immutable classes, which Python and `pickle` may share or copy. */
 const VALUE =
   /^(method|slice|range|complex|frozenset|tuple|str|int|float|bytes|re\.|zoneinfo\.|datetime\.|decimal\.|weakref\.|mappingproxy|pydantic_core\.)/;
-const OF_PROCESS = { random: ["_inst"], sys: ["stdout", "stderr", "modules"] };
+const OF_PROCESS = {
+  random: ["_inst"],
+  sys: ["stdout", "stderr", "modules"],
+  "jinja2.lexer": ["_lexer_cache"],
+};
 /** Nested tuples in a key are read to this depth. */
 const KEY_DEPTH_MAX = 8;
 
@@ -60,7 +64,7 @@ export class PythonHeap implements Heap {
   /** The globals of each module, by its name. A module comes after those that it imports. */
   readonly #modules = new Map<string, number>();
   readonly #ownFiles = new Map<string, string>();
-  /** Objects of the standard library that the runtime sets up in each instance. */
+  /** Objects of libraries that each instance sets up for itself. */
   readonly #ofProcess = new Set<number | undefined>();
   readonly #withoutData = new Map<PythonType, boolean>();
   #variables: Variable[] | undefined;
@@ -223,6 +227,8 @@ export class PythonHeap implements Heap {
     const add = (name: string, value: number): void => {
       // A path computes all its other attributes from this one.
       if (type.lineage.includes("pathlib._local.PurePath") && name !== "_raw_paths") return;
+      // Compiled templates start empty in each version.
+      if (name === "cache" && type.lineage.includes("jinja2.environment.Environment")) return;
       if (/^__pydantic_(extra|private)__$/.test(name) && this.#types.of(value).native === "dict")
         this.#addNamespace(slots, value);
       else if (!/^__(?!func__|self__)\w+__$|^default_factory$/.test(name))

@@ -11,7 +11,7 @@ from .assignments import watch
 from .files import File, constants, files, is_own, is_standard
 from .inner import add_inner, data_names, ignored, namespaces, unlisted, wrapped_by
 from .own import OWN
-from .packages import is_unknown_package
+from .packages import caches_in, is_unknown_package
 from .results import CACHED, read_all
 from .shapes import (
     ABSENT,
@@ -64,6 +64,10 @@ def importing(name: str) -> Iterator[None]:
     _importing.extend([name] * is_late)
     try:
         yield
+    except BaseException:
+        # Python forgets the module only after this. An upgrade must not import it again.
+        _importing[:] = [one for one in _importing if not f"{one}.".startswith(f"{name}.")]
+        raise
     finally:
         if is_late and is_outermost:
             names = [one for one in _importing if one in sys.modules]
@@ -104,6 +108,7 @@ def _record_packages(names: list[str], homes: dict[int, Variable]) -> None:
             continue
         values = vars(module)
         namespaces.append(("", f"<{name}>.", values))
+        ignored.extend(caches_in(name, values))
         for key in data_names(values):
             # A lazy object may do anything when it is asked for an attribute.
             with suppress(Exception):
@@ -171,6 +176,10 @@ def current_variables() -> list[Variable]:
 
 def variables_to_export() -> list[Variable]:
     read_all()
+    return all_variables()
+
+
+def all_variables() -> list[Variable]:
     # The functions and classes in the modules of packages are not recorded.
     of_handlers = [one for one in _made(of_packages, is_of_author=False) if shapes[type(one.get())].kind != NAMED]
     return [*variables, *_made(variables, is_of_author=True), *parked, *of_packages, *of_handlers]

@@ -1,5 +1,6 @@
 """Knows which objects and variables belong to packages, and which of these packages are tested."""
 
+from functools import cache
 from typing import Any
 
 from .files import is_own, is_standard
@@ -31,8 +32,29 @@ def is_made_again(cls: type) -> bool:
 
 
 def is_cache(cls: type) -> bool:
-    """Whether the objects of a class start empty in each version. jinja2 keeps compiled templates in these."""
-    return _name_of(cls) == "jinja2.utils.LRUCache"
+    """Whether the objects of a class start empty in each version."""
+    return "_caxton_cache" in vars(cls)
+
+
+def holds_cache(cls: type) -> bool:
+    """jinja2 keeps compiled templates in the attribute `cache` of these objects."""
+    return "jinja2.environment.Environment" in map(_name_of, cls.__mro__)
+
+
+def mark_cache(value: Any) -> None:
+    """Gives it a class of its own, because the author may keep data in other objects of its class."""
+    if _name_of(type(value)) == "jinja2.utils.LRUCache":
+        value.__class__ = _cache_class(value.__class__)
+
+
+@cache
+def _cache_class(base: type) -> type:
+    return type(base.__name__, (base,), {"_caxton_cache": True})
+
+
+def caches_in(module: str, values: dict[str, Any]) -> list[Any]:
+    """Returns the globals that are only caches, of a package whose other globals may be data."""
+    return [values["_lexer_cache"]] if module == "jinja2.lexer" and "_lexer_cache" in values else []
 
 
 def editable_attribute(cls: type) -> str | None:

@@ -97,7 +97,7 @@ class Recipes:
             items = [*items_of(value)]
             return ["composite", cls, *items] if len(items) <= _ITEMS_MAX else ["long", cls, items]
         if is_cache(cls):
-            return ["call", cls, value.capacity]
+            return ["call", cls.__base__, value.capacity]
         if isinstance(value, logging.Logger):
             return ["call", logging.getLogger, value.name]
         if isinstance(value, asyncio.AbstractEventLoop):

@@ -28,7 +28,7 @@ from types import (
 from typing import Any
 
 from .files import is_own, is_standard
-from .packages import is_cache, is_definition, package_of
+from .packages import holds_cache, is_cache, is_definition, mark_cache, package_of
 from .results import CACHED, function_of, results_of
 
 # The kinds of objects:
@@ -67,7 +67,7 @@ _NO_INSTANCES, _IMMUTABLE, _BASE = 1 << 7, 1 << 8, 1 << 10
 class Shape:
     """What all objects of one class have in common."""
 
-    __slots__ = ("base", "has_dict", "is_definition", "kind", "package", "slots")
+    __slots__ = ("base", "has_dict", "holds_cache", "is_definition", "kind", "package", "slots")
 
     def __init__(self, cls: type) -> None:
         # The nearest class that is written in C.
@@ -75,6 +75,7 @@ class Shape:
         self.kind = _kind_of(cls, self.base)
         self.is_definition = self.kind > REMADE and is_definition(cls)
         self.package = package_of(cls) if self.kind > REMADE else ""
+        self.holds_cache = bool(self.package) and holds_cache(cls)
         self.has_dict = cls.__dictoffset__ != 0
         self.slots: dict[str, Any] = {
             name: member
@@ -155,6 +156,8 @@ def attributes_of(value: Any) -> dict[str, Any]:
     if found is value:
         # A dict that is its own `__dict__`.
         return {"__dict__": None}
+    if shape.holds_cache:
+        mark_cache(found.get("cache"))
     if shape.slots:
         found = dict(found)
         for name, member in shape.slots.items():
