@@ -5,6 +5,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
+from .branches import conditional_offsets
 from .files import instructions, is_own
 from .shapes import ATOMS, attributes_of, defaults_of, shapes
 
@@ -136,9 +137,10 @@ def _assigned_by(method: Any) -> dict[str, Default | str]:
         return {}
     defaults = defaults_of(method)
     steps = [(operation, argument) for _, operation, argument in instructions(code)]
+    conditional = conditional_offsets(code)
     fields: dict[str, Default | str] = {}
     is_straight = True
-    for at, (operation, argument) in enumerate(steps):
+    for at, (offset, operation, argument) in enumerate(instructions(code)):
         # After a branch or another assignment of a parameter, the instruction before need not have given the value.
         is_straight &= "JUMP" not in operation and not operation.startswith("STORE_FAST")
         if operation != "STORE_ATTR":
@@ -162,5 +164,5 @@ def _assigned_by(method: Any) -> dict[str, Default | str]:
             factory = method.__globals__.get(called := code.co_names[steps[at - 3][1] >> 1], set if called == "set" else None)
             if isinstance(factory, type):
                 default = partial(_call, factory)
-        fields[name] = COMPUTED if name in fields else default
+        fields[name] = COMPUTED if name in fields or offset in conditional else default
     return fields

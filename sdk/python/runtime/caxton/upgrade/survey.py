@@ -250,7 +250,7 @@ class Survey:
         """Call it last, because `__init__` may read globals."""
         lost: Losses = {}
         for value, field, name, path in self._to_compute:
-            if field not in attributes_of(value) and not compute(value, field):
+            if field not in attributes_of(value) and not compute(value, field, self._classes.old_assigned):
                 lost.setdefault(("value", name), path + lacks_field(type(value), field))
         return lost
 
