@@ -47,6 +47,15 @@ describe("nothing is paired by position", () => {
     expect(actor.run("d, sorted(s), 'b' in r")).toBe("({'a': 1, 'c': 2}, ['a', 'c'], False)");
   });
 
+  test("a deleted member of an enum does not return as a key after versions without it", () => {
+    const version = (names: string) =>
+      `import enum\nS = enum.Enum("S", "${names}")\nd = dict.fromkeys(S)`;
+    const actor = actorAfter(version("A B"), "del d[S.B]");
+    for (const names of ["A", "A", "A B"])
+      expect(actor.upgrade(version(names))).toMatchObject(FINE);
+    expect(actor.run("[key.name for key in d]")).toBe("['A']");
+  });
+
   test("a reference follows its row, and keeps a copy of one that is gone", () => {
     const actor = actorAfter(
       plans("('free', 0), ('pro', 20)"),
@@ -179,6 +188,16 @@ def assign(wide, slotted, rows): wide.n = slotted.n = rows[1] = False
       expect(actor.upgrade(code("True")).lost).toMatchObject(changed("on"));
       expect(actor.upgrade(code("True"), { keep: ["on"] }).lost).toEqual([]);
       expect(actor.run("wide.n, slotted.n")).toBe("(False, False)");
+    });
+
+    test("as the only edited item of a list, which gets a note", () => {
+      const version = (word: string) => `S = "${word}"\nsame, other = [S], [S]`;
+      const actor = actorAfter(version("a"), "same[0] = S; other[0] = 'own'");
+      const noted = { lost: [], notes: [{ name: "same" }, { name: "other" }] };
+      expect(actor.upgrade(version("b"))).toMatchObject(noted);
+      expect(actor.upgrade(version("b"))).toMatchObject(FINE);
+      expect(actor.upgrade(version("c"))).toMatchObject(noted);
+      expect(actor.run("same, other")).toBe("(['a'], ['own'])");
     });
 
     test("as an item of a list, whose edit is refused", () => {
@@ -325,8 +344,12 @@ def remembering(function):
   });
 
   test("that only a handler has imported keep their variables, or are refused", () => {
-    const late = { "agent.py": "", "lib.py": lib };
-    const actor = actorAfter(late, "import lib; lib.level = 2; lib.default.add({'a': 1})");
+    const late = { "agent.py": "", "lib/__init__.py": lib, "lib/gpu.py": "raise RuntimeError" };
+    const actor = actorAfter(
+      late,
+      "import lib; lib.level = 2; lib.default.add({'a': 1})",
+      "try: import lib.gpu\nexcept RuntimeError: pass",
+    );
     for (const _ of "ab") expect(actor.upgrade(late)).toMatchObject(FINE);
     expect(actor.run("import lib", "lib.level, lib.default.rows")).toBe("(2, {0: [1]})");
     actor.run("import lib; lib.cache[1] = (x for x in [])", "0");
@@ -444,6 +467,43 @@ class Chat:
     expect(actor.run("chats[0].a, chats[0].b[0], chats[0].c, chats[0].d")).toBe(
       "(5, 0, 'ann15', 3)",
     );
+  });
+
+  test("that are new are refused if their value may have been another at the time", () => {
+    // The first lines of `__init__`, and the new ones. Each class has a variable of its own.
+    const cases = {
+      written: ["pass", "self.x = user"],
+      clock: ["pass", "self.x = time.time()"],
+      effect: ["pass", "self.x = free.pop()"],
+      returned: ["if n: return\n  self.a = 1", "self.x = True"],
+      clamped: ["self.b = n\n  if n > 9: self.b = 9", "self.x = n"],
+      later: ["self.c = n", "self.x = self.c; self.c = self.c + 1"],
+    };
+    const version = (isNew: boolean) =>
+      `import time\nuser, free = None, [1]\n${Object.entries(cases)
+        .map(
+          ([name, [first, more]]) =>
+            `class C${name}:\n def __init__(self, n):\n  ${first}\n  ${isNew ? more : ""}\n${name} = []`,
+        )
+        .join("\n")}`;
+    const names = Object.keys(cases);
+    const actor = actorAfter(
+      version(false),
+      "global user; user = 'ann'",
+      ...names.map((name) => `${name}.append(C${name}(50))`),
+    );
+    expect(
+      actor
+        .upgrade(version(true))
+        .lost.map(({ name }) => name)
+        .sort(),
+    ).toEqual(names.sort());
+  });
+
+  test("that are new are not computed from fields in a program that can assign any", () => {
+    const version = (init: string) => `${chat(init)}\ndef put(*all): setattr(*all)`;
+    const actor = actorAfter(version(""), "chats.append(Chat('Ann')); put(chats[0], 'size', 7)");
+    expect(actor.upgrade(version("self.x = size")).lost).toMatchObject([{ name: "chats" }]);
   });
 
   test("take variables by a rename, and give them back in a rollback", () => {

@@ -200,7 +200,7 @@ class Assignment:
             if self._is_rollback or package_in(place.name):
                 merge.note_edit(place)
             else:
-                text = "is a list in which handlers have removed or changed first items, and the new code has edited these"
+                text = "is a list that handlers have changed other than by appending, and the new code has edited its first items"
                 lost.setdefault(("changed", place.name), f"{place.path} {text}")
         for (reason, name), detail in lost.items():
             if reason == "parked":

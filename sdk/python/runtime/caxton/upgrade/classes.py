@@ -332,7 +332,7 @@ class Classes:
         cls = type(value)
         if cls is Missing and value.recipe[0] == "name" and value.recipe[1] and not self._is_rollback:
             yield "function", value.name, ""
-        if cls is Missing:
+        elif cls is Missing:
             yield ("class", value.name, "") if value.is_class else ("value", "", f" is {value.what}")
         elif is_stand_in(cls):
             yield "class", cls.__qualname__, ""

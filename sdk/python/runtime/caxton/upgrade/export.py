@@ -13,7 +13,7 @@ from .memos import fingerprints
 from .records import FORMAT
 from .shapes import ABSENT, LEAF, MAPPING, NAMED, OBJECT, SEQUENCE, attributes_of, items_of, shapes
 from .tombstones import add_to_first_contents
-from .variable import Variable
+from .variable import Variable, as_assigned
 from .writer import Writer
 
 # An unchanged variable with more contents or characters is exported only on request.
@@ -135,7 +135,8 @@ def _mark_numbers(target: Any, before: list[Any]) -> None:
             before[at + count] = _marked(before[at + count], dict.get(target, before[at]))
     elif kind == SEQUENCE:
         for at, item in zip(range(start, len(before)), items_of(target), strict=False):
-            before[at] = _marked(before[at], item)
+            if _marked(before[at], item) is ABSENT:
+                before[at] = as_assigned(before[at])
 
 
 def _notes() -> Iterator[tuple[str, str]]:

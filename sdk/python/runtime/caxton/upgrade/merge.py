@@ -389,7 +389,8 @@ class Merge:
     def write_list(self, ours: Any, base: list[Any], theirs: list[Any], place: Place, has_base: bool) -> None:
         for at, other in match_rows(self.base, base, theirs).items():
             self.later(partial(self.reunite, base[at], theirs[other], place.at(f"[{at}]")))
-        if has_base and not place.is_whole and place.owner is None and self.base.is_edited(base, theirs):
+        first = self.base.first_items.get(id(ours), base)
+        if has_base and not place.is_whole and place.owner is None and self.base.is_edited(first, theirs):
             self.missed_edits.append(place) if self._concerns(ours, base, theirs) else self.note_edit(place)
 
     def _concerns(self, ours: Any, base: list[Any], theirs: list[Any]) -> bool:

@@ -20,8 +20,9 @@ from .migrations import Migration, check_order, run
 from .own import OWN
 from .reader import Reader
 from .report import Report
-from .shapes import ABSENT, COMPOSITE, MAPPING, OPAQUE, entries_of, shapes, split
+from .shapes import ABSENT, COMPOSITE, MAPPING, OPAQUE, SEQUENCE, entries_of, shapes, split
 from .targets import field_in, names_of
+from .variable import is_assigned
 
 
 class Import:
@@ -40,6 +41,7 @@ class Import:
         self._values: dict[str, Any] = {}
         # The variables from which `rename` has taken a field.
         self._emptied: list[str] = []
+        self._first_items: dict[int, list[Any]] = {}
         self._report = Report()
 
     def run(self, pull: Callable[[], bytes | None]) -> Report:
@@ -110,6 +112,7 @@ class Import:
         # Earlier releases write no such key.
         has_copies = bool(header["migrations"]) and "drawn" not in header
         base = Base([old.base for old in self._old.values()], changed, has_migrations, has_copies)
+        base.first_items = self._first_items
         base.added_fields = cache(self._classes.added_fields)
         for value in [*self._classes.judge_removed(base.objects, base.same)]:
             # A field that the object lacks makes it count as changed.
@@ -121,6 +124,9 @@ class Import:
         if shapes[type(value)].kind <= OPAQUE:
             return content
         attributes, items = split(content)
+        if shapes[type(value)].kind == SEQUENCE and any(map(is_assigned, items)):
+            self._first_items[id(value)] = [item[1] if is_assigned(item) else item for item in items]
+            items = [ABSENT if is_assigned(item) else item for item in items]
         attributes = self._classes.initial_attributes(value, attributes)
         return [len(attributes), *attributes, *attributes.values(), *items]
 

@@ -2,7 +2,8 @@
 
 from typing import Any
 
-from .shapes import MAPPING, is_hashed, shapes
+from .classes import Missing
+from .shapes import MAPPING, NAMED, is_hashed, shapes
 from .variable import Variable
 
 # The keys or members, by the id of a first dict or set.
@@ -10,8 +11,8 @@ _deleted: dict[int, list[Any]] = {}
 
 
 def remember_deleted(first: Any, key: Any) -> None:
-    """A key that is known only by its identity can't be in a later version."""
-    if is_hashed(type(key)):
+    """Only a key with a value or a name can be in a later version. A `Missing` has a name, such as that of an enum's member."""
+    if is_hashed(type(key)) or type(key) is Missing or shapes[type(key)].kind == NAMED:
         _deleted.setdefault(id(first), []).append(key)
 
 

@@ -23,6 +23,7 @@ from .shapes import (
     content_of,
     defaults_of,
     follow,
+    is_immutable,
     set_attribute,
     shapes,
 )
@@ -140,7 +141,8 @@ class Variable:
                 for names, last in ((self.contents[start + 1 : start + 1 + count], items_at), (keys, end)):
                     for at, name in enumerate(names, last - len(names)):
                         if name in choices[id(value)]:
-                            self.contents[at] = ABSENT
+                            is_item = kind == SEQUENCE and at >= items_at
+                            self.contents[at] = as_assigned(self.contents[at]) if is_item else ABSENT
 
     def forget_computed(self) -> bool:
         """Makes all fields count as changed whose values the code does not spell out, such as ids. False if that fails."""
@@ -175,6 +177,15 @@ class DefaultArgument(Variable):
 cells: dict[int, Variable] = {}
 # Ids of the functions and classes whose variables are recorded.
 visited: set[int] = set()
+
+
+def as_assigned(first: Any) -> Any:
+    """Returns what stands for a first item of a list that a handler has assigned. The merge needs its value to name an edit."""
+    return first if is_assigned(first) else (ABSENT, first) if is_immutable(first) else ABSENT
+
+
+def is_assigned(item: Any) -> bool:
+    return type(item) is tuple and len(item) == 2 and item[0] is ABSENT
 
 
 def package_in(name: str) -> str:
