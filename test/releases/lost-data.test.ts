@@ -122,3 +122,20 @@ test("an enum can't change its values while an actor has key-value state", async
     findings: [{ message: expect.stringContaining("Status.Paid from 1 to 2") as string }],
   });
 });
+
+test("dropOnce deletes nothing when an actor returns to a version that it has run", async () => {
+  const version = (n: number): string =>
+    `let draft = ""; export const onMessage = ({ text }) => "${n} " + (draft += text);`;
+  const rollback = (to: string | undefined) =>
+    node.kernel.releases.rollback({ namespace: "default", name: "draft", to, restore: false });
+  await node.deploy("draft", version(1));
+  for (const key of ["a", "sleeper"]) await node.ask(`draft/${key}`, "old");
+  await node.deploy("draft", version(2), { upgrade: { dropOnce: ["draft"] } });
+  const second = (await node.kernel.agents.get("default", "draft")).version;
+  expect(await node.ask("draft/a", "new")).toBe("2 new");
+  await rollback(undefined);
+  expect(await node.ask("draft/a")).toBe("1 new");
+  await node.restart();
+  await rollback(second);
+  expect([await node.ask("draft/a"), await node.ask("draft/sleeper")]).toEqual(["2 new", "2 "]);
+});

@@ -2,6 +2,7 @@
  * Remembers the renamed and dropped variables of all versions that led to a revision. An actor that has slept through
  * several versions needs the changes of each, and a rollback needs them in reverse.
  */
+import { crc32 } from "node:zlib";
 import type { UpgradeSettings } from "./upgrade-settings.ts";
 
 /** The lines of `spec.upgrade` that were new in one deployment. */
@@ -31,6 +32,8 @@ export interface VariableChanges {
   /** Absent in the instructions that earlier releases have logged. */
   readonly keep?: readonly string[];
   readonly isRollback: boolean;
+  /** The checksums of the steps whose drops the actor has had, and has gone back over. Absent if there are none. */
+  readonly spentDrops?: readonly number[];
 }
 
 /** Returns the lineage of a version that is deployed over `before`. */
@@ -65,8 +68,12 @@ function spellings(name: string, old: string): string[] {
   return owner === undefined || /[.:]/.test(name) ? [name] : [name, owner + name];
 }
 
-/** Undoes the steps that only `from` has, and then takes those that only `to` has. */
-export function changesBetween(from: Descendant, to: Descendant): VariableChanges {
+/** Undoes the steps that only `from` has, and then takes those that only `to` has. `spent` has the `spentDrops` of the actor's last upgrade. */
+export function changesBetween(
+  from: Descendant,
+  to: Descendant,
+  spent: readonly number[] = [],
+): VariableChanges {
   const only = (one: Descendant, other: Descendant): LineageStep[] =>
     (one.lineage ?? []).filter(({ id }) => other.lineage?.some((step) => step.id === id) !== true);
   const undone = only(from, to)
@@ -83,8 +90,19 @@ export function changesBetween(from: Descendant, to: Descendant): VariableChange
   const isRollback = to.id < from.id;
   // A line that stays in the manifest drops its variable in each deployment, but a rollback must lose nothing.
   const listed = isRollback ? [] : (to.manifest.upgrade.drop ?? []);
-  const drop = new Set([...steps.flatMap((step) => step.drop), ...listed]);
+  const drop = new Set([
+    ...steps.flatMap((step) => (spent.includes(crc32(step.id)) ? [] : step.drop)),
+    ...listed,
+  ]);
+  const left = only(from, to).flatMap((step) => (step.drop.length > 0 ? crc32(step.id) : []));
+  const spentDrops = [...new Set([...spent, ...left])];
   // The data that a deployment has kept from an edit is kept from the undoing of the edit too.
   const kept = [...steps, ...only(from, to), to.manifest.upgrade].flatMap(({ keep = [] }) => keep);
-  return { renames: [...undone, ...taken], drop: [...drop], keep: [...new Set(kept)], isRollback };
+  return {
+    renames: [...undone, ...taken],
+    drop: [...drop],
+    keep: [...new Set(kept)],
+    isRollback,
+    ...(spentDrops.length > 0 && { spentDrops }),
+  };
 }

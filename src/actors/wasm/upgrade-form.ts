@@ -63,6 +63,11 @@ export function splitInstructions(state: Buffer): { request: Buffer; carried: Bu
   return { request, carried: state.subarray(end) };
 }
 
+/** Takes the `request` of `splitInstructions`. */
+export function spentDropsIn(request: Buffer): VariableChanges["spentDrops"] {
+  return (JSON.parse(request.toString("utf8", 1)) as VariableChanges).spentDrops;
+}
+
 const TEXT_LENGTH_MAX = 500;
 const ITEMS_MAX = 500;
 

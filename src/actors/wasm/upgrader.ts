@@ -18,6 +18,7 @@ import type {
 } from "../partition/turns/turn-batch.ts";
 import { canCarry, type Carried, carry, type CarryCode } from "./carry/index.ts";
 import { explainFailure, requireGuestFailure } from "./explain-failure.ts";
+import { recordedSpentDrops, recordSpentDrops } from "./heap/spent-drops.ts";
 import type { StartInputs } from "./heap/start-record.ts";
 import { forgetMarks, hasMarks } from "./heap/write-marks.ts";
 import { START_FUEL } from "./host/guest-adapter.ts";
@@ -38,6 +39,7 @@ import {
   EXPORT_VARIABLES,
   isOnlyForPython,
   parseReport,
+  spentDropsIn,
   splitInstructions,
   withInstructions,
 } from "./upgrade-form.ts";
@@ -100,7 +102,7 @@ export class Upgrader {
     const carryWith = (wantedTimers: readonly bigint[] | undefined): Carried =>
       carry({
         ...request,
-        ...this.settingsOf(from, to),
+        ...this.settingsOf(actor, from, to),
         from: oldCode!,
         to: newCode!,
         bytes: before.bytes,
@@ -154,10 +156,14 @@ export class Upgrader {
   }
 
   private settingsOf(
+    { live }: Actor,
     from: AgentRevision,
     to: AgentRevision,
   ): Pick<CheckSettings, "changes" | "caches"> {
-    const changes = changesBetween(from, to);
+    const instance = live as WasmInstance;
+    instance.refresh();
+    const isScript = canCheck(instance.loaded, instance.loaded);
+    const changes = changesBetween(from, to, isScript ? recordedSpentDrops(instance.bytes) : []);
     // The earlier manifest may not know a package that the later code has begun to use.
     const listing = changes.isRollback ? [from, to] : [to];
     return { changes, caches: listing.flatMap(({ manifest }) => manifest.upgrade.caches ?? []) };
@@ -184,9 +190,10 @@ export class Upgrader {
     if (from.guestKind === "quickjs-first-runtime" && isScript)
       exported = stateForLaterRuntime(exported);
     if (to.migrations === undefined || request.isLimited) return exported;
-    const changes = changesBetween(from, to);
+    const settings = this.settingsOf(actor, from, to);
+    const { changes } = settings;
     const isPlain = way === "hooks" && !isRehearsal && changes.renames.length === 0;
-    const caches = to.guestKind === "python" ? this.settingsOf(from, to).caches : [];
+    const caches = to.guestKind === "python" ? settings.caches : [];
     const instructions = caches.length > 0 ? { ...changes, caches } : changes;
     return isPlain ? exported : withInstructions(way, instructions, exported);
   }
@@ -269,7 +276,10 @@ export class Upgrader {
     return this.call(instance, actor, imported, FUEL_PER_STATE_BYTE * state.length, () => {
       if (split !== undefined) {
         this.turn.carried = split.carried;
-        return parseReport(instance.adapter.importCarried!(split.request));
+        const report = parseReport(instance.adapter.importCarried!(split.request));
+        instance.refresh();
+        recordSpentDrops(instance.bytes, spentDropsIn(split.request));
+        return report;
       }
       if (instance.adapter.importState(state)) return undefined;
       throw new HostTrap("UPGRADE_FAILED", "the new version does not take the state");
@@ -298,7 +308,7 @@ export class Upgrader {
     instance.refresh();
     const way = this.carries(actor, request) ? "host" : wayBetween(from, to)!;
     const settings = {
-      ...this.settingsOf(from, to),
+      ...this.settingsOf(actor, from, to),
       way,
       checksNames: to.hasHeapUpgrades === true,
     } as const;

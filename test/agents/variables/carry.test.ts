@@ -302,6 +302,19 @@ test("a variable that a rollback has put aside comes back with what was assigned
   expect([again.report!.lost, shown(again)]).toEqual([[], { a: 1, c: 2, d: 2 }]);
 });
 
+test("variables that a rollback has put aside keep assignments of their first values", async () => {
+  const version = (first: number): Files =>
+    agent(`let a = ${first}; const s = { b: ${first}, c: ${first} };`, "a = 1; s.b = 1", "[a, s]");
+  const back = await upgrade(await changed(version(1)), agent("", "", "0"), { isRollback: true });
+  const again = await upgrade(back, version(2));
+  expect([again.report!.lost, shown(again)]).toEqual([[], [1, { b: 1, c: 2 }]]);
+});
+
+test("a report names no key of the global object that a message has brought", async () => {
+  const actor = await upgraded(["", `globalThis["user_" + m.text] = 1`, "0"]);
+  expect(actor.report!.kept).toEqual(["globalThis"]);
+});
+
 const BOT = `class Bot { model = «"a"|"b"»; say() { return 1; } }`;
 
 test.each<readonly [string, ...Program, note: string | undefined]>([

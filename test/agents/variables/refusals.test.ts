@@ -207,6 +207,15 @@ const REFUSED: Record<string, Refusal> = {
     { keep: ["scores"] },
     { go: 1 },
   ],
+  "the name of a variable that was assigned its first value": [
+    "let «dark = false|darkMode = true»;",
+    "«dark|darkMode» = false",
+    "«dark|darkMode»",
+    "dark",
+    "",
+    { renames: [rename("dark", "darkMode")] },
+    false,
+  ],
   "a status": [
     "const orders = [];",
     `orders.push({ status: «"open"|"new"» })`,

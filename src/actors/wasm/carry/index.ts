@@ -8,6 +8,7 @@ import type { VariableChanges } from "../../agent/lineage.ts";
 import type { VariablesReport } from "../../contract/upgrades.ts";
 import { UnreadableMemory } from "../heap/bounded-memory.ts";
 import { AUTHOR } from "../heap/heap.ts";
+import { recordSpentDrops } from "../heap/spent-drops.ts";
 import { recordedStart, type StartInputs } from "../heap/start-record.ts";
 import type { WasmInstance } from "../instance.ts";
 import { takeEqualAssignments } from "./assignments.ts";
@@ -190,6 +191,7 @@ function build(
   builder.runJobs();
   losses.settle(isMigrating);
   builder.release();
+  recordSpentDrops(builder.bytes, request.changes.spentDrops);
   return blocked;
 }
 

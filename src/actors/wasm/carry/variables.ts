@@ -165,17 +165,25 @@ export class Variables {
 
   /** Reports the variables. Parks those with data that the new code lacks, or refuses. */
   settle(bindings: readonly Binding[]): void {
-    const { report, names, next, builder } = this.#sides;
+    const { report, names, next, builder, writes } = this.#sides;
     const { placer, copier } = this.#parts;
     const keys = keysOf(next.objects.scopes.variables().filter(isOwn));
     const used = new Map(
       bindings.filter(({ cell }) => cell !== undefined).map((one) => [one.old, one]),
     );
+    const assigned = new Set(
+      writes.assigned.keys().map((number) => writes.placeOf(number).root.key),
+    );
     for (const old of this.all) {
       const { root, successor, parked, number, isCode } = old;
       const binding = used.get(old);
       this.#refuseReusedName(old);
-      const hasData = parked !== undefined || placer.gone.has(number!);
+      // An assignment of the first value is of no further use, unless the variable may come back or may have got another name.
+      const isChoice =
+        successor === undefined &&
+        assigned.has(root.key) &&
+        (names.changes.isRollback || this.#newNameOf(old, keys) !== "");
+      const hasData = parked !== undefined || placer.gone.has(number!) || isChoice;
       if (
         names.isDropped(root.key) ||
         binding?.isDeleted === true ||
@@ -240,7 +248,7 @@ export class Variables {
   #unwrittenOf({ value, number }: OldVariable): Parked["unwritten"] {
     const { writes, actor } = this.#sides;
     const inner =
-      typeof value === "number" && !writes.changes.has(number!)
+      typeof value === "number" && !writes.changes.has(number!) && !writes.assigned.has(number!)
         ? writes.numberOf(value)
         : undefined;
     if (inner === undefined) return 0;

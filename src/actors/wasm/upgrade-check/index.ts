@@ -74,7 +74,26 @@ export function checkUpgrade(
   const fields = isUnnamed
     ? lostNamesOf(old.loaded, next.loaded).added.map((name) => `*.${name}`)
     : [];
-  return { kept, added: [...added, ...fields], gone, migrations, lost, notes };
+  const named = <T extends { name: string }>(one: T): T => ({
+    ...one,
+    name: publicName(old.loaded, one.name),
+  });
+  return {
+    kept: [...new Set(kept.map((name) => publicName(old.loaded, name)))],
+    added: [...added, ...fields],
+    gone,
+    migrations,
+    lost: lost.map(named),
+    notes: notes.map(named),
+  };
+}
+
+/** Names are shown to callers who may not read contents. A key of the global object that the program's text lacks is content. */
+function publicName({ program }: LoadedModule, name: string): string {
+  const key = /^globalThis\.([^]*)/.exec(name)?.[1];
+  if (key === undefined || program === undefined) return name;
+  const text = Buffer.from(program.buffer, program.byteOffset, program.length);
+  return key.split(".").every((part) => text.includes(part)) ? name : "globalThis";
 }
 
 function findLosses(
