@@ -42,6 +42,14 @@ test("an actor is rolled back to the last release", () => {
   expect(actor.run(READ)).toBe("('odd', True, 'odd', 'old', 'odd', 5, 2, 1)");
 });
 
+test("an assigned first item of a list stays in a rollback to the last release", () => {
+  const version = (value: string, n: number) => `on, sums = [${value}, ${value}], [${n}.5]`;
+  const actor = actorAfter(version("False", 1), "on[1] = False; sums[0] = float('1.5')");
+  const back = { isRollback: true, commit: PREVIOUS };
+  expect(actor.upgrade(version("True", 2), back).lost).toEqual([]);
+  expect(actor.run("on[1], sums")).toBe("(False, [1.5])");
+});
+
 test("a lambda that the last release has exported as bytecode gets the new code, and can return", () => {
   const quota = (n: number) =>
     `from collections import defaultdict\nquota = defaultdict(lambda: defaultdict(lambda: ${n}))`;

@@ -136,6 +136,19 @@ test("conversations live through a week of ordinary changes", { timeout: 300_000
   expect(await ask("chat/waiting")).toBe("2 Be brief. waiting with free");
 });
 
+test("dropOnce deletes nothing when an actor returns to a version that it has run", async () => {
+  const version = (n: number): string =>
+    `draft = []\ndef handle(message, ctx):\n draft.append(message.text)\n return "${n} " + "".join(draft)`;
+  await deploy("draft", version(1));
+  await ask("draft/a", "old");
+  const { stdout } = await deploy("draft", version(2), "{upgrade: {dropOnce: [draft]}}");
+  expect(await ask("draft/a", "new")).toBe("2 new");
+  await caxton("agent", "rollback", "draft");
+  expect(await ask("draft/a")).toBe("1 new");
+  await caxton("agent", "rollback", "draft", "--to", /version (\w+)/.exec(stdout)![1]!);
+  expect(await ask("draft/a")).toBe("2 new");
+});
+
 test("an agent in TypeScript imports the tuples and number keys of export_state as JSON", async () => {
   await deploy(
     "leaving",

@@ -254,6 +254,104 @@ def assign(wide, slotted, rows): wide.n = slotted.n = rows[1] = False
   });
 });
 
+describe("a stored reference follows a dropped constant", () => {
+  const version = (word: string, links: string) => `
+class Room:
+    def __init__(self, text): self.text, self.exits = text, []
+hall, cave, seen = Room("hall"), Room("${word}"), []
+here = hall
+${links}`;
+
+  test.each(["", "cave.exits.append(hall)", "hall.exits.append(cave); cave.exits.append(hall)"])(
+    "with the links %j",
+    (links) => {
+      const actor = actorAfter(
+        version("a", links),
+        "global here; here = cave; hall.n = 1; seen.append(cave)",
+      );
+      const next = version("b", links);
+      expect(actor.upgrade(next).lost).toMatchObject([
+        { constant: "cave", detail: expect.stringMatching(/: cave\.text$/) as string },
+      ]);
+      expect(actor.upgrade(next, { drop: ["cave"] })).toMatchObject(FINE);
+      expect(actor.run("here is cave is seen[0], here.text, hall.n")).toBe("(True, 'b', 1)");
+    },
+  );
+
+  test("but keeps an object that has data", () => {
+    const actor = actorAfter(version("a", ""), "seen.append(cave); cave.n = 1");
+    expect(actor.upgrade(version("b", ""), { drop: ["cave"] }).lost).toEqual([]);
+    expect(actor.run("seen[0].n, hasattr(cave, 'n')")).toBe("(1, False)");
+  });
+});
+
+describe("an assigned first value", () => {
+  test("outlasts a rollback to a version without its variable or field", () => {
+    const version = (value?: string) => `
+import dataclasses
+@dataclasses.dataclass
+class User: ${value ? `notify: bool = ${value}` : "pass"}
+user, state = User(), ${value ? `{"notify": ${value}}\nnotify = ${value}` : "{}"}`;
+    const actor = actorAfter(
+      version("False"),
+      "global notify; notify = user.notify = state['notify'] = False",
+    );
+    for (const _ of "ab") expect(actor.upgrade(version(), { isRollback: true }).lost).toEqual([]);
+    expect(actor.upgrade(version("True")).lost).toEqual([]);
+    expect(actor.run("notify, user.notify, state['notify']")).toBe("(False, False, False)");
+  });
+
+  test("needs a rename only if a new variable could be its successor", () => {
+    const actor = actorAfter("dark = False", "global dark; dark = False");
+    expect(actor.upgrade("dark = False")).toMatchObject(FINE);
+    expect(actor.upgrade("dark_mode = True").lost).toMatchObject([
+      { name: "dark", reason: "gone", newName: "dark_mode" },
+    ]);
+    expect(actor.upgrade("rows = []")).toMatchObject(FINE);
+    expect(actor.upgrade("dark = True")).toMatchObject(FINE);
+    expect(actor.run("dark")).toBe("False");
+  });
+});
+
+test.each(["{'text': 'a'}", "'a'"])(
+  "a list with %s needs a migration if its new annotation has a class of the author",
+  (item) => {
+    const typed = (type: string) => `class Msg: pass\nhistory: ${type} = []`;
+    const actor = actorAfter("history = []", `history.append(${item})`);
+    for (const type of ["list[int]", "list[Msg | dict | str]"])
+      expect(actor.upgrade(typed(type))).toMatchObject(FINE);
+    for (const type of ["list[Msg]", "'list[Msg] | None'"])
+      expect(actor.upgrade(typed(type)).lost).toMatchObject([{ name: "history", reason: "value" }]);
+    const convert = "def convert(v): v['history'] = [Msg()]\nmigrations = [convert]";
+    expect(actor.upgrade(`${typed("list[Msg]")}\n${convert}`)).toMatchObject(FINE);
+    actor.run(`history.append(${item})`);
+    expect(actor.upgrade(`${typed("list[Msg]")}\n${convert}`)).toMatchObject(FINE);
+  },
+);
+
+test.each([
+  [
+    "moves an attribute of a class",
+    "class Chat: turns = []\nchat = Chat()",
+    "chat.turns.append(1)",
+    "class Chat:\n def __init__(self): self.turns = []\nchat = Chat()",
+    "v['chat'].turns = v.pop('Chat.turns')",
+    "chat.turns == [1]",
+  ],
+  [
+    "builds an edited list again",
+    "jobs = [{'name': 'a', 'runs': 0}]",
+    "jobs[0]['runs'] += 1",
+    "jobs = [{'name': name, 'runs': 0} for name in 'ba']",
+    "v['jobs'] = [{'name': 'b', 'runs': 0}, {**v['jobs'][0]}]",
+    "[job['runs'] for job in jobs] == [0, 1]",
+  ],
+])("a migration that %s gets no refusal or warning", (_, code, change, next, body, holds) => {
+  const actor = actorAfter(code, change);
+  expect(actor.upgrade(`${next}\ndef move(v): ${body}\nmigrations = [move]`)).toMatchObject(FINE);
+  expect(actor.run(holds)).toBe("True");
+});
+
 describe("keep", () => {
   test("gives stored references copies of edited objects, and of no others", () => {
     const version = (price: number) =>
@@ -263,7 +361,9 @@ describe("keep", () => {
       {
         name: "paid",
         reason: "changed",
-        detail: "paid[0] refers to a first value that the new code has edited",
+        detail:
+          "paid[0] refers to a first value that the new code has edited: PRICES['tea']['cents']",
+        constant: "PRICES",
       },
     ]);
     expect(actor.upgrade(version(450), { keep: ["paid"] })).toMatchObject(FINE);

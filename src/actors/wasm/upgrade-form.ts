@@ -89,6 +89,7 @@ const reportSchema = z.object({
       name: text,
       reason: z.enum(["gone", "class", "value", "changed", "package"]),
       detail: text.optional(),
+      constant: text.optional(),
       newName: text.optional(),
     }),
   ),

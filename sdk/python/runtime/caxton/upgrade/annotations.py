@@ -4,11 +4,11 @@ import dataclasses
 import sys
 from collections.abc import Callable, Iterable
 from enum import Enum
-from types import NoneType, UnionType
+from types import NoneType, SimpleNamespace, UnionType
 from typing import Annotated, Any, ForwardRef, Literal, NewType, TypeAliasType, Union, get_args, get_origin
 
 from .fields import is_model
-from .files import is_own, is_standard
+from .files import files, is_own, is_standard
 from .shapes import ABSENT, MAPPING, SEQUENCE, SET, shapes
 
 # One side of a union: a class with the types of its parts, or `Literal` with one value. `object` takes all values.
@@ -28,6 +28,27 @@ def types_of(cls: Any) -> dict[str, list[Option]]:
     else:
         declared = {field.name: field.type for field in (dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else ())}
     return {name: _options(one, cls, 0) for name, one in declared.items()}
+
+
+def annotations_of(path: str) -> dict[str, Any]:
+    """Returns the declared types of the globals of a file."""
+    return vars(files[path].module).get("__annotations__", {}) if path in files else {}
+
+
+def own_classes_of(path: str, name: str) -> list[Option]:
+    """Returns the options of a global. They take any value wherever the code declares no class of the author."""
+    return _only_own(_options(annotations_of(path)[name], SimpleNamespace(__module__=files[path].module.__name__), 0))
+
+
+def _only_own(options: list[Option]) -> list[Option]:
+    narrowed = [(cls, parts if cls is Literal else [part and _only_own(part) for part in parts]) for cls, parts in options]
+    # A plain value may well stand in for an object of a subclass, as a text does for a member of a `StrEnum`.
+    has_own = any(
+        (is_own(cls) and not issubclass(cls, (str, int, dict, list))) or any(part and part is not _ANY for part in parts)
+        for cls, parts in narrowed
+        if cls is not Literal
+    )
+    return narrowed if has_own else _ANY
 
 
 def texts_of(options: list[Option]) -> list[str]:

@@ -1,12 +1,13 @@
 """Gives the new code's variables the values of the old ones, and reports what is kept and what is lost."""
 
-from collections.abc import Container
+from collections.abc import Container, Iterator
 from types import FunctionType
 from typing import Any
 
 from . import initial
 from .classes import Classes
 from .compare import Base
+from .constants import edited_step, first_objects
 from .files import is_own
 from .inner import caches
 from .keys import name_of
@@ -15,11 +16,12 @@ from .merge import LEFT_TO_CHECK, Merge
 from .packages import is_known
 from .pairs import Pair, Place, Slots
 from .report import Report
+from .retyped import misfit_of_global
 from .shapes import ABSENT, COMPOSITE, MAPPING, NAMED, is_immutable, items_of, shapes
-from .successors import ANY_CLASS, ANY_FUNCTION, guess_successor
+from .successors import ANY_CLASS, ANY_FUNCTION, guess_successor, may_have_successor
 from .survey import Losses, Survey
 from .targets import Field, Targets, names_of
-from .variable import Variable, package_in
+from .variable import Variable, idle, package_in
 
 # An edit of a large table would have a note for each row.
 _NOTES_MAX = 20
@@ -35,6 +37,8 @@ class Old:
         self.is_by_chance = False
         # True if it has keys from `id`.
         self.has_ids = False
+        # True if handlers have only assigned it its first value.
+        self.is_idle = False
         # Its name in the old code, if `rename` has changed that.
         self.first_name = ""
         self.base = ABSENT
@@ -59,13 +63,16 @@ class Assignment:
         self._slots = Slots()
         # The place of each variable that has a value and a successor.
         self._places: dict[str, Place] = {}
+        # The dropped variables that still held their first objects.
+        self._dropped: list[str] = []
 
     def run(self, replaced: Container[int], stale: Container[str]) -> None:
         """`replaced` is as for `Merge`, and `stale` has the cached functions and properties whose code is edited."""
         old, values = self._old, self._values
         for key in old:
             if self._is_named(key, self._drop):
-                values.pop(key, None)
+                if values.pop(key, None) is old[key].base and id(old[key].base) in self._base.objects:
+                    self._dropped.append(key)
                 self._report.gone.append(key)
             elif package_in(key) in self._caches or is_known(package_in(key)):
                 values.pop(key, None)
@@ -82,6 +89,9 @@ class Assignment:
         for key in self._places:
             if key in changed and targets[key].name + ORDER in stale and key not in self._report.migrated:
                 self._report.lose(key, "value", f"{key} is ordered by a function that the edit changes")
+        for key in self._places if not self._is_rollback else ():
+            if key in changed and (text := misfit_of_global(targets[key], values[key], self._classes.retyped.old_annotations)):
+                self._report.lose(key, "value", key + text)
         merge.apply()
         survey.redirect()
         self._put(targets, merge, survey)
@@ -120,8 +130,24 @@ class Assignment:
                 place = self._places[key] = Place(key, self._is_named(key, self._keep), is_filled, old.is_by_chance)
                 if value is not ABSENT:
                     merge.variable(self._slots, value, old.base, target.get(), place)
+        self._follow_dropped(targets, merge)
         merge.finish()
+        merge.conflicts = [one for one in merge.conflicts if one[1].name not in self._dropped]
         return merge
+
+    def _first_objects(self) -> Iterator[tuple[Any, str, str]]:
+        return first_objects(self._base, {key: old.base for key, old in self._old.items() if not old.is_imported})
+
+    def _follow_dropped(self, targets: dict[str, Variable], merge: Merge) -> None:
+        """Pairs the objects of dropped constants with the new code's. An object with data stays with those that refer to it."""
+        if not self._dropped:
+            return
+        merge.dropped = {id(value) for value, key, _ in self._first_objects() if key in self._dropped}
+        of_others = self._base.objects.keys() - merge.dropped
+        for key in self._dropped:
+            first = self._old[key].base
+            if key in targets and id(first) in merge.dropped and self._base.same(first, first, of_others):
+                merge.variable(Slots(), first, first, targets[key].get(), Place(key))
 
     def _account(self, targets: dict[str, Variable], changed: set[str], merge: Merge) -> dict[str, Variable]:
         """Lists the variables that are kept, gone or lost. Returns those that wait for a later version."""
@@ -131,7 +157,7 @@ class Assignment:
                 continue
             if key in targets:
                 report.kept += [key] * (key in changed)
-            elif key in changed and (self._is_rollback or old.is_parked):
+            elif key in changed and (self._is_rollback or old.is_parked or self._is_only_removed(key)):
                 parked[key] = variable = Variable(old.file, key.rpartition(":")[2], {key: old.base}, key)
                 variable.remember({}, self._base.content)
                 initial.parked.append(variable)
@@ -146,6 +172,10 @@ class Assignment:
                 report.gone.append(key)
         return parked
 
+    def _is_only_removed(self, key: str) -> bool:
+        """A reset such as `dark = False` must not block the removal of its variable, but a rename must take it along."""
+        return self._old[key].is_idle and not may_have_successor(key, self._values[key], self._classes.old_names)
+
     def _lose_variable(self, key: str) -> None:
         """A variable of a function or class that seems to be renamed is reported as that, because it follows its rename."""
         names, (owner, dot, _) = self._classes.old_names, key.partition(".")
@@ -154,7 +184,8 @@ class Assignment:
         if len(found) == 1:
             self._report.lose(owner, "gone", "", found[0])
         else:
-            self._report.lose(key, "gone", "", guess_successor(key, self._old[key].base, names))
+            old = self._values[key] if self._old[key].base is ABSENT else self._old[key].base
+            self._report.lose(key, "gone", "", guess_successor(key, old, names))
 
     def _settle(self, merge: Merge, survey: Survey) -> None:
         """Reports what is lost. The state of packages that can't be carried is left out: the check knows the caches."""
@@ -186,6 +217,7 @@ class Assignment:
                 else:
                     way = f". If {place.package} has only caches, list it in spec.upgrade.caches" * bool(place.package)
                     lost = {loss: path + way * (loss[0] == "value") for loss, path in found.items()} | lost
+        constants = self._name_constants(merge)
         failed = (failed | {package_in(place.name) for _, place, _ in merge.conflicts}) - {""}
         # The check has no first state of these.
         for package in sorted(failed & {name.partition(".")[0] for name in initial.late_modules}):
@@ -208,12 +240,26 @@ class Assignment:
             else:
                 like = {"class": ANY_CLASS, "function": ANY_FUNCTION}.get(reason)
                 new_name = like and guess_successor(name, like, self._classes.old_names)
-                report.lose(name, "class" if like else reason, detail, new_name)
+                report.lose(name, "class" if like else reason, detail, new_name, constants.get(detail))
                 report.added += self._classes.new_fields(name) if reason == "gone" else []
         notes = [(place.path, text) for place, text in merge.notes if not package_in(place.name)]
         for at, (name, text) in enumerate(survey.notes + notes):
             if at < _NOTES_MAX or text == LEFT_TO_CHECK:
                 report.note(name, text)
+
+    def _name_constants(self, merge: Merge) -> dict[str, str]:
+        """Adds a conflict for each reference to an edited object. Returns the variables to drop, by the details of these."""
+        wanted = {id(value) for _, value in merge.edited_references.values()}
+        homes = {id(value): (key, path) for value, key, path in (self._first_objects() if wanted else ()) if id(value) in wanted}
+        constants = {}
+        for place, value in merge.edited_references.values():
+            text = " refers to a first value that the new code has edited"
+            key, path = homes.get(id(value), ("", ""))
+            if key and not package_in(key):
+                text += f": {path}{edited_step(self._base, value, merge.moved[id(value)][1])}"
+                constants[place.path + text] = key
+            merge.conflicts.append(("changed", place, text))
+        return constants
 
     def _report_orphans(self, merge: Merge, lost: Losses) -> None:
         for place, gained in merge.orphans:
@@ -246,6 +292,7 @@ class Assignment:
                 for variable in initial.variables:
                     variable.forget({id(target.holder): {target.key}})
             elif key in self._slots.chosen:
+                idle.update({target: value} if self._old[key].is_idle else {})
                 target.initial = ABSENT
             if key not in self._slots.unwritten and (value is ABSENT or survey.final(value) is not ABSENT):
                 target.put(survey.final(value))

@@ -18,7 +18,7 @@ from .shapes import (
     is_immutable,
     shapes,
 )
-from .variable import Variable
+from .variable import Variable, idle
 
 # The start and the end of the contents of a variable's objects, by their ids.
 Spans = dict[int, tuple[int, int]]
@@ -50,6 +50,7 @@ def forget_assigned(variables: list[Variable]) -> None:
     assigned = {key: {*_caxton.assigned_in(holder)} for key, holder in holders.items()}
     for variable in variables:
         if variable.key in assigned[id(variable.holder)] and _is_choice(variable.initial, {*map(id, variable.objects)}):
+            idle.setdefault(variable, variable.initial)
             variable.initial = ABSENT
         has_models = any(map(is_model, {*map(type, variable.objects)}))
         if has_models or any(_caxton.assigned_in(part) for value in variable.objects for part in _owners(value)):

@@ -65,6 +65,8 @@ class _Plan:
         # The new names of these, by their positions.
         self.removed: dict[int, str] = {}
         self.defaults: dict[str, Default] = {}
+        # The new fields that these objects have already, as after a rollback.
+        self.present: set[str] = set()
         self.is_plain = False
         # For a model of pydantic 2: the new name of each field that has lost its own.
         self.renamed: dict[str, str | None] | None = None
@@ -89,6 +91,8 @@ class Classes:
         self.removed: dict[int, tuple[Any, dict[str, Any]]] = {}
         # By the id of an initial object that the actor has changed: the initial values of these fields.
         self._removed_initial: dict[int, dict[str, Any]] = {}
+        # By the id of an object: `present` of its plan.
+        self._present: dict[int, set[str]] = {}
         # The old default of each field that is gone.
         self._removed_defaults: dict[tuple[type, str], Any] = {}
         # New fields without a default, which each object of a class needs.
@@ -191,6 +195,8 @@ class Classes:
                 set_attribute(target, name, value)
             for name, default in plan.defaults.items():
                 set_attribute(target, name, default(target))
+        if plan.present:
+            self._present[id(target)] = plan.present
         if plan.renamed is not None:
             self._models.append((target, plan.renamed))
 
@@ -200,13 +206,13 @@ class Classes:
             complete_model(*self._models.pop())
 
     def initial_attributes(self, target: Any, before: dict[str, Any]) -> dict[str, Any]:
-        """Adapts the attributes that an object had after the old top level. The fields that are new count as unchanged."""
+        """Adapts the attributes that an object had after the old top level. New fields with defaults count as unchanged."""
         plan = self._plan(type(target), tuple(before))
         found = {name: value for name, value in zip(plan.names, before.values(), strict=True) if name is not None}
         self._removed_initial[id(target)] = {
             plan.removed[at]: one for at, one in enumerate(before.values()) if at in plan.removed
         }
-        new = plan.defaults.keys() - self._before.get(type(target), ("", {}))[1].keys()
+        new = plan.defaults.keys() - self._before.get(type(target), ("", {}))[1].keys() - self._present.get(id(target), set())
         return found | {name: value for name, value in attributes_of(target).items() if name in new}
 
     def judge_removed(self, initial: Container[int], same: Callable[[Any, Any], bool]) -> Iterator[Any]:
@@ -300,6 +306,7 @@ class Classes:
             elif default in (REQUIRED, COMPUTED) and (default == REQUIRED or not hasattr(cls, name) or name in shape.slots):
                 self._needed.setdefault(cls, {})[name] = default
                 self.doubtful.add(cls)
+        plan.present = (fields.keys() - old_fields.keys()) & {*names}
         is_described = any(hasattr(type(getattr(cls, name, None)), "__set__") for name in set(names) - shape.slots.keys())
         plan.is_plain = plan.names == list(names) and not plan.defaults and not is_described and "__dict__" not in names
         if is_model(cls) and (not plan.is_plain or has_side_values(cls) or "__pydantic_fields_set__" not in names):

@@ -6,14 +6,14 @@ from typing import Any
 
 from . import initial
 from .addresses import replace_ids
-from .annotations import texts_of, types_of
+from .annotations import annotations_of, texts_of, types_of
 from .assignments import forget_assigned
 from .files import assigned, files
 from .memos import fingerprints
 from .records import FORMAT
-from .shapes import ABSENT, LEAF, MAPPING, NAMED, OBJECT, SEQUENCE, attributes_of, items_of, shapes
+from .shapes import ABSENT, LEAF, MAPPING, NAMED, OBJECT, SEQUENCE, attributes_of, is_immutable, items_of, shapes
 from .tombstones import add_to_first_contents
-from .variable import Variable, as_assigned
+from .variable import Variable, as_assigned, idle
 from .writer import Writer
 
 # An unchanged variable with more contents or characters is exported only on request.
@@ -49,6 +49,8 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "names": [one.name for one in initial.variables],
         "assigned": sorted(assigned),
         "types": dict(_declared_types()),
+        "annotations": {path: {name: str(one) for name, one in annotations_of(path).items()} for path in files},
+        "idle": [numbers[one] for one in everything if one in idle and one.get() is idle[one] and is_immutable(idle[one])],
         "cached": cached,
         "ids": [numbers[one] for one in with_ids],
         "packages": [name for name in initial.late_modules if name.partition(".")[0] in packages],

@@ -77,6 +77,10 @@ class Merge:
         self.orphans: list[tuple[Place, list[str]]] = []
         # Lists that handlers have rewritten, so that an edit has no clear position in them.
         self.missed_edits: list[Place] = []
+        # By the name of a variable: the place of its first reference to an edited first object, and that object.
+        self.edited_references: dict[str, tuple[Place, Any]] = {}
+        # Ids of the first objects of dropped variables. Stored references follow their edits.
+        self.dropped: set[int] = set()
         self._claimed: set[int] = set()
         # Ids of the objects whose references need no further comparison.
         self._judged: set[int] = set()
@@ -106,13 +110,16 @@ class Merge:
         theirs = self.moved[id(value)][1]
         if id(value) not in self.base.objects or id(theirs) not in self._claimed or id(value) in self._judged:
             return True
+        if id(value) in self.dropped and not is_kept:
+            return True
         self._judged.add(id(value))
         is_edited = self.base.would_change(value, theirs, may_gain=not is_kept)
         if is_edited and (is_kept or shapes[type(value)].kind == COMPOSITE):
             del self.moved[id(value)]
             return False
         if is_edited:
-            self.conflicts.append(("changed", place(), " refers to a first value that the new code has edited"))
+            found = place()
+            self.edited_references.setdefault(found.name, (found, value))
         return True
 
     def is_edited(self, pair: Pair) -> bool:
@@ -391,7 +398,14 @@ class Merge:
             self.later(partial(self.reunite, base[at], theirs[other], place.at(f"[{at}]")))
         first = self.base.first_items.get(id(ours), base)
         if has_base and not place.is_whole and place.owner is None and self.base.is_edited(first, theirs):
-            self.missed_edits.append(place) if self._concerns(ours, base, theirs) else self.note_edit(place)
+            if self._concerns(ours, base, theirs):
+                self.missed_edits.append(place)
+            elif not self._is_from_migration(ours, place):
+                self.note_edit(place)
+
+    def _is_from_migration(self, ours: Any, place: Place) -> bool:
+        is_new = id(ours) not in self.base.objects and id(ours) not in self._replaced
+        return id(ours) in self.base.migrated or (is_new and place.is_filled and not place.is_by_chance)
 
     def _concerns(self, ours: Any, base: list[Any], theirs: list[Any]) -> bool:
         """Whether the edit of a written list adds items to a list that began with the first ones, or changes one that is left."""

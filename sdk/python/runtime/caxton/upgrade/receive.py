@@ -39,7 +39,7 @@ class Import:
         self._old: dict[str, Old] = {}
         # The values by name. A variable that the actor has no part in is here only for migrations and `keep`.
         self._values: dict[str, Any] = {}
-        # The variables from which `rename` has taken a field.
+        # The variables from which `rename` or a migration has taken a field.
         self._emptied: list[str] = []
         self._first_items: dict[int, list[Any]] = {}
         self._report = Report()
@@ -59,6 +59,7 @@ class Import:
         self._classes.old_names = {*header["names"]}
         self._classes.old_assigned = {*header.get("assigned", ())}
         self._classes.retyped.old_types = header.get("types", {})
+        self._classes.retyped.old_annotations = header.get("annotations", {})
         base = self._read(reader, header)
         del reader
         replaced = self._replacements(base) if len(header["migrations"]) < len(self._migrations) else {}
@@ -97,6 +98,8 @@ class Import:
         self._old = {name: Old(file, *flags) for name, (file, _, *flags) in zip(names, listed, strict=True)}
         for at in header.get("ids", ()):
             self._old[names[at]].has_ids = True
+        for at in header.get("idle", ()):
+            self._old[names[at]].is_idle = True
         for at in header.get("drawn", ()):
             self._old[names[at]].is_by_chance = True
         changed: dict[int, list[Any]] = {}
@@ -148,6 +151,9 @@ class Import:
                 new = made.pop(id(before[key]), None) if shapes[type(before[key])].kind > COMPOSITE else None
                 self._old = {new if one == key and new else one: old for one, old in self._old.items() if one != key or new}
                 self._report.gone.append(key)
+                # For the check, `Chat.turns` is no variable, but a field of `Chat`.
+                owner, dot, _ = key.rpartition(":")[2].partition(".")
+                self._emptied += [owner] * bool(dot)
             self._values = hidden | self._values
             self._report.migrations.append(name)
         for rename in renames:

@@ -14,9 +14,12 @@ class Report:
         self.lost: list[dict[str, str]] = []
         self.notes: list[dict[str, str]] = []
 
-    def lose(self, name: str, reason: str, detail: str = "", new_name: str | None = None) -> None:
-        """The reason "changed" says that `keep` with this name settles it. `new_name` is a guess for `rename`."""
-        self.lost.append({"name": name, "reason": reason, "detail": detail} | ({"newName": new_name} if new_name else {}))
+    def lose(self, name: str, reason: str, detail: str = "", new_name: str | None = None, constant: str | None = None) -> None:
+        """The reason "changed" says that `keep` with this name settles it, and so does a drop of `constant`.
+
+        `new_name` is a guess for `rename`."""
+        hints = {key: value for key, value in (("newName", new_name), ("constant", constant)) if value}
+        self.lost.append({"name": name, "reason": reason, "detail": detail} | hints)
 
     def note(self, name: str, text: str) -> None:
         if {"name": name, "text": text} not in self.notes:

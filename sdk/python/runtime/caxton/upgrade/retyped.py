@@ -3,9 +3,10 @@
 from collections.abc import Callable, Container, Iterator
 from typing import Any
 
-from .annotations import Option, fits, texts_of, types_of
+from .annotations import Option, annotations_of, fits, own_classes_of, texts_of, types_of
 from .fields import is_model
 from .shapes import ABSENT, attributes_of
+from .variable import Variable
 
 
 class Retyped:
@@ -14,6 +15,8 @@ class Retyped:
     def __init__(self) -> None:
         # By module and name of each class, the texts of each field. Exports of earlier releases have none.
         self.old_types: dict[str, dict[str, list[str]]] = {}
+        # By file and name of each global, the text of its annotation. They have none of these either.
+        self.old_annotations: dict[str, dict[str, str]] = {}
         self._fields: dict[type, dict[str, list[Option]]] = {}
 
     def compare(self, cls: Any, old_name: str, renamed: Callable[[str, Container[str]], str]) -> bool:
@@ -35,6 +38,25 @@ class Retyped:
                 continue
             text = f" holds a value of the type {type(value).__name__} that does not fit {' | '.join(texts_of(options))}"
             yield name, f".{name}{text}, which the new code declares: convert it in a migration"
+
+
+def misfit_of_global(target: Variable, value: Any, old_annotations: dict[str, dict[str, str]]) -> str:
+    """Returns the end of a sentence if plain values are where a new annotation declares a class of the author, or else ""."""
+    declared = annotations_of(target.file).get(target.name)
+    if declared is None or target.file not in old_annotations or old_annotations[target.file].get(target.name) == str(declared):
+        return ""
+    options = own_classes_of(target.file, target.name)
+    # The merge converts or refuses a value of another class than the first one.
+    is_converted = type(value) is not type(target.get()) and target.get() is not None
+    # An annotation that the new first value breaks says nothing.
+    if is_converted or fits(value, options, _if_plain, False) or not fits(target.get(), options, _if_plain, False):
+        return ""
+    return f" holds plain values where the new code declares {' | '.join(texts_of(options))}: convert it in a migration"
+
+
+def _if_plain(value: Any) -> Any:
+    """Objects have their own rules."""
+    return value if type(value) in (str, dict, list, tuple) else ABSENT
 
 
 def _has_default_none(cls: Any, name: str) -> bool:

@@ -14,12 +14,23 @@ ANY_CLASS, ANY_FUNCTION = object, lambda: None
 
 def guess_successor(name: str, old: Any, old_names: Container[str]) -> str | None:
     """Looks for a field with this name in a new object, then for new variables of the same kind, then in all objects."""
+    found = _candidates(name, old, old_names)
+    return found[0] if len(found) == 1 and "." not in name else None
+
+
+def may_have_successor(name: str, old: Any, old_names: Container[str]) -> bool:
+    """None can stand for a value of any kind, and a field may have moved with its class."""
+    added = [one.initial for one in initial.variables if one.name not in old_names and shapes[type(one.initial)].kind != NAMED]
+    is_open = old is None or "." in name or any(one is None for one in added)
+    return bool(_candidates(name, old, old_names) or (is_open and added))
+
+
+def _candidates(name: str, old: Any, old_names: Container[str]) -> list[str]:
     declared = [one for one in initial.variables if one.origin is None and "." not in one.name]
     added = [one for one in declared if one.name not in old_names]
     fields = {one: f"{one.name}.{name}" for one in declared if field_in(one.initial, name) is not ABSENT}
     alike = [one.name for one in added if _kind_of(one.initial) is _kind_of(old)]
-    found = [fields[one] for one in added if one in fields] or alike or [*fields.values()]
-    return found[0] if len(found) == 1 and "." not in name else None
+    return [fields[one] for one in added if one in fields] or alike or [*fields.values()]
 
 
 def _kind_of(value: Any) -> type:

@@ -175,6 +175,8 @@ class DefaultArgument(Variable):
 
 # The variables of closures, by the ids of their cells.
 cells: dict[int, Variable] = {}
+# The first values that handlers have assigned to their variables, whose `initial` is ABSENT for that reason.
+idle: dict[Variable, Any] = {}
 # Ids of the functions and classes whose variables are recorded.
 visited: set[int] = set()
 
