@@ -53,7 +53,7 @@ test("a running machine of xstate can be kept from an edit", async () => {
 test("an edited formula is refused while its result is stored", async () => {
   const { actor, edited } = await usedAndEdited(`import { atom, createStore } from "jotai/vanilla";
     import { computed, signal } from "@preact/signals-core";
-    const WORD = "first", store = createStore(), count = atom(0), texts = signal([""]);
+    const WORD = String("first"), store = createStore(), count = atom(0), texts = signal([""]);
     const label = atom((get) => get(count) + "first"), joined = computed(() => texts.value.map(() => WORD).join());
     export function onMessage() { store.set(count, 1); return store.get(label) + joined.value; }`);
   expect(

@@ -192,7 +192,8 @@ export class Upgrader {
     if (to.migrations === undefined || request.isLimited) return exported;
     const settings = this.settingsOf(actor, from, to);
     const { changes } = settings;
-    const isPlain = way === "hooks" && !isRehearsal && changes.renames.length === 0;
+    const isPlain =
+      way === "hooks" && !isRehearsal && changes.renames.length === 0 && !changes.spentDrops;
     const caches = to.guestKind === "python" ? settings.caches : [];
     const instructions = caches.length > 0 ? { ...changes, caches } : changes;
     return isPlain ? exported : withInstructions(way, instructions, exported);

@@ -84,6 +84,12 @@ const ARRIVING: Record<string, readonly [...Program, expected: unknown]> = {
     "on",
     { stop: true, go: true },
   ],
+  "collections whose objects are now made on the spot": [
+    "const make = () => ({ n: 1 }), all = new Map(), db = { count: 0 };",
+    "db.count++; all.set(m.text, «make()|{ n: 1 }»); db[m.text] = «make()|{ n: 1 }»",
+    "[all, db, make()]",
+    [[["go", { n: 1 }]], { count: 1, go: { n: 1 } }, { n: 1 }],
+  ],
   "a field that gets an underscore and accessors": [
     "class Account { «sum = 0;|_sum = 0; get sum() { return this._sum; }» } const top = new Account(), all = [];",
     "all.push(top, new Account()); «for (const one of all) one.sum++|»",

@@ -81,7 +81,7 @@ export class Copier {
   word(held: Held, place: Place): Word {
     if (typeof held !== "number") {
       if (
-        this.#parts.edits.wantsObject(place) &&
+        this.#parts.edits.wantsObject(held, place) &&
         !isEmpty(held) &&
         !this.#sides.names.changes.isRollback
       )

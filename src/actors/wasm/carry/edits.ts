@@ -6,7 +6,7 @@ import { type Held, isBrand, LAZY, type Slot, slotsById } from "./items.ts";
 import { isOwn } from "./names.ts";
 import { isPackage, type Owners } from "./owners.ts";
 import type { Pair } from "./pairs.ts";
-import { type Place, placeName, stepName, stepText } from "./places.ts";
+import { type Place, placeName, stepText } from "./places.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
 
@@ -141,14 +141,18 @@ export class Edits {
     });
   }
 
-  /** Whether the place is in a collection to which the new code adds only objects, unlike the old code. */
-  wantsObject({ parent, step, root }: Place): boolean {
+  /** Whether a value is an item of a collection to which the new code adds only objects, unlike the old code. */
+  wantsObject(held: Held, { parent, step, root }: Place): boolean {
     const [old, next] = [this.#sides.first.program, this.#sides.next.program];
     if (parent === undefined || root.origin !== AUTHOR || root.isWhole === true) return false;
-    this.#reformed ??= sourcesOf(old).storedForms.changedIn(sourcesOf(next).storedForms);
-    return (
-      this.#reformed.size > 0 && stepName(step) !== "" && this.#reformed.has(placeName(parent))
+    this.#reformed ??= sourcesOf(old).storedForms.changedIn(sourcesOf(next).storedForms, (name) =>
+      this.#sides.names.renamed(name),
     );
+    if (this.#reformed.size === 0 || step === undefined) return false;
+    const isKeyed = (slot: Slot): boolean =>
+      slot.kind === "entry" || (slot.kind === "field" && !sourcesOf(next).members.has(slot.name));
+    const isItem = typeof step === "number" || (step.value === held && isKeyed(step));
+    return isItem && this.#reformed.has(placeName(parent));
   }
 
   /** The reactive values whose formulas are edited, with the names of their variables. */

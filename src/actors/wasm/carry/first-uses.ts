@@ -4,13 +4,12 @@
  */
 import type { AnyNode, AssignmentExpression, CallExpression } from "acorn";
 import { recursive, type RecursiveVisitors, simple } from "acorn-walk";
-import { withoutNumber } from "../heap/program-outline.ts";
 import { nameOf } from "./node-names.ts";
 
 /** The usual name of a handler's context, which holds no input. */
 const CONTEXT = /^ctx\d*$/;
 /** What a context with another name has for a client. */
-const OF_CONTEXT = /^(context|env|c)\.(secret|config)$/;
+const OF_CONTEXT = /^(context|env)\.(secret|config)$/;
 const FUNCTION_TYPE = /^(ArrowFunctionExpression|Function(Expression|Declaration))$/;
 
 export class FirstUses {
@@ -80,14 +79,9 @@ export class FirstUses {
         if (isCalled && "body" in value) due.add(value.body as AnyNode);
         return;
       }
-      // A formula depends on which signal it reads, but not on the first value of that.
-      const isSignal =
-        isDeep &&
-        value?.type === "CallExpression" &&
-        !this.#declared.has(nameOf(value.callee)) &&
-        !hasFunction(value);
-      if (isSignal) words.push(withoutNumber(identifier));
-      else if (value) due.add(value);
+      // Two signals may have equal first values.
+      if (isDeep && value?.type === "CallExpression") words.push(identifier);
+      if (value) due.add(value);
     };
     const record = (node: AnyNode): void => {
       if (!isLogging(node))
@@ -119,7 +113,9 @@ export class FirstUses {
       CallExpression: (node) => {
         const { callee, arguments: args } = node;
         if (isLogging(node)) return;
-        if (callee.type === "Identifier") follow(callee.name, true);
+        if (callee.type === "Identifier" && this.#declared.has(callee.name))
+          follow(callee.name, true);
+        else words.push(nameOf(callee));
         for (const one of [callee, ...args]) due.add(one);
       },
     };

@@ -11,20 +11,35 @@ export class StoredForms {
 
   /** Takes each call and assignment of the author's files. */
   add(node: AnyNode): void {
-    const isCall = node.type === "CallExpression";
-    const target = isCall ? node.callee : "left" in node ? node.left : undefined;
-    const value = isCall ? node.arguments.at(-1) : "right" in node ? node.right : undefined;
-    if (target?.type !== "MemberExpression" || value === undefined) return;
-    if (isCall ? !ADDING.test(nameOf(target)) : !target.computed) return;
-    const name = nameOf(target.object);
-    const isObject = OBJECT_TYPE.test(value.type);
-    this.#hasOnlyObjects.set(name, isObject && this.#hasOnlyObjects.get(name) !== false);
+    if (node.type === "CallExpression") {
+      const { callee, arguments: args } = node;
+      if (callee.type === "MemberExpression" && ADDING.test(nameOf(callee)))
+        this.#note(callee.object, nameOf(callee) === "set" ? args.slice(1) : args);
+    } else if (node.type === "AssignmentExpression") {
+      const { left, right } = node;
+      if (left.type === "MemberExpression" && left.computed) this.#note(left.object, [right]);
+      // As in `history = [...history, text]`.
+      if (right.type === "ArrayExpression")
+        this.#note(
+          left,
+          right.elements.filter((one) => one?.type !== "SpreadElement"),
+        );
+    }
   }
 
-  changedIn(next: StoredForms): Set<string> {
+  #note(collection: AnyNode, values: readonly (AnyNode | null)[]): void {
+    const name = nameOf(collection);
+    for (const value of values)
+      this.#hasOnlyObjects.set(
+        name,
+        OBJECT_TYPE.test(value?.type ?? "") && this.#hasOnlyObjects.get(name) !== false,
+      );
+  }
+
+  changedIn(next: StoredForms, renamed: (name: string) => string): Set<string> {
     const mayHavePlain = this.#hasOnlyObjects
       .keys()
       .filter((name) => !this.#hasOnlyObjects.get(name));
-    return new Set(mayHavePlain.filter((name) => next.#hasOnlyObjects.get(name) === true));
+    return new Set(mayHavePlain.filter((name) => next.#hasOnlyObjects.get(renamed(name)) === true));
   }
 }

@@ -38,14 +38,25 @@ function repeats(objects: Objects, { set }: Timer): boolean {
   return !isEmpty(objects.field(set, "everyMs"));
 }
 
-/** Returns the bytecode of a timer's callback, or 0, and its delays. */
-function scheduleOf(objects: Objects, { ref, set }: Timer): [number, string] {
+function callbackOf(objects: Objects, { ref }: Timer): Held | undefined {
   const fire = objects.field(ref, "fire");
   const cell =
     typeof fire === "number"
       ? objects.read(fire).slots.find(({ name }) => name === "callback")
       : undefined;
-  const callback = cell && objects.cellValue(cell.value as Ref);
+  return cell && objects.cellValue(cell.value as Ref);
+}
+
+function isWrapper(objects: Objects, code: Ref): boolean {
+  const captured = objects
+    .read(code)
+    .slots.flatMap(({ kind, value }) => (kind === "cell" ? objects.cellValue(value as Ref) : []));
+  return captured.some((one) => typeof one === "number" && objects.isCode(one));
+}
+
+/** Returns the bytecode of a timer's callback, or 0, and its delays. */
+function scheduleOf(objects: Objects, timer: Timer): [number, string] {
+  const [callback, { set }] = [callbackOf(objects, timer), timer];
   const delays = ["delayMs", "everyMs"].map((name) =>
     objects.show(objects.field(set, name) as Plain),
   );
@@ -140,11 +151,10 @@ function endedAmong({ first, actor, next, pairs }: Sides, fresh: ReadonlySet<Tim
     for (const old of olds) {
       const [bytecode, delays] = scheduleOf(first.objects, old);
       const hasOwnCode =
-        bytecode !== 0 &&
-        first.objects.scopes.codeOf(bytecode).captured.every((one) => typeof one !== "string");
+        bytecode !== 0 && !isWrapper(first.objects, callbackOf(first.objects, old) as Ref);
       const found = left.values().find((one) => {
         const [code, others] = scheduleOf(next.objects, one);
-        // A callback with captured variables may be the wrapper of many, so only its delay tells which one it is.
+        // Only its delay tells what the wrapper of another function stands for.
         const isAlike =
           mayHaveOtherDelay &&
           hasOwnCode &&

@@ -365,14 +365,14 @@ export class Comparison {
       });
   }
 
-  /** Whether it is one of the author's functions, and no variable holds it. */
+  /** Whether it is one of the author's functions, and no variable holds it that the new code has too. */
   #isOwnMethod(value: Value): boolean {
-    const { old } = this.#sides;
+    const { old, declared } = this.#sides;
     const content = typeof value === "number" ? old.read(value) : NOTHING;
     return (
       isCode(content) &&
       content.origin === AUTHOR &&
-      !old.variables().some((one) => one.value === value)
+      !old.variables().some((one) => one.value === value && declared.successorOf(one) !== undefined)
     );
   }
 
