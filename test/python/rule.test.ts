@@ -307,7 +307,8 @@ user, state = User(), ${value ? `{"notify": ${value}}\nnotify = ${value}` : "{}"
     expect(actor.upgrade("dark_mode = True").lost).toMatchObject([
       { name: "dark", reason: "gone", newName: "dark_mode" },
     ]);
-    expect(actor.upgrade("rows = []")).toMatchObject(FINE);
+    expect(actor.upgrade("settings = {'dark_mode': True}").lost).toMatchObject([{ name: "dark" }]);
+    expect(actor.upgrade("def other(): pass")).toMatchObject(FINE);
     expect(actor.upgrade("dark = True")).toMatchObject(FINE);
     expect(actor.run("dark")).toBe("False");
   });

@@ -287,6 +287,15 @@ test("a refusal names each lost field, and only new variables that could take th
   expect(variables.report!.lost).toMatchObject([{ newName: "" }, { newName: "lines" }]);
 });
 
+test("a variable that was assigned its first value does not vanish into an object", async () => {
+  const program = [
+    "«let dark = false|const settings = { darkMode: true }»;",
+    "«dark|settings.darkMode» = false",
+    "0",
+  ] as const;
+  expect((await upgraded(program)).report!.lost).toMatchObject([{ name: "dark" }]);
+});
+
 test("the static fields of a class don't pass to a function", async () => {
   const program = [
     "«class Users { static all = []; }|const all = []; function add() {}»",

@@ -12,6 +12,7 @@ import type { Place, Root } from "./places.ts";
 import type { TopVariable } from "./scopes.ts";
 import { Settling, WHOLE } from "./settling.ts";
 import type { Sides } from "./sides.ts";
+import { sourcesOf } from "./sources.ts";
 import { deletedIds } from "./tombstones.ts";
 import { HEAD } from "./writes.ts";
 
@@ -182,7 +183,7 @@ export class Variables {
       const isChoice =
         successor === undefined &&
         assigned.has(root.key) &&
-        (names.changes.isRollback || this.#newNameOf(old, keys) !== "");
+        (names.changes.isRollback || this.#mayHaveMoved(old, keys));
       const hasData = parked !== undefined || placer.gone.has(number!) || isChoice;
       if (
         names.isDropped(root.key) ||
@@ -226,6 +227,17 @@ export class Variables {
       const isCode = typeof value === "number" && next.objects.isCode(value);
       if (!taken.has(variable) && !isCode && variable.name !== "exports") report.added.add(key);
     }
+  }
+
+  /** Whether the new code has a new variable with data, or a field with the name of the old one. */
+  #mayHaveMoved({ name }: OldVariable, keys: ReadonlyMap<TopVariable, string>): boolean {
+    const { objects, program } = this.#sides.next;
+    const isNew = (variable: TopVariable): boolean => {
+      const value = objects.cellValue(variable.cell);
+      const isCode = typeof value === "number" && objects.isCode(value);
+      return !isCode && !this.all.some(({ successor }) => successor === variable);
+    };
+    return keys.keys().some(isNew) || sourcesOf(program).members.has(name);
   }
 
   /** Returns the only new variable whose value has the same form. "" if there is none, and undefined if there are several. */

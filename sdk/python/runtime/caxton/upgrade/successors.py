@@ -19,10 +19,9 @@ def guess_successor(name: str, old: Any, old_names: Container[str]) -> str | Non
 
 
 def may_have_successor(name: str, old: Any, old_names: Container[str]) -> bool:
-    """None can stand for a value of any kind, and a field may have moved with its class."""
-    added = [one.initial for one in initial.variables if one.name not in old_names and shapes[type(one.initial)].kind != NAMED]
-    is_open = old is None or "." in name or any(one is None for one in added)
-    return bool(_candidates(name, old, old_names) or (is_open and added))
+    """Any new variable with data counts, because the value may have moved into it, or have got another type."""
+    has_added = any(one.name not in old_names and shapes[type(one.initial)].kind != NAMED for one in initial.variables)
+    return has_added or bool(_candidates(name, old, old_names))
 
 
 def _candidates(name: str, old: Any, old_names: Container[str]) -> list[str]:
