@@ -80,11 +80,13 @@ test("a document of yjs that is kept has the part that the edit adds", async () 
 
 test.each(Object.entries({ ...STATEFUL, ...WITH_DATA }))(
   "the data of %s outlives an edit and its rollback",
-  async (_, [top, write, read]) => {
+  async (name, [top, write, read]) => {
     const { actor, edited } = await usedAndEdited(`${top}
     export async function onMessage({ text }) { console.log("first"); ${write}; return JSON.stringify(${read}); }`);
     const upgraded = actor.upgrade(edited);
-    expect(upgraded.report).toMatchObject({ lost: [], notes: [] });
+    // That graph keeps the old description of its tool.
+    const notes = name.includes("graph that a handler") ? [{ name: "agent" }] : [];
+    expect(upgraded.report).toMatchObject({ lost: [], notes });
     expect(upgraded.ask("c")).toBe(actor.ask("c"));
     const back = upgraded.upgrade(actor.code, { isRollback: true });
     expect(back.report!.lost).toEqual([]);

@@ -82,6 +82,10 @@ export const upgradeSchema = z
       .refine((names) => new Set(Object.values(names)).size === Object.keys(names).length, {
         error: "must not give two variables the same name: merge them in a migration",
       })
+      .refine((names) => !Object.values(names).includes("*.NEW_NAME"), {
+        error:
+          "has the placeholder of a refusal: put the new name of the field in the place of NEW_NAME",
+      })
       .optional()
       .meta({
         description: "New names of variables and classes, by their old names.",

@@ -216,6 +216,15 @@ const REFUSED: Record<string, Refusal> = {
     { renames: [rename("dark", "darkMode")] },
     false,
   ],
+  "the form of a variable that starts empty": [
+    "let token = null;",
+    `if (m.text === "out") token = null; token ??= «"a"|{ value: "a" }»`,
+    "token",
+    "token",
+    "token is a plain value",
+    { keep: ["token"] },
+    "a",
+  ],
   "a status": [
     "const orders = [];",
     `orders.push({ status: «"open"|"new"» })`,

@@ -9,6 +9,7 @@ import type { Pair } from "./pairs.ts";
 import { type Place, placeName, stepText } from "./places.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
+import { ASSIGNED } from "./stored-forms.ts";
 
 export interface Edit extends Pair {
   /** The ids of the old slots that have another value, or are gone. New code is no edit. */
@@ -141,7 +142,7 @@ export class Edits {
     });
   }
 
-  /** Whether a value is an item of a collection to which the new code adds only objects, unlike the old code. */
+  /** Whether a value is in a variable or a collection in which the new code stores only objects, unlike the old code. */
   wantsObject(held: Held, { parent, step, root }: Place): boolean {
     const [old, next] = [this.#sides.first.program, this.#sides.next.program];
     if (parent === undefined || root.origin !== AUTHOR || root.isWhole === true) return false;
@@ -149,6 +150,7 @@ export class Edits {
       this.#sides.names.renamed(name),
     );
     if (this.#reformed.size === 0 || step === undefined) return false;
+    if (parent.parent === undefined) return this.#reformed.has(ASSIGNED + placeName(parent));
     const isKeyed = (slot: Slot): boolean =>
       slot.kind === "entry" || (slot.kind === "field" && !sourcesOf(next).members.has(slot.name));
     const isItem = typeof step === "number" || (step.value === held && isKeyed(step));

@@ -4,7 +4,7 @@
  */
 import type { AnyNode, AssignmentExpression, CallExpression } from "acorn";
 import { recursive, type RecursiveVisitors, simple } from "acorn-walk";
-import { nameOf } from "./node-names.ts";
+import { isEmpty, nameOf } from "./node-names.ts";
 
 /** The usual name of a handler's context, which holds no input. */
 const CONTEXT = /^ctx\d*$/;
@@ -170,11 +170,6 @@ function testOf(test: AnyNode): { name: string; isSet: boolean } {
   if (test.type === "BinaryExpression" && /^[=!]=/.test(test.operator) && isEmpty(test.right))
     return { name: testOf(test.left).name, isSet: test.operator.startsWith("!") };
   return { name: test.type === "Literal" ? "" : nameOf(test), isSet: true };
-}
-
-function isEmpty(node: AnyNode): boolean {
-  if (node.type === "Literal") return node.raw === "null" || node.value === false;
-  return node.type === "UnaryExpression" ? node.operator === "void" : nameOf(node) === "undefined";
 }
 
 /** Returns the names that differ from call to call in the last of these nested functions: parameters, and what is computed from them. */

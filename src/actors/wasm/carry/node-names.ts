@@ -21,3 +21,9 @@ export function keyName(key: AnyNode, isComputed: boolean): string {
   if (key.type === "PrivateIdentifier") return `#${key.name}`;
   return key.type === "Identifier" && !isComputed ? key.name : `[${nameOf(key)}]`;
 }
+
+/** Whether an expression is `null`, `undefined` or `false`. */
+export function isEmpty(node: AnyNode): boolean {
+  if (node.type === "Literal") return node.raw === "null" || node.value === false;
+  return node.type === "UnaryExpression" ? node.operator === "void" : nameOf(node) === "undefined";
+}

@@ -1,12 +1,14 @@
-/** Finds the collections in which the old code has stored plain values, and the new code stores only objects. */
+/** Finds the collections and variables in which the old code has stored plain values, and the new code stores only objects. */
 import type { AnyNode } from "acorn";
-import { nameOf } from "./node-names.ts";
+import { isEmpty, nameOf } from "./node-names.ts";
+
+export const ASSIGNED = "=";
 
 const ADDING = /^(push|unshift|add|set)$/;
 const OBJECT_TYPE = /^(Object|Array|New)Expression$/;
 
 export class StoredForms {
-  /** For the name of each collection: whether all code that adds to it makes an object on the spot. */
+  /** For the name of each collection, and that of each variable after `ASSIGNED`: whether all code that adds to it makes an object on the spot. */
   readonly #hasOnlyObjects = new Map<string, boolean>();
 
   /** Takes each call and assignment of the author's files. */
@@ -18,6 +20,7 @@ export class StoredForms {
     } else if (node.type === "AssignmentExpression") {
       const { left, right } = node;
       if (left.type === "MemberExpression" && left.computed) this.#note(left.object, [right]);
+      if (left.type === "Identifier" && !isEmpty(right)) this.#note(left, [right], ASSIGNED);
       // As in `history = [...history, text]`.
       if (right.type === "ArrayExpression")
         this.#note(
@@ -27,8 +30,8 @@ export class StoredForms {
     }
   }
 
-  #note(collection: AnyNode, values: readonly (AnyNode | null)[]): void {
-    const name = nameOf(collection);
+  #note(collection: AnyNode, values: readonly (AnyNode | null)[], mark = ""): void {
+    const name = mark + nameOf(collection);
     for (const value of values)
       this.#hasOnlyObjects.set(
         name,

@@ -4,7 +4,10 @@ import {
   type Descendant,
   lineageAfter,
 } from "../../../../src/actors/agent/lineage.ts";
-import type { UpgradeSettings } from "../../../../src/actors/agent/upgrade-settings.ts";
+import {
+  type UpgradeSettings,
+  upgradeSchema,
+} from "../../../../src/actors/agent/upgrade-settings.ts";
 
 let id = 0;
 
@@ -72,4 +75,10 @@ test("an actor that stayed on a version that was taken back finds the next one",
     { from: "turns", to: "history" },
     { from: "history", to: "chat" },
   ]);
+});
+
+test("no rename has the placeholder of a refusal, which would rewrite stored fields", () => {
+  const accepts = (to: string): boolean =>
+    upgradeSchema.safeParse({ rename: { "*.a": to } }).success;
+  expect(["*.b", "*.NEW_NAME"].map(accepts)).toEqual([true, false]);
 });
