@@ -200,12 +200,12 @@ const REFUSED: Record<string, Refusal> = {
   ],
   "the form of the values of a record": [
     "const scores = {};",
-    "scores[m.text] = «1|{ points: 1 }»",
+    "scores[m.text] = «true|{ points: 1 }»",
     "scores",
     "scores",
     "scores.go is a plain value",
     { keep: ["scores"] },
-    { go: 1 },
+    { go: true },
   ],
   "the name of a variable that was assigned its first value": [
     "let «dark = false|darkMode = true»;",
@@ -298,9 +298,9 @@ test("a refusal names each lost field, and only new variables that could take th
 
 test("a variable that was assigned its first value does not vanish into an object", async () => {
   const program = [
-    "«let dark = false|const settings = { darkMode: true }»;",
+    "«let dark = false;|» const settings = { «|darkMode: true» };",
     "«dark|settings.darkMode» = false",
-    "0",
+    "settings",
   ] as const;
   expect((await upgraded(program)).report!.lost).toMatchObject([{ name: "dark" }]);
 });

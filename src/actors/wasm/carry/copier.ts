@@ -83,7 +83,6 @@ export class Copier {
       if (
         this.#parts.edits.wantsObject(held, place) &&
         !isEmpty(held) &&
-        held.tag !== TAG.bool &&
         !this.#sides.names.changes.isRollback
       )
         this.#sides.report.conflict(

@@ -1,8 +1,8 @@
 /** Finds where the first values of the new version differ from those of the old one. */
 import { AUTHOR } from "../heap/heap.ts";
-import { CLASS } from "../heap/quickjs-layout.ts";
+import { CLASS, TAG } from "../heap/quickjs-layout.ts";
 import { holdsNoData } from "../upgrade-check/known-caches.ts";
-import { type Held, isBrand, LAZY, type Slot, slotsById } from "./items.ts";
+import { type Held, isBrand, LAZY, type Plain, type Slot, slotsById } from "./items.ts";
 import { isOwn } from "./names.ts";
 import { isPackage, type Owners } from "./owners.ts";
 import type { Pair } from "./pairs.ts";
@@ -143,14 +143,16 @@ export class Edits {
   }
 
   /** Whether a value is in a variable or a collection in which the new code stores only objects, unlike the old code. */
-  wantsObject(held: Held, { parent, step, root }: Place): boolean {
+  wantsObject(held: Plain, { parent, step, root }: Place): boolean {
     const [old, next] = [this.#sides.first.program, this.#sides.next.program];
     if (parent === undefined || root.origin !== AUTHOR || root.isWhole === true) return false;
     this.#reformed ??= sourcesOf(old).storedForms.changedIn(sourcesOf(next).storedForms, (name) =>
       this.#sides.names.renamed(name),
     );
     if (this.#reformed.size === 0 || step === undefined) return false;
-    if (parent.parent === undefined) return this.#reformed.has(ASSIGNED + placeName(parent));
+    // `false` is a usual value of an empty variable.
+    if (parent.parent === undefined)
+      return held.tag !== TAG.bool && this.#reformed.has(ASSIGNED + placeName(parent));
     const isKeyed = (slot: Slot): boolean =>
       slot.kind === "entry" || (slot.kind === "field" && !sourcesOf(next).members.has(slot.name));
     const isItem = typeof step === "number" || (step.value === held && isKeyed(step));

@@ -4,7 +4,7 @@
  */
 import type { AnyNode, AssignmentExpression, CallExpression } from "acorn";
 import { recursive, type RecursiveVisitors, simple } from "acorn-walk";
-import { isEmpty, nameOf } from "./node-names.ts";
+import { isEmptyLiteral, nameOf } from "./node-names.ts";
 
 /** The usual name of a handler's context, which holds no input. */
 const CONTEXT = /^ctx\d*$/;
@@ -35,7 +35,7 @@ export class FirstUses {
     const isDeclaration = /^(VariableDeclarator|(Function|Class)Declaration)$/.test(node.type);
     const id = isDeclaration && "id" in node ? node.id : undefined;
     if (isTop && id?.type === "Identifier") this.#declared.set(id.name, node);
-    if (isTop || node.type !== "AssignmentExpression" || isEmpty(node.right)) return;
+    if (isTop || node.type !== "AssignmentExpression" || isEmptyLiteral(node.right)) return;
     for (const target of node.left.type === "MemberExpression"
       ? [node.left, node.left.object]
       : [node.left])
@@ -167,7 +167,11 @@ function testOf(test: AnyNode): { name: string; isSet: boolean } {
     const { name, isSet } = testOf(test.argument);
     return { name, isSet: !isSet };
   }
-  if (test.type === "BinaryExpression" && /^[=!]=/.test(test.operator) && isEmpty(test.right))
+  if (
+    test.type === "BinaryExpression" &&
+    /^[=!]=/.test(test.operator) &&
+    isEmptyLiteral(test.right)
+  )
     return { name: testOf(test.left).name, isSet: test.operator.startsWith("!") };
   return { name: test.type === "Literal" ? "" : nameOf(test), isSet: true };
 }

@@ -23,7 +23,7 @@ export function keyName(key: AnyNode, isComputed: boolean): string {
 }
 
 /** Whether an expression is `null`, `undefined` or `false`. */
-export function isEmpty(node: AnyNode): boolean {
+export function isEmptyLiteral(node: AnyNode): boolean {
   if (node.type === "Literal") return node.raw === "null" || node.value === false;
   return node.type === "UnaryExpression" ? node.operator === "void" : nameOf(node) === "undefined";
 }

@@ -52,6 +52,8 @@ export class Sources {
   readonly literals = new Set<string>();
   /** The names that the author's files have after a dot. */
   readonly members = new Set<string>();
+  /** Those of them that are assigned. */
+  readonly assignedMembers = new Set<string>();
   readonly storedForms = new StoredForms();
   readonly firstUses = new FirstUses();
   readonly #text: string;
@@ -73,6 +75,8 @@ export class Sources {
       const keys = keysOf(node);
       if (keys !== undefined) this.literals.add(keys);
       if (/^(Call|Assignment)/.test(node.type)) this.storedForms.add(node);
+      if (node.type === "AssignmentExpression" && node.left.type === "MemberExpression")
+        this.assignedMembers.add(nameOf(node.left));
       if (node.type === "MemberExpression") this.members.add(nameOf(node));
       else if (way.length > WRAPPER_DEPTH) this.firstUses.add(way.slice(WRAPPER_DEPTH));
     });

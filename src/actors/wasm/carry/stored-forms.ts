@@ -1,6 +1,6 @@
 /** Finds the collections and variables in which the old code has stored plain values, and the new code stores only objects. */
 import type { AnyNode } from "acorn";
-import { isEmpty, nameOf } from "./node-names.ts";
+import { isEmptyLiteral, nameOf } from "./node-names.ts";
 
 export const ASSIGNED = "=";
 
@@ -20,7 +20,7 @@ export class StoredForms {
     } else if (node.type === "AssignmentExpression") {
       const { left, right } = node;
       if (left.type === "MemberExpression" && left.computed) this.#note(left.object, [right]);
-      if (left.type === "Identifier" && !isEmpty(right)) this.#note(left, [right], ASSIGNED);
+      if (left.type === "Identifier" && !isEmptyLiteral(right)) this.#note(left, [right], ASSIGNED);
       // As in `history = [...history, text]`.
       if (right.type === "ArrayExpression")
         this.#note(
@@ -43,6 +43,10 @@ export class StoredForms {
     const mayHavePlain = this.#hasOnlyObjects
       .keys()
       .filter((name) => !this.#hasOnlyObjects.get(name));
-    return new Set(mayHavePlain.filter((name) => next.#hasOnlyObjects.get(renamed(name)) === true));
+    return new Set(
+      mayHavePlain.filter(
+        (name) => next.#hasOnlyObjects.get(name.replace(/[^=]+/, renamed)) === true,
+      ),
+    );
   }
 }

@@ -183,7 +183,7 @@ export class Variables {
       const isChoice =
         successor === undefined &&
         assigned.has(root.key) &&
-        (names.changes.isRollback || this.#mayHaveMoved(old, keys));
+        (names.changes.isRollback || this.#mayHaveMoved(keys));
       const hasData = parked !== undefined || placer.gone.has(number!) || isChoice;
       if (
         names.isDropped(root.key) ||
@@ -229,15 +229,20 @@ export class Variables {
     }
   }
 
-  /** Whether the new code has a new variable with data, or a field with the name of the old one. */
-  #mayHaveMoved({ name }: OldVariable, keys: ReadonlyMap<TopVariable, string>): boolean {
+  /** Whether the new code has a new variable with data, or assigns a field that the old code did not. */
+  #mayHaveMoved(keys: ReadonlyMap<TopVariable, string>): boolean {
     const { objects, program } = this.#sides.next;
     const isNew = (variable: TopVariable): boolean => {
       const value = objects.cellValue(variable.cell);
       const isCode = typeof value === "number" && objects.isCode(value);
-      return !isCode && !this.all.some(({ successor }) => successor === variable);
+      return (
+        !isCode &&
+        variable.name !== "migrations" &&
+        !this.all.some(({ successor }) => successor === variable)
+      );
     };
-    return keys.keys().some(isNew) || sourcesOf(program).members.has(name);
+    const old = sourcesOf(this.#sides.first.program).assignedMembers;
+    return keys.keys().some(isNew) || !sourcesOf(program).assignedMembers.isSubsetOf(old);
   }
 
   /** Returns the only new variable whose value has the same form. "" if there is none, and undefined if there are several. */
