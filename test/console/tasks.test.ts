@@ -449,6 +449,8 @@ test("keys, messages, errors and log lines with HTML stay text, also in commands
   await page.getByLabel("Content").fill(JSON.stringify({ add: "it's \u202E$HOME", cents: 1 }));
   for (const command of await page.locator(".command code").allInnerTexts())
     inShell(command.replace("EXPRESSION", "total"));
+  // An open page follows new turns only while it loads them quickly.
+  for (const path of [actors, actor]) await visit(page, path);
   await textOf(card(page, "Variables")).toContain("it's \u202E$HOME");
 });
 
