@@ -8,7 +8,7 @@ import { isEmptyLiteral, nameOf } from "./node-names.ts";
 
 /** The usual name of a handler's context, which holds no input. */
 const CONTEXT = /^ctx\d*$/;
-/** What a context with another name has for a client. */
+/** Secrets and config are no inputs either if the context has another usual name. */
 const OF_CONTEXT = /^(context|env)\.(secret|config)$/;
 const FUNCTION_TYPE = /^(ArrowFunctionExpression|Function(Expression|Declaration))$/;
 
