@@ -305,6 +305,13 @@ test("a variable that was assigned its first value does not vanish into an objec
   expect((await upgraded(program)).report!.lost).toMatchObject([{ name: "dark" }]);
 });
 
+test("such a variable does not vanish into a field of its name either", async () => {
+  const top = "«let dark = false;|» const settings = { «|dark: true» };";
+  const change = "«dark = false|Object.assign(settings, { dark: false })»";
+  const actor = await upgraded([top, change, "[settings, «0|settings.dark»]"]);
+  expect(actor.report!.lost).toMatchObject([{ name: "dark" }]);
+});
+
 test("the static fields of a class don't pass to a function", async () => {
   const program = [
     "«class Users { static all = []; }|const all = []; function add() {}»",

@@ -52,7 +52,7 @@ export class Sources {
   readonly literals = new Set<string>();
   /** The names that the author's files have after a dot. */
   readonly members = new Set<string>();
-  /** Those of them that are assigned. */
+  /** The members on the left of an assignment operator. */
   readonly assignedMembers = new Set<string>();
   readonly storedForms = new StoredForms();
   readonly firstUses = new FirstUses();

@@ -183,7 +183,7 @@ export class Variables {
       const isChoice =
         successor === undefined &&
         assigned.has(root.key) &&
-        (names.changes.isRollback || this.#mayHaveMoved(keys));
+        (names.changes.isRollback || this.#mayHaveMoved(old, keys));
       const hasData = parked !== undefined || placer.gone.has(number!) || isChoice;
       if (
         names.isDropped(root.key) ||
@@ -229,8 +229,8 @@ export class Variables {
     }
   }
 
-  /** Whether the new code has a new variable with data, or assigns a field that the old code did not. */
-  #mayHaveMoved(keys: ReadonlyMap<TopVariable, string>): boolean {
+  /** Whether the new code has a new variable with data, a field with the variable's name, or a field that only it assigns. */
+  #mayHaveMoved({ name }: OldVariable, keys: ReadonlyMap<TopVariable, string>): boolean {
     const { objects, program } = this.#sides.next;
     const isNew = (variable: TopVariable): boolean => {
       const value = objects.cellValue(variable.cell);
@@ -242,7 +242,8 @@ export class Variables {
       );
     };
     const old = sourcesOf(this.#sides.first.program).assignedMembers;
-    return keys.keys().some(isNew) || !sourcesOf(program).assignedMembers.isSubsetOf(old);
+    const { members, assignedMembers } = sourcesOf(program);
+    return keys.keys().some(isNew) || members.has(name) || !assignedMembers.isSubsetOf(old);
   }
 
   /** Returns the only new variable whose value has the same form. "" if there is none, and undefined if there are several. */
