@@ -6,6 +6,7 @@ import { inHost } from "../partition/turns/host-failures.ts";
 import type {
   RehearsalOutcome,
   ReplayImport,
+  UpgradeFailure,
   UpgradeOutcome,
   UpgradeRequest,
 } from "../partition/turns/turn-batch.ts";
@@ -58,7 +59,8 @@ export class ActorUpgrades {
       return { kind: "done", state };
     } catch (thrown) {
       this.liveInstances.drop(actor);
-      return this.upgrader.failure(thrown, state === undefined && !isCarried);
+      const failure = this.upgrader.failure(thrown, state === undefined && !isCarried);
+      return request.revision < actor.revision.id ? withWayBack(failure) : failure;
     }
   }
 
@@ -117,6 +119,16 @@ export class ActorUpgrades {
     this.liveInstances.ran(actor);
     return report;
   }
+}
+
+/** No dry run precedes a rollback, so only this text can name a way on. */
+function withWayBack(failure: UpgradeFailure): UpgradeFailure {
+  const { reason } = failure;
+  if (reason.includes("--restore")) return failure;
+  return {
+    ...failure,
+    reason: `${reason}. Deploy a fix, which keeps the data, or roll back with --restore`,
+  };
 }
 
 function rehearsalOf({ report, blockedTimers }: Carried): RehearsalOutcome {

@@ -159,14 +159,15 @@ export class Upgrader {
     { live }: Actor,
     from: AgentRevision,
     to: AgentRevision,
-  ): Pick<CheckSettings, "changes" | "caches"> {
+  ): Omit<CheckSettings, "way"> {
     const instance = live as WasmInstance;
     instance.refresh();
     const isScript = canCheck(instance.loaded, instance.loaded);
     const changes = changesBetween(from, to, isScript ? recordedSpentDrops(instance.bytes) : []);
     // The earlier manifest may not know a package that the later code has begun to use.
     const listing = changes.isRollback ? [from, to] : [to];
-    return { changes, caches: listing.flatMap(({ manifest }) => manifest.upgrade.caches ?? []) };
+    const caches = listing.flatMap(({ manifest }) => manifest.upgrade.caches ?? []);
+    return { changes, caches, checksNames: to.hasHeapUpgrades === true };
   }
 
   /** Returns the state for the log. With `isRehearsal`, the actor's live memory stays as it is. */
@@ -308,11 +309,7 @@ export class Upgrader {
     });
     instance.refresh();
     const way = this.carries(actor, request) ? "host" : wayBetween(from, to)!;
-    const settings = {
-      ...this.settingsOf(actor, from, to),
-      way,
-      checksNames: to.hasHeapUpgrades === true,
-    } as const;
+    const settings = { ...this.settingsOf(actor, from, to), way } as const;
     return checkUpgrade(memoryOf(from, before), memoryOf(to, instance), settings, report);
   }
 

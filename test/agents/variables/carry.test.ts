@@ -6,6 +6,19 @@ import { agent, build, changed, type Files, rename, Running, shown, upgrade } fr
 const MEMORY = `function memory() { const facts = []; return { add: (one) => facts.push(one), all: () => facts.map((one) => «"old "|"new "» + one) }; }`;
 
 const ARRIVING: Record<string, readonly [...Program, expected: unknown]> = {
+  "a system prompt that moves unedited from a handler to the first value": [
+    `const history = [«|{ role: "system" }»];`,
+    `«if (!history.length) history.push({ role: "system" });|» history.push("hi")`,
+    "history",
+    [{ role: "system" }, "hi"],
+  ],
+  "the removal of a variable that was assigned its first value, beside a field of its name and a renamed index":
+    [
+      `«let text = 0;|» const rows = [];`,
+      `«text = 0;|» const «i|at» = m.text.length - 2; rows[«i|at»] = 1`,
+      "rows",
+      [1],
+    ],
   "a closure of the top level": [
     `${MEMORY} const one = memory();`,
     "one.add(1)",

@@ -34,17 +34,17 @@ test("a member of an enum can't get another value without a migration", async ()
     );
   expect(() => after.upgrade(old, { isRollback: true })).toThrow(/from 2 to 1.* --restore/);
   expect(shown(await upgrade(before, version("Open, Sent = 2, Paid = 1")))).toEqual([true, 2]);
-  const renamed = await upgrade(before, {
+  const heir = await build({
     ...(version("Open, Sent") as object),
     "index.ts": agent(
       `import { Status } from "./status.ts"; let status = Status.Open;`,
       "status = Status.Sent",
-      "0",
+      "status === Status.Sent",
     ),
   });
-  expect(renamed.report!.notes).toEqual([
-    { name: "Status", text: "stored values of Status.Paid now mean Status.Sent" },
-  ]);
+  expect(() => before.upgrade(heir)).toThrow(/rename: \{ Status.Paid: Status.Sent \}/);
+  const renamed = before.upgrade(heir, { renames: [rename("Status.Paid", "Status.Sent")] });
+  expect([renamed.report!.lost, shown(renamed)]).toEqual([[], true]);
   const converting = `export const migrations = [{ name: "sent", run: (v) => (v.status *= 2) }];`;
   expect(shown(await upgrade(before, version("Open, Sent, Paid", converting)))).toEqual([true, 2]);
 });

@@ -17,6 +17,7 @@ import { CacheWrites } from "./cache-writes.ts";
 import { keepChance, needsNewSeed } from "./chance.ts";
 import { Copier } from "./copier.ts";
 import { Edits } from "./edits.ts";
+import { requireSameEnums } from "./enums.ts";
 import {
   type CarryCode,
   filesWith,
@@ -62,6 +63,8 @@ export interface CarryRequest extends StartInputs, TimerRequest {
   readonly changes: VariableChanges;
   /** The packages in `spec.upgrade.caches`. */
   readonly caches: readonly string[];
+  /** See `CheckSettings`. */
+  readonly checksNames?: boolean;
 }
 
 export interface Carried {
@@ -184,7 +187,7 @@ function build(
   }
   variables.settle(migrations.bindings);
   if (!isMigrating && (report.kept.size > 0 || request.hasState === true))
-    variables.requireSameEnums();
+    requireSameEnums(sides, request.checksNames !== false);
   builder.allowCollection();
   copier.instances.finish();
   const blocked = carryTimers(sides, parts, request);

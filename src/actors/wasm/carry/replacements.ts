@@ -5,6 +5,7 @@
 import { CLASS } from "../heap/quickjs-layout.ts";
 import type { Edits } from "./edits.ts";
 import { type Held, type Item, type Ref, type Slot, slotsById } from "./items.ts";
+import { twinRowsIn } from "./new-rows.ts";
 import { type Place, pathOf, placeIn } from "./places.ts";
 import { variableOf } from "./report.ts";
 import type { Sides } from "./sides.ts";
@@ -61,7 +62,10 @@ export class Replacements {
         edit.was.items.length > 0 &&
         edit.was.items.every((one, i) => this.#isUntouched(one, item.items[i]));
       const isPlain = item.id === CLASS.object && actor.originOf(now) === undefined;
-      const [head, skipped] = hasHead ? [edit.fresh.items, edit.was.items.length] : [[], 0];
+      const twins = hasHead && edit.isListEdited && twinRowsIn(this.#sides, edit, item);
+      if (twins) this.#sides.report.conflict(place, twins);
+      const [head, skipped] =
+        hasHead && !twins ? [edit.fresh.items, edit.was.items.length] : [[], 0];
       this.arrivals.set(now, {
         first: edit.fresh,
         head,
@@ -74,11 +78,8 @@ export class Replacements {
             slotsById(item).get(id)?.value === slotsById(edit.was).get(id)!.value,
         ),
       });
-      if (
-        !hasHead &&
-        edit.was.items.length > 0 &&
-        this.#edits.within(number, "stored") !== undefined
-      )
+      const hasItems = edit.was.items.length + edit.fresh.items.length > 0;
+      if (!hasHead && hasItems && this.#edits.within(number, "stored") !== undefined)
         this.#note(place);
       for (const [id, slot] of slotsById(edit.was)) {
         const present = slotsById(item).get(id);

@@ -52,8 +52,10 @@ export class Sources {
   readonly literals = new Set<string>();
   /** The names that the author's files have after a dot. */
   readonly members = new Set<string>();
-  /** The members on the left of an assignment operator. */
+  /** Those of them that are on the left of an assignment operator. */
   readonly assignedMembers = new Set<string>();
+  /** These, and the fields of literals and classes. */
+  readonly setFields = new Set<string>();
   readonly storedForms = new StoredForms();
   readonly firstUses = new FirstUses();
   readonly #text: string;
@@ -75,12 +77,18 @@ export class Sources {
       const keys = keysOf(node);
       if (keys !== undefined) this.literals.add(keys);
       if (/^(Call|Assignment)/.test(node.type)) this.storedForms.add(node);
-      if (node.type === "AssignmentExpression" && node.left.type === "MemberExpression")
+      if (node.type === "AssignmentExpression" && isNamedMember(node.left))
         this.assignedMembers.add(nameOf(node.left));
-      if (node.type === "MemberExpression") this.members.add(nameOf(node));
+      if (isNamedMember(node)) this.members.add(nameOf(node));
       else if (way.length > WRAPPER_DEPTH) this.firstUses.add(way.slice(WRAPPER_DEPTH));
     });
     this.firstUses.finish();
+    for (const name of [
+      ...this.assignedMembers,
+      ...[...this.literals].flatMap((keys) => keys.split(",")),
+      ...this.all.flatMap(({ fields = [], origin }) => (origin === AUTHOR ? fields : [])),
+    ])
+      this.setFields.add(name);
     this.all.sort((a, b) => a.start - b.start || b.end - a.end);
     let open: Source | undefined;
     for (const source of this.all) {
@@ -222,6 +230,11 @@ function fieldsOf({ body }: Class): string[] {
     });
   });
   return [...new Set(fields)].filter((name) => !name.startsWith("["));
+}
+
+/** False for `rows[i]` and `rows[0]`. */
+function isNamedMember(node: AnyNode): boolean {
+  return node.type === "MemberExpression" && !/^(\[|\d+$)/.test(nameOf(node));
 }
 
 function keysOf(node: AnyNode): string | undefined {

@@ -1,8 +1,7 @@
 /** Lists the author's variables of an actor, and says what becomes of those that the new code lacks. */
 import { AUTHOR } from "../heap/heap.ts";
-import { outlineOf } from "../heap/program-outline.ts";
 import { PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
-import { failUpgrade, own } from "./builder.ts";
+import { own } from "./builder.ts";
 import { type Held, idOf, isEmpty, type Ref, slotsById } from "./items.ts";
 import type { Binding, MigrationParts } from "./migrations.ts";
 import { isOwn, keysOf, type Names } from "./names.ts";
@@ -31,7 +30,8 @@ export interface OldVariable {
   readonly isCode: boolean;
 }
 
-const ENUMS_SHOWN = 3;
+/** The export with the migrations, which holds no data. */
+const MIGRATIONS = "migrations";
 /** Begins the id of a slot that a handler has removed, among those of `Parked.unwritten`. */
 const REMOVED = "-";
 
@@ -175,6 +175,11 @@ export class Variables {
     const assigned = new Set(
       writes.assigned.keys().map((number) => writes.placeOf(number).root.key),
     );
+    const successors = new Set(this.all.map(({ successor }) => successor));
+    const added = [...keys.keys()].filter((one) => {
+      const value = next.objects.cellValue(one.cell);
+      return !successors.has(one) && !(typeof value === "number" && next.objects.isCode(value));
+    });
     for (const old of this.all) {
       const { root, successor, parked, number, isCode } = old;
       const binding = used.get(old);
@@ -183,7 +188,7 @@ export class Variables {
       const isChoice =
         successor === undefined &&
         assigned.has(root.key) &&
-        (names.changes.isRollback || this.#mayHaveMoved(old, keys));
+        (names.changes.isRollback || this.#mayHaveMoved(old, added));
       const hasData = parked !== undefined || placer.gone.has(number!) || isChoice;
       if (
         names.isDropped(root.key) ||
@@ -218,32 +223,23 @@ export class Variables {
       }
     }
     copier.finish();
-    const taken = new Set([...this.all, ...bindings].map(({ successor }) => successor));
+    const bound = new Set(bindings.map(({ successor }) => successor));
     for (const { old, successor, isDeleted } of bindings)
       if (old === undefined && successor !== undefined && !isDeleted)
         report.kept.add(keys.get(successor)!);
-    for (const [variable, key] of keys) {
-      const value = next.objects.cellValue(variable.cell);
-      const isCode = typeof value === "number" && next.objects.isCode(value);
-      if (!taken.has(variable) && !isCode && variable.name !== "exports") report.added.add(key);
-    }
+    for (const variable of added)
+      if (!bound.has(variable) && variable.name !== "exports")
+        report.added.add(keys.get(variable)!);
   }
 
-  /** Whether the new code has a new variable with data, a field with the variable's name, or a field that only it assigns. */
-  #mayHaveMoved({ name }: OldVariable, keys: ReadonlyMap<TopVariable, string>): boolean {
-    const { objects, program } = this.#sides.next;
-    const isNew = (variable: TopVariable): boolean => {
-      const value = objects.cellValue(variable.cell);
-      const isCode = typeof value === "number" && objects.isCode(value);
-      return (
-        !isCode &&
-        variable.name !== "migrations" &&
-        !this.all.some(({ successor }) => successor === variable)
-      );
-    };
-    const old = sourcesOf(this.#sides.first.program).assignedMembers;
-    const { members, assignedMembers } = sourcesOf(program);
-    return keys.keys().some(isNew) || members.has(name) || !assignedMembers.isSubsetOf(old);
+  /** Whether the new code has a new variable that is no function, sets a field with the variable's name, or assigns a new field. */
+  #mayHaveMoved({ name }: OldVariable, added: readonly TopVariable[]): boolean {
+    const [old, next] = [sourcesOf(this.#sides.first.program), sourcesOf(this.#sides.next.program)];
+    return (
+      added.some((one) => one.name !== MIGRATIONS) ||
+      next.setFields.has(name) ||
+      !next.assignedMembers.isSubsetOf(old.assignedMembers)
+    );
   }
 
   /** Returns the only new variable whose value has the same form. "" if there is none, and undefined if there are several. */
@@ -298,37 +294,6 @@ export class Variables {
       if (a !== b && [number, other.number].some((one) => writes.dirty.has(one ?? -1)))
         names.refuseReusedName(from, to);
     }
-  }
-
-  /** Data has only the values of an enum's members, so these must not change. */
-  requireSameEnums(): void {
-    const { first, next, names, report } = this.#sides;
-    const byName = Map.groupBy(outlineOf(next.program).enums, ([name]) => name);
-    const changes = outlineOf(first.program).enums.flatMap(([name, value, file]) => {
-      const named =
-        byName.get(name) ?? byName.get(name.replace(/^[^.]*/, (one) => names.renamed(one))) ?? [];
-      const inFile = named.filter((one) => one[2] === file);
-      const values = (inFile.length > 0 ? inFile : named).map((one) => one[1]);
-      const [owner] = name.split(".", 1);
-      const heir =
-        values.length === 0 &&
-        outlineOf(next.program).enums.find(
-          (one) => one[0].startsWith(`${owner!}.`) && one[1] === value,
-        );
-      if (heir) report.note(owner!, `stored values of ${name} now mean ${heir[0]}`);
-      return values.length === 0 || values.includes(value)
-        ? []
-        : [`${name} from ${value} to ${values[0]!}`];
-    });
-    if (changes.length === 0) return;
-    const shown =
-      changes.slice(0, ENUMS_SHOWN).join(", ") + (changes.length > ENUMS_SHOWN ? ", …" : "");
-    const fix = names.changes.isRollback
-      ? "Roll back with --restore, or deploy new code with a migration that converts them"
-      : "Give the members their old values, or convert the data in a new migration";
-    failUpgrade(
-      `an enum has changed (${shown}), so the actor's stored values may get another meaning. ${fix}`,
-    );
   }
 }
 

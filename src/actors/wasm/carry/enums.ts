@@ -1,0 +1,40 @@
+/** Data has only the values of an enum's members, so each value must keep its meaning. */
+import { outlineOf } from "../heap/program-outline.ts";
+import { failUpgrade } from "./builder.ts";
+import type { Sides } from "./sides.ts";
+
+const SHOWN_MAX = 3;
+
+/** Without `checksNames`, another member may take a number. A string still says what it means then. */
+export function requireSameEnums({ first, next, names }: Sides, checksNames: boolean): void {
+  const members = outlineOf(next.program).enums;
+  const byName = Map.groupBy(members, ([name]) => name);
+  const [changes, renames] = [[] as string[], [] as string[]];
+  for (const [name, value, file] of outlineOf(first.program).enums) {
+    const [owner, member] = name.split(/\.(.*)/s) as [string, string];
+    const prefix = `${names.renamed(owner)}.`;
+    const named =
+      byName.get(name) ?? byName.get(prefix + names.renamedField([owner], member)) ?? [];
+    const inFile = named.filter((one) => one[2] === file);
+    const values = (inFile.length > 0 ? inFile : named).map((one) => one[1]);
+    if (values.length > 0 && !values.includes(value))
+      changes.push(`${name} from ${value} to ${values[0]!}`);
+    if (values.length > 0 || !checksNames || Number.isNaN(Number(value))) continue;
+    const [heir] = members.find((one) => one[0].startsWith(prefix) && one[1] === value) ?? [];
+    if (heir === undefined) continue;
+    changes.push(`${value} from ${name} to ${heir}`);
+    renames.push(`${name}: ${heir}`);
+  }
+  if (changes.length === 0) return;
+  const shown = changes.slice(0, SHOWN_MAX).join(", ") + (changes.length > SHOWN_MAX ? ", …" : "");
+  const fix = names.changes.isRollback
+    ? "Roll back with --restore, or deploy new code with a migration that converts them"
+    : "Give the members their old values, or convert the data in a new migration";
+  const ifRenamed =
+    renames.length === changes.length && !names.changes.isRollback
+      ? `. After a rename, add to spec.upgrade: rename: { ${renames.join(", ")} }`
+      : "";
+  failUpgrade(
+    `an enum has changed (${shown}), so the actor's stored values may get another meaning. ${fix}${ifRenamed}`,
+  );
+}
