@@ -72,7 +72,7 @@ fetch_compiler() {
     cat >"$work/tools.new/$tool" <<END
 #!/bin/sh
 root=\$(dirname "\$0")
-PATH=\$root/usr/bin:\$PATH # clang looks for the linker there
+PATH=\$root/usr/bin # clang finds the linker there, and no wasm-opt, which would slow down each link of configure
 LD_LIBRARY_PATH=\$(printf '%s:' "\$root"/usr/lib/*-linux-* "\$root"/usr/lib/llvm-$llvm/lib)
 export LD_LIBRARY_PATH
 exec "\$root/usr/lib/llvm-$llvm/bin/$tool" $options "\$@"
@@ -187,8 +187,8 @@ link() {
   for mark in start end; do
     logged "$work/tools/clang" "-DMARK=caxton_packages_$mark" -c "$recipe/mark.c" -o "$out/$mark.o"
   done
-  # Without -O, because clang would then run a wasm-opt that it happens to find. All that Python itself needs comes before
-  # the first mark, because the constants between the marks are missing until a package is imported.
+  # All that Python itself needs comes before the first mark, because the constants between the marks are missing until a
+  # package is imported.
   # shellcheck disable=SC2046 # This is a list.
   logged "$work/tools/clang" -mexec-model=reactor "$out/interpreter.o" "$out/assignments.o" "$out/library.o" \
     "$work/wasm/libpython$version.a" $(find "$work/wasm/Modules" -name '*.a') "$work/zlib/libz.a" -o "$out/python.wasm" \
