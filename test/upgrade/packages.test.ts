@@ -50,6 +50,14 @@ test("a running machine of xstate can be kept from an edit", async () => {
   expect([kept.report!.lost, kept.ask("c")]).toEqual([[], "first"]);
 });
 
+test("a stored tool follows the edit of its dropped table, although its schema has filled a cache", async () => {
+  const { actor, edited } = await usedAndEdited(`import { z } from "zod";
+    const tools = { pay: { text: "first", schema: z.object({ n: z.number() }) } }; let pending;
+    export function onMessage() { pending ??= [tools.pay, tools.pay.schema.parse({ n: 1 })]; return pending[0].text; }`);
+  const next = actor.upgrade(edited, { drop: ["tools"] });
+  expect([next.report!.lost, next.ask()]).toEqual([[], "second"]);
+});
+
 test("an edited formula is refused while its result is stored", async () => {
   const { actor, edited } = await usedAndEdited(`import { atom, createStore } from "jotai/vanilla";
     import { computed, signal } from "@preact/signals-core";

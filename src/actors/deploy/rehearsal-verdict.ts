@@ -25,7 +25,7 @@ const HINTS: Partial<Record<LostData["reason"], string>> = {
     "If its static fields or its objects have moved, move them in a migration, which in TypeScript can read them with `select`, and dropOnce the class: see docs/releases.md.",
   changed: "To combine the data with the edit, convert it in a migration: see docs/releases.md.",
   value:
-    "To keep it, build the value again in a migration, which in TypeScript can read the old memory with `select`: see docs/releases.md. A renamed function needs a line in spec.upgrade.rename. If the agent has exportState or export_state, add the value there.",
+    "To keep it, build the value again in a migration, which in TypeScript can read the old memory with `select`, and closures and private fields with `internals`: see docs/releases.md. A renamed function needs a line in spec.upgrade.rename. If the agent has exportState or export_state, add the value there.",
   unreadable: "The actors can keep their version, with spec.upgrade.existingActors: pin.",
 };
 
@@ -148,9 +148,11 @@ function remedies(
     });
   }
   // A name in `dropOnce` whose data would be lost has had its deployment.
-  const byKey = Map.groupBy(droppable, (name) =>
-    settings.dropOnce?.includes(name) === true ? "drop" : "dropOnce",
-  );
+  const byKey = (names: readonly string[]): (readonly ["drop" | "dropOnce", string[]])[] => [
+    ...Map.groupBy(names, (name) =>
+      settings.dropOnce?.includes(name) === true ? "drop" : "dropOnce",
+    ),
+  ];
   const keepable = [
     ...new Set(
       named("changed").map((name) => /^(globalThis\.[^.]*|.*:[^.]*|[^.]*)/.exec(name)![0]),
@@ -163,9 +165,9 @@ function remedies(
   const constants = [...new Set(losses.flatMap(({ constant }) => constant ?? []))];
   const lines: (readonly [keyof typeof PURPOSES, readonly string[], string?])[] = [
     ["keep", keepable],
-    ["dropOnce", constants.filter((name) => settings.dropOnce?.includes(name) !== true), TO_FOLLOW],
+    ...byKey(constants).map((line) => [...line, TO_FOLLOW] as const),
     ["caches", named("package")],
-    ...byKey,
+    ...byKey(droppable),
   ];
   for (const [key, names, purpose = PURPOSES[key]] of lines) {
     if (names.length === 0) continue;

@@ -19,6 +19,18 @@ const ARRIVING: Record<string, readonly [...Program, expected: unknown]> = {
       "rows",
       [1],
     ],
+  "a first item of a list that handlers only extend by copying": [
+    `let history = [«|"system"»];`,
+    "history = [...history, m.text]",
+    "history",
+    ["system", "go"],
+  ],
+  "another form of a field that only other objects have": [
+    "const notes = [];",
+    `notes.push({ id: 1, text: m.text }); m.sent = { to: "a", text: «m.text|[m.text]» }`,
+    "notes",
+    [{ id: 1, text: "go" }],
+  ],
   "a closure of the top level": [
     `${MEMORY} const one = memory();`,
     "one.add(1)",

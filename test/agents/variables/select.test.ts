@@ -32,6 +32,14 @@ const SELECTED: Record<
     "uses b",
     1,
   ],
+  "a stored function that shows nothing of what it has captured": [
+    "class Box { #n = 5; } const make = (box, name) => () => «void box|name + box»; let job;",
+    `job = make(new Box(), "a")`,
+    "job()",
+    `select: "[internals(internals(job).box)['#n'], internals(1), internals()]", run(v, [n]) { v.job = make(n, "b"); }`,
+    "uses name",
+    "b5",
+  ],
   "a stored function that needs a variable with another number": [
     "let price; const make = (price1, price2) => () => «price1|price2»; let job;",
     "job = make(1, 2)",

@@ -18,12 +18,12 @@ import { own, type Word } from "./builder.ts";
 import type { CacheWrites } from "./cache-writes.ts";
 import { Closures } from "./closures.ts";
 import type { Edits } from "./edits.ts";
+import { FormChanges } from "./form-changes.ts";
 import { Instances } from "./instances.ts";
 import {
   CELL,
   type Held,
   IS_SYMBOL,
-  isEmpty,
   type Item,
   LAZY,
   type Plain,
@@ -62,6 +62,7 @@ export class Copier {
   readonly #sides: Sides;
   readonly #parts: CopierParts;
   readonly #closures: Closures;
+  readonly #forms: FormChanges;
   readonly #noteFields: (item: Item, place: Place) => void;
   readonly #strings = new Map<number, Word>();
   readonly #due: { readonly ref: Ref; readonly item: Item; readonly place: Place }[] = [];
@@ -71,6 +72,7 @@ export class Copier {
   constructor(sides: Sides, parts: CopierParts) {
     this.#sides = sides;
     this.#parts = parts;
+    this.#forms = new FormChanges(sides);
     this.#noteFields = fieldNoter(sides);
     this.parking = new Parking(sides, this.made);
     this.instances = new Instances(sides, { ...parts, parking: this.parking });
@@ -79,18 +81,8 @@ export class Copier {
 
   /** Returns the new value for one that the actor has in this place. `finish` fills the objects. */
   word(held: Held, place: Place): Word {
-    if (typeof held !== "number") {
-      if (
-        this.#parts.edits.wantsObject(held, place) &&
-        !isEmpty(held) &&
-        !this.#sides.names.changes.isRollback
-      )
-        this.#sides.report.conflict(
-          place,
-          "is a plain value, but the new code stores objects there",
-        );
-      return this.plain(held);
-    }
+    this.#forms.check(held, place);
+    if (typeof held !== "number") return this.plain(held);
     const number = this.#sides.writes.numberOf(held);
     const found = number === undefined ? undefined : this.#ofTopLevel(held, number, place);
     return found ?? this.made.get(held) ?? this.#make(held, place);
@@ -127,7 +119,7 @@ export class Copier {
     const home = writes.placeOf(number);
     // The counterpart of a dropped object lacks what handlers have written, which this reference still needs.
     const isApart =
-      place.root.isCopied === true || (writes.dirty.has(number) && manifests.isDropped(home));
+      place.root.isCopied === true || (manifests.isDropped(home) && manifests.hasData(number));
     if (isApart && home.root.variable !== undefined) return undefined;
     const edit = place.step === undefined ? undefined : edits.within(number, "stored");
     if (edit === undefined) return counterpart;

@@ -1,15 +1,14 @@
 /** Finds where the first values of the new version differ from those of the old one. */
 import { AUTHOR } from "../heap/heap.ts";
-import { CLASS, TAG } from "../heap/quickjs-layout.ts";
+import { CLASS } from "../heap/quickjs-layout.ts";
 import { holdsNoData } from "../upgrade-check/known-caches.ts";
-import { type Held, isBrand, LAZY, type Plain, type Slot, slotsById } from "./items.ts";
+import { type Held, isBrand, LAZY, type Slot, slotsById } from "./items.ts";
 import { isOwn } from "./names.ts";
 import { isPackage, type Owners } from "./owners.ts";
 import type { Pair } from "./pairs.ts";
-import { type Place, placeName, stepText } from "./places.ts";
+import { stepText } from "./places.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
-import type { Reformed } from "./stored-forms.ts";
 
 export interface Edit extends Pair {
   /** The ids of the old slots that have another value, or are gone. New code is no edit. */
@@ -31,7 +30,6 @@ export class Edits {
   readonly #sides: Sides;
   readonly #owners: Owners;
   readonly #known = new Map<number, Edit>();
-  #reformed: Reformed | undefined;
   #formulas: Map<number, string> | undefined;
   readonly #found = {
     stored: new Map<number, string | undefined>(),
@@ -140,25 +138,6 @@ export class Edits {
         return false;
       return pairs.code.isEdited(first.objects.bytecodeOf(value), next.objects.bytecodeOf(fresh));
     });
-  }
-
-  /** Whether a value is in a variable or a collection in which the new code stores only objects, unlike the old code. */
-  wantsObject(held: Plain, { parent, holder, step, root }: Place): boolean {
-    const [old, next] = [this.#sides.first.program, this.#sides.next.program];
-    if (parent === undefined || root.origin !== AUTHOR || root.isWhole === true) return false;
-    this.#reformed ??= sourcesOf(old).storedForms.changedIn(sourcesOf(next).storedForms, (name) =>
-      this.#sides.names.renamed(name),
-    );
-    const { items, values } = this.#reformed;
-    if (items.size + values.size === 0 || step === undefined) return false;
-    // `false` is a usual value of an empty variable.
-    if (parent.parent === undefined) return held.tag !== TAG.bool && values.has(placeName(parent));
-    const isKeyed = (slot: Slot): boolean =>
-      slot.kind === "entry" || (slot.kind === "field" && !sourcesOf(next).members.has(slot.name));
-    const isSet = this.#sides.actor.classId(holder!) === CLASS.set;
-    const isItem =
-      typeof step === "number" || ((isSet ? step.key : step.value) === held && isKeyed(step));
-    return isItem && items.has(placeName(parent));
   }
 
   /** The reactive values whose formulas are edited, with the names of their variables. */

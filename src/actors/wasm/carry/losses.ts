@@ -8,6 +8,7 @@ import { packageOf } from "../upgrade-check/known-caches.ts";
 import { addressOf, failUpgrade, type Word, wordOf } from "./builder.ts";
 import { builtInsOf, isBookkeeping } from "./first-objects.ts";
 import { type Ref, refsOf, type Slot } from "./items.ts";
+import { isOwn } from "./names.ts";
 import { Objects } from "./objects.ts";
 import { isPackage } from "./owners.ts";
 import { type Place, pathOf, stepName, stepText, upFrom } from "./places.ts";
@@ -49,9 +50,22 @@ export class Losses {
   /** Returns the prototype for the objects of a class that the new code lacks. */
   ofClass(name: string, origin: string | undefined, place: Place): Word {
     const detail = pathOf(place);
-    if (origin === AUTHOR) return this.#add(() => ({ name, reason: "class", detail }));
+    if (origin === AUTHOR)
+      return this.#add(() => ({ name, reason: "class", detail }), this.#newClasses());
     const of = isPackage(origin) ? ` of the package ${packageOf(origin)}` : "";
     return this.ofValue(place, `an object of the class ${name}${of}, which the new code lacks`);
+  }
+
+  /** For the rename to suggest. */
+  #newClasses(): string[] {
+    const { next, pairs } = this.#sides;
+    const taken = new Set(pairs.successors.values());
+    return next.objects.scopes.variables().flatMap((one) => {
+      const value = isOwn(one) && !taken.has(one) ? next.objects.cellValue(one.cell) : undefined;
+      return typeof value === "number" && next.objects.isCode(value) && /^[A-Z]/.test(one.name!)
+        ? one.name!
+        : [];
+    });
   }
 
   /** Marks an object or a closure with a field or variable that the new code can't reach. `added` has the names of the new fields, for the rename to suggest. */
@@ -93,9 +107,9 @@ export class Losses {
     const way = [...upFrom(place)].toReversed().slice(2);
     let path = "";
     for (const [i, { holder, step }] of way.entries()) {
-      const isOwn =
+      const isOfAuthor =
         writes.numberOf(holder!) !== undefined && (actor.originOf(holder!) ?? AUTHOR) === AUTHOR;
-      if (!isOwn || typeof step !== "object") break;
+      if (!isOfAuthor || typeof step !== "object") break;
       // Several functions share the variables that they have captured.
       if (step.kind === "cell") return `${variableOf(place)}.${step.name}`;
       const next = way[i + 1];

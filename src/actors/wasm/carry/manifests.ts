@@ -6,7 +6,7 @@ import type { Edits } from "./edits.ts";
 import { type Held, type Ref, type Slot, slotsById } from "./items.ts";
 import { ANY_OWNER, isOwn, keysOf } from "./names.ts";
 import { isPackage, type Owners } from "./owners.ts";
-import { type Place, stepName, stepNames, upFrom } from "./places.ts";
+import { type Place, placeIn, stepName, stepNames, upFrom } from "./places.ts";
 import { variableOf } from "./report.ts";
 import type { Sides } from "./sides.ts";
 
@@ -17,6 +17,7 @@ export class Manifests {
   readonly #owners: Owners;
   readonly #edits: Edits;
   #reached: Set<number> | undefined;
+  #withData: Set<number> | undefined;
 
   constructor(sides: Sides, owners: Owners, edits: Edits) {
     this.#sides = sides;
@@ -32,6 +33,21 @@ export class Manifests {
     if (names.isDropped(key) || (variable !== undefined && names.isDropped(variable.id)))
       return true;
     return upFrom(place).some((one) => this.isDroppedField(one));
+  }
+
+  /** Whether handlers have changed an object of the top level, or one in it. Clients and schemas only fill their caches. */
+  hasData(number: number): boolean {
+    const { writes } = this.#sides;
+    if (this.#withData === undefined) {
+      this.#withData = new Set(
+        writes.changes.keys().filter((one) => {
+          const owner = this.#owners.of(placeIn(writes.placeOf(one), writes.refOf(one), 0));
+          return !holdsNoData(owner?.origin ?? "");
+        }),
+      );
+      for (const one of this.#withData) this.#withData.add(writes.parentOf(one) ?? one);
+    }
+    return this.#withData.has(number);
   }
 
   isDroppedField(place: Place): boolean {

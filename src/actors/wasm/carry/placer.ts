@@ -6,6 +6,7 @@ import { own, type Word } from "./builder.ts";
 import type { CacheWrites } from "./cache-writes.ts";
 import type { Copier, NewKey } from "./copier.ts";
 import type { Edit, Edits } from "./edits.ts";
+import { formOf } from "./form-changes.ts";
 import {
   hasObjectKey,
   type Held,
@@ -21,7 +22,6 @@ import type { Losses } from "./losses.ts";
 import type { Manifests } from "./manifests.ts";
 import { noteFirstUse } from "./missed-edits.ts";
 import { hasNewHead, twinRowsIn } from "./new-rows.ts";
-import type { Objects } from "./objects.ts";
 import type { Owners } from "./owners.ts";
 import { type Place, pathOf, placeIn } from "./places.ts";
 import type { Replacements } from "./replacements.ts";
@@ -40,13 +40,6 @@ export interface PlacerParts {
   readonly losses: Losses;
   readonly copier: Copier;
 }
-
-const FORMS: Readonly<Record<number, string>> = {
-  [CLASS.object]: "an object",
-  [CLASS.array]: "an array",
-  [CLASS.map]: "a Map",
-  [CLASS.set]: "a Set",
-};
 
 export class Placer {
   /** The numbers of the cells of variables that have data, and that the new code lacks. */
@@ -200,7 +193,9 @@ export class Placer {
   #formProblem(now: Held, fresh: Held): string | undefined {
     const [was, is] = [formOf(this.#sides.actor, now), formOf(this.#sides.next.objects, fresh)];
     const hasObject = typeof now === "number" || typeof fresh === "number";
-    return was && is && was !== is && hasObject
+    // An object of the top level gets the class that the new code gives it.
+    const areObjects = [was, is].every((form) => form?.includes("object"));
+    return was && is && was !== is && hasObject && !areObjects
       ? `is ${was}, but ${is} in the new code${IN_MIGRATION}`
       : undefined;
   }
@@ -408,11 +403,4 @@ export class Placer {
       copier.finish();
     }
   }
-}
-
-/** Returns undefined for values that say nothing about the form of the data. */
-function formOf(objects: Objects, held: Held): string | undefined {
-  if (typeof held === "number") return FORMS[objects.classId(held)];
-  const type = held.at === 0 ? "" : objects.show(held).split(":", 1)[0]!;
-  return /^(string|number|boolean|bigint)$/.test(type) ? `a ${type}` : undefined;
 }

@@ -3,12 +3,13 @@
  * in all its parts. It only gets the fields that the first value has gained, and the new head of a list that was only appended to.
  */
 import { CLASS } from "../heap/quickjs-layout.ts";
-import type { Edits } from "./edits.ts";
+import type { Edit, Edits } from "./edits.ts";
 import { type Held, type Item, type Ref, type Slot, slotsById } from "./items.ts";
-import { twinRowsIn } from "./new-rows.ts";
-import { type Place, pathOf, placeIn } from "./places.ts";
+import { hasNewHead, twinRowsIn } from "./new-rows.ts";
+import { type Place, pathOf, placeIn, placeName } from "./places.ts";
 import { variableOf } from "./report.ts";
 import type { Sides } from "./sides.ts";
+import { sourcesOf } from "./sources.ts";
 
 /** Values of the new first state, for the copy of an object. */
 export interface Arrivals {
@@ -59,8 +60,9 @@ export class Replacements {
       if (item.id < 0 || this.#edits.isDefinition(number) || !writes.isAlike(was, now)) continue;
       const edit = this.#edits.of(number);
       const hasHead =
-        edit.was.items.length > 0 &&
-        edit.was.items.every((one, i) => this.#isUntouched(one, item.items[i]));
+        edit.was.items.length > 0
+          ? edit.was.items.every((one, i) => this.#isUntouched(one, item.items[i]))
+          : place === start && this.#isAppended(edit, item, place);
       const isPlain = item.id === CLASS.object && actor.originOf(now) === undefined;
       const twins = hasHead && edit.isListEdited && twinRowsIn(this.#sides, edit, item);
       if (twins) this.#sides.report.conflict(place, twins);
@@ -92,6 +94,16 @@ export class Replacements {
           ]);
       }
     }
+  }
+
+  /** A copy of a list that was empty has no trace of it, so only the code tells that handlers have appended. */
+  #isAppended(edit: Edit, now: Item, place: Place): boolean {
+    const { onlyGrows } = sourcesOf(this.#sides.first.program).storedForms;
+    return (
+      now.items.length > 0 &&
+      onlyGrows.get(placeName(place)) === true &&
+      !hasNewHead(this.#sides, edit, now)
+    );
   }
 
   #note(place: Place): void {

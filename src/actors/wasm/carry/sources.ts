@@ -31,7 +31,8 @@ export interface Source {
 const SOURCE_TYPE =
   /^(ArrowFunctionExpression|(Function|Class)(Expression|Declaration)|StaticBlock)$/;
 /** The nodes of the author's files that the fields of `Sources` are made from. */
-const READ_TYPE = /^(Object|Member|Call|Assignment|Logical|Conditional|If|Block)|Declarat/;
+const READ_TYPE =
+  /^(Object|Member|Call|Assignment|Logical|Conditional|If|Block)|Declarat|Definition/;
 /** Fields that tell the objects of a list apart. */
 const NAMING_FIELD = /^(id|key|name|type)$/;
 /** The runtime and the bundle are each in one function. */
@@ -76,7 +77,7 @@ export class Sources {
       if (!READ_TYPE.test(node.type) || fileAt(node.start).origin !== AUTHOR) return;
       const keys = keysOf(node);
       if (keys !== undefined) this.literals.add(keys);
-      if (/^(Call|Assignment)/.test(node.type)) this.storedForms.add(node);
+      this.storedForms.add(way);
       if (node.type === "AssignmentExpression" && isNamedMember(node.left))
         this.assignedMembers.add(nameOf(node.left));
       if (isNamedMember(node)) this.members.add(nameOf(node));

@@ -210,9 +210,13 @@ export class Comparison {
   }
 
   #isChanged(home: Place): boolean {
-    return (this.#changed ??= new Set(this.#changes.flatMap(({ place }) => wayTo(place)))).has(
-      home,
-    );
+    // Clients and schemas only fill their caches.
+    const isData = ({ place, now, isReplaced }: Change): boolean =>
+      !holdsNoData(
+        (isReplaced ? undefined : this.#sides.old.read(now as number).origin) ?? place.origin,
+      );
+    this.#changed ??= new Set(this.#changes.filter(isData).flatMap(({ place }) => wayTo(place)));
+    return this.#changed.has(home);
   }
 
   #findLostNames({ place, was, now, arrived }: Triple<Content>, isFirst: boolean): void {
@@ -379,7 +383,9 @@ export class Comparison {
   #compareItems({ place, was, now, arrived }: Triple<Content>, isFirst: boolean): void {
     const { first, old, declared } = this.#sides;
     const isAppended =
-      was !== undefined && (isFirst || was.items.length > 0) && first.hasHead(was, now);
+      was !== undefined &&
+      (isFirst || was.items.length > 0 || now.items.length > 0) &&
+      first.hasHead(was, now);
     const from = isAppended ? was.items.length : 0;
     let [items, others] = [now.items.slice(from), arrived.items];
     // A set has no head, so its first members may be anywhere among the added ones.

@@ -1,0 +1,125 @@
+/** Finds stored values whose form the new code no longer gives to their place, such as a string where it now stores a date. */
+import { AUTHOR } from "../heap/heap.ts";
+import { CLASS } from "../heap/quickjs-layout.ts";
+import type { Held, Ref } from "./items.ts";
+import type { Objects } from "./objects.ts";
+import { type Place, placeName } from "./places.ts";
+import { IN_MIGRATION } from "./report.ts";
+import type { Sides } from "./sides.ts";
+import { sourcesOf } from "./sources.ts";
+import type { Form, Site, Sites } from "./stored-forms.ts";
+
+type EditedSites = readonly [old: readonly Site[], next: readonly Site[]];
+type Edited = Record<"variables" | "items" | "fields", ReadonlyMap<string, EditedSites>>;
+
+const FORMS: Readonly<Record<number, Form>> = {
+  [CLASS.array]: "an array",
+  [CLASS.map]: "a Map",
+  [CLASS.set]: "a Set",
+  [CLASS.date]: "a Date",
+};
+
+export class FormChanges {
+  readonly #sides: Sides;
+  #edited: Edited | undefined;
+
+  constructor(sides: Sides) {
+    this.#sides = sides;
+  }
+
+  /** Takes each value that is copied. */
+  check(held: Held, place: Place): void {
+    const { actor, names, report } = this.#sides;
+    if (place.root.origin !== AUTHOR || place.root.isWhole === true || names.changes.isRollback)
+      return;
+    const sites = this.#sitesOf(held, place);
+    const form = sites && formOf(actor, held);
+    // `false` is a usual value of a place that is empty.
+    if (form === undefined || (form === "a boolean" && place.parent?.parent === undefined)) return;
+    const successor = successorOf(form, sites!);
+    if (successor !== undefined)
+      report.conflict(
+        place,
+        `is ${form}, but the new code stores ${successor} there${IN_MIGRATION}`,
+      );
+  }
+
+  /** Returns undefined unless the edit changes the forms that are stored under the place's name. */
+  #sitesOf(held: Held, { parent, holder, step }: Place): EditedSites | undefined {
+    const { actor, next } = this.#sides;
+    const { variables, items, fields } = (this.#edited ??= this.#findEdited());
+    if (
+      variables.size + items.size + fields.size === 0 ||
+      parent === undefined ||
+      step === undefined
+    )
+      return undefined;
+    if (parent.parent === undefined) return variables.get(placeName(parent));
+    if (typeof step === "number") return items.get(placeName(parent));
+    const isSet = actor.classId(holder!) === CLASS.set;
+    if ((isSet ? step.key : step.value) !== held) return undefined;
+    if (step.kind === "entry") return items.get(placeName(parent));
+    if (step.kind !== "field") return undefined;
+    const { members, setFields } = sourcesOf(next.program);
+    if (!members.has(step.name) && !setFields.has(step.name)) return items.get(placeName(parent));
+    const sites = fields.get(step.name);
+    return sites && this.#amongFields(holder!, sites);
+  }
+
+  /** Many kinds of objects have a field of the same name. A literal counts if it has all keys of the object, or no others. */
+  #amongFields(holder: Ref, [old, next]: EditedSites): EditedSites | undefined {
+    const { actor } = this.#sides;
+    const own = new Set(actor.read(holder).slots.map(({ name }) => name));
+    const fits = ({ keys }: Site): boolean =>
+      keys === undefined || keys.isSubsetOf(own) || keys.isSupersetOf(own);
+    const origin = actor.originOf(holder);
+    const isOfAuthor =
+      origin === undefined ? old.some((one) => one.keys && fits(one)) : origin === AUTHOR;
+    return isOfAuthor ? [old.filter(fits), next.filter(fits)] : undefined;
+  }
+
+  #findEdited(): Edited {
+    const { first, next, names } = this.#sides;
+    const [old, fresh] = [
+      sourcesOf(first.program).storedForms,
+      sourcesOf(next.program).storedForms,
+    ];
+    const textOf = (sites: readonly Site[]): string =>
+      String(sites.map(({ form }) => form).toSorted());
+    const edited = (before: Sites, after: Sites): Map<string, EditedSites> =>
+      new Map(
+        before.entries().flatMap(([name, sites]) => {
+          const others = after.get(names.renamed(name)) ?? after.get(name) ?? sites;
+          return textOf(sites) === textOf(others) ? [] : [[name, [sites, others]] as const];
+        }),
+      );
+    return {
+      variables: edited(old.variables, fresh.variables),
+      items: edited(old.items, fresh.items),
+      fields: edited(old.fields, fresh.fields),
+    };
+  }
+}
+
+/** Returns the form that has taken the place of this one: fewer sites may make this one, and more make another. */
+function successorOf(form: Form, [old, next]: EditedSites): Form | undefined {
+  // An object that has a class serves as a plain one too.
+  const mayMake = (site: Site): boolean =>
+    [undefined, form].includes(site.form) ||
+    (form === "an object of a class" && site.form === "a plain object");
+  const [before, after] = [old.filter(mayMake).length, next.filter(mayMake).length];
+  const others = next.filter((site) => !mayMake(site));
+  const isReplaced = after < before && others.length > old.length - before;
+  const added = others.find((site) => !old.some((one) => one.form === site.form));
+  return isReplaced ? (added ?? others[0]!).form : undefined;
+}
+
+/** Returns undefined for values that say nothing about the form of the data. */
+export function formOf(objects: Objects, held: Held): Form | undefined {
+  if (typeof held === "number") {
+    if (objects.classId(held) !== CLASS.object) return FORMS[objects.classId(held)];
+    return objects.originOf(held) === undefined ? "a plain object" : "an object of a class";
+  }
+  const type = held.at === 0 ? "" : objects.show(held).split(":", 1)[0]!;
+  return type === "string" || type === "number" || type === "boolean" ? `a ${type}` : undefined;
+}
