@@ -3,8 +3,8 @@
  * `False` or a small integer is the same object each time. assignments.patch makes CPython call `caxton_assigned`, and
  * sdk/python/runtime/caxton/upgrade/assignments.py is the user.
  *
- * A slot is an entry of a dict, a member of a set, an item of a list, a cell, or one of `__slots__`. All memory is taken when
- * objects are watched, so an assignment can't fail, and it runs no Python code.
+ * A slot is an entry of a dict, a member of a set, an item of a list or deque, a cell, or one of `__slots__`. All memory is taken
+ * when objects are watched, so an assignment can't fail, and it runs no Python code.
  */
 #define Py_BUILD_CORE
 #include <Python.h>
@@ -48,6 +48,16 @@ void caxton_assigned(const void *owner, Py_ssize_t key, const void *value) {
 /* Gets a slot with its present value. Its name is the first of `key`, `member` and `index` that it has. */
 typedef void Visit(void *context, uint64_t bits, PyObject *key, const char *member, Py_ssize_t index);
 
+static void each_of_deque(PyObject *deque, PyObject *iterator, Visit *visit, void *context) {
+  PyObject *item;
+  for (Py_ssize_t at = 0; iterator && (item = PyIter_Next(iterator)); at++) {
+    visit(context, mix(deque, at, item), NULL, NULL, at);
+    Py_DECREF(item);
+  }
+  Py_XDECREF(iterator);
+}
+
+/* Sets an error if memory is full. */
 static void each_slot(PyObject *owner, Visit *visit, void *context) {
   PyObject *key, *value;
   Py_ssize_t at = 0;
@@ -61,10 +71,12 @@ static void each_slot(PyObject *owner, Visit *visit, void *context) {
   else if (PyCell_Check(owner))
     visit(context, mix(owner, 0, PyCell_GET(owner)), NULL, "cell_contents", 0);
   else
-    for (PyTypeObject *type = Py_TYPE(owner); type->tp_flags & Py_TPFLAGS_HEAPTYPE; type = type->tp_base)
+    for (PyTypeObject *type = Py_TYPE(owner); type->tp_flags & Py_TPFLAGS_HEAPTYPE; type = type->tp_base) {
+      if (!strcmp(type->tp_name, "collections.deque")) each_of_deque(owner, type->tp_iter(owner), visit, context);
       for (PyMemberDef *member = type->tp_members; member && member->name; member++)
         if (member->type == Py_T_OBJECT_EX)
           visit(context, mix(owner, member->offset, *(PyObject **)((char *)owner + member->offset)), NULL, member->name, 0);
+    }
 }
 
 /* The attributes of a class are in a dict that Python code can't get. */
@@ -85,6 +97,7 @@ PyObject *caxton_watch(PyObject *module, PyObject *arguments) {
   if (!PyArg_ParseTuple(arguments, "O!O!", &PyList_Type, &list, &PyList_Type, &objects)) return NULL;
   size_t total = 0;
   for (Py_ssize_t i = 0; i < PyList_GET_SIZE(objects); i++) each_slot(owner_of(PyList_GET_ITEM(objects, i)), count, &total);
+  if (PyErr_Occurred()) return NULL;
   PyObject *table = PyObject_CallFunction((PyObject *)&PyByteArray_Type, "n", sizeof(uint32_t) * (total + total / 2 + 64));
   if (!table) return NULL;
   for (Py_ssize_t i = 0; i < PyList_GET_SIZE(objects); i++) {
@@ -96,7 +109,7 @@ PyObject *caxton_watch(PyObject *module, PyObject *arguments) {
     if (slots > 0 && !CAXTON_IS_WATCHED(owner)) Py_SET_REFCNT(owner, Py_REFCNT(owner) + CAXTON_WATCHED);
   }
   Py_XSETREF(tables, Py_NewRef(list));
-  int result = PyList_Append(tables, table);
+  int result = PyErr_Occurred() ? -1 : PyList_Append(tables, table);
   Py_DECREF(table);
   return result < 0 ? NULL : Py_NewRef(Py_None);
 }

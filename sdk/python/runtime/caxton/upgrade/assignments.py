@@ -13,7 +13,9 @@ from .fields import is_model
 from .shapes import (
     ABSENT,
     ATOMS,
+    MAPPING,
     OBJECT,
+    SEQUENCE,
     attributes_of,
     is_immutable,
     shapes,
@@ -70,12 +72,12 @@ def _choices_in(value: Any, variable: Variable, spans: Spans) -> Iterator[Any]:
     shape = shapes[type(value)]
     for owner in _owners(value):
         for name in _caxton.assigned_in(owner):
-            if owner is not value or shape.kind == OBJECT:
+            if owner is not value or shape.kind == OBJECT or (shape.kind == SEQUENCE and type(name) is str):
                 part = attributes_of(value)[name]
             else:
-                part = shape.base.__getitem__(value, name) if issubclass(shape.base, (dict, list)) else None
+                part = shape.base.__getitem__(value, name) if shape.kind in (MAPPING, SEQUENCE) else None
             # `history[0] = SYSTEM` leaves the list with its first items, as a copy of them would.
-            if is_immutable(part) if shape.base is list else _is_choice(part, spans):
+            if is_immutable(part) if shape.kind == SEQUENCE and type(name) is int else _is_choice(part, spans):
                 yield name
     if is_model(type(value)):
         yield from _validated_fields(value, variable, spans)
