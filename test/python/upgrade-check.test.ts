@@ -172,7 +172,12 @@ test("a dict whose keys are from id() is refused until a migration makes them ag
 
 test("a dict that counts objects by their id() is refused until a migration gives it other keys", () => {
   const code = "rows, counts = [], {}\ndef count(row): counts[id(row)] = 1\n";
-  const actor = actorAfter(code, "rows.extend([['a'], ['b']]); count(rows[1])");
+  const actor = actorAfter(
+    code,
+    "rows.extend([['a'], ['b']]); count(rows[1])",
+    // Most of the counted objects are gone.
+    "for row in [(i,) * 40 for i in range(5)]: count(row)",
+  );
   expect(actor.upgrade(code).lost[0]!.detail).toContain("counts has id() of objects as keys");
   const again =
     "def again(v): v['counts'] = {row[0]: v['counts'].get(id(row)) for row in v['rows']}";

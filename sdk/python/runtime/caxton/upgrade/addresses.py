@@ -12,6 +12,7 @@ from .variable import Variable
 
 # Objects are aligned, and the memory has 32 bits.
 _ADDRESSES = range(1024, 1 << 32, 4)
+_WITHOUT_IDENTITY = ATOMS - {str, bytes}
 
 
 def replace_ids(variables: list[Variable]) -> list[Variable]:
@@ -35,11 +36,11 @@ def replace_ids(variables: list[Variable]) -> list[Variable]:
 
 
 def _positions_of_ids(keys: list[Any], objects: dict[int, Any]) -> list[int]:
-    """Among many ordinary numbers, some equal an address by chance."""
+    """Among many ordinary numbers, some equal an address by chance. The id of a dead object finds nothing in any version."""
     numbers = {at: key for at, key in enumerate(keys) if type(key) is int}
     positions = [at for at, key in numbers.items() if key in objects]
     are_plausible = all(key in _ADDRESSES for key in numbers.values())
-    return positions if are_plausible and 2 * len(positions) > len(numbers) else []
+    return positions if are_plausible else []
 
 
 def _uses_id() -> bool:
@@ -56,7 +57,7 @@ def _collections(start: Any, seen: dict[int, Any]) -> Iterator[Any]:
     todo = [start]
     while todo:
         value = todo.pop()
-        if type(value) in ATOMS or id(value) in seen:
+        if type(value) in _WITHOUT_IDENTITY or id(value) in seen:
             continue
         seen[id(value)] = value
         shape = shapes[type(value)]
