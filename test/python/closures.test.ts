@@ -310,6 +310,15 @@ ${more}`;
   });
 });
 
+test("a stored function outlasts a rollback to a version without its variable and its code", () => {
+  const version = (word: string) =>
+    `hooks, last = [], None\ndef add(n):\n global last\n hooks.append(last := lambda: ("${word}", n))`;
+  const actor = actorAfter(version("a"), "add(1)");
+  for (const _ of "ab") expect(actor.upgrade("", { isRollback: true }).lost).toEqual([]);
+  expect(actor.upgrade(version("b")).lost).toEqual([]);
+  expect(actor.run("hooks[0](), last is hooks[0]")).toBe("(('b', 1), True)");
+});
+
 test("a table of 100 lambdas is exported with the least fuel of an upgrade", () => {
   const rows = Array.from({ length: 100 }, (_, i) => `${i}: lambda x: x + ${i}`);
   const actor = actorAfter(`table = {${rows.join(",\n")}}`, "table[-1] = 1");

@@ -180,3 +180,25 @@ test.each([
   expect(actor.upgrade(`${next}\ndef move(v): ${body}\nmigrations = [move]`)).toMatchObject(FINE);
   expect(actor.run(holds)).toBe("True");
 });
+
+test("a deleted attribute does not return after versions without it", () => {
+  const version = (names: string) => {
+    const each = (line: string) => names.replaceAll(/\w/g, `${line}; `);
+    return `import dataclasses, types
+class Plain:
+    def __init__(self): ${each("self.$& = 1")}
+@dataclasses.dataclass(slots=True)
+class Slotted: ${each("$&: int = 1")}
+class Static: ${each("$& = 1")}
+plain, slotted = Plain(), Slotted()
+open, replaced = (types.SimpleNamespace(**dict.fromkeys("${names}", 1)) for _ in "ab")`;
+  };
+  const actor = actorAfter(
+    version("ab"),
+    "global replaced; del Static.b, plain.b, slotted.b, open.b; replaced = types.SimpleNamespace(a=1)",
+  );
+  for (const names of ["a", "ac", "abc"]) expect(actor.upgrade(version(names))).toMatchObject(FINE);
+  expect(
+    actor.run("{(hasattr(one, 'b'), one.c) for one in (Static, plain, slotted, open, replaced)}"),
+  ).toBe("{(False, 1)}");
+});

@@ -1,6 +1,6 @@
 /** An upgrade in Python never changes what a handler has written or stored, and each refusal has a way on. */
 import { describe, expect, test } from "vitest";
-import { actorAfter } from "./guest.ts";
+import { actorAfter, rename } from "./guest.ts";
 
 const FINE = { lost: [], notes: [] };
 const changed = (name: string) => [{ name, reason: "changed" }];
@@ -311,6 +311,17 @@ user, state = User(), ${value ? `{"notify": ${value}}\nnotify = ${value}` : "{}"
     expect(actor.upgrade("def other(): pass")).toMatchObject(FINE);
     expect(actor.upgrade("dark = True")).toMatchObject(FINE);
     expect(actor.run("dark")).toBe("False");
+  });
+
+  test("needs a rename if an existing object gains a field", () => {
+    const version = (field: string, inner = "") => `settings = {"ui": {${inner}}, ${field}}`;
+    const actor = actorAfter(`${version("")}\ndark = False`, "global dark; dark = False");
+    expect(actor.upgrade(version("", "'night': True")).lost).toMatchObject([{ name: "dark" }]);
+    const next = version("'night': True");
+    expect(actor.upgrade(next).lost).toMatchObject([{ name: "dark", newName: "settings.night" }]);
+    expect(actor.upgrade(version(""))).toMatchObject(FINE);
+    expect(actor.upgrade(next, rename("dark", "settings.night"))).toMatchObject(FINE);
+    expect(actor.run("settings['night']")).toBe("False");
   });
 });
 

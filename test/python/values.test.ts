@@ -227,6 +227,28 @@ describe("classes", () => {
     actor.upgrade(version("NEW OPEN DONE"), rename("Step.PAID", "Step.DONE"));
     expect(actor.run("step")).toBe("<Step.DONE: 3>");
   });
+
+  test("refuses to give a stored value of an enum another meaning", () => {
+    const version = (members: string) =>
+      `import enum\nclass Step(enum.StrEnum): ${members}\nrows = []\n`;
+    const actor = actorAfter(version("A = 'a'; B = 'b'"), "rows.extend([Step.A, str(Step.B)])");
+    expect(() => actor.upgrade(version("A = 'a'; B = 'x'"))).toThrow("Step.B from 'b' to 'x'");
+    expect(actor.upgrade(version("A = 'y'")).lost).toEqual([]);
+    const next = version("A = 'y'; C = 'b'");
+    expect(() => actor.upgrade(next)).toThrow("rename: { Step.B: Step.C }");
+    expect(actor.upgrade(next, rename("Step.B", "Step.C")).lost).toEqual([]);
+    const migration = "def convert(v): v['rows'][1] = 'c'\nmigrations = [convert]";
+    expect(actor.upgrade(version("A = 'y'; C = 'c'") + migration).lost).toEqual([]);
+    expect(actor.run("rows")).toBe("[<Step.A: 'y'>, 'c']");
+  });
+
+  test("refuses other values of an enum if key-value state may have them", () => {
+    const version = (names: string) =>
+      `import enum\nStep = enum.Enum("Step", "${names}")\ndef save(ctx): ctx.state.put("step", Step.B.value)`;
+    const actor = actorAfter(version("A B"));
+    expect(() => actor.upgrade(version("A C B"))).toThrow("Step.B from 2 to 3");
+    expect(actor.upgrade(version("A B C")).lost).toEqual([]);
+  });
 });
 
 test.each([

@@ -18,7 +18,7 @@ from .pairs import Pair, Place, Slots
 from .report import Report
 from .retyped import misfit_of_global
 from .shapes import ABSENT, COMPOSITE, MAPPING, NAMED, is_immutable, items_of, shapes
-from .successors import ANY_CLASS, ANY_FUNCTION, guess_successor, may_have_successor
+from .successors import ANY_CLASS, ANY_FUNCTION, guess_new_field, guess_successor, may_have_successor
 from .survey import Losses, Survey
 from .targets import Field, Targets, names_of
 from .variable import Variable, idle, package_in
@@ -173,8 +173,12 @@ class Assignment:
         return parked
 
     def _is_only_removed(self, key: str) -> bool:
-        """A reset such as `dark = False` must not block the removal of its variable, but a rename must take it along."""
-        return self._old[key].is_idle and not may_have_successor(key, self._values[key], self._classes.old_names)
+        """A reset such as `dark = False` must not block the removal of its variable, but a rename must take it along.
+
+        A deleted variable waits too, so that a later version does not bring it back."""
+        if not self._old[key].is_idle:
+            return self._values[key] is ABSENT and self._old[key].base is not ABSENT
+        return not may_have_successor(key, self._values[key], self._classes.old_names, self._classes.old_paths)
 
     def _lose_variable(self, key: str) -> None:
         """A variable of a function or class that seems to be renamed is reported as that, because it follows its rename."""
@@ -185,7 +189,8 @@ class Assignment:
             self._report.lose(owner, "gone", "", found[0])
         else:
             old = self._values[key] if self._old[key].base is ABSENT else self._old[key].base
-            self._report.lose(key, "gone", "", guess_successor(key, old, names))
+            field = guess_new_field(old, self._classes.old_paths) if self._old[key].is_idle and not dot else None
+            self._report.lose(key, "gone", "", guess_successor(key, old, names) or field)
 
     def _settle(self, merge: Merge, survey: Survey) -> None:
         """Reports what is lost. The state of packages that can't be carried is left out: the check knows the caches."""
@@ -228,11 +233,10 @@ class Assignment:
             if not package_in(place.name):
                 lost.setdefault((reason, place.name), place.path + text)
         self._report_orphans(merge, lost)
-        for place in merge.missed_edits:
+        for place, text in merge.missed_edits:
             if self._is_rollback or package_in(place.name):
                 merge.note_edit(place)
             else:
-                text = "is a list that handlers have changed other than by appending, and the new code has edited its first items"
                 lost.setdefault(("changed", place.name), f"{place.path} {text}")
         for (reason, name), detail in lost.items():
             if reason == "parked":

@@ -80,6 +80,8 @@ class Classes:
         self._is_rollback = is_rollback
         # The names of the old code's top level.
         self.old_names: Container[str] = ()
+        # The keys of `successors.first_fields` for the old code. Known only if a variable was just assigned its first value.
+        self.old_paths: Container[str] = ()
         # The attributes that the old code assigns from outside of their classes.
         self.old_assigned: Container[str] = ()
         # The old name of each class, and its old fields with their defaults.
@@ -212,6 +214,11 @@ class Classes:
         self._removed_initial[id(target)] = {
             plan.removed[at]: one for at, one in enumerate(before.values()) if at in plan.removed
         }
+        # An attribute that a handler has deleted stays deleted, whether the class loses that field or gains it.
+        with_values = self.removed.get(id(target), (None, {}))[1]
+        found |= {name: None for name in plan.removed.values() if name not in with_values}
+        for name in (plan.present - self._present.get(id(target), set())) & attributes_of(target).keys():
+            set_attribute(target, name, ABSENT)
         new = plan.defaults.keys() - self._before.get(type(target), ("", {}))[1].keys() - self._present.get(id(target), set())
         return found | {name: value for name, value in attributes_of(target).items() if name in new}
 

@@ -40,6 +40,8 @@ class Base:
         self._has_copies = has_copies
         # Gives the fields that the new code has added to a class. The old objects have got their defaults.
         self.added_fields: Callable[[Any], Iterable[str]] = lambda cls: ()
+        # The result of `overlap.tested_names` for the old code.
+        self.tested: set[str] = set()
         # By the id of a list: its first items, also those that `content` has as ABSENT because a handler has assigned them.
         self.first_items: dict[int, list[Any]] = {}
         self._copies: dict[int, list[Any]] = {}

@@ -8,10 +8,13 @@ from . import initial
 from .addresses import replace_ids
 from .annotations import annotations_of, texts_of, types_of
 from .assignments import forget_assigned
+from .enums import members_with_values
 from .files import assigned, files
 from .memos import fingerprints
+from .overlap import tested_names
 from .records import FORMAT
 from .shapes import ABSENT, LEAF, MAPPING, NAMED, OBJECT, SEQUENCE, attributes_of, is_immutable, items_of, shapes
+from .successors import first_fields
 from .tombstones import add_to_first_contents
 from .variable import Variable, as_assigned, idle
 from .writer import Writer
@@ -29,6 +32,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
     # First, because it reads the first values.
     cached = fingerprints()
     forget_assigned(initial.variables)
+    paths = [*first_fields()] if idle else []
     for variable in initial.variables:
         add_to_first_contents(variable)
     everything = [one for one in initial.variables_to_export() if _is_data(one)]
@@ -51,6 +55,9 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "types": dict(_declared_types()),
         "annotations": {path: {name: str(one) for name, one in annotations_of(path).items()} for path in files},
         "idle": [numbers[one] for one in everything if one in idle and one.get() is idle[one] and is_immutable(idle[one])],
+        "paths": paths,
+        "tested": sorted(tested_names()),
+        "members": members_with_values(),
         "cached": cached,
         "ids": [numbers[one] for one in with_ids],
         "packages": [name for name in initial.late_modules if name.partition(".")[0] in packages],

@@ -19,6 +19,7 @@ from .compare import Base, has_parts, is_equal, is_equal_leaf
 from .files import is_own
 from .forms import fits, give_state, has_other_form, is_code, takes_state
 from .memos import AGAIN, cached_properties, can_be_made_again
+from .overlap import may_repeat, takes_id
 from .packages import editable_attribute
 from .pairs import Pair, Place, Slots, attribute_step, entry_step, reader_of
 from .replacements import Replacements
@@ -50,7 +51,9 @@ _OWN, _FOREIGN, _WRITTEN, _LAST = range(4)
 # The host drops a note with these words, and its check decides whether the object held more than a cache.
 LEFT_TO_CHECK = "is an object of a package and starts anew"
 _BUILT = "was built by a handler and has data, so only its functions get edits. Create its checkpointer or store at the top level"
-
+_REWRITTEN = "is a list that handlers have changed other than by appending, and the new code has edited its first items"
+_REPEATED = "was empty and handlers have filled it, perhaps with their own version of the first item that the new code adds"
+_SAME_ID = "has a row that a handler has appended, and the new code adds a first row with the same id"
 _ON_DEMAND = f"was made on demand and is kept, but the code or a value from which it was made is edited. {AGAIN}"
 
 
@@ -75,8 +78,8 @@ class Merge:
         self.notes: list[tuple[Place, str]] = []
         # Written fields that the new first value lacks, each with the paths of those that it has gained.
         self.orphans: list[tuple[Place, list[str]]] = []
-        # Lists that handlers have rewritten, so that an edit has no clear position in them.
-        self.missed_edits: list[Place] = []
+        # Lists that stay as handlers have left them, because an edit has no clear position there. The text says why.
+        self.missed_edits: list[tuple[Place, str]] = []
         # By the name of a variable: the place of its first reference to an edited first object, and that object.
         self.edited_references: dict[str, tuple[Place, Any]] = {}
         # Ids of the first objects of dropped variables. Stored references follow their edits.
@@ -324,8 +327,8 @@ class Merge:
                 self._slot(slots, key, value, first, theirs.get(key, ABSENT), place.at(step(key)), pair)
             elif key in base or (place.is_whole and slots is pair.entries):
                 slots.deleted.append(key)
-                if slots is pair.entries and key not in theirs and place.owner is None and id(ours) not in self.base.migrated:
-                    remember_deleted(pair.theirs, key)
+                if key not in theirs and place.owner is None and id(pair.ours) not in self.base.migrated:
+                    remember_deleted(pair.theirs, key, slots is pair.attributes)
             if value is not ABSENT and key not in theirs and not place.is_whole and place.owner is None:
                 names = [place.path + step(one) for one in gained if type(one) is type(key) is str]
                 self._queues[_LAST].append(partial(self._note_orphan, slots, key, place.at(step(key)), names))
@@ -363,19 +366,34 @@ class Merge:
     def _sequence(self, pair: Pair, base: list[Any], theirs: list[Any]) -> None:
         place = pair.place
         start = [*islice(items_of(pair.ours), len(base))]
-        if pair.base is not ABSENT and not place.is_whole and self.has_head(start, base):
+        is_appended = pair.base is not ABSENT and not place.is_whole and self.has_head(start, base)
+        if is_appended and self.takes_head(pair.ours, base, theirs, place):
             pair.head = len(base)
             self.pair_rows(base, theirs, place)
         elif pair.base is ABSENT and place.is_filled and self._begins_with(pair.ours, theirs):
             pair.head = len(theirs)
         else:
-            self.write_list(pair.ours, base, theirs, place, pair.base is not ABSENT)
+            self.write_list(pair.ours, base, theirs, place, pair.base is not ABSENT and not is_appended)
             if theirs:
                 # The next version must not take the start of the list for its first items.
                 pair.entries.chosen.add(0)
         limit = pair.theirs.maxlen if isinstance(pair.theirs, deque) else None
         if limit is not None and pair.length() > limit:
             self.conflicts.append(("changed", place, f" would have more items than the {limit} that the new code allows"))
+
+    def takes_head(self, ours: Any, base: list[Any], theirs: list[Any], place: Place) -> bool:
+        """Takes a list that handlers have at most appended to. Returns False if it must stay without the new first items."""
+        if not theirs or shapes[type(ours)].base.__len__(ours) == len(base):
+            return True
+        if not base and self._begins_with(ours, theirs):
+            return False
+        if takes_id(self.base, islice(items_of(ours), len(base), None), base, theirs):
+            self.missed_edits.append((place, _SAME_ID))
+        elif not base and may_repeat(next(iter(items_of(ours))), theirs[0], place.path, self.base.tested):
+            self.missed_edits.append((place, _REPEATED))
+        else:
+            return True
+        return False
 
     def _begins_with(self, ours: Any, theirs: list[Any]) -> bool:
         return is_equal([*islice(items_of(ours), len(theirs))], theirs)
@@ -397,9 +415,13 @@ class Merge:
         for at, other in match_rows(self.base, base, theirs).items():
             self.later(partial(self.reunite, base[at], theirs[other], place.at(f"[{at}]")))
         first = self.base.first_items.get(id(ours), base)
+        if first is not base:
+            # A first object that a handler has put there is a stored reference, which the survey judges.
+            rows = zip_longest(first, islice(items_of(ours), len(first)))
+            first = [ABSENT if row is item and has_parts(row) else row for row, item in rows]
         if has_base and not place.is_whole and place.owner is None and self.base.is_edited(first, theirs):
             if self._concerns(ours, base, theirs):
-                self.missed_edits.append(place)
+                self.missed_edits.append((place, _REWRITTEN))
             elif not self._is_from_migration(ours, place):
                 self.note_edit(place)
 

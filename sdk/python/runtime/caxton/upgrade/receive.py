@@ -14,6 +14,7 @@ from .assign import Assignment, Old
 from .assignments import unwatched
 from .classes import ANY, Classes
 from .compare import Base
+from .enums import refuse_changed_values
 from .keys import is_one_value, move_everywhere, move_key
 from .memos import stale_names
 from .migrations import Migration, check_order, run
@@ -57,6 +58,7 @@ class Import:
                 importlib.import_module(module)
         stale = stale_names(header.get("cached", {}), self._keep)
         self._classes.old_names = {*header["names"]}
+        self._classes.old_paths = {*header.get("paths", ())}
         self._classes.old_assigned = {*header.get("assigned", ())}
         self._classes.retyped.old_types = header.get("types", {})
         self._classes.retyped.old_annotations = header.get("annotations", {})
@@ -72,6 +74,7 @@ class Import:
         for name, old in self._old.items():
             if old.has_ids and name in self._values and name not in self._report.migrated:
                 self._report.lose(name, "value", f"{name} has id() of objects as keys: give it other keys in a migration")
+        refuse_changed_values(header.get("members", []), self._classes, self._report, self._is_rollback)
         # The check does not follow a field out of its object.
         self._report.migrated += self._emptied
         for name, text in header["notes"]:
@@ -115,6 +118,10 @@ class Import:
         # Earlier releases write no such key.
         has_copies = bool(header["migrations"]) and "drawn" not in header
         base = Base([old.base for old in self._old.values()], changed, has_migrations, has_copies)
+        base.tested = {*header.get("tested", ())}
+        for rename in self._renames:
+            old, new = (rename[side].replace(":", ".").rpartition(".")[2] for side in ("from", "to"))
+            base.tested.update([new] if old in base.tested else ())
         base.first_items = self._first_items
         base.added_fields = cache(self._classes.added_fields)
         for value in [*self._classes.judge_removed(base.objects, base.same)]:

@@ -66,6 +66,9 @@ class Replacements:
         (attributes, items), (their_attributes, their_items) = split(merge.base.content(base)), split(content_of(theirs))
         put: Callable[[Any, Any], None] = partial(set_attribute, ours)
         self._fields(attributes_of(ours), attributes, their_attributes, put, attribute_step, place, level)
+        for name in attributes:
+            if name not in their_attributes and name not in attributes_of(ours):
+                remember_deleted(theirs, name, is_attribute=True)
         if kind == MAPPING:
             put = partial(shapes[type(ours)].base.__setitem__, ours)
             first, new = entries_of(items), entries_of(their_items)
@@ -74,6 +77,9 @@ class Replacements:
                 if key not in new and not dict.__contains__(ours, key):
                     remember_deleted(theirs, key)
         elif kind == SEQUENCE and items and merge.has_head([*islice(items_of(ours), len(items))], items):
+            if not merge.takes_head(ours, items, their_items, place):
+                merge.write_list(ours, items, their_items, place, False)
+                return
             merge.pair_rows(items, their_items, place)
             merge.taken.update(map(id, their_items))
             # The survey must not take the first items for stored references.

@@ -23,7 +23,6 @@ from .shapes import (
     content_of,
     defaults_of,
     follow,
-    is_immutable,
     set_attribute,
     shapes,
 )
@@ -183,7 +182,7 @@ visited: set[int] = set()
 
 def as_assigned(first: Any) -> Any:
     """Returns what stands for a first item of a list that a handler has assigned. The merge needs its value to name an edit."""
-    return first if is_assigned(first) else (ABSENT, first) if is_immutable(first) else ABSENT
+    return first if is_assigned(first) or first is ABSENT else (ABSENT, first)
 
 
 def is_assigned(item: Any) -> bool:

@@ -1,0 +1,62 @@
+"""Notices when a new first item of a list may be one that handlers have added themselves, such as a system prompt."""
+
+import re
+from collections.abc import Container, Iterable, Iterator
+from types import CodeType
+from typing import Any
+
+from .compare import Base, has_parts, is_equal
+from .files import code_lists, files, instructions
+from .keys import name_of
+from .shapes import ATOMS, LEAF, MAPPING, OBJECT, content_of, entries_of, shapes, split, text_of
+
+# Fields that say which kind of item an object is.
+_KINDS = ("role", "type", "id", "name")
+# Finds `not rows`, `rows == []`, `not len(rows)` and `len(rows) == 0` in the result of `_words`.
+_TEST = r"@(\w+) (?:TO_BOOL|BUILD_LIST COMPARE_OP)|@len (?:@\w+ )*@(\w+) CALL (?:TO_BOOL|@[01] COMPARE_OP)"
+
+
+def tested_names() -> set[str]:
+    """Returns the variables, attributes and keys that the author's code tests for emptiness."""
+    texts = (" ".join(_words(code)) for file in files.values() for code in code_lists[file.module.__name__])
+    return {name for text in texts for names in re.findall(_TEST, text) for name in names if name}
+
+
+def _words(code: CodeType) -> Iterator[str]:
+    for _, operation, argument in instructions(code):
+        if operation in ("LOAD_GLOBAL", "LOAD_ATTR"):
+            yield f"@{code.co_names[argument >> 1]}"
+        elif operation in ("LOAD_FAST", "LOAD_DEREF"):
+            yield f"@{code._varname_from_oparg(argument)}"  # type: ignore[attr-defined]
+        elif operation == "LOAD_CONST" and (type(constant := code.co_consts[argument]) is str or constant in (0, 1)):
+            yield f"@{constant}"
+        elif operation not in ("COPY", "BINARY_SUBSCR"):
+            yield operation
+
+
+def may_repeat(first: Any, new: Any, path: str, tested: Container[str]) -> bool:
+    """Takes the item with which handlers have begun an empty list, and the one with which the new code begins it."""
+    if name_of(path).replace(":", ".").rpartition(".")[2] in tested or is_equal(first, new):
+        return True
+    ours, theirs = (_labels(one, content_of(one)) if has_parts(one) else {} for one in (first, new))
+    return any(ours.get(name) == value for name, value in theirs.items())
+
+
+def takes_id(base: Base, appended: Iterable[Any], old: list[Any], new: list[Any]) -> bool:
+    """Whether a row that the new first list has gained has the id of a row that a handler has appended."""
+
+    def ids(rows: Iterable[Any], content: Any = content_of) -> Iterator[Any]:
+        return (_labels(row, content(row)).get("id") for row in rows if has_parts(row))
+
+    gained = {*ids(new)} - {None, *ids(old, base.content)}
+    return bool(gained) and not gained.isdisjoint(ids(appended))
+
+
+def _labels(row: Any, content: list[Any]) -> dict[str, Any]:
+    fields, items = split(content)
+    if shapes[type(row)].kind == MAPPING:
+        fields = entries_of(items)
+    elif shapes[type(row)].kind != OBJECT:
+        fields = dict(zip(getattr(type(row), "_fields", ()), items, strict=False))
+    found = {name: value for name in _KINDS if (value := fields.get(name)) is not None and shapes[type(value)].kind == LEAF}
+    return {name: value if type(value) in ATOMS else text_of(value) for name, value in found.items()}

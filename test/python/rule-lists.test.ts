@@ -1,0 +1,83 @@
+/** The first items of a list in Python, when handlers have put the same or similar ones there. */
+import { describe, expect, test } from "vitest";
+import { actorAfter } from "./guest.ts";
+
+const FINE = { lost: [], notes: [] };
+const changed = (name: string) => [{ name, reason: "changed" }];
+
+describe("a new first item", () => {
+  const system = (text: string) => `{"role": "system", "content": "${text}"}`;
+
+  test("is not repeated if a handler has added it, and stays the handler's", () => {
+    const version = (first: string, entry = "") => `history, names = [${first}], {${entry}}`;
+    const actor = actorAfter(
+      version(""),
+      `history.extend([${system("a b")}, 1]); names['a'] = 'own'`,
+    );
+    expect(actor.upgrade(version(system("a b"), "'a': 'new'"))).toMatchObject(FINE);
+    const noted = { lost: [], notes: [{ name: "history" }] };
+    expect(actor.upgrade(version(system("b c"), "'a': 'newer'"))).toMatchObject(noted);
+    expect(actor.upgrade(version(""), { isRollback: true }).lost).toEqual([]);
+    expect(actor.run("history, names")).toBe(
+      "([{'role': 'system', 'content': 'a b'}, 1], {'a': 'own'})",
+    );
+  });
+
+  test("is refused if a handler may have added its own version", () => {
+    const version = (first: string, row: string) => `
+import types
+alike, other = [${row}], [${row}]
+a, b, c, d, free = [${first}], [${first}], {"log": [${first}]}, types.SimpleNamespace(turns=[${first}]), [${first}]
+def look(): return not a, len(b) == 0, c["log"] == [], not len(d.turns), len(free) > 9, free[0] == "free"`;
+    const actor = actorAfter(
+      version("", ""),
+      `alike.append(${system("a")}); other.append({"role": "user"})`,
+      "for one in a, b, c['log'], d.turns, free: one.append('own')",
+    );
+    const [next, keep] = [version("'new'", system("b")), ["alike", "a", "b", "c", "d"]];
+    expect(actor.upgrade(next).lost).toMatchObject(keep.flatMap(changed));
+    expect(actor.upgrade(next, { keep })).toMatchObject(FINE);
+    expect(actor.run("len(alike), len(other), a, free")).toBe("(1, 2, ['own'], ['new', 'own'])");
+  });
+
+  test("is refused if an appended row has its id", () => {
+    const version = (ids: string) =>
+      `store, copied = ([{"id": id} for id in [${ids}]] for _ in "ab")`;
+    const actor = actorAfter(
+      version("0"),
+      "global copied; store.append({'id': len(store)}); copied = [*copied, {'id': 1}]",
+    );
+    expect(actor.upgrade(version("0, 9"))).toMatchObject(FINE);
+    const [next, keep] = [version("0, 9, 1"), ["store", "copied"]];
+    expect(actor.upgrade(next).lost).toMatchObject(keep.flatMap(changed));
+    expect(actor.upgrade(next, { keep })).toMatchObject(FINE);
+    expect(actor.run("[row['id'] for row in store + copied]")).toBe("[0, 9, 1, 0, 9, 1]");
+  });
+});
+
+test("a list or deque that a handler has filled again with its first items counts as written", () => {
+  const ofBoth = ["v[1] = 2", "v.clear(); v.extend(FIRST)", "v.append(v.pop())"];
+  const writes = [
+    ...[...ofBoth, "v[:] = FIRST", "v[::-1] = 2, 1", "del v[1]; v.append(2)"].map(
+      (line) => ["list", line] as const,
+    ),
+    ...[...ofBoth, "v.appendleft(v.popleft())", "v.remove(2); v.append(2)"].map(
+      (line) => ["deque", line] as const,
+    ),
+  ];
+  const version = (items: string) => `from collections import deque
+FIRST = ${items}
+rows, queue = list(FIRST), deque(FIRST)
+${writes.map(([type], i) => `v${i} = ${type}(FIRST)`).join("\n")}`;
+  const actor = actorAfter(
+    version("1, 2"),
+    "for v in rows, queue: v.extend([1, 2]); v.pop(); v[2] = 7",
+    ...writes.map(([, line], i) => `v = v${i}; ${line}`),
+  );
+  const [next, keep] = [version("1, 2, 3"), writes.map((_, i) => `v${i}`)];
+  expect(actor.upgrade(next).lost).toMatchObject(keep.flatMap(changed));
+  expect(actor.upgrade(next, { keep })).toMatchObject(FINE);
+  expect(actor.run(`{(*v,) for v in (${keep.join()})}, rows, [*queue]`)).toBe(
+    "({(1, 2)}, [1, 2, 3, 7], [1, 2, 3, 7])",
+  );
+});
