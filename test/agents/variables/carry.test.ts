@@ -6,12 +6,6 @@ import { agent, build, changed, type Files, rename, Running, shown, upgrade } fr
 const MEMORY = `function memory() { const facts = []; return { add: (one) => facts.push(one), all: () => facts.map((one) => «"old "|"new "» + one) }; }`;
 
 const ARRIVING: Record<string, readonly [...Program, expected: unknown]> = {
-  "a system prompt that moves unedited from a handler to the first value": [
-    `const history = [«|{ role: "system" }»];`,
-    `«if (!history.length) history.push({ role: "system" });|» history.push("hi")`,
-    "history",
-    [{ role: "system" }, "hi"],
-  ],
   "the removal of a variable that was assigned its first value, beside a field of its name and a renamed index":
     [
       `«let text = 0;|» const rows = [];`,
@@ -30,6 +24,25 @@ const ARRIVING: Record<string, readonly [...Program, expected: unknown]> = {
     `notes.push({ id: 1, text: m.text }); m.sent = { to: "a", text: «m.text|[m.text]» }`,
     "notes",
     [{ id: 1, text: "go" }],
+  ],
+  "a function that is put before that of a handler": [
+    `const hooks = [«|() => "audit"»];`,
+    `hooks.push(() => "mine")`,
+    "hooks.map((one) => one())",
+    ["audit", "mine"],
+  ],
+  "data beside other forms in a local variable, in another kind of message, and from a function": [
+    "let lines = []; const trim = (all) => all;",
+    `lines.push({ role: "user", content: m.text }); lines = «lines.slice()|trim(lines)»; m.sent = { role: "system", content: «"s"|["s"]» };
+    { const lines = []; lines.push(«m|"a"»); }`,
+    "lines",
+    [{ role: "user", content: "go" }],
+  ],
+  "a list that a handler has extended by copying and sorted": [
+    "let top = [«|50»];",
+    "top = [...top, 9, 3]; top.sort()",
+    "top",
+    [3, 9],
   ],
   "a closure of the top level": [
     `${MEMORY} const one = memory();`,

@@ -230,7 +230,7 @@ const REFUSED: Record<string, Refusal> = {
     `«if (!history.length) history.push({ role: "system", content: "a" });|» history.push({ role: "user", content: "hi" })`,
     "history.map(({ content }) => content)",
     "history",
-    "begins with a handler's system prompt",
+    "puts one like it before it",
     { keep: ["history"] },
     ["a", "hi"],
   ],

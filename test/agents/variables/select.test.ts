@@ -148,3 +148,14 @@ test.each([
   );
   expect([actor.report!.lost, shown(actor)]).toEqual([[], [[1], []]]);
 });
+
+test("a stored reference keeps what a dropped variable had in closures and in shared objects", async () => {
+  const top = `const count = (n) => ({ add: () => ++n, get: () => n }), inner = { n: 0 }, all = { a: count(0), b: { inner } }; let held;`;
+  const program = [
+    top,
+    "held = [all.a, all.b]; all.a.add(); inner.n = 5",
+    "[held[0].get(), held[1], all.a.get(), inner]",
+  ] as const;
+  const actor = await upgraded(program, { drop: ["all", "inner"] });
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], [1, { inner: { n: 5 } }, 0, { n: 0 }]]);
+});

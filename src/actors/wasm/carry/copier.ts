@@ -108,19 +108,12 @@ export class Copier {
     const formula = (place.step as Slot | undefined)?.key === ref && edits.formulas.get(number);
     if (formula) report.conflict(place, `has a result of ${formula}, whose formula is edited`);
     const isPrototype = place.step === undefined && place.parent !== undefined;
-    // A cell is a variable, and takes edits like one.
-    if (
-      pairs.of(number) === 0 ||
-      actor.classId(ref) < 0 ||
-      isPrototype ||
-      edits.isDefinition(number)
-    )
-      return counterpart;
+    if (pairs.of(number) === 0 || isPrototype) return counterpart;
     const home = writes.placeOf(number);
-    // The counterpart of a dropped object lacks what handlers have written, which this reference still needs.
-    const isApart =
-      place.root.isCopied === true || (manifests.isDropped(home) && manifests.hasData(number));
-    if (isApart && home.root.variable !== undefined) return undefined;
+    // A cell is a variable, and takes edits like one.
+    const isCode = actor.classId(ref) < 0 || edits.isDefinition(number);
+    if (home.root.variable !== undefined && this.#isApart(number, place, isCode)) return undefined;
+    if (isCode) return counterpart;
     const edit = place.step === undefined ? undefined : edits.within(number, "stored");
     if (edit === undefined) return counterpart;
     const isAround = upFrom(place).some(({ holder }) => holder === ref);
@@ -141,6 +134,16 @@ export class Copier {
         home.root,
       );
     return isCopied ? undefined : counterpart;
+  }
+
+  /** The counterpart of a dropped object lacks what handlers have written, which a stored reference still needs. */
+  #isApart(number: number, place: Place, isCode: boolean): boolean {
+    const { manifests } = this.#parts;
+    if (place.root.isCopied === true && !isCode) return true;
+    const home = this.#sides.writes.placeOf(number);
+    // A variable of the top level and its function are known by their name.
+    const isNamed = isCode && home.parent?.parent === undefined;
+    return !isNamed && manifests.isDropped(home) && manifests.leadsToDroppedData(number);
   }
 
   #counterpart(number: number): Word | undefined {

@@ -5,12 +5,12 @@ import type { Sides } from "./sides.ts";
 
 const SHOWN_MAX = 3;
 
-/** Without `checksNames`, another member may take a number. A string still says what it means then. */
+/** With `checksNames`, a new member may not take the number of a removed one. It may take a string, which names its own meaning. */
 export function requireSameEnums({ first, next, names }: Sides, checksNames: boolean): void {
-  const members = outlineOf(next.program).enums;
+  const [olds, members] = [outlineOf(first.program).enums, outlineOf(next.program).enums];
   const byName = Map.groupBy(members, ([name]) => name);
   const [changes, renames] = [[] as string[], [] as string[]];
-  for (const [name, value, file] of outlineOf(first.program).enums) {
+  for (const [name, value, file] of olds) {
     const [owner, member] = name.split(/\.(.*)/s) as [string, string];
     const prefix = `${names.renamed(owner)}.`;
     const named =
@@ -21,7 +21,7 @@ export function requireSameEnums({ first, next, names }: Sides, checksNames: boo
       changes.push(`${name} from ${value} to ${values[0]!}`);
     if (values.length > 0 || !checksNames || Number.isNaN(Number(value))) continue;
     const [heir] = members.find((one) => one[0].startsWith(prefix) && one[1] === value) ?? [];
-    if (heir === undefined) continue;
+    if (heir === undefined || olds.some((one) => one[0] === heir && one[1] === value)) continue;
     changes.push(`${value} from ${name} to ${heir}`);
     renames.push(`${name}: ${heir}`);
   }

@@ -4,10 +4,10 @@ import { CLASS } from "../heap/quickjs-layout.ts";
 import type { Held, Ref } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import { type Place, placeName } from "./places.ts";
-import { IN_MIGRATION } from "./report.ts";
+import { IN_MIGRATION, variableOf } from "./report.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
-import type { Form, Site, Sites } from "./stored-forms.ts";
+import { type Form, type Site, type Sites, TAGS } from "./stored-forms.ts";
 
 type EditedSites = readonly [old: readonly Site[], next: readonly Site[]];
 type Edited = Record<"variables" | "items" | "fields", ReadonlyMap<string, EditedSites>>;
@@ -21,6 +21,8 @@ const FORMS: Readonly<Record<number, Form>> = {
 
 export class FormChanges {
   readonly #sides: Sides;
+  readonly #parts = new Map<EditedSites, Map<string, EditedSites>>();
+  readonly #successors = new Map<EditedSites, Map<Form, Form | undefined>>();
   #edited: Edited | undefined;
 
   constructor(sides: Sides) {
@@ -34,14 +36,14 @@ export class FormChanges {
       return;
     const sites = this.#sitesOf(held, place);
     const form = sites && formOf(actor, held);
-    // `false` is a usual value of a place that is empty.
+    // `false` is a usual value of a variable that is empty.
     if (form === undefined || (form === "a boolean" && place.parent?.parent === undefined)) return;
-    const successor = successorOf(form, sites!);
-    if (successor !== undefined)
-      report.conflict(
-        place,
-        `is ${form}, but the new code stores ${successor} there${IN_MIGRATION}`,
-      );
+    const successor = this.#successors
+      .getOrInsert(sites!, new Map())
+      .getOrInsertComputed(form, () => successorOf(form, sites!));
+    if (successor === undefined) return;
+    const text = `is ${form}, but the new code stores ${successor} there. If it reads both, list ${variableOf(place)} in spec.upgrade.keep. If not`;
+    report.conflict(place, text + IN_MIGRATION);
   }
 
   /** Returns undefined unless the edit changes the forms that are stored under the place's name. */
@@ -54,28 +56,43 @@ export class FormChanges {
       step === undefined
     )
       return undefined;
-    if (parent.parent === undefined) return variables.get(placeName(parent));
-    if (typeof step === "number") return items.get(placeName(parent));
+    const named = (all: Edited["items"]): EditedSites | undefined => {
+      const sites = all.get(placeName(parent));
+      const isTop = parent.parent?.parent === undefined;
+      return sites && isTop ? this.#part(sites, "", ({ isLocal }) => isLocal !== true) : sites;
+    };
+    if (parent.parent === undefined) return named(variables);
+    if (typeof step === "number") return named(items);
     const isSet = actor.classId(holder!) === CLASS.set;
     if ((isSet ? step.key : step.value) !== held) return undefined;
-    if (step.kind === "entry") return items.get(placeName(parent));
+    if (step.kind === "entry") return named(items);
     if (step.kind !== "field") return undefined;
     const { members, setFields } = sourcesOf(next.program);
-    if (!members.has(step.name) && !setFields.has(step.name)) return items.get(placeName(parent));
+    if (!members.has(step.name) && !setFields.has(step.name)) return named(items);
     const sites = fields.get(step.name);
     return sites && this.#amongFields(holder!, sites);
   }
 
-  /** Many kinds of objects have a field of the same name. A literal counts if it has all keys of the object, or no others. */
-  #amongFields(holder: Ref, [old, next]: EditedSites): EditedSites | undefined {
+  /** Many kinds of objects have a field of the same name. A literal counts if it has the object's tag, and all of its keys or no others. */
+  #amongFields(holder: Ref, sites: EditedSites): EditedSites | undefined {
     const { actor } = this.#sides;
-    const own = new Set(actor.read(holder).slots.map(({ name }) => name));
-    const fits = ({ keys }: Site): boolean =>
-      keys === undefined || keys.isSubsetOf(own) || keys.isSupersetOf(own);
     const origin = actor.originOf(holder);
-    const isOfAuthor =
-      origin === undefined ? old.some((one) => one.keys && fits(one)) : origin === AUTHOR;
-    return isOfAuthor ? [old.filter(fits), next.filter(fits)] : undefined;
+    const own = new Set(actor.read(holder).slots.map(({ name }) => name));
+    const tags = new Map(TAGS.map((name) => [name, actor.text(actor.field(holder, name))]));
+    const fits = ({ keys, tag }: Site): boolean =>
+      keys === undefined ||
+      ((keys.isSubsetOf(own) || keys.isSupersetOf(own)) &&
+        (tag === undefined || tags.get(tag[0]) === tag[1]));
+    const part = this.#part(sites, JSON.stringify([...own, ...tags.values()]), fits);
+    const isOfAuthor = origin === undefined ? part[0].some(({ keys }) => keys) : origin === AUTHOR;
+    return isOfAuthor ? part : undefined;
+  }
+
+  /** `key` stands for `fits`. A table in the code has a site for each of its rows, so the result is kept. */
+  #part(sites: EditedSites, key: string, fits: (site: Site) => boolean): EditedSites {
+    return this.#parts
+      .getOrInsert(sites, new Map())
+      .getOrInsertComputed(key, () => [sites[0].filter(fits), sites[1].filter(fits)]);
   }
 
   #findEdited(): Edited {

@@ -56,7 +56,7 @@ export class Losses {
     return this.ofValue(place, `an object of the class ${name}${of}, which the new code lacks`);
   }
 
-  /** For the rename to suggest. */
+  /** Returns the classes that only the new code has. The refusal suggests a rename to one of them. */
   #newClasses(): string[] {
     const { next, pairs } = this.#sides;
     const taken = new Set(pairs.successors.values());

@@ -3,7 +3,7 @@ import { AUTHOR } from "../heap/heap.ts";
 import { IS_EXTENSIBLE } from "../heap/quickjs-layout.ts";
 import { holdsNoData } from "../upgrade-check/known-caches.ts";
 import type { Edits } from "./edits.ts";
-import { type Held, type Ref, type Slot, slotsById } from "./items.ts";
+import { CELL, type Held, type Ref, type Slot, slotsById } from "./items.ts";
 import { ANY_OWNER, isOwn, keysOf } from "./names.ts";
 import { isPackage, type Owners } from "./owners.ts";
 import { type Place, placeIn, stepName, stepNames, upFrom } from "./places.ts";
@@ -35,19 +35,29 @@ export class Manifests {
     return upFrom(place).some((one) => this.isDroppedField(one));
   }
 
-  /** Whether handlers have changed an object of the top level, or one in it. Clients and schemas only fill their caches. */
-  hasData(number: number): boolean {
-    const { writes } = this.#sides;
-    if (this.#withData === undefined) {
-      this.#withData = new Set(
-        writes.changes.keys().filter((one) => {
-          const owner = this.#owners.of(placeIn(writes.placeOf(one), writes.refOf(one), 0));
-          return !holdsNoData(owner?.origin ?? "");
-        }),
-      );
-      for (const one of this.#withData) this.#withData.add(writes.parentOf(one) ?? one);
-    }
-    return this.#withData.has(number);
+  /** Whether an object of the top level leads to what handlers have written in a dropped place. */
+  leadsToDroppedData(number: number): boolean {
+    return (this.#withData ??= this.#findDroppedData()).has(number);
+  }
+
+  /** Clients and schemas only fill their caches. A function leads only to the variables that it has captured. */
+  #findDroppedData(): Set<number> {
+    const { writes, first } = this.#sides;
+    const { objects, index } = first;
+    const holders = new Map<number, number[]>();
+    for (const [holder, ref] of index.refs.entries())
+      for (const child of index.childrenOf(holder))
+        if (!objects.isCode(ref) || objects.classId(index.refs[child]!) === CELL)
+          holders.getOrInsert(child, []).push(holder);
+    const found = new Set(
+      writes.changes.keys().filter((one) => {
+        const place = placeIn(writes.placeOf(one), writes.refOf(one), 0);
+        const isCache = holdsNoData(this.#owners.of(place)?.origin ?? "");
+        return !isCache && !objects.isCode(index.refs[one]!) && this.isDropped(place.parent!);
+      }),
+    );
+    for (const one of found) for (const holder of holders.get(one) ?? []) found.add(holder);
+    return found;
   }
 
   isDroppedField(place: Place): boolean {

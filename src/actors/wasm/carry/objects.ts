@@ -121,6 +121,26 @@ export class Objects {
     return item;
   }
 
+  /** Returns what no code can read: the private fields of an object, and the variables that a function has captured. */
+  hiddenIn(object: Ref): [name: string, value: Held][] {
+    const [slots, cells, bytecode] = [[] as Slot[], [] as Slot[], this.bytecodeOf(object)];
+    this.#addProperties(slots, object);
+    const fields = slots.filter(({ name, key }) => key !== undefined && name.startsWith("#"));
+    if (bytecode === 0) return fields.map(({ name, value }) => [name, value]);
+    this.#addCells(cells, object);
+    const { captured, identifiers } = this.scopes.codeOf(bytecode);
+    // A number at the end of a name may be the author's or the bundler's, so the variable has both names.
+    const variables = cells.flatMap((cell) =>
+      cell.kind === "cell" && !/^[#<]/.test(cell.name)
+        ? [cell.name, identifiers[captured.indexOf(cell.name)]!].map((name) => ({
+            name,
+            value: this.cellValue(cell.value as Ref),
+          }))
+        : [],
+    );
+    return [...fields, ...variables].map(({ name, value }) => [name, value]);
+  }
+
   prototypeOf(object: Ref): Ref {
     return this.memory.u32(this.memory.u32(object + OBJECT.shape) + at.SHAPE.prototype);
   }

@@ -21,7 +21,7 @@ import {
 import type { Losses } from "./losses.ts";
 import type { Manifests } from "./manifests.ts";
 import { noteFirstUse } from "./missed-edits.ts";
-import { hasNewHead, twinRowsIn } from "./new-rows.ts";
+import { twinRowsIn } from "./new-rows.ts";
 import type { Owners } from "./owners.ts";
 import { type Place, pathOf, placeIn } from "./places.ts";
 import type { Replacements } from "./replacements.ts";
@@ -339,17 +339,16 @@ export class Placer {
     );
   }
 
-  #writeItems(number: number, change: Change): void {
-    const { was, now } = change;
+  #writeItems(number: number, { was, now, hasHead }: Change): void {
     const { pairs, builder, writes, report } = this.#sides;
     const { copier, edits } = this.#parts;
     const [place, ref] = [writes.placeOf(number), writes.refOf(number)];
     const edit = edits.of(number);
     const { fresh, isListEdited } = edit;
-    const hasHead = change.hasHead && !hasNewHead(this.#sides, edit, now);
+
     const twins = hasHead && isListEdited && twinRowsIn(this.#sides, edit, now);
     if (twins) report.conflict(place, twins, number);
-    if (!change.hasHead && (isListEdited || this.#hasEditedRow(was, now)))
+    if (!hasHead && (isListEdited || this.#hasEditedRow(was, now)))
       report.conflict(
         place,
         "was changed by a handler in another way than by appending, and the edit changes its items",

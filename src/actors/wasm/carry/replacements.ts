@@ -3,9 +3,9 @@
  * in all its parts. It only gets the fields that the first value has gained, and the new head of a list that was only appended to.
  */
 import { CLASS } from "../heap/quickjs-layout.ts";
-import type { Edit, Edits } from "./edits.ts";
+import type { Edits } from "./edits.ts";
 import { type Held, type Item, type Ref, type Slot, slotsById } from "./items.ts";
-import { hasNewHead, twinRowsIn } from "./new-rows.ts";
+import { twinRowsIn } from "./new-rows.ts";
 import { type Place, pathOf, placeIn, placeName } from "./places.ts";
 import { variableOf } from "./report.ts";
 import type { Sides } from "./sides.ts";
@@ -39,6 +39,7 @@ export class Replacements {
   /** Takes the values of a written slot in the old first state, in the actor, and in the new first state. */
   add(start: Place, ...values: readonly [was: Held, now: Held, fresh: Held | undefined]): void {
     const { first, actor, writes, pairs } = this.#sides;
+    const { onlyGrows } = sourcesOf(first.program).storedForms;
     const due = [[start, ...values] as const];
     for (const [place, was, now, fresh] of due) {
       if (typeof was !== "number" || typeof now !== "number") {
@@ -59,10 +60,11 @@ export class Replacements {
       const item = actor.read(now);
       if (item.id < 0 || this.#edits.isDefinition(number) || !writes.isAlike(was, now)) continue;
       const edit = this.#edits.of(number);
+      // A copy of an empty list has no trace of it, so only the code tells that handlers have appended.
       const hasHead =
         edit.was.items.length > 0
           ? edit.was.items.every((one, i) => this.#isUntouched(one, item.items[i]))
-          : place === start && this.#isAppended(edit, item, place);
+          : place === start && item.items.length > 0 && onlyGrows.get(placeName(place)) === true;
       const isPlain = item.id === CLASS.object && actor.originOf(now) === undefined;
       const twins = hasHead && edit.isListEdited && twinRowsIn(this.#sides, edit, item);
       if (twins) this.#sides.report.conflict(place, twins);
@@ -94,16 +96,6 @@ export class Replacements {
           ]);
       }
     }
-  }
-
-  /** A copy of a list that was empty has no trace of it, so only the code tells that handlers have appended. */
-  #isAppended(edit: Edit, now: Item, place: Place): boolean {
-    const { onlyGrows } = sourcesOf(this.#sides.first.program).storedForms;
-    return (
-      now.items.length > 0 &&
-      onlyGrows.get(placeName(place)) === true &&
-      !hasNewHead(this.#sides, edit, now)
-    );
   }
 
   #note(place: Place): void {

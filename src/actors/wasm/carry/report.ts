@@ -8,7 +8,7 @@ import { GLOBAL } from "./writes.ts";
 /** Number of entries that each list of a report has at most. */
 const ENTRIES_MAX = 500;
 
-/** Ends the text of a conflict that `keep` would not settle. */
+/** Ends the text of a conflict for which a refusal offers no `keep` line, because the new code would probably misread the data. */
 export const IN_MIGRATION = ": convert it in a migration";
 
 /** An edit that can't arrive without changing what a handler has written or stored. The data is kept. */

@@ -1,5 +1,5 @@
 /** Finds the rows of a table in its new version: by their content, or by the field that names them. Never by their position alone. */
-import type { Held, Plain, Ref } from "./items.ts";
+import type { Ref } from "./items.ts";
 import type { Objects } from "./objects.ts";
 
 /** Fields that usually say which row an object is, the likeliest first. */
@@ -76,21 +76,6 @@ function namingPath(rows: readonly Values[]): string | undefined {
 /** Returns a text that is equal for objects with the same plain values near their top. */
 export function contentOf(objects: Objects, ref: Ref): string {
   return JSON.stringify([...valuesOf({ objects, rows: [], codeName: () => "" }, ref)]);
-}
-
-/** Returns the fields that identify these rows, each with a space and its value. A field counts only if no two rows have the same value. */
-export function identifiersOf(objects: Objects, rows: readonly Held[]): Set<string> {
-  const slots = rows.flatMap((row) => (typeof row === "number" ? objects.read(row).slots : []));
-  const named = slots.filter(
-    ({ name, value }) => IDENTIFIER.test(name) && typeof value !== "number",
-  );
-  const byField = Map.groupBy(named, ({ name }) => name);
-  return new Set(
-    byField.entries().flatMap(([name, all]) => {
-      const texts = new Set(all.map(({ value }) => `${name} ${objects.show(value as Plain)}`));
-      return texts.size === all.length ? texts : [];
-    }),
-  );
 }
 
 function valuesOf(table: Table, row: Ref): Values {

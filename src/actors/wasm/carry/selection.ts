@@ -1,8 +1,8 @@
 /** Evaluates the `select` of a migration in a copy of the old memory, where all of the old code still works. */
 import { OBJECT, PROMISE, PROPERTY_FLAG, TAG } from "../heap/quickjs-layout.ts";
 import type { WasmInstance } from "../instance.ts";
-import { addressOf, Builder, failUpgrade, own, UNDEFINED, type Word } from "./builder.ts";
-import type { Held, Ref } from "./items.ts";
+import { addressOf, Builder, failUpgrade, own, UNDEFINED } from "./builder.ts";
+import { type Held, MARKS } from "./items.ts";
 import { Objects } from "./objects.ts";
 import { answerCalls } from "./workbench.ts";
 
@@ -29,11 +29,21 @@ export function select(
     /^[\p{ID_Start}$_][\p{ID_Continue}$]*$/u.test(name),
   );
   const values = builder.list(named.map(([, held]) => own(held)));
-  let live: Objects | undefined;
   answerCalls(instance, ([argument]) => {
-    if (live?.memory.bytes.buffer !== builder.bytes.buffer)
-      live = new Objects(builder.bytes, program);
-    return builder.boxed(internalsOf(live, builder, argument && live.held(argument)));
+    // The expression may have freed objects since the last call, so nothing that was read then is valid.
+    const live = new Objects(builder.bytes, program);
+    const value = argument === undefined ? undefined : live.held(argument);
+    const result = builder.take(builder.calls.JS_NewObject(builder.context));
+    for (const [name, held] of typeof value === "number" && value % MARKS === 0
+      ? live.hiddenIn(value)
+      : [])
+      builder.define(
+        result,
+        name,
+        typeof held === "object" && held.tag === TAG.unset ? UNDEFINED : own(held),
+        PROPERTY_FLAG.all,
+      );
+    return builder.boxed(result);
   });
   builder.allowCollection();
   const promise = builder.run(
@@ -56,29 +66,4 @@ export function select(
     );
   const objects = new Objects(builder.bytes, program);
   return { objects, value: objects.held(data + PROMISE.result) };
-}
-
-/** Returns an object with what no code can read: the variables that a function has captured, and private fields. */
-function internalsOf(objects: Objects, builder: Builder, value: Held | undefined): Word {
-  objects.memory.beginWalk();
-  const slots = typeof value === "number" && value !== 0 ? objects.read(value).slots : [];
-  const hidden = slots
-    .filter(
-      ({ kind, name, key }) =>
-        kind === "cell" ||
-        kind === "weak" ||
-        (kind === "field" && key !== undefined && name.startsWith("#")),
-    )
-    .map(
-      (slot) =>
-        [
-          slot.name,
-          slot.kind === "cell" ? objects.cellValue(slot.value as Ref) : slot.value,
-        ] as const,
-    );
-  const result = builder.take(builder.calls.JS_NewObject(builder.context));
-  for (const [name, held] of hidden)
-    if (!name.startsWith("<") && (typeof held === "number" || held.tag !== TAG.unset))
-      builder.define(result, name, own(held), PROPERTY_FLAG.all);
-  return result;
 }

@@ -55,7 +55,7 @@ export class Sources {
   readonly members = new Set<string>();
   /** Those of them that are on the left of an assignment operator. */
   readonly assignedMembers = new Set<string>();
-  /** These, and the fields of literals and classes. */
+  /** The assigned members, and the fields of object literals and classes. */
   readonly setFields = new Set<string>();
   readonly storedForms = new StoredForms();
   readonly firstUses = new FirstUses();
@@ -77,7 +77,7 @@ export class Sources {
       if (!READ_TYPE.test(node.type) || fileAt(node.start).origin !== AUTHOR) return;
       const keys = keysOf(node);
       if (keys !== undefined) this.literals.add(keys);
-      this.storedForms.add(way);
+      this.storedForms.add(way.slice(WRAPPER_DEPTH));
       if (node.type === "AssignmentExpression" && isNamedMember(node.left))
         this.assignedMembers.add(nameOf(node.left));
       if (isNamedMember(node)) this.members.add(nameOf(node));

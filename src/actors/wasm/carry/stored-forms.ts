@@ -11,16 +11,26 @@ export type Form =
 export interface Site {
   /** Undefined if it may have any. */
   readonly form: Form | undefined;
+  /** True if it is stored in a variable of a function, or in the collection of one. */
+  readonly isLocal?: boolean;
   /** The keys of the object literal that it is in. */
   readonly keys?: ReadonlySet<string>;
+  /** The field that tells the kind of that literal, with its string. */
+  readonly tag?: readonly [name: string, text: string] | undefined;
 }
 
 /** By the name of the variable, collection or field. */
 export type Sites = Map<string, Site[]>;
 
+/** Fields that tell the kind of an object. */
+export const TAGS = ["role", "type", "kind"];
+
 const ADDING = /^(push|unshift|add|set)$/;
-const TO_STRING = /^(String|stringify|randomUUID|trim|toFixed|to\w*(String|Case))$/;
-const TO_NUMBER = /^(Number|parseInt|parseFloat|getTime)$/;
+const REARRANGING = /^(pop|shift|unshift|splice|sort|reverse|fill|copyWithin)$/;
+/** These match the `dottedName` of a callee. */
+const TO_STRING =
+  /^(String|JSON\.stringify)$|\.(randomUUID|trim|toFixed|to(ISO|Locale\w*)?String|to(Lower|Upper)Case)$/;
+const TO_NUMBER = /^(Number|parseInt|parseFloat|(Date|Math)\.\w+)$|\.getTime$/;
 
 export class StoredForms {
   readonly variables: Sites = new Map();
@@ -29,39 +39,58 @@ export class StoredForms {
   /** For each name that is assigned: whether it only gets longer copies of itself, as in `history = [...history, text]`. */
   readonly onlyGrows = new Map<string, boolean>();
 
-  /** Takes the way to each node of the author's files. */
+  /** Takes the way to each node of the author's files. It begins within the bundle. */
   add(way: readonly AnyNode[]): void {
-    const node = way.at(-1)!;
-    const note = (sites: Sites, name: string, value: AnyNode, keys?: Set<string>): void => {
+    const node = way.at(-1);
+    const note = (
+      sites: Sites,
+      name: string,
+      value: AnyNode,
+      facts: Omit<Site, "form"> = {},
+    ): void => {
       if (value.type === "SpreadElement" || isEmptyLiteral(value)) return;
-      sites
-        .getOrInsert(name, [])
-        .push({ form: formOf(resolved(value, way)), ...(keys && { keys }) });
+      const local = declarationOf(value, way);
+      const form = formOfNode(local?.kind === "const" ? (local.init ?? value) : value);
+      sites.getOrInsert(name, []).push({ form, ...facts });
     };
-    if (node.type === "ObjectExpression") {
+    const noteIn = (sites: Sites, target: AnyNode, value: AnyNode): void =>
+      note(sites, nameOf(target), value, { isLocal: declarationOf(target, way) !== undefined });
+    if (node?.type === "ObjectExpression") {
       const properties = node.properties.filter((one) => one.type === "Property");
       const values = new Map(properties.map((one) => [keyName(one.key, one.computed), one.value]));
+      const [tag] = TAGS.flatMap((name) => {
+        const value = values.get(name);
+        return value?.type === "Literal" && typeof value.value === "string"
+          ? [[name, value.value] as const]
+          : [];
+      });
       const keys = new Set(values.keys());
-      for (const [name, value] of values) note(this.fields, name, value, keys);
-    } else if (node.type === "PropertyDefinition" && node.value) {
+      for (const [name, value] of values) note(this.fields, name, value, { keys, tag });
+    } else if (node?.type === "PropertyDefinition" && node.value) {
       note(this.fields, keyName(node.key, node.computed), node.value);
-    } else if (node.type === "CallExpression" && node.callee.type === "MemberExpression") {
-      const [method, args] = [nameOf(node.callee), node.arguments];
-      for (const value of ADDING.test(method) ? args.slice(Number(method === "set")) : [])
-        note(this.items, nameOf(node.callee.object), value);
-    } else if (node.type === "AssignmentExpression" && /^(\?\?|\|\|)?=$/.test(node.operator)) {
+    } else if (node?.type === "CallExpression" && node.callee.type === "MemberExpression") {
+      const [method, { object }] = [nameOf(node.callee), node.callee];
+      for (const value of ADDING.test(method) ? node.arguments.slice(Number(method === "set")) : [])
+        noteIn(this.items, object, value);
+      if (REARRANGING.test(method)) this.onlyGrows.set(nameOf(object), false);
+    } else if (node?.type === "AssignmentExpression" && /^(\?\?|\|\|)?=$/.test(node.operator)) {
       const [name, { left, right }] = [nameOf(node.left), node];
-      if (left.type !== "MemberExpression") note(this.variables, name, right);
-      else if (left.computed) note(this.items, nameOf(left.object), right);
+      if (left.type !== "MemberExpression") noteIn(this.variables, left, right);
+      else if (left.computed) noteIn(this.items, left.object, right);
       else note(this.fields, name, right);
+      if (left.type === "MemberExpression") this.onlyGrows.set(nameOf(left.object), false);
       for (const item of right.type === "ArrayExpression" ? right.elements : [])
-        if (item !== null) note(this.items, name, item);
-      this.onlyGrows.set(
-        name,
-        nameOf(extended(right)) === name && this.onlyGrows.get(name) !== false,
-      );
+        if (item !== null) noteIn(this.items, left, item);
+      const grows = dottedName(extended(right)) === dottedName(left);
+      this.onlyGrows.set(name, grows && this.onlyGrows.get(name) !== false);
     }
   }
+}
+
+function dottedName(node: AnyNode | undefined): string {
+  return node?.type === "MemberExpression"
+    ? `${nameOf(node.object)}.${nameOf(node)}`
+    : nameOf(node);
 }
 
 /** Returns `a` for `[...a, b]` and for `a.concat(b)`. */
@@ -74,22 +103,27 @@ function extended(node: AnyNode): AnyNode | undefined {
     : undefined;
 }
 
-/** Returns the first value of a constant of the same function, and any other expression as it is. */
-function resolved(value: AnyNode, way: readonly AnyNode[]): AnyNode {
-  if (value.type !== "Identifier") return value;
-  const blocks = way.slice(way.findLastIndex(({ type }) => type.includes("Function")));
-  const constants = blocks
-    .flatMap((one) => (one.type === "BlockStatement" ? one.body : []))
-    .flatMap((one) =>
-      one.type === "VariableDeclaration" && one.kind === "const" ? one.declarations : [],
-    );
-  return (
-    constants.findLast(({ id }) => id.type === "Identifier" && id.name === value.name)?.init ??
-    value
-  );
+/** Finds the declaration of an identifier in the functions around it. */
+function declarationOf(
+  node: AnyNode,
+  way: readonly AnyNode[],
+): { kind: string; init: AnyNode | undefined } | undefined {
+  const isNamed = (id: AnyNode): boolean =>
+    id.type === "Identifier" && node.type === "Identifier" && id.name === node.name;
+  const start = node.type === "Identifier" ? way.findIndex((one) => "params" in one) : -1;
+  for (const outer of start < 0 ? [] : way.slice(start).toReversed()) {
+    if ("params" in outer && outer.params.some(isNamed))
+      return { kind: "parameter", init: undefined };
+    for (const statement of outer.type === "BlockStatement" ? outer.body : []) {
+      if (statement.type !== "VariableDeclaration") continue;
+      const found = statement.declarations.find(({ id }) => isNamed(id));
+      if (found !== undefined) return { kind: statement.kind, init: found.init ?? undefined };
+    }
+  }
+  return undefined;
 }
 
-function formOf(node: AnyNode): Form | undefined {
+function formOfNode(node: AnyNode): Form | undefined {
   if (node.type === "ArrayExpression") return "an array";
   if (node.type === "ObjectExpression") return "a plain object";
   if (node.type === "TemplateLiteral") return "a string";
@@ -106,11 +140,8 @@ function formOf(node: AnyNode): Form | undefined {
 }
 
 function formOfResult({ callee }: CallExpression): Form | undefined {
-  const [name, owner] = [
-    nameOf(callee),
-    callee.type === "MemberExpression" ? nameOf(callee.object) : "",
-  ];
+  const name = dottedName(callee);
   if (TO_STRING.test(name)) return "a string";
-  if (TO_NUMBER.test(name) || owner === "Date" || owner === "Math") return "a number";
-  return name === "split" ? "an array" : undefined;
+  if (TO_NUMBER.test(name)) return "a number";
+  return name.endsWith(".split") ? "an array" : undefined;
 }
