@@ -1,7 +1,7 @@
 /** A migration can read anything in the old memory, and damages nothing in the new one. */
 import { expect, test } from "vitest";
 import { filesOf, type Program, upgraded } from "./edited-programs.ts";
-import { changed, shown, upgrade } from "./versions.ts";
+import { changed, rename, shown, upgrade } from "./versions.ts";
 
 /** The migration is only in the new version. */
 const SELECTED: Record<
@@ -158,4 +158,20 @@ test("a stored reference keeps what a dropped variable had in closures and in sh
   ] as const;
   const actor = await upgraded(program, { drop: ["all", "inner"] });
   expect([actor.report!.lost, shown(actor)]).toEqual([[], [1, { inner: { n: 5 } }, 0, { n: 0 }]]);
+});
+
+test("a stored method that is bound can be renamed, or replaced by a migration", async () => {
+  const top =
+    "class Bot { n = 0; «ask|next»() { return ++this.n; } } const bot = new Bot(); let job;";
+  const program = (more = "") =>
+    [top + more, "job = bot.«ask|next».bind(bot); job()", "m.text || job()"] as const;
+  expect((await upgraded(program())).report!.lost).toMatchObject([
+    { name: "job", reason: "value" },
+  ]);
+  const renamed = await upgraded(program(), { renames: [rename("Bot.ask", "Bot.next")] });
+  const migrated = await upgraded(
+    program(`«|export const migrations = [{ name: "a", run(v) { v.job = () => bot.next(); } }];»`),
+  );
+  for (const actor of [renamed, migrated])
+    expect([actor.report!.lost, shown(actor)]).toEqual([[], 2]);
 });

@@ -23,6 +23,7 @@ import { Instances } from "./instances.ts";
 import {
   CELL,
   type Held,
+  innerOf,
   IS_SYMBOL,
   type Item,
   LAZY,
@@ -227,6 +228,9 @@ export class Copier {
     const inner = (held: Held, step?: Slot): Word => this.word(held, placeIn(place, ref, step));
     const prototype =
       item.id === CELL ? NULL : this.#prototype(item.prototype, placeIn(place, ref, undefined));
+    // Binding reads its target, which a placeholder does not allow.
+    const target = item.id === CLASS.bound ? inner(innerOf(item, "target")!) : undefined;
+    if (target !== undefined && this.#parts.losses.isPlaceholder(target)) return target;
     let shell: Word | string | undefined;
     if (item.id === CELL) shell = builder.cell();
     else if (item.bytecode !== 0)

@@ -2,7 +2,7 @@
 import { AUTHOR } from "../heap/heap.ts";
 import { CLASS } from "../heap/quickjs-layout.ts";
 import { holdsNoData } from "../upgrade-check/known-caches.ts";
-import { type Held, isBrand, LAZY, type Slot, slotsById } from "./items.ts";
+import { type Held, isBrand, type Item, LAZY, type Slot, slotsById } from "./items.ts";
 import { isOwn } from "./names.ts";
 import { isPackage, type Owners } from "./owners.ts";
 import type { Pair } from "./pairs.ts";
@@ -158,6 +158,13 @@ export class Edits {
     return this.#formulas;
   }
 
+  /** Whether other objects of this kind have a field that it lacks. The old code reads a meaning into its absence then. */
+  #isOptional({ name }: Slot, was: Item): boolean {
+    const sites = sourcesOf(this.#sides.first.program).storedForms.fields.get(name) ?? [];
+    const own = new Set(was.slots.map((one) => one.name));
+    return own.size > 0 && sites.some(({ keys }) => keys?.isSupersetOf(own) === true);
+  }
+
   #isEnd(number: number, strictness: Strictness): boolean {
     const { objects, index } = this.#sides.first;
     const ref = index.refs[number]!;
@@ -200,7 +207,12 @@ export class Edits {
       (was.id === CLASS.object && sourcesOf(first.program).literals.has(literal()));
     const slot =
       slots.find(([id]) => edited.has(id) && !this.isRemovedMethod(number, id))?.[1] ??
-      gained.find(({ kind }) => !mayGain || kind === "entry");
+      gained.find(
+        (one) =>
+          !mayGain ||
+          one.kind === "entry" ||
+          (strictness === "stored" && this.#isOptional(one, was)),
+      );
     const isUpdated =
       was.bytecode !== 0 && slots.length > 0 && pairs.code.isUpdated(was.bytecode, fresh.bytecode);
     if (slot !== undefined) return { edit: stepText(slot), steps };

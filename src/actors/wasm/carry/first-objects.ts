@@ -35,6 +35,7 @@ export class FirstObjects {
    */
   readonly #records: Int32Array;
   readonly #starts: Uint32Array;
+  #holders: Map<number, number[]> | undefined;
 
   constructor({ objects }: Version) {
     const { memory } = objects;
@@ -71,6 +72,17 @@ export class FirstObjects {
   childrenOf(number: number): Int32Array {
     const start = this.#starts[number]! + 2;
     return this.#records.subarray(start, start + this.#records[start - 1]!);
+  }
+
+  /** Returns the objects that have this one as a child. */
+  holdersOf(number: number): readonly number[] {
+    if (this.#holders === undefined) {
+      this.#holders = new Map();
+      for (const holder of this.refs.keys())
+        for (const child of new Set(this.childrenOf(holder)))
+          this.#holders.getOrInsert(child, []).push(holder);
+    }
+    return this.#holders.get(number) ?? [];
   }
 
   prototypeOf(number: number): number | undefined {

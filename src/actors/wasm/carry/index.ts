@@ -11,6 +11,7 @@ import { AUTHOR } from "../heap/heap.ts";
 import { recordSpentDrops } from "../heap/spent-drops.ts";
 import { recordedStart, type StartInputs } from "../heap/start-record.ts";
 import type { WasmInstance } from "../instance.ts";
+import { refuseSplitAliases } from "./aliases.ts";
 import { takeEqualAssignments } from "./assignments.ts";
 import { Builder, failUpgrade, type Word } from "./builder.ts";
 import { CacheWrites } from "./cache-writes.ts";
@@ -169,6 +170,7 @@ function build(
   takeEqualAssignments(sides, parts);
   carryTombstones(sides, parts);
   placer.run();
+  refuseSplitAliases(sides, parts);
   copier.finish();
   variables.takeParked();
   for (const ref of manifests.random) oldView.restore(writes.numberOf(ref)!, false);

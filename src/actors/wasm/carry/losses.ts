@@ -31,6 +31,7 @@ export class Losses {
     readonly added: readonly string[];
   }[] = [];
   readonly #fields: { readonly object: Word; readonly mark: Word; readonly field: string }[] = [];
+  readonly #placeholders = new Set<Word>();
   #callback: Word | undefined;
 
   constructor(sides: Sides) {
@@ -97,6 +98,7 @@ export class Losses {
       failUpgrade(`more than ${PLACEHOLDERS_MAX} of its values can't be carried`);
     this.#callback ??= builder.callback();
     const placeholder = builder.run(PLACEHOLDER, this.#callback, wordOf(TAG.int, this.#all.length));
+    this.#placeholders.add(placeholder);
     this.#all.push({ placeholder, loss, added });
     return placeholder;
   }
@@ -126,6 +128,10 @@ export class Losses {
   describe(index: number): string {
     const { name, detail } = this.#all[index]?.loss() ?? {};
     return detail || (name ?? "");
+  }
+
+  isPlaceholder(word: Word): boolean {
+    return this.#placeholders.has(word);
   }
 
   get count(): number {

@@ -44,11 +44,6 @@ export class Manifests {
   #findDroppedData(): Set<number> {
     const { writes, first } = this.#sides;
     const { objects, index } = first;
-    const holders = new Map<number, number[]>();
-    for (const [holder, ref] of index.refs.entries())
-      for (const child of index.childrenOf(holder))
-        if (!objects.isCode(ref) || objects.classId(index.refs[child]!) === CELL)
-          holders.getOrInsert(child, []).push(holder);
     const found = new Set(
       writes.changes.keys().filter((one) => {
         const place = placeIn(writes.placeOf(one), writes.refOf(one), 0);
@@ -56,7 +51,10 @@ export class Manifests {
         return !isCache && !objects.isCode(index.refs[one]!) && this.isDropped(place.parent!);
       }),
     );
-    for (const one of found) for (const holder of holders.get(one) ?? []) found.add(holder);
+    for (const one of found)
+      for (const holder of index.holdersOf(one))
+        if (!objects.isCode(index.refs[holder]!) || objects.classId(index.refs[one]!) === CELL)
+          found.add(holder);
     return found;
   }
 

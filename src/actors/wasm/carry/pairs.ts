@@ -114,6 +114,11 @@ export class Pairs {
     return this.#counterparts[number]!;
   }
 
+  /** Takes an object of the new top level. */
+  hasPredecessor(fresh: Ref): boolean {
+    return this.#taken.has(fresh);
+  }
+
   /** Needs a counterpart. */
   read(number: number): Pair {
     const { objects, index } = this.#old;
@@ -152,10 +157,10 @@ export class Pairs {
     if (!this.#names.mentions(slot.name)) return undefined;
     const path = this.#paths.get(number) ?? "";
     const { objects } = this.#old;
-    const owner =
-      was.bytecode === 0
-        ? objects.classOf(was.prototype).name
-        : objects.nameOf(this.#old.index.refs[number]!);
+    const ref = this.#old.index.refs[number]!;
+    // A method is named after the class whose prototype has it.
+    const prototype = slotsById(was).has("field.constructor") ? ref : was.prototype;
+    const owner = was.bytecode === 0 ? objects.classOf(prototype).name : objects.nameOf(ref);
     // Several functions of a variable share what they have captured.
     const owners = [
       owner,

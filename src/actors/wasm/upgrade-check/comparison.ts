@@ -279,7 +279,7 @@ export class Comparison {
     const { declared } = this.#sides;
     if (now.kind !== arrived.kind) return false;
     if (now.type === arrived.type || declared.renamed(now.type) === arrived.type) return true;
-    if (isCode(now)) return false;
+    if (isCode(now)) return declared.renamedField(now.type) === arrived.type;
     // After a rollback, the runtime stands in for a class that the earlier code lacks.
     const origins = [now.origin, arrived.origin];
     const isParked = origins.includes(AUTHOR) && origins.includes(RUNTIME);
