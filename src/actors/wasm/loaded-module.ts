@@ -101,12 +101,10 @@ export function instanceBytes(loaded: LoadedModule): number {
 }
 
 function usedPages(memory: Uint8Array): number {
-  const words = new BigUint64Array(memory.buffer, memory.byteOffset, memory.length / 8);
-  const wordsPerPage = SYSTEM_PAGE_BYTES / 8;
+  const zeros = Buffer.alloc(SYSTEM_PAGE_BYTES);
   let used = 0;
-  for (let at = 0; at < words.length; at += wordsPerPage) {
-    if (words.subarray(at, at + wordsPerPage).some((word) => word !== 0n)) used++;
-  }
+  for (let at = 0; at < memory.length; at += SYSTEM_PAGE_BYTES)
+    if (zeros.compare(memory, at, at + SYSTEM_PAGE_BYTES) !== 0) used++;
   return used;
 }
 
