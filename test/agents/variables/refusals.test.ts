@@ -230,7 +230,7 @@ const REFUSED: Record<string, Refusal> = {
     `«if (!history.length) history.push({ role: "system", content: "a" });|» history.push({ role: "user", content: "hi" })`,
     "history.map(({ content }) => content)",
     "history",
-    "puts one like it before it",
+    "would add it a second time",
     { keep: ["history"] },
     ["a", "hi"],
   ],

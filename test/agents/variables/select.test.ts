@@ -175,3 +175,14 @@ test("a stored method that is bound can be renamed, or replaced by a migration",
   for (const actor of [renamed, migrated])
     expect([actor.report!.lost, shown(actor)]).toEqual([[], 2]);
 });
+
+test("internals reads many closures, and tells variables with numbers apart", async () => {
+  const top = `const make = (line2, line3) => () => [line2, line3]; let jobs = [];
+    «|export const migrations = [{ name: "a", select: "jobs.map((job) => internals(job))", run(v, all) { v.jobs = all.at(-1); } }];»`;
+  const actor = await upgraded([
+    top,
+    "for (let i = 0; i < 3000; i++) jobs.push(make(i, 0))",
+    "jobs",
+  ]);
+  expect(shown(actor)).toEqual({ line2: 2999, line3: 0 });
+});

@@ -11,31 +11,27 @@ export function refuseSplitAliases(
   { first, writes, pairs, report }: Sides,
   { edits, manifests, owners }: PlacerParts,
 ): void {
-  for (const shared of writes.dirty) {
-    const [ref, home] = [first.index.refs[shared]!, writes.placeOf(shared)];
-    if (!report.kept.has(variableOf(home)) || edits.isDefinition(shared)) continue;
-    for (const holder of first.index.holdersOf(shared)) {
-      if (
-        holder === writes.parentOf(shared) ||
-        writes.refOf(holder) === 0 ||
-        pairs.of(holder) === 0
-      )
-        continue;
-      const { was, slots, edited } = edits.of(holder);
-      for (const id of edited) {
-        const [slot, fresh] = [slotsById(was).get(id)!, slots.get(id)?.value];
-        if (slot.value !== ref || typeof fresh !== "number" || pairs.hasPredecessor(fresh))
-          continue;
-        const place = placeIn(writes.placeOf(holder), writes.refOf(holder), slot);
-        const isOpen =
-          writes.changes.get(holder)?.written.has(id) !== true && !manifests.isDropped(place);
-        if (isOpen && place.root.origin === AUTHOR && owners.of(place) === undefined)
-          report.conflict(
-            place,
-            `has the data of ${pathOf(home)}, and the edit gives it another object`,
-            holder,
-          );
-      }
+  const hasData = (number: number): boolean =>
+    pairs.of(number) !== 0 &&
+    report.kept.has(variableOf(writes.placeOf(number))) &&
+    !edits.isDefinition(number);
+  const shared = new Set(writes.dirty.values().filter(hasData));
+  for (const holder of new Set(shared.values().flatMap((one) => first.index.holdersOf(one)))) {
+    if (writes.refOf(holder) === 0 || pairs.of(holder) === 0) continue;
+    const { was, slots, edited } = edits.of(holder);
+    for (const id of edited) {
+      const [slot, fresh] = [slotsById(was).get(id)!, slots.get(id)?.value];
+      const number = typeof slot.value === "number" ? first.index.numbers.get(slot.value)! : -1;
+      if (!shared.has(number) || typeof fresh !== "number" || pairs.hasPredecessor(fresh)) continue;
+      const place = placeIn(writes.placeOf(holder), writes.refOf(holder), slot);
+      const isOpen =
+        writes.changes.get(holder)?.written.has(id) !== true && !manifests.isDropped(place);
+      if (isOpen && place.root.origin === AUTHOR && owners.of(place) === undefined)
+        report.conflict(
+          place,
+          `has the data of ${pathOf(writes.placeOf(number))}, and the edit gives it another object`,
+          holder,
+        );
     }
   }
 }

@@ -129,14 +129,15 @@ export class Objects {
     if (bytecode === 0) return fields.map(({ name, value }) => [name, value]);
     this.#addCells(cells, object);
     const { captured, identifiers } = this.scopes.codeOf(bytecode);
-    // A number at the end of a name may be the author's or the bundler's, so the variable has both names.
-    const variables = cells.flatMap((cell) =>
-      cell.kind === "cell" && !/^[#<]/.test(cell.name)
-        ? [cell.name, identifiers[captured.indexOf(cell.name)]!].map((name) => ({
-            name,
-            value: this.cellValue(cell.value as Ref),
-          }))
+    const named = cells.flatMap(({ kind, name, value }) =>
+      kind === "cell" && !/^[#<]/.test(name)
+        ? { name: identifiers[captured.indexOf(name)]!, value: this.cellValue(value as Ref) }
         : [],
+    );
+    // The bundler may have appended the number at the end of a name.
+    const byStem = Map.groupBy(named, ({ name }) => withoutNumber(name));
+    const variables = [...byStem].flatMap(([name, all]) =>
+      all.length === 1 ? [...all, { ...all[0]!, name }] : all,
     );
     return [...fields, ...variables].map(({ name, value }) => [name, value]);
   }

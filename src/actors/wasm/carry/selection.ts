@@ -33,10 +33,10 @@ export function select(
     // The expression may have freed objects since the last call, so nothing that was read then is valid.
     const live = new Objects(builder.bytes, program);
     const value = argument === undefined ? undefined : live.held(argument);
+    const hidden = typeof value === "number" && value % MARKS === 0 ? live.hiddenIn(value) : [];
+    // The memory may grow from here on, which detaches the bytes of `live`.
     const result = builder.take(builder.calls.JS_NewObject(builder.context));
-    for (const [name, held] of typeof value === "number" && value % MARKS === 0
-      ? live.hiddenIn(value)
-      : [])
+    for (const [name, held] of hidden)
       builder.define(
         result,
         name,

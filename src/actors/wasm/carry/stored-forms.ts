@@ -29,8 +29,8 @@ const ADDING = /^(push|unshift|add|set)$/;
 const REARRANGING = /^(pop|shift|unshift|splice|sort|reverse|fill|copyWithin)$/;
 /** These match the `dottedName` of a callee. */
 const TO_STRING =
-  /^(String|JSON\.stringify)$|\.(randomUUID|trim|toFixed|to(ISO|Locale\w*)?String|to(Lower|Upper)Case)$/;
-const TO_NUMBER = /^(Number|parseInt|parseFloat|(Date|Math)\.\w+)$|\.getTime$/;
+  /^(String|JSON\.stringify|randomUUID)$|\.(randomUUID|trim|toFixed|to\w*String|to(Lower|Upper)Case)$/;
+const TO_NUMBER = /^(Number|(Number\.)?parse(Int|Float)|(Date|Math)\.\w+)$|\.getTime$/;
 
 export class StoredForms {
   readonly variables: Sites = new Map();
