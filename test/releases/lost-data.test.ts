@@ -138,4 +138,27 @@ test("dropOnce deletes nothing when an actor returns to a version that it has ru
   await node.restart();
   await rollback(second);
   expect([await node.ask("draft/a"), await node.ask("draft/sleeper")]).toEqual(["2 new", "2 "]);
+  // The fix of a version that was rolled back has the same line.
+  await rollback(undefined);
+  expect(await node.ask("draft/a", "er")).toBe("1 newer");
+  await node.deploy("draft", version(3), { upgrade: { dropOnce: ["draft"] } });
+  expect([await node.ask("draft/a"), await node.ask("draft/sleeper")]).toEqual(["3 newer", "3 "]);
+});
+
+test("a variable is not dropped before a migration that a sleeping actor has missed", async () => {
+  const move = `{ name: "move", run(v) { v.archive = v.inbox; v.inbox = []; } }`;
+  const version = (n: number, migrations: string): string => `let inbox = [], archive = [];
+    export const migrations = [${migrations}];
+    export const onMessage = ({ text }) => [${n}, text && inbox.push(text), ...archive].join();`;
+  const dropping = { upgrade: { dropOnce: ["inbox"] } };
+  const refusal = {
+    findings: [{ message: expect.stringContaining("inbox would be dropped before") as string }],
+  };
+  await node.deploy("inbox", version(1, ""));
+  await node.ask("inbox/sleeper", "a");
+  await expect(node.deploy("inbox", version(2, move), dropping)).rejects.toMatchObject(refusal);
+  await node.deploy("inbox", version(2, move));
+  await expect(node.deploy("inbox", version(3, move), dropping)).rejects.toMatchObject(refusal);
+  await node.deploy("inbox", version(3, `${move}, { name: "empty", run(v) { v.inbox = []; } }`));
+  expect(await node.ask("inbox/sleeper")).toBe("3,,a");
 });

@@ -58,6 +58,18 @@ test("a stored tool follows the edit of its dropped table, although its schema h
   expect([next.report!.lost, next.ask()]).toEqual([[], "second"]);
 });
 
+test("a renamed key of the state of LangGraph is refused while a checkpoint has it", async () => {
+  const { actor, edited } =
+    await usedAndEdited(`import { Annotation, MemorySaver, StateGraph } from "@langchain/langgraph/web";
+    const State = Annotation.Root({ text: Annotation(), first: Annotation({ reducer: (a, b) => a + b, default: () => "" }) });
+    const graph = new StateGraph(State).addNode("add", ({ text }) => ({ first: text })).addEdge("__start__", "add").compile({ checkpointer: new MemorySaver() });
+    export const onMessage = async ({ text }) => (await graph.invoke({ text }, { configurable: { thread_id: "t" } })).first;`);
+  expect(actor.upgrade(edited).report!.lost).toMatchObject([
+    { name: "graph", detail: expect.stringContaining("has a checkpoint") as string },
+  ]);
+  expect(actor.upgrade(edited, { keep: ["graph"] }).report!.lost).toEqual([]);
+});
+
 test("an edited formula is refused while its result is stored", async () => {
   const { actor, edited } = await usedAndEdited(`import { atom, createStore } from "jotai/vanilla";
     import { computed, signal } from "@preact/signals-core";

@@ -32,7 +32,7 @@ export interface VariableChanges {
   /** Absent in the instructions that earlier releases have logged. */
   readonly keep?: readonly string[];
   readonly isRollback: boolean;
-  /** The checksums of the steps whose drops the actor has had, and has gone back over. Absent if there are none. */
+  /** The checksums of the drops that the actor has had, and has gone back over. Absent if there are none. */
   readonly spentDrops?: readonly number[];
 }
 
@@ -68,14 +68,35 @@ function spellings(name: string, old: string): string[] {
   return owner === undefined || /[.:]/.test(name) ? [name] : [name, owner + name];
 }
 
+function only(one: Descendant, other: Descendant): LineageStep[] {
+  return (one.lineage ?? []).filter(
+    ({ id }) => other.lineage?.some((step) => step.id === id) !== true,
+  );
+}
+
+/** The fix that follows a rollback is deployed over the same version, so its drop of the same name has the same checksum. */
+function checksumOf({ id }: LineageStep, name: string): number {
+  return crc32(`${id.split(" ", 1)[0]!} ${name}`);
+}
+
+/** Returns the dropped names that were deployed after or with a migration that an actor of `from` has yet to run. */
+export function dropsAfterMigrations(
+  from: Descendant,
+  to: Descendant & { readonly version: string },
+): string[] {
+  const { dropOnce = [] } = to.manifest.upgrade;
+  return only(to, from).flatMap(({ id, drop, migrationsBefore }) => {
+    if (migrationsBefore > (from.migrations?.length ?? 0)) return drop;
+    return id.endsWith(` ${to.version}`) ? drop.filter((name) => dropOnce.includes(name)) : [];
+  });
+}
+
 /** Undoes the steps that only `from` has, and then takes those that only `to` has. `spent` has the `spentDrops` of the actor's last upgrade. */
 export function changesBetween(
   from: Descendant,
   to: Descendant,
   spent: readonly number[] = [],
 ): VariableChanges {
-  const only = (one: Descendant, other: Descendant): LineageStep[] =>
-    (one.lineage ?? []).filter(({ id }) => other.lineage?.some((step) => step.id === id) !== true);
   const undone = only(from, to)
     .flatMap(({ rename }) =>
       rename.flatMap(([to, name]) =>
@@ -90,12 +111,14 @@ export function changesBetween(
   const isRollback = to.id < from.id;
   // A line that stays in the manifest drops its variable in each deployment, but a rollback must lose nothing.
   const listed = isRollback ? [] : (to.manifest.upgrade.drop ?? []);
+  const left = only(from, to).flatMap((step) => step.drop.map((name) => checksumOf(step, name)));
+  const spentDrops = [...new Set([...spent, ...left])];
   const drop = new Set([
-    ...steps.flatMap((step) => (spent.includes(crc32(step.id)) ? [] : step.drop)),
+    ...steps.flatMap((step) =>
+      step.drop.filter((name) => !spentDrops.includes(checksumOf(step, name))),
+    ),
     ...listed,
   ]);
-  const left = only(from, to).flatMap((step) => (step.drop.length > 0 ? crc32(step.id) : []));
-  const spentDrops = [...new Set([...spent, ...left])];
   // The data that a deployment has kept from an edit is kept from the undoing of the edit too.
   const kept = [...steps, ...only(from, to), to.manifest.upgrade].flatMap(({ keep = [] }) => keep);
   return {

@@ -6,7 +6,7 @@
  * 2. Neither has effects or changes the actor. An export may ruin the instance that it runs in.
  */
 import { type AgentRevision, carriesTimers, wayBetween } from "../agent/agent-revision.ts";
-import { changesBetween } from "../agent/lineage.ts";
+import { changesBetween, dropsAfterMigrations } from "../agent/lineage.ts";
 import type { VariablesReport } from "../contract/upgrades.ts";
 import { encodeEnvelope } from "../message/envelope.ts";
 import type { Actor } from "../partition/state/actor.ts";
@@ -27,6 +27,7 @@ import { PAGE_BYTES, type WasmInstance } from "./instance.ts";
 import { type LoadedModule, templateImage } from "./loaded-module.ts";
 import { deltaOf } from "./memory-delta.ts";
 import { stateForLaterRuntime } from "./quickjs/first-runtime-guest.ts";
+import { refuseEarlyDrops } from "./upgrade-check/early-drops.ts";
 import {
   canCheck,
   type CheckSettings,
@@ -310,6 +311,7 @@ export class Upgrader {
     instance.refresh();
     const way = this.carries(actor, request) ? "host" : wayBetween(from, to)!;
     const settings = { ...this.settingsOf(actor, from, to), way } as const;
+    refuseEarlyDrops(dropsAfterMigrations(from, to), settings.changes, report);
     return checkUpgrade(memoryOf(from, before), memoryOf(to, instance), settings, report);
   }
 

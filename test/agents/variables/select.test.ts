@@ -186,3 +186,20 @@ test("internals reads many closures, and tells variables with numbers apart", as
   ]);
   expect(shown(actor)).toEqual({ line2: 2999, line3: 0 });
 });
+
+test("a select does not stand for what an earlier migration of the same upgrade has changed", async () => {
+  const program = (second: string) =>
+    [
+      `let n = 0, other = 0; «|export const migrations = [{ name: "a", run(v) { v.n *= 100; } }, { name: "b", ${second} }];»`,
+      "n = other = 5",
+      "[n, other]",
+    ] as const;
+  await expect(upgraded(program(`select: "n", run(v, n) { v.n = n + 1; }`))).rejects.toThrow(
+    "an earlier migration that has used n",
+  );
+  const stored = await upgraded(program(`select: "n", run(v, n) { v.n = n; }`));
+  expect(stored.report!.lost).toHaveLength(1);
+  expect(shown(await upgraded(program(`select: "other", run(v, n) { v.other = n + 1; }`)))).toEqual(
+    [500, 6],
+  );
+});

@@ -4,6 +4,7 @@
  * 1. A migration's argument reads and assigns the variables of the new code, by the names that they had at that point of the lineage.
  * 2. A variable has its old value, in all its parts, from the first time that a migration uses it. Edits arrive afterwards.
  */
+import { AUTHOR } from "../heap/heap.ts";
 import { HostTrap } from "../host/turn-context.ts";
 import { addressOf, failUpgrade, own, refOf, UNDEFINED, type Word } from "./builder.ts";
 import { type Held, IS_CELL, type Ref, refsOf } from "./items.ts";
@@ -150,10 +151,36 @@ export class Migrations {
     if (expression === UNDEFINED) return UNDEFINED;
     const olds = this.#variables.filter(({ parked }) => parked === undefined);
     const keys = names.newKeys(new Map(olds.map((old) => [old, old.root.key])), this.#index);
-    return this.#parts.select(
-      builder.textOf(expression),
-      new Map(olds.map(({ root, value }) => [keys.get(root.key)!, value])),
+    const text = builder.textOf(expression);
+    const stale = this.#staleIn(text, olds, keys);
+    if (stale === undefined)
+      return this.#parts.select(
+        text,
+        new Map(olds.map(({ root, value }) => [keys.get(root.key)!, value])),
+      );
+    const what = `from before an earlier migration that has used ${stale}. Read the variable in run instead, or send the actors a message before this deployment`;
+    return this.#parts.losses.ofValue(
+      { root: { key: "its selected value", origin: AUTHOR } },
+      what,
     );
+  }
+
+  /** The old memory lacks the changes of this upgrade's earlier migrations. Returns a variable of theirs that an expression may read. */
+  #staleIn(
+    expression: string,
+    olds: readonly OldVariable[],
+    keys: ReadonlyMap<string, string>,
+  ): string | undefined {
+    const { actor, report } = this.#sides;
+    const words = new Set(expression.match(/[\p{ID_Continue}$]+/gu));
+    const named = olds.filter(({ root }) => words.has(keys.get(root.key)!));
+    // A function may read any variable, and a migration may have added one that the old memory lacks.
+    const isOpen = named.some(({ value }) => typeof value === "number" && actor.isCode(value));
+    const used = this.bindings.flatMap((one) => {
+      if (one.old === undefined) return this.#addedNames.get(one)!;
+      return report.migrated.has(one.old.root.key) ? (keys.get(one.old.root.key) ?? []) : [];
+    });
+    return used.find((name) => isOpen || words.has(name));
   }
 
   #name(): void {

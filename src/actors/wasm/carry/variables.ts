@@ -178,7 +178,11 @@ export class Variables {
     const successors = new Set(this.all.map(({ successor }) => successor));
     const added = [...keys.keys()].filter((one) => {
       const value = next.objects.cellValue(one.cell);
-      return !successors.has(one) && !(typeof value === "number" && next.objects.isCode(value));
+      return (
+        !successors.has(one) &&
+        one.name !== MIGRATIONS &&
+        !(typeof value === "number" && next.objects.isCode(value))
+      );
     });
     for (const old of this.all) {
       const { root, successor, parked, number, isCode } = old;
@@ -236,7 +240,7 @@ export class Variables {
   #mayHaveMoved({ name }: OldVariable, added: readonly TopVariable[]): boolean {
     const [old, next] = [sourcesOf(this.#sides.first.program), sourcesOf(this.#sides.next.program)];
     return (
-      added.some((one) => one.name !== MIGRATIONS) ||
+      added.length > 0 ||
       next.setFields.has(name) ||
       !next.assignedMembers.isSubsetOf(old.assignedMembers)
     );

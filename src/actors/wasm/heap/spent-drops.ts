@@ -1,6 +1,6 @@
 /**
  * An actor that goes back over a deployment with `dropOnce` must not lose its data again when it returns. So its memory has the checksums of
- * such steps of the lineage, beside the record of its start. A restore brings back the list that fits the restored data.
+ * such drops, beside the record of its start. A restore brings back the list that fits the restored data.
  */
 
 const AT_LIST = 64;

@@ -31,6 +31,7 @@ export interface Difference {
    * - `shared`: one object has become two, or two have become one.
    * - `retyped`: the value has the type that JSON would give it.
    * - `unnamed`, `unknown`: the value has arrived, but the new code lacks the name of its field, or the string itself.
+   * - `channel`: likewise for a key of the state in a checkpoint of LangGraph.
    */
   readonly problem:
     | "missing"
@@ -39,7 +40,8 @@ export interface Difference {
     | "shared"
     | "retyped"
     | "unnamed"
-    | "unknown";
+    | "unknown"
+    | "channel";
   readonly was: Value | undefined;
   /** Undefined for a key that the actor does not have. */
   readonly now: Value | undefined;
@@ -308,6 +310,8 @@ export class Comparison {
     now: Value,
     arrived: Value | undefined,
   ): void {
+    if (this.#lostNames.hasChannel(now))
+      this.#findings.add({ place: parent, problem: "channel", was, now });
     // Most slots have equal scalars, and need no place.
     if (this.#isSameScalar(now, arrived)) return;
     const place = placeIn(parent, holder, step, was !== undefined);

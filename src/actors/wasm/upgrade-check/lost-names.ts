@@ -109,6 +109,22 @@ export class LostNames {
     return place.origin === AUTHOR || holder.keys.every((one) => this.#old.has(nameOfKey(one)));
   }
 
+  /** Whether a value is a checkpoint of LangGraph, in JSON or MessagePack, whose state has a key that the new code lacks. */
+  hasChannel(value: Value): boolean {
+    if (typeof value !== "object" || value.type !== "bytes" || this.#fields.size === 0)
+      return false;
+    const text = value.value as string;
+    const start = text.lastIndexOf("channel_versions");
+    const end = start < 0 ? -1 : text.indexOf("versions_seen", start);
+    return (
+      end > 0 &&
+      text
+        .slice(start, end)
+        .split(/["\x80-\xff]/)
+        .some((name) => this.#fields.has(name))
+    );
+  }
+
   /** Whether a variable or field has a string such as a status, which the new code no longer knows. */
   hasValue(name: string, value: Value): boolean {
     return (

@@ -26,6 +26,8 @@ const PROBLEMS = {
   retyped: "would lose its type",
   unnamed: "is in a field whose name the new code lacks",
   unknown: "has a value that the old code has set and tested for, and that the new code lacks",
+  channel:
+    "has a checkpoint whose state has a key that the new code lacks. To rename a key, leave the old one in the state and read both",
 };
 
 export interface CheckedUpgrade {
@@ -115,7 +117,7 @@ export class UpgradeCheck implements Findings {
     const isKept =
       ["*", place.holder?.type].some((owner) => keep.includes(`${owner}.${field}`)) ||
       this.#isAmong(place.variable, keep);
-    return ["retyped", "unnamed", "unknown"].includes(problem) && isKept;
+    return ["retyped", "unnamed", "unknown", "channel"].includes(problem) && isKept;
   }
 
   /** Whether the program's own `importState` has decided what becomes of the place. */
@@ -170,6 +172,8 @@ export class UpgradeCheck implements Findings {
     const path = name + stepsText(place);
     if (problem === "unnamed")
       return { name: `*.${nameOfKey(String(place.step))}`, reason: "gone", detail: path };
+    if (problem === "channel")
+      return { name, reason: "changed", detail: `${name} ${PROBLEMS.channel}` };
     if (problem === "unknown" || problem === "retyped")
       return { name, reason: "changed", detail: `${path} ${PROBLEMS[problem]}` };
     const detail = `${path} ${PROBLEMS[problem]}`;
