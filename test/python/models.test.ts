@@ -69,6 +69,16 @@ test("models keep their data, and get new fields and private attributes", () => 
   });
 });
 
+test("a model does not get the placeholders of attributes that model_post_init assigns", () => {
+  const actor = largeActorAfter(program("text: str"), "history.append(Message(text='tea'))");
+  const version = (name: string) =>
+    program(
+      `text: str; ${name}: int = 0; def model_post_init(self, _): self.${name} = len(self.text)`,
+    );
+  for (const name of ["size", "_size"])
+    expect(actor.upgrade(version(name)).lost).toMatchObject([{ name: "history" }]);
+});
+
 describe("a model as a content", () => {
   let actor: PythonActor;
   beforeAll(() => {

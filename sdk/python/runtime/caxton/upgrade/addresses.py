@@ -1,23 +1,27 @@
 """Finds keys that are results of `id`. The objects have other ids in the new version, so such a key would find nothing."""
 
 import gc
+import opcode
 from collections.abc import Iterator
-from types import FunctionType
+from itertools import accumulate
+from types import CodeType, FunctionType
 from typing import Any
 
 from .classes import Missing
-from .files import code_lists, files, instructions
+from .files import code_lists, files, instructions, mentioned
 from .shapes import ATOMS, MAPPING, OPAQUE, SET, add_items, items_of, shapes
 from .variable import Variable
 
-# Objects are aligned, and the memory has 32 bits.
-_ADDRESSES = range(1024, 1 << 32, 4)
+# Objects are aligned, and the memory has 32 bits. The lowest ones are built in, and follow the interpreter's constants.
+_ADDRESSES = range(min(id(None), id(object), id(0)) // 8 * 4, 1 << 32, 4)
 _WITHOUT_IDENTITY = ATOMS - {str, bytes}
 
 
 def replace_ids(variables: list[Variable]) -> list[Variable]:
     """Call it before an export. Returns the variables with such keys, which then are the new ids for a migration to read."""
-    if not _uses_id():
+    codes = (code for file in files.values() for code in code_lists[file.module.__name__] if "id" in code.co_names)
+    uses = [use for code in codes for use in _uses_of_id(code)]
+    if not uses:
         return []
     objects: dict[int, Any] = {}
     holders = [(variable, one) for variable in variables for one in _collections(variable.get(), objects)]
@@ -25,7 +29,7 @@ def replace_ids(variables: list[Variable]) -> list[Variable]:
     for variable, holder in holders:
         items = [*items_of(holder)]
         count = shapes[type(holder)].base.__len__(holder)
-        positions = _positions_of_ids(items[:count], objects)
+        positions = _positions_of_ids(items[:count], objects, any(uses))
         for at in positions:
             items[at] = Missing(["call", id, objects[items[at]]], "")
         if positions:
@@ -35,21 +39,27 @@ def replace_ids(variables: list[Variable]) -> list[Variable]:
     return [*found]
 
 
-def _positions_of_ids(keys: list[Any], objects: dict[int, Any]) -> list[int]:
-    """Among many ordinary numbers, some equal an address by chance. The id of a dead object finds nothing in any version."""
+def _positions_of_ids(keys: list[Any], objects: dict[int, Any], is_expected: bool) -> list[int]:
+    """Among many ordinary numbers, some equal an address by chance. The id of a dead object finds nothing in any version.
+
+    So one match is enough only if the code may use an id as a key."""
     numbers = {at: key for at, key in enumerate(keys) if type(key) is int}
     positions = [at for at, key in numbers.items() if key in objects]
     are_plausible = all(key in _ADDRESSES for key in numbers.values())
-    return positions if are_plausible else []
+    return positions if are_plausible and (is_expected or 2 * len(positions) > len(numbers)) else []
 
 
-def _uses_id() -> bool:
-    codes = (code for file in files.values() for code in code_lists[file.module.__name__] if "id" in code.co_names)
-    return any(
-        operation == "LOAD_GLOBAL" and code.co_names[argument >> 1] == "id"
-        for code in codes
-        for _, operation, argument in instructions(code)
-    )
+def _uses_of_id(code: CodeType) -> Iterator[bool]:
+    """Yields for each use of `id` whether its result may become a key or a member."""
+    steps = [step[1:] for step in instructions(code)]
+    names = [code.co_names[argument >> 1] if operation == "LOAD_GLOBAL" else "" for operation, argument in steps]
+    for start in (at for at, name in enumerate(names) if name == "id"):
+        depths = accumulate(opcode.stack_effect(opcode.opmap[operation], argument) for operation, argument in steps[start:])
+        end = next((at for at, depth in enumerate(depths, start) if depth <= 1), start)
+        after = steps[end + 1][0] if steps[end][0] == "CALL" else ""
+        is_unused = after == "RETURN_VALUE" and code.co_name.isidentifier() and code.co_name not in mentioned
+        is_shown = after.startswith(("FORMAT_", "CONVERT_")) or (after == "CALL" and names[start - 1] in ("hex", "print", "str"))
+        yield not (is_unused or is_shown or after == "COMPARE_OP")
 
 
 def _collections(start: Any, seen: dict[int, Any]) -> Iterator[Any]:

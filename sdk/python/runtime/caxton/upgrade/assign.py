@@ -1,6 +1,7 @@
 """Gives the new code's variables the values of the old ones, and reports what is kept and what is lost."""
 
 from collections.abc import Container, Iterator
+from functools import partial
 from types import FunctionType
 from typing import Any
 
@@ -8,7 +9,9 @@ from . import initial
 from .classes import Classes
 from .compare import Base
 from .constants import edited_step, first_objects
+from .enums import EditedMembers
 from .files import is_own
+from .form_changes import FormChanges
 from .inner import caches
 from .keys import name_of
 from .memos import AGAIN, ORDER, STALE
@@ -22,6 +25,7 @@ from .successors import ANY_CLASS, ANY_FUNCTION, guess_new_field, guess_successo
 from .survey import Losses, Survey
 from .targets import Field, Targets, names_of
 from .variable import Variable, idle, package_in
+from .written import find_written
 
 # An edit of a large table would have a note for each row.
 _NOTES_MAX = 20
@@ -66,7 +70,7 @@ class Assignment:
         # The dropped variables that still held their first objects.
         self._dropped: list[str] = []
 
-    def run(self, replaced: Container[int], stale: Container[str]) -> None:
+    def run(self, replaced: Container[int], stale: Container[str], forms: FormChanges, members: EditedMembers) -> None:
         """`replaced` is as for `Merge`, and `stale` has the cached functions and properties whose code is edited."""
         old, values = self._old, self._values
         for key in old:
@@ -78,6 +82,9 @@ class Assignment:
                 values.pop(key, None)
         changed = {key for key in values if old[key].has_data(values[key], self._base)}
         targets = self._find_targets(changed)
+        for key in targets:
+            if key in changed and key not in self._report.migrated and not package_in(key):
+                self._judge_stored(key, forms, members)
         merge = self._merge(targets, replaced, stale)
         parked = self._account(targets, changed, merge)
         survey = Survey(merge, self._classes, self._drop, self._is_rollback)
@@ -102,6 +109,15 @@ class Assignment:
         self._list_added({*targets.values()})
         # The check does not follow a variable into an object.
         self._report.migrated += [old[key].first_name for key, target in targets.items() if type(target) is Field]
+
+    def _judge_stored(self, key: str, forms: FormChanges, members: EditedMembers) -> None:
+        find = partial(find_written, self._base, key, self._values[key], self._old[key].base)
+        if forms.edited and not self._is_named(key, self._keep) and (found := find(forms.judge)):
+            fix = f"If it reads both, list {key} in spec.upgrade.keep. If not, convert it in a migration"
+            self._report.lose(key, "changed", f"{found[0]}{found[1]}. {fix}")
+        if members.edited and (found := find(members.judge)):
+            fix = "leave the member as it was and add another, or convert the data in a migration"
+            self._report.lose(key, "value", f"{found[0]} is {found[1]}, which the new code has edited: {fix}", constant=found[1])
 
     def _is_named(self, key: str, names: list[str]) -> bool:
         """The variables of a class or function count with it."""
@@ -236,7 +252,7 @@ class Assignment:
         for place, text in merge.missed_edits:
             if self._is_rollback or package_in(place.name):
                 merge.note_edit(place)
-            else:
+            elif place.name not in report.migrated:
                 lost.setdefault(("changed", place.name), f"{place.path} {text}")
         for (reason, name), detail in lost.items():
             if reason == "parked":

@@ -9,7 +9,19 @@ from typing import Any, cast
 
 from . import initial
 from .closures import Codes
-from .fields import COMPUTED, REQUIRED, Default, complete_model, fields_of, has_side_values, is_model, private_prefix
+from .fields import (
+    COMPUTED,
+    OPTIONAL,
+    REQUIRED,
+    Default,
+    complete_model,
+    computed_privates,
+    fields_of,
+    has_side_values,
+    is_model,
+    private_prefix,
+    set_afterwards,
+)
 from .files import assigned, files, is_own, mentioned
 from .formulas import formula_of
 from .retyped import Retyped
@@ -146,6 +158,7 @@ class Classes:
             shape = shapes[cls]
             if shape.base is base or (base is tuple and fields and shape.kind == OBJECT):
                 self._before[cls] = (name, fields)
+                self.doubtful.update([cls] if computed_privates(cls) else ())
                 if self.retyped.compare(cls, f"{module}:{name}", partial(self.renamed_field, cls)):
                     self.doubtful.add(cls)
                 return cls
@@ -308,7 +321,10 @@ class Classes:
             # The default of a parameter says nothing if old objects have got an argument for it.
             if (formula := formula_of(cls, name)) and not old_fields.keys().isdisjoint(formula.arguments.values()):
                 default = COMPUTED
-            if callable(default):
+            if name in set_afterwards(cls) and (default != OPTIONAL or name in getattr(cls, "__dataclass_fields__", ())):
+                self._needed.setdefault(cls, {})[name] = REQUIRED if default == REQUIRED else COMPUTED
+                self.doubtful.add(cls)
+            elif callable(default):
                 plan.defaults[name] = default
             elif default in (REQUIRED, COMPUTED) and (default == REQUIRED or not hasattr(cls, name) or name in shape.slots):
                 self._needed.setdefault(cls, {})[name] = default
@@ -357,6 +373,9 @@ class Classes:
             if (getattr(value, name) if isinstance(value, tuple) else attributes_of(value).get(name, _UNSET)) is _UNSET:
                 if name not in self.fields_to_compute(value):
                     yield "value", "", lacks_field(cls, name)
+        for name in computed_privates(cls):
+            if name not in (attributes_of(value).get("__pydantic_private__") or ()):
+                yield "value", "", lacks_field(cls, name)
 
     def fields_to_compute(self, value: Any) -> list[str]:
         """Returns the new fields for which the class of an object has a formula."""
@@ -365,7 +384,8 @@ class Classes:
 
 
 def lacks_field(cls: type, name: str) -> str:
-    return f" lacks the new field {name} of {cls.__qualname__}: give the field a default, or set it in a migration"
+    fix = ", which its constructor computes:" if name in set_afterwards(cls) else ": give the field a default, or"
+    return f" lacks the new field {name} of {cls.__qualname__}{fix} set it in a migration"
 
 
 # In a named tuple, in place of a new field that has no default.

@@ -2,6 +2,7 @@
 
 from collections import deque
 from collections.abc import Callable, Container, Iterable, Iterator
+from itertools import islice
 from operator import is_
 from typing import Any
 
@@ -18,11 +19,13 @@ from .shapes import (
     OBJECT,
     OPAQUE,
     REMADE,
+    SEQUENCE,
     SET,
     attributes_of,
     content_of,
     entries_of,
     is_hashed,
+    items_of,
     shapes,
     split,
     text_of,
@@ -47,6 +50,8 @@ class Base:
         self._copies: dict[int, list[Any]] = {}
         # Ids of the objects that migrations have changed, and no handler.
         self.migrated: set[int] = set()
+        # Ids of the first lists that handlers have changed other than by appending. Known only if migrations run.
+        self.rewritten: set[int] = set()
         self.objects: dict[int, Any] = {}
         todo = [*values]
         while todo:
@@ -63,6 +68,14 @@ class Base:
 
     def replace(self, value: Any, content: list[Any]) -> None:
         self._changed[id(value)] = content
+
+    def note_rewritten(self, variables: list[tuple[Any, Any]]) -> None:
+        """Takes values with their first ones, before the migrations. A converted list may get its head by chance."""
+        for value, first in variables + [(self.objects[key],) * 2 for key in self._changed.keys() & self.objects.keys()]:
+            if shapes[type(value)].kind == shapes[type(first)].kind == SEQUENCE:
+                items = split(self.content(first))[1]
+                if not self.has_head([*islice(items_of(value), len(items))], items):
+                    self.rewritten.add(id(first))
 
     def notice_changes(self) -> None:
         """Call it after the migrations."""
@@ -146,8 +159,7 @@ class Base:
         return _differs(old, new, lambda one, other: self._unwritten_parts(one, other, may_gain))
 
     def _first_parts(self, old: Any, new: Any) -> list[tuple[Any, Any]] | None:
-        shape = shapes[type(old)]
-        if shape.kind == OPAQUE and self.has_changed(old):
+        if shapes[type(old)].kind == OPAQUE and self.has_changed(old) and not is_iterator(old):
             return []
         return _paired(_is_set(old), self.content(old), content_of(new))
 
@@ -183,6 +195,10 @@ class Base:
 def has_parts(value: Any) -> bool:
     cls = type(value)
     return cls in FUNCTIONS or (shapes[cls].kind > REMADE and cls is not Missing and cls is not object)
+
+
+def is_iterator(value: Any) -> bool:
+    return shapes[type(value)].kind == OPAQUE and hasattr(type(value), "__next__")
 
 
 def is_equal(value: Any, new: Any) -> bool:

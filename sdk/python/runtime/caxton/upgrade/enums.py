@@ -3,100 +3,198 @@
 Members are carried by their names. But data and key-value state may have their bare values, which look like any number or text.
 """
 
-from collections.abc import Iterator
+import re
+from collections.abc import Container, Iterator
 from enum import Enum, EnumType, Flag
+from itertools import pairwise
+from types import CodeType
 from typing import Any
 
 from . import initial
 from .classes import Classes
 from .compare import has_parts
-from .files import code_lists, files, instructions, is_own, mentioned
+from .files import code_lists, files, instructions, is_own
+from .pairs import entry_step
 from .report import Report
-from .shapes import ATOMS, content_of, is_immutable, text_of
+from .shapes import LEAF, MAPPING, OPAQUE, content_of, entries_of, is_immutable, shapes, split, text_of
+from .written import Slot
 
 # The file, module and name of a class, the name of a member, and the text of its value.
 Member = tuple[str, str, str, str, str]
+# The same, with the result of `_parts_of` in place of the value.
+Constant = tuple[str, str, str, str, dict[str, dict[str, str]]]
 # Code with one of these names may turn members into their values.
 _CONVERTING = ("value", "_value_", "model_dump", "model_dump_json", "model_validate", "model_validate_json")
 _CHANGES_SHOWN = 3
+_LEVELS_MAX = 6
 
 # The members that earlier versions had. A later version must not reuse their values.
 _removed: list[Member] = []
 
 
-def members_with_values() -> list[Member]:
-    """Call it before an export. Returns the members whose values the program may have stored."""
-    found = [*_removed]
+def _own_enums() -> Iterator[tuple[str, Any]]:
+    """Yields each with its file."""
     classes: list[Any] = [Enum]
     for cls in classes:
         classes += cls.__subclasses__()
-        if is_own(cls) and _gives_values(cls):
-            path = next((path for path, file in files.items() if file.module.__name__ == cls.__module__), "")
+        if is_own(cls):
+            yield next((path for path, file in files.items() if file.module.__name__ == cls.__module__), ""), cls
+
+
+def members_with_values() -> list[Member]:
+    """Call it before an export. Returns the members whose values the program may have stored."""
+    found = [*_removed]
+    for path, cls in _own_enums():
+        if _gives_values(cls):
             found += [(path, cls.__module__, cls.__qualname__, *member) for member in _values_of(cls).items()]
     return [*dict.fromkeys(found)]
 
 
+def structured_members() -> list[Constant]:
+    """Call it before an export."""
+    members = ((path, cls, name, member) for path, cls in _own_enums() for name, member in cls.__members__.items())
+    return [
+        (path, cls.__module__, cls.__qualname__, name, parts) for path, cls, name, one in members if (parts := _parts_of(one))
+    ]
+
+
+def _parts_of(member: Any) -> dict[str, dict[str, str]]:
+    """Returns the texts of the leaves in each attribute, by their paths. A plain value only identifies its member."""
+    parts = {name: value for name, value in vars(member).items() if not name[0] == name[-1] == "_"}
+    parts |= {"value": member._value_} if has_parts(member._value_) else {}
+    return {name: dict(_leaves(value, "", _LEVELS_MAX)) for name, value in parts.items()}
+
+
+def _leaves(value: Any, path: str, levels: int) -> Iterator[tuple[str, str]]:
+    shape = shapes[type(value)]
+    if shape.kind == LEAF:
+        yield path, value._name_ or "" if isinstance(value, Enum) else text_of(value)
+    elif shape.kind > OPAQUE and levels and not shape.is_definition and has_parts(value):
+        fields, items = split(content_of(value))
+        if shape.base in (set, frozenset):
+            items = sorted(text_of(one) for one in items if shapes[type(one)].kind == LEAF)
+        if shape.kind != MAPPING and shape.base is not tuple:
+            yield path, str(len(items))
+        for key, part in (fields | (entries_of(items) if shape.kind == MAPPING else dict(enumerate(items)))).items():
+            yield from _leaves(part, path + entry_step(key), levels - 1)
+
+
+class EditedMembers:
+    """A member with a structured value is a constant that stored data refers to, such as the plan of an invoice."""
+
+    def __init__(self, old: list[Constant], classes: Classes, drop: Container[str]) -> None:
+        # The names of the edited members, by their ids in the new code.
+        self.edited: dict[int, str] = {}
+        # The old names of those whose edit the stored references follow.
+        self.followed: set[str] = set()
+        for file, module, owner, name, parts in old:
+            members = getattr(cls := classes.find(file, module, owner), "__members__", {})
+            if members and (member := members.get(classes.renamed_field(cls, name, members))) is not None:
+                new, label = _parts_of(member), f"{cls.__qualname__}.{member._name_}"
+                if label in drop or cls.__qualname__ in drop:
+                    self.followed.add(f"{owner}.{name}")
+                elif any(key in new and not leaves.items() <= new[key].items() for key, leaves in parts.items()):
+                    self.edited[id(member)] = label
+
+    def judge(self, slot: Slot) -> str:
+        return self.edited.get(id(slot.value), "")
+
+
+def _loads(names: Container[str]) -> Iterator[tuple[CodeType, str, int, bool]]:
+    """Yields the instructions that load one of these names, each with whether that is an attribute of `self`."""
+    for code in (code for file in files.values() for code in code_lists[file.module.__name__]):
+        steps = instructions(code) if any(name in names for name in code.co_names) else ()
+        for (_, before, local), (_, operation, argument) in pairwise(steps):
+            if operation in ("LOAD_GLOBAL", "LOAD_ATTR") and code.co_names[argument >> 1] in names:
+                is_first = "LOAD_FAST" in before and (local & 15 if before.count("FAST") == 2 else local) == 0
+                yield code, operation, argument, is_first and code.co_varnames[0] == "self"
+
+
 def _gives_values(cls: Any) -> bool:
-    if issubclass(cls, (int, float, str, bytes, Flag)) or not mentioned.isdisjoint(_CONVERTING):
+    if issubclass(cls, (int, float, str, bytes, Flag)) or any(
+        name in file.names for file in files.values() for name in _CONVERTING
+    ):
         return True
-    codes = (code for file in files.values() for code in code_lists[file.module.__name__] if cls.__name__ in code.co_names)
+    owners = tuple(f"{one.__qualname__}." for one in cls.__mro__)
+    for code, operation, argument, is_of_self in _loads(_CONVERTING):
+        is_own_field = is_of_self and "value" in code.co_names[argument >> 1] and not code.co_qualname.startswith(owners)
+        if operation == "LOAD_ATTR" and not is_own_field:
+            return True
     # The lowest bit says that the code calls it, as in `Status(text)`.
-    return any(
-        operation in ("LOAD_GLOBAL", "LOAD_ATTR") and argument & 1 and code.co_names[argument >> 1] == cls.__name__
-        for code in codes
-        for _, operation, argument in instructions(code)
-    )
+    return any(argument & 1 for _, _, argument, _ in _loads([cls.__name__]))
 
 
 def _values_of(cls: Any) -> dict[str, str]:
     return {name: text_of(member._value_) for name, member in cls.__members__.items() if is_immutable(member._value_)}
 
 
-def refuse_changed_values(old: list[Member], classes: Classes, report: Report, is_rollback: bool) -> None:
+def refuse_changed_values(
+    old: list[Member], classes: Classes, report: Report, is_rollback: bool, followed: Container[str]
+) -> None:
     """Takes the old version's `members_with_values`. Call it after the variables are assigned."""
-    changes = [*_changes(old, classes)]
+    changes = [*_changes([one for one in old if f"{one[2]}.{one[3]}" not in followed], classes)]
     if report.migrations or report.lost:
         return
-    texts = [text for value, text in changes if _may_be_stored(value, report.kept)]
-    if texts:
-        shown = "; ".join(texts[:_CHANGES_SHOWN]) + "; …" * (len(texts) > _CHANGES_SHOWN)
-        fix = "Roll back with --restore, or deploy" if is_rollback else "Leave each value to its member, or add"
+    changes = [change for change in changes if _may_be_stored(change[0], report.kept)]
+    if changes:
+        shown = ", ".join(text for _, text, _ in changes[:_CHANGES_SHOWN]) + ", …" * (len(changes) > _CHANGES_SHOWN)
+        fix = "Roll back with --restore, or deploy" if is_rollback else f"Keep each member's value, {changes[0][2]}, or add"
         raise ValueError(
-            f"an enum has changed ({shown}), so stored values may get another meaning. {fix} a migration that converts them"
+            f"this version changes an enum: {shown}. Stored values may get another meaning. {fix} a migration that converts them"
         )
 
 
-def _changes(old: list[Member], classes: Classes) -> Iterator[tuple[str, str]]:
-    """Yields each value whose meaning changes, with a text. Remembers the removed members."""
-    known: dict[tuple[str, str], tuple[Any, dict[str, str]]] = {}
+def _changes(old: list[Member], classes: Classes) -> Iterator[tuple[str, str, str]]:
+    """Yields each value whose meaning changes, with the change and a way on. Remembers the removed members."""
+    by_class: dict[tuple[str, str, str], list[tuple[str, str]]] = {}
     for file, module, owner, name, value in old:
-        if (file, owner) not in known:
-            cls = classes.find(file, module, owner)
-            known[file, owner] = cls, _values_of(cls) if isinstance(cls, EnumType) else {}
-        cls, values = known[file, owner]
-        new = classes.renamed_field(cls, name, values) if values else name
-        if new in values:
-            if values[new] != value:
-                yield value, f"{owner}.{name} from {value} to {values[new]}"
-        elif heir := next((one for one in values if values[one] == value), None):
-            yield value, f"{value} is now {heir}. If that is a new name, write rename: {{ {owner}.{name}: {owner}.{heir} }}"
-        elif values:
-            _removed.append((file, module, cls.__qualname__, new, value))
+        by_class.setdefault((file, module, owner), []).append((name, value))
+    for (file, module, owner), members in by_class.items():
+        cls = classes.find(file, module, owner)
+        cls = cls if isinstance(cls, EnumType) else _successor({name for name, _ in members}, classes.old_names)
+        values = _values_of(cls) if cls is not None else {}
+        renamed = [(name, classes.renamed_field(cls, name, values), value) for name, value in members if values]
+        # The value of a removed alias still has its member.
+        unchanged = {value for _, new, value in renamed if values.get(new) == value}
+        for name, new, value in renamed:
+            if new in values:
+                if values[new] != value:
+                    yield value, f"{owner}.{name} from {value} to {values[new]}", f"as in {new} = {value}"
+            elif value in unchanged:
+                continue
+            elif heir := next((one for one in values if values[one] == value), None):
+                way = f"write rename: {{ {owner}.{name}: {owner}.{heir} }} if that is only a new name"
+                yield value, f"{value} from {owner}.{name} to {owner}.{heir}", way
+            else:
+                _removed.append((file, module, cls.__qualname__, new, value))
+
+
+def _successor(names: set[str], old_names: Container[str]) -> Any:
+    """Returns a new enum that has most of these members, or None. A class needs no `rename` if no member is stored."""
+    added = (cls for _, cls in _own_enums() if cls.__qualname__.partition(".")[0] not in old_names)
+    return next((cls for cls in added if 2 * len(names & cls.__members__.keys()) > len(names)), None)
 
 
 def _may_be_stored(value: str, kept: list[str]) -> bool:
-    """Key-value state is out of sight here, and any data may have a number. Only a text can be ruled out."""
-    if "state" in mentioned or (kept and value[0] not in "'\""):
+    """Key-value state is out of sight here."""
+    if any(operation == "LOAD_ATTR" and not is_of_self for _, operation, _, is_of_self in _loads(["state"])):
         return True
+    is_text, is_number = value[0] in "'\"", value[0] in "-0123456789"
+    if kept and not is_text and not is_number:
+        return True
+    # A text may be in JSON, or in a key such as `open:1`. Any number may be computed from a value, as a sum of flags is.
+    text = re.escape(value[1:-1])
+    pattern = re.compile(rf'"{text}"|^\S*(?<![^\W_]){text}(?![^\W_])\S*$' if is_text else r"\d")
     names = {key.rpartition(":")[2] for key in kept}
     todo = [one.get() for one in initial.all_variables() if one.name in names or one in initial.parked]
     seen: dict[int, Any] = {}
     while todo:
         one = todo.pop()
-        # The second form is that in a text of JSON.
-        if type(one) in ATOMS and (repr(one) == value or f'"{value[1:-1]}"' in repr(one)):
+        if has_parts(one):
+            if id(one) not in seen:
+                seen[id(one)] = one
+                content = content_of(one)
+                todo += content[1 + content[0] :]
+        elif shapes[type(one)].kind == LEAF and not isinstance(one, Enum) and pattern.search(repr(one)):
             return True
-        if has_parts(one) and id(one) not in seen:
-            seen[id(one)] = one
-            todo += content_of(one)
     return False

@@ -8,12 +8,13 @@ from . import initial
 from .addresses import replace_ids
 from .annotations import annotations_of, texts_of, types_of
 from .assignments import forget_assigned
-from .enums import members_with_values
+from .enums import members_with_values, structured_members
 from .files import assigned, files
 from .memos import fingerprints
 from .overlap import tested_names
 from .records import FORMAT
 from .shapes import ABSENT, LEAF, MAPPING, NAMED, OBJECT, SEQUENCE, attributes_of, is_immutable, items_of, shapes
+from .stored_forms import stored_forms
 from .successors import first_fields
 from .tombstones import add_to_first_contents
 from .variable import Variable, as_assigned, idle
@@ -58,6 +59,8 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "paths": paths,
         "tested": sorted(tested_names()),
         "members": members_with_values(),
+        "constants": structured_members(),
+        "forms": stored_forms(),
         "cached": cached,
         "ids": [numbers[one] for one in with_ids],
         "packages": [name for name in initial.late_modules if name.partition(".")[0] in packages],

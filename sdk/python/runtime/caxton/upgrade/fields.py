@@ -2,7 +2,8 @@
 
 import dataclasses
 from collections.abc import Callable
-from functools import partial
+from functools import cache, partial
+from types import CodeType
 from typing import Any
 
 from .branches import conditional_offsets
@@ -17,6 +18,8 @@ REQUIRED = "required"
 OPTIONAL = "optional"
 # In place of a default: `__init__` computes the field.
 COMPUTED = "computed"
+# The methods that a generated constructor calls at its end.
+AFTER_INIT = ("__post_init__", "__attrs_post_init__", "model_post_init")
 
 
 def fields_of(cls: Any) -> dict[str, Default | str]:
@@ -34,7 +37,7 @@ def fields_of(cls: Any) -> dict[str, Default | str]:
         for name in vars(one).get("__static_attributes__", ()):
             is_private = name.startswith("__") and not name.endswith("__")
             fields.setdefault(private_prefix(one.__name__) + name[2:] if is_private else name, OPTIONAL)
-        for method in ("__init__", "__post_init__", "__attrs_post_init__"):
+        for method in ("__init__", *AFTER_INIT):
             fields.update(_assigned_by(vars(one).get(method)))
     for field in dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else ():
         if field.name in getattr(cls, "__pydantic_fields__", ()) and field.init:
@@ -60,6 +63,34 @@ def fields_of(cls: Any) -> dict[str, Default | str]:
     return fields
 
 
+@cache
+def set_afterwards(cls: Any) -> set[str]:
+    """Returns the attributes that are assigned after a generated constructor. Their defaults are only placeholders."""
+    validators = getattr(getattr(cls, "__pydantic_decorators__", None), "model_validators", ())
+    names = [*AFTER_INIT, *validators]
+    found: set[str] = set()
+    for name in names:
+        for method in (vars(one).get(name) for one in cls.__mro__ if is_own(one)):
+            code = getattr(getattr(method, "__wrapped__", method), "__code__", None) if callable(method) else None
+            if type(code) is CodeType:
+                found.update(code.co_names[argument] for _, step, argument in instructions(code) if step == "STORE_ATTR")
+                if not {"setattr", "__setattr__"}.isdisjoint(code.co_names):
+                    found.update(one for one in code.co_consts if type(one) is str)
+                # It may call other methods.
+                names += [one for one in code.co_names if one not in names]
+    return found
+
+
+def computed_privates(cls: Any) -> list[str]:
+    """Returns the private attributes of a model whose defaults are only placeholders."""
+    privates = cls.__private_attributes__ if is_model(cls) else {}
+    return [name for name, attribute in privates.items() if name in set_afterwards(cls) and _has_default(attribute)]
+
+
+def _has_default(private: Any) -> bool:
+    return bool(private.default_factory) or repr(private.default) != "PydanticUndefined"
+
+
 def is_model(cls: Any) -> bool:
     """Whether a class is a model of pydantic 2. Those of packages count, because a new release of an SDK adds fields."""
     return hasattr(cls, "__pydantic_fields__") and "__pydantic_fields_set__" in shapes[cls].slots
@@ -71,7 +102,8 @@ def has_side_values(model_class: Any) -> bool:
 
 def complete_model(model: Any, renamed: dict[str, str | None]) -> None:
     """Updates what pydantic 2 keeps beside the fields. `renamed` has the new name of each field that has lost its own."""
-    cls, values = type(model), vars(model)
+    cls: Any = type(model)
+    values = vars(model)
     # The order of the attributes is that of `repr` and of the keys in JSON.
     values.update({name: values.pop(name) for name in cls.__pydantic_fields__ if name in values})
     # An object of a dataclass that has become a model has none of these.
@@ -88,7 +120,7 @@ def complete_model(model: Any, renamed: dict[str, str | None]) -> None:
         private = attributes_of(model).get("__pydantic_private__")
         object.__setattr__(model, "__pydantic_private__", private := {} if private is None else private)
         for name, attribute in cls.__private_attributes__.items():
-            if name not in private and (attribute.default_factory or repr(attribute.default) != "PydanticUndefined"):
+            if name not in private and _has_default(attribute) and name not in set_afterwards(cls):
                 private[name] = _default_for(attribute, model)
 
 

@@ -31,6 +31,8 @@ class File:
         self.imported: dict[str, str] = {}
         # The module that each of these comes from. The key `*` has those of `from … import *`.
         self.sources: dict[str, tuple[str, ...]] = {}
+        # The globals and attributes that the top level uses.
+        self.names: tuple[str, ...] = ()
         # Names that functions assign with `global`.
         self.rebound: set[str] = set()
         # Names whose initial values come from random numbers or the clock. True if they may be constants of the code.
@@ -76,6 +78,7 @@ def install(after_file: Callable[[File], None], around_other: Callable[[str], Ab
         del program.modules[module.__name__]
         if path not in OWN:
             return
+        file.names = code.co_names
         _read_names(file, code)
         _follow_chance(file, code)
         files[path] = file

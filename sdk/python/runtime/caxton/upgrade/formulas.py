@@ -8,11 +8,12 @@ from types import CodeType, FunctionType
 from typing import Any, NamedTuple
 
 from .branches import conditional_offsets
+from .fields import AFTER_INIT
 from .files import assigned, code_lists, files, instructions, is_own, mentioned
 from .purity import is_constant, is_pure
 from .shapes import ABSENT, attributes_of, parameters_of, set_attribute
 
-_INITIALIZERS = ("__init__", "__post_init__", "__attrs_post_init__")
+_INITIALIZERS = ("__init__", *AFTER_INIT)
 _ENDS = ("RESUME", "STORE_ATTR", "STORE_FAST", "STORE_GLOBAL", "STORE_SUBSCR", "POP_TOP", "RAISE_VARARGS")
 # With these, a program can assign any field.
 _REFLECTION = ("setattr", "__setattr__", "vars", "__dict__")

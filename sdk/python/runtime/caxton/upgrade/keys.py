@@ -26,6 +26,11 @@ def name_of(path: str) -> str:
     return path.replace("['", ".").replace("']", "").replace("[", ".").replace("]", "")
 
 
+def last_name(name: str) -> str:
+    """Returns `turns` for `chat.py:Chat.turns`."""
+    return name.replace(":", ".").rpartition(".")[2]
+
+
 def is_one_value(one: Any, other: Any) -> bool:
     """Runs no code of the author."""
     return one is other or (type(one) is type(other) and type(one) in ATOMS and bool(one == other))

@@ -15,9 +15,10 @@ from typing import Any
 
 from .classes import Missing
 from .closures import Closure
-from .compare import Base, has_parts, is_equal, is_equal_leaf
+from .compare import Base, has_parts, is_equal, is_equal_leaf, is_iterator
 from .files import is_own
 from .forms import fits, give_state, has_other_form, is_code, takes_state
+from .keys import last_name
 from .memos import AGAIN, cached_properties, can_be_made_again
 from .overlap import may_repeat, takes_id
 from .packages import editable_attribute
@@ -54,6 +55,7 @@ _BUILT = "was built by a handler and has data, so only its functions get edits. 
 _REWRITTEN = "is a list that handlers have changed other than by appending, and the new code has edited its first items"
 _REPEATED = "was empty and handlers have filled it, perhaps with their own version of the first item that the new code adds"
 _SAME_ID = "has a row that a handler has appended, and the new code adds a first row with the same id"
+_ADVANCED = "has an iterator that a handler has advanced, and the new code has edited its first value"
 _ON_DEMAND = f"was made on demand and is kept, but the code or a value from which it was made is edited. {AGAIN}"
 
 
@@ -167,6 +169,8 @@ class Merge:
             is_plain_choice = base is ABSENT and type(ours) in ATOMS and not place.is_filled
             if (type(ours) is type(base) or is_plain_choice) and has_other_form(ours, theirs) and not fits(ours, theirs):
                 self.refuse_form(ours, theirs, place)
+            elif _has_iterator(base) and _has_iterator(ours) and self.base.is_edited(base, theirs):
+                self.missed_edits.append((place, _ADVANCED))
             elif has_parts(ours) and base is not ABSENT:
                 self.later(partial(self._replacements.extend, ours, base, theirs, place))
 
@@ -186,7 +190,7 @@ class Merge:
 
     def _is_stale(self, key: Any, place: Place) -> bool:
         """Whether the code fills a variable or attribute on demand, and that code is edited."""
-        return not place.is_kept and type(key) is str and key.rpartition(":")[2].rpartition(".")[2] in self.stale
+        return not place.is_kept and type(key) is str and last_name(key) in self.stale
 
     def _is_stuck(self, value: Any) -> bool:
         """Whether a first value has changed in a way that can't be written into another object, as a counter does."""
@@ -367,7 +371,10 @@ class Merge:
         place = pair.place
         start = [*islice(items_of(pair.ours), len(base))]
         is_appended = pair.base is not ABSENT and not place.is_whole and self.has_head(start, base)
-        if is_appended and self.takes_head(pair.ours, base, theirs, place):
+        is_appended &= id(pair.base) not in self.base.rewritten
+        if pair.base is not ABSENT and self._has_become(pair.ours, theirs, place):
+            pair.head = len(theirs)
+        elif is_appended and self.takes_head(pair.ours, base, theirs, place):
             pair.head = len(base)
             self.pair_rows(base, theirs, place)
         elif pair.base is ABSENT and place.is_filled and self._begins_with(pair.ours, theirs):
@@ -394,6 +401,11 @@ class Merge:
         else:
             return True
         return False
+
+    def _has_become(self, ours: Any, theirs: list[Any], place: Place) -> bool:
+        """Whether a migration has given a list the very items with which the new code begins it."""
+        is_flat = shapes[type(ours)].base.__len__(ours) == len(theirs) and not any(map(has_parts, theirs))
+        return is_flat and not place.is_whole and self._is_from_migration(ours, place) and self._begins_with(ours, theirs)
 
     def _begins_with(self, ours: Any, theirs: list[Any]) -> bool:
         return is_equal([*islice(items_of(ours), len(theirs))], theirs)
@@ -461,3 +473,7 @@ class Merge:
         else:
             text = f" is an object of the package {package} that has data, and the new code has edited its first value"
             self.conflicts.append(("changed", owner.place, text))
+
+
+def _has_iterator(value: Any) -> bool:
+    return is_iterator(value) or (isinstance(value, tuple) and any(map(is_iterator, items_of(value))))

@@ -7,7 +7,7 @@ from typing import Any
 
 from .compare import Base, has_parts, is_equal
 from .files import code_lists, files, instructions
-from .keys import name_of
+from .keys import last_name, name_of
 from .shapes import ATOMS, LEAF, MAPPING, OBJECT, content_of, entries_of, shapes, split, text_of
 
 # Fields that say which kind of item an object is.
@@ -36,7 +36,7 @@ def _words(code: CodeType) -> Iterator[str]:
 
 def may_repeat(first: Any, new: Any, path: str, tested: Container[str]) -> bool:
     """Takes the item with which handlers have begun an empty list, and the one with which the new code begins it."""
-    if name_of(path).replace(":", ".").rpartition(".")[2] in tested or is_equal(first, new):
+    if last_name(name_of(path)) in tested or is_equal(first, new):
         return True
     ours, theirs = (_labels(one, content_of(one)) if has_parts(one) else {} for one in (first, new))
     return any(ours.get(name) == value for name, value in theirs.items())
@@ -57,6 +57,8 @@ def _labels(row: Any, content: list[Any]) -> dict[str, Any]:
     if shapes[type(row)].kind == MAPPING:
         fields = entries_of(items)
     elif shapes[type(row)].kind != OBJECT:
-        fields = dict(zip(getattr(type(row), "_fields", ()), items, strict=False))
+        # A plain tuple or list may begin with its role, as in `("system", text)`.
+        plain = ["role"] if shapes[type(row)].base in (tuple, list) and len(items) > 1 and isinstance(items[0], str) else []
+        fields = dict(zip(getattr(type(row), "_fields", plain), items, strict=False))
     found = {name: value for name in _KINDS if (value := fields.get(name)) is not None and shapes[type(value)].kind == LEAF}
     return {name: value if type(value) in ATOMS else text_of(value) for name, value in found.items()}

@@ -3,15 +3,15 @@
 import io
 import marshal
 import struct
-from _pickle import loads
 from collections import deque
 from collections.abc import Callable
 from typing import Any
 
 from .classes import Classes, Missing
+from .collisions import load
 from .makers import make, restore
 from .records import EMPTY, FILL, FORMAT, HEAD, ITEMS, LEAVES, LONG, MAKE, PICKLED, RESULT, STATE
-from .shapes import SEQUENCE, add_items, shapes
+from .shapes import MAPPING, SEQUENCE, add_items, shapes
 
 # Opcodes of pickle that put the next of `buffers` into the memo. It may be any object.
 _REMEMBER_NEXT = b"\x97\x94"
@@ -24,12 +24,15 @@ class Reader:
         self._part = io.BytesIO()
         self._classes = classes
         self.nodes: list[Any] = [classes.compose]
+        # Whether a dict or set in the last list lacks a key, because the new code takes it for another.
+        self.has_collision = False
         if self._take(1)[0] != FORMAT:
             raise ValueError("the variables are from a later release of Caxton. Deploy this version again.")
 
     def read(self) -> list[Any]:
         """Returns the next list that `Writer.write` got."""
         nodes = self.nodes
+        self.has_collision = False
         while True:
             operation, items = self._next()
             if operation == RESULT:
@@ -42,9 +45,11 @@ class Reader:
             elif operation == FILL:
                 self._fill(items)
             elif operation == ITEMS:
-                add_items(nodes[items[0]], items[1:])
+                self._add(nodes[items[0]], items[1:])
             elif operation == MAKE:
                 nodes.append(make(self._classes, items))
+                if isinstance(nodes[-1], frozenset) and items[0] in ("composite", "long"):
+                    self.has_collision |= frozenset.__len__(nodes[-1]) < len(items[2] if items[0] == "long" else items[2:])
             elif operation == STATE:
                 if type(nodes[items[0]]) is not Missing:
                     restore(nodes[items[0]], *items[1:])
@@ -66,7 +71,17 @@ class Reader:
         if not operation & PICKLED:
             return operation, marshal.loads(self._take(length))
         nodes = map(self.nodes.__getitem__, struct.unpack(f"<{count}I", self._take(4 * count)))
-        return operation ^ PICKLED, loads(_REMEMBER_NEXT * count + self._take(length), buffers=nodes)
+        items, has_collision = load(_REMEMBER_NEXT * count + self._take(length), [*nodes], self.nodes[0])
+        self.has_collision |= has_collision
+        return operation ^ PICKLED, items
+
+    def _add(self, node: Any, items: list[Any]) -> None:
+        shape = shapes[type(node)]
+        if shape.kind < MAPPING:
+            return
+        length = shape.base.__len__(node) + len(items) // (2 if shape.kind == MAPPING else 1)
+        add_items(node, items)
+        self.has_collision |= shape.kind != SEQUENCE and shape.base.__len__(node) < length
 
     def _add_empty(self, limits: dict[int, int | None], names: dict[type, tuple[str, ...]], classes: list[Any]) -> None:
         first = len(self.nodes)
@@ -89,7 +104,7 @@ class Reader:
             if type(node) is not dict and type(node) is not list:
                 self._classes.fill(node, tuple(items[at + 1 : values_at]), items[values_at:items_at])
             if items_at < end:
-                add_items(node, items[items_at:end])
+                self._add(node, items[items_at:end])
             at = end
 
     def _long(self, kind: str, length: int, count: int) -> Any:

@@ -14,8 +14,9 @@ from .assign import Assignment, Old
 from .assignments import unwatched
 from .classes import ANY, Classes
 from .compare import Base
-from .enums import refuse_changed_values
-from .keys import is_one_value, move_everywhere, move_key
+from .enums import EditedMembers, refuse_changed_values
+from .form_changes import FormChanges
+from .keys import is_one_value, last_name, move_everywhere, move_key
 from .memos import stale_names
 from .migrations import Migration, check_order, run
 from .own import OWN
@@ -24,6 +25,11 @@ from .report import Report
 from .shapes import ABSENT, COMPOSITE, MAPPING, OPAQUE, SEQUENCE, entries_of, shapes, split
 from .targets import field_in, names_of
 from .variable import is_assigned
+
+_COLLISION = (
+    "has keys or members that the edit makes equal, so only one of them would be left. A migration in the same deployment comes"
+    " too late: first deploy one that keeps them apart, without the edit, and let all actors run it"
+)
 
 
 class Import:
@@ -36,12 +42,15 @@ class Import:
         self._keep: list[str] = request.get("keep", [])
         self._is_rollback: bool = request.get("isRollback", False)
         self._migrations = migrations
+        self._renamed_names = [(last_name(one["from"]), last_name(one["to"])) for one in self._renames]
         self._classes = Classes([(one["from"], one["to"]) for one in self._renames], self._drop, self._is_rollback, self._keep)
         self._old: dict[str, Old] = {}
         # The values by name. A variable that the actor has no part in is here only for migrations and `keep`.
         self._values: dict[str, Any] = {}
         # The variables from which `rename` or a migration has taken a field.
         self._emptied: list[str] = []
+        # The variables in which the new code takes two keys for equal.
+        self._collided: list[str] = []
         self._first_items: dict[int, list[Any]] = {}
         self._report = Report()
 
@@ -64,17 +73,23 @@ class Import:
         self._classes.retyped.old_annotations = header.get("annotations", {})
         base = self._read(reader, header)
         del reader
+        for name in self._collided:
+            if name[0] != "<" and name not in self._drop and self._has_data(base, name):
+                self._report.lose(name, "value", f"{name} {_COLLISION}")
         replaced = self._replacements(base) if len(header["migrations"]) < len(self._migrations) else {}
         self._migrate(len(header["migrations"]), base)
         for name in self._drop:
             self._move_key(base, name, None)
         base.notice_changes()
+        forms = FormChanges({} if self._is_rollback else header.pop("forms", {}), self._renamed_names)
+        members = EditedMembers(header.get("constants", []), self._classes, self._drop)
         with unwatched():
-            Assignment(self._request, self._old, self._values, base, self._classes, self._report).run(replaced, stale)
+            assignment = Assignment(self._request, self._old, self._values, base, self._classes, self._report)
+            assignment.run(replaced, stale, forms, members)
         for name, old in self._old.items():
             if old.has_ids and name in self._values and name not in self._report.migrated:
                 self._report.lose(name, "value", f"{name} has id() of objects as keys: give it other keys in a migration")
-        refuse_changed_values(header.get("members", []), self._classes, self._report, self._is_rollback)
+        refuse_changed_values(header.get("members", []), self._classes, self._report, self._is_rollback, members.followed)
         # The check does not follow a field out of its object.
         self._report.migrated += self._emptied
         for name, text in header["notes"]:
@@ -110,6 +125,7 @@ class Import:
         for _ in range(2 if has_migrations or self._keep else 1):
             while entry := reader.read():
                 name = names[entry[0]]
+                self._collided += [name] * reader.has_collision
                 self._values[name], self._old[name].base = entry[1:3]
                 if "drawn" not in header and entry[2] is ABSENT:
                     self._old[name].is_by_chance = True
@@ -119,9 +135,10 @@ class Import:
         has_copies = bool(header["migrations"]) and "drawn" not in header
         base = Base([old.base for old in self._old.values()], changed, has_migrations, has_copies)
         base.tested = {*header.get("tested", ())}
-        for rename in self._renames:
-            old, new = (rename[side].replace(":", ".").rpartition(".")[2] for side in ("from", "to"))
+        for old, new in self._renamed_names:
             base.tested.update([new] if old in base.tested else ())
+        if has_migrations:
+            base.note_rewritten([(value, self._old[key].base) for key, value in self._values.items()])
         base.first_items = self._first_items
         base.added_fields = cache(self._classes.added_fields)
         for value in [*self._classes.judge_removed(base.objects, base.same)]:

@@ -76,6 +76,8 @@ class Replacements:
             for key in first:
                 if key not in new and not dict.__contains__(ours, key):
                     remember_deleted(theirs, key)
+        elif kind == SEQUENCE and id(base) in merge.base.rewritten:
+            merge.write_list(ours, items, their_items, place, True)
         elif kind == SEQUENCE and items and merge.has_head([*islice(items_of(ours), len(items))], items):
             if not merge.takes_head(ours, items, their_items, place):
                 merge.write_list(ours, items, their_items, place, False)

@@ -1,0 +1,66 @@
+"""Finds stored values whose form the new code no longer gives to their place, such as a string where it now stores a dict."""
+
+from collections import Counter
+from typing import Any
+
+from .files import is_own
+from .shapes import NAMED, shapes
+from .stored_forms import OF_CLASS, Site, Sites, form_of, stored_forms
+from .written import ATTRIBUTE, ENTRY, ITEM, VARIABLE, Slot
+
+
+class FormChanges:
+    def __init__(self, old: Sites, renames: list[tuple[str, str]]) -> None:
+        """Takes the old code's `stored_forms`, and renames without their files and owners."""
+        new = stored_forms() if old else {}
+        # The old and the new sites of each place that has lost a site, and gained one whose form is known.
+        self.edited: dict[str, tuple[list[Site], list[Site]]] = {}
+        for place, sites in old.items():
+            name, *items = place[1:].partition("[")
+            for before, after in renames:
+                name = after if name == before else name
+            for one in {place, place[0] + name + "".join(items)} & new.keys():
+                lost, gained = Counter(sites) - Counter(new[one]), Counter(new[one]) - Counter(sites)
+                if lost and any(site[0] for site in gained):
+                    self.edited[one] = sites, new[one]
+
+    def judge(self, slot: Slot) -> str:
+        """Returns the end of a sentence if another form has taken the place of the value's, or else ""."""
+        cls = type(slot.value)
+        for place in filter(self.edited.__contains__, _places_of(slot)):
+            # `False` is a usual value of a variable that is empty.
+            form = "" if shapes[cls].kind == NAMED or (cls is bool and slot.kind == VARIABLE) else form_of(cls)
+            old, new = ([site[0] for site in sites if _fits(site, slot)] for sites in self.edited[place])
+            if form and (successor := _successor(form, old, new, isinstance(slot.value, tuple))):
+                return f" is {form}, but the new code stores {successor} there"
+        return ""
+
+
+def _places_of(slot: Slot) -> list[str]:
+    if slot.kind == VARIABLE:
+        return [f"={slot.key}"]
+    if slot.kind == ATTRIBUTE:
+        return [f".{slot.key}"] * is_own(type(slot.holder))
+    places = [f"*{name}" for name in slot.names if slot.kind in (ENTRY, ITEM)]
+    return [*places, f":{slot.key}"] if slot.kind == ENTRY and type(slot.key) is str and slot.names else places
+
+
+def _fits(site: Site, slot: Slot) -> bool:
+    """Many kinds of dicts share a key. A literal counts if it has the dict's tag, and all of its keys or no others."""
+    _, owner, keys, tag = site
+    holder: Any = slot.holder
+    if owner:
+        return owner in ([one.__name__ for one in type(holder).__mro__] if slot.kind == ATTRIBUTE else slot.names)
+    if not keys:
+        return True
+    has_tag = not tag or (isinstance(text := dict.get(holder, tag[0]), str) and text == tag[1])
+    return has_tag and (dict.keys(holder) >= {*keys} or dict.keys(holder) <= {*keys})
+
+
+def _successor(form: str, old: list[str], new: list[str], is_tuple: bool) -> str:
+    """Returns the form that has taken the place of this one: fewer sites may make this one, and more make another."""
+    # A named tuple serves as a plain one too.
+    alike = ("", form, "a tuple" if form == OF_CLASS and is_tuple else "")
+    old_others, others = ([one for one in forms if one not in alike] for forms in (old, new))
+    is_replaced = len(new) - len(others) < len(old) - len(old_others) and len(others) > len(old_others)
+    return next((one for one in others if one not in old), others[0]) if is_replaced else ""

@@ -1,0 +1,199 @@
+"""Notes which form of value the author's code stores in each variable, collection and field, as far as its bytecode tells."""
+
+import builtins
+import opcode
+from collections import Counter, deque
+from types import CodeType, NoneType
+from typing import Any, NamedTuple
+
+from .files import code_lists, files, instructions
+from .shapes import ABSENT, parameters_of
+
+OF_CLASS = "an object of a class"
+# Fields that tell the kind of a dict.
+TAGS = ("role", "type", "kind")
+
+# An expression whose value is stored: its form, or "" if it may have any; the class or the variable that it is stored in, if
+# that is known; the keys of the dict literal that it is in; and the field that tells the kind of that literal, with its text.
+Site = tuple[str, str, tuple[str, ...], tuple[str, ...]]
+# By place: `=name` is a global, `*name` an item of a collection, `.name` an attribute, and `:name` a key of a dict.
+Sites = dict[str, list[Site]]
+
+_CLASSES: dict[Any, str] = {
+    bool: "a boolean",
+    str: "a string",
+    (int, float): "a number",
+    (list, deque): "a list",
+    dict: "a dict",
+    (set, frozenset): "a set",
+}
+_BUILT = {"BUILD_LIST": "a list", "BUILD_TUPLE": "a tuple", "BUILD_SET": "a set"}
+_BUILT |= dict.fromkeys(("BUILD_MAP", "BUILD_CONST_KEY_MAP"), "a dict")
+_BUILT |= dict.fromkeys(("BUILD_STRING", "FORMAT_SIMPLE", "FORMAT_WITH_SPEC"), "a string")
+# The results of functions and methods, by their names.
+_RESULTS = dict.fromkeys("repr dumps strip lower upper isoformat strftime model_dump_json".split(), "a string")
+_RESULTS |= dict.fromkeys("len round timestamp time.time".split(), "a number")
+_RESULTS |= dict.fromkeys("sorted split splitlines".split(), "a list")
+_RESULTS |= dict.fromkeys("datetime.now utcnow today fromisoformat fromtimestamp strptime".split(), "a date")
+_ADDING = ("append", "appendleft", "add", "insert", "setdefault")
+# These leave no result on the stack.
+_CONSUMING = ("STORE_", "POP_", "JUMP", "NOP", "RESUME", "DELETE_", "END_FOR", "LIST_", "SET_ADD", "SET_UPDATE", "MAP_", "DICT_")
+_LEAVING = ("JUMP", "RETURN_VALUE", "RETURN_CONST", "RAISE", "RERAISE")
+
+
+class _Value(NamedTuple):
+    form: str = ""
+    # The global or field that it is read from. `rows[]` stands for an item of `rows`.
+    name: str = ""
+    # The name of the value that it is an attribute of.
+    owner: str = ""
+    # A literal, or what a global has.
+    known: Any = ABSENT
+
+
+_UNKNOWN = _Value()
+
+
+def form_of(cls: type) -> str:
+    if cls in (NoneType, object, type):
+        return ""
+    if cls is tuple or cls.__module__ == "datetime":
+        return "a tuple" if cls is tuple else "a date" if hasattr(cls, "year") else OF_CLASS
+    return next((form for bases, form in _CLASSES.items() if issubclass(cls, bases)), OF_CLASS)
+
+
+def stored_forms() -> Sites:
+    sites: Sites = {}
+    for file in files.values():
+        names = vars(builtins) | vars(file.module)
+        for code in code_lists[file.module.__name__]:
+            _Function(code, names, sites).read()
+    return sites
+
+
+class _Function:
+    """Follows the stack through the instructions, once and in their order."""
+
+    def __init__(self, code: CodeType, names: dict[str, Any], sites: Sites) -> None:
+        self._code, self._globals, self._sites = code, names, sites
+        self._steps = [*instructions(code)]
+        self._stack: list[_Value] = []
+        self._locals: dict[str, _Value] = {"self": _Value(name="self")}
+        self._stores = Counter(name for step in self._steps if "STORE" in step[1] for name in self._locals_of(*step[1:])[0])
+        self._stores.update(parameters_of(code))
+
+    def _locals_of(self, operation: str, argument: int) -> tuple[list[str], list[str]]:
+        """Returns the names that an instruction stores, and those that it then loads."""
+        if "_FAST" not in operation and "_DEREF" not in operation:
+            return [], []
+        indexes = divmod(argument, 16) if operation.count("FAST") == 2 else [argument]
+        names = [self._code._varname_from_oparg(at) for at in indexes]  # type: ignore[attr-defined]
+        stored = operation.count("STORE")
+        return names[:stored], names[stored:]
+
+    def read(self) -> None:
+        # The stacks with which jumps arrive, by offset.
+        arriving: dict[int, list[list[_Value]]] = {}
+        is_reached = True
+        for offset, operation, argument in self._steps:
+            if arriving and min(arriving) <= offset:
+                stacks = arriving.pop(min(arriving)) + [self._stack] * is_reached
+                columns = zip(*map(reversed, stacks), strict=False)
+                self._stack = [one if all(one is other for other in rest) else _UNKNOWN for one, *rest in columns][::-1]
+            elif not is_reached:
+                self._stack = []
+            self._step(operation, argument)
+            if operation.startswith(("POP_JUMP", "JUMP_FORWARD", "FOR_ITER", "SEND")):
+                caches = vars(opcode)["_inline_cache_entries"].get(operation, 0)
+                arriving.setdefault(offset + 2 * (1 + caches + argument), []).append([*self._stack])
+            is_reached = not operation.startswith(_LEAVING)
+
+    def _pop(self, count: int) -> list[_Value]:
+        """An `except` block begins with values that this has not seen."""
+        return [self._stack.pop() if self._stack else _UNKNOWN for _ in range(count)][::-1]
+
+    def _step(self, operation: str, argument: int) -> None:
+        code, stack = self._code, self._stack
+        if operation == "LOAD_FAST":
+            stack.append(self._locals.get(code._varname_from_oparg(argument), _UNKNOWN))  # type: ignore[attr-defined]
+        elif operation.startswith(("LOAD_FAST", "LOAD_DEREF", "STORE_FAST", "STORE_DEREF")):
+            stored, loaded = self._locals_of(operation, argument)
+            for name in stored:
+                (value,) = self._pop(1)
+                self._locals[name] = value if self._stores[name] == 1 else _UNKNOWN
+            stack += [self._locals.get(name, _UNKNOWN) for name in loaded]
+        elif operation == "LOAD_CONST":
+            stack.append(_Value(form_of(type(code.co_consts[argument])), known=code.co_consts[argument]))
+        elif operation in ("LOAD_GLOBAL", "LOAD_ATTR"):
+            name, owner = code.co_names[argument >> 1], self._pop(1)[0] if operation == "LOAD_ATTR" else _UNKNOWN
+            names = self._globals if operation == "LOAD_GLOBAL" else vars(owner.known) if _is_module(owner.known) else {}
+            known = names.get(name, ABSENT)
+            is_code = isinstance(known, type) or _is_module(known)
+            stack += [_Value("", name, owner.name, known if is_code else ABSENT), *[_UNKNOWN] * (argument & 1)]
+        elif operation in ("COPY", "SWAP"):
+            top = self._pop(argument)
+            stack += [*top, top[0]] if operation == "COPY" else [top[-1], *top[1:-1], top[0]]
+        else:
+            effect = opcode.stack_effect(opcode.opmap[operation], argument)
+            results = 0 if operation.startswith(_CONSUMING) else max(1, effect)
+            taken = self._pop(1 if operation.startswith("UNPACK") else max(0, results - effect))
+            stack += [self._result(operation, argument, taken)] * (len(taken) + effect)
+
+    def _result(self, operation: str, argument: int, taken: list[_Value]) -> _Value:
+        if operation == "STORE_GLOBAL":
+            self._note(f"={self._code.co_names[argument]}", taken[0])
+        elif operation == "STORE_ATTR":
+            owner = self._code.co_qualname.split(".")[-2:][0] if taken[1].name == "self" else ""
+            self._note(f".{self._code.co_names[argument]}", taken[0], owner)
+        elif operation == "STORE_SUBSCR":
+            self._note_entry(taken[1].name, taken[2], taken[0])
+        elif operation == "BINARY_SUBSCR":
+            return _item_of(taken[0].name, taken[1])
+        elif operation == "BUILD_MAP":
+            self._note_literal([key.known for key in taken[::2]], taken[1::2])
+        elif operation == "BUILD_CONST_KEY_MAP" and type(taken[-1].known) is tuple:
+            self._note_literal([*taken[-1].known], taken[:-1])
+        elif operation in ("CALL", "CALL_KW"):
+            keywords = taken[-1].known if operation == "CALL_KW" else ()
+            return self._call(taken[0], taken[2 : 2 + argument], keywords if type(keywords) is tuple else ())
+        return _Value(_BUILT[operation]) if operation in _BUILT else _UNKNOWN
+
+    def _call(self, callee: _Value, arguments: list[_Value], keywords: tuple[str, ...]) -> _Value:
+        if isinstance(cls := callee.known, type):
+            # Dataclasses and named tuples store their arguments as they are.
+            if fields := vars(cls).get("__match_args__"):
+                for name, value in zip((*fields[: len(arguments) - len(keywords)], *keywords), arguments, strict=False):
+                    self._note(f".{name}", value, cls.__name__)
+            return _Value(form_of(cls))
+        if callee.name == "setdefault" and len(arguments) == 2:
+            self._note_entry(callee.owner, *arguments)
+        elif callee.name in _ADDING and callee.owner and arguments:
+            self._note(f"*{callee.owner}", arguments[-1])
+        if callee.name in ("get", "setdefault") and arguments:
+            return _item_of(callee.owner, arguments[0])
+        return _Value(_RESULTS.get(callee.name) or _RESULTS.get(f"{callee.owner}.{callee.name}", ""))
+
+    def _note_entry(self, holder: str, key: _Value, value: _Value) -> None:
+        if type(key.known) is str:
+            self._note(f":{key.known}", value, holder)
+        elif holder:
+            self._note(f"*{holder}", value)
+
+    def _note_literal(self, keys: list[Any], values: list[_Value]) -> None:
+        fields = {key: value for key, value in zip(keys, values, strict=False) if type(key) is str}
+        tag = next(((name, text) for name in TAGS if type(text := fields.get(name, _UNKNOWN).known) is str), ())
+        names = tuple(fields)
+        for name, value in fields.items():
+            self._note(f":{name}", value, "", names, tag)
+
+    def _note(self, place: str, value: _Value, owner: str = "", keys: tuple[str, ...] = (), tag: tuple[str, ...] = ()) -> None:
+        if value.known is not None:
+            self._sites.setdefault(place, []).append((value.form, owner, keys, tag))
+
+
+def _is_module(value: Any) -> bool:
+    return type(value) is type(builtins)
+
+
+def _item_of(holder: str, key: _Value) -> _Value:
+    return _Value(name=key.known if type(key.known) is str else holder and f"{holder}[]")

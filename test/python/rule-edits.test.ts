@@ -1,0 +1,184 @@
+/** Edits in Python that would change stored data without touching its variable. */
+import { describe, expect, test } from "vitest";
+import { actorAfter, rename } from "./guest.ts";
+
+const FINE = { lost: [], notes: [] };
+const names = ({ lost }: { lost: readonly { name: string }[] }) => lost.map(({ name }) => name);
+/** Returns the old and the new code. `«old|new»` marks an edit. */
+const versions = (code: string) =>
+  ["$1", "$2"].map((side) => code.replaceAll(/«([^|»]*)\|([^»]*)»/g, side)) as [string, string];
+const migration = (body: string) => `\ndef convert(v): ${body}\nmigrations = [convert]`;
+
+test("keys that an edit makes equal are refused, also with a migration", () => {
+  const [old, next] = versions(`import dataclasses, typing
+@dataclasses.dataclass(frozen=True)
+class Fact: text: str; source: str« | = dataclasses.field(compare=False)»
+class Row(typing.NamedTuple): fact: Fact
+facts, inner, frozen, rows, apart = {}, [], [], [], []
+def two(): return Fact("x", "a"), Fact("x", "b")`);
+  const actor = actorAfter(
+    old,
+    "facts.update(zip(two(), 'ab')); inner.append({'a': {(one, 1) for one in two()}})",
+    "frozen.append(frozenset(two())); rows.append(dict.fromkeys(map(Row, two())))",
+    "apart.append({Row(Fact(text, '')): two() for text in 'ab'})",
+  );
+  const report = actor.upgrade(next + migration("[*v.values()]"));
+  expect(names(report)).toEqual(["facts", "inner", "frozen", "rows"]);
+  expect(report.lost[0]!.detail).toContain("first deploy one that keeps them apart");
+  const first = migration(
+    "v['facts'] = {Fact(k.text + k.source, ''): x for k, x in v['facts'].items()}",
+  );
+  expect(actor.upgrade(old + first)).toMatchObject(FINE);
+  expect(actor.upgrade(next + first, { drop: ["inner", "frozen", "rows"] })).toMatchObject(FINE);
+  expect(actor.run("[*facts.values()]")).toBe("['a', 'b']");
+});
+
+describe("another form of stored values", () => {
+  test("is refused until it is kept or converted", () => {
+    const [old, next] = versions(`import dataclasses, datetime, time
+@dataclasses.dataclass
+class Turn: at: object
+class Chat:
+    def mark(self, text): self.last = «text|[text]»
+history, by, tags, log, nested, turns, chat, state, last = [], {}, set(), [], {}, [], Chat(), {}, None
+async def later(text):
+    try: await text
+    except ValueError: history.append(«text|{"role": "user", "content": text if text else ""}»)
+def add(text):
+    global last
+    history.append(«text|{"role": "user", "content": text}»)
+    by[text] = «1|[one for one in text]»
+    tags.add(«f"{text}!"|(text, 1)»)
+    row = {"type": "note", "at": «time.time()|datetime.datetime.now()»}
+    log.append(row)
+    nested.setdefault(text, []).append(«{"n": 1}|Chat()»)
+    turns.append(Turn(at=«len(text)|str(text)»))
+    chat.mark(text)
+    state["seen"] = «[text]|{text}»
+    last = «text|text, 1»`);
+    const actor = actorAfter(old, "add('a')");
+    const all = ["history", "by", "tags", "log", "nested", "turns", "chat", "state", "last"];
+    const report = actor.upgrade(next);
+    expect(names(report).sort()).toEqual(all.toSorted());
+    expect(report.lost.map(({ detail }) => detail).join()).toContain(
+      "history[0] is a string, but the new code stores a dict there",
+    );
+    const wrap = migration("v['history'] = [{'content': one} for one in v['history']]");
+    expect(actor.upgrade(next + wrap, { keep: all.slice(1) })).toMatchObject(FINE);
+    expect(actor.run("history, by")).toBe("([{'content': 'a'}], {'a': 1})");
+  });
+
+  test("is not seen in further sites, locals, other kinds of dicts, first values or a rollback", () => {
+    const [old, next] = versions(`history, log, first = [], [], ["prompt"]
+def add(text):
+    history.append(«text|text.strip()»)
+    «pass|if not text: history.append({"empty": True})»
+    log.append({"type": "note", "at": 1})
+    first.append(«text|[text]») if not text else first.extend([[text]])
+    return {"type": "reply", "at": «1|"now"»}, {"at": «1|"now"», "to": text}
+def show(text):
+    log = []
+    log.append(«text|[text]»)`);
+    const actor = actorAfter(old, "add('a')");
+    expect(actor.upgrade(next)).toMatchObject(FINE);
+    const back = next.replace("text.strip()", "[text]");
+    expect(actor.upgrade(back, { isRollback: true })).toMatchObject(FINE);
+  });
+});
+
+describe("an enum", () => {
+  test("with an edited member that data refers to is refused, unless the data is to follow", () => {
+    const [old, next] = versions(`import enum
+class Plan(enum.Enum):
+    FREE = ("free", 0«|, 1»)
+    PRO = ("pro", «10|20»«|, 1»)
+    def __init__(self, label, price«|, seats»): self.price = price«|; self.seats = seats»
+invoices, counts, free, offers = [], {}, [], [Plan.PRO]`);
+    const actor = actorAfter(
+      old,
+      "invoices.append({'plan': Plan.PRO}); counts[Plan.PRO] = 1",
+      "free.append(Plan.FREE); offers.append(Plan.FREE)",
+    );
+    expect(actor.upgrade(next).lost).toMatchObject(
+      ["invoices", "counts"].map((name) => ({ name, constant: "Plan.PRO" })),
+    );
+    expect(actor.upgrade(next, { drop: ["Plan.PRO"] })).toMatchObject(FINE);
+    expect(actor.run("invoices[0]['plan'].price")).toBe("20");
+  });
+
+  test("may lose an alias, and change values that no data can have", () => {
+    const [old, next] = versions(`from enum import *
+class Level(IntEnum): NEW = 1«; OLD = 1|»
+class Prompt(StrEnum): «OPEN|FRESH» = auto()
+class Step(Enum): «|Z = auto(); »A = auto()
+class Box:
+    def show(self): return self.state, self.value
+rows = []`);
+    const actor = actorAfter(old, "rows.extend([1, Step.A, Prompt.OPEN, 'is open now'])");
+    expect(actor.upgrade(next, rename("Prompt.OPEN", "Prompt.FRESH"))).toMatchObject(FINE);
+  });
+
+  test("keeps the meaning of a value in a key, also if its class gets another name", () => {
+    const [old, next] = versions(`import enum
+class «Step|Stage»(enum.StrEnum): A = "«open|new»"
+rows = {}`);
+    const actor = actorAfter(old, "rows[f'{Step.A}:1'] = 1");
+    expect(() => actor.upgrade(next)).toThrow("Keep each member's value, as in A = 'open'");
+  });
+});
+
+test("an edit of an iterator that a handler has advanced is refused, also versions later", () => {
+  const [old, next] = versions(`import itertools
+ids, models = itertools.count(1), itertools.cycle(["a", "«b|c»"])
+inner, pair = {"rest": itertools.count(1, «1|3»)}, (itertools.count(«1|2»), 0)`);
+  const actor = actorAfter(old, "next(ids), next(models), next(inner['rest']), next(pair[0])");
+  const keep = ["models", "inner", "pair"];
+  expect(names(actor.upgrade(next))).toEqual(keep);
+  expect(actor.upgrade(old)).toMatchObject(FINE);
+  expect(names(actor.upgrade(next))).toEqual(keep);
+  expect(actor.upgrade(next, { keep: keep.slice(1), drop: ["models"] })).toMatchObject(FINE);
+  expect(actor.run("next(ids), next(models), next(inner['rest'])")).toBe("(2, 'a', 2)");
+});
+
+test("a new field that is assigned after the constructor does not get its placeholder", () => {
+  const [old, next] = versions(`from dataclasses import dataclass, field
+@dataclass
+class Doc:
+    text: str
+    «|words: int = field(init=False, default=0)»
+    «|def __post_init__(self): self.words = len(self.text.split())»
+@dataclass
+class Page:
+    lines: list
+    «|size: int = 0»
+    «|def __post_init__(self): self.measure()»
+    «|def measure(self): self.size = len(self.lines)»
+docs, pages = [], []`);
+  const actor = actorAfter(old, "docs.append(Doc('a b')); pages.append(Page([1]))");
+  expect(names(actor.upgrade(next))).toEqual(["pages"]);
+  expect(actor.upgrade(next + migration("v['pages'][0].measure()"))).toMatchObject(FINE);
+  expect(actor.run("docs[0].words, pages[0].size")).toBe("(2, 1)");
+});
+
+test("a migration that converts a list settles the edit of its first items", () => {
+  const [old, next] = versions(`a, b, c, d = ([0] * «2|3» for _ in range(4))`);
+  const actor = actorAfter(old, "a[0] += 1; b[1] += 1; d[1] += 1");
+  const convert = migration("v.update({k: [0] + v[k] for k in 'abc'}); v['d'].insert(0, 0)");
+  expect(actor.upgrade(next + convert)).toMatchObject(FINE);
+  expect(actor.run("a, b, c, d")).toBe("([0, 1, 0], [0, 0, 1], [0, 0, 0], [0, 0, 1])");
+});
+
+test("a new first tuple is refused if a handler has added one with the same role", () => {
+  const [old, next] = versions(`same, other = [«|("system", "b")»], [«|("system", "b")»]`);
+  const actor = actorAfter(old, "same.append(('system', 'a')); other.append(('user', 'a'))");
+  expect(names(actor.upgrade(next))).toEqual(["same"]);
+});
+
+test.each([
+  ["def show(one): return f'{id(one)}'", "id(rows[0]) + 4 * i"],
+  ["def count(one): by[id(one)] = 1", "1024 + 8 * i if i else id(rows[0])"],
+])("numbers are not taken for ids because one equals an address: %s", (line, key) => {
+  const code = `rows, by = [[]], {}\n${line}`;
+  const actor = actorAfter(code, `by.update({${key}: 1 for i in range(9)})`);
+  expect(actor.upgrade(code)).toMatchObject(FINE);
+});
