@@ -47,6 +47,8 @@ export interface AgentRevision extends Descendant {
   /** Whether the code has its own functions that export and import an actor's state. */
   readonly exportsState?: boolean;
   readonly importsState?: boolean;
+  /** Ids of earlier revisions, in ascending order. See waypoints.ts. */
+  readonly waypoints?: readonly number[] | undefined;
   /** Set if the code is that of an earlier revision with other limits. See `memoryKeyOf`. */
   readonly memoryKey?: string | undefined;
 }

@@ -13,6 +13,7 @@ import { CaxtonError, hasCode } from "../../base/errors.ts";
 import { hasAgentsOutside } from "../../base/reserved-share.ts";
 import type { Storage } from "../../storage/index.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
+import { waypointsFrom } from "../agent/waypoints.ts";
 import { referencesOfHistory } from "../log/kept-starts.ts";
 import type { Control } from "../partition/control.ts";
 import { isSuperseded } from "./agent-entries.ts";
@@ -50,7 +51,13 @@ export interface NewVersion
     BuiltCode,
     Pick<
       AgentRevision,
-      "version" | "manifest" | "lineage" | "sendsOutside" | "hasHeapUpgrades" | "keepsHandler"
+      | "version"
+      | "manifest"
+      | "lineage"
+      | "waypoints"
+      | "sendsOutside"
+      | "hasHeapUpgrades"
+      | "keepsHandler"
     > {}
 
 export class AgentRegistry {
@@ -195,7 +202,8 @@ export class AgentRegistry {
     referenced: readonly number[],
   ): Promise<boolean> {
     const used = [...referenced, ...this.all().flatMap(revisionsOf)];
-    const needed = new Set(used.map((id) => codeOf(this.revision(id))));
+    const waypoints = this.waypointsFor(used).filter((id) => this.revisions.has(id));
+    const needed = new Set([...used, ...waypoints].map((id) => codeOf(this.revision(id))));
     // Keeps the newest revision, because earlier releases compute the next id from its id.
     const newest = maxOf(this.revisions.keys(), 0);
     const unused = this.allRevisions().filter(
@@ -217,9 +225,22 @@ export class AgentRegistry {
     return unused.length > 0;
   }
 
+  /** Returns the waypoints that actors of these revisions would pass on their way to a version that their agent lists. */
+  private waypointsFor(ids: readonly number[]): number[] {
+    const byAgent = Map.groupBy(
+      ids,
+      (id) => this.revisions.get(id)?.agent ?? this.retired.agentOf(id),
+    );
+    return this.all().flatMap((record) => {
+      const oldest = byAgent.get(fullName(record))?.reduce((a, b) => Math.min(a, b)) ?? Infinity;
+      return revisionsOf(record).flatMap((id) => waypointsFrom(oldest, this.revision(id)));
+    });
+  }
+
   /** Makes the retired revisions those that kept history references, from `unused` and from the ones that are retired already. */
   private async retire(unused: readonly RevisionRecord[]): Promise<void> {
-    const { revisions: ids } = await referencesOfHistory(this.storage);
+    const { revisions: ofHistory } = await referencesOfHistory(this.storage);
+    const ids = [...ofHistory, ...this.waypointsFor(ofHistory)];
     const loaded = ids.flatMap((id) => this.revisions.get(id) ?? []);
     const codes = new Set([...loaded.map(codeOf), ...this.retired.codesOf(ids)]);
     const staying = this.allRevisions().filter((e) => !unused.includes(e));
@@ -288,6 +309,7 @@ export class AgentRegistry {
       sourceSha256,
       memoryKey,
       lineage,
+      waypoints: added.waypoints,
       manifest,
       replayOnly: module.info.replayOnly,
       carriesTrace: true,

@@ -11,6 +11,7 @@ import { readRevision, type RevisionRecord, writeRevision } from "./agent-record
 const RETIRED_PREFIX = "retired/";
 
 interface Retired {
+  readonly agent: string;
   readonly code: string;
   readonly blobs: readonly string[];
   /** Size of the blobs that no other revision had when this one was retired. */
@@ -49,6 +50,10 @@ export class RetiredRevisions {
 
   get blobs(): string[] {
     return [...this.#retired.values()].flatMap(({ blobs }) => blobs);
+  }
+
+  agentOf(id: number): string | undefined {
+    return this.#retired.get(id)?.agent;
   }
 
   bytesOf(id: number): number {
@@ -98,5 +103,5 @@ export class RetiredRevisions {
 }
 
 function summaryOf(revision: RevisionRecord, bytes: number): Retired {
-  return { code: codeOf(revision), blobs: blobsOfRevision(revision), bytes };
+  return { agent: revision.agent, code: codeOf(revision), blobs: blobsOfRevision(revision), bytes };
 }

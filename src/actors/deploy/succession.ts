@@ -4,6 +4,7 @@ import { type AgentRevision, hasSameMemory, wayBetween } from "../agent/agent-re
 import { lineageAfter } from "../agent/lineage.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
 import { givesRequestsToHandler, ignoresChoice } from "../agent/request-receiver.ts";
+import { waypointsAfter } from "../agent/waypoints.ts";
 import type { UpgradePreview } from "../contract/upgrades.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
 import { HostFailure } from "../partition/turns/host-failures.ts";
@@ -44,7 +45,9 @@ export class Succession {
     const version = versionOf(chosen.original, manifest);
     const lineage = revision && lineageAfter(revision, version, manifest.upgrade);
     const keepsHandler = (revision && givesRequestsToHandler(revision)) || undefined;
-    return { ...chosen, version, manifest, lineage, keepsHandler };
+    const { migrations } = chosen.code;
+    const waypoints = revision && waypointsAfter(revision, { manifest, lineage, migrations });
+    return { ...chosen, version, manifest, lineage, waypoints, keepsHandler };
   }
 
   async #keepingMemory(built: BuiltCode, manifest: AgentManifest): Promise<BuiltCode | undefined> {

@@ -41,6 +41,11 @@ export class PastCode {
     return revision;
   };
 
+  findLoaded(id: number): RevisionRecord | undefined {
+    const revision = this.#revisions.get(id);
+    return revision && this.modules.all.has(templateKeyOf(revision)) ? revision : undefined;
+  }
+
   /** Reads a revision without its module. */
   async fetch(id: number): Promise<RevisionRecord> {
     const revision = this.#revisions.get(id) ?? (await this.#source.revision(id));

@@ -46,6 +46,7 @@ export class Past {
     const nothing = (): void => undefined;
     const host = {
       revision: code.revision,
+      findRevision: (id: number) => code.findLoaded(id),
       module: (key: string) => code.modules.get(key),
       leaving: nothing,
       schedulePump: nothing,

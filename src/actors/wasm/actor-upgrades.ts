@@ -15,10 +15,12 @@ import type { Carried } from "./carry/index.ts";
 import type { WasmInstance } from "./instance.ts";
 import type { LiveInstances } from "./live-instances.ts";
 import { memoryIn, refuseLosses, stateOfMemory } from "./upgrade-form.ts";
+import { type LastStep, lastStepOf, type UpgradedCopy } from "./upgrade-route.ts";
 import type { Upgrader } from "./upgrader.ts";
 
 interface UpgradeHost {
   revision(id: number): AgentRevision;
+  findRevision?(id: number): AgentRevision | undefined;
   /** Called before the actor's old memory is dropped. */
   leaving(actor: Actor): void;
 }
@@ -36,31 +38,65 @@ export class ActorUpgrades {
     this.liveInstances = live;
   }
 
-  upgrade(actor: Actor, request: UpgradeRequest): UpgradeOutcome {
+  upgrade(actor: Actor, wanted: UpgradeRequest): UpgradeOutcome {
     // The image becomes the actor's restore point, or restores its memory after a failure.
     inHost(() => {
       this.host.leaving(actor);
       this.memories.recall(actor);
     });
-    const isCarried = this.upgrader.carries(actor, request);
+    const { source, request, blockedTimers } = this.lastStep(actor, wanted);
+    const isCarried = this.upgrader.carries(source, request);
     let state: Buffer | undefined;
     try {
-      const before = isCarried ? undefined : this.upgrader.memoryToCheck(actor, false);
-      const carried = isCarried ? this.upgrader.carry(actor, request) : undefined;
+      const before = isCarried ? undefined : this.upgrader.memoryToCheck(source, false);
+      const carried = isCarried ? this.upgrader.carry(source, request) : undefined;
       if (carried !== undefined) this.liveInstances.dropped(carried.instance.memoryBytes);
       // Such a timer may also settle a promise that counts as lost now.
-      const timers = this.timersInTheWay(actor, request, carried?.blockedTimers);
+      const blocked = carried && new Map([...blockedTimers, ...carried.blockedTimers]);
+      const timers = this.timersInTheWay(actor, request, blocked);
       if (timers.length > 0) return { kind: "waits", timers };
       state = carried
         ? this.stateOf(carried, request)
-        : this.upgrader.export(actor, request, false);
+        : this.upgrader.export(source, request, false);
       const report = this.importState(actor, { ...request, state });
-      refuseLosses(this.upgrader.check(actor, request, before, actor.live as WasmInstance, report));
+      refuseLosses(
+        this.upgrader.check(source, request, before, actor.live as WasmInstance, report),
+      );
       return { kind: "done", state };
     } catch (thrown) {
       this.liveInstances.drop(actor);
       const failure = this.upgrader.failure(thrown, state === undefined && !isCarried);
       return request.revision < actor.revision.id ? withWayBack(failure) : failure;
+    }
+  }
+
+  private lastStep(actor: Actor, request: UpgradeRequest): LastStep {
+    return lastStepOf(actor, this.host.revision(request.revision), request, {
+      findRevision: (id) => this.host.findRevision?.(id),
+      tryCopy: (source, step) => {
+        const copy = this.upgradeCopy(source, step);
+        return "kind" in copy || (copy.report?.lost.length ?? 0) > 0 ? undefined : copy;
+      },
+    });
+  }
+
+  /** Changes no actor whose memory can be copied. */
+  private upgradeCopy(actor: Actor, request: UpgradeRequest): UpgradedCopy | UpgradeFailure {
+    const { memoryBytes } = actor.live!;
+    const isCarried = this.upgrader.carries(actor, request);
+    let state: Buffer | undefined;
+    try {
+      if (isCarried) return this.upgrader.carry(actor, request);
+      state = this.upgrader.export(actor, request, true);
+      const instance = this.memories.initialised(this.host.revision(request.revision));
+      const imported = this.upgrader.import(instance, actor, { ...request, state });
+      const before = this.upgrader.memoryToCheck(actor, true);
+      const report = this.upgrader.check(actor, request, before, instance, imported);
+      return { instance, report, blockedTimers: undefined };
+    } catch (thrown) {
+      return this.upgrader.failure(thrown, state === undefined && !isCarried);
+    } finally {
+      this.liveInstances.dropped(2 * memoryBytes);
     }
   }
 
@@ -83,25 +119,13 @@ export class ActorUpgrades {
 
   rehearse(actor: Actor, request: UpgradeRequest): RehearsalOutcome {
     inHost(() => this.memories.recall(actor));
-    const { memoryBytes } = actor.live!;
-    const isCarried = this.upgrader.carries(actor, request);
-    let state: Buffer | undefined;
     try {
-      if (isCarried) return rehearsalOf(this.upgrader.carry(actor, request));
-      state = this.upgrader.export(actor, request, true);
-      const instance = this.memories.initialised(this.host.revision(request.revision));
-      const report = this.upgrader.import(instance, actor, { ...request, state });
-      const before = this.upgrader.memoryToCheck(actor, true);
-      return {
-        kind: "done",
-        report: this.upgrader.check(actor, request, before, instance, report),
-      };
-    } catch (thrown) {
-      return this.upgrader.failure(thrown, state === undefined && !isCarried);
+      const step = this.lastStep(actor, request);
+      const copy = this.upgradeCopy(step.source, step.request);
+      return "kind" in copy ? copy : rehearsalOf(step, copy);
     } finally {
       // Memory that can't be copied was exported in place.
       if (actor.revision.replayOnly) this.liveInstances.drop(actor);
-      this.liveInstances.dropped(2 * memoryBytes);
     }
   }
 
@@ -131,9 +155,13 @@ function withWayBack(failure: UpgradeFailure): UpgradeFailure {
   };
 }
 
-function rehearsalOf({ report, blockedTimers }: Carried): RehearsalOutcome {
-  const [reason] = blockedTimers.values();
-  if (reason === undefined) return { kind: "done", report };
+function rehearsalOf(step: LastStep, copy: UpgradedCopy): RehearsalOutcome {
+  const report = copy.report && {
+    ...copy.report,
+    migrations: [...step.migrations, ...copy.report.migrations],
+  };
+  const [reason] = [...step.blockedTimers.values(), ...(copy.blockedTimers?.values() ?? [])];
+  if (report === undefined || reason === undefined) return { kind: "done", report };
   const text = `keep an actor on its version until they end, or until spec.upgrade.drainMs: ${reason}. An export importTimers would end them`;
   const notes = [...report.notes, { name: "timers", text }];
   return { kind: "done", report: { ...report, notes }, waits: true };

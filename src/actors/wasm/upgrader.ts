@@ -100,7 +100,7 @@ export class Upgrader {
     const [oldCode, newCode] = [from, to].map((revision) =>
       this.codeOf(actor, revision, extraFuel),
     );
-    const carryWith = (wantedTimers: readonly bigint[] | undefined): Carried =>
+    const carryWithout = (leftTimers: ReadonlySet<bigint>): Carried =>
       carry({
         ...request,
         ...this.settingsOf(actor, from, to),
@@ -108,15 +108,15 @@ export class Upgrader {
         to: newCode!,
         bytes: before.bytes,
         hasState: actor.state.size > 0,
-        wantedTimers,
+        leftTimers,
         carriesTimers: carriesTimers(to),
       });
     this.turn.revision = to;
-    let carried = carryWith(request.wantedTimers);
+    let carried = carryWithout(new Set());
     const { blockedTimers } = carried;
     if (blockedTimers.size > 0)
-      carried = carryWith(request.wantedTimers?.filter((id) => !blockedTimers.has(id)) ?? []);
-    // A timer that the runtime has yet to set can't be left out.
+      carried = carryWithout(new Set(request.wantedTimers?.filter((id) => blockedTimers.has(id))));
+    // A timer that the node has yet to get from the runtime can't be left out.
     for (const reason of carried.blockedTimers.values())
       throw new HostTrap("UPGRADE_FAILED", reason);
     const { instance } = carried;

@@ -75,6 +75,8 @@ interface Replay {
 /** Functions of the worker that the executor needs. */
 export interface ExecutorHost {
   revision(id: number): AgentRevision;
+  /** Returns undefined if the revision or its module is not there. A host without this method has no waypoints. */
+  findRevision?(id: number): AgentRevision | undefined;
   /** Returns the module for a key from templateKeyOf. */
   module(key: string): LoadedModule;
   /** Called before an actor is evicted from memory. */

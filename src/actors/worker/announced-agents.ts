@@ -46,6 +46,10 @@ export class AnnouncedAgents {
     return revision;
   }
 
+  findRevision(id: number): AgentRevision | undefined {
+    return this.revisions.get(id);
+  }
+
   module(sha256: string): LoadedModule {
     const module = this.modules.get(sha256);
     invariant(module !== undefined, `module ${sha256} was announced`);

@@ -182,6 +182,10 @@ export class Shard {
     return this.announced.revision(id);
   }
 
+  findRevision(id: number): AgentRevision | undefined {
+    return this.announced.findRevision(id);
+  }
+
   module(sha256: string): LoadedModule {
     return this.announced.module(sha256);
   }

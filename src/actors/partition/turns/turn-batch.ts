@@ -300,7 +300,7 @@ export interface UpgradeRequest extends Omit<ReplayImport, "state"> {
   /** Ids of the timers that the old code may pass on. By default, all. */
   readonly wantedTimers?: readonly bigint[];
   /** When the running ones fire, on the clock of `nowMs`. */
-  readonly timersDueMs?: ReadonlyMap<bigint, number>;
+  readonly timersDueMs?: ReadonlyMap<bigint, number> | undefined;
   /** Ids of the timers for which the upgrade waits if it can't carry them. It drops others. */
   readonly awaitedTimers?: readonly bigint[];
 }

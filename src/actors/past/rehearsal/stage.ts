@@ -7,14 +7,12 @@ import { systemClock } from "../../../base/clock.ts";
 import { type AgentRevision, templateKeyOf, type wayBetween } from "../../agent/agent-revision.ts";
 import { changesBetween, type Descendant } from "../../agent/lineage.ts";
 import type { TrialCode } from "../../deploy/trial-code.ts";
-import { hashAddress } from "../../message/address.ts";
 import { EffectRing } from "../../message/effects.ts";
-import { Actor } from "../../partition/state/actor.ts";
-import { AgentShare } from "../../partition/state/agent-share.ts";
-import { TurnLog } from "../../partition/state/turn-index.ts";
+import type { Actor } from "../../partition/state/actor.ts";
 import { TurnBatch } from "../../partition/turns/turn-batch.ts";
 import type { WasmInstance } from "../../wasm/instance.ts";
 import type { LoadedModule } from "../../wasm/loaded-module.ts";
+import { standIn } from "../../wasm/stand-in.ts";
 import { refuseLosses, splitInstructions, withInstructions } from "../../wasm/upgrade-form.ts";
 import { WasmExecutor } from "../../wasm/wasm-executor.ts";
 
@@ -62,13 +60,7 @@ export class Stage {
   ): Actor {
     this.#revisions.set(revision.id, revision);
     this.#modules.set(templateKeyOf(revision), module);
-    const hash = hashAddress(Buffer.from(address, "latin1"), 0, address.length);
-    const actor = new Actor(address, hash, new AgentShare(revision.agent, revision), new TurnLog());
-    for (const [key, value] of state) {
-      actor.state.set(key, value);
-      actor.stateBytes += key.length + value.length;
-    }
-    return actor;
+    return standIn(address, revision, state);
   }
 
   /** Returns what the real actor's code exports in an upgrade. `memory` does not change. Throws CarryFailure. */

@@ -1,6 +1,7 @@
 /** Makes the copy of a past state that a revert or a fork writes to the log. */
 import { CaxtonError, hasCode } from "../../../base/errors.ts";
 import { type AgentRevision, hasSameMemory, wayBetween } from "../../agent/agent-revision.ts";
+import { waypointsFrom } from "../../agent/waypoints.ts";
 import type { PastMoment } from "../../contract/past.ts";
 import type { CopiedState } from "../../contract/replacements.ts";
 import { plainAddress } from "../../message/address.ts";
@@ -119,6 +120,10 @@ async function memoryOf(past: Past, point: ActorPast, request: CopyRequest): Pro
   const same = revisions.find((each) => !each.replayOnly && hasSameMemory(each, actor.revision));
   const revision = same ?? revisions[0]!;
   await code.load(revision.id);
+  for (const id of same === undefined ? waypointsFrom(actor.revision.id, revision) : [])
+    await code.load(id).catch((error: unknown) => {
+      if (!hasCode(error, "HISTORY_UNAVAILABLE")) throw error;
+    });
   const exported = same === undefined ? upgrade(past, point, revision, request) : undefined;
   actor.revision = revision;
   executor.memories.instanceOf(actor, revision);

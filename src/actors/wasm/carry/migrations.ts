@@ -158,7 +158,7 @@ export class Migrations {
         text,
         new Map(olds.map(({ root, value }) => [keys.get(root.key)!, value])),
       );
-    const what = `from before an earlier migration that has used ${stale}. Read the variable in run instead, or send the actors a message before this deployment`;
+    const what = `from before an earlier migration that has used ${stale}. Read the variable in run instead, or deploy the migrations one after the other`;
     return this.#parts.losses.ofValue(
       { root: { key: "its selected value", origin: AUTHOR } },
       what,

@@ -1,4 +1,4 @@
-/** Drops act before migrations, even if they were deployed later. So a migration could move a variable that is already empty. */
+/** Within one upgrade, drops act before migrations. So a migration could move a variable that is already empty. */
 import type { VariableChanges } from "../../agent/lineage.ts";
 import type { VariablesReport } from "../../contract/upgrades.ts";
 import { trap } from "../host/turn-context.ts";

@@ -1,0 +1,101 @@
+/** An actor that has slept through several versions ends like one that was awake. */
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { AgentKernel } from "../support/agent-kernel.ts";
+
+let node: AgentKernel;
+
+beforeAll(async () => {
+  node = await AgentKernel.start();
+});
+
+afterAll(() => node.stop());
+
+const program = (top: string, change: string, view: string, migrations = ""): string => `${top}
+  export const migrations = [${migrations}];
+  export function onMessage({ text }) { if (text) { ${change} } return JSON.stringify(${view}); }`;
+
+/** Deploys the versions. All actors write in the first one, and only `awake` gets a message in the others. */
+async function story(
+  name: string,
+  versions: readonly (readonly [source: string, upgrade?: object])[],
+) {
+  for (const [i, [source, upgrade = {}]] of versions.entries()) {
+    await node.deploy(name, source, { upgrade });
+    for (const key of i === 0 ? ["awake", "sleeper"] : ["awake"])
+      await node.ask(`${name}/${key}`, i === 0 ? "go" : "");
+  }
+}
+
+const answers = async (name: string): Promise<unknown[]> =>
+  [await node.ask(`${name}/awake`), await node.ask(`${name}/sleeper`)].map(
+    (text) => JSON.parse(text) as unknown,
+  );
+
+test("a migration gets the data of the version that it was written for, also after that has left the list of versions", async () => {
+  const charge = `{ name: "charge", run(v) { v.sum -= v.fee; } }`;
+  const version = (top: string, migrations = "") =>
+    [program(`let sum = 0; ${top}`, "sum += 5", "[sum, fee]", migrations)] as const;
+  const later = [1, 2, 3, 4, 5, 6].map((n) => version(`let fee = ${10 * n};`, charge));
+  await story("fee", [
+    [program("let sum = 0;", "sum += 5", "sum")],
+    version("let fee = 2;"),
+    ...later,
+  ]);
+  await node.restart();
+  await (node.kernel.agents as unknown as { removeUnused(): Promise<void> }).removeUnused();
+  expect(await answers("fee")).toEqual([
+    [3, 60],
+    [3, 60],
+  ]);
+  await node.restart();
+  await node.kernel.replacements.revert({
+    address: "default/fee/awake",
+    to: { kind: "turn", turn: 1 },
+    dryRun: false,
+    ifTurn: undefined,
+  });
+  expect(await answers("fee")).toEqual([
+    [3, 60],
+    [3, 60],
+  ]);
+});
+
+test("renames, drops, selects and the end of a keep act in the order of their deployments, and a timer goes on", async () => {
+  const migrations = [
+    `{ name: "cents", run(v) { for (const row of v.rows) row.amount *= 100; v.archive = v.inbox; v.inbox = ["new"]; } }`,
+    `{ name: "total", select: "rows[0].cents + inbox.length", run(v, total) { v.total = total; } }`,
+  ];
+  const version = (field: string, settings: string, count: number): string =>
+    program(
+      `let rows = [], inbox = [], archive = [], total = 0; const settings = { ${settings}, n: 0 };`,
+      `rows.push({ ${field}: 3 }); inbox.push("a"); settings.n++; setTimeout(() => total++, 1e8)`,
+      `[rows[0].${field}, inbox, archive, total, settings]`,
+      migrations.slice(0, count).join(),
+    );
+  await story("order", [
+    [version("amount", "model: 1, tone: 1", 0)],
+    [version("amount", "model: 2, tone: 1", 1), { keep: ["settings"] }],
+    [
+      version("cents", "model: 2, tone: 2", 1),
+      { rename: { "*.amount": "*.cents" }, dropOnce: ["inbox"] },
+    ],
+    [version("cents", "model: 2, tone: 2", 2)],
+  ]);
+  const expected = [300, [], ["a"], 300, { model: 1, tone: 2, n: 1 }];
+  expect(await answers("order")).toEqual([expected, expected]);
+  await node.ask("order/sleeper");
+  expect(await node.kernel.actors.get("default/order/sleeper")).toMatchObject({ timers: 1 });
+});
+
+test("a version that an actor can't be upgraded to is left out", async () => {
+  const version = (run: string, more = ""): string =>
+    program("let n = 0;", "n = 1", "n", `{ name: "a", run(v) { ${run} } }${more}`);
+  await node.deploy("odd", program("let n = 0;", "n = 1", "n"));
+  await node.ask("odd/sleeper", "go");
+  const address = "default/odd/sleeper";
+  await node.kernel.releases.pin(address, undefined);
+  await node.deploy("odd", version(`if (v.n === 1) throw new Error("odd");`));
+  await node.deploy("odd", version("v.n += 10;", `, { name: "b", run(v) { v.n *= 2; } }`));
+  await node.kernel.releases.unpin(address);
+  expect(await node.ask("odd/sleeper")).toBe("22");
+});
