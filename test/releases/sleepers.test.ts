@@ -99,3 +99,40 @@ test("a version that an actor can't be upgraded to is left out", async () => {
   await node.kernel.releases.unpin(address);
   expect(await node.ask("odd/sleeper")).toBe("22");
 });
+
+test("an actor that has slept through a rollback passes the version that it led to, and draws other ids in each step", async () => {
+  const migrations = [
+    `{ name: "a", run(v) { v.sum -= v.fee; v.ids.push(Math.random()); } }`,
+    `{ name: "b", run(v) { v.ids.push(Math.random()); } }`,
+  ];
+  const version = (fee: number, count = 0): string =>
+    program(
+      `let sum = 0, fee = ${fee}, ids = [];`,
+      "sum += 5",
+      "[sum, fee, new Set(ids).size]",
+      migrations.slice(0, count).join(),
+    );
+  for (const fee of [2, 99]) await node.deploy("back", version(fee));
+  await node.ask("back/sleeper", "go");
+  await node.kernel.releases.rollback({
+    namespace: "default",
+    name: "back",
+    to: undefined,
+    restore: false,
+  });
+  for (const count of [1, 2]) await node.deploy("back", version(2, count));
+  expect(await node.ask("back/sleeper")).toBe("[3,2,2]");
+});
+
+test("a version that can't take a timer is left out", async () => {
+  const version = (change: string, migrations = ""): string =>
+    program("let n = 0;", change, "n", migrations);
+  const ticking = "setInterval(() => n++, 1e8)";
+  await node.deploy("tick", version(ticking));
+  await node.ask("tick/a", "go");
+  await node.deploy("tick", version(""));
+  await node.deploy("tick", version(ticking, `{ name: "a", run(v) { v.n = 7; } }`));
+  expect(await node.ask("tick/a")).toBe("7");
+  await node.ask("tick/a");
+  expect(await node.kernel.actors.get("default/tick/a")).toMatchObject({ timers: 1 });
+});

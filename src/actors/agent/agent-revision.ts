@@ -1,6 +1,7 @@
 import { TIMERS_FEATURE } from "../message/large-bodies.ts";
 import type { Descendant } from "./lineage.ts";
 import type { AgentManifest } from "./manifest.ts";
+import type { Waypoint } from "./waypoints.ts";
 
 /**
  * Code, limits and configuration with which an agent's turns run. A revision never changes. Each turn in the log has
@@ -47,8 +48,8 @@ export interface AgentRevision extends Descendant {
   /** Whether the code has its own functions that export and import an actor's state. */
   readonly exportsState?: boolean;
   readonly importsState?: boolean;
-  /** Ids of earlier revisions, in ascending order. See waypoints.ts. */
-  readonly waypoints?: readonly number[] | undefined;
+  /** The earlier revisions that a sleeping actor passes, the oldest first. */
+  readonly waypoints?: readonly Waypoint[] | undefined;
   /** Set if the code is that of an earlier revision with other limits. See `memoryKeyOf`. */
   readonly memoryKey?: string | undefined;
 }

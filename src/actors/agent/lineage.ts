@@ -79,7 +79,7 @@ function checksumOf({ id }: LineageStep, name: string): number {
   return crc32(`${id.split(" ", 1)[0]!} ${name}`);
 }
 
-/** Returns the dropped names that were deployed after or with a migration that an actor of `from` has yet to run. */
+/** Returns the names that `to` itself drops once, and those dropped after a migration that an actor of `from` has yet to run. */
 export function dropsAfterMigrations(
   from: Descendant,
   to: Descendant & { readonly version: string },

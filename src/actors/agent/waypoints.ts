@@ -4,24 +4,32 @@
  */
 import type { AgentRevision } from "./agent-revision.ts";
 
+/** The id of its revision, and that of the newest one whose actors pass it. That is a later one if a rollback has led to the waypoint. */
+export type Waypoint = readonly [id: number, newestId: number];
+
 type Next = Pick<AgentRevision, "manifest" | "lineage" | "migrations">;
 
-/** Returns the waypoints of a version that is deployed over `before`. */
-export function waypointsAfter(before: AgentRevision, next: Next): readonly number[] | undefined {
-  const { waypoints = [] } = before;
+/** Returns the waypoints of a version that is deployed over `before`. `rolledBack` has the ids of the agent's versions that were taken back. */
+export function waypointsAfter(
+  before: AgentRevision,
+  next: Next,
+  rolledBack: readonly number[],
+): readonly Waypoint[] | undefined {
+  const { id, waypoints = [], manifest, migrations } = before;
   const hasMore = (key: "lineage" | "migrations"): boolean =>
     (next[key]?.length ?? 0) > (before[key]?.length ?? 0);
-  // The edits that follow the end of a `keep` arrive.
-  const endsKeep = before.manifest.upgrade.keep?.some(
+  // A `keep` must not hold back the edits of later versions that lack the line.
+  const endsKeep = manifest.upgrade.keep?.some(
     (name) => next.manifest.upgrade.keep?.includes(name) !== true,
   );
   const isWaypoint =
-    before.migrations !== undefined &&
-    (hasMore("lineage") || hasMore("migrations") || endsKeep === true);
-  return isWaypoint ? [...waypoints, before.id] : before.waypoints;
+    migrations !== undefined && (hasMore("lineage") || hasMore("migrations") || endsKeep === true);
+  return isWaypoint ? [...waypoints, [id, Math.max(id, ...rolledBack)]] : before.waypoints;
 }
 
 /** Returns the ids of the revisions that an actor of the revision `from` passes, in their order. */
 export function waypointsFrom(from: number, to: AgentRevision): number[] {
-  return (to.waypoints ?? []).filter((id) => id > from);
+  return (to.waypoints ?? []).flatMap(([id, newestId]) =>
+    from <= newestId && from !== id ? id : [],
+  );
 }

@@ -46,7 +46,10 @@ export class Succession {
     const lineage = revision && lineageAfter(revision, version, manifest.upgrade);
     const keepsHandler = (revision && givesRequestsToHandler(revision)) || undefined;
     const { migrations } = chosen.code;
-    const waypoints = revision && waypointsAfter(revision, { manifest, lineage, migrations });
+    const { earlier = [] } = this.#registry.find(manifest.namespace, manifest.name) ?? {};
+    const rolledBack = earlier.flatMap((one) => (one.rolledBack === undefined ? [] : one.revision));
+    const waypoints =
+      revision && waypointsAfter(revision, { manifest, lineage, migrations }, rolledBack);
     return { ...chosen, version, manifest, lineage, waypoints, keepsHandler };
   }
 

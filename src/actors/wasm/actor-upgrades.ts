@@ -44,7 +44,7 @@ export class ActorUpgrades {
       this.host.leaving(actor);
       this.memories.recall(actor);
     });
-    const { source, request, blockedTimers } = this.lastStep(actor, wanted);
+    const { source, request } = this.lastStep(actor, wanted);
     const isCarried = this.upgrader.carries(source, request);
     let state: Buffer | undefined;
     try {
@@ -52,8 +52,7 @@ export class ActorUpgrades {
       const carried = isCarried ? this.upgrader.carry(source, request) : undefined;
       if (carried !== undefined) this.liveInstances.dropped(carried.instance.memoryBytes);
       // Such a timer may also settle a promise that counts as lost now.
-      const blocked = carried && new Map([...blockedTimers, ...carried.blockedTimers]);
-      const timers = this.timersInTheWay(actor, request, blocked);
+      const timers = this.timersInTheWay(actor, request, carried?.blockedTimers);
       if (timers.length > 0) return { kind: "waits", timers };
       state = carried
         ? this.stateOf(carried, request)
@@ -80,7 +79,7 @@ export class ActorUpgrades {
     });
   }
 
-  /** Changes no actor whose memory can be copied. */
+  /** The actor stays as it is, unless its code is `replayOnly`. */
   private upgradeCopy(actor: Actor, request: UpgradeRequest): UpgradedCopy | UpgradeFailure {
     const { memoryBytes } = actor.live!;
     const isCarried = this.upgrader.carries(actor, request);
@@ -160,7 +159,7 @@ function rehearsalOf(step: LastStep, copy: UpgradedCopy): RehearsalOutcome {
     ...copy.report,
     migrations: [...step.migrations, ...copy.report.migrations],
   };
-  const [reason] = [...step.blockedTimers.values(), ...(copy.blockedTimers?.values() ?? [])];
+  const [reason] = copy.blockedTimers?.values() ?? [];
   if (report === undefined || reason === undefined) return { kind: "done", report };
   const text = `keep an actor on its version until they end, or until spec.upgrade.drainMs: ${reason}. An export importTimers would end them`;
   const notes = [...report.notes, { name: "timers", text }];

@@ -2,8 +2,9 @@
  * Takes a copy of an actor through the waypoints that it has slept through. See ../agent/waypoints.ts.
  *
  * 1. The actor does not change, and only the last step is logged. So no replay needs a waypoint.
- * 2. A waypoint that the copy can't be upgraded to is left out, as it would be by an actor that was awake.
+ * 2. A waypoint that the copy can't be upgraded to with all its data and timers is left out, as it would be by an actor that was awake.
  */
+import { crc32 } from "node:zlib";
 import {
   type AgentRevision,
   hasSameMemory,
@@ -21,18 +22,17 @@ import { standIn } from "./stand-in.ts";
 export interface UpgradedCopy {
   readonly instance: WasmInstance;
   readonly report: VariablesReport | undefined;
-  /** The timers that the instance lacks, with the reasons. */
+  /** The timers that the instance lacks, with the reasons. Undefined if the runtimes have carried the variables, which they do without timers. */
   readonly blockedTimers: ReadonlyMap<bigint, string> | undefined;
 }
 
-/** The start of the last step. */
+/** The part of an upgrade that remains after the waypoints. */
 export interface LastStep {
   /** The actor, or its copy at a waypoint. */
   readonly source: Actor;
   readonly request: UpgradeRequest;
   /** The migrations that have run on the way. */
   readonly migrations: readonly string[];
-  readonly blockedTimers: ReadonlyMap<bigint, string>;
 }
 
 export interface RoutePorts {
@@ -48,19 +48,23 @@ export function lastStepOf(
   request: UpgradeRequest,
   ports: RoutePorts,
 ): LastStep {
-  let step: LastStep = { source: actor, request, migrations: [], blockedTimers: new Map() };
+  let step: LastStep = { source: actor, request, migrations: [] };
   if (!request.mayBeMemory || wayBetween(actor.revision, to) !== "variables") return step;
   for (const id of waypointsFrom(actor.revision.id, to)) {
     const [{ source }, waypoint] = [step, ports.findRevision(id)];
     if (waypoint === undefined || !isBetween(source.revision, waypoint, to)) continue;
-    const copy = ports.tryCopy(source, { ...step.request, revision: id });
-    if (copy === undefined) continue;
+    // With one seed, the migrations of two steps would draw the same ids.
+    const seed = crc32(String(id), request.seed);
+    const copy = ports.tryCopy(source, { ...step.request, revision: id, seed });
+    const lostTimers =
+      copy?.blockedTimers?.size ??
+      (passesTimers(source.revision, to) ? request.wantedTimers?.length : 0);
+    if (copy === undefined || lostTimers !== 0) continue;
     step = {
       source: Object.assign(standIn(actor.address, waypoint, actor.state), { live: copy.instance }),
       // The copy has the times now, and the timers of its top level have other ids.
       request: { ...request, timersDueMs: undefined },
       migrations: [...step.migrations, ...(copy.report?.migrations ?? [])],
-      blockedTimers: new Map([...step.blockedTimers, ...(copy.blockedTimers ?? [])]),
     };
   }
   return step;

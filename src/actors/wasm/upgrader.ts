@@ -100,7 +100,7 @@ export class Upgrader {
     const [oldCode, newCode] = [from, to].map((revision) =>
       this.codeOf(actor, revision, extraFuel),
     );
-    const carryWithout = (leftTimers: ReadonlySet<bigint>): Carried =>
+    const carryWithout = (omittedTimers: ReadonlySet<bigint>): Carried =>
       carry({
         ...request,
         ...this.settingsOf(actor, from, to),
@@ -108,7 +108,7 @@ export class Upgrader {
         to: newCode!,
         bytes: before.bytes,
         hasState: actor.state.size > 0,
-        leftTimers,
+        omittedTimers,
         carriesTimers: carriesTimers(to),
       });
     this.turn.revision = to;

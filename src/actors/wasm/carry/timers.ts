@@ -66,8 +66,8 @@ function scheduleOf(objects: Objects, timer: Timer): [number, string] {
 export interface TimerRequest {
   /** Ids of the timers that the node still has. By default, all. */
   readonly wantedTimers?: readonly bigint[] | undefined;
-  /** Those of them that are left out. After a waypoint, the runtime has them among the timers that it has yet to set. */
-  readonly leftTimers?: ReadonlySet<bigint>;
+  /** Ids of the wanted timers that are left out. After a waypoint, these are among the timers that the runtime has yet to set. */
+  readonly omittedTimers?: ReadonlySet<bigint>;
   /** When the node would fire them, which may differ from the times in the memory. */
   readonly timersDueMs?: ReadonlyMap<bigint, number> | undefined;
   /** Whether the new runtime can go on with timers. */
@@ -95,7 +95,7 @@ export function carryTimers(
     ({ id }) => wanted?.has(BigInt(id.low)) !== false,
   );
   const timers = [...running, ...timersIn(actor, "waiting")].filter(
-    ({ id }) => request.leftTimers?.has(BigInt(id.low)) !== true,
+    ({ id }) => request.omittedTimers?.has(BigInt(id.low)) !== true,
   );
   const blocked = new Map<bigint, string>();
   const copy = (held: Held, { id }: Timer): Word => {
