@@ -10,7 +10,8 @@ const versions = (code: string) =>
 const migration = (body: string) => `\ndef convert(v): ${body}\nmigrations = [convert]`;
 
 test("keys that an edit makes equal are refused, also with a migration", () => {
-  const [old, next] = versions(`import dataclasses, typing
+  const [old, next] = versions(`import dataclasses, datetime, typing
+class Zone(datetime.tzinfo): pass
 @dataclasses.dataclass(frozen=True)
 class Fact: text: str; source: str« | = dataclasses.field(compare=False)»
 class Row(typing.NamedTuple): fact: Fact
@@ -21,6 +22,7 @@ def two(): return Fact("x", "a"), Fact("x", "b")`);
     "facts.update(zip(two(), 'ab')); inner.append({'a': {(one, 1) for one in two()}})",
     "frozen.append(frozenset(two())); rows.append(dict.fromkeys(map(Row, two())))",
     "apart.append({Row(Fact(text, '')): two() for text in 'ab'})",
+    "apart.append([two(), datetime.datetime(2030, 1, 1, tzinfo=Zone())])",
   );
   const report = actor.upgrade(next + migration("[*v.values()]"));
   expect(names(report)).toEqual(["facts", "inner", "frozen", "rows"]);

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from .files import is_own
-from .shapes import ATOMS, COMPOSITE, LEAF, is_hashed, shapes
+from .shapes import ATOMS, COMPOSITE, is_hashed, shapes
 
 # Begins the tuple that stands for a named one.
 _NAMED_TUPLE = object()
@@ -25,7 +25,7 @@ def load(data: bytes, nodes: list[Any], compose: Callable[..., Any]) -> tuple[An
 
     def stand_in(node: Any) -> Any:
         # A date needs its real time zone.
-        if shapes[type(node)].kind == LEAF and not is_own(type(node)):
+        if type(node) in ATOMS or hasattr(type(node), "utcoffset"):
             return node
         originals[new := object()] = node
         return new
