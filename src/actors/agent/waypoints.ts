@@ -4,7 +4,7 @@
  */
 import type { AgentRevision } from "./agent-revision.ts";
 
-/** The id of its revision, and that of the newest one whose actors pass it. That is a later one if a rollback has led to the waypoint. */
+/** Actors of the revisions up to `newestId` pass the revision `id`. The two differ if a rollback has led to the waypoint. */
 export type Waypoint = readonly [id: number, newestId: number];
 
 type Next = Pick<AgentRevision, "manifest" | "lineage" | "migrations">;

@@ -59,7 +59,7 @@ export function lastStepOf(
     const lostTimers =
       copy?.blockedTimers?.size ??
       (passesTimers(source.revision, to) ? request.wantedTimers?.length : 0);
-    if (copy === undefined || lostTimers !== 0) continue;
+    if (copy === undefined || (lostTimers ?? 0) > 0) continue;
     step = {
       source: Object.assign(standIn(actor.address, waypoint, actor.state), { live: copy.instance }),
       // The copy has the times now, and the timers of its top level have other ids.
