@@ -70,10 +70,19 @@ def add(text):
     expect(actor.run("history, by")).toBe("([{'content': 'a'}], {'a': 1})");
   });
 
-  test("is not seen in further sites, locals, other kinds of dicts, first values or a rollback", () => {
+  test("is not seen in further sites, locals, other kinds of dicts, replies, first values or a rollback", () => {
     const [old, next] = versions(`history, log, first = [], [], ["prompt"]
+import decimal, json
+state, prices, raw = {"count": 0, "name": ""}, [], []
+def on_count(message, ctx):
+    ctx.reply({"count": «1|"one"»})
+    print(json.dumps({"all": {"count": «1|"one"»}}))
+    return {"count": «state["count"]|f"{state['count']} items"»}
 def add(text):
     history.append(«text|text.strip()»)
+    state["count"] += 1
+    price, data = decimal.Decimal(1), text.encode()
+    prices.append(«price|round(price, 2)»); raw.append(«data|data.strip()»)
     «pass|if not text: history.append({"empty": True})»
     log.append({"type": "note", "at": 1})
     first.append(«text|[text]») if not text else first.extend([[text]])
@@ -94,18 +103,37 @@ describe("an enum", () => {
 class Plan(enum.Enum):
     FREE = ("free", 0«|, 1»)
     PRO = ("pro", «10|20»«|, 1»)
-    def __init__(self, label, price«|, seats»): self.price = price«|; self.seats = seats»
+    def __init__(self, label, price«|, seats»): self.seen = []; self.price = price«|; self.seats = seats»
 invoices, counts, free, offers = [], {}, [], [Plan.PRO]`);
     const actor = actorAfter(
       old,
       "invoices.append({'plan': Plan.PRO}); counts[Plan.PRO] = 1",
-      "free.append(Plan.FREE); offers.append(Plan.FREE)",
+      "free.append(Plan.FREE); offers.append(Plan.FREE); Plan.PRO.seen.append(1)",
     );
     expect(actor.upgrade(next).lost).toMatchObject(
       ["invoices", "counts"].map((name) => ({ name, constant: "Plan.PRO" })),
     );
+    const convert = migration("v['invoices'].append(0); v['counts'] = {}");
+    expect(names(actor.upgrade(next + convert))).toEqual(["invoices"]);
     expect(actor.upgrade(next, { drop: ["Plan.PRO"] })).toMatchObject(FINE);
-    expect(actor.run("invoices[0]['plan'].price")).toBe("20");
+    expect(actor.run("invoices[0]['plan'].price, Plan.PRO.seen")).toBe("(20, [1])");
+    expect(actor.upgrade(old, { isRollback: true }).lost[0]!.detail).toContain("--restore");
+  });
+
+  test("keeps the attributes that handlers have written in its members", () => {
+    const [old, next] = versions(`import enum, functools
+class P(enum.Enum):
+    A = {"n": 0}
+    def __init__(self, _): self.seen, self.hits = [], «0|5»
+    def hit(self): self.seen.append(1); self.hits += 1; self.value["n"] += 1; self.last = 2; self.log.append(3)
+    @functools.cached_property
+    def log(self): return []
+rows = []`);
+    const actor = actorAfter(old, "rows.append(P.A); P.A.hit()");
+    for (const code of [next, old]) expect(actor.upgrade(code)).toMatchObject(FINE);
+    expect(actor.run("P.A.seen, P.A.hits, P.A.value, P.A.last, P.A.log")).toBe(
+      "([1], 1, {'n': 1}, 2, [3])",
+    );
   });
 
   test("may lose an alias, and change values that no data can have", () => {
@@ -113,10 +141,19 @@ invoices, counts, free, offers = [], {}, [], [Plan.PRO]`);
 class Level(IntEnum): NEW = 1«; OLD = 1|»
 class Prompt(StrEnum): «OPEN|FRESH» = auto()
 class Step(Enum): «|Z = auto(); »A = auto()
+class Rank(IntEnum): LOW = «1|2»
 class Box:
     def show(self): return self.state, self.value
 rows = []`);
-    const actor = actorAfter(old, "rows.extend([1, Step.A, Prompt.OPEN, 'is open now'])");
+    const actor = actorAfter(
+      old,
+      "rows.extend([Step.A, Prompt.OPEN, 'room b12', '1,open\\n' * 20000 + ' x'])",
+    );
+    const other = actor.sibling();
+    other.run("rows.append(1)");
+    expect(() => other.upgrade(next, rename("Prompt.OPEN", "Prompt.FRESH"))).toThrow(
+      /enum: Rank.LOW from 1 to 2\./,
+    );
     expect(actor.upgrade(next, rename("Prompt.OPEN", "Prompt.FRESH"))).toMatchObject(FINE);
   });
 
@@ -138,6 +175,8 @@ inner, pair = {"rest": itertools.count(1, «1|3»)}, (itertools.count(«1|2»), 
   expect(names(actor.upgrade(next))).toEqual(keep);
   expect(actor.upgrade(old)).toMatchObject(FINE);
   expect(names(actor.upgrade(next))).toEqual(keep);
+  const convert = migration("v['inner']['n'] = 5; v['models'] = itertools.cycle('ac')");
+  expect(names(actor.upgrade(next + convert))).toEqual(keep.slice(1));
   expect(actor.upgrade(next, { keep: keep.slice(1), drop: ["models"] })).toMatchObject(FINE);
   expect(actor.run("next(ids), next(models), next(inner['rest'])")).toBe("(2, 'a', 2)");
 });
@@ -155,8 +194,13 @@ class Page:
     «|size: int = 0»
     «|def __post_init__(self): self.measure()»
     «|def measure(self): self.size = len(self.lines)»
+@dataclass
+class Bot:
+    «|n: int = 0»
+    def __post_init__(self): self.on = {"x": self.hit}
+    def hit(self): «pass|self.n += 1»
 docs, pages = [], []`);
-  const actor = actorAfter(old, "docs.append(Doc('a b')); pages.append(Page([1]))");
+  const actor = actorAfter(old, "docs.extend([Doc('a b'), Bot()]); pages.append(Page([1]))");
   expect(names(actor.upgrade(next))).toEqual(["pages"]);
   expect(actor.upgrade(next + migration("v['pages'][0].measure()"))).toMatchObject(FINE);
   expect(actor.run("docs[0].words, pages[0].size")).toBe("(2, 1)");

@@ -12,7 +12,7 @@ from .files import code_lists, files, instructions, mentioned
 from .shapes import ATOMS, MAPPING, OPAQUE, SET, add_items, items_of, shapes
 from .variable import Variable
 
-# Objects are aligned, and the memory has 32 bits. The lowest ones are built in, and follow the interpreter's constants.
+# Objects are aligned, and the memory has 32 bits. Built-in objects such as `None` have the lowest addresses.
 _ADDRESSES = range(min(id(None), id(object), id(0)) // 8 * 4, 1 << 32, 4)
 _WITHOUT_IDENTITY = ATOMS - {str, bytes}
 

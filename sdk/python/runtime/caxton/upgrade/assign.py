@@ -15,7 +15,7 @@ from .form_changes import FormChanges
 from .inner import caches
 from .keys import name_of
 from .memos import AGAIN, ORDER, STALE
-from .merge import LEFT_TO_CHECK, Merge
+from .merge import ADVANCED, LEFT_TO_CHECK, Merge
 from .packages import is_known
 from .pairs import Pair, Place, Slots
 from .report import Report
@@ -74,7 +74,9 @@ class Assignment:
         """`replaced` is as for `Merge`, and `stale` has the cached functions and properties whose code is edited."""
         old, values = self._old, self._values
         for key in old:
-            if self._is_named(key, self._drop):
+            # The drop of a member lets references follow its edit, and keeps its written attributes.
+            is_spared = key not in self._drop and key.rpartition(":")[2].rpartition(".")[0] in members.followed
+            if self._is_named(key, self._drop) and not is_spared:
                 if values.pop(key, None) is old[key].base and id(old[key].base) in self._base.objects:
                     self._dropped.append(key)
                 self._report.gone.append(key)
@@ -83,7 +85,7 @@ class Assignment:
         changed = {key for key in values if old[key].has_data(values[key], self._base)}
         targets = self._find_targets(changed)
         for key in targets:
-            if key in changed and key not in self._report.migrated and not package_in(key):
+            if key in changed and not package_in(key):
                 self._judge_stored(key, forms, members)
         merge = self._merge(targets, replaced, stale)
         parked = self._account(targets, changed, merge)
@@ -112,12 +114,18 @@ class Assignment:
 
     def _judge_stored(self, key: str, forms: FormChanges, members: EditedMembers) -> None:
         find = partial(find_written, self._base, key, self._values[key], self._old[key].base)
-        if forms.edited and not self._is_named(key, self._keep) and (found := find(forms.judge)):
+        is_settled = key in self._report.migrated or self._is_named(key, self._keep)
+        if forms.edited and not is_settled and (found := find(forms.judge)):
             fix = f"If it reads both, list {key} in spec.upgrade.keep. If not, convert it in a migration"
             self._report.lose(key, "changed", f"{found[0]}{found[1]}. {fix}")
         if members.edited and (found := find(members.judge)):
-            fix = "leave the member as it was and add another, or convert the data in a migration"
-            self._report.lose(key, "value", f"{found[0]} is {found[1]}, which the new code has edited: {fix}", constant=found[1])
+            text = f"{found[0]} is {found[1]}, which"
+            if self._is_rollback:
+                fix = "deploy the earlier code with the member as it is now, or roll back with --restore"
+                self._report.lose(key, "value", f"{text} the earlier code defines differently: {fix}")
+            else:
+                fix = "leave the member as it was and add another, or replace it in the data with a migration"
+                self._report.lose(key, "value", f"{text} the new code has edited: {fix}", constant=found[1])
 
     def _is_named(self, key: str, names: list[str]) -> bool:
         """The variables of a class or function count with it."""
@@ -252,7 +260,7 @@ class Assignment:
         for place, text in merge.missed_edits:
             if self._is_rollback or package_in(place.name):
                 merge.note_edit(place)
-            elif place.name not in report.migrated:
+            elif text == ADVANCED or place.name not in report.migrated:
                 lost.setdefault(("changed", place.name), f"{place.path} {text}")
         for (reason, name), detail in lost.items():
             if reason == "parked":

@@ -12,12 +12,13 @@ from typing import Any
 
 from . import initial
 from .classes import Classes
-from .compare import has_parts
+from .compare import Base, has_parts
 from .files import code_lists, files, instructions, is_own
 from .pairs import entry_step
 from .report import Report
 from .shapes import LEAF, MAPPING, OPAQUE, content_of, entries_of, is_immutable, shapes, split, text_of
-from .written import Slot
+from .variable import Variable
+from .written import Slot, find_written
 
 # The file, module and name of a class, the name of a member, and the text of its value.
 Member = tuple[str, str, str, str, str]
@@ -50,12 +51,16 @@ def members_with_values() -> list[Member]:
     return [*dict.fromkeys(found)]
 
 
-def structured_members() -> list[Constant]:
-    """Call it before an export."""
-    members = ((path, cls, name, member) for path, cls in _own_enums() for name, member in cls.__members__.items())
-    return [
-        (path, cls.__module__, cls.__qualname__, name, parts) for path, cls, name, one in members if (parts := _parts_of(one))
-    ]
+def structured_members(written: list[Variable]) -> list[Constant]:
+    """Call it before an export. Leaves out the attributes that handlers have written: these are carried as variables."""
+    slots = {(id(one.holder), "value" if one.key == "_value_" else one.key) for one in written}
+    found: list[Constant] = []
+    for path, cls in _own_enums():
+        for name, member in cls.__members__.items():
+            if parts := _parts_of(member):
+                unwritten = {key: part for key, part in parts.items() if (id(vars(member)), key) not in slots}
+                found.append((path, cls.__module__, cls.__qualname__, name, unwritten))
+    return found
 
 
 def _parts_of(member: Any) -> dict[str, dict[str, str]]:
@@ -85,19 +90,31 @@ class EditedMembers:
     def __init__(self, old: list[Constant], classes: Classes, drop: Container[str]) -> None:
         # The names of the edited members, by their ids in the new code.
         self.edited: dict[int, str] = {}
-        # The old names of those whose edit the stored references follow.
+        # The old and new names of those whose edit the stored references follow.
         self.followed: set[str] = set()
         for file, module, owner, name, parts in old:
             members = getattr(cls := classes.find(file, module, owner), "__members__", {})
             if members and (member := members.get(classes.renamed_field(cls, name, members))) is not None:
                 new, label = _parts_of(member), f"{cls.__qualname__}.{member._name_}"
                 if label in drop or cls.__qualname__ in drop:
-                    self.followed.add(f"{owner}.{name}")
+                    self.followed |= {f"{owner}.{name}", label}
                 elif any(key in new and not leaves.items() <= new[key].items() for key, leaves in parts.items()):
                     self.edited[id(member)] = label
 
     def judge(self, slot: Slot) -> str:
         return self.edited.get(id(slot.value), "")
+
+    def forget_unstored(self, base: Base, variables: list[tuple[str, Any, Any]]) -> None:
+        """Takes names, values and first values before the migrations. Those may store a member that no handler has stored."""
+        unstored = {*self.edited}
+
+        def note(slot: Slot) -> str:
+            unstored.discard(id(slot.value))
+            return ""
+
+        for variable in variables:
+            find_written(base, *variable, note)
+        self.edited = {key: name for key, name in self.edited.items() if key not in unstored}
 
 
 def _loads(names: Container[str]) -> Iterator[tuple[CodeType, str, int, bool]]:
@@ -135,7 +152,8 @@ def refuse_changed_values(
     changes = [*_changes([one for one in old if f"{one[2]}.{one[3]}" not in followed], classes)]
     if report.migrations or report.lost:
         return
-    changes = [change for change in changes if _may_be_stored(change[0], report.kept)]
+    stored = _maybe_stored({value for value, _, _ in changes}, report.kept)
+    changes = [change for change in changes if change[0] in stored]
     if changes:
         shown = ", ".join(text for _, text, _ in changes[:_CHANGES_SHOWN]) + ", …" * (len(changes) > _CHANGES_SHOWN)
         fix = "Roll back with --restore, or deploy" if is_rollback else f"Keep each member's value, {changes[0][2]}, or add"
@@ -151,7 +169,7 @@ def _changes(old: list[Member], classes: Classes) -> Iterator[tuple[str, str, st
         by_class.setdefault((file, module, owner), []).append((name, value))
     for (file, module, owner), members in by_class.items():
         cls = classes.find(file, module, owner)
-        cls = cls if isinstance(cls, EnumType) else _successor({name for name, _ in members}, classes.old_names)
+        cls = cls if isinstance(cls, EnumType) else _renamed_enum({name for name, _ in members}, classes.old_names)
         values = _values_of(cls) if cls is not None else {}
         renamed = [(name, classes.renamed_field(cls, name, values), value) for name, value in members if values]
         # The value of a removed alias still has its member.
@@ -169,22 +187,43 @@ def _changes(old: list[Member], classes: Classes) -> Iterator[tuple[str, str, st
                 _removed.append((file, module, cls.__qualname__, new, value))
 
 
-def _successor(names: set[str], old_names: Container[str]) -> Any:
+def _renamed_enum(names: set[str], old_names: Container[str]) -> Any:
     """Returns a new enum that has most of these members, or None. A class needs no `rename` if no member is stored."""
     added = (cls for _, cls in _own_enums() if cls.__qualname__.partition(".")[0] not in old_names)
     return next((cls for cls in added if 2 * len(names & cls.__members__.keys()) > len(names)), None)
 
 
-def _may_be_stored(value: str, kept: list[str]) -> bool:
-    """Key-value state is out of sight here."""
-    if any(operation == "LOAD_ATTR" and not is_of_self for _, operation, _, is_of_self in _loads(["state"])):
-        return True
-    is_text, is_number = value[0] in "'\"", value[0] in "-0123456789"
-    if kept and not is_text and not is_number:
-        return True
-    # A text may be in JSON, or in a key such as `open:1`. Any number may be computed from a value, as a sum of flags is.
-    text = re.escape(value[1:-1])
-    pattern = re.compile(rf'"{text}"|^\S*(?<![^\W_]){text}(?![^\W_])\S*$' if is_text else r"\d")
+def _maybe_stored(values: set[str], kept: list[str]) -> set[str]:
+    """Returns those of the values that the actor may have stored. Key-value state is out of sight here."""
+    if not values or any(operation == "LOAD_ATTR" and not is_of_self for _, operation, _, is_of_self in _loads(["state"])):
+        return values
+    texts = {value for value in values if value[0] in "'\""}
+    numbers = {value for value in values if value[0] in "-0123456789"}
+    for leaf in _stored_leaves(kept):
+        text = repr(leaf)
+        texts -= {value for value in texts if _has_text(text, value[1:-1])}
+        # Any number may be computed from a value, as a sum of flags is.
+        if numbers and (_has_number(text) if isinstance(leaf, (str, bytes)) else re.search(r"\d", text)):
+            numbers.clear()
+        if not texts and not numbers:
+            break
+    return {value for value in values - texts - numbers if kept or value[0] in "'\"-0123456789"}
+
+
+def _has_text(stored: str, text: str) -> bool:
+    """A text may be in JSON, or in a key such as `open:1`."""
+    if text not in stored:
+        return False
+    is_key = stored.count(" ") == text.count(" ")
+    return f'"{text}"' in stored or (is_key and bool(re.search(rf"(?<![^\W_]){re.escape(text)}(?![^\W_])", stored)))
+
+
+def _has_number(stored: str) -> bool:
+    """A number may be in JSON, or in a text without spaces, such as the key `p2:1`."""
+    return (" " not in stored or stored.lstrip("b'\"").startswith(("{", "["))) and bool(re.search(r"\d", stored))
+
+
+def _stored_leaves(kept: list[str]) -> Iterator[Any]:
     names = {key.rpartition(":")[2] for key in kept}
     todo = [one.get() for one in initial.all_variables() if one.name in names or one in initial.parked]
     seen: dict[int, Any] = {}
@@ -195,6 +234,5 @@ def _may_be_stored(value: str, kept: list[str]) -> bool:
                 seen[id(one)] = one
                 content = content_of(one)
                 todo += content[1 + content[0] :]
-        elif shapes[type(one)].kind == LEAF and not isinstance(one, Enum) and pattern.search(repr(one)):
-            return True
-    return False
+        elif shapes[type(one)].kind == LEAF and not isinstance(one, Enum):
+            yield one

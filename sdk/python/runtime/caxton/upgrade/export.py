@@ -59,7 +59,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "paths": paths,
         "tested": sorted(tested_names()),
         "members": members_with_values(),
-        "constants": structured_members(),
+        "constants": structured_members([one for one in everything if not changed.isdisjoint((one, *one.links))]),
         "forms": stored_forms(),
         "cached": cached,
         "ids": [numbers[one] for one in with_ids],

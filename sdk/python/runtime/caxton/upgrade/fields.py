@@ -1,7 +1,7 @@
 """Finds the fields that the objects of a class have, and their defaults."""
 
 import dataclasses
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import cache, partial
 from types import CodeType
 from typing import Any
@@ -76,9 +76,21 @@ def set_afterwards(cls: Any) -> set[str]:
                 found.update(code.co_names[argument] for _, step, argument in instructions(code) if step == "STORE_ATTR")
                 if not {"setattr", "__setattr__"}.isdisjoint(code.co_names):
                     found.update(one for one in code.co_consts if type(one) is str)
-                # It may call other methods.
-                names += [one for one in code.co_names if one not in names]
+                names += [one for one in _called_on_self(code, cls) if one not in names]
     return found
+
+
+def _called_on_self(code: CodeType, cls: Any) -> Iterator[str]:
+    """Yields `name` for `self.name(…)`, `super().name(…)` and `Class.name(self)`."""
+    steps = [step[1:] for step in instructions(code)]
+    for (before, loaded), (operation, argument), (after, _) in zip(steps, steps[1:], steps[2:], strict=False):
+        if operation == "LOAD_SUPER_ATTR":
+            yield code.co_names[argument >> 2]
+        elif operation == "LOAD_ATTR" and (argument & 1 or after == "PUSH_NULL"):
+            is_local = "LOAD_FAST" in before or before == "LOAD_DEREF"
+            is_self = is_local and (loaded & 15 if before.count("FAST") == 2 else loaded) == 0
+            if is_self or (before == "LOAD_GLOBAL" and any(one.__name__ == code.co_names[loaded >> 1] for one in cls.__mro__)):
+                yield code.co_names[argument >> 1]
 
 
 def computed_privates(cls: Any) -> list[str]:

@@ -31,8 +31,8 @@ class FormChanges:
             # `False` is a usual value of a variable that is empty.
             form = "" if shapes[cls].kind == NAMED or (cls is bool and slot.kind == VARIABLE) else form_of(cls)
             old, new = ([site[0] for site in sites if _fits(site, slot)] for sites in self.edited[place])
-            if form and (successor := _successor(form, old, new, isinstance(slot.value, tuple))):
-                return f" is {form}, but the new code stores {successor} there"
+            if form and (other := _replacing_form(form, old, new, isinstance(slot.value, tuple))):
+                return f" is {form}, but the new code stores {other} there"
         return ""
 
 
@@ -46,7 +46,7 @@ def _places_of(slot: Slot) -> list[str]:
 
 
 def _fits(site: Site, slot: Slot) -> bool:
-    """Many kinds of dicts share a key. A literal counts if it has the dict's tag, and all of its keys or no others."""
+    """Many kinds of dicts share a key. A literal counts if the tags match, and the keys of one include those of the other."""
     _, owner, keys, tag = site
     holder: Any = slot.holder
     if owner:
@@ -57,7 +57,7 @@ def _fits(site: Site, slot: Slot) -> bool:
     return has_tag and (dict.keys(holder) >= {*keys} or dict.keys(holder) <= {*keys})
 
 
-def _successor(form: str, old: list[str], new: list[str], is_tuple: bool) -> str:
+def _replacing_form(form: str, old: list[str], new: list[str], is_tuple: bool) -> str:
     """Returns the form that has taken the place of this one: fewer sites may make this one, and more make another."""
     # A named tuple serves as a plain one too.
     alike = ("", form, "a tuple" if form == OF_CLASS and is_tuple else "")

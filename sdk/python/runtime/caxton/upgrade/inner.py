@@ -1,6 +1,7 @@
 """Finds the variables inside a class, a function or a web application."""
 
 from enum import EnumType
+from functools import cached_property
 from types import CellType, FunctionType, ModuleType
 from typing import Any
 
@@ -15,6 +16,7 @@ from .shapes import (
     attributes_of,
     defaults_of,
     is_app,
+    is_immutable,
     shapes,
 )
 from .variable import DefaultArgument, Variable, cells, visited
@@ -40,6 +42,7 @@ def data_names(holder: Any) -> list[str]:
             name
             for name, value in holder.items()
             if not _is_special(name) and type(value) is not ModuleType and not any(value is one for one in ignored)
+            if not is_of_member(holder) or not _is_derived(holder, name)
         ]
     return [
         name
@@ -48,12 +51,29 @@ def data_names(holder: Any) -> list[str]:
     ]
 
 
+def is_of_member(holder: Any) -> bool:
+    """Whether a namespace has the attributes of an enum's member."""
+    return type(holder) is dict and isinstance(holder.get("__objclass__"), EnumType)
+
+
+def _is_derived(attributes: dict[str, Any], name: str) -> bool:
+    """Whether `enum` has set an attribute of a member, or `cached_property` can compute it again."""
+    is_cached = isinstance(getattr(attributes["__objclass__"], name, None), cached_property)
+    return name[0] == name[-1] == "_" or (is_cached and is_immutable(attributes[name]))
+
+
+def _member_variables(file: str, name: str, values: dict[str, Any]) -> list[Variable]:
+    namespaces.append((file, f"{name}.", values))
+    found = [Variable(file, f"{name}.{key}", values, key) for key in data_names(values)]
+    return found if is_immutable(values["_value_"]) else [*found, Variable(file, f"{name}.value", values, "_value_")]
+
+
 def _is_special(name: Any) -> bool:
     return type(name) is not str or (name.startswith("__") and name.endswith("__"))
 
 
 def add_inner(file: str, name: str, definition: Any, found: list[Variable]) -> None:
-    """Adds the variables of a class, a function or a web application. `file` is "" for those of a package."""
+    """Adds the variables of a class, an enum's members, a function or a web application. `file` is "" for those of a package."""
     if id(definition) in visited:
         return
     inner: list[Variable] = []
@@ -66,6 +86,11 @@ def add_inner(file: str, name: str, definition: Any, found: list[Variable]) -> N
             for key, method in vars(definition).items():
                 if hasattr(type(method), "__get__") or _is_special(key):
                     add_inner(file, f"{name}.{key}", method, found)
+        elif is_wanted and file:
+            visited.add(id(definition))
+            for member in {one._name_: one for one in definition.__members__.values()}.values():
+                inner += _member_variables(file, f"{name}.{member._name_}", vars(member))
+            unlisted.update(inner)
     elif type(definition) is FunctionType and _is_recorded(definition, file):
         visited.add(id(definition))
         inner = _function_variables(file, name, definition)

@@ -55,7 +55,7 @@ _BUILT = "was built by a handler and has data, so only its functions get edits. 
 _REWRITTEN = "is a list that handlers have changed other than by appending, and the new code has edited its first items"
 _REPEATED = "was empty and handlers have filled it, perhaps with their own version of the first item that the new code adds"
 _SAME_ID = "has a row that a handler has appended, and the new code adds a first row with the same id"
-_ADVANCED = "has an iterator that a handler has advanced, and the new code has edited its first value"
+ADVANCED = "has an iterator that a handler has advanced, and the new code has edited its first value"
 _ON_DEMAND = f"was made on demand and is kept, but the code or a value from which it was made is edited. {AGAIN}"
 
 
@@ -170,7 +170,7 @@ class Merge:
             if (type(ours) is type(base) or is_plain_choice) and has_other_form(ours, theirs) and not fits(ours, theirs):
                 self.refuse_form(ours, theirs, place)
             elif _has_iterator(base) and _has_iterator(ours) and self.base.is_edited(base, theirs):
-                self.missed_edits.append((place, _ADVANCED))
+                self.missed_edits += [] if self._is_from_migration(ours, place) else [(place, ADVANCED)]
             elif has_parts(ours) and base is not ABSENT:
                 self.later(partial(self._replacements.extend, ours, base, theirs, place))
 

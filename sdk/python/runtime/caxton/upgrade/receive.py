@@ -27,8 +27,10 @@ from .targets import field_in, names_of
 from .variable import is_assigned
 
 _COLLISION = (
-    "has keys or members that the edit makes equal, so only one of them would be left. A migration in the same deployment comes"
-    " too late: first deploy one that keeps them apart, without the edit, and let all actors run it"
+    "has keys or members that are equal in the new code, so only one of them would be left. If the edit makes them equal, a"
+    " migration in the same deployment comes too late: first deploy one that keeps them apart, without the edit. Then deploy the"
+    " edit with a further migration, which may do nothing, so that sleeping actors pass the version between. If a handler has"
+    " changed a key after storing it, a handler of the running version must first make the keys differ, or remove one"
 )
 
 
@@ -76,13 +78,16 @@ class Import:
         for name in self._collided:
             if name[0] != "<" and name not in self._drop and self._has_data(base, name):
                 self._report.lose(name, "value", f"{name} {_COLLISION}")
-        replaced = self._replacements(base) if len(header["migrations"]) < len(self._migrations) else {}
+        members = EditedMembers(header.get("constants", []), self._classes, self._drop)
+        has_migrations = len(header["migrations"]) < len(self._migrations)
+        if has_migrations and members.edited:
+            members.forget_unstored(base, [(key, value, self._old[key].base) for key, value in self._values.items()])
+        replaced = self._replacements(base) if has_migrations else {}
         self._migrate(len(header["migrations"]), base)
         for name in self._drop:
             self._move_key(base, name, None)
         base.notice_changes()
         forms = FormChanges({} if self._is_rollback else header.pop("forms", {}), self._renamed_names)
-        members = EditedMembers(header.get("constants", []), self._classes, self._drop)
         with unwatched():
             assignment = Assignment(self._request, self._old, self._values, base, self._classes, self._report)
             assignment.run(replaced, stale, forms, members)

@@ -30,9 +30,9 @@ _CLASSES: dict[Any, str] = {
 _BUILT = {"BUILD_LIST": "a list", "BUILD_TUPLE": "a tuple", "BUILD_SET": "a set"}
 _BUILT |= dict.fromkeys(("BUILD_MAP", "BUILD_CONST_KEY_MAP"), "a dict")
 _BUILT |= dict.fromkeys(("BUILD_STRING", "FORMAT_SIMPLE", "FORMAT_WITH_SPEC"), "a string")
-# The results of functions and methods, by their names.
-_RESULTS = dict.fromkeys("repr dumps strip lower upper isoformat strftime model_dump_json".split(), "a string")
-_RESULTS |= dict.fromkeys("len round timestamp time.time".split(), "a number")
+# The results of functions and methods, by their names. Those of `round` and `strip` depend on the type of the value.
+_RESULTS = dict.fromkeys("repr json.dumps isoformat strftime model_dump_json".split(), "a string")
+_RESULTS |= dict.fromkeys("len timestamp time.time".split(), "a number")
 _RESULTS |= dict.fromkeys("sorted split splitlines".split(), "a list")
 _RESULTS |= dict.fromkeys("datetime.now utcnow today fromisoformat fromtimestamp strptime".split(), "a date")
 _ADDING = ("append", "appendleft", "add", "insert", "setdefault")
@@ -49,6 +49,8 @@ class _Value(NamedTuple):
     owner: str = ""
     # A literal, or what a global has.
     known: Any = ABSENT
+    # The places and sites of a dict literal that has just been built, with those of the literals in it.
+    sites: tuple[tuple[str, Site], ...] = ()
 
 
 _UNKNOWN = _Value()
@@ -64,21 +66,23 @@ def form_of(cls: type) -> str:
 
 def stored_forms() -> Sites:
     sites: Sites = {}
+    used = {name for file in files.values() for code in code_lists[file.module.__name__] for name in code.co_names}
     for file in files.values():
         names = vars(builtins) | vars(file.module)
         for code in code_lists[file.module.__name__]:
-            _Function(code, names, sites).read()
+            # The program's own functions don't call a handler.
+            _Function(code, names, sites, code.co_qualname.isidentifier() and code.co_name not in used).read()
     return sites
 
 
 class _Function:
     """Follows the stack through the instructions, once and in their order."""
 
-    def __init__(self, code: CodeType, names: dict[str, Any], sites: Sites) -> None:
-        self._code, self._globals, self._sites = code, names, sites
+    def __init__(self, code: CodeType, names: dict[str, Any], sites: Sites, is_handler: bool) -> None:
+        self._code, self._globals, self._sites, self._is_handler = code, names, sites, is_handler
         self._steps = [*instructions(code)]
         self._stack: list[_Value] = []
-        self._locals: dict[str, _Value] = {"self": _Value(name="self")}
+        self._locals: dict[str, _Value] = {name: _Value(name=name) for name in ("self", "ctx")}
         self._stores = Counter(name for step in self._steps if "STORE" in step[1] for name in self._locals_of(*step[1:])[0])
         self._stores.update(parameters_of(code))
 
@@ -120,7 +124,7 @@ class _Function:
             stored, loaded = self._locals_of(operation, argument)
             for name in stored:
                 (value,) = self._pop(1)
-                self._locals[name] = value if self._stores[name] == 1 else _UNKNOWN
+                self._locals[name] = value._replace(sites=()) if self._stores[name] == 1 else _UNKNOWN
             stack += [self._locals.get(name, _UNKNOWN) for name in loaded]
         elif operation == "LOAD_CONST":
             stack.append(_Value(form_of(type(code.co_consts[argument])), known=code.co_consts[argument]))
@@ -132,6 +136,7 @@ class _Function:
             stack += [_Value("", name, owner.name, known if is_code else ABSENT), *[_UNKNOWN] * (argument & 1)]
         elif operation in ("COPY", "SWAP"):
             top = self._pop(argument)
+            top = [one._replace(sites=()) if one.sites and operation == "COPY" else one for one in top]
             stack += [*top, top[0]] if operation == "COPY" else [top[-1], *top[1:-1], top[0]]
         else:
             effect = opcode.stack_effect(opcode.opmap[operation], argument)
@@ -150,9 +155,11 @@ class _Function:
         elif operation == "BINARY_SUBSCR":
             return _item_of(taken[0].name, taken[1])
         elif operation == "BUILD_MAP":
-            self._note_literal([key.known for key in taken[::2]], taken[1::2])
+            return self._literal([key.known for key in taken[::2]], taken[1::2])
         elif operation == "BUILD_CONST_KEY_MAP" and type(taken[-1].known) is tuple:
-            self._note_literal([*taken[-1].known], taken[:-1])
+            return self._literal([*taken[-1].known], taken[:-1])
+        elif operation == "RETURN_VALUE" and self._is_handler:
+            self._forget(taken[-1:])
         elif operation in ("CALL", "CALL_KW"):
             keywords = taken[-1].known if operation == "CALL_KW" else ()
             return self._call(taken[0], taken[2 : 2 + argument], keywords if type(keywords) is tuple else ())
@@ -165,6 +172,8 @@ class _Function:
                 for name, value in zip((*fields[: len(arguments) - len(keywords)], *keywords), arguments, strict=False):
                     self._note(f".{name}", value, cls.__name__)
             return _Value(form_of(cls))
+        if callee.name == "dumps" or callee.owner == "ctx":
+            self._forget(arguments)
         if callee.name == "setdefault" and len(arguments) == 2:
             self._note_entry(callee.owner, *arguments)
         elif callee.name in _ADDING and callee.owner and arguments:
@@ -179,16 +188,24 @@ class _Function:
         elif holder:
             self._note(f"*{holder}", value)
 
-    def _note_literal(self, keys: list[Any], values: list[_Value]) -> None:
+    def _literal(self, keys: list[Any], values: list[_Value]) -> _Value:
         fields = {key: value for key, value in zip(keys, values, strict=False) if type(key) is str}
         tag = next(((name, text) for name in TAGS if type(text := fields.get(name, _UNKNOWN).known) is str), ())
         names = tuple(fields)
-        for name, value in fields.items():
-            self._note(f":{name}", value, "", names, tag)
+        sites = [(f":{name}", (value.form, "", names, tag)) for name, value in fields.items() if value.known is not None]
+        for place, site in sites:
+            self._sites.setdefault(place, []).append(site)
+        return _Value("a dict", sites=(*sites, *(one for value in values for one in value.sites)))
 
-    def _note(self, place: str, value: _Value, owner: str = "", keys: tuple[str, ...] = (), tag: tuple[str, ...] = ()) -> None:
+    def _forget(self, values: list[_Value]) -> None:
+        """Takes values that leave the actor. Their literals are stored nowhere."""
+        for place, site in (one for value in values for one in value.sites):
+            if site in self._sites[place]:
+                self._sites[place].remove(site)
+
+    def _note(self, place: str, value: _Value, owner: str = "") -> None:
         if value.known is not None:
-            self._sites.setdefault(place, []).append((value.form, owner, keys, tag))
+            self._sites.setdefault(place, []).append((value.form, owner, (), ()))
 
 
 def _is_module(value: Any) -> bool:

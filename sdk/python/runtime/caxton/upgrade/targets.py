@@ -5,7 +5,7 @@ from typing import Any
 
 from . import initial
 from .files import assigned, files
-from .inner import namespaces
+from .inner import is_of_member, namespaces
 from .shapes import ABSENT, MAPPING, OBJECT, attributes_of, set_attribute, shapes
 from .variable import Variable
 
@@ -86,7 +86,7 @@ def _unassigned(file: str, name: str, was_declared: bool) -> list[Variable]:
         for path, start, holder in namespaces
         if start == prefix + dot
         and (
-            key in assigned or not path
+            key in assigned or not path or is_of_member(holder)
             if dot
             else key in files[path].rebound or (path == file and key in assigned and not was_declared)
         )
