@@ -7,7 +7,7 @@ import { type Place, placeName } from "./places.ts";
 import { IN_MIGRATION, variableOf } from "./report.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
-import { type Form, type Site, type Sites, TAGS } from "./stored-forms.ts";
+import { type Form, plainForm, type Site, type Sites, TAGS } from "./stored-forms.ts";
 
 type EditedSites = readonly [old: readonly Site[], next: readonly Site[]];
 type Edited = Record<"variables" | "items" | "fields", ReadonlyMap<string, EditedSites>>;
@@ -137,6 +137,5 @@ export function formOf(objects: Objects, held: Held): Form | undefined {
     if (objects.classId(held) !== CLASS.object) return FORMS[objects.classId(held)];
     return objects.originOf(held) === undefined ? "a plain object" : "an object of a class";
   }
-  const type = held.at === 0 ? "" : objects.show(held).split(":", 1)[0]!;
-  return type === "string" || type === "number" || type === "boolean" ? `a ${type}` : undefined;
+  return held.at === 0 ? undefined : plainForm(objects.show(held).split(":", 1)[0]!);
 }

@@ -3,11 +3,14 @@ import { AUTHOR } from "../heap/heap.ts";
 import { CLASS } from "../heap/quickjs-layout.ts";
 import type { Item } from "./items.ts";
 import { type Place, pathOf, placeName } from "./places.ts";
-import { variableOf } from "./report.ts";
+import { IN_MIGRATION, variableOf } from "./report.ts";
 import type { Sides } from "./sides.ts";
 import { type Sources, sourcesOf } from "./sources.ts";
 
-const grown = new WeakMap<Sources, WeakMap<Sources, ReadonlyMap<string, string>>>();
+/** The keys that an object literal has gained, or the new field that some of its keys have moved into. */
+type LiteralEdit = { readonly added: string } | { readonly nestedIn: string };
+
+const known = new WeakMap<Sources, WeakMap<Sources, ReadonlyMap<string, LiteralEdit>>>();
 
 /** Takes a place of the top level that a handler has filled. */
 export function noteFirstUse({ first, next, report }: Sides, place: Place): void {
@@ -23,29 +26,46 @@ export function noteFirstUse({ first, next, report }: Sides, place: Place): void
 }
 
 /** Returns a function that takes each object that a handler has made. */
-export function fieldNoter({ first, next, report }: Sides): (item: Item, place: Place) => void {
-  let added: ReadonlyMap<string, string> | undefined;
+export function fieldNoter({
+  first,
+  next,
+  names,
+  report,
+}: Sides): (item: Item, place: Place) => void {
+  let edited: ReadonlyMap<string, LiteralEdit> | undefined;
   return ({ id, slots }, place) => {
     if (id !== CLASS.object || place.root.origin !== AUTHOR) return;
-    added ??= grownLiterals(sourcesOf(first.program), sourcesOf(next.program));
-    const names = added.size > 0 && added.get(slots.map(({ name }) => name).join());
-    if (names)
+    edited ??= editedLiterals(sourcesOf(first.program), sourcesOf(next.program));
+    const edit = edited.size === 0 ? undefined : edited.get(slots.map(({ name }) => name).join());
+    if (edit === undefined) return;
+    if ("added" in edit)
       report.note(
         variableOf(place),
-        `has objects without ${names}, which the new code gives only to those that it makes. A migration can add it`,
+        `has objects without ${edit.added}, which the new code gives only to those that it makes. A migration can add it`,
+      );
+    else if (!names.changes.isRollback && place.root.isWhole !== true)
+      report.conflict(
+        place,
+        `has fields that the new code puts into the object ${edit.nestedIn}${IN_MIGRATION}`,
       );
   };
 }
 
-/** For the keys of each object literal that the edit has extended: the new keys. */
-function grownLiterals(old: Sources, next: Sources): ReadonlyMap<string, string> {
-  return grown.getOrInsert(old, new WeakMap()).getOrInsertComputed(next, () => {
+/** By the keys of each object literal that the new code lacks. */
+function editedLiterals(old: Sources, next: Sources): ReadonlyMap<string, LiteralEdit> {
+  return known.getOrInsert(old, new WeakMap()).getOrInsertComputed(next, () => {
     const keysOf = (literal: string): Set<string> => new Set(literal.split(","));
     const fresh = [...next.literals.difference(old.literals)].map(keysOf);
+    const nestings = next.flattened.filter(([field]) => !old.setFields.has(field));
+    const editOf = (keys: Set<string>): LiteralEdit | undefined => {
+      const added = [...(fresh.find((one) => one.isSupersetOf(keys))?.difference(keys) ?? [])];
+      if (added.length > 0) return { added: added.join(", ") };
+      const [nestedIn] = nestings.find(([, flat]) => flat.isSupersetOf(keys)) ?? [];
+      return nestedIn === undefined ? undefined : { nestedIn };
+    };
     const found = [...old.literals.difference(next.literals)].flatMap((literal) => {
-      const larger = fresh.find((one) => one.isSupersetOf(keysOf(literal)));
-      const added = [...(larger?.difference(keysOf(literal)) ?? [])];
-      return added.length === 0 ? [] : [[literal, added.join(", ")] as const];
+      const edit = editOf(keysOf(literal));
+      return edit === undefined ? [] : [[literal, edit] as const];
     });
     return new Map(found);
   });

@@ -192,10 +192,11 @@ export class Placer {
 
   #formProblem(now: Held, fresh: Held): string | undefined {
     const [was, is] = [formOf(this.#sides.actor, now), formOf(this.#sides.next.objects, fresh)];
-    const hasObject = typeof now === "number" || typeof fresh === "number";
+    // `false` is a usual first value of a variable that is empty.
+    const mayBeEmpty = is === "a boolean" && typeof now !== "number";
     // An object of the top level gets the class that the new code gives it.
     const areObjects = [was, is].every((form) => form?.includes("object"));
-    return was && is && was !== is && hasObject && !areObjects
+    return was && is && was !== is && !mayBeEmpty && !areObjects
       ? `is ${was}, but ${is} in the new code${IN_MIGRATION}`
       : undefined;
   }

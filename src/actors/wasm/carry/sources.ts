@@ -38,6 +38,8 @@ const NAMING_FIELD = /^(id|key|name|type)$/;
 /** The runtime and the bundle are each in one function. */
 const WRAPPER_DEPTH = 5;
 
+const FIELDS_MAX = 50;
+
 const known = new WeakMap<Uint8Array, Sources>();
 
 /** The result is cached per thread. */
@@ -51,6 +53,8 @@ export class Sources {
   readonly top: Source[] = [];
   /** The keys of each object literal in the author's files, joined by commas. */
   readonly literals = new Set<string>();
+  /** For each field whose value is an object literal: the keys that the outer literal would have with that one's in the field's place. */
+  readonly flattened: (readonly [field: string, keys: ReadonlySet<string>])[] = [];
   /** The names that the author's files have after a dot. */
   readonly members = new Set<string>();
   /** Those of them that are on the left of an assignment operator. */
@@ -77,6 +81,7 @@ export class Sources {
       if (!READ_TYPE.test(node.type) || fileAt(node.start).origin !== AUTHOR) return;
       const keys = keysOf(node);
       if (keys !== undefined) this.literals.add(keys);
+      for (const one of flattenedIn(node)) this.flattened.push(one);
       this.storedForms.add(way.slice(WRAPPER_DEPTH));
       if (node.type === "AssignmentExpression" && isNamedMember(node.left))
         this.assignedMembers.add(nameOf(node.left));
@@ -243,4 +248,20 @@ function keysOf(node: AnyNode): string | undefined {
   return node.properties
     .map((one) => (one.type === "Property" ? keyName(one.key, one.computed) : "…"))
     .join();
+}
+
+function flattenedIn(node: AnyNode): Sources["flattened"] {
+  const properties = node.type === "ObjectExpression" ? node.properties : [];
+  // A longer literal is a table.
+  return (properties.length > FIELDS_MAX ? [] : properties).flatMap((one) => {
+    const inner = one.type === "Property" ? keysOf(one.value) : undefined;
+    if (one.type !== "Property" || inner === undefined) return [];
+    const field = keyName(one.key, one.computed);
+    return [
+      [
+        field,
+        new Set(`${keysOf(node)!},${inner}`.split(",").filter((key) => key !== field)),
+      ] as const,
+    ];
+  });
 }

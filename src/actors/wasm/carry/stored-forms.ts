@@ -3,7 +3,7 @@ import type { AnyNode, CallExpression } from "acorn";
 import { isEmptyLiteral, keyName, nameOf } from "./node-names.ts";
 
 export type Form =
-  | `a ${"string" | "number" | "boolean" | "Map" | "Set" | "Date" | "plain object"}`
+  | `a ${"string" | "number" | "bigint" | "boolean" | "Map" | "Set" | "Date" | "plain object"}`
   | "an array"
   | "an object of a class";
 
@@ -123,15 +123,18 @@ function declarationOf(
   return undefined;
 }
 
+export function plainForm(type: string): Form | undefined {
+  return type === "string" || type === "number" || type === "bigint" || type === "boolean"
+    ? `a ${type}`
+    : undefined;
+}
+
 function formOfNode(node: AnyNode): Form | undefined {
   if (node.type === "ArrayExpression") return "an array";
   if (node.type === "ObjectExpression") return "a plain object";
   if (node.type === "TemplateLiteral") return "a string";
   if (node.type === "CallExpression") return formOfResult(node);
-  if (node.type === "Literal") {
-    const type = typeof node.value;
-    return type === "string" || type === "number" || type === "boolean" ? `a ${type}` : undefined;
-  }
+  if (node.type === "Literal") return plainForm(typeof node.value);
   const name = node.type === "NewExpression" ? nameOf(node.callee) : undefined;
   if (name === "Map" || name === "Set" || name === "Date") return `a ${name}`;
   return name === undefined || /^(Array|Object|Proxy)$/.test(name)
@@ -142,6 +145,7 @@ function formOfNode(node: AnyNode): Form | undefined {
 function formOfResult({ callee }: CallExpression): Form | undefined {
   const name = dottedName(callee);
   if (TO_STRING.test(name)) return "a string";
+  if (name === "BigInt") return "a bigint";
   if (TO_NUMBER.test(name)) return "a number";
   return name.endsWith(".split") ? "an array" : undefined;
 }

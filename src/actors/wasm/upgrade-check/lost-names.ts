@@ -31,6 +31,12 @@ const SET = new RegExp(
 const PATTERN = /(?<=(?:const|let|var) )\{[^{}]*\}|\{[^{}]*\}(?=[\w$, ]{0,80}\) (?:=>|\{))/g;
 const TESTED = new RegExp(String.raw`(?:[=!]==? |case )${QUOTED}`, "g");
 
+/** `table[name]` and `table[a.name]`, also in Python as `table[a["name"]]`. */
+const LOOKED_UP = new RegExp(
+  String.raw`[\w$]\[(?:[\w$?.]*\.|[\w$.]+\[["'])?(${WORD})(?:["']\])?\]`,
+  "g",
+);
+
 function namesIn(source: string): Set<string> {
   return new Set(source.matchAll(FIELD).map((match) => match.slice(1).find(Boolean)!));
 }
@@ -76,6 +82,11 @@ export class LostNames {
   /** Each is a name and a string, with a space between them. */
   readonly #values: ReadonlySet<string>;
 
+  /** The names of variables and fields whose values the new code uses as keys. */
+  readonly #lookedUp: ReadonlySet<string>;
+  /** The keys of literals that the new code has nowhere. */
+  readonly #unused: ReadonlySet<string>;
+
   constructor(old: string, next: string) {
     const [before, after] = [namesIn(old), namesIn(next)];
     const isQuoted = (text: string): boolean =>
@@ -83,6 +94,8 @@ export class LostNames {
     this.#old = before;
     this.added = [...after].filter((name) => !before.has(name));
     const unused = [...before].filter((name) => !after.has(name) && !isQuoted(name));
+    this.#unused = new Set(unused);
+    this.#lookedUp = new Set(next.matchAll(LOOKED_UP).map(([, name]) => name!));
     this.#fields = new Set([...unused, ...replacedNames(old, next, this.added)]);
     const gone = new Set(
       old
@@ -125,13 +138,13 @@ export class LostNames {
     );
   }
 
-  /** Whether a variable or field has a string such as a status, which the new code no longer knows. */
+  /** Whether a variable or field has a string such as a status or the key of a table, which the new code no longer knows. */
   hasValue(name: string, value: Value): boolean {
+    if (typeof value !== "object" || value.type !== "string") return false;
+    const text = value.value as string;
     return (
-      typeof value === "object" &&
-      value.type === "string" &&
-      this.#values.size > 0 &&
-      this.#values.has(`${name} ${value.value as string}`)
+      (this.#lookedUp.has(name) && this.#unused.has(text)) ||
+      (this.#values.size > 0 && this.#values.has(`${name} ${text}`))
     );
   }
 }

@@ -25,7 +25,7 @@ const PROBLEMS = {
   unreadable: "can't be read",
   retyped: "would lose its type",
   unnamed: "is in a field whose name the new code lacks",
-  unknown: "has a value that the old code has set and tested for, and that the new code lacks",
+  unknown: "has a value that the old code has tested for or looked up, and that the new code lacks",
   channel:
     "has a checkpoint whose state has a key that the new code lacks. To rename a key, leave the old one in the state and read both",
 };
