@@ -7,7 +7,10 @@ from typing import Any
 
 from . import initial
 from .files import nested_codes, rebound_by
-from .shapes import ABSENT
+from .inner import caches
+from .results import unrecorded_results
+from .shapes import ABSENT, is_immutable, shapes
+from .variable import Variable
 from .watched import Watched
 
 Migration = Callable[[dict[str, Any]], object]
@@ -63,6 +66,8 @@ def check_order(done: list[str], names: list[str], is_rollback: bool) -> None:
 def run(name: str, migration: Migration, variables: dict[str, Any]) -> set[str]:
     """Returns the names of the variables that it has used."""
     watched = Watched(variables)
+    # The default of a new field may have changed these.
+    changed = {one for one in initial.variables if _is_changed(one, set())}
     read = Watched.read = set()
     try:
         result = migration(watched)
@@ -70,7 +75,8 @@ def run(name: str, migration: Migration, variables: dict[str, Any]) -> set[str]:
         error.add_note(f"(in the migration {name})")
         raise
     Watched.read = None
-    read.update(key for key in (*variables, *watched) if watched.get(key, ABSENT) is not variables.get(key, ABSENT))
+    replaced = {key for key in (*variables, *watched) if watched.get(key, ABSENT) is not variables.get(key, ABSENT)}
+    assigned = {str(key).rpartition(":")[2] for key in replaced | watched.assigned if key in watched}
     variables.clear()
     variables.update(watched)
     if type(result) is dict:
@@ -78,11 +84,27 @@ def run(name: str, migration: Migration, variables: dict[str, Any]) -> set[str]:
     used = {one for code in _codes(migration) for one in code.co_names}
     given = {*map(id, variables.values())}
     for one in initial.variables:
-        if one.name not in used or one.initial is ABSENT:
-            continue
-        if one.get() is not one.initial or (id(one.initial) not in given and any(one.changed_objects())):
-            raise TypeError(_changes_global(name, one.name))
-    return read
+        # A constructor may count its objects, and a client may fill its caches.
+        is_exempt = one in changed or one.name in assigned or shapes[type(one.initial)].is_definition
+        if (one.name in used or not is_exempt) and _is_changed(one, given):
+            raise TypeError((_fills_cache if one in caches else _changes_global)(name, one.name))
+    return read | replaced
+
+
+def _is_changed(variable: Variable, given: set[int]) -> bool:
+    """Takes a variable of the new code, and the ids of the values in the migration's dict."""
+    if variable.initial is ABSENT:
+        return False
+    results = unrecorded_results(caches[variable]) if variable in caches else ()
+    if not all(is_immutable(one) or shapes[type(one)].is_definition for one in results):
+        return True
+    return variable.get() is not variable.initial or (id(variable.initial) not in given and any(variable.changed_objects()))
+
+
+def _fills_cache(migration: str, name: str) -> str:
+    function = name.removesuffix(".cache")
+    fix = f"Set variables[{name!r}] = {{(): value}}, with the arguments as the key. To only read, call {function}.__wrapped__()."
+    return f"the migration {migration} calls {function}, whose cache does not have the actor's data yet. {fix}"
 
 
 def _codes(migration: Migration) -> list[CodeType]:
@@ -90,5 +112,7 @@ def _codes(migration: Migration) -> list[CodeType]:
 
 
 def _changes_global(migration: str, name: str) -> str:
-    fix = f"Change variables[{name!r}], in the dict that it gets."
+    fix = (
+        f"Change variables[{name!r}], in the dict that it gets. If a function that it calls changes the global, assign that key."
+    )
     return f"the migration {migration} changes the global {name}, which does not have the actor's data yet. {fix}"

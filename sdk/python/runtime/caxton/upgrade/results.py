@@ -42,6 +42,11 @@ def read_all() -> None:
         results.update(_read(cached))
 
 
+def unrecorded_results(cached: Any) -> list[Any]:
+    """Returns the results that `write_all` would discard."""
+    return [result for key, result in _read(cached).items() if key not in _dicts[cached]]
+
+
 def fill_later(cached: Any, results: dict[Any, Any]) -> None:
     """Takes a cache that an import has made. `write_all` fills it, and keeps no reference to it."""
     _made.append((cached, dict(results)))

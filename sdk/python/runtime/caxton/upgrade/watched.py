@@ -8,6 +8,7 @@ class Watched(dict[Any, Any]):
     """A dict that records which of its keys are read."""
 
     read: set[Any] | None = None
+    assigned: frozenset[Any] = frozenset()
 
     def _note(self, *keys: Any) -> None:
         if Watched.read is not None:
@@ -16,6 +17,10 @@ class Watched(dict[Any, Any]):
     def __getitem__(self, key: Any) -> Any:
         self._note(key)
         return super().__getitem__(key)
+
+    def __setitem__(self, key: Any, value: Any) -> None:
+        self.assigned |= {key} if Watched.read is not None else set()
+        super().__setitem__(key, value)
 
     def get(self, key: Any, default: Any = None) -> Any:
         self._note(key)
