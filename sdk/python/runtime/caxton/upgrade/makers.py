@@ -56,14 +56,18 @@ def restore(target: Any, state: Any, items: list[Any] | None, pairs: list[Any] |
         target[key] = value
     if state is None:
         return
-    # The recipe of an exception uses `__reduce__` only if its class is built in.
-    is_reduced = not isinstance(target, BaseException) or type(target).__module__ == "builtins"
-    if hasattr(target, "__setstate__") and is_reduced:
+    if not has_plain_state(target):
         target.__setstate__(state)
         return
     for attributes in state if type(state) is tuple else [state]:
         for name, value in (attributes or {}).items():
             set_attribute(target, name, value)
+
+
+def has_plain_state(target: Any) -> bool:
+    """Whether the state in a recipe is the attributes. That of an exception uses `__reduce__` only if its class is built in."""
+    is_reduced = not isinstance(target, BaseException) or type(target).__module__ == "builtins"
+    return not (hasattr(target, "__setstate__") and is_reduced)
 
 
 def _member(classes: Classes, recipe: list[Any]) -> Any:

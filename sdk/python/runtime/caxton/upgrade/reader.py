@@ -9,7 +9,8 @@ from typing import Any
 
 from .classes import Classes, Missing
 from .collisions import load
-from .makers import make, restore
+from .files import is_own
+from .makers import has_plain_state, make, restore
 from .records import EMPTY, FILL, FORMAT, HEAD, ITEMS, LEAVES, LONG, MAKE, PICKLED, RESULT, STATE
 from .shapes import MAPPING, SEQUENCE, add_items, shapes
 
@@ -26,6 +27,8 @@ class Reader:
         self.nodes: list[Any] = [classes.compose]
         # Whether a dict or set in the last list lacks a key, because the new code takes it for another.
         self.has_collision = False
+        # By their ids: the author's objects with a built-in base, such as exceptions, that have not got their attributes yet.
+        self._unfilled: dict[int, Any] = {}
         if self._take(1)[0] != FORMAT:
             raise ValueError("the variables are from a later release of Caxton. Deploy this version again.")
 
@@ -36,6 +39,8 @@ class Reader:
         while True:
             operation, items = self._next()
             if operation == RESULT:
+                while self._unfilled:
+                    self._classes.fill(self._unfilled.popitem()[1], (), [])
                 self._classes.complete_models()
                 return list(items)
             if operation == LEAVES:
@@ -48,13 +53,22 @@ class Reader:
                 self._add(nodes[items[0]], items[1:])
             elif operation == MAKE:
                 nodes.append(make(self._classes, items))
+                if items[0] == "new" and is_own(type(nodes[-1])) and has_plain_state(nodes[-1]):
+                    self._unfilled[id(nodes[-1])] = nodes[-1]
                 if isinstance(nodes[-1], frozenset) and items[0] in ("composite", "long"):
                     self.has_collision |= frozenset.__len__(nodes[-1]) < len(items[2] if items[0] == "long" else items[2:])
             elif operation == STATE:
-                if type(nodes[items[0]]) is not Missing:
-                    restore(nodes[items[0]], *items[1:])
+                self._restore(nodes[items[0]], *items[1:])
             elif operation == LONG:
                 nodes.append(self._long(*items))
+
+    def _restore(self, node: Any, state: Any, *rest: Any) -> None:
+        if self._unfilled.pop(id(node), None) is not None:
+            found = {name: value for part in (state if type(state) is tuple else [state]) for name, value in (part or {}).items()}
+            self._classes.fill(node, tuple(found), [*found.values()])
+            state = None
+        if type(node) is not Missing:
+            restore(node, state, *rest)
 
     def _take(self, length: int) -> bytes:
         pieces = [self._part.read(length)]
