@@ -69,6 +69,23 @@ test("models keep their data, and get new fields and private attributes", () => 
   });
 });
 
+test("an extra of a model becomes a declared field, if it fits", () => {
+  const version = (field: string) =>
+    program(`model_config = ConfigDict(extra="allow"); ${field}`, "first = Message()");
+  const actor = largeActorAfter(
+    version(""),
+    "history.extend([Message(city='Rome'), Message()]); first.city = 'Oslo'",
+  );
+  expect(actor.upgrade(version("city: int = 0")).lost).toMatchObject([
+    { name: "Message.city" },
+    { name: "first" },
+  ]);
+  expect(actor.upgrade(version("city: str = '?'"))).toMatchObject({ lost: [], notes: [] });
+  expect(actor.run("[one.model_dump() for one in (*history, first)]")).toBe(
+    "[{'city': 'Rome'}, {'city': '?'}, {'city': 'Oslo'}]",
+  );
+});
+
 test("a model does not get the placeholders of attributes that model_post_init assigns", () => {
   const actor = largeActorAfter(program("text: str"), "history.append(Message(text='tea'))");
   const version = (name: string) =>

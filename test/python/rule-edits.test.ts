@@ -228,3 +228,100 @@ test.each([
   const actor = actorAfter(code, `by.update({${key}: 1 for i in range(9)})`);
   expect(actor.upgrade(code)).toMatchObject(FINE);
 });
+
+test("a migration fails if a function that it calls changes the new top level", () => {
+  const [old, next] = versions(`import functools
+«old = []|»
+notes, made = [], 0
+@functools.cache
+def store(): return []
+def add(items): notes.extend(items)
+def count():
+    global made
+    made += 1`);
+  const actor = actorAfter(old, "old.append('a'); count()");
+  const upgrade = (body: string) => actor.upgrade(next + migration(body));
+  expect(() => upgrade("store().extend(v.pop('old'))")).toThrow("['store.cache'] = {(): value}");
+  expect(() => upgrade("add(v.pop('old'))")).toThrow("changes the global notes");
+  const body = "v['store.cache'] = {(): v.pop('old')}; count(); v['made'] = v['made']";
+  expect(upgrade(body)).toMatchObject(FINE);
+  expect(actor.run("store(), made")).toBe("(['a'], 1)");
+});
+
+test("objects with a built-in base get new fields", () => {
+  const bases = ["Exception", "str", "int", "float", "dict", "list", "set"];
+  const classes = bases.map(
+    (base) => `class My${base}(${base}):\n    def __init__(self): «pass|self.n = 1»`,
+  );
+  const [old, next] = versions(`${classes.join("\n")}
+class Failure(Exception):
+    def __init__(self, tool«|, n=2»): super().__init__(tool + "!"); self.tool = tool«|; self.n = n»
+rows = []`);
+  const actor = actorAfter(
+    old,
+    `rows.extend([Failure('a'), ${bases.map((one) => `My${one}()`).join()}])`,
+  );
+  expect(actor.upgrade(next)).toMatchObject(FINE);
+  expect(actor.run("[one.n for one in rows], rows[0], rows[0].tool")).toBe(
+    "([2, 1, 1, 1, 1, 1, 1, 1], Failure('a!'), 'a')",
+  );
+});
+
+test("a decorator keeps its variables when another is added or removed", () => {
+  const decorator = (name: string) => `def ${name}(f):
+    used = 0
+    @functools.wraps(f)
+    def wrapper():
+        nonlocal used
+        used += ${name === "limited" ? 1 : 0}
+        return used, f()
+    return wrapper`;
+  const [old, next] = versions(`import functools
+${decorator("limited")}
+${decorator("logged").replace("used += 0", "pass")}
+«|@logged»
+@limited
+def search(): pass`);
+  const actor = actorAfter(old, "search()");
+  expect(actor.upgrade(next)).toMatchObject(FINE);
+  expect(actor.run("search()")).toBe("(0, (2, None))");
+  expect(actor.upgrade(old)).toMatchObject(FINE);
+  expect(actor.run("search()")).toBe("(3, None)");
+  const moved = "total = 0\ndef search(): pass" + migration("v['total'] = v.pop('search.used')");
+  expect(actor.upgrade(moved)).toMatchObject(FINE);
+  expect(actor.run("total")).toBe("3");
+});
+
+test("keep leaves a row that handlers may change in its table", () => {
+  const [old, next] = versions(`rooms = {key: {"items": [1«|, 2»]} for key in "abc"}
+here, seen, rooms["d"] = rooms["a"], [], {"text": "«x|y»", "items": []}
+FOES = [{"id": 0, "hp": «1|2»}]
+def hit(): seen[1]["hp"] -= 1`);
+  const actor = actorAfter(
+    old,
+    "global here; here = rooms['b']; seen.extend([rooms['c'], FOES[0]]); rooms['d']['items'].append(0)",
+  );
+  expect(actor.upgrade(next, { keep: ["here", "seen"] })).toMatchObject(FINE);
+  expect(actor.run("seen[1] is FOES[0], FOES")).toBe("(True, [{'id': 0, 'hp': 1}])");
+  expect(actor.run("here is rooms['b'], seen[0] is rooms['c'], [*rooms.values()]")).toBe(
+    "(True, True, [{'items': [1, 2]}, {'items': [1]}, {'items': [1]}, {'text': 'y', 'items': [0]}])",
+  );
+});
+
+test("combined flags and advanced iterators keep their values", () => {
+  const [old, next] = versions(`import enum, itertools
+class Perm(enum.Flag): READ = 1; WRITE = 2; «ALL = 3|DELETE = 4; ALL = 7»
+rows, todo, done = [], iter([1, 2, 3]), iter((1,))
+turns, letters = itertools.cycle([1, 2, 3]), itertools.cycle("abc")`);
+  const actor = actorAfter(
+    old,
+    "rows.extend([Perm.READ | Perm.WRITE, next(todo), *done])",
+    "for _ in range(4): next(turns), next(letters)",
+  );
+  expect(actor.upgrade(next)).toMatchObject(FINE);
+  expect(actor.run("rows[0].value, next(todo), [*done], next(turns), next(letters)")).toBe(
+    "(3, 2, [], 2, 'b')",
+  );
+  expect(actor.upgrade(next)).toMatchObject(FINE);
+  expect(actor.run("next(todo), next(turns), next(letters)")).toBe("(3, 3, 'c')");
+});

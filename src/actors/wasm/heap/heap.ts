@@ -60,6 +60,8 @@ export interface Content {
   readonly values: readonly Value[];
   /** Elements of a list. Also the members of a set that are objects, and keys that are objects, each before its value. */
   readonly items: readonly Value[];
+  /** For a function that a decorator in Python has made: the qualified name of its code, and its `__wrapped__`. */
+  readonly wrapper?: { readonly name: string; readonly wrapped: number };
 }
 
 /** A variable of the top level of a file that has run. */

@@ -15,6 +15,7 @@ import {
   type Value,
   type Variable,
 } from "./heap.ts";
+import { upcomingItems } from "./python-iterators.ts";
 import * as at from "./python-layout.ts";
 import { type Entry, OBJECT, POINTER_BYTES, PythonValues, TYPE_FLAG } from "./python-layout.ts";
 import { type PythonType, PythonTypes } from "./python-types.ts";
@@ -174,8 +175,26 @@ export class PythonHeap implements Heap {
       this.#attributes(address, type).map(([key, value]) => [this.#types.text(key), value]),
     );
     const number = attributes.get("_value_");
-    const name = this.#types.text(attributes.get("_name_"));
+    const name = this.#flagNames(type, number) || this.#types.text(attributes.get("_name_"));
     return plain(type.name, name || (number && this.#values.int(number)));
+  }
+
+  /** Names a combination of flags by its bits, because a name such as `ALL` may pass to another one. Returns "" for other values. */
+  #flagNames(type: PythonType, value: number | undefined): string {
+    const types = this.#types;
+    const numberAt = (at: number | undefined): number =>
+      at && types.of(at).native === "int" ? Number(this.#values.int(at)) : 0;
+    const attributes = types.namespace(this.memory.u32(type.address + at.TYPE.dict));
+    const [bits, members] = [numberAt(value), attributes.get("_member_map_")];
+    if (!members || !(bits > 0) || (bits & ~numberAt(attributes.get("_singles_mask_"))) !== 0)
+      return "";
+    const names = new Map<number, string>();
+    for (const [name, member] of types.namespace(members)) {
+      const own = this.#attributes(member, type).find(([key]) => types.text(key) === "_value_");
+      const bit = numberAt(own?.[1]);
+      if ((bit & bits) !== 0 && (bit & (bit - 1)) === 0) names.getOrInsert(bit, name);
+    }
+    return [...names.values()].toSorted().join("|");
   }
 
   read(address: number): Content {
@@ -285,7 +304,12 @@ export class PythonHeap implements Heap {
     const file = memory.constant(() => this.#types.text(memory.u32(code + at.CODE.file)));
     const module = file.replace(/^<.*|^\/lib\/|(\/__init__)?\.py$/g, "").replaceAll("/", ".");
     const name = this.#types.text(field(at.FUNCTION.name)).replace(/.*\./, "");
-    return slots.content("code", name, this.#types.originOf(module), true);
+    const content = slots.content("code", name, this.#types.originOf(module), true);
+    const attributes = this.#attributes(address, this.#types.of(address));
+    const wrapped = attributes.find(([key]) => this.#types.text(key) === "__wrapped__")?.[1];
+    if (wrapped === undefined) return content;
+    const own = memory.constant(() => this.#types.text(memory.u32(code + at.CODE.qualifiedName)));
+    return { ...content, wrapper: { name: own, wrapped } };
   }
 
   /** An immutable result for some arguments can be computed again. Any other result may have been changed, or be the only one. */
@@ -368,8 +392,11 @@ export class PythonHeap implements Heap {
             slots.add(KEY.field + name, this.#value(items[i]!));
         return slots.items.length === items.length ? "tuple" : "record";
       }
-      default:
-        return this.#addInternals(slots, address, type) ? "record" : "unreadable";
+      default: {
+        const upcoming = upcomingItems(this.memory, values, this.#types, address);
+        addItems(upcoming ?? []);
+        return upcoming || this.#addInternals(slots, address, type) ? "record" : "unreadable";
+      }
     }
   }
 

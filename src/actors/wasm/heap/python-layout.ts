@@ -17,11 +17,13 @@ export const TYPE = {
 export const TYPE_FLAG = { inlineValues: 4, managedDict: 16, heap: 512, exception: 1 << 30 };
 export const MEMBER_OF_TYPE = { bytes: 20, type: 4, offset: 8, objectTypes: [6, 16] };
 export const FUNCTION = { name: 20, code: 24, defaults: 28, keywords: 32, closure: 36 };
-export const CODE = { parameters: 28, names: 72, file: 80 };
+export const CODE = { parameters: 28, names: 72, file: 80, qualifiedName: 88 };
 export const BUILT_IN = { method: 8, self: 12 };
 export const EXCEPTION = { arguments: 12 };
 export const GENERATOR = { state: 35, position: 64, words: 68, locals: 76 };
 export const CACHE = { entries: 36, function: 44, result: 24 };
+export const ITERATOR = { index: 8, sequence: 12 };
+export const CYCLE = { source: 8, saved: 12, index: 16, hasSavedAll: 20 };
 export const FUTURE = { exception: 24, result: 32, state: 48, pending: 0 };
 /** For each class of `datetime`: the range of its value, and the offset of its time zone. */
 export const MOMENTS: Readonly<Record<string, readonly [from: number, to: number, zone?: number]>> =

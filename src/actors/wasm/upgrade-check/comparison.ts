@@ -146,13 +146,13 @@ export class Comparison {
     );
   }
 
-  /** A member of an enum has its class as its type, and its name as its value. */
+  /** A member of an enum has its class as its type, and its name, or the sorted names of its flags, as its value. */
   #isRenamedMember(now: Scalar, arrived: Scalar): boolean {
     const { declared } = this.#sides;
     if (now.address !== 0 || typeof now.value !== "string" || now.type === "bytes") return false;
+    const names = now.value.split("|").map((name) => declared.renamedField(name));
     return (
-      declared.renamed(now.type) === arrived.type &&
-      declared.renamedField(now.value) === arrived.value
+      declared.renamed(now.type) === arrived.type && names.toSorted().join("|") === arrived.value
     );
   }
 

@@ -29,6 +29,8 @@ const LABELS = ["id", "key", "name", "slug", "sku", "code", "title", "type", "ro
 const ELEMENTS_MAX = 8;
 /** Number of fields of a row that are tried as its label. */
 const CANDIDATES_MAX = 32;
+/** Number of decorators of a function that are searched. */
+const WRAPPERS_MAX = 32;
 
 export class Counterparts {
   readonly #sides: Sides;
@@ -60,12 +62,29 @@ export class Counterparts {
       return declared.isDroppedVariable(variable) ? DROPPED : declared.successorOf(variable)?.value;
     const above = this.#known.get(parent);
     if (above === DROPPED || declared.isDropped(place)) return DROPPED;
+    const cell = this.#cellOfWrapper(place);
+    if (cell !== undefined) return cell;
     if (typeof above !== "number") return undefined;
     const content = this.#contents.getOrInsertComputed(above, () => next.read(above));
     if (typeof step === "number")
       return this.#row(holder!, step, content) ?? this.#valueByKey(holder!, step, content);
     const keys = this.#keysOf(content);
     return keys.get(declared.newKeyOf(step, this.#keysOf(holder!), keys));
+  }
+
+  /** Finds a variable of a decorator in the only wrapper with the same code name, wherever that now is among the decorators. */
+  #cellOfWrapper({ parent, holder, step }: Place): Value | undefined {
+    if (holder?.wrapper === undefined || !String(step).startsWith(KEY.cell)) return undefined;
+    let top = parent!;
+    while (top.holder?.kind === "cell" && top.parent!.holder?.wrapper) top = top.parent!.parent!;
+    const found: Content[] = [];
+    let at = this.#known.get(top);
+    for (let i = 0; i < WRAPPERS_MAX && typeof at === "number"; i++) {
+      const content = this.#sides.next.read(at);
+      if (content.wrapper?.name === holder.wrapper.name) found.push(content);
+      at = content.wrapper?.wrapped;
+    }
+    return found.length === 1 ? this.#keysOf(found[0]!).get(String(step)) : undefined;
   }
 
   /** The items of a map with objects as keys are each key, followed by its value. */

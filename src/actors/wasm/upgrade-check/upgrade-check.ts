@@ -149,6 +149,13 @@ export class UpgradeCheck implements Findings {
     const hasLeft = ({ from, to }: VariableChanges["renames"][number]): boolean =>
       from.startsWith(`${variable.name}.`) && !to.includes(".");
     const isParked = isGone && changes.isRollback && !changes.renames.some(hasLeft);
+    // Python gives a migration the variables of a closure by name, as `search.used`.
+    const cell = wayTo(place).findLast(({ step }) => String(step).startsWith(KEY.cell));
+    const isGiven =
+      cell?.origin === AUTHOR &&
+      !place.isOfPackage &&
+      report.migrated?.some((name) => name.replace(/.*:/, "") === variable.name + stepsText(cell));
+    if (isGiven && !isPackage(origin)) return true;
     if (isHidden || !(isMigrated || isParked || !first.hadRun(variable))) return false;
     const isForeign =
       isPackage(origin) || (typeof now === "number" && isPackage(old.read(now).origin));

@@ -16,6 +16,7 @@ from .inner import caches
 from .keys import name_of
 from .memos import AGAIN, ORDER, STALE
 from .merge import ADVANCED, LEFT_TO_CHECK, Merge
+from .mutations import changed_names, has_field_among
 from .packages import is_known
 from .pairs import Pair, Place, Slots
 from .report import Report
@@ -25,7 +26,7 @@ from .successors import ANY_CLASS, ANY_FUNCTION, guess_new_field, guess_successo
 from .survey import Losses, Survey
 from .targets import Field, Targets, names_of
 from .variable import Variable, idle, package_in
-from .written import find_written
+from .written import Slot, find_written
 
 # An edit of a large table would have a note for each row.
 _NOTES_MAX = 20
@@ -45,6 +46,8 @@ class Old:
         self.is_idle = False
         # Its name in the old code, if `rename` has changed that.
         self.first_name = ""
+        # Its entry in `inner.wrapper_labels`, if it has one.
+        self.label = ""
         self.base = ABSENT
 
     def has_data(self, value: Any, base: Base, ignored: Container[int] = ()) -> bool:
@@ -136,7 +139,8 @@ class Assignment:
     def _find_targets(self, changed: set[str]) -> dict[str, Variable]:
         targets, old = Targets(), self._old
         places = {key: (key.rpartition(":")[0] or one.file, key.rpartition(":")[2]) for key, one in old.items()}
-        found = {key: targets.exact(key, *places[key], one.is_imported) for key, one in old.items()}
+        found = {key: targets.of_wrapper(key, one.label) for key, one in old.items() if not one.first_name}
+        found = {key: found.get(key) or targets.exact(key, *places[key], one.is_imported) for key, one in old.items()}
         for key in sorted(old, key=lambda key: key not in changed):
             found[key] = found[key] or targets.moved(key, *places[key], places[key][1] in self._classes.old_names)
             # An object that a handler has replaced would not get the value.
@@ -147,6 +151,7 @@ class Assignment:
 
     def _merge(self, targets: dict[str, Variable], replaced: Container[int], stale: Container[str]) -> Merge:
         merge = Merge(self._base, self._caches, replaced, stale)
+        merge.pinned = self._pinned()
         for key, target in targets.items():
             old, value = self._old[key], self._values.get(key, ABSENT)
             if key in self._values and (value is not ABSENT or old.base is not ABSENT):
@@ -158,6 +163,28 @@ class Assignment:
         merge.finish()
         merge.conflicts = [one for one in merge.conflicts if one[1].name not in self._dropped]
         return merge
+
+    def _pinned(self) -> set[int]:
+        """Returns the ids of the first objects that kept variables refer to, and that handlers may change through them.
+
+        These are the values of the variables themselves, the objects of variables with data, and rows that the code changes."""
+        kept = [key for key in self._values if self._is_named(key, self._keep)]
+        if not kept:
+            return set()
+        stored: set[int] = set()
+
+        def note(slot: Slot) -> str:
+            stored.add(id(slot.value))
+            return ""
+
+        for key in kept:
+            find_written(self._base, key, self._values[key], self._old[key].base, note)
+        firsts = {key: self._old[key].base for key in self._values}
+        with_data = {key: first for key, first in firsts.items() if not self._base.same(first, first)}
+        names = changed_names()
+        live = {key for key in stored if has_field_among(self._base.objects.get(key), names)}
+        live.update(id(value) for value, _, _ in first_objects(self._base, with_data))
+        return (stored & live) | {id(self._values[key]) for key in kept}
 
     def _first_objects(self) -> Iterator[tuple[Any, str, str]]:
         return first_objects(self._base, {key: old.base for key, old in self._old.items() if not old.is_imported})

@@ -16,6 +16,7 @@ from .fields import (
     Default,
     complete_model,
     computed_privates,
+    declare_extras,
     fields_of,
     has_side_values,
     is_model,
@@ -99,6 +100,8 @@ class Classes:
         # The old name of each class, and its old fields with their defaults.
         self._before: dict[type, tuple[str, dict[str, Any]]] = {}
         self._models: list[tuple[Any, dict[str, str | None]]] = []
+        # The models with a field that was an extra, each with its name.
+        self.declared_extras: list[tuple[Any, str]] = []
         self._plans: dict[tuple[type, tuple[str, ...]], _Plan] = {}
         # By the id of an object: the object, and its values in fields that its class no longer has. A space in front of a
         # name marks a value that is no loss.
@@ -218,7 +221,13 @@ class Classes:
     def complete_models(self) -> None:
         """Call it when all objects are filled."""
         while self._models:
-            complete_model(*self._models.pop())
+            model, renamed = self._models.pop()
+            if attributes_of(model).get("__pydantic_extra__"):
+                for name in declare_extras(model, self.added_fields(type(model))):
+                    self.declared_extras.append((model, name))
+                    self.retyped.add(type(model), name)
+                    self.doubtful.add(type(model))
+            complete_model(model, renamed)
 
     def initial_attributes(self, target: Any, before: dict[str, Any]) -> dict[str, Any]:
         """Adapts the attributes that an object had after the old top level. New fields with defaults count as unchanged."""

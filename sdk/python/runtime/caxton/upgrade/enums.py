@@ -142,7 +142,13 @@ def _gives_values(cls: Any) -> bool:
 
 
 def _values_of(cls: Any) -> dict[str, str]:
-    return {name: text_of(member._value_) for name, member in cls.__members__.items() if is_immutable(member._value_)}
+    values = {name: member._value_ for name, member in cls.__members__.items()}
+    return {name: text_of(value) for name, value in values.items() if is_immutable(value) and not _is_combination(cls, value)}
+
+
+def _is_combination(cls: Any, value: Any) -> bool:
+    """A combination of flags, such as `ALL`, has the meaning of its bits."""
+    return issubclass(cls, Flag) and type(value) is int and value.bit_count() > 1 and not value & ~vars(cls)["_singles_mask_"]
 
 
 def refuse_changed_values(

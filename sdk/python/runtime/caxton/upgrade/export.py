@@ -10,6 +10,7 @@ from .annotations import annotations_of, texts_of, types_of
 from .assignments import forget_assigned
 from .enums import members_with_values, structured_members
 from .files import assigned, files
+from .inner import wrapper_labels
 from .memos import fingerprints
 from .overlap import tested_names
 from .records import FORMAT
@@ -66,6 +67,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "packages": [name for name in initial.late_modules if name.partition(".")[0] in packages],
         "drawn": [numbers[one] for one in everything if one in initial.by_chance],
         "variables": [(one.file, one.name, one.origin is not None, one in initial.parked) for one in everything],
+        "wrappers": [(numbers[one], label) for one, label in wrapper_labels().items() if one in numbers],
         "notes": [*_notes()],
     }
     writer.write([header])

@@ -136,6 +136,14 @@ def complete_model(model: Any, renamed: dict[str, str | None]) -> None:
                 private[name] = _default_for(attribute, model)
 
 
+def declare_extras(model: Any, added: list[str]) -> list[str]:
+    """Moves the extras of a model to the added fields of the same names, and returns these."""
+    extra = model.__pydantic_extra__
+    names = [name for name in extra if name in added]
+    vars(model).update({name: extra.pop(name) for name in names})
+    return names
+
+
 def _model_default(field: Any) -> Default | str:
     if field.is_required():
         return REQUIRED

@@ -1,5 +1,6 @@
 """Finds the variables inside a class, a function or a web application."""
 
+from collections import Counter
 from enum import EnumType
 from functools import cached_property
 from types import CellType, FunctionType, ModuleType
@@ -10,6 +11,7 @@ from .own import OWN
 from .packages import is_unknown_package
 from .results import CACHED, results_of
 from .shapes import (
+    FUNCTIONS,
     NAMED,
     OBJECT,
     REMADE,
@@ -31,6 +33,8 @@ namespaces: list[tuple[str, str, Any]] = []
 caches: dict[Variable, Any] = {}
 # The variables that an inspection does not list: default arguments, caches, and those of a package's decorator.
 unlisted: set[Variable] = set()
+# The decorated functions with their names. A wrapper precedes the functions that it wraps.
+_decorated: list[tuple[str, FunctionType]] = []
 # Values that are code, although they look like variables.
 ignored: list[Any] = []
 
@@ -93,6 +97,7 @@ def add_inner(file: str, name: str, definition: Any, found: list[Variable]) -> N
             unlisted.update(inner)
     elif type(definition) is FunctionType and _is_recorded(definition, file):
         visited.add(id(definition))
+        _decorated.extend([(name, definition)] if file and wrapped_by(definition) is not None else ())
         inner = _function_variables(file, name, definition)
         unlisted.update(inner if file and definition.__code__.co_filename not in OWN else ())
     elif is_app(type(definition)):
@@ -131,6 +136,21 @@ def wrapped_by(wrapper: Any) -> Any:
         return object.__getattribute__(wrapper, "__wrapped__")
     except AttributeError:
         return None
+
+
+def wrapper_labels() -> dict[Variable, str]:
+    """Labels the variables in the closures of decorators. Unlike a name, a label does not depend on the other decorators."""
+    labels: dict[Variable, str] = {}
+    seen: set[int] = set()
+    for name, function in _decorated:
+        while type(function) in FUNCTIONS and id(function) not in seen and (inner := wrapped_by(function)) is not None:
+            seen.add(id(function))
+            for key, cell in attributes_of(function).items():
+                if id(cell) in cells:
+                    labels.setdefault(cells[id(cell)], f"{name} {function.__code__.co_qualname} {key}")
+            function = inner
+    counts = Counter(labels.values())
+    return {variable: label for variable, label in labels.items() if counts[label] == 1}
 
 
 def _is_recorded(function: FunctionType, file: str) -> bool:

@@ -86,6 +86,8 @@ class Merge:
         self.edited_references: dict[str, tuple[Place, Any]] = {}
         # Ids of the first objects of dropped variables. Stored references follow their edits.
         self.dropped: set[int] = set()
+        # Ids of the first objects that `keep` leaves without their edits in all places, because a copy would miss later changes.
+        self.pinned: Container[int] = ()
         self._claimed: set[int] = set()
         # Ids of the objects whose references need no further comparison.
         self._judged: set[int] = set()
@@ -272,6 +274,11 @@ class Merge:
         self.moved[id(ours)] = (ours, theirs)
         self._claimed.add(id(theirs))
         kind = shapes[type(ours)].kind
+        if id(ours) in self.pinned and kind >= OBJECT and ours is base and not place.is_whole and place.owner is None:
+            if self.base.would_change(ours, theirs, may_gain=False):
+                self._judged.add(id(ours))
+                place = place.at("")
+                place.is_kept = place.is_whole = True
         is_changed = ours is not base or place.is_whole or self.base.has_changed(ours)
         if kind == OPAQUE:
             if is_changed:

@@ -121,6 +121,8 @@ class Import:
         self._old = {name: Old(file, *flags) for name, (file, _, *flags) in zip(names, listed, strict=True)}
         for at in header.get("ids", ()):
             self._old[names[at]].has_ids = True
+        for at, label in header.get("wrappers", ()):
+            self._old[names[at]].label = label
         for at in header.get("idle", ()):
             self._old[names[at]].is_idle = True
         for at in header.get("drawn", ()):
@@ -150,6 +152,8 @@ class Import:
             # A field that the object lacks makes it count as changed.
             count, *rest = base.content(value)
             base.replace(value, [count + 1, " ", *rest[:count], None, *rest[count:]])
+        for model, name in self._classes.declared_extras:
+            _note_written_extra(base, model, name)
         return base
 
     def _adapted(self, value: Any, content: list[Any]) -> list[Any]:
@@ -248,3 +252,12 @@ class Import:
         roots = {key: [value, self._old.get(key, Old()).base] for key, value in self._values.items() if key[0] != "<"}
         for key in move_everywhere(base, roots, old, new):
             self._report.lose(key, "value", f"{key} has a dict with both keys {old} and {new}: convert it in a migration")
+
+
+def _note_written_extra(base: Base, model: Any, name: str) -> None:
+    """Takes a field that was an extra of a model. If a handler has written that extra, the field counts as written."""
+    extra = model.__pydantic_extra__
+    if id(model) in base.objects and (base.has_changed(extra) or id(extra) not in base.objects):
+        if not base.is_unwritten(vars(model)[name], entries_of(split(base.content(extra))[1]).get(name, ABSENT)):
+            first = split(base.content(model))[0] | {name: ABSENT}
+            base.replace(model, [len(first), *first, *first.values()])

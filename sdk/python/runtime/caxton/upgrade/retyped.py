@@ -28,6 +28,11 @@ class Retyped:
                 self._fields.setdefault(cls, {})[name] = types[name]
         return cls in self._fields
 
+    def add(self, cls: Any, name: str) -> None:
+        """Takes a field whose values had no declared type."""
+        if name not in self._fields.get(cls, ()) and name in (types := types_of(cls)):
+            self._fields.setdefault(cls, {})[name] = types[name]
+
     def misfits_of(self, target: Any, final: Callable[[Any], Any]) -> Iterator[tuple[str, str]]:
         """Yields the name of each such field with the end of a sentence. `final` is as for `fits`."""
         cls = type(target)

@@ -5,7 +5,7 @@ from typing import Any
 
 from . import initial
 from .files import assigned, files
-from .inner import is_of_member, namespaces
+from .inner import is_of_member, namespaces, wrapper_labels
 from .shapes import ABSENT, MAPPING, OBJECT, attributes_of, set_attribute, shapes
 from .variable import Variable
 
@@ -51,6 +51,11 @@ class Targets:
         for variable in (*initial.variables, *initial.of_packages):
             self._by_name.setdefault(variable.name, []).append(variable)
         self.used: dict[Variable, str] = {}
+        self._by_label = {label: variable for variable, label in wrapper_labels().items()}
+
+    def of_wrapper(self, key: str, label: str) -> Variable | None:
+        """Finds a variable of a decorator, wherever that now is among the decorators of its function."""
+        return self._use(key, [self._by_label[label]] if label in self._by_label else [])
 
     def exact(self, key: str, file: str, name: str, is_imported: bool) -> Variable | None:
         """Finds a variable that has stayed in its file."""
