@@ -246,6 +246,10 @@ def count():
   const body = "v['store.cache'] = {(): v.pop('old')}; count(); v['made'] = v['made']";
   expect(upgrade(body)).toMatchObject(FINE);
   expect(actor.run("store(), made")).toBe("(['a'], 1)");
+  const reading = actorAfter(old, "old.append('a')");
+  expect(reading.upgrade(next + migration("v['notes'] = v.pop('old') + store()"))).toMatchObject(
+    FINE,
+  );
 });
 
 test("objects with a built-in base get new fields", () => {

@@ -44,6 +44,12 @@ const ARRIVING: Record<string, readonly [...Program, expected: unknown]> = {
     "top",
     [3, 9],
   ],
+  "what was bought from a row that is removed": [
+    "const P = { tea: 1«, cola: 2|» }, bought = []; const buy = (name) => bought.push({ name, cents: P[name] });",
+    `buy("COLA".toLowerCase())`,
+    "bought",
+    [{ name: "cola", cents: 2 }],
+  ],
   "a closure of the top level": [
     `${MEMORY} const one = memory();`,
     "one.add(1)",

@@ -60,6 +60,7 @@ function editedLiterals(old: Sources, next: Sources): ReadonlyMap<string, Litera
     const editOf = (keys: Set<string>): LiteralEdit | undefined => {
       const added = [...(fresh.find((one) => one.isSupersetOf(keys))?.difference(keys) ?? [])];
       if (added.length > 0) return { added: added.join(", ") };
+      if (fresh.some((one) => one.isSupersetOf(keys))) return undefined;
       const [nestedIn] = nestings.find(([, flat]) => flat.isSupersetOf(keys)) ?? [];
       return nestedIn === undefined ? undefined : { nestedIn };
     };

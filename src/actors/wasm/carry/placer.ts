@@ -193,7 +193,8 @@ export class Placer {
   #formProblem(now: Held, fresh: Held): string | undefined {
     const [was, is] = [formOf(this.#sides.actor, now), formOf(this.#sides.next.objects, fresh)];
     // `false` is a usual first value of a variable that is empty.
-    const mayBeEmpty = is === "a boolean" && typeof now !== "number";
+    const mayBeEmpty =
+      [was, is].includes("a boolean") && ![now, fresh].some((one) => typeof one === "number");
     // An object of the top level gets the class that the new code gives it.
     const areObjects = [was, is].every((form) => form?.includes("object"));
     return was && is && was !== is && !mayBeEmpty && !areObjects

@@ -104,7 +104,7 @@ export class Comparison {
       if (arrived === DROPPED) continue;
       if (
         isReplaced &&
-        this.#lostNames.hasValue(place.variable.name, now) &&
+        this.#lostNames.hasValue("variable", place.variable.name, now) &&
         this.#isSameScalar(now, arrived)
       )
         this.#findings.add({ place, problem: "unknown", was, now });
@@ -227,7 +227,10 @@ export class Comparison {
     for (const [i, key] of now.keys.entries()) {
       const value = now.values[i]!;
       const isField = this.#lostNames.hasField(place, now, key) && !isEmpty(value);
-      if (!isField && (place.isOfPackage || !this.#lostNames.hasValue(nameOfKey(key), value)))
+      if (
+        !isField &&
+        (place.isOfPackage || !this.#lostNames.hasValue("field", nameOfKey(key), value))
+      )
         continue;
       const slot = placeIn(place, now, key, before.has(key));
       const isData =

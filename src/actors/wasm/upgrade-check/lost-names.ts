@@ -31,9 +31,11 @@ const SET = new RegExp(
 const PATTERN = /(?<=(?:const|let|var) )\{[^{}]*\}|\{[^{}]*\}(?=[\w$, ]{0,80}\) (?:=>|\{))/g;
 const TESTED = new RegExp(String.raw`(?:[=!]==? |case )${QUOTED}`, "g");
 
-/** `table[name]` and `table[a.name]`, also in Python as `table[a["name"]]`. */
-const LOOKED_UP = new RegExp(
-  String.raw`[\w$]\[(?:[\w$?.]*\.|[\w$.]+\[["'])?(${WORD})(?:["']\])?\]`,
+/** `table[name]`. */
+const VARIABLE_AS_KEY = new RegExp(String.raw`[\w$]\[(${WORD})\]`, "g");
+/** `table[a.name]` and `table[a["name"]]`. */
+const FIELD_AS_KEY = new RegExp(
+  String.raw`[\w$]\[[\w$?.]+(?:\.|\[["'])(${WORD})(?:["']\])?\]`,
   "g",
 );
 
@@ -83,7 +85,7 @@ export class LostNames {
   readonly #values: ReadonlySet<string>;
 
   /** The names of variables and fields whose values the new code uses as keys. */
-  readonly #lookedUp: ReadonlySet<string>;
+  readonly #lookedUp: Readonly<Record<"variable" | "field", ReadonlySet<string>>>;
   /** The keys of literals that the new code has nowhere. */
   readonly #unused: ReadonlySet<string>;
 
@@ -95,7 +97,9 @@ export class LostNames {
     this.added = [...after].filter((name) => !before.has(name));
     const unused = [...before].filter((name) => !after.has(name) && !isQuoted(name));
     this.#unused = new Set(unused);
-    this.#lookedUp = new Set(next.matchAll(LOOKED_UP).map(([, name]) => name!));
+    const keys = (pattern: RegExp): Set<string> =>
+      new Set(next.matchAll(pattern).map(([, name]) => name!));
+    this.#lookedUp = { variable: keys(VARIABLE_AS_KEY), field: keys(FIELD_AS_KEY) };
     this.#fields = new Set([...unused, ...replacedNames(old, next, this.added)]);
     const gone = new Set(
       old
@@ -139,11 +143,11 @@ export class LostNames {
   }
 
   /** Whether a variable or field has a string such as a status or the key of a table, which the new code no longer knows. */
-  hasValue(name: string, value: Value): boolean {
+  hasValue(kind: "variable" | "field", name: string, value: Value): boolean {
     if (typeof value !== "object" || value.type !== "string") return false;
     const text = value.value as string;
     return (
-      (this.#lookedUp.has(name) && this.#unused.has(text)) ||
+      (this.#lookedUp[kind].has(name) && this.#unused.has(text)) ||
       (this.#values.size > 0 && this.#values.has(`${name} ${text}`))
     );
   }

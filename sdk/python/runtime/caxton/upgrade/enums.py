@@ -12,7 +12,7 @@ from typing import Any
 
 from . import initial
 from .classes import Classes
-from .compare import Base, has_parts
+from .compare import Base, has_parts, reachable
 from .files import code_lists, files, instructions, is_own
 from .pairs import entry_step
 from .report import Report
@@ -205,6 +205,7 @@ def _maybe_stored(values: set[str], kept: list[str]) -> set[str]:
         return values
     texts = {value for value in values if value[0] in "'\""}
     numbers = {value for value in values if value[0] in "-0123456789"}
+    others = set() if kept else values - texts - numbers
     for leaf in _stored_leaves(kept):
         text = repr(leaf)
         texts -= {value for value in texts if _has_text(text, value[1:-1])}
@@ -213,7 +214,7 @@ def _maybe_stored(values: set[str], kept: list[str]) -> set[str]:
             numbers.clear()
         if not texts and not numbers:
             break
-    return {value for value in values - texts - numbers if kept or value[0] in "'\"-0123456789"}
+    return values - texts - numbers - others
 
 
 def _has_text(stored: str, text: str) -> bool:
@@ -231,14 +232,6 @@ def _has_number(stored: str) -> bool:
 
 def _stored_leaves(kept: list[str]) -> Iterator[Any]:
     names = {key.rpartition(":")[2] for key in kept}
-    todo = [one.get() for one in initial.all_variables() if one.name in names or one in initial.parked]
-    seen: dict[int, Any] = {}
-    while todo:
-        one = todo.pop()
-        if has_parts(one):
-            if id(one) not in seen:
-                seen[id(one)] = one
-                content = content_of(one)
-                todo += content[1 + content[0] :]
-        elif shapes[type(one)].kind == LEAF and not isinstance(one, Enum):
+    for one in reachable(one.get() for one in initial.all_variables() if one.name in names or one in initial.parked):
+        if shapes[type(one)].kind == LEAF and not isinstance(one, Enum):
             yield one
