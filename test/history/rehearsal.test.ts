@@ -246,7 +246,7 @@ export function onMessage(message) {
       `const rows = []; export function onMessage({ text }) { rows.push(${item}); return rows.map((row) => ${read}).join(); }`;
     await agents.deploy("rows", code("text", "row"));
     for (const text of ["a", "b"]) await ask("rows/a", text);
-    const folder = agents.write("rows", code("text.split(/ /)", "row.join()"));
+    const folder = agents.write("rows", code("Array.of(text)", "row.join()"));
     expect(await agents.ok("agent", "deploy", folder, "--dry-run")).toMatch(
       /after an upgrade just before this turn: .*TypeError/,
     );
