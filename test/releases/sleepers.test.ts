@@ -1,11 +1,13 @@
 /** An actor that has slept through several versions ends like one that was awake. */
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { revisionKey } from "../../src/actors/deploy/agent-registry.ts";
 import { AgentKernel } from "../support/agent-kernel.ts";
+import { until } from "../support/until.ts";
 
 let node: AgentKernel;
 
 beforeAll(async () => {
-  node = await AgentKernel.start();
+  node = await AgentKernel.start(["snapshots.intervalMs=100"]);
 });
 
 afterAll(() => node.stop());
@@ -35,14 +37,14 @@ test("a migration gets the data of the version that it was written for, also aft
   const charge = `{ name: "charge", run(v) { v.sum -= v.fee; } }`;
   const version = (top: string, migrations = "") =>
     [program(`let sum = 0; ${top}`, "sum += 5", "[sum, fee]", migrations)] as const;
-  const later = [1, 2, 3, 4, 5, 6].map((n) => version(`let fee = ${10 * n};`, charge));
+  const later = [0, 1, 2, 3, 4, 5, 6].map((n) => version(`let fee = ${10 * n};`, charge));
   await story("fee", [
     [program("let sum = 0;", "sum += 5", "sum")],
     version("let fee = 2;"),
     ...later,
   ]);
-  await node.restart();
-  await (node.kernel.agents as unknown as { removeUnused(): Promise<void> }).removeUnused();
+  // The first test has the first ids. Its third version is no waypoint, so the second one would be deleted by then.
+  await until(async () => (await node.storage.records.get(revisionKey(3))) === undefined);
   expect(await answers("fee")).toEqual([
     [3, 60],
     [3, 60],

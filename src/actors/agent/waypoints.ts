@@ -2,6 +2,7 @@
  * A migration, a drop or a rename is written for the data of the version that it is deployed over. That version becomes a waypoint:
  * an actor that has slept through it is upgraded to it first, and so ends like one that was awake.
  */
+import { maxOf } from "../../base/collections/long-lists.ts";
 import type { AgentRevision } from "./agent-revision.ts";
 
 /** Actors of the revisions up to `newestId` pass the revision `id`. The two differ if a rollback has led to the waypoint. */
@@ -24,7 +25,7 @@ export function waypointsAfter(
   );
   const isWaypoint =
     migrations !== undefined && (hasMore("lineage") || hasMore("migrations") || endsKeep === true);
-  return isWaypoint ? [...waypoints, [id, Math.max(id, ...rolledBack)]] : before.waypoints;
+  return isWaypoint ? [...waypoints, [id, maxOf(rolledBack, id)]] : before.waypoints;
 }
 
 /** Returns the ids of the revisions that an actor of the revision `from` passes, in their order. */
