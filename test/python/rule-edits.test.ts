@@ -241,7 +241,9 @@ def count():
     made += 1`);
   const actor = actorAfter(old, "old.append('a'); count()");
   const upgrade = (body: string) => actor.upgrade(next + migration(body));
-  expect(() => upgrade("store().extend(v.pop('old'))")).toThrow("['store.cache'] = {(): value}");
+  expect(() => upgrade("store().extend(map(len, v.pop('old')))")).toThrow(
+    "['store.cache'] = {(): value}",
+  );
   expect(() => upgrade("add(v.pop('old'))")).toThrow("changes the global notes");
   const body = "v['store.cache'] = {(): v.pop('old')}; count(); v['made'] = v['made']";
   expect(upgrade(body)).toMatchObject(FINE);

@@ -193,8 +193,8 @@ export class Placer {
   #formProblem(now: Held, fresh: Held): string | undefined {
     const [was, is] = [formOf(this.#sides.actor, now), formOf(this.#sides.next.objects, fresh)];
     // `false` is a usual first value of a variable that is empty.
-    const mayBeEmpty =
-      [was, is].includes("a boolean") && ![now, fresh].some((one) => typeof one === "number");
+    const isFalse = was === "a boolean" && (now as Plain).low === 0 && typeof fresh !== "number";
+    const mayBeEmpty = isFalse || (is === "a boolean" && typeof now !== "number");
     // An object of the top level gets the class that the new code gives it.
     const areObjects = [was, is].every((form) => form?.includes("object"));
     return was && is && was !== is && !mayBeEmpty && !areObjects

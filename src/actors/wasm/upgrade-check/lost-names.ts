@@ -39,6 +39,9 @@ const FIELD_AS_KEY = new RegExp(
   "g",
 );
 
+/** `name = a.name` and `name = a["name"]`. */
+const COPY_OF_FIELD = new RegExp(String.raw`(?<![\w$.])(${WORD}) = [\w$?.]+(?:\.|\[["'])\1\b`, "g");
+
 function namesIn(source: string): Set<string> {
   return new Set(source.matchAll(FIELD).map((match) => match.slice(1).find(Boolean)!));
 }
@@ -99,7 +102,10 @@ export class LostNames {
     this.#unused = new Set(unused);
     const keys = (pattern: RegExp): Set<string> =>
       new Set(next.matchAll(pattern).map(([, name]) => name!));
-    this.#lookedUp = { variable: keys(VARIABLE_AS_KEY), field: keys(FIELD_AS_KEY) };
+    const variable = keys(VARIABLE_AS_KEY);
+    const unpacked = next.match(PATTERN)?.flatMap((one) => one.split(/[^\w$]+/)) ?? [];
+    const ofFields = new Set([...unpacked, ...keys(COPY_OF_FIELD)]).intersection(variable);
+    this.#lookedUp = { variable, field: keys(FIELD_AS_KEY).union(ofFields) };
     this.#fields = new Set([...unused, ...replacedNames(old, next, this.added)]);
     const gone = new Set(
       old

@@ -197,21 +197,6 @@ def has_parts(value: Any) -> bool:
     return cls in FUNCTIONS or (shapes[cls].kind > REMADE and cls is not Missing and cls is not object)
 
 
-def reachable(values: Iterable[Any]) -> Iterator[Any]:
-    """Yields the values and all their parts, each once."""
-    todo = [*values]
-    seen: dict[int, Any] = {}
-    while todo:
-        one = todo.pop()
-        if id(one) in seen:
-            continue
-        seen[id(one)] = one
-        yield one
-        if has_parts(one):
-            content = content_of(one)
-            todo += content[1 + content[0] :]
-
-
 def is_iterator(value: Any) -> bool:
     return shapes[type(value)].kind == OPAQUE and hasattr(type(value), "__next__")
 

@@ -12,7 +12,7 @@ from typing import Any
 
 from . import initial
 from .classes import Classes
-from .compare import Base, has_parts, reachable
+from .compare import Base, has_parts
 from .files import code_lists, files, instructions, is_own
 from .pairs import entry_step
 from .report import Report
@@ -232,6 +232,14 @@ def _has_number(stored: str) -> bool:
 
 def _stored_leaves(kept: list[str]) -> Iterator[Any]:
     names = {key.rpartition(":")[2] for key in kept}
-    for one in reachable(one.get() for one in initial.all_variables() if one.name in names or one in initial.parked):
-        if shapes[type(one)].kind == LEAF and not isinstance(one, Enum):
+    todo = [one.get() for one in initial.all_variables() if one.name in names or one in initial.parked]
+    seen: dict[int, Any] = {}
+    while todo:
+        one = todo.pop()
+        if has_parts(one):
+            if id(one) not in seen:
+                seen[id(one)] = one
+                content = content_of(one)
+                todo += content[1 + content[0] :]
+        elif shapes[type(one)].kind == LEAF and not isinstance(one, Enum):
             yield one

@@ -6,7 +6,7 @@ from types import CodeType, FunctionType, ModuleType
 from typing import Any
 
 from . import initial
-from .compare import reachable
+from .compare import is_equal
 from .files import nested_codes, rebound_by
 from .inner import caches
 from .results import unrecorded_results
@@ -78,7 +78,7 @@ def run(name: str, migration: Migration, variables: dict[str, Any]) -> set[str]:
     Watched.read = None
     replaced = {key for key in (*variables, *watched) if watched.get(key, ABSENT) is not variables.get(key, ABSENT)}
     assigned = {str(key).rpartition(":")[2] for key in replaced | watched.assigned if key in watched}
-    removed = [variables[key] for key in replaced if key in variables]
+    has_removed = any(key not in watched for key in replaced)
     variables.clear()
     variables.update(watched)
     if type(result) is dict:
@@ -88,10 +88,10 @@ def run(name: str, migration: Migration, variables: dict[str, Any]) -> set[str]:
     for one in initial.variables:
         # A constructor may count its objects, and a client may fill its caches.
         is_exempt = one in changed or one.name in assigned or shapes[type(one.initial)].is_definition
-        if (is_exempt and one.name not in used) or not _is_changed(one, given):
-            continue
-        if one.name in used or one.get() is not one.initial or _has_taken(one, removed, variables):
-            raise TypeError((_fills_cache if one in caches else _changes_global)(name, one.name))
+        # A function may keep its results in a dict.
+        is_exempt |= type(one.initial) is dict and one not in caches and one.get() is one.initial and not has_removed
+        if (one.name in used or not is_exempt) and _is_changed(one, given):
+            raise TypeError((_changes_result if one in caches else _changes_global)(name, one.name))
     return read | replaced
 
 
@@ -100,23 +100,15 @@ def _is_changed(variable: Variable, given: set[int]) -> bool:
     if variable.initial is ABSENT:
         return False
     results = unrecorded_results(caches[variable]) if variable in caches else ()
-    if not all(is_immutable(one) or shapes[type(one)].is_definition for one in results):
+    if not all(is_immutable(one) or shapes[type(one)].is_definition or is_equal(one, again()) for one, again in results):
         return True
     return variable.get() is not variable.initial or (id(variable.initial) not in given and any(variable.changed_objects()))
 
 
-def _has_taken(variable: Variable, removed: list[Any], variables: dict[str, Any]) -> bool:
-    """Whether data has moved from the migration's dict into the new top level. Otherwise a call has only filled a cache."""
-    moved = {id(one) for one in reachable(removed) if one is not None and not isinstance(one, (int, float))}
-    moved -= {*map(id, reachable(variables.values()))}
-    held = unrecorded_results(caches[variable]) if variable in caches else [variable.initial]
-    return not moved.isdisjoint(map(id, reachable(held)))
-
-
-def _fills_cache(migration: str, name: str) -> str:
+def _changes_result(migration: str, name: str) -> str:
     function = name.removesuffix(".cache")
-    fix = f"Set variables[{name!r}] = {{(): value}}, with the arguments as the key."
-    return f"the migration {migration} moves data into a result of {function}, where it would be lost. {fix}"
+    fix = f"Set variables[{name!r}] = {{(): value}}, with the arguments as the key. To only read, call {function}.__wrapped__()."
+    return f"the migration {migration} may have changed a result of {function}, which would be lost. {fix}"
 
 
 def _codes(migration: Migration) -> list[CodeType]:
@@ -125,7 +117,7 @@ def _codes(migration: Migration) -> list[CodeType]:
 
 def _changes_global(migration: str, name: str) -> str:
     fix = (
-        f"Change variables[{name!r}], in the dict that it gets. A function that it calls sees only the first value: "
-        f"if that may change the global, assign variables[{name!r}] the value that the actor shall have."
+        f"Change variables[{name!r}], in the dict that it gets. A called function sees only the global's initial value. "
+        f"If it changes the global, also set variables[{name!r}] to the value that the actor should have."
     )
     return f"the migration {migration} changes the global {name}, which does not have the actor's data yet. {fix}"
