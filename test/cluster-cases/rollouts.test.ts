@@ -44,11 +44,13 @@ test.each(["the leader", "the node that drives it"])(
     const { rollout } = await client.releases.getRollout({ namespace: "default", name: "tally" });
     expect(rollout).toMatchObject({ state: "rolled-back", step: 1 });
     await expect.poll(labels).toEqual(["A"]);
-    // The bad version is the second revision.
-    const isInFirstStep = (key: number) =>
-      isInCanary(hashAddressText(`default/tally/${key}`), 2, FIRST_PERCENT);
     const reached = [...load.reached.get("bad")!];
-    expect(reached.filter((key) => !isInFirstStep(key))).toEqual([]);
+    // The id of the bad revision chooses the keys. It is 2, unless the client has had to repeat a deployment.
+    const isInFirstStep = (id: number) =>
+      reached.every((key) =>
+        isInCanary(hashAddressText(`default/tally/${key}`), id, FIRST_PERCENT),
+      );
+    expect([2, 3, 4, 5].filter(isInFirstStep)).toHaveLength(1);
     expect(reached.length / KEYS).toBeCloseTo(FIRST_PERCENT / 100, 1);
 
     await deployTally(client, "tally", { label: "B", spec: { upgrade } });
