@@ -45,7 +45,7 @@ test.each(["the leader", "the node that drives it"])(
     expect(rollout).toMatchObject({ state: "rolled-back", step: 1 });
     await expect.poll(labels).toEqual(["A"]);
     const reached = [...load.reached.get("bad")!];
-    // The id of the bad revision chooses the keys. It is 2, unless the client has had to repeat a deployment.
+    // The id of the bad revision chooses the keys. It is 2, unless the client has had to retry a deployment.
     const isInFirstStep = (id: number) =>
       reached.every((key) =>
         isInCanary(hashAddressText(`default/tally/${key}`), id, FIRST_PERCENT),

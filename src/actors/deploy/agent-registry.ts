@@ -8,7 +8,7 @@
  * 4. On storage that several nodes share, a revision is marked while its deployment is in flight, so that no other node deletes it.
  */
 import { invariant } from "../../base/assert.ts";
-import { maxOf } from "../../base/collections/long-lists.ts";
+import { maxOf, minOf } from "../../base/collections/long-lists.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
 import { hasAgentsOutside } from "../../base/reserved-share.ts";
 import type { Storage } from "../../storage/index.ts";
@@ -232,7 +232,7 @@ export class AgentRegistry {
       (id) => this.revisions.get(id)?.agent ?? this.retired.agentOf(id),
     );
     return this.all().flatMap((record) => {
-      const oldest = byAgent.get(fullName(record))?.reduce((a, b) => Math.min(a, b)) ?? Infinity;
+      const oldest = minOf(byAgent.get(fullName(record)) ?? []);
       return revisionsOf(record).flatMap((id) => waypointsFrom(oldest, this.revision(id)));
     });
   }

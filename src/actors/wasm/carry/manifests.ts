@@ -46,9 +46,10 @@ export class Manifests {
     const { objects, index } = first;
     const found = new Set(
       writes.changes.keys().filter((one) => {
-        const place = placeIn(writes.placeOf(one), writes.refOf(one), 0);
+        const home = writes.placeOf(one);
+        const place = placeIn(home, writes.refOf(one), 0);
         const isCache = holdsNoData(this.#owners.of(place)?.origin ?? "");
-        return !isCache && !objects.isCode(index.refs[one]!) && this.isDropped(place.parent!);
+        return !isCache && !objects.isCode(index.refs[one]!) && this.isDropped(home);
       }),
     );
     for (const one of found)

@@ -58,9 +58,11 @@ function editedLiterals(old: Sources, next: Sources): ReadonlyMap<string, Litera
     const fresh = [...next.literals.difference(old.literals)].map(keysOf);
     const nestings = next.flattened.filter(([field]) => !old.setFields.has(field));
     const editOf = (keys: Set<string>): LiteralEdit | undefined => {
-      const added = [...(fresh.find((one) => one.isSupersetOf(keys))?.difference(keys) ?? [])];
-      if (added.length > 0) return { added: added.join(", ") };
-      if (fresh.some((one) => one.isSupersetOf(keys))) return undefined;
+      const larger = fresh.find((one) => one.isSupersetOf(keys));
+      if (larger !== undefined) {
+        const added = [...larger.difference(keys)];
+        return added.length > 0 ? { added: added.join(", ") } : undefined;
+      }
       const [nestedIn] = nestings.find(([, flat]) => flat.isSupersetOf(keys)) ?? [];
       return nestedIn === undefined ? undefined : { nestedIn };
     };

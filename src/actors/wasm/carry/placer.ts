@@ -192,7 +192,7 @@ export class Placer {
 
   #formProblem(now: Held, fresh: Held): string | undefined {
     const [was, is] = [formOf(this.#sides.actor, now), formOf(this.#sides.next.objects, fresh)];
-    // `false` is a usual first value of a variable that is empty.
+    // A stored `false`, and a boolean as the new first value, may only say that the variable is empty.
     const isFalse = was === "a boolean" && (now as Plain).low === 0 && typeof fresh !== "number";
     const mayBeEmpty = isFalse || (is === "a boolean" && typeof now !== "number");
     // An object of the top level gets the class that the new code gives it.

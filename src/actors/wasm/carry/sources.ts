@@ -82,11 +82,12 @@ export class Sources {
       const keys = keysOf(node);
       if (keys !== undefined) this.literals.add(keys);
       for (const one of flattenedIn(node)) this.flattened.push(one);
-      this.storedForms.add(way.slice(WRAPPER_DEPTH));
+      const inBundle = way.slice(WRAPPER_DEPTH);
+      this.storedForms.add(inBundle);
       if (node.type === "AssignmentExpression" && isNamedMember(node.left))
         this.assignedMembers.add(nameOf(node.left));
       if (isNamedMember(node)) this.members.add(nameOf(node));
-      else if (way.length > WRAPPER_DEPTH) this.firstUses.add(way.slice(WRAPPER_DEPTH));
+      else if (inBundle.length > 0) this.firstUses.add(inBundle);
     });
     this.firstUses.finish();
     for (const name of [
