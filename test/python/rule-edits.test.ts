@@ -232,7 +232,8 @@ test.each([
 test("a migration fails if a function that it calls changes the new top level", () => {
   const [old, next] = versions(`import functools
 «old = []|»
-notes, made = [], 0
+notes, made, by = [], 0, {}
+def index(items): by.update(dict.fromkeys(items))
 @functools.cache
 def store(): return []
 def add(items): notes.extend(items)
@@ -245,6 +246,7 @@ def count():
     "['store.cache'] = {(): value}",
   );
   expect(() => upgrade("add(v.pop('old'))")).toThrow("changes the global notes");
+  expect(() => upgrade("index(v['old']); v['old'] = []")).toThrow("changes the global by");
   const body = "v['store.cache'] = {(): v.pop('old')}; count(); v['made'] = v['made']";
   expect(upgrade(body)).toMatchObject(FINE);
   expect(actor.run("store(), made")).toBe("(['a'], 1)");

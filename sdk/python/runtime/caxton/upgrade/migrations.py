@@ -78,7 +78,6 @@ def run(name: str, migration: Migration, variables: dict[str, Any]) -> set[str]:
     Watched.read = None
     replaced = {key for key in (*variables, *watched) if watched.get(key, ABSENT) is not variables.get(key, ABSENT)}
     assigned = {str(key).rpartition(":")[2] for key in replaced | watched.assigned if key in watched}
-    has_removed = any(key not in watched for key in replaced)
     variables.clear()
     variables.update(watched)
     if type(result) is dict:
@@ -88,8 +87,6 @@ def run(name: str, migration: Migration, variables: dict[str, Any]) -> set[str]:
     for one in initial.variables:
         # A constructor may count its objects, and a client may fill its caches.
         is_exempt = one in changed or one.name in assigned or shapes[type(one.initial)].is_definition
-        # A function may keep its results in a dict.
-        is_exempt |= type(one.initial) is dict and one not in caches and one.get() is one.initial and not has_removed
         if (one.name in used or not is_exempt) and _is_changed(one, given):
             raise TypeError((_changes_result if one in caches else _changes_global)(name, one.name))
     return read | replaced
