@@ -229,33 +229,6 @@ test.each([
   expect(actor.upgrade(code)).toMatchObject(FINE);
 });
 
-test("a migration fails if a function that it calls changes the new top level", () => {
-  const [old, next] = versions(`import functools
-«old = []|»
-notes, made, by = [], 0, {}
-def index(items): by.update(dict.fromkeys(items))
-@functools.cache
-def store(): return []
-def add(items): notes.extend(items)
-def count():
-    global made
-    made += 1`);
-  const actor = actorAfter(old, "old.append('a'); count()");
-  const upgrade = (body: string) => actor.upgrade(next + migration(body));
-  expect(() => upgrade("store().extend(map(len, v.pop('old')))")).toThrow(
-    "['store.cache'] = {(): value}",
-  );
-  expect(() => upgrade("add(v.pop('old'))")).toThrow("changes the global notes");
-  expect(() => upgrade("index(v['old']); v['old'] = []")).toThrow("changes the global by");
-  const body = "v['store.cache'] = {(): v.pop('old')}; count(); v['made'] = v['made']";
-  expect(upgrade(body)).toMatchObject(FINE);
-  expect(actor.run("store(), made")).toBe("(['a'], 1)");
-  const reading = actorAfter(old, "old.append('a')");
-  expect(reading.upgrade(next + migration("v['notes'] = v.pop('old') + store()"))).toMatchObject(
-    FINE,
-  );
-});
-
 test("objects with a built-in base get new fields", () => {
   const bases = ["Exception", "str", "int", "float", "dict", "list", "set"];
   const classes = bases.map(

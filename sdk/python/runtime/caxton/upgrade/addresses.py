@@ -1,14 +1,12 @@
 """Finds keys that are results of `id`. The objects have other ids in the new version, so such a key would find nothing."""
 
 import gc
-import opcode
 from collections.abc import Iterator
-from itertools import accumulate
 from types import CodeType, FunctionType
 from typing import Any
 
 from .classes import Missing
-from .files import code_lists, files, instructions, mentioned
+from .files import consumer_of, instructions, mentioned, own_codes
 from .shapes import ATOMS, MAPPING, OPAQUE, SET, add_items, items_of, shapes
 from .variable import Variable
 
@@ -19,7 +17,7 @@ _WITHOUT_IDENTITY = ATOMS - {str, bytes}
 
 def replace_ids(variables: list[Variable]) -> list[Variable]:
     """Call it before an export. Returns the variables with such keys, which then are the new ids for a migration to read."""
-    codes = (code for file in files.values() for code in code_lists[file.module.__name__] if "id" in code.co_names)
+    codes = (code for code in own_codes() if "id" in code.co_names)
     uses = [use for code in codes for use in _uses_of_id(code)]
     if not uses:
         return []
@@ -54,8 +52,7 @@ def _uses_of_id(code: CodeType) -> Iterator[bool]:
     steps = [step[1:] for step in instructions(code)]
     names = [code.co_names[argument >> 1] if operation == "LOAD_GLOBAL" else "" for operation, argument in steps]
     for start in (at for at, name in enumerate(names) if name == "id"):
-        depths = accumulate(opcode.stack_effect(opcode.opmap[operation], argument) for operation, argument in steps[start:])
-        end = next((at for at, depth in enumerate(depths, start) if depth <= 1), start)
+        end = consumer_of(steps, start, 0)
         after = steps[end + 1][0] if steps[end][0] == "CALL" else ""
         is_unused = after == "RETURN_VALUE" and code.co_name.isidentifier() and code.co_name not in mentioned
         is_shown = after.startswith(("FORMAT_", "CONVERT_")) or (after == "CALL" and names[start - 1] in ("hex", "print", "str"))

@@ -22,6 +22,7 @@ from .pairs import Pair, Place, Slots
 from .report import Report
 from .retyped import misfit_of_global
 from .shapes import ABSENT, COMPOSITE, MAPPING, NAMED, is_immutable, items_of, shapes
+from .side_effects import Effects, refuse_overwritten
 from .successors import ANY_CLASS, ANY_FUNCTION, guess_new_field, guess_successor, may_have_successor
 from .survey import Losses, Survey
 from .targets import Field, Targets, names_of
@@ -73,7 +74,9 @@ class Assignment:
         # The dropped variables that still held their first objects.
         self._dropped: list[str] = []
 
-    def run(self, replaced: Container[int], stale: Container[str], forms: FormChanges, members: EditedMembers) -> None:
+    def run(
+        self, replaced: Container[int], stale: Container[str], forms: FormChanges, members: EditedMembers, effects: Effects
+    ) -> None:
         """`replaced` is as for `Merge`, and `stale` has the cached functions and properties whose code is edited."""
         old, values = self._old, self._values
         for key in old:
@@ -91,9 +94,10 @@ class Assignment:
             if key in changed and not package_in(key):
                 self._judge_stored(key, forms, members)
         merge = self._merge(targets, replaced, stale)
+        refuse_overwritten(effects, [targets[key] for key in self._written(changed)], merge.pairs.values())
         parked = self._account(targets, changed, merge)
         survey = Survey(merge, self._classes, self._drop, self._is_rollback)
-        self._settle(merge, survey)
+        self._settle(merge, survey, effects)
         for key in parked:
             survey.of_value(values[key], Place(key))
         for key in [key for key in self._places if key in changed and targets[key] in caches and targets[key].name in stale]:
@@ -106,6 +110,8 @@ class Assignment:
                 self._report.lose(key, "value", key + text)
         merge.apply()
         survey.redirect()
+        for variable in effects:
+            variable.put(survey.final(variable.get()))
         self._put(targets, merge, survey)
         for key, variable in parked.items():
             variable.put(survey.final(values[key]))
@@ -114,6 +120,9 @@ class Assignment:
         self._list_added({*targets.values()})
         # The check does not follow a variable into an object.
         self._report.migrated += [old[key].first_name for key, target in targets.items() if type(target) is Field]
+
+    def _written(self, changed: set[str]) -> list[str]:
+        return [key for key in self._places if key in changed or key not in self._slots.unwritten]
 
     def _judge_stored(self, key: str, forms: FormChanges, members: EditedMembers) -> None:
         find = partial(find_written, self._base, key, self._values[key], self._old[key].base)
@@ -243,7 +252,7 @@ class Assignment:
             field = guess_new_field(old, self._classes.old_paths) if self._old[key].is_idle and not dot else None
             self._report.lose(key, "gone", "", guess_successor(key, old, names) or field)
 
-    def _settle(self, merge: Merge, survey: Survey) -> None:
+    def _settle(self, merge: Merge, survey: Survey, effects: Effects) -> None:
         """Reports what is lost. The state of packages that can't be carried is left out: the check knows the caches."""
         report = self._report
         lost: Losses = {}
@@ -273,6 +282,8 @@ class Assignment:
                 else:
                     way = f". If {place.package} has only caches, list it in spec.upgrade.caches" * bool(place.package)
                     lost = {loss: path + way * (loss[0] == "value") for loss, path in found.items()} | lost
+        for variable in effects:
+            lost |= survey.of_value(variable.get(), Place(variable.name))
         constants = self._name_constants(merge)
         failed = (failed | {package_in(place.name) for _, place, _ in merge.conflicts}) - {""}
         # The check has no first state of these.

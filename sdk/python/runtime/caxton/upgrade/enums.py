@@ -13,7 +13,7 @@ from typing import Any
 from . import initial
 from .classes import Classes
 from .compare import Base, has_parts
-from .files import code_lists, files, instructions, is_own
+from .files import files, instructions, is_own, locals_of, own_codes
 from .pairs import entry_step
 from .report import Report
 from .shapes import LEAF, MAPPING, OPAQUE, content_of, entries_of, is_immutable, shapes, split, text_of
@@ -119,12 +119,11 @@ class EditedMembers:
 
 def _loads(names: Container[str]) -> Iterator[tuple[CodeType, str, int, bool]]:
     """Yields the instructions that load one of these names, each with whether that is an attribute of `self`."""
-    for code in (code for file in files.values() for code in code_lists[file.module.__name__]):
+    for code in own_codes():
         steps = instructions(code) if any(name in names for name in code.co_names) else ()
         for (_, before, local), (_, operation, argument) in pairwise(steps):
             if operation in ("LOAD_GLOBAL", "LOAD_ATTR") and code.co_names[argument >> 1] in names:
-                is_first = "LOAD_FAST" in before and (local & 15 if before.count("FAST") == 2 else local) == 0
-                yield code, operation, argument, is_first and code.co_varnames[0] == "self"
+                yield code, operation, argument, locals_of(code, before, local)[1][-1:] == ["self"]
 
 
 def _gives_values(cls: Any) -> bool:

@@ -7,7 +7,7 @@ from types import CodeType
 from typing import Any
 
 from .branches import conditional_offsets
-from .files import instructions, is_own
+from .files import instructions, is_own, locals_of
 from .shapes import ATOMS, attributes_of, defaults_of, shapes
 
 # Makes the default of a field for an object.
@@ -87,8 +87,7 @@ def _called_on_self(code: CodeType, cls: Any) -> Iterator[str]:
         if operation == "LOAD_SUPER_ATTR":
             yield code.co_names[argument >> 2]
         elif operation == "LOAD_ATTR" and (argument & 1 or after == "PUSH_NULL"):
-            is_local = "LOAD_FAST" in before or before == "LOAD_DEREF"
-            is_self = is_local and (loaded & 15 if before.count("FAST") == 2 else loaded) == 0
+            is_self = locals_of(code, before, loaded)[1][-1:] == [*code.co_varnames[:1]]
             if is_self or (before == "LOAD_GLOBAL" and any(one.__name__ == code.co_names[loaded >> 1] for one in cls.__mro__)):
                 yield code.co_names[argument >> 1]
 

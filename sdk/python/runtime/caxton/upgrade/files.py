@@ -140,6 +140,29 @@ def nested_codes(outer: CodeType) -> list[CodeType]:
     return codes[1:]
 
 
+def own_codes() -> Iterator[CodeType]:
+    return (code for file in files.values() for code in code_lists[file.module.__name__])
+
+
+def locals_of(code: CodeType, operation: str, argument: int) -> tuple[list[str], list[str]]:
+    """Returns the names that an instruction stores, and those that it then loads."""
+    if "_FAST" not in operation and "_DEREF" not in operation:
+        return [], []
+    indexes = divmod(argument, 16) if operation.count("FAST") == 2 else [argument]
+    names = [code._varname_from_oparg(at) for at in indexes]  # type: ignore[attr-defined]
+    stored = operation.count("STORE")
+    return names[:stored], names[stored:]
+
+
+def consumer_of(steps: list[tuple[str, int]], start: int, depth: int) -> int:
+    """Returns the index of the step that takes the value which is `depth` places down the stack at `start`."""
+    for at, (operation, argument) in enumerate(steps[start:], start):
+        depth += opcode.stack_effect(opcode.opmap[operation], argument)
+        if depth <= 1:
+            return at
+    return start
+
+
 def rebound_by(code: CodeType) -> list[str]:
     return [code.co_names[argument] for _, operation, argument in instructions(code) if operation == "STORE_GLOBAL"]
 

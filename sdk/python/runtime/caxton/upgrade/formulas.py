@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from .branches import conditional_offsets
 from .fields import AFTER_INIT
-from .files import assigned, code_lists, files, instructions, is_own, mentioned
+from .files import assigned, files, instructions, is_own, mentioned, own_codes
 from .purity import is_constant, is_pure
 from .shapes import ABSENT, attributes_of, parameters_of, set_attribute
 
@@ -95,7 +95,7 @@ def _is_stored_once(cls: Any, field: str) -> bool:
 
 @cache
 def _store_counts() -> Counter[str]:
-    return Counter(name for file in files.values() for code in code_lists[file.module.__name__] for name in _stored_by(code))
+    return Counter(name for code in own_codes() for name in _stored_by(code))
 
 
 def _formula(method: FunctionType, name: str) -> Formula | None:

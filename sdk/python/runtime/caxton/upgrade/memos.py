@@ -14,7 +14,7 @@ from . import initial
 from .closures import Closure, constant_text
 from .compare import Base, has_parts
 from .fields import plain_defaults
-from .files import code_lists, files, instructions, is_own
+from .files import instructions, is_own, own_codes
 from .inner import caches, namespaces
 from .packages import is_made_again
 from .results import function_of
@@ -37,7 +37,7 @@ Step = tuple[CodeType, str, int]
 def fingerprints() -> dict[str, int]:
     """Returns one for each cached function (`get_store.cache`) and property (`Chat.prompt`) of the author, and for each global
     or attribute that a function assigns after it has tested it (`graph`). See also `ORDER`."""
-    functions = [code for file in files.values() for code in code_lists[file.module.__name__] if code.co_flags & _IS_FUNCTION]
+    functions = [code for code in own_codes() if code.co_flags & _IS_FUNCTION]
     steps = {name: _steps(code) for name, function in _cached() if (code := getattr(function, "__code__", None))}
     for code in functions:
         for name, making in _made_on_demand(code):

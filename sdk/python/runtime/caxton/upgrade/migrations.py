@@ -5,13 +5,9 @@ from collections.abc import Callable
 from types import CodeType, FunctionType, ModuleType
 from typing import Any
 
-from . import initial
-from .compare import is_equal
 from .files import nested_codes, rebound_by
-from .inner import caches
-from .results import unrecorded_results
-from .shapes import ABSENT, is_immutable, shapes
-from .variable import Variable
+from .shapes import ABSENT
+from .side_effects import SideEffects, changes_global
 from .watched import Watched
 
 Migration = Callable[[dict[str, Any]], object]
@@ -46,7 +42,7 @@ def _checked(listed: object, items: list[Any]) -> dict[str, Migration]:
             raise TypeError(f"the migration {name} must not be async or a generator")
         for code in _codes(migration):
             for assigned in rebound_by(code):
-                raise TypeError(_changes_global(name, assigned))
+                raise TypeError(changes_global(name, assigned))
         if name in found:
             raise ValueError(f"two migrations have the name {name}. Actors record the names, so each needs its own.")
         found[name] = migration
@@ -64,57 +60,33 @@ def check_order(done: list[str], names: list[str], is_rollback: bool) -> None:
     raise ValueError(f"the actor has run the migrations [{', '.join(done)}], but this version has [{', '.join(names)}]. {fix}")
 
 
-def run(name: str, migration: Migration, variables: dict[str, Any]) -> set[str]:
+def run(name: str, migration: Migration, variables: dict[str, Any], effects: SideEffects) -> set[str]:
     """Returns the names of the variables that it has used."""
     watched = Watched(variables)
-    # The default of a new field may have changed these.
-    changed = {one for one in initial.variables if _is_changed(one, set())}
+    named = {one for code in _codes(migration) for one in code.co_names}
     read = Watched.read = set()
     try:
-        result = migration(watched)
+        with effects.watching():
+            result = migration(watched)
+        Watched.read = None
+        replaced = {key for key in (*variables, *watched) if watched.get(key, ABSENT) is not variables.get(key, ABSENT)}
+        variables.clear()
+        variables.update(watched)
+        # This hashes keys, which may run the author's code.
+        problem = effects.settle(name, variables, named, _plain((replaced | watched.assigned) & watched.keys()), _plain(read))
     except Exception as error:
         error.add_note(f"(in the migration {name})")
         raise
-    Watched.read = None
-    replaced = {key for key in (*variables, *watched) if watched.get(key, ABSENT) is not variables.get(key, ABSENT)}
-    assigned = {str(key).rpartition(":")[2] for key in replaced | watched.assigned if key in watched}
-    variables.clear()
-    variables.update(watched)
     if type(result) is dict:
         raise TypeError(f"the migration {name} returns a dict. It must change the dict that it gets.")
-    used = {one for code in _codes(migration) for one in code.co_names}
-    given = {*map(id, variables.values())}
-    for one in initial.variables:
-        # A constructor may count its objects, and a client may fill its caches.
-        is_exempt = one in changed or one.name in assigned or shapes[type(one.initial)].is_definition
-        if (one.name in used or not is_exempt) and _is_changed(one, given):
-            raise TypeError((_changes_result if one in caches else _changes_global)(name, one.name))
+    if problem:
+        raise TypeError(problem)
     return read | replaced
 
 
-def _is_changed(variable: Variable, given: set[int]) -> bool:
-    """Takes a variable of the new code, and the ids of the values in the migration's dict."""
-    if variable.initial is ABSENT:
-        return False
-    results = unrecorded_results(caches[variable]) if variable in caches else ()
-    if not all(is_immutable(one) or shapes[type(one)].is_definition or is_equal(one, again()) for one, again in results):
-        return True
-    return variable.get() is not variable.initial or (id(variable.initial) not in given and any(variable.changed_objects()))
-
-
-def _changes_result(migration: str, name: str) -> str:
-    function = name.removesuffix(".cache")
-    fix = f"Set variables[{name!r}] = {{(): value}}, with the arguments as the key. To only read, call {function}.__wrapped__()."
-    return f"the migration {migration} may have changed a result of {function}, which would be lost. {fix}"
+def _plain(keys: set[Any]) -> set[str]:
+    return {str(key).rpartition(":")[2] for key in keys}
 
 
 def _codes(migration: Migration) -> list[CodeType]:
     return [migration.__code__, *nested_codes(migration.__code__)] if type(migration) is FunctionType else []
-
-
-def _changes_global(migration: str, name: str) -> str:
-    fix = (
-        f"Change variables[{name!r}], in the dict that it gets. A called function sees only the global's initial value. "
-        f"If it changes the global, also set variables[{name!r}] to the value that the actor should have."
-    )
-    return f"the migration {migration} changes the global {name}, which does not have the actor's data yet. {fix}"

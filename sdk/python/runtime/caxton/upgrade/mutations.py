@@ -3,7 +3,7 @@
 from typing import Any
 
 from .fields import AFTER_INIT
-from .files import code_lists, files, instructions
+from .files import instructions, own_codes
 from .shapes import MAPPING, OBJECT, attributes_of, shapes
 
 _MUTATORS = ("add", "append", "appendleft", "clear", "discard", "extend", "insert", "pop", "popleft", "remove", "update")
@@ -12,7 +12,7 @@ _MUTATORS = ("add", "append", "appendleft", "clear", "discard", "extend", "inser
 def changed_names() -> set[Any]:
     """Returns the attributes and keys that functions assign or change in place, as in `row["items"].append(item)`."""
     found: set[Any] = set()
-    for code in (code for file in files.values() for code in code_lists[file.module.__name__]):
+    for code in own_codes():
         steps = [step[1:] for step in instructions(code)] if code.co_name not in ("<module>", "__init__", *AFTER_INIT) else []
         for (operation, argument), (second, name), (third, loaded) in zip(steps, steps[1:], [*steps[2:], ("", 0)], strict=False):
             is_mutated = third == "LOAD_ATTR" and code.co_names[loaded >> 1] in _MUTATORS

@@ -6,7 +6,7 @@ from types import CodeType
 from typing import Any
 
 from .compare import Base, has_parts, is_equal
-from .files import code_lists, files, instructions
+from .files import instructions, own_codes
 from .keys import last_name, name_of
 from .shapes import ATOMS, LEAF, MAPPING, OBJECT, content_of, entries_of, shapes, split, text_of
 
@@ -18,7 +18,7 @@ _TEST = r"@(\w+) (?:TO_BOOL|BUILD_LIST COMPARE_OP)|@len (?:@\w+ )*@(\w+) CALL (?
 
 def tested_names() -> set[str]:
     """Returns the variables, attributes and keys that the author's code tests for emptiness."""
-    texts = (" ".join(_words(code)) for file in files.values() for code in code_lists[file.module.__name__])
+    texts = (" ".join(_words(code)) for code in own_codes())
     return {name for text in texts for names in re.findall(_TEST, text) for name in names if name}
 
 

@@ -105,6 +105,9 @@ class Pair:
 
     def write(self) -> None:
         ours, theirs = self.ours, self.theirs
+        if ours is theirs:
+            # A migration has put the new code's object into its dict.
+            return
         for name in attributes_of(theirs).keys() & self.attributes.deleted:
             set_attribute(theirs, name, ABSENT)
         for name, value in self.written_attributes().items():

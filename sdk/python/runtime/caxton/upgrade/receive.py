@@ -23,6 +23,7 @@ from .own import OWN
 from .reader import Reader
 from .report import Report
 from .shapes import ABSENT, COMPOSITE, MAPPING, OPAQUE, SEQUENCE, entries_of, shapes, split
+from .side_effects import SideEffects
 from .targets import field_in, names_of
 from .variable import is_assigned
 
@@ -54,6 +55,7 @@ class Import:
         # The variables in which the new code takes two keys for equal.
         self._collided: list[str] = []
         self._first_items: dict[int, list[Any]] = {}
+        self._effects = SideEffects(self._drop)
         self._report = Report()
 
     def run(self, pull: Callable[[], bytes | None]) -> Report:
@@ -90,7 +92,7 @@ class Import:
         forms = FormChanges({} if self._is_rollback else header.pop("forms", {}), self._renamed_names)
         with unwatched():
             assignment = Assignment(self._request, self._old, self._values, base, self._classes, self._report)
-            assignment.run(replaced, stale, forms, members)
+            assignment.run(replaced, stale, forms, members, self._effects.changed)
         for name, old in self._old.items():
             if old.has_ids and name in self._values and name not in self._report.migrated:
                 self._report.lose(name, "value", f"{name} has id() of objects as keys: give it other keys in a migration")
@@ -176,7 +178,7 @@ class Import:
             hidden = {key: self._values.pop(key) for key, value in [*self._values.items()] if value is ABSENT or key[0] == "<"}
             before = dict(self._values)
             with self._classes.showing_removed_fields():
-                used = run(name, migration, self._values)
+                used = run(name, migration, self._values, self._effects)
             self._report.migrated += sorted(map(str, used))
             made = {id(value): key for key, value in self._values.items() if key not in self._old}
             for key in [key for key in before if key not in self._values]:

@@ -5,7 +5,6 @@ An upgrade sees each cache as a dict. That is brought up to date only before an 
 
 import functools
 import gc
-from collections.abc import Callable, Iterator
 from enum import Enum
 from types import FunctionType, MethodType, NoneType
 from typing import Any
@@ -43,12 +42,9 @@ def read_all() -> None:
         results.update(_read(cached))
 
 
-def unrecorded_results(cached: Any) -> Iterator[tuple[Any, Callable[[], Any]]]:
-    """Yields the results that `write_all` would discard, each with a function that computes it again."""
-    for key, result in _read(cached).items():
-        if key not in _dicts[cached]:
-            arguments, options = _call_of(key, cached.cache_parameters()["typed"])
-            yield result, functools.partial(function_of(cached), *arguments, **options)
+def unrecorded_results(cached: Any) -> dict[Any, Any]:
+    """Returns the results that `write_all` would discard."""
+    return {key: result for key, result in _read(cached).items() if key not in _dicts[cached]}
 
 
 def fill_later(cached: Any, results: dict[Any, Any]) -> None:

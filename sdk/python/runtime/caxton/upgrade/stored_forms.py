@@ -6,7 +6,7 @@ from collections import Counter, deque
 from types import CodeType, NoneType
 from typing import Any, NamedTuple
 
-from .files import code_lists, files, instructions
+from .files import code_lists, files, instructions, locals_of, own_codes
 from .shapes import ABSENT, parameters_of
 
 OF_CLASS = "an object of a class"
@@ -66,7 +66,7 @@ def form_of(cls: type) -> str:
 
 def stored_forms() -> Sites:
     sites: Sites = {}
-    used = {name for file in files.values() for code in code_lists[file.module.__name__] for name in code.co_names}
+    used = {name for code in own_codes() for name in code.co_names}
     for file in files.values():
         names = vars(builtins) | vars(file.module)
         for code in code_lists[file.module.__name__]:
@@ -83,17 +83,8 @@ class _Function:
         self._steps = [*instructions(code)]
         self._stack: list[_Value] = []
         self._locals: dict[str, _Value] = {name: _Value(name=name) for name in ("self", "ctx")}
-        self._stores = Counter(name for step in self._steps if "STORE" in step[1] for name in self._locals_of(*step[1:])[0])
+        self._stores = Counter(name for step in self._steps if "STORE" in step[1] for name in locals_of(code, *step[1:])[0])
         self._stores.update(parameters_of(code))
-
-    def _locals_of(self, operation: str, argument: int) -> tuple[list[str], list[str]]:
-        """Returns the names that an instruction stores, and those that it then loads."""
-        if "_FAST" not in operation and "_DEREF" not in operation:
-            return [], []
-        indexes = divmod(argument, 16) if operation.count("FAST") == 2 else [argument]
-        names = [self._code._varname_from_oparg(at) for at in indexes]  # type: ignore[attr-defined]
-        stored = operation.count("STORE")
-        return names[:stored], names[stored:]
 
     def read(self) -> None:
         # The stacks with which jumps arrive, by offset.
@@ -121,7 +112,7 @@ class _Function:
         if operation == "LOAD_FAST":
             stack.append(self._locals.get(code._varname_from_oparg(argument), _UNKNOWN))  # type: ignore[attr-defined]
         elif operation.startswith(("LOAD_FAST", "LOAD_DEREF", "STORE_FAST", "STORE_DEREF")):
-            stored, loaded = self._locals_of(operation, argument)
+            stored, loaded = locals_of(code, operation, argument)
             for name in stored:
                 (value,) = self._pop(1)
                 self._locals[name] = value._replace(sites=()) if self._stores[name] == 1 else _UNKNOWN

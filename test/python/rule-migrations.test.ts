@@ -1,0 +1,112 @@
+/** Migrations in Python that call functions which change globals and caches of the new code. */
+import { expect, test } from "vitest";
+import { actorAfter } from "./guest.ts";
+
+const FINE = { lost: [], notes: [] };
+const migrations = (...bodies: string[]) =>
+  bodies.map((body, at) => `\ndef m${at}(v): ${body}`).join("") +
+  `\nmigrations = [${bodies.map((_, at) => `m${at}`).join()}]`;
+
+const GLOBALS = `import functools
+ROW = {"id": 1}
+old, notes, made, by, last = {"a": [], "b": []}, [], 0, {}, None
+def index(items): by.update(items)
+def add(items): notes.extend(items)
+@functools.cache
+def store(): return []
+def count(row=None):
+    global made, last
+    made += 1; last = row`;
+
+test("a change by a function that a migration calls is kept if the actor has no data there", () => {
+  const actor = actorAfter(GLOBALS, "old['a'].append(ROW); old['b'].append('x')");
+  const next =
+    GLOBALS +
+    migrations(
+      "add(v['old']['a']); store().extend(v['old'].pop('b')); count(v['old']['a'][0])",
+      "index(v['old']); v['old'] = {}; store().append('y'); add('z')",
+    );
+  for (const code of [next, `${next}\n# Edited`]) {
+    expect(actor.upgrade(code)).toMatchObject(FINE);
+    expect(actor.run("notes, by, store(), made, notes[0] is by['a'][0] is last is ROW")).toBe(
+      "([{'id': 1}, 'z'], {'a': [{'id': 1}]}, ['x', 'y'], 1, True)",
+    );
+  }
+});
+
+test("a migration fails if a function that it calls changes a global with data", () => {
+  const actor = actorAfter(GLOBALS, "add('a'); count(); store().append(1); index({'a': 1})");
+  const upgrade = (body: string) => actor.upgrade(GLOBALS + migrations(body));
+  expect(() => upgrade("store().append(1)")).toThrow("['store.cache'] = {(): value}");
+  expect(() => upgrade("count()")).toThrow("changes the global made");
+  expect(() => upgrade("index(v['old']); v['old'] = {}")).toThrow("changes the global by");
+  const body = "v['store.cache'] = {(): [2]}; count(); v['made'] = v['made']";
+  expect(upgrade(`${body}; add([{}]); v['notes'] = globals()['notes']`)).toMatchObject(FINE);
+  expect(actor.run("store(), made, notes")).toBe("([2], 1, [{}])");
+});
+
+test("a change by a called function is not overwritten by keep or by another migration", () => {
+  const actor = actorAfter(GLOBALS);
+  const upgrade = (...bodies: string[]) => actor.upgrade(GLOBALS + migrations(...bodies));
+  expect(() => upgrade("add('a')", "v['notes'] = v['notes'][:9]")).toThrow("m0 changes the global");
+  expect(() => upgrade("count(); v['made'] = 5", "count()")).toThrow("m1 changes the global made");
+  expect(() => actor.upgrade(GLOBALS + migrations("add('a')"), { keep: ["notes"] })).toThrow(
+    "changes the global notes",
+  );
+});
+
+const MEMOS = `import functools, uuid
+a, b, c, ids, totals, carts, tokens, out = {}, {}, {}, {}, {}, {}, {}, []
+def upper(key):
+    if key not in a: a[key] = key.upper()
+    return a[key]
+def letters(key):
+    found = b.get(key)
+    if found is None: found = b[key] = [*key]
+    return found
+def size(key):
+    try: return c[key]
+    except KeyError:
+        c[key] = found = len(key)
+        return found
+def memoize(function):
+    seen = {}
+    def wrapper(key):
+        if key in seen: return seen[key]
+        seen[key] = found = function(key)
+        return found
+    return wrapper
+@memoize
+def twice(key): return key * 2
+@functools.cache
+def session(): return {"id": uuid.uuid4()}
+@functools.cache
+def copied(): return [*out]
+def use(key): return upper(key), letters(key), size(key), twice(key), len(session())
+def number(key): return ids.setdefault(key, len(ids))
+def count(key): totals[key] = totals.get(key, 0) + 1
+def cart(key): return carts.setdefault(key, [])
+def token(key): return tokens.setdefault(key, uuid.uuid4())`;
+
+test("a migration may fill memos and read cached results in which the actor has data", () => {
+  const actor = actorAfter(MEMOS, "use('x'); use('y'); count('x'); out.append(session()['id'])");
+  const next = MEMOS + migrations("use('x'); copied(); count('z')", "v['out'] += use('z')");
+  for (const code of [next, `${next}\n# Edited`]) {
+    expect(actor.upgrade(code)).toMatchObject(FINE);
+    expect(actor.run("a, totals, out[1:], out[0] == session()['id'], copied() == out")).toBe(
+      "({'x': 'X', 'y': 'Y', 'z': 'Z'}, {'x': 1, 'z': 1}, ['Z', ['z'], 1, 'zz', 1], True, True)",
+    );
+  }
+});
+
+test("a dict is no memo if the actor's entries would have changed the result", () => {
+  const actor = actorAfter(MEMOS, "number('x'); count('x'); cart('x').append(1); token('x')");
+  const calls = {
+    ids: "number('y')",
+    totals: "count('x')",
+    carts: "cart('x').append(1)",
+    tokens: "token('x')",
+  };
+  for (const [name, call] of Object.entries(calls))
+    expect(() => actor.upgrade(MEMOS + migrations(call))).toThrow(`changes the global ${name}`);
+});
