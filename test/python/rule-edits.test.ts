@@ -289,6 +289,46 @@ def hit(): seen[1]["hp"] -= 1`);
   );
 });
 
+test.each([
+  ["row = seen[0]; row[key] -= 1", "{'id': 0, 'hp': 1}", true],
+  ["FOES[0].update({key: 0})", "{'id': 0, 'hp': 1}", true],
+  ["for row in seen: row[key] = 0", "{'id': 0, 'hp': 1}", true],
+  ["setattr(given, key, 0)", "types.SimpleNamespace(id=0, hp=1)", true],
+  ["made = {}; made[key] = other[key] = 0; setattr(given, key, 0)", "{'id': 0, 'hp': 1}", false],
+])("keep does not detach a row that is changed by a computed key: %s", (line, row, isOne) => {
+  const [old, next] = versions(`import types
+FOES, seen, other = [${row.replace("1", "«1|2»")}], [], {}
+def hit(given, key):
+    ${line}`);
+  const actor = actorAfter(old, "seen.append(FOES[0])");
+  expect(actor.upgrade(next, { keep: ["seen"] }).lost).toEqual([]);
+  expect(actor.run("seen[0] is FOES[0]")).toBe(isOne ? "True" : "False");
+});
+
+test("keys from id() are refused also if all their objects are dead", () => {
+  const code = `class Box:
+    def __init__(self): self.seen = set()
+    def mark(self, row): self.seen.add(id(row))
+counts, box, empty, plain = {}, Box(), {}, {}
+def count(row):
+    key = id(row)
+    counts[key] = empty[key] = plain[1 << 24] = 1
+    del empty[key]`;
+  const actor = actorAfter(code, "count((1,) * len(message.text)); box.mark(bytes(5000))");
+  expect(names(actor.upgrade(code))).toEqual(["counts", "box"]);
+});
+
+test("a stored value is refused where the first value has become a bool, or no longer is one", () => {
+  const [old, next] = versions(
+    "a, b, c, d, e, f = «'', 0, False, False, 0|False, False, '', 0, 0.5», False",
+  );
+  const actor = actorAfter(
+    old,
+    "global a, b, c, d, e, f; a, b, c, d, e, f = 'x', 5, True, True, 2, 3",
+  );
+  expect(names(actor.upgrade(next))).toEqual(["a", "b", "c", "d"]);
+});
+
 test("combined flags and advanced iterators keep their values", () => {
   const [old, next] = versions(`import enum, itertools
 class Perm(enum.Flag): READ = 1; WRITE = 2; «ALL = 3|DELETE = 4; ALL = 7»

@@ -7,7 +7,9 @@ from typing import Any
 
 from .classes import Missing
 from .files import consumer_of, instructions, mentioned, own_codes
+from .keys import last_name
 from .shapes import ATOMS, MAPPING, OPAQUE, SET, add_items, items_of, shapes
+from .targets import field_in
 from .variable import Variable
 
 # Objects are aligned, and the memory has 32 bits. Built-in objects such as `None` have the lowest addresses.
@@ -15,14 +17,18 @@ _ADDRESSES = range(min(id(None), id(object), id(0)) // 8 * 4, 1 << 32, 4)
 _WITHOUT_IDENTITY = ATOMS - {str, bytes}
 
 
-def replace_ids(variables: list[Variable]) -> list[Variable]:
-    """Call it before an export. Returns the variables with such keys, which then are the new ids for a migration to read."""
+def replace_ids(variables: list[Variable], by_id: set[str]) -> list[Variable]:
+    """Call it before an export. Returns the variables with such keys, which then are the new ids for a migration to read.
+
+    `by_id` is that of `Uses`. Such a collection counts also if all its objects are dead, because new ones may get their ids."""
     codes = (code for code in own_codes() if "id" in code.co_names)
     uses = [use for code in codes for use in _uses_of_id(code)]
     if not uses:
         return []
     objects: dict[int, Any] = {}
     holders = [(variable, one) for variable in variables for one in _collections(variable.get(), objects)]
+    named = {id(one.get()) for one in variables if last_name(one.name) in by_id}
+    named.update(id(field_in(one, name)) for name in by_id for one in objects.values())
     found: dict[Variable, None] = {}
     for variable, holder in holders:
         items = [*items_of(holder)]
@@ -30,21 +36,25 @@ def replace_ids(variables: list[Variable]) -> list[Variable]:
         positions = _positions_of_ids(items[:count], objects, any(uses))
         for at in positions:
             items[at] = Missing(["call", id, objects[items[at]]], "")
-        if positions:
+        if positions or (id(holder) in named and _are_plausible([key for key in items[:count] if type(key) is int])):
             found[variable] = None
+        if positions:
             shapes[type(holder)].base.clear(holder)
             add_items(holder, items)
     return [*found]
 
 
 def _positions_of_ids(keys: list[Any], objects: dict[int, Any], is_expected: bool) -> list[int]:
-    """Among many ordinary numbers, some equal an address by chance. The id of a dead object finds nothing in any version.
+    """Among many ordinary numbers, some equal an address by chance.
 
     So one match is enough only if the code may use an id as a key."""
     numbers = {at: key for at, key in enumerate(keys) if type(key) is int}
     positions = [at for at, key in numbers.items() if key in objects]
-    are_plausible = all(key in _ADDRESSES for key in numbers.values())
-    return positions if are_plausible and (is_expected or 2 * len(positions) > len(numbers)) else []
+    return positions if _are_plausible([*numbers.values()]) and (is_expected or 2 * len(positions) > len(numbers)) else []
+
+
+def _are_plausible(numbers: list[int]) -> bool:
+    return bool(numbers) and all(number in _ADDRESSES for number in numbers)
 
 
 def _uses_of_id(code: CodeType) -> Iterator[bool]:

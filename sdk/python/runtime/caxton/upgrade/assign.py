@@ -16,7 +16,7 @@ from .inner import caches
 from .keys import name_of
 from .memos import AGAIN, ORDER, STALE
 from .merge import ADVANCED, LEFT_TO_CHECK, Merge
-from .mutations import changed_names, has_field_among
+from .mutations import changed_names, may_be_changed, names_in
 from .packages import is_known
 from .pairs import Pair, Place, Slots
 from .report import Report
@@ -27,7 +27,7 @@ from .successors import ANY_CLASS, ANY_FUNCTION, guess_new_field, guess_successo
 from .survey import Losses, Survey
 from .targets import Field, Targets, names_of
 from .variable import Variable, idle, package_in
-from .written import Slot, find_written
+from .written import Slot, find_written, names_for
 
 # An edit of a large table would have a note for each row.
 _NOTES_MAX = 20
@@ -180,20 +180,22 @@ class Assignment:
         kept = [key for key in self._values if self._is_named(key, self._keep)]
         if not kept:
             return set()
-        stored: set[int] = set()
+        stored: dict[int, set[str]] = {}
 
         def note(slot: Slot) -> str:
-            stored.add(id(slot.value))
+            if id(slot.value) in self._base.objects:
+                stored.setdefault(id(slot.value), set()).update(names_for(slot))
             return ""
 
         for key in kept:
             find_written(self._base, key, self._values[key], self._old[key].base, note)
         firsts = {key: self._old[key].base for key in self._values}
         with_data = {key: first for key, first in firsts.items() if not self._base.same(first, first)}
-        names = changed_names()
-        live = {key for key in stored if has_field_among(self._base.objects.get(key), names)}
+        changed = changed_names()
+        rows = ((value, path) for value, _, path in self._first_objects() if id(value) in stored)
+        live = {id(value) for value, path in rows if may_be_changed(value, stored[id(value)] | names_in(path), changed)}
         live.update(id(value) for value, _, _ in first_objects(self._base, with_data))
-        return (stored & live) | {id(self._values[key]) for key in kept}
+        return (stored.keys() & live) | {id(self._values[key]) for key in kept}
 
     def _first_objects(self) -> Iterator[tuple[Any, str, str]]:
         return first_objects(self._base, {key: old.base for key, old in self._old.items() if not old.is_imported})

@@ -123,7 +123,7 @@ def _loads(names: Container[str]) -> Iterator[tuple[CodeType, str, int, bool]]:
         steps = instructions(code) if any(name in names for name in code.co_names) else ()
         for (_, before, local), (_, operation, argument) in pairwise(steps):
             if operation in ("LOAD_GLOBAL", "LOAD_ATTR") and code.co_names[argument >> 1] in names:
-                yield code, operation, argument, locals_of(code, before, local)[1][-1:] == ["self"]
+                yield code, operation, argument, locals_of(code, before, local)[1][-1:] == [*code.co_varnames[:1]] == ["self"]
 
 
 def _gives_values(cls: Any) -> bool:

@@ -15,7 +15,7 @@ from .memos import fingerprints
 from .overlap import tested_names
 from .records import FORMAT
 from .shapes import ABSENT, LEAF, MAPPING, NAMED, OBJECT, SEQUENCE, attributes_of, is_immutable, items_of, shapes
-from .stored_forms import stored_forms
+from .stored_forms import read_uses
 from .successors import first_fields
 from .tombstones import add_to_first_contents
 from .variable import Variable, as_assigned, idle
@@ -38,7 +38,8 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
     for variable in initial.variables:
         add_to_first_contents(variable)
     everything = [one for one in initial.variables_to_export() if _is_data(one)]
-    with_ids = replace_ids([one for one in everything if not one.is_of_package])
+    uses = read_uses()
+    with_ids = replace_ids([one for one in everything if not one.is_of_package], uses.by_id)
     changes = {one: found for one in everything if (found := [*one.changed_objects()])}
     changed = {one for one in everything if one in changes or one.get() is not one.initial or one in initial.by_chance}
     changed.update(initial.parked)
@@ -61,7 +62,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "tested": sorted(tested_names()),
         "members": members_with_values(),
         "constants": structured_members([one for one in everything if not changed.isdisjoint((one, *one.links))]),
-        "forms": stored_forms(),
+        "forms": uses.sites,
         "cached": cached,
         "ids": [numbers[one] for one in with_ids],
         "packages": [name for name in initial.late_modules if name.partition(".")[0] in packages],

@@ -20,6 +20,7 @@ OPTIONAL = "optional"
 COMPUTED = "computed"
 # The methods that a generated constructor calls at its end.
 AFTER_INIT = ("__post_init__", "__attrs_post_init__", "model_post_init")
+INITIALIZERS = ("__init__", *AFTER_INIT)
 
 
 def fields_of(cls: Any) -> dict[str, Default | str]:
@@ -37,7 +38,7 @@ def fields_of(cls: Any) -> dict[str, Default | str]:
         for name in vars(one).get("__static_attributes__", ()):
             is_private = name.startswith("__") and not name.endswith("__")
             fields.setdefault(private_prefix(one.__name__) + name[2:] if is_private else name, OPTIONAL)
-        for method in ("__init__", *AFTER_INIT):
+        for method in INITIALIZERS:
             fields.update(_assigned_by(vars(one).get(method)))
     for field in dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else ():
         if field.name in getattr(cls, "__pydantic_fields__", ()) and field.init:

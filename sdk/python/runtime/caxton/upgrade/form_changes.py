@@ -5,14 +5,14 @@ from typing import Any
 
 from .files import is_own
 from .shapes import NAMED, shapes
-from .stored_forms import OF_CLASS, Site, Sites, form_of, stored_forms
+from .stored_forms import OF_CLASS, Site, Sites, form_of, read_uses
 from .written import ATTRIBUTE, ENTRY, ITEM, VARIABLE, Slot
 
 
 class FormChanges:
     def __init__(self, old: Sites, renames: list[tuple[str, str]]) -> None:
-        """Takes the old code's `stored_forms`, and renames without their files and owners."""
-        new = stored_forms() if old else {}
+        """Takes the old code's `Uses.sites`, and renames without their files and owners."""
+        new = read_uses().sites if old else {}
         # The old and the new sites of each place that has lost a site, and gained one whose form is known.
         self.edited: dict[str, tuple[list[Site], list[Site]]] = {}
         for place, sites in old.items():

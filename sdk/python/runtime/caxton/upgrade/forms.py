@@ -32,6 +32,11 @@ def has_other_form(ours: Any, theirs: Any) -> bool:
     return not (are_numbers or is_exact or issubclass(*classes) or (issubclass(*classes[::-1]) and classes[0] not in ATOMS))
 
 
+def mixes_bool(ours: Any, theirs: Any) -> bool:
+    """Python computes with both, but a count is no flag."""
+    return {type(ours), type(theirs)} in ({bool, int}, {bool, float})
+
+
 def takes_state(value: Any) -> bool:
     return type(value) is bytearray or (type(value).__module__, type(value).__name__) == ("random", "Random")
 

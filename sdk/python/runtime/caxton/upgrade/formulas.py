@@ -8,12 +8,11 @@ from types import CodeType, FunctionType
 from typing import Any, NamedTuple
 
 from .branches import conditional_offsets
-from .fields import AFTER_INIT
+from .fields import INITIALIZERS
 from .files import assigned, files, instructions, is_own, mentioned, own_codes
 from .purity import is_constant, is_pure
 from .shapes import ABSENT, attributes_of, parameters_of, set_attribute
 
-_INITIALIZERS = ("__init__", *AFTER_INIT)
 _ENDS = ("RESUME", "STORE_ATTR", "STORE_FAST", "STORE_GLOBAL", "STORE_SUBSCR", "POP_TOP", "RAISE_VARARGS")
 # With these, a program can assign any field.
 _REFLECTION = ("setattr", "__setattr__", "vars", "__dict__")
@@ -71,7 +70,7 @@ def _stored_by(code: CodeType) -> list[str]:
 
 
 def _initializers(cls: Any) -> list[FunctionType]:
-    methods = (vars(one).get(method) for one in cls.__mro__ if is_own(one) for method in _INITIALIZERS)
+    methods = (vars(one).get(method) for one in cls.__mro__ if is_own(one) for method in INITIALIZERS)
     return [one for one in methods if type(one) is FunctionType]
 
 

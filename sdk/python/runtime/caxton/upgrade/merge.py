@@ -17,7 +17,7 @@ from .classes import Missing
 from .closures import Closure
 from .compare import Base, has_parts, is_equal, is_equal_leaf, is_iterator
 from .files import is_own
-from .forms import fits, give_state, has_other_form, is_code, takes_state
+from .forms import fits, give_state, has_other_form, is_code, mixes_bool, takes_state
 from .keys import last_name
 from .memos import AGAIN, cached_properties, can_be_made_again
 from .overlap import may_repeat, takes_id
@@ -169,7 +169,8 @@ class Merge:
             if base is ABSENT and not place.is_filled and has_parts(ours):
                 self._queues[_LAST].append(partial(self._note_choice, slots, key, ours, theirs))
             is_plain_choice = base is ABSENT and type(ours) in ATOMS and not place.is_filled
-            if (type(ours) is type(base) or is_plain_choice) and has_other_form(ours, theirs) and not fits(ours, theirs):
+            has_changed_form = (type(ours) is type(base) or is_plain_choice) and has_other_form(ours, theirs)
+            if (has_changed_form and not fits(ours, theirs)) or (type(ours) is type(base) and mixes_bool(ours, theirs)):
                 self.refuse_form(ours, theirs, place)
             elif _has_iterator(base) and _has_iterator(ours) and self.base.is_edited(base, theirs):
                 self.missed_edits += [] if self._is_from_migration(ours, place) else [(place, ADVANCED)]

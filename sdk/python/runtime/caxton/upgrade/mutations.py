@@ -2,31 +2,36 @@
 
 from typing import Any
 
-from .fields import AFTER_INIT
+from .fields import INITIALIZERS
 from .files import instructions, own_codes
-from .shapes import MAPPING, OBJECT, attributes_of, shapes
-
-_MUTATORS = ("add", "append", "appendleft", "clear", "discard", "extend", "insert", "pop", "popleft", "remove", "update")
+from .keys import last_name, name_of
+from .shapes import MAPPING, OBJECT, SEQUENCE, attributes_of, shapes
+from .stored_forms import ANY_FIELD, ANY_KEY, read_uses
 
 
 def changed_names() -> set[Any]:
-    """Returns the attributes and keys that functions assign or change in place, as in `row["items"].append(item)`."""
-    found: set[Any] = set()
+    """Returns the attributes and keys that functions assign or change in place, as in `row["items"].append(item)`.
+
+    Also returns `Uses.changed`."""
+    found: set[Any] = read_uses().changed
     for code in own_codes():
-        steps = [step[1:] for step in instructions(code)] if code.co_name not in ("<module>", "__init__", *AFTER_INIT) else []
-        for (operation, argument), (second, name), (third, loaded) in zip(steps, steps[1:], [*steps[2:], ("", 0)], strict=False):
-            is_mutated = third == "LOAD_ATTR" and code.co_names[loaded >> 1] in _MUTATORS
+        steps = [step[1:] for step in instructions(code)] if code.co_name not in INITIALIZERS else []
+        for (operation, argument), (second, _), (third, _) in zip(steps, steps[1:], [*steps[2:], ("", 0)], strict=False):
             if operation == "STORE_ATTR":
                 found.add(code.co_names[argument])
             elif operation == "LOAD_CONST" and (second == "STORE_SUBSCR" or second == third == "COPY"):
                 found.add(code.co_consts[argument])
-            elif operation == "LOAD_CONST" and second == "BINARY_SUBSCR" and is_mutated:
-                found.add(code.co_consts[argument])
-            elif second == "LOAD_ATTR" and is_mutated:
-                found.add(code.co_names[name >> 1])
     return found
 
 
-def has_field_among(value: Any, names: set[Any]) -> bool:
+def names_in(path: str) -> set[str]:
+    """Returns the names under which code may reach a first object, such as `rooms[]` for `rooms['a']`."""
+    return {last_name(step) + "[]" * depth for depth, step in enumerate(name_of(path).split(".")[:-4:-1])}
+
+
+def may_be_changed(value: Any, names: set[str], changed: set[Any]) -> bool:
+    """Takes an object with the names under which code may reach it, and the result of `changed_names`."""
     kind = shapes[type(value)].kind
-    return kind in (MAPPING, OBJECT) and not names.isdisjoint(dict.keys(value) if kind == MAPPING else attributes_of(value))
+    fields = dict.keys(value) if kind == MAPPING else attributes_of(value) if kind == OBJECT else ()
+    unknown = [ANY_FIELD] if kind == OBJECT else [ANY_KEY] if kind in (MAPPING, SEQUENCE) else []
+    return not changed.isdisjoint((*names, *fields, *unknown))

@@ -101,7 +101,7 @@ class SideEffects:
         return _is_fixed(result) or (id(result) in self._results and not _is_changed(result, self._results[id(result)]))
 
     def _move_entries(self, variable: Variable, state: Variable, values: dict[str, Any]) -> bool:
-        """Moves the new entries of a dict into the actor's. Returns False unless calls with that would have had the same result."""
+        """Moves the new entries of a dict into the actor's. Returns False if its entries might have changed a result."""
         memo, name = variable.get(), last_name(variable.name)
         keys = [key for key in values if str(key).rpartition(":")[2] == variable.name and key not in self._drop]
         changes = [*state.changed_objects()]

@@ -1,4 +1,4 @@
-"""Notes which form of value the author's code stores in each variable, collection and field, as far as its bytecode tells."""
+"""Notes what the author's code stores in each variable, collection and field, as far as its bytecode tells."""
 
 import builtins
 import opcode
@@ -6,12 +6,16 @@ from collections import Counter, deque
 from types import CodeType, NoneType
 from typing import Any, NamedTuple
 
+from .fields import INITIALIZERS
 from .files import code_lists, files, instructions, locals_of, own_codes
 from .shapes import ABSENT, parameters_of
 
 OF_CLASS = "an object of a class"
 # Fields that tell the kind of a dict.
 TAGS = ("role", "type", "kind")
+# Stand for a collection and an object without a known name, such as a parameter, that the code changes by a computed key.
+ANY_KEY, ANY_FIELD = "[]", "."
+_MUTATORS = ("add", "append", "appendleft", "clear", "discard", "extend", "insert", "pop", "popleft", "remove", "update")
 
 # An expression whose value is stored: its form, or "" if it may have any; the class or the variable that it is stored in, if
 # that is known; the keys of the dict literal that it is in; and the field that tells the kind of that literal, with its text.
@@ -47,7 +51,7 @@ class _Value(NamedTuple):
     name: str = ""
     # The name of the value that it is an attribute of.
     owner: str = ""
-    # A literal, or what a global has.
+    # A literal, or what a global has. The function `id` stands for its result.
     known: Any = ABSENT
     # The places and sites of a dict literal that has just been built, with those of the literals in it.
     sites: tuple[tuple[str, Site], ...] = ()
@@ -64,22 +68,33 @@ def form_of(cls: type) -> str:
     return next((form for bases, form in _CLASSES.items() if issubclass(cls, bases)), OF_CLASS)
 
 
-def stored_forms() -> Sites:
-    sites: Sites = {}
+class Uses(NamedTuple):
+    sites: Sites
+    # The names, as in `_Value.name`, of the collections and objects that functions change in place. Also ANY_KEY and ANY_FIELD.
+    changed: set[str]
+    # The names of the collections that get a result of `id` as a key or member.
+    by_id: set[str]
+
+
+def read_uses() -> Uses:
+    uses = Uses({}, set(), set())
     used = {name for code in own_codes() for name in code.co_names}
     for file in files.values():
         names = vars(builtins) | vars(file.module)
         for code in code_lists[file.module.__name__]:
             # The program's own functions don't call a handler.
-            _Function(code, names, sites, code.co_qualname.isidentifier() and code.co_name not in used).read()
-    return sites
+            _Function(code, names, uses, code.co_qualname.isidentifier() and code.co_name not in used).read()
+    return uses
 
 
 class _Function:
     """Follows the stack through the instructions, once and in their order."""
 
-    def __init__(self, code: CodeType, names: dict[str, Any], sites: Sites, is_handler: bool) -> None:
-        self._code, self._globals, self._sites, self._is_handler = code, names, sites, is_handler
+    def __init__(self, code: CodeType, names: dict[str, Any], uses: Uses, is_handler: bool) -> None:
+        self._code, self._globals, self._sites, self._is_handler = code, names, uses.sites, is_handler
+        self._by_id = uses.by_id
+        # A constructor changes only its new object.
+        self._changed = set() if code.co_name in INITIALIZERS else uses.changed
         self._steps = [*instructions(code)]
         self._stack: list[_Value] = []
         self._locals: dict[str, _Value] = {name: _Value(name=name) for name in ("self", "ctx")}
@@ -122,6 +137,8 @@ class _Function:
         elif operation in ("LOAD_GLOBAL", "LOAD_ATTR"):
             name, owner = code.co_names[argument >> 1], self._pop(1)[0] if operation == "LOAD_ATTR" else _UNKNOWN
             names = self._globals if operation == "LOAD_GLOBAL" else vars(owner.known) if _is_module(owner.known) else {}
+            if name in _MUTATORS or name == "setdefault":
+                self._note_change(owner, ANY_KEY if name in ("update", "setdefault") and operation == "LOAD_ATTR" else "")
             known = names.get(name, ABSENT)
             is_code = isinstance(known, type) or _is_module(known)
             stack += [_Value("", name, owner.name, known if is_code else ABSENT), *[_UNKNOWN] * (argument & 1)]
@@ -143,6 +160,9 @@ class _Function:
             self._note(f".{self._code.co_names[argument]}", taken[0], owner)
         elif operation == "STORE_SUBSCR":
             self._note_entry(taken[1].name, taken[2], taken[0])
+            self._note_change(taken[1], "" if type(taken[2].known) is str else ANY_KEY)
+        elif operation == "DELETE_SUBSCR":
+            self._note_change(taken[0], ANY_KEY)
         elif operation == "BINARY_SUBSCR":
             return _item_of(taken[0].name, taken[1])
         elif operation == "BUILD_MAP":
@@ -163,6 +183,12 @@ class _Function:
                 for name, value in zip((*fields[: len(arguments) - len(keywords)], *keywords), arguments, strict=False):
                     self._note(f".{name}", value, cls.__name__)
             return _Value(form_of(cls))
+        if callee.name == "id" and self._globals["id"] is id and not callee.owner:
+            return _Value(known=id)
+        if callee.name in ("setattr", "delattr") and arguments:
+            self._note_change(arguments[0], ANY_FIELD)
+        if callee.name == "add" and arguments and arguments[0].known is id:
+            self._by_id.add(callee.owner)
         if callee.name == "dumps" or callee.owner == "ctx":
             self._forget(arguments)
         if callee.name == "setdefault" and len(arguments) == 2:
@@ -174,10 +200,17 @@ class _Function:
         return _Value(_RESULTS.get(callee.name) or _RESULTS.get(f"{callee.owner}.{callee.name}", ""))
 
     def _note_entry(self, holder: str, key: _Value, value: _Value) -> None:
+        if key.known is id:
+            self._by_id.add(holder)
         if type(key.known) is str:
             self._note(f":{key.known}", value, holder)
         elif holder:
             self._note(f"*{holder}", value)
+
+    def _note_change(self, holder: _Value, if_unknown: str) -> None:
+        """A value with a known form is one that the function has just made."""
+        if not holder.form and (name := if_unknown if holder.name in ("", "self") else holder.name):
+            self._changed.add(ANY_FIELD if name == "__dict__" else name)
 
     def _literal(self, keys: list[Any], values: list[_Value]) -> _Value:
         fields = {key: value for key, value in zip(keys, values, strict=False) if type(key) is str}

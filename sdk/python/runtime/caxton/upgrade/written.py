@@ -34,7 +34,7 @@ def find_written(base: Base, name: str, value: Any, first: Any, judge: Callable[
             if not base.is_unwritten(slot.value, before) and (text := judge(slot)):
                 return name + "".join(map(_step, [*path, slot][:_STEPS_SHOWN])), text
             if shapes[type(slot.value)].kind > OPAQUE and has_parts(slot.value) and type(slot.value) not in FUNCTIONS:
-                key = id(slot.value), _names_of(slot)
+                key = id(slot.value), names_for(slot)
                 if key not in seen:
                     # An untracked object is in no cycle.
                     seen.update([key] * gc.is_tracked(slot.value))
@@ -68,7 +68,7 @@ def _slots(base: Base, holder: Any, names: tuple[str, ...]) -> Iterator[tuple[Sl
             yield Slot(holder, names, ATTRIBUTE if fields else ITEM, fields[at] if fields else at, value), first
 
 
-def _names_of(slot: Slot) -> tuple[str, ...]:
+def names_for(slot: Slot) -> tuple[str, ...]:
     shape = shapes[type(slot.holder)]
     if shape.package or shape.is_definition:
         return ()
