@@ -54,11 +54,13 @@ export async function subscribed(client: Client, address: string, resumeToken?: 
 
 /** Asks for a streamed reply, and resolves after its first part. `finish` lets the actor reply, and checks all parts. */
 export async function streaming({ admin, to: gate }: Scene, client: Client, to: string) {
-  const running = client("ask", { to, text: gate, performative: "stream", parts: true });
+  // The ask spans the steps of other behaviours and a takeover, each of which may take the usual timeout.
+  const timeoutMs = 10 * PATIENTLY.timeout;
+  const running = client("ask", { to, text: gate, performative: "stream", parts: true, timeoutMs });
   await firstEvent(running);
   const finish = async (): Promise<void> => {
     await admin.send(gate, "open");
-    const parts = range(Number((await running).content));
+    const parts = range(Number((await vi.waitFor(() => running, PATIENTLY)).content));
     expect(running.events).toEqual(parts.map((n) => ({ text: `é${n}` })));
   };
   return { finish };
