@@ -31,7 +31,7 @@ export class FirstObjects {
   readonly numbers = new Map<Ref, number>();
   /**
    * For each object from `#starts` on: the number of its prototype, its count of children, their numbers, and then the start and the
-   * end of each range, in words.
+   * end of each range, in words. For marks, these two are the complement of the word's index, and a mask.
    */
   readonly #records: Int32Array;
   readonly #starts: Uint32Array;
@@ -45,6 +45,7 @@ export class FirstObjects {
     const [records, starts]: [number[], number[]] = [[], [0]];
     for (const ref of this.refs) {
       const ranges: number[] = (memory.ranges = []);
+      const bits: number[] = (memory.bits = []);
       const item = objects.read(ref);
       // A string can grow in its block, or give its address to another one.
       for (const held of [...item.items, ...item.slots.map(({ value }) => value)])
@@ -58,9 +59,10 @@ export class FirstObjects {
       );
       for (const child of children) records.push(this.#add(child));
       for (const [i, bound] of ranges.entries()) records.push((bound + 3 * (i % 2)) >>> 2);
+      for (let i = 0; i < bits.length; i += 2) records.push(~bits[i]!, bits[i + 1]!);
       starts.push(records.length);
     }
-    memory.ranges = undefined;
+    memory.ranges = memory.bits = undefined;
     this.#records = Int32Array.from(records);
     this.#starts = Uint32Array.from(starts);
   }
@@ -93,9 +95,12 @@ export class FirstObjects {
   hasSameWords(number: number, a: Int32Array, b: Int32Array): boolean {
     const records = this.#records;
     const start = this.#starts[number]! + 2;
-    for (let i = start + records[start - 1]!; i < this.#starts[number + 1]!; i += 2)
-      for (let word = records[i]!; word < records[i + 1]!; word++)
-        if (a[word] !== b[word]) return false;
+    for (let i = start + records[start - 1]!; i < this.#starts[number + 1]!; i += 2) {
+      let word = records[i]!;
+      if (word >= 0) {
+        for (; word < records[i + 1]!; word++) if (a[word] !== b[word]) return false;
+      } else if (((a[~word]! ^ b[~word]!) & records[i + 1]!) !== 0) return false;
+    }
     return true;
   }
 }

@@ -13,6 +13,8 @@ export class BoundedMemory {
   readonly bytes: Buffer;
   /** While this is set, it collects the start and the end of each range that is read. */
   ranges: number[] | undefined;
+  /** Likewise for single bits, whose neighbours belong to other objects: the index of each word, and a mask. */
+  bits: number[] | undefined;
   readonly #view: DataView;
   #workLeft = 0;
 
@@ -29,9 +31,7 @@ export class BoundedMemory {
 
   /** Checks a range and counts it as read. Call it also for a range whose content comes from a cache. */
   touch(at: number, length: number): void {
-    if (!(at >= 0 && length >= 0 && at + length <= this.bytes.length))
-      throw new UnreadableMemory(`it has a pointer to ${at}, which is outside of it`);
-    this.spend(1);
+    this.#require(at, length);
     const { ranges } = this;
     if (ranges === undefined) return;
     const last = ranges.length - 1;
@@ -40,30 +40,46 @@ export class BoundedMemory {
     else ranges.push(at, at + length);
   }
 
+  #require(at: number, length: number): void {
+    if (!(at >= 0 && length >= 0 && at + length <= this.bytes.length))
+      throw new UnreadableMemory(`it has a pointer to ${at}, which is outside of it`);
+    this.spend(1);
+  }
+
   spend(work: number): void {
     this.#workLeft -= work;
     if (this.#workLeft < 0)
       throw new UnreadableMemory(`its objects have more than ${WORK_FACTOR} times its size`);
   }
 
-  /** Yields the links of a list, from `first` to the one before `end`. Each has the next one at this offset. */
-  *links(first: number, nextOffset: number, end = 0): Generator<number> {
-    let left = this.bytes.length / LINK_BYTES_MIN;
-    for (let link = first; link !== end; link = this.u32(link + nextOffset)) {
-      if (left-- <= 0) throw new UnreadableMemory("it has a list without an end");
-      yield link;
-    }
+  /** Returns the links of a list, from `first` to the one before `end`. Each has the next one at this offset. */
+  links(first: number, nextOffset: number, end = 0): number[] {
+    const [links, max] = [[] as number[], this.bytes.length / LINK_BYTES_MIN];
+    for (let link = first; link !== end; link = this.u32(link + nextOffset))
+      if (links.push(link) > max) throw new UnreadableMemory("it has a list without an end");
+    return links;
   }
 
   /** Runs `read` for data that never changes, so that its ranges are not collected. */
   constant<T>(read: () => T): T {
-    const { ranges } = this;
-    this.ranges = undefined;
+    const { ranges, bits } = this;
+    this.ranges = this.bits = undefined;
     try {
       return read();
     } finally {
       this.ranges = ranges;
+      this.bits = bits;
     }
+  }
+
+  /** `index` counts the bits from the address on. */
+  isSet(at: number, index: number): boolean {
+    const [word, mask] = [(at >>> 2) + (index >>> 5), 1 << (index & 31)];
+    this.#require(4 * word, 4);
+    const { bits } = this;
+    if (bits?.at(-2) === word) bits[bits.length - 1]! |= mask;
+    else bits?.push(word, mask);
+    return (this.#view.getInt32(4 * word, true) & mask) !== 0;
   }
 
   u8(at: number): number {

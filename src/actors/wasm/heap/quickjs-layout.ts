@@ -186,7 +186,7 @@ export class QuickJsValues {
   }
 
   /** The interpreter's lists are rings, whose links point to the previous and the next one. */
-  links(head: number): Generator<number> {
+  links(head: number): number[] {
     return this.#memory.links(this.#memory.u32(head + NEXT_LINK), NEXT_LINK, head);
   }
 

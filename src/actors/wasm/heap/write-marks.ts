@@ -27,18 +27,16 @@ function offsetOf(memory: Buffer, slot: number): number | undefined {
   return start !== 0 && slot >= start && slot - start < WINDOW_BYTES ? slot - start : undefined;
 }
 
-const byteOf = (offset: number): number => AT_MARKS + Math.floor(offset / BYTES_PER_MARK_BYTE);
-const bitOf = (offset: number): number => 1 << ((offset / BYTES_PER_MARK) & 7);
-
 /** False also for a value that has no mark. */
 export function isMarkedUnwritten(memory: BoundedMemory, slot: number): boolean {
   const offset = offsetOf(memory.bytes, slot);
-  return offset !== undefined && (memory.u8(byteOf(offset)) & bitOf(offset)) !== 0;
+  return offset !== undefined && memory.isSet(AT_MARKS, offset / BYTES_PER_MARK);
 }
 
 export function setMark(memory: Buffer, slot: number, isUnwritten: boolean): void {
   const offset = offsetOf(memory, slot);
   if (offset === undefined) return;
-  const marks = memory[byteOf(offset)]!;
-  memory[byteOf(offset)] = isUnwritten ? marks | bitOf(offset) : marks & ~bitOf(offset);
+  const at = AT_MARKS + Math.floor(offset / BYTES_PER_MARK_BYTE);
+  const bit = 1 << ((offset / BYTES_PER_MARK) & 7);
+  memory[at] = isUnwritten ? memory[at]! | bit : memory[at]! & ~bit;
 }

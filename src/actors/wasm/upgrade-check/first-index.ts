@@ -5,15 +5,29 @@
 import type { Heap, Variable } from "../heap/heap.ts";
 import { childrenOf, variableId } from "./contents.ts";
 
+/** Object `i` has the entries from `starts[i]` to `starts[i + 1]`. */
+interface Lists {
+  readonly starts: Uint32Array;
+  readonly entries: Uint32Array;
+}
+
+function packed(lists: readonly (readonly number[])[]): Lists {
+  const starts = new Uint32Array(lists.length + 1);
+  for (const [i, { length }] of lists.entries()) starts[i + 1] = starts[i]! + length;
+  const entries = new Uint32Array(starts.at(-1)!);
+  for (const [i, list] of lists.entries()) entries.set(list, starts[i]);
+  return { starts, entries };
+}
+
 /** Knows each object by a number, which is its index in `addresses`. */
 export class FirstIndex {
   readonly variables = new Map<string, Variable>();
   readonly files = new Set<string>();
   readonly numbers = new Map<number, number>();
   readonly addresses: number[] = [];
-  /** Object `i` has the entries from `starts[i]` to `starts[i + 1]`. */
-  readonly #children: { readonly starts: Uint32Array; readonly entries: Uint32Array };
-  readonly #ranges: { readonly starts: Uint32Array; readonly entries: Uint32Array };
+  readonly #children: Lists;
+  readonly #ranges: Lists;
+  readonly #bits: Lists;
 
   constructor(heap: Heap) {
     for (const variable of heap.variables()) {
@@ -21,19 +35,17 @@ export class FirstIndex {
       this.files.add(variable.file);
       if (typeof variable.value === "number") this.#number(variable.value);
     }
-    const children: number[] = [];
-    const ranges: number[] = [];
-    const [childStarts, rangeStarts] = [[0], [0]];
+    const [children, ranges, bits]: [number[][], number[][], number[][]] = [[], [], []];
+    const { memory } = heap;
     for (const address of this.addresses) {
-      const own: number[] = (heap.memory.ranges = []);
-      for (const child of childrenOf(heap.read(address))) children.push(this.#number(child));
-      for (const bound of own) ranges.push(bound);
-      childStarts.push(children.length);
-      rangeStarts.push(ranges.length);
+      ranges.push((memory.ranges = []));
+      bits.push((memory.bits = []));
+      children.push(childrenOf(heap.read(address)).map((child) => this.#number(child)));
     }
-    heap.memory.ranges = undefined;
-    this.#children = { starts: Uint32Array.from(childStarts), entries: Uint32Array.from(children) };
-    this.#ranges = { starts: Uint32Array.from(rangeStarts), entries: Uint32Array.from(ranges) };
+    memory.ranges = memory.bits = undefined;
+    this.#children = packed(children);
+    this.#ranges = packed(ranges);
+    this.#bits = packed(bits);
   }
 
   #number(address: number): number {
@@ -45,13 +57,16 @@ export class FirstIndex {
     for (let i = starts[number]!; i < starts[number + 1]!; i++) visit(entries[i]!);
   }
 
-  /** Whether two memories have the same words in all ranges of the object. */
+  /** Whether two memories are the same in all ranges and bits of the object. */
   isUntouched(number: number, first: Int32Array, actor: Int32Array): boolean {
     const { starts, entries } = this.#ranges;
     for (let i = starts[number]!; i < starts[number + 1]!; i += 2) {
       const end = (entries[i + 1]! + 3) >>> 2;
       for (let at = entries[i]! >>> 2; at < end; at++) if (first[at] !== actor[at]) return false;
     }
+    const { starts: bitStarts, entries: bits } = this.#bits;
+    for (let i = bitStarts[number]!; i < bitStarts[number + 1]!; i += 2)
+      if (((first[bits[i]!]! ^ actor[bits[i]!]!) & bits[i + 1]!) !== 0) return false;
     return true;
   }
 }
