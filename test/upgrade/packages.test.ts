@@ -70,6 +70,17 @@ test("a renamed key of the state of LangGraph is refused while a checkpoint has 
   expect(actor.upgrade(edited, { keep: ["graph"] }).report!.lost).toEqual([]);
 });
 
+test("a renamed node of LangGraph is refused if a thread may wait for it", async () => {
+  const { actor, edited } =
+    await usedAndEdited(`import { Annotation, MemorySaver, StateGraph } from "@langchain/langgraph/web";
+    const graph = new StateGraph(Annotation.Root({ text: Annotation() })).addNode("first", () => ({ text: "sent" })).addEdge("__start__", "first")
+      .compile({ checkpointer: new MemorySaver(), interruptBefore: ["first"] });
+    export const onMessage = async ({ text }) => (await graph.invoke({ text }, { configurable: { thread_id: "t" } })).text;`);
+  expect(actor.upgrade(edited).report!.lost).toMatchObject([
+    { name: "graph", detail: expect.stringContaining("Leave an old node") as string },
+  ]);
+});
+
 test("an edited formula is refused while its result is stored", async () => {
   const { actor, edited } = await usedAndEdited(`import { atom, createStore } from "jotai/vanilla";
     import { computed, signal } from "@preact/signals-core";

@@ -192,9 +192,11 @@ export class Placer {
 
   #formProblem(now: Held, fresh: Held): string | undefined {
     const [was, is] = [formOf(this.#sides.actor, now), formOf(this.#sides.next.objects, fresh)];
-    // A stored `false`, and a boolean as the new first value, may only say that the variable is empty.
-    const isFalse = was === "a boolean" && (now as Plain).low === 0 && typeof fresh !== "number";
-    const mayBeEmpty = isFalse || (is === "a boolean" && typeof now !== "number");
+    // A stored `false`, and `false` as the new first value, may only say that the variable is empty.
+    const isFalse = (form: string | undefined, held: Held): boolean =>
+      form === "a boolean" && (held as Plain).low === 0;
+    const arePlain = typeof now !== "number" && typeof fresh !== "number";
+    const mayBeEmpty = arePlain && (isFalse(was, now) || isFalse(is, fresh));
     // An object of the top level gets the class that the new code gives it.
     const areObjects = [was, is].every((form) => form?.includes("object"));
     return was && is && was !== is && !mayBeEmpty && !areObjects

@@ -31,6 +31,8 @@ const REARRANGING = /^(pop|shift|unshift|splice|sort|reverse|fill|copyWithin)$/;
 const TO_STRING =
   /^(String|JSON\.stringify|randomUUID)$|\.(randomUUID|trim|toFixed|to\w*String|to(Lower|Upper)Case)$/;
 const TO_NUMBER = /^(Number|(Number\.)?parse(Int|Float)|(Date|Math)\.\w+)$|\.getTime$/;
+/** Matches operators. */
+const TO_BOOLEAN = /^(!|[=!]==?|[<>]=?)$/;
 
 export class StoredForms {
   readonly variables: Sites = new Map();
@@ -135,6 +137,8 @@ function formOfNode(node: AnyNode): Form | undefined {
   if (node.type === "TemplateLiteral") return "a string";
   if (node.type === "CallExpression") return formOfResult(node);
   if (node.type === "Literal") return plainForm(typeof node.value);
+  if (node.type === "BinaryExpression" || node.type === "UnaryExpression")
+    return TO_BOOLEAN.test(node.operator) ? "a boolean" : undefined;
   const name = node.type === "NewExpression" ? nameOf(node.callee) : undefined;
   if (name === "Map" || name === "Set" || name === "Date") return `a ${name}`;
   return name === undefined || /^(Array|Object|Proxy)$/.test(name)

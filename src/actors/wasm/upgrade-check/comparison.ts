@@ -31,7 +31,7 @@ export interface Difference {
    * - `shared`: one object has become two, or two have become one.
    * - `retyped`: the value has the type that JSON would give it.
    * - `unnamed`, `unknown`: the value has arrived, but the new code lacks the name of its field, or the string itself.
-   * - `channel`: likewise for a key of the state in a checkpoint of LangGraph.
+   * - `channel`: likewise for a key of the state or a node in a checkpoint of LangGraph.
    */
   readonly problem:
     | "missing"

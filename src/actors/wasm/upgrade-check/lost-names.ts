@@ -31,6 +31,11 @@ const SET = new RegExp(
 const PATTERN = /(?<=(?:const|let|var) )\{[^{}]*\}|\{[^{}]*\}(?=[\w$, ]{0,80}\) (?:=>|\{))/g;
 const TESTED = new RegExp(String.raw`(?:[=!]==? |case )${QUOTED}`, "g");
 
+/** `addNode("name"`, and `add_node(name)` for a function of that name. */
+const NODE = /\.add(?:Node|_node)\(\s*["']?([\w-]+)/g;
+/** The channel by which LangGraph notes that a node is due. */
+const TO_NODE = "branch:to:";
+
 /** `table[name]`. */
 const VARIABLE_AS_KEY = new RegExp(String.raw`[\w$]\[(${WORD})\]`, "g");
 /** `table[a.name]` and `table[a["name"]]`. */
@@ -91,6 +96,8 @@ export class LostNames {
   readonly #lookedUp: Readonly<Record<"variable" | "field", ReadonlySet<string>>>;
   /** The keys of literals that the new code has nowhere. */
   readonly #unused: ReadonlySet<string>;
+  /** The lost keys of a state of LangGraph, and the channels of lost nodes. */
+  readonly #channels: ReadonlySet<string>;
 
   constructor(old: string, next: string) {
     const [before, after] = [namesIn(old), namesIn(next)];
@@ -100,13 +107,17 @@ export class LostNames {
     this.added = [...after].filter((name) => !before.has(name));
     const unused = [...before].filter((name) => !after.has(name) && !isQuoted(name));
     this.#unused = new Set(unused);
-    const keys = (pattern: RegExp): Set<string> =>
-      new Set(next.matchAll(pattern).map(([, name]) => name!));
+    const keys = (pattern: RegExp, source = next): Set<string> =>
+      new Set(source.matchAll(pattern).map(([, name]) => name!));
     const variable = keys(VARIABLE_AS_KEY);
     const unpacked = next.match(PATTERN)?.flatMap((one) => one.split(/[^\w$]+/)) ?? [];
     const ofFields = new Set([...unpacked, ...keys(COPY_OF_FIELD)]).intersection(variable);
     this.#lookedUp = { variable, field: keys(FIELD_AS_KEY).union(ofFields) };
     this.#fields = new Set([...unused, ...replacedNames(old, next, this.added)]);
+    // A thread waits at a node only if its graph can be interrupted.
+    const nodes = /interrupt/i.test(old) ? keys(NODE, old).difference(keys(NODE)) : [];
+    const goneNodes = [...nodes].filter((name) => !isQuoted(name));
+    this.#channels = new Set([...this.#fields, ...goneNodes.map((name) => TO_NODE + name)]);
     const gone = new Set(
       old
         .matchAll(TESTED)
@@ -132,9 +143,9 @@ export class LostNames {
     return place.origin === AUTHOR || holder.keys.every((one) => this.#old.has(nameOfKey(one)));
   }
 
-  /** Whether a value is a checkpoint of LangGraph, in JSON or MessagePack, whose state has a key that the new code lacks. */
+  /** Whether a value is a checkpoint of LangGraph, in JSON or MessagePack, with a key of the state or a node that the new code lacks. */
   hasChannel(value: Value): boolean {
-    if (typeof value !== "object" || value.type !== "bytes" || this.#fields.size === 0)
+    if (typeof value !== "object" || value.type !== "bytes" || this.#channels.size === 0)
       return false;
     const text = value.value as string;
     const start = text.lastIndexOf("channel_versions");
@@ -144,7 +155,7 @@ export class LostNames {
       text
         .slice(start, end)
         .split(/["\x80-\xff]/)
-        .some((name) => this.#fields.has(name))
+        .some((name) => this.#channels.has(name))
     );
   }
 
