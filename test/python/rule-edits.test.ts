@@ -318,7 +318,7 @@ def count(row):
   expect(names(actor.upgrade(code))).toEqual(["counts", "box"]);
 });
 
-test("a stored value is refused where the first value has become a bool, or no longer is one", () => {
+test("a stored value is refused where a text or a count would stand for a bool, or a bool for a text", () => {
   const [old, next] = versions(
     "a, b, c, d, e, f = «'', 0, False, False, 0|False, False, '', 0, 0.5», False",
   );
@@ -326,7 +326,7 @@ test("a stored value is refused where the first value has become a bool, or no l
     old,
     "global a, b, c, d, e, f; a, b, c, d, e, f = 'x', 5, True, True, 2, 3",
   );
-  expect(names(actor.upgrade(next))).toEqual(["a", "b", "c", "d"]);
+  expect(names(actor.upgrade(next))).toEqual(["a", "b", "c"]);
 });
 
 test("combined flags and advanced iterators keep their values", () => {

@@ -45,6 +45,22 @@ test("a migration fails if a function that it calls changes a global with data",
   expect(actor.run("store(), made, notes")).toBe("([2], 1, [{}])");
 });
 
+test("a change by a called function is undone if the migration assigns the variable", () => {
+  const actor = actorAfter(GLOBALS, "add('x'); index({'a': 1})");
+  const body = "add('o'); v['notes'] = v['notes'] + ['o']; count(); v['made'] = 0";
+  expect(actor.upgrade(GLOBALS + migrations(body))).toMatchObject(FINE);
+  expect(actor.run("notes, made")).toBe("(['x', 'o'], 0)");
+  const stored = "t = globals()['by']; t['a'] = 5; v['last'] = t";
+  for (const next of [stored, `${stored}; v['by'] = {}`])
+    expect(() => actor.upgrade(GLOBALS + migrations(body, next))).toThrow("changes the global by");
+});
+
+test("a cached result that a migration stores stays one object", () => {
+  const actor = actorAfter(GLOBALS);
+  expect(actor.upgrade(GLOBALS + migrations("v['last'] = [store()]"))).toMatchObject(FINE);
+  expect(actor.run("last[0] is store()")).toBe("True");
+});
+
 test("a change by a called function is not overwritten by keep or by another migration", () => {
   const actor = actorAfter(GLOBALS);
   const upgrade = (...bodies: string[]) => actor.upgrade(GLOBALS + migrations(...bodies));
@@ -86,27 +102,39 @@ def use(key): return upper(key), letters(key), size(key), twice(key), len(sessio
 def number(key): return ids.setdefault(key, len(ids))
 def count(key): totals[key] = totals.get(key, 0) + 1
 def cart(key): return carts.setdefault(key, [])
-def token(key): return tokens.setdefault(key, uuid.uuid4())`;
+def token(key): return tokens.setdefault(key, uuid.uuid4())
+def copy(key, to): totals[to] = totals.get(key, 0)
+def total(key): return totals.setdefault(key, 0)
+def put(key, n): totals[key] = n
+@functools.cache
+def length(extra): return len(out) + extra`;
 
 test("a migration may fill memos and read cached results in which the actor has data", () => {
-  const actor = actorAfter(MEMOS, "use('x'); use('y'); count('x'); out.append(session()['id'])");
-  const next = MEMOS + migrations("use('x'); copied(); count('z')", "v['out'] += use('z')");
+  const actor = actorAfter(MEMOS, "use('x'); use('y'); out.append(session()['id'])");
+  const next =
+    MEMOS + migrations("use('x'); copied(); length(0)", "use('y'); v['out'] += use('z')");
   for (const code of [next, `${next}\n# Edited`]) {
     expect(actor.upgrade(code)).toMatchObject(FINE);
-    expect(actor.run("a, totals, out[1:], out[0] == session()['id'], copied() == out")).toBe(
-      "({'x': 'X', 'y': 'Y', 'z': 'Z'}, {'x': 1, 'z': 1}, ['Z', ['z'], 1, 'zz', 1], True, True)",
+    expect(actor.run("a, length(0), out[1:], out[0] == session()['id'], copied() == out")).toBe(
+      "({'x': 'X', 'y': 'Y', 'z': 'Z'}, 6, ['Z', ['z'], 1, 'zz', 1], True, True)",
     );
   }
 });
 
 test("a dict is no memo if the actor's entries would have changed the result", () => {
-  const actor = actorAfter(MEMOS, "number('x'); count('x'); cart('x').append(1); token('x')");
-  const calls = {
-    ids: "number('y')",
-    totals: "count('x')",
-    carts: "cart('x').append(1)",
-    tokens: "token('x')",
-  };
-  for (const [name, call] of Object.entries(calls))
+  const actor = actorAfter(
+    MEMOS,
+    "number('x'); count('x'); cart('x').append(1); cart('empty'); token('x')",
+  );
+  const calls = [
+    ["ids", "number('y')"],
+    ["totals", "count('x')"],
+    ["totals", "copy('x', 'y')"],
+    ["totals", "put('x', total('x') + 1)"],
+    ["carts", "cart('x').append(1)"],
+    ["carts", "v['out'].append(cart('empty'))"],
+    ["tokens", "token('x')"],
+  ];
+  for (const [name, call] of calls)
     expect(() => actor.upgrade(MEMOS + migrations(call))).toThrow(`changes the global ${name}`);
 });

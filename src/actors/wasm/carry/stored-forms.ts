@@ -31,7 +31,7 @@ const REARRANGING = /^(pop|shift|unshift|splice|sort|reverse|fill|copyWithin)$/;
 const TO_STRING =
   /^(String|JSON\.stringify|randomUUID)$|\.(randomUUID|trim|toFixed|to\w*String|to(Lower|Upper)Case)$/;
 const TO_NUMBER = /^(Number|(Number\.)?parse(Int|Float)|(Date|Math)\.\w+)$|\.getTime$/;
-/** Matches operators. */
+/** The operators whose result is a boolean. */
 const TO_BOOLEAN = /^(!|[=!]==?|[<>]=?)$/;
 
 export class StoredForms {

@@ -33,8 +33,8 @@ def has_other_form(ours: Any, theirs: Any) -> bool:
 
 
 def mixes_bool(ours: Any, theirs: Any) -> bool:
-    """Python computes with both, but a count is no flag."""
-    return {type(ours), type(theirs)} in ({bool, int}, {bool, float})
+    """Python computes with both, but a count is no flag, unless it is 0 or 1."""
+    return {type(ours), type(theirs)} in ({bool, int}, {bool, float}) and ours not in (0, 1)
 
 
 def takes_state(value: Any) -> bool:

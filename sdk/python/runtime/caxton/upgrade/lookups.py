@@ -9,16 +9,14 @@ _STORES = ("STORE_SUBSCR", "setdefault")
 _BY_KEY = ("CONTAINS_OP", "BINARY_SUBSCR", "get", *_STORES)
 
 
-def uses_single_keys(code: CodeType, name: str) -> bool:
-    """Whether further entries would make no difference to the function, as they would to `len(ids)`."""
-    return all(use in _BY_KEY for use in _uses(code, name).values())
-
-
 def is_memo(code: CodeType, name: str) -> bool:
     """Whether the function only stores a value and returns it. A counter also computes with the value that it finds."""
     steps, uses = [*instructions(code)], _uses(code, name)
     operations = [operation for _, operation, _ in steps]
     stores = [at for at, use in uses.items() if use in _STORES]
+    # Further entries would make a difference to `len(ids)`.
+    if not all(use in _BY_KEY for use in uses.values()):
+        return False
     # A swap precedes the store of `+=`.
     if len(stores) != 1 or operations[(store := stores[0]) - 1] == "SWAP":
         return False

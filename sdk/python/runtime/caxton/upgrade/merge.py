@@ -55,6 +55,7 @@ _BUILT = "was built by a handler and has data, so only its functions get edits. 
 _REWRITTEN = "is a list that handlers have changed other than by appending, and the new code has edited its first items"
 _REPEATED = "was empty and handlers have filled it, perhaps with their own version of the first item that the new code adds"
 _SAME_ID = "has a row that a handler has appended, and the new code adds a first row with the same id"
+_PINNED = "stays without its edit, because a kept variable refers to it and handlers may change it there"
 ADVANCED = "has an iterator that a handler has advanced, and the new code has edited its first value"
 _ON_DEMAND = f"was made on demand and is kept, but the code or a value from which it was made is edited. {AGAIN}"
 
@@ -278,6 +279,7 @@ class Merge:
         if id(ours) in self.pinned and kind >= OBJECT and ours is base and not place.is_whole and place.owner is None:
             if self.base.would_change(ours, theirs, may_gain=False):
                 self._judged.add(id(ours))
+                self.notes.append((place, _PINNED))
                 place = place.at("")
                 place.is_kept = place.is_whole = True
         is_changed = ours is not base or place.is_whole or self.base.has_changed(ours)

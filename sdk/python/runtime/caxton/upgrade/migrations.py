@@ -7,7 +7,7 @@ from typing import Any
 
 from .files import nested_codes, rebound_by
 from .shapes import ABSENT
-from .side_effects import SideEffects, changes_global
+from .side_effects import SideEffects, changes_global, without_file
 from .watched import Watched
 
 Migration = Callable[[dict[str, Any]], object]
@@ -85,7 +85,7 @@ def run(name: str, migration: Migration, variables: dict[str, Any], effects: Sid
 
 
 def _plain(keys: set[Any]) -> set[str]:
-    return {str(key).rpartition(":")[2] for key in keys}
+    return {*map(without_file, keys)}
 
 
 def _codes(migration: Migration) -> list[CodeType]:

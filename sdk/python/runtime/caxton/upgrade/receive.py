@@ -191,6 +191,7 @@ class Import:
                 self._emptied += [owner] * bool(dot)
             self._values = hidden | self._values
             self._report.migrations.append(name)
+        self._effects.finish()
         for rename in renames:
             self._rename(rename, base)
 

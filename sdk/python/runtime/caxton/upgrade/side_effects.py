@@ -1,12 +1,14 @@
 """Follows what the functions that migrations call do to the new code's variables, which don't have the actor's data yet.
 
 Such a change stays where it is, so the next export takes it for a handler's. `Assignment` refuses it if the actor has data there.
-Two cases need no refusal: the entries of a memo move into the actor's dict, and a cached result that was only read is discarded.
+Three cases need no refusal: the entries of a memo move into the actor's dict, a cached result that was only read is discarded,
+and a change is undone if the migration also assigns the variable.
 """
 
 import sys
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Callable, Container, Iterable, Iterator
 from contextlib import contextmanager
+from functools import cache
 from types import CodeType
 from typing import Any
 
@@ -15,14 +17,16 @@ from .compare import is_equal
 from .files import own_codes
 from .inner import caches
 from .keys import last_name
-from .lookups import is_memo, uses_single_keys
+from .lookups import is_memo
 from .pairs import Pair
 from .results import function_of, unrecorded_results
-from .shapes import ABSENT, entries_of, is_immutable, shapes
+from .shapes import ABSENT, OBJECT, add_items, attributes_of, entries_of, is_immutable, set_attribute, shapes, split
 from .variable import Variable
 
 # The changed variables, each with the migration that did it, or with "" if that has also assigned the name in its dict.
 Effects = dict[Variable, str]
+# Returns the ids of the objects that variables lead to.
+Stored = Callable[[], set[int]]
 # No kind of tool has reserved this id of `sys.monitoring`.
 _TOOL = 4
 
@@ -33,23 +37,25 @@ class SideEffects:
         self.changed: Effects = {}
         # The state before this migration, for each variable that no longer had its initial one.
         self._before: dict[Variable, Variable] = {}
-        # The state in which cached functions and memos have first returned their results, by the ids of these.
+        # By the id of each result of a cached function or memo: its state when it was first returned.
         self._results: dict[int, Variable] = {}
         self._called: set[CodeType] = set()
+        self._sizes = {cached: cached.cache_info().currsize for cached in caches.values()}
 
     @contextmanager
     def watching(self) -> Iterator[None]:
         """Surrounds a migration. Unlike a wrapper, `sys.monitoring` adds no frame to the calls of a recursive function."""
         # The default of a new field may have changed some too.
         self._before = {one: _state_of(one.get()) for one in initial.variables if _is_changed(one.get(), one)}
+        self._called.clear()
         makers = [code for cached in caches.values() if (code := getattr(function_of(cached), "__code__", None))]
         dicts = {last_name(one.name) for one in initial.variables if type(one.initial) is dict and one not in caches}
-        codes = [*makers, *(code for code in own_codes() if not dicts.isdisjoint(_names_in(code)))]
+        codes = [*makers, *(code for code in own_codes() if not dicts.isdisjoint(_used_names(code)))]
 
         def note(code: CodeType, _: int, result: Any) -> Any:
             if code not in self._called:
                 self._called.add(code)
-                makers.extend([code] * any(is_memo(code, name) for name in dicts.intersection(_names_in(code))))
+                makers.extend([code] * any(is_memo(code, name) for name in dicts.intersection(_used_names(code))))
             if code not in makers:
                 return sys.monitoring.DISABLE
             if id(result) not in self._results and not _is_fixed(result):
@@ -71,57 +77,84 @@ class SideEffects:
     def settle(self, migration: str, values: dict[str, Any], named: set[str], assigned: set[str], read: set[str]) -> str:
         """Takes the names that the migration has in its code, and has assigned and read in its dict. Returns an error, or ""."""
         given = {*map(id, values.values())}
+        roots = [*values.values(), *(one.get() for one in initial.variables if one not in caches)]
         for one in initial.variables:
             if self.changed.get(one) and (one.name in read or one.name in assigned):
                 # The dict lacks what the earlier migration has put there.
                 return _refusal(self.changed[one], one)
             if one in caches:
-                self._record_results(one, one.name in assigned)
+                self._record_results(one, one.name in assigned, cache(lambda: _objects_in(roots)))
             state = self._before.get(one, one)
-            # A client may fill its caches.
+            # A definition, such as a client, fills its caches when it is used.
             if (shapes[type(one.initial)].is_definition and one.name not in named) or not _is_changed(one.get(), state):
                 continue
-            is_given = one.get() is state.initial and id(state.initial) in given
-            if one.name in named and not is_given:
+            is_first = one.get() is state.initial
+            if one.name in named and not (is_first and id(state.initial) in given):
                 return _refusal(migration, one)
-            if is_given or one.name in assigned:
+            if is_first and any(values[key] is state.initial for key in _keys_of(one, values)):
                 self.changed.setdefault(one, "")
-            elif not self._move_entries(one, state, values):
+            elif one.name in assigned:
+                if not _undo(one, state, values):
+                    return _refusal(migration, one)
+            elif not self._move_entries(one, state, values, cache(lambda: _objects_in(roots))):
                 self.changed[one] = self.changed.get(one) or migration
         return ""
 
-    def _record_results(self, cache: Variable, is_replaced: bool) -> None:
+    def finish(self) -> None:
+        """Empties the caches that migrations have added to. `write_all` puts back all results that count as data."""
+        for cached, size in self._sizes.items():
+            if cached.cache_info().currsize != size:
+                cached.cache_clear()
+
+    def _record_results(self, variable: Variable, is_replaced: bool, stored: Stored) -> None:
         """Leaves out the results that were only read. They may be computed from globals that lack the actor's data."""
-        for key, result in unrecorded_results(caches[cache]).items():
-            if not self._is_as_made(result):
+        for key, result in unrecorded_results(caches[variable]).items():
+            if not self._was_only_read(result, stored):
                 self._results[id(result)] = _state_of(result)
-                cache.initial.update({} if is_replaced else {key: result})
+                variable.initial.update({} if is_replaced else {key: result})
 
-    def _is_as_made(self, result: Any) -> bool:
-        return _is_fixed(result) or (id(result) in self._results and not _is_changed(result, self._results[id(result)]))
+    def _was_only_read(self, result: Any, stored: Stored) -> bool:
+        if _is_fixed(result):
+            return True
+        made = self._results.get(id(result))
+        return made is not None and not _is_changed(result, made) and stored().isdisjoint(_mutable_ids(made))
 
-    def _move_entries(self, variable: Variable, state: Variable, values: dict[str, Any]) -> bool:
-        """Moves the new entries of a dict into the actor's. Returns False if its entries might have changed a result."""
+    def _move_entries(self, variable: Variable, state: Variable, values: dict[str, Any], stored: Stored) -> bool:
+        """Moves the new entries of a memo into the actor's. Returns False if the actor's entries might have changed a result."""
         memo, name = variable.get(), last_name(variable.name)
-        keys = [key for key in values if str(key).rpartition(":")[2] == variable.name and key not in self._drop]
+        keys = [key for key in _keys_of(variable, values) if key not in self._drop]
         changes = [*state.changed_objects()]
         if len(keys) != 1 or len(changes) != 1 or not memo is state.initial is changes[0][0] or variable in caches:
             return False
-        ours, codes = values[keys[0]], [code for code in self._called if name in _names_in(code)]
-        if not (type(memo) is type(ours) is dict and codes and all(uses_single_keys(code, name) for code in codes)):
+        ours, codes = values[keys[0]], [code for code in self._called if name in _used_names(code)]
+        if not (type(memo) is type(ours) is dict and len(codes) == 1 and is_memo(codes[0], name)):
             return False
         first = entries_of(changes[0][1][1:])
-        added = {key: value for key, value in memo.items() if key not in first}
-        shared = added.keys() & ours.keys()
         if any(memo.get(key, ABSENT) is not value for key, value in first.items()):
             return False
-        if shared and not all(is_memo(code, name) for code in codes):
+        added = {key: memo.pop(key) for key in [*memo] if key not in first}
+        if not all(is_equal(ours[key], added[key]) and self._was_only_read(added[key], stored) for key in added.keys() & ours):
+            memo.update(added)
             return False
-        if not all(is_equal(ours[key], added[key]) and self._is_as_made(added[key]) for key in shared):
-            return False
-        for key in added:
-            ours.setdefault(key, memo.pop(key))
+        ours.update({key: value for key, value in added.items() if key not in ours})
         return True
+
+
+def _undo(variable: Variable, state: Variable, values: dict[str, Any]) -> bool:
+    """The merge would take the change for an edit of the first value. Returns False if that can't be prevented."""
+    changes = [*state.changed_objects()]
+    given = _objects_in([*values.values()]) if changes else set()
+    if any(shapes[type(value)].kind < OBJECT or id(value) in given for value, _ in changes):
+        return False
+    for value, content in changes:
+        attributes, items = split(content)
+        for name, part in (dict.fromkeys(attributes_of(value), ABSENT) | attributes).items():
+            set_attribute(value, name, part)
+        if shapes[type(value)].kind > OBJECT:
+            shapes[type(value)].base.clear(value)
+            add_items(value, items)
+    variable.put(state.initial)
+    return True
 
 
 def refuse_overwritten(effects: Effects, targets: list[Variable], pairs: Iterable[Pair]) -> None:
@@ -132,7 +165,23 @@ def refuse_overwritten(effects: Effects, targets: list[Variable], pairs: Iterabl
             raise TypeError(_refusal(migration, one))
 
 
-def _names_in(code: CodeType) -> tuple[str, ...]:
+def _keys_of(variable: Variable, values: dict[str, Any]) -> list[str]:
+    return [key for key in values if without_file(key) == variable.name]
+
+
+def without_file(key: Any) -> str:
+    return str(key).rpartition(":")[2]
+
+
+def _objects_in(values: list[Any]) -> set[int]:
+    return {*map(id, _state_of(values).objects)}
+
+
+def _mutable_ids(state: Variable) -> Iterator[int]:
+    return (id(value) for value in state.objects if shapes[type(value)].kind >= OBJECT)
+
+
+def _used_names(code: CodeType) -> tuple[str, ...]:
     return code.co_names + code.co_varnames + code.co_freevars
 
 

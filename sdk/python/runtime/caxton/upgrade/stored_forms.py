@@ -51,7 +51,7 @@ class _Value(NamedTuple):
     name: str = ""
     # The name of the value that it is an attribute of.
     owner: str = ""
-    # A literal, or what a global has. The function `id` stands for its result.
+    # A literal, or what a global has. For a result of `id()`, it is that function.
     known: Any = ABSENT
     # The places and sites of a dict literal that has just been built, with those of the literals in it.
     sites: tuple[tuple[str, Site], ...] = ()
