@@ -109,7 +109,9 @@ function refuseLosses(
   const findings: Finding[] = losses.map((loss) => ({
     at: plainAddress(loss.address),
     message: describeLoss(loss),
-    ...(loss.reason in HINTS && { hint: HINTS[loss.reason]! }),
+    // A change of the form needs no further advice.
+    ...(loss.reason in HINTS &&
+      !loss.detail?.endsWith("in a migration") && { hint: HINTS[loss.reason]! }),
   }));
   const text = `${losing.length} of ${actorCount(actors.length)} of ${next.agent} whose copies were upgraded would lose data. Nothing is deployed.`;
   throw new CaxtonError("MEMORY_STATE_WOULD_BE_LOST", text, {

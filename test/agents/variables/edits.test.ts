@@ -210,6 +210,36 @@ describe("variables", () => {
     ]);
   });
 
+  test("of the same name follow their files to another folder", async () => {
+    const counter = "let total = 0; export const count = (n) => (total += n);";
+    const files = (folder: string): Files => ({
+      "index.ts": agent(
+        `import { count as a } from "./${folder}a.ts"; import { count as b } from "./${folder}b.ts";`,
+        "a(1); b(2)",
+        "[a(0), b(0)]",
+      ),
+      [`${folder}a.ts`]: counter,
+      [`${folder}b.ts`]: counter,
+    });
+    const actor = await upgrade(await changed(files("")), files("lib/"));
+    expect([actor.report!.lost, shown(actor)]).toEqual([[], [1, 2]]);
+  });
+
+  test("get no suggestion of a rename to an object that they have moved into", async () => {
+    const old = await changed(agent("const votes = {};", "votes.tea = 1", "0"));
+    const actor = await upgrade(old, agent("const state = { votes: {} };", "state", "0"));
+    expect(actor.report!.lost).toMatchObject([{ name: "votes", newName: "" }]);
+  });
+
+  test("need a migration if a renamed field also gets another form", async () => {
+    const version = (field: string): string =>
+      agent("const rows = [];", `rows.push({ who: m.text, ${field} })`, "rows");
+    const [old, renames] = [await changed(version("ok: true")), [rename("*.ok", "*.status")]];
+    const { report } = await upgrade(old, version(`status: "ok"`), { renames });
+    expect(report!.lost).toMatchObject([{ detail: expect.stringContaining("stores a string") }]);
+    expect((await upgrade(old, version("status: true"), { renames })).report!.lost).toEqual([]);
+  });
+
   test("are named when their data would be lost, and can be renamed or dropped", async () => {
     const version = (list: string, Class: string, more: string): string =>
       agent(

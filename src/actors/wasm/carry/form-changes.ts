@@ -48,7 +48,7 @@ export class FormChanges {
 
   /** Returns undefined unless the edit changes the forms that are stored under the place's name. */
   #sitesOf(held: Held, { parent, holder, step }: Place): EditedSites | undefined {
-    const { actor, next } = this.#sides;
+    const { actor, next, names } = this.#sides;
     const { variables, items, fields } = (this.#edited ??= this.#findEdited());
     if (
       variables.size + items.size + fields.size === 0 ||
@@ -68,20 +68,22 @@ export class FormChanges {
     if (step.kind === "entry") return named(items);
     if (step.kind !== "field") return undefined;
     const { members, setFields } = sourcesOf(next.program);
-    if (!members.has(step.name) && !setFields.has(step.name)) return named(items);
+    const isUsed = (name: string): boolean => members.has(name) || setFields.has(name);
+    if (!isUsed(step.name) && !isUsed(names.renamedAnywhere(step.name))) return named(items);
     const sites = fields.get(step.name);
     return sites && this.#amongFields(holder!, sites);
   }
 
   /** Many kinds of objects have a field of the same name. A literal counts if it has the object's tag, and all of its keys or no others. */
   #amongFields(holder: Ref, sites: EditedSites): EditedSites | undefined {
-    const { actor } = this.#sides;
+    const { actor, names } = this.#sides;
     const origin = actor.originOf(holder);
     const own = new Set(actor.read(holder).slots.map(({ name }) => name));
+    const renamed = new Set(own.values().map((name) => names.renamedAnywhere(name)));
     const tags = new Map(TAGS.map((name) => [name, actor.text(actor.field(holder, name))]));
     const fits = ({ keys, tag }: Site): boolean =>
       keys === undefined ||
-      ((keys.isSubsetOf(own) || keys.isSupersetOf(own)) &&
+      ([own, renamed].some((one) => keys.isSubsetOf(one) || keys.isSupersetOf(one)) &&
         (tag === undefined || tags.get(tag[0]) === tag[1]));
     const part = this.#part(sites, JSON.stringify([...own, ...tags.values()]), fits);
     const isOfAuthor = origin === undefined ? part[0].some(({ keys }) => keys) : origin === AUTHOR;
@@ -106,7 +108,8 @@ export class FormChanges {
     const edited = (before: Sites, after: Sites): Map<string, EditedSites> =>
       new Map(
         before.entries().flatMap(([name, sites]) => {
-          const others = after.get(names.renamed(name)) ?? after.get(name) ?? sites;
+          const candidates = [names.renamed(name), name, names.renamedAnywhere(name)];
+          const others = candidates.map((one) => after.get(one)).find(Boolean) ?? sites;
           return textOf(sites) === textOf(others) ? [] : [[name, [sites, others]] as const];
         }),
       );

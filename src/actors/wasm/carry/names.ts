@@ -11,6 +11,8 @@ type Named = Pick<TopVariable, "id" | "name">;
 
 const dotted = (name: string): string => name.replaceAll(/\[(\d+)\]/g, ".$1");
 const lastPart = (name: string): string => name.slice(name.lastIndexOf(".") + 1);
+/** Takes the id of a variable. */
+const baseName = (id: string): string => /[^/]*(?=:[^:]*$)/.exec(id)?.[0] ?? "";
 const nameIn = (key: string): string => key.slice(key.lastIndexOf(":") + 1);
 
 export const isField = (name: string): boolean => /\.[^.:]*$/.test(name);
@@ -62,7 +64,10 @@ export class Names {
     return new Map([...now].map(([key, old]) => [old, key]));
   }
 
-  /** A variable stays in its file if that still declares the name. Otherwise it has moved, if it is the only one of its name. */
+  /**
+   * A variable stays in its file if that still declares the name. Otherwise it has moved, if it is the only one of its name, or the
+   * only one in a file of that name.
+   */
   successors<T extends Named>(
     keys: ReadonlyMap<T, string>,
     next: readonly TopVariable[],
@@ -76,11 +81,15 @@ export class Names {
       const same = free.get(newKey.includes(":") ? newKey : file + newKey);
       if (same !== undefined && free.delete(same.id)) found.set(variable, same);
     }
-    const left = [...keys.keys()].filter((one) => !found.has(one));
-    const offered = Map.groupBy(free.values(), ({ name }) => name);
-    for (const [name, all] of Map.groupBy(left, (one) => nameIn(newKeys.get(keys.get(one)!)!)))
-      if (all.length === 1 && offered.get(name)?.length === 1)
-        found.set(all[0]!, offered.get(name)![0]!);
+    for (const place of [(): string => "", baseName]) {
+      const left = [...keys.keys()].filter((one) => !found.has(one));
+      const offered = Map.groupBy(free.values(), ({ id, name }) => `${place(id)}:${name!}`);
+      const wanted = (one: T): string => `${place(one.id)}:${nameIn(newKeys.get(keys.get(one)!)!)}`;
+      for (const [name, all] of Map.groupBy(left, wanted)) {
+        const [only, other] = offered.get(name) ?? [];
+        if (all.length === 1 && only && !other && free.delete(only.id)) found.set(all[0]!, only);
+      }
+    }
     return found;
   }
 
@@ -113,6 +122,13 @@ export class Names {
         all.some((owner) => dotted(from) === `${owner}.${now}`) ? lastPart(to) : now,
       field,
     );
+  }
+
+  /** Like `renamedField`, whichever object the field is of. */
+  renamedAnywhere(field: string): string {
+    if (!this.mentions(field)) return field;
+    const owners = this.changes.renames.map(({ from }) => dotted(from).replace(/\.[^.]*$/, ""));
+    return this.renamedField(owners, field);
   }
 
   #all(owners: readonly string[]): string[] {

@@ -1,8 +1,8 @@
 /** Lists the author's variables of an actor, and says what becomes of those that the new code lacks. */
 import { AUTHOR } from "../heap/heap.ts";
-import { PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
+import { CLASS, PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
 import { own } from "./builder.ts";
-import { type Held, idOf, isEmpty, type Ref, slotsById } from "./items.ts";
+import { type Held, idOf, isEmpty, type Item, type Ref, slotsById } from "./items.ts";
 import type { Binding, MigrationParts } from "./migrations.ts";
 import { isOwn, keysOf, type Names } from "./names.ts";
 import type { Objects } from "./objects.ts";
@@ -257,7 +257,8 @@ export class Variables {
         return typeof value === typeof fresh;
       return (
         actor.formOf(value) === next.objects.formOf(fresh) &&
-        fieldsOfCode(actor, value).isSubsetOf(fieldsOfCode(next.objects, fresh))
+        fieldsOfCode(actor, value).isSubsetOf(fieldsOfCode(next.objects, fresh)) &&
+        !hasOtherFields(actor.read(value), next.objects.read(fresh))
       );
     });
     return fitting.length > 1 ? undefined : (fitting[0]?.[1] ?? "");
@@ -299,6 +300,14 @@ export class Variables {
         names.refuseReusedName(from, to);
     }
   }
+}
+
+/** Such an object may have the old one in a field, as `state.votes` has `votes`. A rename to it would hide the data. */
+function hasOtherFields(old: Item, fresh: Item): boolean {
+  const isKnown = (id: string): boolean => slotsById(old).has(id);
+  return (
+    fresh.id === CLASS.object && fresh.slots.length > 0 && !slotsById(fresh).keys().some(isKnown)
+  );
 }
 
 /** The data of a function or class is in its fields and in the variables that it has captured. */

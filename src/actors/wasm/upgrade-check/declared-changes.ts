@@ -1,4 +1,5 @@
 /** Applies `rename` and `drop` of the manifests to the names of variables, fields and classes. */
+import { posix } from "node:path";
 import type { VariableChanges } from "../../agent/lineage.ts";
 import { AUTHOR, KEY, nameOfKey, type Variable } from "../heap/heap.ts";
 import { type Keys, variableId } from "./contents.ts";
@@ -63,7 +64,11 @@ export class DeclaredChanges {
     const at = whole.lastIndexOf(":");
     const [file, name] =
       at < 0 ? [variable.file, whole] : [whole.slice(0, at), whole.slice(at + 1)];
-    const found = this.#next.get(variableId({ file, name })) ?? this.#added.get(name)?.[0];
+    const moved = this.#added.get(name) ?? [];
+    const found =
+      this.#next.get(variableId({ file, name })) ??
+      moved.find((one) => posix.basename(one.file) === posix.basename(file)) ??
+      moved[0];
     return found ?? this.#next.get(variableId(variable)) ?? this.#successorOfAlias(variable);
   }
 
