@@ -11,12 +11,16 @@ import { refusal, Wire } from "../support/wire.ts";
 import { install, writeFiles } from "./environment.ts";
 
 const AGENT = `
-import importlib, importlib.metadata as metadata, importlib.resources as resources, importlib.util
+import functools, importlib, importlib.metadata as metadata, importlib.resources as resources, importlib.util
 import inspect, os, pathlib, pkgutil
 import shop, space.installed, space.own
 
 prompt = pathlib.Path(__file__).with_name("prompt.txt").read_text()
 here = pathlib.Path(shop.__file__).parent
+
+@functools.cache
+def greeting():
+    return pathlib.Path(__file__).with_name("greeting.txt").read_text()
 
 def handle(message, ctx):
     return str(eval(message.text))
@@ -91,7 +95,12 @@ async function deploy(): Promise<string> {
 beforeAll(async () => {
   install(folder, "shop", PACKAGE);
   install(folder, "numpy", { "numpy/__init__.py": "" });
-  writeFiles(folder, { "store.py": AGENT, "prompt.txt": "Sell.", "space/own.py": "" });
+  writeFiles(folder, {
+    "store.py": AGENT,
+    "prompt.txt": "Sell.",
+    "greeting.txt": "Hi",
+    "space/own.py": "",
+  });
   await start();
   deployed = await deploy();
 }, 300_000);
@@ -183,6 +192,16 @@ test("makes a new version of changed data, and none of unchanged files", async (
   install(folder, "shop", { ...PACKAGE, "shop/data/prices.csv": "tea,4" });
   expect(JSON.parse(await deploy())).toMatchObject({ changed: true });
   expect(await run("(here / 'data/prices.csv').read_text()")).toBe("tea,4");
+});
+
+test("refuses an edit of a file whose content a cached function has returned", async () => {
+  expect(await run("greeting()")).toBe("Hi");
+  writeFiles(folder, { "prompt.txt": "Sell more." });
+  await deploy();
+  expect(await run("prompt + greeting()")).toBe("Sell more.Hi");
+  writeFiles(folder, { "greeting.txt": "Hello" });
+  const { stderr } = await caxton("agent", "deploy", join(folder, "store.py"));
+  expect(stderr).toContain('dropOnce: ["greeting.cache"]');
 });
 
 test("leaves packages in the program for nodes that know no library", () => {

@@ -12,6 +12,16 @@ class Line: ${name}: int
 total, orders = {"${name}": 0, "unit": "${name}"}, []`;
   const lines = "total['cents'] = 3; orders.append({'cents': 1, 'lines': (Line(2), {'cents': 4})})";
 
+  test("that a literal has gained are named if stored dicts lack them", () => {
+    const code = (more: string) =>
+      `import collections\nusage, others = collections.defaultdict(lambda: {"n": 0${more}}), []`;
+    const actor = actorAfter(code(""), "usage['a']['n'] += 1; others.append({'n': 1, 'm': 2})");
+    expect(actor.upgrade(code(', "cached": 0'))).toMatchObject({
+      lost: [],
+      notes: [{ name: "usage", text: expect.stringContaining("without cached") as string }],
+    });
+  });
+
   test("are renamed in all dicts and objects", () => {
     const actor = actorAfter(version("cents"), lines);
     expect(actor.upgrade(version("amount"), rename("*.cents", "*.amount"))).toMatchObject(FINE);

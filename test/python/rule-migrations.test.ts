@@ -37,7 +37,7 @@ test("a change by a function that a migration calls is kept if the actor has no 
 test("a migration fails if a function that it calls changes a global with data", () => {
   const actor = actorAfter(GLOBALS, "add('a'); count(); store().append(1); index({'a': 1})");
   const upgrade = (body: string) => actor.upgrade(GLOBALS + migrations(body));
-  expect(() => upgrade("store().append(1)")).toThrow("['store.cache'] = {(): value}");
+  expect(() => upgrade("store().append(1)")).toThrow("['store.cache'][()]");
   expect(() => upgrade("count()")).toThrow("changes the global made");
   expect(() => upgrade("index(v['old']); v['old'] = {}")).toThrow("changes the global by");
   const body = "v['store.cache'] = {(): [2]}; count(); v['made'] = v['made']";
@@ -50,9 +50,12 @@ test("a change by a called function is undone if the migration assigns the varia
   const body = "add('o'); v['notes'] = v['notes'] + ['o']; count(); v['made'] = 0";
   expect(actor.upgrade(GLOBALS + migrations(body))).toMatchObject(FINE);
   expect(actor.run("notes, made")).toBe("(['x', 'o'], 0)");
+  const filled = "notes.extend(v['notes']); add('p'); v['notes'] = [*notes]";
+  expect(actor.upgrade(GLOBALS + migrations(body, filled))).toMatchObject(FINE);
+  expect(actor.run("notes")).toBe("['x', 'o', 'p']");
   const stored = "t = globals()['by']; t['a'] = 5; v['last'] = t";
   for (const next of [stored, `${stored}; v['by'] = {}`])
-    expect(() => actor.upgrade(GLOBALS + migrations(body, next))).toThrow("changes the global by");
+    expect(() => actor.upgrade(GLOBALS + migrations(body, filled, next))).toThrow("global by");
 });
 
 test("a cached result that a migration stores stays one object", () => {

@@ -19,7 +19,7 @@ from typing import IO, Any, Self
 
 import _caxton  # type: ignore[import-not-found]
 
-from .upgrade.initial import importing
+from .upgrade.initial import importing, opened_files
 
 type AnyPath = str | bytes | os.PathLike[str] | int
 
@@ -67,6 +67,7 @@ def _open(
         raise _error(errno.ENOENT if _ask("size", file) is None else errno.EROFS, file)
     opened = _File(_read(file))
     opened.name = file
+    opened_files.add("/" + _inner(file))
     if isinstance(file, int):
         # The file has taken over the descriptor, and has its whole content.
         _close(file)

@@ -130,6 +130,9 @@ class Assignment:
         if forms.edited and not is_settled and (found := find(forms.judge)):
             fix = f"If it reads both, list {key} in spec.upgrade.keep. If not, convert it in a migration"
             self._report.lose(key, "changed", f"{found[0]}{found[1]}. {fix}")
+        if forms.gained and not is_settled and (found := find(forms.missing_keys)):
+            text = f"has dicts without {found[1]}, which the new code gives only to those that it makes. A migration can add it"
+            self._report.note(key, text)
         if members.edited and (found := find(members.judge)):
             text = f"{found[0]} is {found[1]}, which"
             if self._is_rollback:
@@ -347,7 +350,7 @@ class Assignment:
             return
         if any(map(is_immutable, results)):
             self._report.lose(key, "changed", f"the result of {key.rpartition('.')[0]} {STALE}")
-        else:
+        elif key not in self._report.migrated:
             self._report.note(key, f"keeps an object that {STALE}. {AGAIN}")
 
     def _put(self, targets: dict[str, Variable], merge: Merge, survey: Survey) -> None:

@@ -31,8 +31,9 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
 
     Large ones of these are left out, unless `is_complete`."""
     gc.disable()
+    opened = sorted(initial.opened_files)
     # First, because it reads the first values.
-    cached = fingerprints()
+    cached = fingerprints(opened)
     forget_assigned(initial.variables)
     paths = [*first_fields()] if idle else []
     for variable in initial.variables:
@@ -64,6 +65,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "constants": structured_members([one for one in everything if not changed.isdisjoint((one, *one.links))]),
         "forms": uses.sites,
         "cached": cached,
+        "opened": opened,
         "ids": [numbers[one] for one in with_ids],
         "packages": [name for name in initial.late_modules if name.partition(".")[0] in packages],
         "drawn": [numbers[one] for one in everything if one in initial.by_chance],

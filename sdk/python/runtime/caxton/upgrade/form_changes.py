@@ -23,6 +23,13 @@ class FormChanges:
                 lost, gained = Counter(sites) - Counter(new[one]), Counter(new[one]) - Counter(sites)
                 if lost and any(site[0] for site in gained):
                     self.edited[one] = sites, new[one]
+        literals, now = ({frozenset(site[2]) for sites in one.values() for site in sites} for one in (old, new))
+        larger = sorted(now - literals, key=sorted)
+        # By the keys of each dict literal that the new code lacks: those that it has gained.
+        self.gained = {keys: one - keys for keys in literals - now for one in larger if keys and one > keys}
+
+    def missing_keys(self, slot: Slot) -> str:
+        return ", ".join(sorted(self.gained.get(frozenset(slot.value), ()))) if type(slot.value) is dict else ""
 
     def judge(self, slot: Slot) -> str:
         """Returns the end of a sentence if another form has taken the place of the value's, or else ""."""

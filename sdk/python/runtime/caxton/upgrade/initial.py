@@ -37,6 +37,8 @@ drawn: set[Variable] = set()
 # The modules of packages that handlers have imported, and those of them whose variables are not recorded yet.
 late_modules: list[str] = []
 _importing: list[str] = []
+# The paths of the data files that the program has opened, in this version or an earlier one.
+opened_files: set[str] = set()
 is_started = False
 
 

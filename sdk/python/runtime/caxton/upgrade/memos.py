@@ -22,32 +22,33 @@ from .shapes import ATOMS, OBJECT, OPAQUE, attributes_of, content_of, parameters
 from .variable import Variable
 
 STALE = "is cached, and the code or a value from which it was computed is edited"
-AGAIN = "To have it computed again, list it in dropOnce"
+AGAIN = "A migration can change it. To compute it again and delete what handlers have stored in it, list it in dropOnce"
 # Follows the name of a variable, for the fingerprint of the functions that order its items.
 ORDER = ".<order>"
 _ORDERING = ("key", "cmp", "compar", "hash", "sort")
 # A flag that the code of a function has, and the body of a class lacks.
 _IS_FUNCTION = 1
+_READING = ("open", "read_bytes", "read_text")
 _TESTS = ("POP_JUMP_IF_NONE", "POP_JUMP_IF_NOT_NONE", "TO_BOOL")
 
 # The operation and the argument of an instruction, with the code that it is of.
 Step = tuple[CodeType, str, int]
 
 
-def fingerprints() -> dict[str, int]:
+def fingerprints(paths: list[str]) -> dict[str, int]:
     """Returns one for each cached function (`get_store.cache`) and property (`Chat.prompt`) of the author, and for each global
-    or attribute that a function assigns after it has tested it (`graph`). See also `ORDER`."""
+    or attribute that a function assigns after it has tested it (`graph`). See also `ORDER`. `paths` are those of data files."""
     functions = [code for code in own_codes() if code.co_flags & _IS_FUNCTION]
     steps = {name: _steps(code) for name, function in _cached() if (code := getattr(function, "__code__", None))}
     for code in functions:
         for name, making in _made_on_demand(code):
             steps[name] = steps.get(name, []) + making
-    found = {name: _fingerprint(making, functions, initial.variables) for name, making in steps.items()}
+    found = {name: _fingerprint(making, functions, initial.variables, paths) for name, making in steps.items()}
     # In a function that orders items, an attribute is one of an item. So its first value in a class decides nothing.
     of_modules = [one for one in initial.variables if "." not in one.name]
     for variable in initial.variables:
         if ordering := [step for code in _ordering_codes(variable) for step in _steps(code)]:
-            found[variable.name + ORDER] = _fingerprint(ordering, functions, of_modules)
+            found[variable.name + ORDER] = _fingerprint(ordering, functions, of_modules, [])
     return found
 
 
@@ -106,9 +107,10 @@ def can_be_made_again(value: Any, base: Base) -> bool:
     return True
 
 
-def stale_names(old: dict[str, int], keep: Container[str]) -> set[str]:
-    """Takes the old version's `fingerprints`. Returns the names whose code or inputs are edited."""
-    return {name for name, number in fingerprints().items() if old.get(name, number) != number and name not in keep}
+def stale_names(old: dict[str, int], opened: list[str], keep: Container[str]) -> set[str]:
+    """Takes the old version's `fingerprints` and opened files. Returns the names whose code or inputs are edited."""
+    initial.opened_files.update(opened)
+    return {name for name, number in fingerprints(opened).items() if old.get(name, number) != number and name not in keep}
 
 
 def cached_properties(value: Any) -> dict[str, str]:
@@ -122,8 +124,8 @@ def cached_properties_of_class(cls: Any) -> dict[str, str]:
     return {name: f"{one.__qualname__}.{name}" for name, (one, value) in found.items() if type(value) is cached_property}
 
 
-def _fingerprint(start: list[Step], functions: list[CodeType], variables: list[Variable]) -> int:
-    """Covers the author's functions that the steps call, and the first values of those `variables` that they use."""
+def _fingerprint(start: list[Step], functions: list[CodeType], variables: list[Variable], paths: list[str]) -> int:
+    """Covers the author's functions that the steps call, the first values of those `variables` that they use, and data files."""
     parts: list[Any] = []
     names: set[str] = set()
     called = {"__init__"}
@@ -148,7 +150,19 @@ def _fingerprint(start: list[Step], functions: list[CodeType], variables: list[V
     for variable in sorted((one for one in variables if one.name.rpartition(".")[2] in names), key=lambda one: one.name):
         if variable.origin is None and variable not in initial.by_chance:
             parts += _first_texts(variable)
+    if not names.isdisjoint(_READING):
+        text = repr(parts)
+        # Code that names no file may have read any.
+        parts += map(_checksum, [path for path in paths if path.rpartition("/")[2] in text] or paths)
     return crc32(ascii(parts).encode())
+
+
+def _checksum(path: str) -> int | None:
+    try:
+        with open(path, "rb") as file:
+            return crc32(file.read())
+    except OSError:
+        return None
 
 
 def _step_text(code: CodeType, operation: str, argument: int) -> Any:

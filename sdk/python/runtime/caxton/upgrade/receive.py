@@ -69,7 +69,7 @@ class Import:
             # The new code may no longer have the package.
             with suppress(ImportError):
                 importlib.import_module(module)
-        stale = stale_names(header.get("cached", {}), self._keep)
+        stale = stale_names(header.get("cached", {}), header.get("opened", []), self._keep)
         self._classes.old_names = {*header["names"]}
         self._classes.old_paths = {*header.get("paths", ())}
         self._classes.old_assigned = {*header.get("assigned", ())}

@@ -89,7 +89,7 @@ class SideEffects:
             if (shapes[type(one.initial)].is_definition and one.name not in named) or not _is_changed(one.get(), state):
                 continue
             is_first = one.get() is state.initial
-            if one.name in named and not (is_first and id(state.initial) in given):
+            if one.name in named and one.name not in assigned and not (is_first and id(state.initial) in given):
                 return _refusal(migration, one)
             if is_first and any(values[key] is state.initial for key in _keys_of(one, values)):
                 self.changed.setdefault(one, "")
@@ -203,13 +203,16 @@ def _refusal(migration: str, variable: Variable) -> str:
     if variable not in caches:
         return changes_global(migration, variable.name)
     name, function = variable.name, variable.name.removesuffix(".cache")
-    fix = f"Set variables[{name!r}] = {{(): value}}, with the arguments as the key. To only read, call {function}.__wrapped__()."
+    fix = (
+        f"A call returns a new result, without the actor's data. Change the actor's in variables[{name!r}][()], where the "
+        f"arguments are the key. To only read a new one, call {function}.__wrapped__()."
+    )
     return f"the migration {migration} may have changed a result of {function}, which would be lost. {fix}"
 
 
 def changes_global(migration: str, name: str) -> str:
     fix = (
         f"Change variables[{name!r}], in the dict that it gets. A called function sees only the global's initial value. "
-        f"If it changes the global, also set variables[{name!r}] to the value that the actor should have."
+        f"If it changes the global, first fill that from variables[{name!r}], and assign the result there afterwards."
     )
     return f"the migration {migration} changes the global {name}, which does not have the actor's data yet. {fix}"
