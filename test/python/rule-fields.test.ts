@@ -22,6 +22,13 @@ total, orders = {"${name}": 0, "unit": "${name}"}, []`;
     });
   });
 
+  test("of a tuple can't get another number", () => {
+    const code = (tuple: string) => `rows = []\ndef add(who): rows.append((${tuple}))`;
+    const actor = actorAfter(code("who, 5"), "add('a')");
+    expect(actor.upgrade(code("who, 'EUR', 5")).lost).toMatchObject([{ name: "rows" }]);
+    expect(actor.upgrade(code("who, 6"))).toMatchObject(FINE);
+  });
+
   test("are renamed in all dicts and objects", () => {
     const actor = actorAfter(version("cents"), lines);
     expect(actor.upgrade(version("amount"), rename("*.cents", "*.amount"))).toMatchObject(FINE);

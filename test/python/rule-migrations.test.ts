@@ -37,25 +37,46 @@ test("a change by a function that a migration calls is kept if the actor has no 
 test("a migration fails if a function that it calls changes a global with data", () => {
   const actor = actorAfter(GLOBALS, "add('a'); count(); store().append(1); index({'a': 1})");
   const upgrade = (body: string) => actor.upgrade(GLOBALS + migrations(body));
-  expect(() => upgrade("store().append(1)")).toThrow("['store.cache'][()]");
+  expect(() => upgrade("store().append(1)")).toThrow("variables['store.cache']");
   expect(() => upgrade("count()")).toThrow("changes the global made");
   expect(() => upgrade("index(v['old']); v['old'] = {}")).toThrow("changes the global by");
-  const body = "v['store.cache'] = {(): [2]}; count(); v['made'] = v['made']";
+  const body = "v['store.cache'] = {(): [2]}; count(); v['made'] = made";
   expect(upgrade(`${body}; add([{}]); v['notes'] = globals()['notes']`)).toMatchObject(FINE);
   expect(actor.run("store(), made, notes")).toBe("([2], 1, [{}])");
 });
 
-test("a change by a called function is undone if the migration assigns the variable", () => {
-  const actor = actorAfter(GLOBALS, "add('x'); index({'a': 1})");
-  const body = "add('o'); v['notes'] = v['notes'] + ['o']; count(); v['made'] = 0";
-  expect(actor.upgrade(GLOBALS + migrations(body))).toMatchObject(FINE);
-  expect(actor.run("notes, made")).toBe("(['x', 'o'], 0)");
-  const filled = "notes.extend(v['notes']); add('p'); v['notes'] = [*notes]";
-  expect(actor.upgrade(GLOBALS + migrations(body, filled))).toMatchObject(FINE);
-  expect(actor.run("notes")).toBe("['x', 'o', 'p']");
-  const stored = "t = globals()['by']; t['a'] = 5; v['last'] = t";
-  for (const next of [stored, `${stored}; v['by'] = {}`])
-    expect(() => actor.upgrade(GLOBALS + migrations(body, filled, next))).toThrow("global by");
+test("a change by a called function is undone if the migration assigns its result", () => {
+  const code = (model: string) => `${GLOBALS}
+settings = {"model": "${model}", "calls": 0}
+def call(): settings["calls"] += 1`;
+  const actor = actorAfter(code("a"), "add('x'); count(); index({'a': 1}); old['a'].append(1)");
+  const bodies = [
+    "notes.extend(v['notes']); add('o'); v['notes'] = [*notes]",
+    "globals()['made'] = v['made']; count(); v['made'] = made",
+    "v['by'] = {}; index({'b': 2})",
+    "call(); v['settings']['calls'] = 1; v['settings'] = v['settings']",
+  ];
+  expect(actor.upgrade(code("a") + migrations(...bodies))).toMatchObject(FINE);
+  expect(actor.upgrade(code("b") + migrations(...bodies))).toMatchObject(FINE);
+  expect(actor.run("notes, made, by, settings")).toBe(
+    "(['x', 'o'], 2, {'b': 2}, {'model': 'b', 'calls': 1})",
+  );
+  const losing = {
+    notes: "add(v.pop('old')); v['notes'] = sorted(v['notes'])",
+    made: "count(); v['made'] = v['made']",
+    by: "t = globals()['by']; t['b'] = 5; v['last'] = t",
+  };
+  for (const [name, body] of Object.entries(losing))
+    expect(() => actor.upgrade(code("b") + migrations(...bodies, body))).toThrow(`global ${name}`);
+});
+
+test("a migration is named if it reads a global that lacks the actor's data", () => {
+  const code = `${GLOBALS}\ndef size(): return len(notes)`;
+  expect(
+    actorAfter(code, "add('x')").upgrade(code + migrations("v['made'] = size()")),
+  ).toMatchObject({
+    notes: [{ name: "notes", text: expect.stringContaining("migration m0") as string }],
+  });
 });
 
 test("a cached result that a migration stores stays one object", () => {
@@ -68,7 +89,9 @@ test("a change by a called function is not overwritten by keep or by another mig
   const actor = actorAfter(GLOBALS);
   const upgrade = (...bodies: string[]) => actor.upgrade(GLOBALS + migrations(...bodies));
   expect(() => upgrade("add('a')", "v['notes'] = v['notes'][:9]")).toThrow("m0 changes the global");
-  expect(() => upgrade("count(); v['made'] = 5", "count()")).toThrow("m1 changes the global made");
+  expect(() => upgrade("count(); v['made'] = made", "count()")).toThrow(
+    "m1 changes the global made",
+  );
   expect(() => actor.upgrade(GLOBALS + migrations("add('a')"), { keep: ["notes"] })).toThrow(
     "changes the global notes",
   );
@@ -117,11 +140,18 @@ test("a migration may fill memos and read cached results in which the actor has 
   const next =
     MEMOS + migrations("use('x'); copied(); length(0)", "use('y'); v['out'] += use('z')");
   for (const code of [next, `${next}\n# Edited`]) {
-    expect(actor.upgrade(code)).toMatchObject(FINE);
+    const notes = code === next ? [{ name: "out" }] : [];
+    expect(actor.upgrade(code)).toMatchObject({ lost: [], notes });
     expect(actor.run("a, length(0), out[1:], out[0] == session()['id'], copied() == out")).toBe(
       "({'x': 'X', 'y': 'Y', 'z': 'Z'}, 6, ['Z', ['z'], 1, 'zz', 1], True, True)",
     );
   }
+});
+
+test("a migration may count a key that the actor lacks", () => {
+  const actor = actorAfter(MEMOS, "count('x')");
+  expect(actor.upgrade(MEMOS + migrations("count('z')")).lost).toEqual([]);
+  expect(actor.run("totals")).toBe("{'x': 1, 'z': 1}");
 });
 
 test("a dict is no memo if the actor's entries would have changed the result", () => {

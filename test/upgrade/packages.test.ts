@@ -81,6 +81,25 @@ test("a renamed node of LangGraph is refused if a thread may wait for it", async
   ]);
 });
 
+test("a state of valtio takes an edit after a snapshot", async () => {
+  const { actor, edited } = await usedAndEdited(`import { proxy, snapshot } from "valtio/vanilla";
+    const state = proxy({ moves: [], title: "first" });
+    export function onMessage({ text }) { state.moves.push({ text }); const { title, moves } = snapshot(state); return title + moves.map(({ text }) => text); }`);
+  const next = actor.upgrade(edited);
+  expect([next.report!.lost, next.ask("c")]).toEqual([[], "seconda,b,c"]);
+});
+
+test("the refusal for a store of redux with another form offers no keep", async () => {
+  const source = (empty: string): string => `import { createStore } from "redux";
+    const store = createStore((state = ${empty}, { id }) => (id ? Object.assign(${empty}, state, [id]) : state));
+    export const onMessage = ({ text }) => store.dispatch({ type: "add", id: text }).id;`;
+  const actor = new Running(await built(source("[]")));
+  actor.ask("a");
+  expect(actor.upgrade(await built(source("{}"))).report!.lost).toMatchObject([
+    { name: "store", reason: "value", detail: expect.stringContaining("is an array") as string },
+  ]);
+});
+
 test("an edited formula is refused while its result is stored", async () => {
   const { actor, edited } = await usedAndEdited(`import { atom, createStore } from "jotai/vanilla";
     import { computed, signal } from "@preact/signals-core";

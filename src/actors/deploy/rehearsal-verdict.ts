@@ -109,7 +109,7 @@ function refuseLosses(
   const findings: Finding[] = losses.map((loss) => ({
     at: plainAddress(loss.address),
     message: describeLoss(loss),
-    // A change of the form needs no further advice.
+    // Such a text has its own advice.
     ...(loss.reason in HINTS &&
       !loss.detail?.endsWith("in a migration") && { hint: HINTS[loss.reason]! }),
   }));

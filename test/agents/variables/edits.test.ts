@@ -223,6 +223,7 @@ describe("variables", () => {
     });
     const actor = await upgrade(await changed(files("")), files("lib/"));
     expect([actor.report!.lost, shown(actor)]).toEqual([[], [1, 2]]);
+    expect((await upgrade(actor, files("other/"))).report!.lost).toHaveLength(2);
   });
 
   test("get no suggestion of a rename to an object that they have moved into", async () => {
@@ -231,9 +232,30 @@ describe("variables", () => {
     expect(actor.report!.lost).toMatchObject([{ name: "votes", newName: "" }]);
   });
 
+  test("need a migration if their tuples get another length", async () => {
+    const version = (tuple: string): string =>
+      agent("const rows = [];", `rows.push([${tuple}])`, "rows");
+    const old = await changed(version("m.text, 5"));
+    const { report } = await upgrade(old, version(`m.text, "EUR", 5`));
+    expect(report!.lost).toMatchObject([{ detail: expect.stringContaining("one of 3 elements") }]);
+    expect((await upgrade(old, version("m.text, 6"))).report!.lost).toEqual([]);
+  });
+
+  test("get a warning if migrations have another form than { name, run }", async () => {
+    const code = agent("let n = 0;", "n = 5", "n");
+    const next = `${code}\nexport const migrations = [{ name: "cents", up(v) { v.n *= 100 } }];`;
+    const actor = await upgrade(await changed(code), next);
+    expect(actor.report!.notes).toMatchObject([{ name: "migrations" }]);
+    expect((await upgrade(actor, `${next}\n// Edited`)).report!.notes).toEqual([]);
+  });
+
   test("need a migration if a renamed field also gets another form", async () => {
     const version = (field: string): string =>
-      agent("const rows = [];", `rows.push({ who: m.text, ${field} })`, "rows");
+      agent(
+        "const rows = [];",
+        `rows.push({ who: m.text, ${field} }); String({ ok: true, code: 1 })`,
+        "rows",
+      );
     const [old, renames] = [await changed(version("ok: true")), [rename("*.ok", "*.status")]];
     const { report } = await upgrade(old, version(`status: "ok"`), { renames });
     expect(report!.lost).toMatchObject([{ detail: expect.stringContaining("stores a string") }]);

@@ -41,9 +41,19 @@ export class FormChanges {
     const successor = this.#successors
       .getOrInsert(sites!, new Map())
       .getOrInsertComputed(form, () => successorOf(form, sites!));
-    if (successor === undefined) return;
-    const text = `is ${form}, but the new code stores ${successor} there. If it reads both, list ${variableOf(place)} in spec.upgrade.keep. If not`;
+    const other = successor ?? (form === "an array" && this.#otherTuple(held as Ref, sites!));
+    if (!other) return;
+    const text = `is ${form}, but the new code stores ${other} there. If it reads both, list ${variableOf(place)} in spec.upgrade.keep. If not`;
     report.conflict(place, text + IN_MIGRATION);
+  }
+
+  #otherTuple(array: Ref, [old, next]: EditedSites): string | undefined {
+    const { length } = this.#sides.actor.read(array).items;
+    const arrays = next.filter(({ form }) => form === undefined || form === "an array");
+    const isReplaced =
+      old.some((one) => one.length === length) &&
+      arrays.every((one) => one.length !== undefined && one.length !== length);
+    return isReplaced && arrays[0] ? `one of ${arrays[0].length!} elements` : undefined;
   }
 
   /** Returns undefined unless the edit changes the forms that are stored under the place's name. */
@@ -104,12 +114,13 @@ export class FormChanges {
       sourcesOf(next.program).storedForms,
     ];
     const textOf = (sites: readonly Site[]): string =>
-      String(sites.map(({ form }) => form).toSorted());
+      String(sites.map(({ form, length }) => String([form, length])).toSorted());
     const edited = (before: Sites, after: Sites): Map<string, EditedSites> =>
       new Map(
         before.entries().flatMap(([name, sites]) => {
-          const candidates = [names.renamed(name), name, names.renamedAnywhere(name)];
-          const others = candidates.map((one) => after.get(one)).find(Boolean) ?? sites;
+          const newNames = new Set([names.renamed(name), name, names.renamedAnywhere(name)]);
+          const found = [...newNames].flatMap((one) => after.get(one) ?? []);
+          const others = found.length > 0 ? found : sites;
           return textOf(sites) === textOf(others) ? [] : [[name, [sites, others]] as const];
         }),
       );

@@ -1,7 +1,8 @@
 /** Reports the edits that don't reach what handlers have made, because that is the actor's data. */
 import { AUTHOR } from "../heap/heap.ts";
 import { CLASS } from "../heap/quickjs-layout.ts";
-import type { Item } from "./items.ts";
+import { type Held, type Item, refsOf } from "./items.ts";
+import { isOwn } from "./names.ts";
 import { type Place, pathOf, placeName } from "./places.ts";
 import { IN_MIGRATION, variableOf } from "./report.ts";
 import type { Sides } from "./sides.ts";
@@ -23,6 +24,23 @@ export function noteFirstUse({ first, next, report }: Sides, place: Place): void
     variableOf(place),
     `the code that has set ${pathOf(place)} on its first use is edited, and runs again only in new actors, or after dropOnce`,
   );
+}
+
+/** Call it if the new code has no migrations. A list of that name without `run` is data, and a new entry may be a mistake. */
+export function noteFalseMigrations({ first, next, report }: Sides): void {
+  const [old, fresh] = [first, next].map(({ objects }) => {
+    const found = objects.scopes.variables().find((one) => isOwn(one) && one.name === "migrations");
+    const list = found && objects.cellValue(found.cell);
+    const hasCode = (row: Held): boolean =>
+      typeof row === "number" &&
+      [row, ...refsOf(objects.read(row))].some((one) => objects.isCode(one));
+    return typeof list === "number" ? objects.read(list).items.filter(hasCode).length : 0;
+  });
+  if (fresh! > old!)
+    report.note(
+      "migrations",
+      "is an ordinary variable, because its entries lack the form { name, run }",
+    );
 }
 
 /** Returns a function that takes each object that a handler has made. */

@@ -11,8 +11,8 @@ type Named = Pick<TopVariable, "id" | "name">;
 
 const dotted = (name: string): string => name.replaceAll(/\[(\d+)\]/g, ".$1");
 const lastPart = (name: string): string => name.slice(name.lastIndexOf(".") + 1);
-/** Takes the id of a variable. */
-const baseName = (id: string): string => /[^/]*(?=:[^:]*$)/.exec(id)?.[0] ?? "";
+/** Takes the ids of two variables, which begin with the paths of their files. */
+const areNested = (a: string, b: string): boolean => a.endsWith(`/${b}`) || b.endsWith(`/${a}`);
 const nameIn = (key: string): string => key.slice(key.lastIndexOf(":") + 1);
 
 export const isField = (name: string): boolean => /\.[^.:]*$/.test(name);
@@ -65,8 +65,8 @@ export class Names {
   }
 
   /**
-   * A variable stays in its file if that still declares the name. Otherwise it has moved, if it is the only one of its name, or the
-   * only one in a file of that name.
+   * A variable stays in its file if that still declares the name. Otherwise it has moved, if it is the only one of its name, or if
+   * its file has only gained or lost outer folders.
    */
   successors<T extends Named>(
     keys: ReadonlyMap<T, string>,
@@ -81,13 +81,16 @@ export class Names {
       const same = free.get(newKey.includes(":") ? newKey : file + newKey);
       if (same !== undefined && free.delete(same.id)) found.set(variable, same);
     }
-    for (const place of [(): string => "", baseName]) {
-      const left = [...keys.keys()].filter((one) => !found.has(one));
-      const offered = Map.groupBy(free.values(), ({ id, name }) => `${place(id)}:${name!}`);
-      const wanted = (one: T): string => `${place(one.id)}:${nameIn(newKeys.get(keys.get(one)!)!)}`;
-      for (const [name, all] of Map.groupBy(left, wanted)) {
-        const [only, other] = offered.get(name) ?? [];
-        if (all.length === 1 && only && !other && free.delete(only.id)) found.set(all[0]!, only);
+    const left = [...keys.keys()].filter((one) => !found.has(one));
+    const offered = Map.groupBy(free.values(), ({ name }) => name);
+    for (const [name, all] of Map.groupBy(left, (one) => nameIn(newKeys.get(keys.get(one)!)!))) {
+      const others = offered.get(name) ?? [];
+      const fits = (a: Named, b: Named): boolean =>
+        (all.length === 1 && others.length === 1) || areNested(a.id, b.id);
+      for (const one of all) {
+        const [only, second] = others.filter((other) => fits(one, other));
+        if (only && !second && all.filter((each) => fits(each, only)).length === 1)
+          found.set(one, only);
       }
     }
     return found;

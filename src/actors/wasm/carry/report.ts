@@ -38,16 +38,11 @@ export class Report {
   /** `problem` continues a sentence that begins with the path of the place. `constant` is the edited variable. */
   conflict(place: Place, problem: string, heldBack?: number, constant?: Root): void {
     const name = variableOf(place);
-    const conflict = this.conflicts.getOrInsertComputed(name, () => {
-      const detail = `${pathOf(place)} ${problem}`;
-      const { origin } = place.root;
-      const loss: LostData =
-        origin === AUTHOR
-          ? { name, reason: problem.endsWith(IN_MIGRATION) ? "value" : "changed", detail }
-          : { name: packageOf(origin), reason: "package", detail };
-      const follows = origin === AUTHOR && constant?.variable?.origin === AUTHOR;
-      return { loss: follows ? { ...loss, constant: constant.key } : loss, heldBack: new Set() };
-    });
+    const [known, needsMigration] = [this.conflicts.get(name), problem.endsWith(IN_MIGRATION)];
+    const conflict = known ?? { loss: lossOf(place, problem, constant), heldBack: new Set() };
+    // The refusal must not offer `keep` for an earlier conflict of the variable.
+    const isReplaced = needsMigration && conflict.loss.reason === "changed";
+    this.conflicts.set(name, isReplaced ? { ...conflict, loss: lossOf(place, problem) } : conflict);
     if (heldBack !== undefined) conflict.heldBack.add(heldBack);
   }
 
@@ -68,6 +63,14 @@ export class Report {
       notes: list(this.#notes).map(([name, text]) => ({ name, text })),
     };
   }
+}
+
+function lossOf(place: Place, problem: string, constant?: Root): LostData {
+  const [{ origin }, detail] = [place.root, `${pathOf(place)} ${problem}`];
+  if (origin !== AUTHOR) return { name: packageOf(origin), reason: "package", detail };
+  const reason = problem.endsWith(IN_MIGRATION) ? "value" : "changed";
+  const follows = constant?.variable?.origin === AUTHOR;
+  return { name: variableOf(place), reason, detail, ...(follows && { constant: constant.key }) };
 }
 
 /** Returns the name of the variable that has the place. Each property of the global object counts as one. */

@@ -11,6 +11,8 @@ export type Form =
 export interface Site {
   /** Undefined if it may have any. */
   readonly form: Form | undefined;
+  /** Of an array literal with several elements, which may be a tuple. */
+  readonly length?: number | undefined;
   /** True if it is stored in a variable of a function, or in the collection of one. */
   readonly isLocal?: boolean;
   /** The keys of the object literal that it is in. */
@@ -52,8 +54,9 @@ export class StoredForms {
     ): void => {
       if (value.type === "SpreadElement" || isEmptyLiteral(value)) return;
       const local = declarationOf(value, way);
-      const form = formOfNode(local?.kind === "const" ? (local.init ?? value) : value);
-      sites.getOrInsert(name, []).push({ form, ...facts });
+      const made = local?.kind === "const" ? (local.init ?? value) : value;
+      const length = sites === this.items ? tupleLength(made) : undefined;
+      sites.getOrInsert(name, []).push({ form: formOfNode(made), length, ...facts });
     };
     const noteIn = (sites: Sites, target: AnyNode, value: AnyNode): void =>
       note(sites, nameOf(target), value, { isLocal: declarationOf(target, way) !== undefined });
@@ -87,6 +90,12 @@ export class StoredForms {
       this.onlyGrows.set(name, grows && this.onlyGrows.get(name) !== false);
     }
   }
+}
+
+function tupleLength(node: AnyNode): number | undefined {
+  const elements = node.type === "ArrayExpression" ? node.elements : [];
+  const isFixed = elements.length > 1 && elements.every((one) => one?.type !== "SpreadElement");
+  return isFixed ? elements.length : undefined;
 }
 
 function dottedName(node: AnyNode | undefined): string {

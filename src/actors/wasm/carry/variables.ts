@@ -258,7 +258,7 @@ export class Variables {
       return (
         actor.formOf(value) === next.objects.formOf(fresh) &&
         fieldsOfCode(actor, value).isSubsetOf(fieldsOfCode(next.objects, fresh)) &&
-        !hasOtherFields(actor.read(value), next.objects.read(fresh))
+        !mayHold(next.objects.read(fresh), actor.read(value))
       );
     });
     return fitting.length > 1 ? undefined : (fitting[0]?.[1] ?? "");
@@ -302,12 +302,11 @@ export class Variables {
   }
 }
 
-/** Such an object may have the old one in a field, as `state.votes` has `votes`. A rename to it would hide the data. */
-function hasOtherFields(old: Item, fresh: Item): boolean {
+/** Whether a new object has other fields than the old one, and may hold it, as `state.votes` does. A rename would hide the data. */
+function mayHold(fresh: Item, old: Item): boolean {
   const isKnown = (id: string): boolean => slotsById(old).has(id);
-  return (
-    fresh.id === CLASS.object && fresh.slots.length > 0 && !slotsById(fresh).keys().some(isKnown)
-  );
+  const hasObject = fresh.slots.some(({ value }) => typeof value === "number");
+  return fresh.id === CLASS.object && hasObject && !slotsById(fresh).keys().some(isKnown);
 }
 
 /** The data of a function or class is in its fields and in the variables that it has captured. */

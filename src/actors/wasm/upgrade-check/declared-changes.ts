@@ -1,5 +1,4 @@
 /** Applies `rename` and `drop` of the manifests to the names of variables, fields and classes. */
-import { posix } from "node:path";
 import type { VariableChanges } from "../../agent/lineage.ts";
 import { AUTHOR, KEY, nameOfKey, type Variable } from "../heap/heap.ts";
 import { type Keys, variableId } from "./contents.ts";
@@ -67,7 +66,7 @@ export class DeclaredChanges {
     const moved = this.#added.get(name) ?? [];
     const found =
       this.#next.get(variableId({ file, name })) ??
-      moved.find((one) => posix.basename(one.file) === posix.basename(file)) ??
+      moved.find((one) => one.file.endsWith(`/${file}`) || file.endsWith(`/${one.file}`)) ??
       moved[0];
     return found ?? this.#next.get(variableId(variable)) ?? this.#successorOfAlias(variable);
   }

@@ -41,6 +41,8 @@ const WORKING_FIELDS = new Map([
   ["handlebars", ["compiled", "Parser", "yy", "options.blockParams", "options.knownHelpers"]],
   ["i18next", ["pluralRulesCache", "nonEmptyBundles"]],
   ["p-queue", ["#idAssigner"]],
+  ["proxy-compare", ["objectsToTrack"]],
+  ["valtio", ["snapCache"]],
 ]);
 
 /** These hold no data as parts of the objects above. */

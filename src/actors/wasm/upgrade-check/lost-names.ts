@@ -115,9 +115,7 @@ export class LostNames {
     this.#lookedUp = { variable, field: keys(FIELD_AS_KEY).union(ofFields) };
     this.#fields = new Set([...unused, ...replacedNames(old, next, this.added)]);
     // A thread waits at a node only if its graph can be interrupted.
-    const nodes = /interrupt(\(|_?before|_?after)/i.test(old)
-      ? keys(NODE, old).difference(keys(NODE))
-      : [];
+    const nodes = /interrupt/i.test(old) ? keys(NODE, old).difference(keys(NODE)) : [];
     const goneNodes = [...nodes].filter((name) => !isQuoted(name));
     this.#channels = new Set([...this.#fields, ...goneNodes.map((name) => TO_NODE + name)]);
     const gone = new Set(

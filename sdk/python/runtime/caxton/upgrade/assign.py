@@ -131,7 +131,7 @@ class Assignment:
             fix = f"If it reads both, list {key} in spec.upgrade.keep. If not, convert it in a migration"
             self._report.lose(key, "changed", f"{found[0]}{found[1]}. {fix}")
         if forms.gained and not is_settled and (found := find(forms.missing_keys)):
-            text = f"has dicts without {found[1]}, which the new code gives only to those that it makes. A migration can add it"
+            text = f"has dicts without {found[1]}, which the new code gives only to new ones. A migration can fill them in"
             self._report.note(key, text)
         if members.edited and (found := find(members.judge)):
             text = f"{found[0]} is {found[1]}, which"

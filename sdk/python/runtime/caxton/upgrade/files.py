@@ -155,7 +155,7 @@ def locals_of(code: CodeType, operation: str, argument: int) -> tuple[list[str],
 
 
 def consumer_of(steps: list[tuple[str, int]], start: int, depth: int) -> int:
-    """Returns the index of the step that takes a value. `depth` counts it and those above it at `start`: 0 before its push."""
+    """Returns the index of the step that takes a value. `depth` is 1 for the top of the stack, and 0 for the next value."""
     for at, (operation, argument) in enumerate(steps[start:], start):
         depth += opcode.stack_effect(opcode.opmap[operation], argument)
         if depth <= 1:

@@ -5,7 +5,7 @@ from typing import Any
 
 from .files import is_own
 from .shapes import NAMED, shapes
-from .stored_forms import OF_CLASS, Site, Sites, form_of, read_uses
+from .stored_forms import Site, Sites, form_of, read_uses, tuple_form
 from .written import ATTRIBUTE, ENTRY, ITEM, VARIABLE, Slot
 
 
@@ -29,7 +29,8 @@ class FormChanges:
         self.gained = {keys: one - keys for keys in literals - now for one in larger if keys and one > keys}
 
     def missing_keys(self, slot: Slot) -> str:
-        return ", ".join(sorted(self.gained.get(frozenset(slot.value), ()))) if type(slot.value) is dict else ""
+        is_alike = type(slot.value) is dict and any(len(keys) == len(slot.value) for keys in self.gained)
+        return ", ".join(sorted(self.gained.get(frozenset(slot.value), ()))) if is_alike else ""
 
     def judge(self, slot: Slot) -> str:
         """Returns the end of a sentence if another form has taken the place of the value's, or else ""."""
@@ -38,7 +39,9 @@ class FormChanges:
             # `False` is a usual value of a variable that is empty.
             form = "" if shapes[cls].kind == NAMED or (cls is bool and slot.kind == VARIABLE) else form_of(cls)
             old, new = ([site[0] for site in sites if _fits(site, slot)] for sites in self.edited[place])
-            if form and (other := _replacing_form(form, old, new, isinstance(slot.value, tuple))):
+            # A named tuple serves as a plain one too.
+            as_tuple = ("a tuple", tuple_form(len(slot.value))) if isinstance(slot.value, tuple) else ()
+            if form and (other := _replacing_form(("", form, *as_tuple), old, new)):
                 return f" is {form}, but the new code stores {other} there"
         return ""
 
@@ -64,10 +67,8 @@ def _fits(site: Site, slot: Slot) -> bool:
     return has_tag and (dict.keys(holder) >= {*keys} or dict.keys(holder) <= {*keys})
 
 
-def _replacing_form(form: str, old: list[str], new: list[str], is_tuple: bool) -> str:
-    """Returns the form that has taken the place of this one: fewer sites may make this one, and more make another."""
-    # A named tuple serves as a plain one too.
-    alike = ("", form, "a tuple" if form == OF_CLASS and is_tuple else "")
+def _replacing_form(alike: tuple[str, ...], old: list[str], new: list[str]) -> str:
+    """Returns the form that has taken the place of these: fewer sites may make these, and more make another."""
     old_others, others = ([one for one in forms if one not in alike] for forms in (old, new))
     is_replaced = len(new) - len(others) < len(old) - len(old_others) and len(others) > len(old_others)
     return next((one for one in others if one not in old), others[0]) if is_replaced else ""

@@ -1,4 +1,4 @@
-"""Tells from its bytecode whether a function uses a dict as a memo."""
+"""Tells from its bytecode how a function uses a global, such as a dict that may be a memo."""
 
 from types import CodeType
 
@@ -9,16 +9,23 @@ _STORES = ("STORE_SUBSCR", "setdefault")
 _BY_KEY = ("CONTAINS_OP", "BINARY_SUBSCR", "get", *_STORES)
 
 
+def globals_read_by(code: CodeType) -> set[str]:
+    return {code.co_names[argument >> 1] for _, operation, argument in instructions(code) if operation == "LOAD_GLOBAL"}
+
+
+def uses_one_key(code: CodeType, name: str) -> bool:
+    """Whether other entries would make no difference to the function, as they would to `len(ids)` or `a[x] = a[y]`."""
+    uses = _uses(code, name).values()
+    return all(use in _BY_KEY for use, _ in uses) and len({key for _, key in uses}) <= 1
+
+
 def is_memo(code: CodeType, name: str) -> bool:
     """Whether the function only stores a value and returns it. A counter also computes with the value that it finds."""
-    steps, uses = [*instructions(code)], _uses(code, name)
+    steps, uses = [*instructions(code)], {at: use for at, (use, _) in _uses(code, name).items()}
     operations = [operation for _, operation, _ in steps]
     stores = [at for at, use in uses.items() if use in _STORES]
-    # Further entries would make a difference to `len(ids)`.
-    if not all(use in _BY_KEY for use in uses.values()):
-        return False
     # A swap precedes the store of `+=`.
-    if len(stores) != 1 or operations[(store := stores[0]) - 1] == "SWAP":
+    if len(stores) != 1 or not uses_one_key(code, name) or operations[(store := stores[0]) - 1] == "SWAP":
         return False
     end = next((at for at in range(store, len(steps)) if operations[at].startswith("RETURN_")), len(steps))
     return {"LOAD_ATTR", "STORE_ATTR", "STORE_SUBSCR", "BINARY_OP"}.isdisjoint(operations[store + 1 : end]) and all(
@@ -30,15 +37,20 @@ def is_memo(code: CodeType, name: str) -> bool:
     )
 
 
-def _uses(code: CodeType, name: str) -> dict[int, str]:
-    """Returns the operations and methods that take the value of this name, by the index of their instruction."""
+def _uses(code: CodeType, name: str) -> dict[int, tuple[str, object]]:
+    """Returns the operations and methods that take the value of this name, by their indexes, each with the start of its key."""
     steps = [step[1:] for step in instructions(code)]
-    found: dict[int, str] = {}
+    found: dict[int, tuple[str, object]] = {}
     for at, (operation, argument) in enumerate(steps):
         is_named = operation in ("LOAD_GLOBAL", "LOAD_ATTR")
         loaded = [code.co_names[argument >> 1]] if is_named else locals_of(code, operation, argument)[1]
         if name in loaded:
             end = consumer_of(steps, at + 1, len(loaded) - loaded.index(name))
             is_method = loaded[-1] == name and steps[at + 1][0] == "LOAD_ATTR"
-            found[end] = code.co_names[steps[at + 1][1] >> 1] if is_method else steps[end][0]
+            use = code.co_names[steps[at + 1][1] >> 1] if is_method else steps[end][0]
+            # One instruction may load the dict together with its key.
+            beside = steps[at - 1] if use == "CONTAINS_OP" else steps[at + 1 + is_method]
+            keys = loaded[: loaded.index(name)] if use == "CONTAINS_OP" else loaded[loaded.index(name) + 1 :]
+            keys = keys or locals_of(code, *beside)[1]
+            found[end] = use, keys[-1 if use == "CONTAINS_OP" else 0] if keys else beside
     return found

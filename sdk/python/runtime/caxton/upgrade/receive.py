@@ -22,8 +22,9 @@ from .migrations import Migration, check_order, run
 from .own import OWN
 from .reader import Reader
 from .report import Report
+from .results import forget_own
 from .shapes import ABSENT, COMPOSITE, MAPPING, OPAQUE, SEQUENCE, entries_of, shapes, split
-from .side_effects import SideEffects
+from .side_effects import SideEffects, without_file
 from .targets import field_in, names_of
 from .variable import is_assigned
 
@@ -55,7 +56,6 @@ class Import:
         # The variables in which the new code takes two keys for equal.
         self._collided: list[str] = []
         self._first_items: dict[int, list[Any]] = {}
-        self._effects = SideEffects(self._drop)
         self._report = Report()
 
     def run(self, pull: Callable[[], bytes | None]) -> Report:
@@ -85,14 +85,18 @@ class Import:
         if has_migrations and members.edited:
             members.forget_unstored(base, [(key, value, self._old[key].base) for key, value in self._values.items()])
         replaced = self._replacements(base) if has_migrations else {}
-        self._migrate(len(header["migrations"]), base)
+        with_data = {without_file(key) for key in self._values if has_migrations and self._has_data(base, key)}
+        effects = SideEffects(self._drop, with_data)
+        self._migrate(len(header["migrations"]), base, effects)
+        for name, migration in sorted(effects.unseen.items()):
+            self._report.note(name, f"is read as a global in the migration {migration}, where it lacks the actor's data")
         for name in self._drop:
             self._move_key(base, name, None)
         base.notice_changes()
         forms = FormChanges({} if self._is_rollback else header.pop("forms", {}), self._renamed_names)
         with unwatched():
             assignment = Assignment(self._request, self._old, self._values, base, self._classes, self._report)
-            assignment.run(replaced, stale, forms, members, self._effects.changed)
+            assignment.run(replaced, stale, forms, members, effects.changed)
         for name, old in self._old.items():
             if old.has_ids and name in self._values and name not in self._report.migrated:
                 self._report.lose(name, "value", f"{name} has id() of objects as keys: give it other keys in a migration")
@@ -168,7 +172,7 @@ class Import:
         attributes = self._classes.initial_attributes(value, attributes)
         return [len(attributes), *attributes, *attributes.values(), *items]
 
-    def _migrate(self, done: int, base: Base) -> None:
+    def _migrate(self, done: int, base: Base, effects: SideEffects) -> None:
         renames = [*self._renames]
         for at, (name, migration) in [*enumerate(self._migrations.items())][done:]:
             while renames and renames[0]["beforeMigration"] <= at:
@@ -178,7 +182,7 @@ class Import:
             hidden = {key: self._values.pop(key) for key, value in [*self._values.items()] if value is ABSENT or key[0] == "<"}
             before = dict(self._values)
             with self._classes.showing_removed_fields():
-                used = run(name, migration, self._values, self._effects)
+                used = run(name, migration, self._values, effects)
             self._report.migrated += sorted(map(str, used))
             made = {id(value): key for key, value in self._values.items() if key not in self._old}
             for key in [key for key in before if key not in self._values]:
@@ -191,7 +195,9 @@ class Import:
                 self._emptied += [owner] * bool(dot)
             self._values = hidden | self._values
             self._report.migrations.append(name)
-        self._effects.finish()
+        if done < len(self._migrations):
+            # Migrations may have computed results from globals that lack the actor's data.
+            forget_own()
         for rename in renames:
             self._rename(rename, base)
 

@@ -47,6 +47,13 @@ def unrecorded_results(cached: Any) -> dict[Any, Any]:
     return {key: result for key, result in _read(cached).items() if key not in _dicts[cached]}
 
 
+def forget_own() -> None:
+    """Empties the author's caches. `write_all` puts back all results but those that can be computed again."""
+    for cached in _dicts:
+        if (function := _plain_function(cached)) and function.__code__.co_filename in OWN:
+            cached.cache_clear()
+
+
 def fill_later(cached: Any, results: dict[Any, Any]) -> None:
     """Takes a cache that an import has made. `write_all` fills it, and keeps no reference to it."""
     _made.append((cached, dict(results)))

@@ -2,7 +2,7 @@
 
 Such a change stays where it is, so the next export takes it for a handler's. `Assignment` refuses it if the actor has data there.
 Three cases need no refusal: the entries of a memo move into the actor's dict, a cached result that was only read is discarded,
-and a change is undone if the migration also assigns the variable.
+and a change is undone if the migration assigns its result in the dict.
 """
 
 import sys
@@ -13,17 +13,18 @@ from types import CodeType
 from typing import Any
 
 from . import initial
+from .assignments import unwatched
 from .compare import is_equal
 from .files import own_codes
 from .inner import caches
 from .keys import last_name
-from .lookups import is_memo
+from .lookups import globals_read_by, is_memo, uses_one_key
 from .pairs import Pair
 from .results import function_of, unrecorded_results
 from .shapes import ABSENT, OBJECT, add_items, attributes_of, entries_of, is_immutable, set_attribute, shapes, split
 from .variable import Variable
 
-# The changed variables, each with the migration that did it, or with "" if that has also assigned the name in its dict.
+# The changed variables, each with the migration that did it, or with "" if the dict has no other value for it.
 Effects = dict[Variable, str]
 # Returns the ids of the objects that variables lead to.
 Stored = Callable[[], set[int]]
@@ -32,15 +33,17 @@ _TOOL = 4
 
 
 class SideEffects:
-    def __init__(self, drop: Container[str]) -> None:
-        self._drop = drop
+    def __init__(self, drop: Container[str], with_data: set[str]) -> None:
+        """`with_data` has the names of the variables in which the actor has data."""
+        self._drop, self._with_data = drop, with_data
+        # Those of them whose initial values called functions have read, each with its migration.
+        self.unseen: dict[str, str] = {}
         self.changed: Effects = {}
         # The state before this migration, for each variable that no longer had its initial one.
         self._before: dict[Variable, Variable] = {}
         # By the id of each result of a cached function or memo: its state when it was first returned.
         self._results: dict[int, Variable] = {}
         self._called: set[CodeType] = set()
-        self._sizes = {cached: cached.cache_info().currsize for cached in caches.values()}
 
     @contextmanager
     def watching(self) -> Iterator[None]:
@@ -50,7 +53,8 @@ class SideEffects:
         self._called.clear()
         makers = [code for cached in caches.values() if (code := getattr(function_of(cached), "__code__", None))]
         dicts = {last_name(one.name) for one in initial.variables if type(one.initial) is dict and one not in caches}
-        codes = [*makers, *(code for code in own_codes() if not dicts.isdisjoint(_used_names(code)))]
+        names = dicts | self._with_data
+        codes = [*makers, *(code for code in own_codes() if not names.isdisjoint(_used_names(code)))]
 
         def note(code: CodeType, _: int, result: Any) -> Any:
             if code not in self._called:
@@ -78,6 +82,9 @@ class SideEffects:
         """Takes the names that the migration has in its code, and has assigned and read in its dict. Returns an error, or ""."""
         given = {*map(id, values.values())}
         roots = [*values.values(), *(one.get() for one in initial.variables if one not in caches)]
+        for name in self._with_data - assigned:
+            if not all(is_memo(code, name) for code in self._called if name in globals_read_by(code)):
+                self.unseen.setdefault(name, migration)
         for one in initial.variables:
             if self.changed.get(one) and (one.name in read or one.name in assigned):
                 # The dict lacks what the earlier migration has put there.
@@ -88,23 +95,18 @@ class SideEffects:
             # A definition, such as a client, fills its caches when it is used.
             if (shapes[type(one.initial)].is_definition and one.name not in named) or not _is_changed(one.get(), state):
                 continue
+            results = [values[key] for key in _keys_of(one, values)] if one.name in assigned else []
             is_first = one.get() is state.initial
-            if one.name in named and one.name not in assigned and not (is_first and id(state.initial) in given):
-                return _refusal(migration, one)
-            if is_first and any(values[key] is state.initial for key in _keys_of(one, values)):
+            if is_first and any(value is state.initial or _is_empty(value) for value in results):
                 self.changed.setdefault(one, "")
-            elif one.name in assigned:
+            elif any(value is one.get() or is_equal(value, one.get()) for value in results):
                 if not _undo(one, state, values):
                     return _refusal(migration, one)
+            elif results or (one.name in named and not (is_first and id(state.initial) in given)):
+                return _refusal(migration, one)
             elif not self._move_entries(one, state, values, cache(lambda: _objects_in(roots))):
                 self.changed[one] = self.changed.get(one) or migration
         return ""
-
-    def finish(self) -> None:
-        """Empties the caches that migrations have added to. `write_all` puts back all results that count as data."""
-        for cached, size in self._sizes.items():
-            if cached.cache_info().currsize != size:
-                cached.cache_clear()
 
     def _record_results(self, variable: Variable, is_replaced: bool, stored: Stored) -> None:
         """Leaves out the results that were only read. They may be computed from globals that lack the actor's data."""
@@ -120,20 +122,22 @@ class SideEffects:
         return made is not None and not _is_changed(result, made) and stored().isdisjoint(_mutable_ids(made))
 
     def _move_entries(self, variable: Variable, state: Variable, values: dict[str, Any], stored: Stored) -> bool:
-        """Moves the new entries of a memo into the actor's. Returns False if the actor's entries might have changed a result."""
+        """Moves the new entries of a dict into the actor's. Returns False if the actor's entries might have changed a result."""
         memo, name = variable.get(), last_name(variable.name)
         keys = [key for key in _keys_of(variable, values) if key not in self._drop]
         changes = [*state.changed_objects()]
         if len(keys) != 1 or len(changes) != 1 or not memo is state.initial is changes[0][0] or variable in caches:
             return False
         ours, codes = values[keys[0]], [code for code in self._called if name in _used_names(code)]
-        if not (type(memo) is type(ours) is dict and len(codes) == 1 and is_memo(codes[0], name)):
+        if not (type(memo) is type(ours) is dict and codes and all(uses_one_key(code, name) for code in codes)):
             return False
         first = entries_of(changes[0][1][1:])
         if any(memo.get(key, ABSENT) is not value for key, value in first.items()):
             return False
         added = {key: memo.pop(key) for key in [*memo] if key not in first}
-        if not all(is_equal(ours[key], added[key]) and self._was_only_read(added[key], stored) for key in added.keys() & ours):
+        shared = added.keys() & ours.keys()
+        are_equal = all(is_equal(ours[key], added[key]) and self._was_only_read(added[key], stored) for key in shared)
+        if shared and not (are_equal and len(codes) == 1 and is_memo(codes[0], name)):
             memo.update(added)
             return False
         ours.update({key: value for key, value in added.items() if key not in ours})
@@ -146,15 +150,21 @@ def _undo(variable: Variable, state: Variable, values: dict[str, Any]) -> bool:
     given = _objects_in([*values.values()]) if changes else set()
     if any(shapes[type(value)].kind < OBJECT or id(value) in given for value, _ in changes):
         return False
-    for value, content in changes:
-        attributes, items = split(content)
-        for name, part in (dict.fromkeys(attributes_of(value), ABSENT) | attributes).items():
-            set_attribute(value, name, part)
-        if shapes[type(value)].kind > OBJECT:
-            shapes[type(value)].base.clear(value)
-            add_items(value, items)
-    variable.put(state.initial)
+    with unwatched():
+        for value, content in changes:
+            attributes, items = split(content)
+            for name, part in (dict.fromkeys(attributes_of(value), ABSENT) | attributes).items():
+                set_attribute(value, name, part)
+            if shapes[type(value)].kind > OBJECT:
+                shapes[type(value)].base.clear(value)
+                add_items(value, items)
+        variable.put(state.initial)
     return True
+
+
+def _is_empty(value: Any) -> bool:
+    """A migration assigns such a value before calls build the variable again."""
+    return shapes[type(value)].kind > OBJECT and shapes[type(value)].base.__len__(value) == 0
 
 
 def refuse_overwritten(effects: Effects, targets: list[Variable], pairs: Iterable[Pair]) -> None:
@@ -204,8 +214,8 @@ def _refusal(migration: str, variable: Variable) -> str:
         return changes_global(migration, variable.name)
     name, function = variable.name, variable.name.removesuffix(".cache")
     fix = (
-        f"A call returns a new result, without the actor's data. Change the actor's in variables[{name!r}][()], where the "
-        f"arguments are the key. To only read a new one, call {function}.__wrapped__()."
+        f"A call returns a new result, without the actor's data. Change the actor's in variables[{name!r}], a dict by the "
+        f"arguments, such as (). To only read a new one, call {function}.__wrapped__()."
     )
     return f"the migration {migration} may have changed a result of {function}, which would be lost. {fix}"
 
@@ -213,6 +223,6 @@ def _refusal(migration: str, variable: Variable) -> str:
 def changes_global(migration: str, name: str) -> str:
     fix = (
         f"Change variables[{name!r}], in the dict that it gets. A called function sees only the global's initial value. "
-        f"If it changes the global, first fill that from variables[{name!r}], and assign the result there afterwards."
+        f"To let it work on the actor's, set globals()[{name!r}] = variables[{name!r}] before the call, and the reverse after it."
     )
     return f"the migration {migration} changes the global {name}, which does not have the actor's data yet. {fix}"

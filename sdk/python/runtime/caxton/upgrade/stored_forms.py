@@ -31,7 +31,7 @@ _CLASSES: dict[Any, str] = {
     dict: "a dict",
     (set, frozenset): "a set",
 }
-_BUILT = {"BUILD_LIST": "a list", "BUILD_TUPLE": "a tuple", "BUILD_SET": "a set"}
+_BUILT = {"BUILD_LIST": "a list", "BUILD_SET": "a set"}
 _BUILT |= dict.fromkeys(("BUILD_MAP", "BUILD_CONST_KEY_MAP"), "a dict")
 _BUILT |= dict.fromkeys(("BUILD_STRING", "FORMAT_SIMPLE", "FORMAT_WITH_SPEC"), "a string")
 # The results of functions and methods, by their names. Those of `round` and `strip` depend on the type of the value.
@@ -66,6 +66,10 @@ def form_of(cls: type) -> str:
     if cls is tuple or cls.__module__ == "datetime":
         return "a tuple" if cls is tuple else "a date" if hasattr(cls, "year") else OF_CLASS
     return next((form for bases, form in _CLASSES.items() if issubclass(cls, bases)), OF_CLASS)
+
+
+def tuple_form(length: int) -> str:
+    return f"a tuple of {length}"
 
 
 class Uses(NamedTuple):
@@ -174,6 +178,8 @@ class _Function:
         elif operation in ("CALL", "CALL_KW"):
             keywords = taken[-1].known if operation == "CALL_KW" else ()
             return self._call(taken[0], taken[2 : 2 + argument], keywords if type(keywords) is tuple else ())
+        elif operation == "BUILD_TUPLE":
+            return _Value(tuple_form(argument))
         return _Value(_BUILT[operation]) if operation in _BUILT else _UNKNOWN
 
     def _call(self, callee: _Value, arguments: list[_Value], keywords: tuple[str, ...]) -> _Value:
