@@ -89,6 +89,24 @@ test("renames, drops, selects and the end of a keep act in the order of their de
   expect(await node.kernel.actors.get("default/order/sleeper")).toMatchObject({ timers: 1 });
 });
 
+test("a keep or dropOnce that is added without an edit acts alike on both", async () => {
+  const version = (prompt: string): string =>
+    program(
+      `let note = ""; const history = ["${prompt}"];`,
+      `note = "a"; history.push("b")`,
+      "[note, history]",
+    );
+  const [first, second] = [[version("1")], [version("2")]] as const;
+  await story("kept", [first, second, [version("2"), { keep: ["history"] }]]);
+  await story("dropped", [first, second, [version("2"), { dropOnce: ["note"] }]]);
+  expect([await answers("kept"), await answers("dropped")]).toEqual(
+    ["a", ""].map((note) => [0, 1].map(() => [note, ["2", "b"]])),
+  );
+  await node.ask("dropped/awake", "go");
+  await node.deploy("dropped", version("2"));
+  expect(await node.ask("dropped/awake")).toBe('["a",["2","b","b"]]');
+});
+
 test("a version that an actor can't be upgraded to is left out", async () => {
   const version = (run: string, more = ""): string =>
     program("let n = 0;", "n = 1", "n", `{ name: "a", run(v) { ${run} } }${more}`);

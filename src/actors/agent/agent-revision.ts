@@ -50,7 +50,7 @@ export interface AgentRevision extends Descendant {
   readonly importsState?: boolean;
   /** The earlier revisions that a sleeping actor passes, the oldest first. */
   readonly waypoints?: readonly Waypoint[] | undefined;
-  /** Set if the code is that of an earlier revision with other limits. See `memoryKeyOf`. */
+  /** Set if the code is that of an earlier revision with other limits, or if `dropOnce` must act on actors of the same code. See `memoryKeyOf`. */
   readonly memoryKey?: string | undefined;
 }
 

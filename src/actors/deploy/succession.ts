@@ -41,7 +41,9 @@ export class Succession {
   /** Returns the version to store. It has the code of an earlier revision if that lets actors keep their memory. */
   async versionFor(built: BuiltCode, manifest: AgentManifest): Promise<NewVersion> {
     const { revision } = this.#before;
-    const chosen = (await this.#keepingMemory(built, manifest)) ?? built;
+    const chosen = this.#addsDropOnce(built, manifest)
+      ? { ...built, memoryKey: versionOf(built.original, manifest) }
+      : ((await this.#keepingMemory(built, manifest)) ?? built);
     const version = versionOf(chosen.original, manifest);
     const lineage = revision && lineageAfter(revision, version, manifest.upgrade);
     const keepsHandler = (revision && givesRequestsToHandler(revision)) || undefined;
@@ -51,6 +53,14 @@ export class Succession {
     const waypoints =
       revision && waypointsAfter(revision, { manifest, lineage, migrations }, rolledBack);
     return { ...chosen, version, manifest, lineage, waypoints, keepsHandler };
+  }
+
+  /** Such a version needs an upgrade even of actors that run its source. */
+  #addsDropOnce({ code }: BuiltCode, { upgrade: { dropOnce = [] } }: AgentManifest): boolean {
+    const { revision } = this.#before;
+    if (revision === undefined || wayBetween(revision, code) === undefined) return false;
+    const { drop = [], dropOnce: earlier = [] } = revision.manifest.upgrade;
+    return dropOnce.some((name) => !earlier.includes(name) && !drop.includes(name));
   }
 
   async #keepingMemory(built: BuiltCode, manifest: AgentManifest): Promise<BuiltCode | undefined> {

@@ -72,11 +72,10 @@ export function lastStepOf(
 
 /** Whether both steps carry all that the direct way would. */
 function isBetween(from: AgentRevision, waypoint: AgentRevision, to: AgentRevision): boolean {
-  const carries = (a: AgentRevision, b: AgentRevision): boolean =>
-    !hasSameMemory(a, b) && wayBetween(a, b) === "variables";
   return (
-    carries(from, waypoint) &&
-    carries(waypoint, to) &&
+    !hasSameMemory(from, waypoint) &&
+    wayBetween(from, waypoint) === "variables" &&
+    wayBetween(waypoint, to) === "variables" &&
     (passesTimers(from, waypoint) || !passesTimers(from, to))
   );
 }

@@ -232,6 +232,12 @@ describe("variables", () => {
     expect(actor.report!.lost).toMatchObject([{ name: "votes", newName: "" }]);
   });
 
+  test("are named without the keys that handlers have computed", async () => {
+    const code = agent("const jobs = {};", "jobs[m.text + m.text] = [].values()", "0");
+    const { report } = await upgrade(await changed(code), `${code}\n// Edited`);
+    expect(report!.lost).toMatchObject([{ name: "jobs" }]);
+  });
+
   test("need a migration if their tuples get another length", async () => {
     const version = (tuple: string): string =>
       agent("const rows = [];", `rows.push([${tuple}])`, "rows");

@@ -14,6 +14,7 @@ import { isPackage } from "./owners.ts";
 import { type Place, pathOf, stepName, stepText, upFrom } from "./places.ts";
 import { variableOf } from "./report.ts";
 import type { Sides } from "./sides.ts";
+import { sourcesOf } from "./sources.ts";
 
 /** Each operation on the placeholder calls the host. */
 const PLACEHOLDER = `(host, index) => new Proxy(function () {}, new Proxy({}, { get: () => host("lost", index) }))`;
@@ -105,20 +106,25 @@ export class Losses {
 
   /** Returns the longest part of the way that all actors have, such as `services.search`. No part of a package's object can be dropped. */
   #droppable(place: Place): string {
-    const { writes, actor } = this.#sides;
+    const { writes, actor, first } = this.#sides;
     const way = [...upFrom(place)].toReversed().slice(2);
     let path = "";
     for (const [i, { holder, step }] of way.entries()) {
-      const isOfAuthor =
-        writes.numberOf(holder!) !== undefined && (actor.originOf(holder!) ?? AUTHOR) === AUTHOR;
-      if (!isOfAuthor || typeof step !== "object") break;
+      const number = writes.numberOf(holder!);
+      const isOfAuthor = (actor.originOf(holder!) ?? AUTHOR) === AUTHOR;
+      if (number === undefined || !isOfAuthor || typeof step !== "object") break;
       // Several functions share the variables that they have captured.
       if (step.kind === "cell") return `${variableOf(place)}.${step.name}`;
       const next = way[i + 1];
       const isShared =
         (next?.step as Slot | undefined)?.kind === "cell" &&
         actor.originOf(next!.holder!) !== AUTHOR;
-      if (step.kind !== "field" || isShared || !/^\.#?[\w$]+$/.test(stepText(step))) break;
+      // A key that a handler has added may be a user's text, which not every deployer may read.
+      const isFirst =
+        first.objects.field(first.index.refs[number], step.name) !== undefined ||
+        sourcesOf(first.program).assignedMembers.has(step.name);
+      if (step.kind !== "field" || !isFirst || isShared || !/^\.#?[\w$]+$/.test(stepText(step)))
+        break;
       path += stepText(step);
     }
     return variableOf(place) + path;

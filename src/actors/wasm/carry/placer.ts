@@ -355,7 +355,7 @@ export class Placer {
     if (!hasHead && (isListEdited || this.#hasEditedRow(was, now)))
       report.conflict(
         place,
-        "was changed by a handler in another way than by appending, and the edit changes its items",
+        "was changed by a handler in another way than by appending, or by an earlier keep, and the edit changes its items",
       );
     const from = hasHead ? was.items.length : 0;
     const items = now.items
