@@ -81,3 +81,27 @@ ${writes.map(([type], i) => `v${i} = ${type}(FIRST)`).join("\n")}`;
     "({(1, 2)}, [1, 2, 3, 7], [1, 2, 3, 7])",
   );
 });
+
+test("a list that a look into a defaultdict has added does not hide a new listener", () => {
+  const code = "import collections\nsubs = collections.defaultdict(list)";
+  const [actor, next] = [actorAfter(code, "subs['late']"), `${code}\nsubs['late'].append(len)`];
+  expect(actor.upgrade(next).lost).toMatchObject([{ name: "subs", reason: "changed" }]);
+  const migration = "\ndef m(v): del v['subs']['late']\nmigrations = [m]";
+  expect(actor.upgrade(next + migration).lost).toEqual([]);
+  expect(actor.run("subs['late'] == [len]")).toBe("True");
+});
+
+test("a text that becomes the rest of an unpacked list is refused", () => {
+  const code = (value: string) =>
+    `teams = {}\ndef add(text):\n    team, *who, _ = text.split()\n    teams[team] = ${value}`;
+  const actor = actorAfter(code("who[0]"), "add('a b c')");
+  expect(actor.upgrade(code("who")).lost).toMatchObject([{ name: "teams", reason: "value" }]);
+});
+
+test("rows that only their classes tell apart keep their data when one is removed", () => {
+  const code = (rows: string) =>
+    `class A:\n    def __init__(self): self.seen = {}\nclass B(A): pass\nTOOLS = [${rows}]`;
+  const actor = actorAfter(code("B(), A()"), "TOOLS[1].seen['a'] = 1");
+  expect(actor.upgrade(code("A()")).lost).toEqual([]);
+  expect(actor.run("TOOLS[0].seen")).toBe("{'a': 1}");
+});

@@ -167,7 +167,7 @@ test("a dict is no memo if the actor's entries would have changed the result", (
     ["carts", "cart('x').append(1)"],
     ["carts", "v['out'].append(cart('empty'))"],
     ["tokens", "token('x')"],
-  ];
+  ] as const;
   for (const [name, call] of calls)
     expect(() => actor.upgrade(MEMOS + migrations(call))).toThrow(`changes the global ${name}`);
 });

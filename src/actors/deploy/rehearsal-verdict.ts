@@ -23,7 +23,8 @@ const HINTS: Partial<Record<LostData["reason"], string>> = {
   gone: "If it has moved into another object, or has another form, move it in a migration: see docs/releases.md.",
   class:
     "If its static fields or its objects have moved, move them in a migration, which in TypeScript can read them with `select`, and dropOnce the class: see docs/releases.md.",
-  changed: "To combine the data with the edit, convert it in a migration: see docs/releases.md.",
+  changed:
+    "To combine the data with the edit, convert it in a migration that uses this variable: see docs/releases.md.",
   value:
     "To keep it, build the value again in a migration, which in TypeScript can read the old memory with `select`, and closures and private fields with `internals`: see docs/releases.md. A renamed function needs a line in spec.upgrade.rename. If the agent has exportState or export_state, add the value there.",
   unreadable: "The actors can keep their version, with spec.upgrade.existingActors: pin.",

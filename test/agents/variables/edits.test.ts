@@ -238,6 +238,20 @@ describe("variables", () => {
     expect(report!.lost).toMatchObject([{ name: "jobs" }]);
   });
 
+  test("don't hide a new listener behind a list that a handler has added", async () => {
+    const version = (top: string): string =>
+      agent(`const subs = {}; ${top}`, "subs.late ??= []", "0");
+    const { report } = await upgrade(await changed(version("")), version("subs.late = [() => 1];"));
+    expect(report!.lost).toMatchObject([{ name: "subs", reason: "changed" }]);
+  });
+
+  test("need a migration if a text becomes the rest of a list", async () => {
+    const version = (value: string): string =>
+      agent("const teams = {};", `const [, ...who] = [0, m.text]; teams[m.text] = ${value}`, "0");
+    const { report } = await upgrade(await changed(version("who[0]")), version("who"));
+    expect(report!.lost).toMatchObject([{ detail: expect.stringContaining("stores an array") }]);
+  });
+
   test("need a migration if their tuples get another length", async () => {
     const version = (tuple: string): string =>
       agent("const rows = [];", `rows.push([${tuple}])`, "rows");

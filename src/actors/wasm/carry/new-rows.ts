@@ -1,7 +1,10 @@
-/** Finds the new first rows of a list that a handler has already put there. */
+/** Finds the new first rows of a list that a handler has already put there, or whose place it has taken. */
+import { CLASS } from "../heap/quickjs-layout.ts";
 import type { Edit } from "./edits.ts";
-import { type Held, isEmpty, type Item } from "./items.ts";
+import { type Held, isEmpty, type Item, type Slot } from "./items.ts";
 import type { Objects } from "./objects.ts";
+import { type Place, pathOf } from "./places.ts";
+import { variableOf } from "./report.ts";
 import { contentOf } from "./rows.ts";
 import type { Sides } from "./sides.ts";
 
@@ -43,4 +46,29 @@ function idsOf(objects: Objects, rows: readonly Held[]): Set<string> {
         : [],
     ),
   );
+}
+
+/** Takes a slot that a handler has added, as with `listeners[event] ??= []`, and the first value that the edit gives it. */
+export function judgeTakenKey(sides: Sides, place: Place, fresh: Held, isEntry: boolean): void {
+  const { actor, next, names, report } = sides;
+  const members = (objects: Objects, held: Held): Held[] | undefined => {
+    const item = typeof held === "number" ? objects.read(held) : undefined;
+    if (item?.id === CLASS.set) return item.slots.flatMap(({ key }) => key ?? []);
+    return item?.id === CLASS.array ? [...item.items] : undefined;
+  };
+  const [own, first = []] = [
+    members(actor, (place.step as Slot).value),
+    members(next.objects, fresh),
+  ];
+  const hasCode = first.some((one) => typeof one === "number" && next.objects.isCode(one));
+  if (own && first.length > 0 && (own.length === 0 || hasCode) && !names.changes.isRollback)
+    report.conflict(
+      place,
+      "is a collection that a handler has added, so it would lack the first items that the new code gives it",
+    );
+  else if (isEntry)
+    report.note(
+      variableOf(place),
+      `has an entry of a handler at ${pathOf(place)}, so the new first entry with that key arrives only in new actors`,
+    );
 }

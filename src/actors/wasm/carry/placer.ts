@@ -21,7 +21,7 @@ import {
 import type { Losses } from "./losses.ts";
 import type { Manifests } from "./manifests.ts";
 import { noteFirstUse } from "./missed-edits.ts";
-import { twinRowsIn } from "./new-rows.ts";
+import { judgeTakenKey, twinRowsIn } from "./new-rows.ts";
 import type { Owners } from "./owners.ts";
 import { type Place, pathOf, placeIn } from "./places.ts";
 import type { Replacements } from "./replacements.ts";
@@ -261,16 +261,8 @@ export class Placer {
       if (!this.#parts.manifests.isKept(place) || typeof slot.value === "number")
         replacements.add(place, was.value, slot.value, fresh.value);
     }
-    const isTaken =
-      was === undefined &&
-      now.id === CLASS.map &&
-      !hasObjectKey(slot) &&
-      slotsById(edit.fresh).has(id);
-    if (isTaken)
-      report.note(
-        variableOf(place),
-        `has an entry of a handler at ${pathOf(place)}, so the new first entry with that key arrives only in new actors`,
-      );
+    const added = was === undefined && !hasObjectKey(slot) && slotsById(edit.fresh).get(id);
+    if (added) judgeTakenKey(this.#sides, place, added.value, now.id === CLASS.map);
     if (was !== undefined && fresh === undefined && slot.kind !== "entry")
       this.#leaveField(edit, place, target);
     const key = fresh === undefined ? this.#keyWithout(place, now) : newKeyOf(fresh, slot);

@@ -33,8 +33,12 @@ const REARRANGING = /^(pop|shift|unshift|splice|sort|reverse|fill|copyWithin)$/;
 const TO_STRING =
   /^(String|JSON\.stringify|randomUUID)$|\.(randomUUID|trim|toFixed|to\w*String|to(Lower|Upper)Case)$/;
 const TO_NUMBER = /^(Number|(Number\.)?parse(Int|Float)|(Date|Math)\.\w+)$|\.getTime$/;
+const TO_ARRAY = /^(Array\.from|Object\.(keys|values|entries))$|\.(split|toSorted|toReversed)$/;
 /** The operators whose result is a boolean. */
 const TO_BOOLEAN = /^(!|[=!]==?|[<>]=?)$/;
+
+/** Stands for the value of `rest` in `const [first, ...rest] = words`. */
+const ANY_ARRAY: AnyNode = { type: "ArrayExpression", elements: [], start: 0, end: 0 };
 
 export class StoredForms {
   readonly variables: Sites = new Map();
@@ -129,6 +133,11 @@ function declarationOf(
       if (statement.type !== "VariableDeclaration") continue;
       const found = statement.declarations.find(({ id }) => isNamed(id));
       if (found !== undefined) return { kind: statement.kind, init: found.init ?? undefined };
+      const isRest = statement.declarations.some(({ id }) => {
+        const last = id.type === "ArrayPattern" ? id.elements.at(-1) : undefined;
+        return last?.type === "RestElement" && isNamed(last.argument);
+      });
+      if (isRest) return { kind: statement.kind, init: ANY_ARRAY };
     }
   }
   return undefined;
@@ -160,5 +169,5 @@ function formOfResult({ callee }: CallExpression): Form | undefined {
   if (TO_STRING.test(name)) return "a string";
   if (name === "BigInt") return "a bigint";
   if (TO_NUMBER.test(name)) return "a number";
-  return name.endsWith(".split") ? "an array" : undefined;
+  return TO_ARRAY.test(name) ? "an array" : undefined;
 }

@@ -126,16 +126,15 @@ export class Counterparts {
         ? fields.filter(({ length }, i) => length === 1 || i < CANDIDATES_MAX)
         : [label];
     let [before, after] = [alike(old, table, by), alike(next, newTable, by)];
-    // Functions without names differ by the variables that they have captured.
-    if (before.length !== after.length && isCode(row)) {
-      const hasCells =
+    // Functions without names differ by the variables that they have captured, and other rows by their classes.
+    if (before.length !== after.length) {
+      const kindOf = (one: Content): string =>
+        isCode(row) ? cellsOf(one) : this.#sides.declared.renamed(one.type);
+      const isAlike =
         (heap: Heap, { items }: Content) =>
         (i: number): boolean =>
-          cellsOf(heap.read(items[i] as number)) === cellsOf(row);
-      [before, after] = [
-        before.filter(hasCells(old, table)),
-        after.filter(hasCells(next, newTable)),
-      ];
+          kindOf(heap.read(items[i] as number)) === kindOf(row);
+      [before, after] = [before.filter(isAlike(old, table)), after.filter(isAlike(next, newTable))];
     }
     if (before.length !== after.length) return undefined;
     return newTable.items[after[indexIn(before, index)] ?? -1];

@@ -129,7 +129,7 @@ class Assignment:
         is_settled = key in self._report.migrated or self._is_named(key, self._keep)
         if forms.edited and not is_settled and (found := find(forms.judge)):
             fix = f"If it reads both, list {key} in spec.upgrade.keep. If not, convert it in a migration"
-            self._report.lose(key, "changed", f"{found[0]}{found[1]}. {fix}")
+            self._report.lose(key, "value", f"{found[0]}{found[1]}. {fix}")
         if forms.gained and not is_settled and (found := find(forms.missing_keys)):
             text = f"has dicts without {found[1]}, which the new code gives only to new ones. A migration can fill them in"
             self._report.note(key, text)

@@ -20,7 +20,7 @@ from .files import is_own
 from .forms import fits, give_state, has_other_form, is_code, mixes_bool, takes_state
 from .keys import last_name
 from .memos import AGAIN, cached_properties, can_be_made_again
-from .overlap import may_repeat, takes_id
+from .overlap import hides, may_repeat, takes_id
 from .packages import editable_attribute
 from .pairs import Pair, Place, Slots, attribute_step, entry_step, reader_of
 from .replacements import Replacements
@@ -55,6 +55,7 @@ _BUILT = "was built by a handler and has data, so only its functions get edits. 
 _REWRITTEN = "is a list that handlers have changed other than by appending, and the new code has edited its first items"
 _REPEATED = "was empty and handlers have filled it, perhaps with their own version of the first item that the new code adds"
 _SAME_ID = "has a row that a handler has appended, and the new code adds a first row with the same id"
+_HIDDEN = "is a collection that a handler has added, so it would lack the first items that the new code gives it"
 _PINNED = "stays without its edit, because a kept variable refers to it and handlers may change it there"
 ADVANCED = "has an iterator that a handler has advanced, and the new code has edited its first value"
 _ON_DEMAND = f"was made on demand and is kept, but the code or a value from which it was made is edited. {AGAIN}"
@@ -337,6 +338,8 @@ class Merge:
             if value is first and type(value) in ATOMS and not place.is_whole:
                 slots.unwritten.add(key)
                 continue
+            if key not in base and slots is pair.entries and pair.base is not ABSENT and hides(value, theirs[key]):
+                self.missed_edits += [] if place.is_whole or place.owner else [(place.at(step(key)), _HIDDEN)]
             if value is not ABSENT:
                 self._slot(slots, key, value, first, theirs.get(key, ABSENT), place.at(step(key)), pair)
             elif key in base or (place.is_whole and slots is pair.entries):

@@ -8,7 +8,7 @@ from typing import Any
 from .compare import Base, has_parts, is_equal
 from .files import instructions, own_codes
 from .keys import last_name, name_of
-from .shapes import ATOMS, LEAF, MAPPING, OBJECT, content_of, entries_of, shapes, split, text_of
+from .shapes import ATOMS, LEAF, MAPPING, OBJECT, content_of, entries_of, items_of, shapes, split, text_of
 
 # Fields that say which kind of item an object is.
 _KINDS = ("role", "type", "id", "name")
@@ -62,3 +62,11 @@ def _labels(row: Any, content: list[Any]) -> dict[str, Any]:
         fields = dict(zip(getattr(type(row), "_fields", plain), items, strict=False))
     found = {name: value for name in _KINDS if (value := fields.get(name)) is not None and shapes[type(value)].kind == LEAF}
     return {name: value if type(value) in ATOMS else text_of(value) for name, value in found.items()}
+
+
+def hides(ours: Any, theirs: Any) -> bool:
+    """Takes the values of a key that the old first dict lacked. A look into a `defaultdict` adds one."""
+    if type(ours) is not type(theirs) or shapes[type(ours)].kind <= OBJECT:
+        return False
+    items = [*items_of(theirs)]
+    return bool(items) and (any(map(callable, items)) or not any(True for _ in items_of(ours)))

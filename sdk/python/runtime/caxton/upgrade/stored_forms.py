@@ -146,6 +146,9 @@ class _Function:
             known = names.get(name, ABSENT)
             is_code = isinstance(known, type) or _is_module(known)
             stack += [_Value("", name, owner.name, known if is_code else ABSENT), *[_UNKNOWN] * (argument & 1)]
+        elif operation == "UNPACK_EX":
+            after, before = divmod(argument, 256)
+            stack[-1:] = [*[_UNKNOWN] * after, _Value("a list"), *[_UNKNOWN] * before]
         elif operation in ("COPY", "SWAP"):
             top = self._pop(argument)
             top = [one._replace(sites=()) if one.sites and operation == "COPY" else one for one in top]
