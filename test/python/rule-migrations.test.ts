@@ -41,7 +41,10 @@ test("a migration fails if a function that it calls changes a global with data",
   expect(() => upgrade("count()")).toThrow("changes the global made");
   expect(() => upgrade("index(v['old']); v['old'] = {}")).toThrow("changes the global by");
   const body = "v['store.cache'] = {(): [2]}; count(); v['made'] = made";
-  expect(upgrade(`${body}; add([{}]); v['notes'] = globals()['notes']`)).toMatchObject(FINE);
+  expect(upgrade(`${body}; add([{}]); v['notes'] = globals()['notes']`)).toMatchObject({
+    lost: [],
+    notes: [{ name: "made" }, { name: "notes" }],
+  });
   expect(actor.run("store(), made, notes")).toBe("([2], 1, [{}])");
 });
 
@@ -70,10 +73,19 @@ def call(): settings["calls"] += 1`;
     expect(() => actor.upgrade(code("b") + migrations(...bodies, body))).toThrow(`global ${name}`);
 });
 
+test("calls may fill a variable again that a migration has emptied, if it began empty", () => {
+  const code = `${GLOBALS}\nlog = ["first"]\ndef note(text): log.append(text)`;
+  const actor = actorAfter(code, "add('x'); note('x')");
+  expect(() => actor.upgrade(code + migrations("v['log'] = []; note('y')"))).toThrow("global log");
+  const next = code + migrations("rows = v['notes']; v['notes'] = []; add(rows[0].upper())");
+  expect(actor.upgrade(next, { keep: ["notes"] })).toMatchObject(FINE);
+  expect(actor.run("notes")).toBe("['X']");
+});
+
 test("a migration is named if it reads a global that lacks the actor's data", () => {
-  const code = `${GLOBALS}\ndef size(): return len(notes)`;
+  const code = `${GLOBALS}\ndef copy(): return [*notes]`;
   expect(
-    actorAfter(code, "add('x')").upgrade(code + migrations("v['made'] = size()")),
+    actorAfter(code, "add('x')").upgrade(code + migrations("v['notes'] = copy()")),
   ).toMatchObject({
     notes: [{ name: "notes", text: expect.stringContaining("migration m0") as string }],
   });
@@ -131,6 +143,10 @@ def cart(key): return carts.setdefault(key, [])
 def token(key): return tokens.setdefault(key, uuid.uuid4())
 def copy(key, to): totals[to] = totals.get(key, 0)
 def total(key): return totals.setdefault(key, 0)
+def get(key): return totals.get(key, 0)
+def pair(x, y):
+    if (x, y) not in c: c[x, y] = x + y
+    return c[x, y]
 def put(key, n): totals[key] = n
 @functools.cache
 def length(extra): return len(out) + extra`;
@@ -149,8 +165,8 @@ test("a migration may fill memos and read cached results in which the actor has 
 });
 
 test("a migration may count a key that the actor lacks", () => {
-  const actor = actorAfter(MEMOS, "count('x')");
-  expect(actor.upgrade(MEMOS + migrations("count('z')")).lost).toEqual([]);
+  const actor = actorAfter(MEMOS, "count('x'); pair(1, 2)");
+  expect(actor.upgrade(MEMOS + migrations("count('z'); pair(1, 2)")).lost).toEqual([]);
   expect(actor.run("totals")).toBe("{'x': 1, 'z': 1}");
 });
 
@@ -164,6 +180,7 @@ test("a dict is no memo if the actor's entries would have changed the result", (
     ["totals", "count('x')"],
     ["totals", "copy('x', 'y')"],
     ["totals", "put('x', total('x') + 1)"],
+    ["totals", "put('y', get('x'))"],
     ["carts", "cart('x').append(1)"],
     ["carts", "v['out'].append(cart('empty'))"],
     ["tokens", "token('x')"],

@@ -105,6 +105,8 @@ test("a keep or dropOnce that is added without an edit acts alike on both", asyn
   await node.ask("dropped/awake", "go");
   await node.deploy("dropped", version("2"));
   expect(await node.ask("dropped/awake")).toBe('["a",["2","b","b"]]');
+  await node.deploy("dropped", version("2"), { upgrade: { dropOnce: ["note"] } });
+  expect(await node.ask("dropped/awake")).toBe('["",["2","b","b"]]');
 });
 
 test("a version that an actor can't be upgraded to is left out", async () => {

@@ -36,6 +36,11 @@ export interface VariableChanges {
   readonly spentDrops?: readonly number[];
 }
 
+/** A name that moves there from `drop` has had its deployment. */
+export function newDropOnce(before: UpgradeSettings, { dropOnce = [] }: UpgradeSettings): string[] {
+  return dropOnce.filter((name) => ![before.dropOnce, before.drop].flat().includes(name));
+}
+
 /** Returns the lineage of a version that is deployed over `before`. */
 export function lineageAfter(
   before: Descendant,
@@ -43,15 +48,14 @@ export function lineageAfter(
   settings: UpgradeSettings,
 ): readonly LineageStep[] {
   const { lineage = [], manifest, migrations = [] } = before;
-  const { rename = {}, drop = [], dropOnce = [] } = settings;
-  const { rename: renamed = {}, drop: dropped = [], dropOnce: droppedOnce = [] } = manifest.upgrade;
+  const { rename = {}, drop = [] } = settings;
+  const { rename: renamed = {}, drop: dropped = [] } = manifest.upgrade;
   const step: LineageStep = {
     id: `${before.id} ${version}`,
     rename: Object.entries(rename).filter(([from, to]) => renamed[from] !== to),
     drop: [
       ...drop.filter((name) => !dropped.includes(name)),
-      // A name that moves here from `drop` has had its deployment.
-      ...dropOnce.filter((name) => !droppedOnce.includes(name) && !dropped.includes(name)),
+      ...newDropOnce(manifest.upgrade, settings),
     ],
     migrationsBefore: migrations.length,
   };

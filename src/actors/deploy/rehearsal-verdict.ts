@@ -110,7 +110,7 @@ function refuseLosses(
   const findings: Finding[] = losses.map((loss) => ({
     at: plainAddress(loss.address),
     message: describeLoss(loss),
-    // Such a text has its own advice.
+    // A detail that asks for a migration needs no hint.
     ...(loss.reason in HINTS &&
       !loss.detail?.endsWith("in a migration") && { hint: HINTS[loss.reason]! }),
   }));

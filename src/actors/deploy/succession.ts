@@ -1,7 +1,8 @@
 /** Decides how the existing actors of an agent get to a new version, and refuses a version that would lose their data. */
+import { hash } from "node:crypto";
 import { CaxtonError } from "../../base/errors.ts";
 import { type AgentRevision, hasSameMemory, wayBetween } from "../agent/agent-revision.ts";
-import { lineageAfter } from "../agent/lineage.ts";
+import { lineageAfter, newDropOnce } from "../agent/lineage.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
 import { givesRequestsToHandler, ignoresChoice } from "../agent/request-receiver.ts";
 import { waypointsAfter } from "../agent/waypoints.ts";
@@ -13,7 +14,7 @@ import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import type { AgentRegistry, NewVersion } from "./agent-registry.ts";
 import { type BuiltCode, versionOf } from "./pipeline/build.ts";
 import { actorCount, judgeRehearsal, pasteLine } from "./rehearsal-verdict.ts";
-import { hasSameSource, startsLike, withEarlierCode } from "./same-source.ts";
+import { hasSameSource, startsLike, templateKeyOfCode, withEarlierCode } from "./same-source.ts";
 
 /** Number of actors of each earlier version whose copies a deployment upgrades, if the partitions have that many. */
 const REHEARSED_ACTORS = 32;
@@ -41,8 +42,9 @@ export class Succession {
   /** Returns the version to store. It has the code of an earlier revision if that lets actors keep their memory. */
   async versionFor(built: BuiltCode, manifest: AgentManifest): Promise<NewVersion> {
     const { revision } = this.#before;
-    const chosen = this.#addsDropOnce(built, manifest)
-      ? { ...built, memoryKey: versionOf(built.original, manifest) }
+    const memoryKey = this.#keyForDropOnce(built, manifest);
+    const chosen = memoryKey
+      ? { ...built, memoryKey }
       : ((await this.#keepingMemory(built, manifest)) ?? built);
     const version = versionOf(chosen.original, manifest);
     const lineage = revision && lineageAfter(revision, version, manifest.upgrade);
@@ -55,12 +57,14 @@ export class Succession {
     return { ...chosen, version, manifest, lineage, waypoints, keepsHandler };
   }
 
-  /** Such a version needs an upgrade even of actors that run its source. */
-  #addsDropOnce({ code }: BuiltCode, { upgrade: { dropOnce = [] } }: AgentManifest): boolean {
+  /** A version that adds a name to `dropOnce` gets a key that no other has, so that even the actors that run its source are upgraded. */
+  #keyForDropOnce({ code }: BuiltCode, { upgrade, durability }: AgentManifest): string | undefined {
     const { revision } = this.#before;
-    if (revision === undefined || wayBetween(revision, code) === undefined) return false;
-    const { drop = [], dropOnce: earlier = [] } = revision.manifest.upgrade;
-    return dropOnce.some((name) => !earlier.includes(name) && !drop.includes(name));
+    const haveVariables = revision?.migrations !== undefined && code.migrations !== undefined;
+    if (!haveVariables || durability === "ephemeral") return undefined;
+    const names = newDropOnce(revision.manifest.upgrade, upgrade);
+    const text = JSON.stringify([templateKeyOfCode(code), revision.id, names]);
+    return names.length > 0 ? hash("sha256", text) : undefined;
   }
 
   async #keepingMemory(built: BuiltCode, manifest: AgentManifest): Promise<BuiltCode | undefined> {

@@ -257,7 +257,9 @@ describe("variables", () => {
       agent("const rows = [];", `rows.push([${tuple}])`, "rows");
     const old = await changed(version("m.text, 5"));
     const { report } = await upgrade(old, version(`m.text, "EUR", 5`));
-    expect(report!.lost).toMatchObject([{ detail: expect.stringContaining("one of 3 elements") }]);
+    expect(report!.lost).toMatchObject([
+      { detail: expect.stringContaining("one of 3 instead of 2") },
+    ]);
     expect((await upgrade(old, version("m.text, 6"))).report!.lost).toEqual([]);
   });
 

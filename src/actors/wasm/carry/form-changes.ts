@@ -48,12 +48,17 @@ export class FormChanges {
   }
 
   #otherTuple(array: Ref, [old, next]: EditedSites): string | undefined {
-    const { length } = this.#sides.actor.read(array).items;
+    const { items } = this.#sides.actor.read(array);
+    const { length } = items;
+    // It is rather a list, such as one of messages.
+    if (items.every((item) => typeof item === "number")) return undefined;
     const arrays = next.filter(({ form }) => form === undefined || form === "an array");
     const isReplaced =
       old.some((one) => one.length === length) &&
       arrays.every((one) => one.length !== undefined && one.length !== length);
-    return isReplaced && arrays[0] ? `one of ${arrays[0].length!} elements` : undefined;
+    return isReplaced && arrays[0]
+      ? `one of ${arrays[0].length!} instead of ${length} elements`
+      : undefined;
   }
 
   /** Returns undefined unless the edit changes the forms that are stored under the place's name. */

@@ -31,7 +31,7 @@ import type { Held } from "./items.ts";
 import { Losses } from "./losses.ts";
 import { Manifests } from "./manifests.ts";
 import { type MigrationParts, Migrations, requirePrefix } from "./migrations.ts";
-import { noteFalseMigrations } from "./missed-edits.ts";
+import { noteEntriesWithoutRun } from "./missed-edits.ts";
 import { isField, isOwn, Names } from "./names.ts";
 import type { Objects } from "./objects.ts";
 import { OldView } from "./old-view.ts";
@@ -184,7 +184,7 @@ function build(
     report.conflicts.delete(name);
   }
   placer.takeWeakEntries();
-  if (to.migrations.length === 0) noteFalseMigrations(sides);
+  if (to.migrations.length === 0) noteEntriesWithoutRun(sides);
   if (isMigrating) {
     migrations.run(to.migrations, from.migrations.length);
     losses.forgetRemovedFields();

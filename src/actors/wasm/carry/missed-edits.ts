@@ -27,7 +27,7 @@ export function noteFirstUse({ first, next, report }: Sides, place: Place): void
 }
 
 /** Call it if the new code has no migrations. A list of that name without `run` is data, and a new entry may be a mistake. */
-export function noteFalseMigrations({ first, next, report }: Sides): void {
+export function noteEntriesWithoutRun({ first, next, report }: Sides): void {
   const [old, fresh] = [first, next].map(({ objects }) => {
     const found = objects.scopes.variables().find((one) => isOwn(one) && one.name === "migrations");
     const list = found && objects.cellValue(found.cell);

@@ -11,7 +11,7 @@ export type Form =
 export interface Site {
   /** Undefined if it may have any. */
   readonly form: Form | undefined;
-  /** Of an array literal with several elements, which may be a tuple. */
+  /** The length of an array literal that may be a tuple. */
   readonly length?: number | undefined;
   /** True if it is stored in a variable of a function, or in the collection of one. */
   readonly isLocal?: boolean;

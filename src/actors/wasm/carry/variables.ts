@@ -305,7 +305,7 @@ export class Variables {
 /** Whether a new object has other fields than the old one, and may hold it, as `state.votes` does. A rename would hide the data. */
 function mayHold(fresh: Item, old: Item): boolean {
   const isKnown = (id: string): boolean => slotsById(old).has(id);
-  const hasObject = fresh.slots.some(({ value }) => typeof value === "number");
+  const hasObject = fresh.slots.some(({ value }) => typeof value === "number" || isEmpty(value));
   return fresh.id === CLASS.object && hasObject && !slotsById(fresh).keys().some(isKnown);
 }
 

@@ -42,7 +42,7 @@ class FormChanges:
             # A named tuple serves as a plain one too.
             as_tuple = ("a tuple", tuple_form(len(slot.value))) if isinstance(slot.value, tuple) else ()
             if form and (other := _replacing_form(("", form, *as_tuple), old, new)):
-                return f" is {form}, but the new code stores {other} there"
+                return f" is {tuple_form(len(slot.value)) if cls is tuple else form}, but the new code stores {other} there"
         return ""
 
 

@@ -13,10 +13,16 @@ def globals_read_by(code: CodeType) -> set[str]:
     return {code.co_names[argument >> 1] for _, operation, argument in instructions(code) if operation == "LOAD_GLOBAL"}
 
 
-def uses_one_key(code: CodeType, name: str) -> bool:
+def use_only_stored_keys(codes: list[CodeType], name: str) -> bool:
+    """Whether each function uses one key of the dict, and stores it or calls a function that does."""
+    storing = {code.co_name for code in codes if any(use in _STORES for use, _ in _uses(code, name).values())}
+    return bool(codes) and all(_uses_one_key(code, name) and storing & {code.co_name, *code.co_names} for code in codes)
+
+
+def _uses_one_key(code: CodeType, name: str) -> bool:
     """Whether other entries would make no difference to the function, as they would to `len(ids)` or `a[x] = a[y]`."""
     uses = _uses(code, name).values()
-    return all(use in _BY_KEY for use, _ in uses) and len({key for _, key in uses}) <= 1
+    return all(use in _BY_KEY for use, _ in uses) and len({key for _, key in uses} - {None}) <= 1
 
 
 def is_memo(code: CodeType, name: str) -> bool:
@@ -25,7 +31,7 @@ def is_memo(code: CodeType, name: str) -> bool:
     operations = [operation for _, operation, _ in steps]
     stores = [at for at, use in uses.items() if use in _STORES]
     # A swap precedes the store of `+=`.
-    if len(stores) != 1 or not uses_one_key(code, name) or operations[(store := stores[0]) - 1] == "SWAP":
+    if len(stores) != 1 or not _uses_one_key(code, name) or operations[(store := stores[0]) - 1] == "SWAP":
         return False
     end = next((at for at in range(store, len(steps)) if operations[at].startswith("RETURN_")), len(steps))
     return {"LOAD_ATTR", "STORE_ATTR", "STORE_SUBSCR", "BINARY_OP"}.isdisjoint(operations[store + 1 : end]) and all(
@@ -52,5 +58,5 @@ def _uses(code: CodeType, name: str) -> dict[int, tuple[str, object]]:
             beside = steps[at - 1] if use == "CONTAINS_OP" else steps[at + 1 + is_method]
             keys = loaded[: loaded.index(name)] if use == "CONTAINS_OP" else loaded[loaded.index(name) + 1 :]
             keys = keys or locals_of(code, *beside)[1]
-            found[end] = use, keys[-1 if use == "CONTAINS_OP" else 0] if keys else beside
+            found[end] = use, keys[-1 if use == "CONTAINS_OP" else 0] if keys else None if use == "CONTAINS_OP" else beside
     return found

@@ -65,7 +65,7 @@ def _labels(row: Any, content: list[Any]) -> dict[str, Any]:
 
 
 def hides(ours: Any, theirs: Any) -> bool:
-    """Takes the values of a key that the old first dict lacked. A look into a `defaultdict` adds one."""
+    """Whether a collection that a handler has added, perhaps by a look into a `defaultdict`, would keep new first items out."""
     if type(ours) is not type(theirs) or shapes[type(ours)].kind <= OBJECT:
         return False
     items = [*items_of(theirs)]

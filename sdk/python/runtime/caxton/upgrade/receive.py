@@ -22,7 +22,7 @@ from .migrations import Migration, check_order, run
 from .own import OWN
 from .reader import Reader
 from .report import Report
-from .results import forget_own
+from .results import forget_computed
 from .shapes import ABSENT, COMPOSITE, MAPPING, OPAQUE, SEQUENCE, entries_of, shapes, split
 from .side_effects import SideEffects, without_file
 from .targets import field_in, names_of
@@ -197,7 +197,7 @@ class Import:
             self._report.migrations.append(name)
         if done < len(self._migrations):
             # Migrations may have computed results from globals that lack the actor's data.
-            forget_own()
+            forget_computed()
         for rename in renames:
             self._rename(rename, base)
 

@@ -5,6 +5,7 @@ An upgrade sees each cache as a dict. That is brought up to date only before an 
 
 import functools
 import gc
+from collections.abc import Iterable
 from enum import Enum
 from types import FunctionType, MethodType, NoneType
 from typing import Any
@@ -47,10 +48,11 @@ def unrecorded_results(cached: Any) -> dict[Any, Any]:
     return {key: result for key, result in _read(cached).items() if key not in _dicts[cached]}
 
 
-def forget_own() -> None:
-    """Empties the author's caches. `write_all` puts back all results but those that can be computed again."""
+def forget_computed() -> None:
+    """Empties the author's caches, and those whose results can all be computed again. `write_all` puts back the others."""
     for cached in _dicts:
-        if (function := _plain_function(cached)) and function.__code__.co_filename in OWN:
+        is_own = _plain_function(cached) and not _is_of_package(cached)
+        if is_own or all(key != () and _is_plain(result) for key, result in _entries(cached)):
             cached.cache_clear()
 
 
@@ -74,17 +76,23 @@ def _read(cached: Any) -> dict[Any, Any]:
     """Returns the results by their arguments, the oldest first. Leaves out those that can be computed again.
 
     A package's results for arguments are among these: they are often about classes, which the new code may have edited."""
-    parts = gc.get_referents(cached)
-    entries, _, mark = parts[-_FIELDS:][:3]
-    links = parts[1:-_FIELDS]
-    pairs = zip(links[::3], links[1::3], strict=True) if links else entries.items()
-    function = _plain_function(cached)
-    is_of_package = function is not None and function.__code__.co_filename not in OWN
+    mark, is_of_package = gc.get_referents(cached)[2 - _FIELDS], _is_of_package(cached)
     return {
         tuple(Keywords if part is mark else part for part in key) if type(key) is tuple else key: result
-        for key, result in pairs
+        for key, result in _entries(cached)
         if (type(key) is tuple and not key) or not (is_of_package or _is_plain(result))
     }
+
+
+def _entries(cached: Any) -> Iterable[tuple[Any, Any]]:
+    parts = gc.get_referents(cached)
+    links, entries = parts[1:-_FIELDS], parts[-_FIELDS]
+    return zip(links[::3], links[1::3], strict=True) if links else [*entries.items()]
+
+
+def _is_of_package(cached: Any) -> bool:
+    function = _plain_function(cached)
+    return function is not None and function.__code__.co_filename not in OWN
 
 
 def _plain_function(cached: Any) -> FunctionType | None:

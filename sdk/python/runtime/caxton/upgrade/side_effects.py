@@ -9,6 +9,7 @@ import sys
 from collections.abc import Callable, Container, Iterable, Iterator
 from contextlib import contextmanager
 from functools import cache
+from itertools import islice
 from types import CodeType
 from typing import Any
 
@@ -18,10 +19,10 @@ from .compare import is_equal
 from .files import own_codes
 from .inner import caches
 from .keys import last_name
-from .lookups import globals_read_by, is_memo, uses_one_key
+from .lookups import globals_read_by, is_memo, use_only_stored_keys
 from .pairs import Pair
 from .results import function_of, unrecorded_results
-from .shapes import ABSENT, OBJECT, add_items, attributes_of, entries_of, is_immutable, set_attribute, shapes, split
+from .shapes import ABSENT, OBJECT, add_items, attributes_of, entries_of, is_immutable, items_of, set_attribute, shapes, split
 from .variable import Variable
 
 # The changed variables, each with the migration that did it, or with "" if the dict has no other value for it.
@@ -36,7 +37,7 @@ class SideEffects:
     def __init__(self, drop: Container[str], with_data: set[str]) -> None:
         """`with_data` has the names of the variables in which the actor has data."""
         self._drop, self._with_data = drop, with_data
-        # Those of them whose initial values called functions have read, each with its migration.
+        # The names in `with_data` whose initial values a called function has read, each with the migration.
         self.unseen: dict[str, str] = {}
         self.changed: Effects = {}
         # The state before this migration, for each variable that no longer had its initial one.
@@ -82,9 +83,7 @@ class SideEffects:
         """Takes the names that the migration has in its code, and has assigned and read in its dict. Returns an error, or ""."""
         given = {*map(id, values.values())}
         roots = [*values.values(), *(one.get() for one in initial.variables if one not in caches)]
-        for name in self._with_data - assigned:
-            if not all(is_memo(code, name) for code in self._called if name in globals_read_by(code)):
-                self.unseen.setdefault(name, migration)
+        unseen = {name for name in self._with_data - (assigned & read) if self._was_read(name)}
         for one in initial.variables:
             if self.changed.get(one) and (one.name in read or one.name in assigned):
                 # The dict lacks what the earlier migration has put there.
@@ -95,10 +94,13 @@ class SideEffects:
             # A definition, such as a client, fills its caches when it is used.
             if (shapes[type(one.initial)].is_definition and one.name not in named) or not _is_changed(one.get(), state):
                 continue
-            results = [values[key] for key in _keys_of(one, values)] if one.name in assigned else []
-            is_first = one.get() is state.initial
-            if is_first and any(value is state.initial or _is_empty(value) for value in results):
+            keys = _keys_of(one, values) if one.name in assigned else []
+            results, is_first = [values[key] for key in keys], one.get() is state.initial
+            if is_first and any(value is state.initial for value in results):
                 self.changed.setdefault(one, "")
+            elif is_first and len(keys) == 1 and _is_refilled(state, results[0]):
+                values[keys[0]], self.changed[one] = one.get(), ""
+                unseen.discard(one.name)
             elif any(value is one.get() or is_equal(value, one.get()) for value in results):
                 if not _undo(one, state, values):
                     return _refusal(migration, one)
@@ -106,7 +108,11 @@ class SideEffects:
                 return _refusal(migration, one)
             elif not self._move_entries(one, state, values, cache(lambda: _objects_in(roots))):
                 self.changed[one] = self.changed.get(one) or migration
+        self.unseen = dict.fromkeys(unseen, migration) | self.unseen
         return ""
+
+    def _was_read(self, name: str) -> bool:
+        return not all(is_memo(code, name) for code in self._called if name in globals_read_by(code))
 
     def _record_results(self, variable: Variable, is_replaced: bool, stored: Stored) -> None:
         """Leaves out the results that were only read. They may be computed from globals that lack the actor's data."""
@@ -129,7 +135,7 @@ class SideEffects:
         if len(keys) != 1 or len(changes) != 1 or not memo is state.initial is changes[0][0] or variable in caches:
             return False
         ours, codes = values[keys[0]], [code for code in self._called if name in _used_names(code)]
-        if not (type(memo) is type(ours) is dict and codes and all(uses_one_key(code, name) for code in codes)):
+        if not (type(memo) is type(ours) is dict and use_only_stored_keys(codes, name)):
             return False
         first = entries_of(changes[0][1][1:])
         if any(memo.get(key, ABSENT) is not value for key, value in first.items()):
@@ -162,9 +168,12 @@ def _undo(variable: Variable, state: Variable, values: dict[str, Any]) -> bool:
     return True
 
 
-def _is_empty(value: Any) -> bool:
-    """A migration assigns such a value before calls build the variable again."""
-    return shapes[type(value)].kind > OBJECT and shapes[type(value)].base.__len__(value) == 0
+def _is_refilled(state: Variable, assigned: Any) -> bool:
+    """Whether a migration has assigned an empty collection, and its calls have filled a global that began empty too."""
+    if type(assigned) is not type(state.initial) or shapes[type(assigned)].kind <= OBJECT or [*islice(items_of(assigned), 1)]:
+        return False
+    _, start, end = next(state.spans())
+    return not split([*state.contents[start:end]])[1]
 
 
 def refuse_overwritten(effects: Effects, targets: list[Variable], pairs: Iterable[Pair]) -> None:
