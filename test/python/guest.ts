@@ -27,7 +27,14 @@ import { checked } from "../agents/variables/checked.ts";
 export type Program = string | Readonly<Record<string, string>>;
 
 const RUNTIME = join(import.meta.dirname, "../../sdk/python/runtime");
-const OWN_FILES = ["agent.py", "state.py", "other.py"];
+const OWN_FILES = [
+  "agent.py",
+  "state.py",
+  "other.py",
+  "moved/__init__.py",
+  "moved/state.py",
+  "moved/other.py",
+];
 /** The memory of an agent whose manifest sets none. */
 const PAGES = 288;
 const FUEL = 10n ** 12n;

@@ -282,7 +282,10 @@ def hit(): seen[1]["hp"] -= 1`);
     old,
     "global here; here = rooms['b']; seen.extend([rooms['c'], FOES[0]]); rooms['d']['items'].append(0)",
   );
-  expect(actor.upgrade(next, { keep: ["here", "seen"] })).toMatchObject(FINE);
+  expect(actor.upgrade(next, { keep: ["here", "seen"] })).toMatchObject({
+    lost: [],
+    notes: [{ name: "rooms['b']" }, { name: "rooms['c']" }, { name: "FOES[0]" }],
+  });
   expect(actor.run("seen[1] is FOES[0], FOES")).toBe("(True, [{'id': 0, 'hp': 1}])");
   expect(actor.run("here is rooms['b'], seen[0] is rooms['c'], [*rooms.values()]")).toBe(
     "(True, True, [{'items': [1, 2]}, {'items': [1]}, {'items': [1]}, {'text': 'y', 'items': [0]}])",
@@ -345,4 +348,26 @@ turns, letters = itertools.cycle([1, 2, 3]), itertools.cycle("abc")`);
   );
   expect(actor.upgrade(next)).toMatchObject(FINE);
   expect(actor.run("next(todo), next(turns), next(letters)")).toBe("(3, 3, 'c')");
+});
+
+test("a cached result is refused if its pattern is edited", () => {
+  const [old, next] = versions(`import functools, re
+WORD = re.compile("a" * 300 + "«b|c»")
+@functools.cache
+def words(text): return frozenset(WORD.findall(text))`);
+  const actor = actorAfter(old, "words('a')");
+  expect(actor.upgrade(`${old}\n# Edited`)).toMatchObject(FINE);
+  expect(names(actor.upgrade(next))).toEqual(["words.cache"]);
+});
+
+test("globals of the same name follow their files into a folder", () => {
+  const files = (folder: string) => ({
+    "agent.py": `${folder ? `from ${folder} ` : ""}import state, other`,
+    ...(folder && { [`${folder}/__init__.py`]: "" }),
+    [`${folder && `${folder}/`}state.py`]: "seen = []",
+    [`${folder && `${folder}/`}other.py`]: "seen = []",
+  });
+  const actor = actorAfter(files(""), "state.seen.append(1); other.seen.append(2)");
+  expect(actor.upgrade(files("moved"))).toMatchObject(FINE);
+  expect(actor.run("state.seen, other.seen")).toBe("([1], [2])");
 });

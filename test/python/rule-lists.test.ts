@@ -98,6 +98,17 @@ test("a text that becomes the rest of an unpacked list is refused", () => {
   expect(actor.upgrade(code("who")).lost).toMatchObject([{ name: "teams", reason: "value" }]);
 });
 
+test("a default of get and the result of a function have a form", () => {
+  const code = (value: string) => `rows = {}
+def parse(text): return {"name": text}
+def clean(text): return f"{text}"
+def add(text): rows[text] = ${value}`;
+  const actor = actorAfter(code("text"), "add('a')");
+  for (const value of ["rows.get(text, [])", "parse(text)"])
+    expect(actor.upgrade(code(value)).lost).toMatchObject([{ name: "rows", reason: "value" }]);
+  expect(actor.upgrade(code("clean(text)"))).toMatchObject(FINE);
+});
+
 test("rows that only their classes tell apart keep their data when one is removed", () => {
   const code = (rows: string) =>
     `class A:\n    def __init__(self): self.seen = {}\nclass B(A): pass\nTOOLS = [${rows}]`;

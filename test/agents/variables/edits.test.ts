@@ -245,43 +245,12 @@ describe("variables", () => {
     expect(report!.lost).toMatchObject([{ name: "subs", reason: "changed" }]);
   });
 
-  test("need a migration if a text becomes the rest of a list", async () => {
-    const version = (value: string): string =>
-      agent("const teams = {};", `const [, ...who] = [0, m.text]; teams[m.text] = ${value}`, "0");
-    const { report } = await upgrade(await changed(version("who[0]")), version("who"));
-    expect(report!.lost).toMatchObject([{ detail: expect.stringContaining("stores an array") }]);
-  });
-
-  test("need a migration if their tuples get another length", async () => {
-    const version = (tuple: string): string =>
-      agent("const rows = [];", `rows.push([${tuple}])`, "rows");
-    const old = await changed(version("m.text, 5"));
-    const { report } = await upgrade(old, version(`m.text, "EUR", 5`));
-    expect(report!.lost).toMatchObject([
-      { detail: expect.stringContaining("one of 3 instead of 2") },
-    ]);
-    expect((await upgrade(old, version("m.text, 6"))).report!.lost).toEqual([]);
-  });
-
   test("get a warning if migrations have another form than { name, run }", async () => {
     const code = agent("let n = 0;", "n = 5", "n");
     const next = `${code}\nexport const migrations = [{ name: "cents", up(v) { v.n *= 100 } }];`;
     const actor = await upgrade(await changed(code), next);
     expect(actor.report!.notes).toMatchObject([{ name: "migrations" }]);
     expect((await upgrade(actor, `${next}\n// Edited`)).report!.notes).toEqual([]);
-  });
-
-  test("need a migration if a renamed field also gets another form", async () => {
-    const version = (field: string): string =>
-      agent(
-        "const rows = [];",
-        `rows.push({ who: m.text, ${field} }); String({ ok: true, code: 1 })`,
-        "rows",
-      );
-    const [old, renames] = [await changed(version("ok: true")), [rename("*.ok", "*.status")]];
-    const { report } = await upgrade(old, version(`status: "ok"`), { renames });
-    expect(report!.lost).toMatchObject([{ detail: expect.stringContaining("stores a string") }]);
-    expect((await upgrade(old, version("status: true"), { renames })).report!.lost).toEqual([]);
   });
 
   test("are named when their data would be lost, and can be renamed or dropped", async () => {

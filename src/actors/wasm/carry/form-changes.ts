@@ -1,13 +1,14 @@
 /** Finds stored values whose form the new code no longer gives to their place, such as a string where it now stores a date. */
 import { AUTHOR } from "../heap/heap.ts";
 import { CLASS } from "../heap/quickjs-layout.ts";
+import { type Form, plainForm } from "./expression-forms.ts";
 import type { Held, Ref } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import { type Place, placeName } from "./places.ts";
 import { IN_MIGRATION, variableOf } from "./report.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
-import { type Form, plainForm, type Site, type Sites, TAGS } from "./stored-forms.ts";
+import { type Site, type Sites, TAGS } from "./stored-forms.ts";
 
 type EditedSites = readonly [old: readonly Site[], next: readonly Site[]];
 type Edited = Record<"variables" | "items" | "fields", ReadonlyMap<string, EditedSites>>;
@@ -74,7 +75,8 @@ export class FormChanges {
     const named = (all: Edited["items"]): EditedSites | undefined => {
       const sites = all.get(placeName(parent));
       const isTop = parent.parent?.parent === undefined;
-      return sites && isTop ? this.#part(sites, "", ({ isLocal }) => isLocal !== true) : sites;
+      if (sites === undefined || !isTop) return sites && this.#fitting(parent.holder!, sites);
+      return this.#part(sites, "", ({ isLocal, keys }) => isLocal !== true && keys === undefined);
     };
     if (parent.parent === undefined) return named(variables);
     if (typeof step === "number") return named(items);
@@ -89,10 +91,17 @@ export class FormChanges {
     return sites && this.#amongFields(holder!, sites);
   }
 
-  /** Many kinds of objects have a field of the same name. A literal counts if it has the object's tag, and all of its keys or no others. */
   #amongFields(holder: Ref, sites: EditedSites): EditedSites | undefined {
+    const [origin, part] = [this.#sides.actor.originOf(holder), this.#fitting(holder, sites)];
+    const isOfAuthor =
+      origin === undefined ? part.flat().some(({ keys }) => keys) : origin === AUTHOR;
+    return isOfAuthor ? part : undefined;
+  }
+
+  /** Many kinds of objects have a field of the same name. A literal counts if it has the object's tag, and all of its keys or no others. */
+  #fitting(holder: Ref, sites: EditedSites): EditedSites {
     const { actor, names } = this.#sides;
-    const origin = actor.originOf(holder);
+    if (!sites.some((some) => some.some(({ keys }) => keys))) return sites;
     const own = new Set(actor.read(holder).slots.map(({ name }) => name));
     const renamed = new Set(own.values().map((name) => names.renamedAnywhere(name)));
     const tags = new Map(TAGS.map((name) => [name, actor.text(actor.field(holder, name))]));
@@ -100,9 +109,7 @@ export class FormChanges {
       keys === undefined ||
       ([own, renamed].some((one) => keys.isSubsetOf(one) || keys.isSupersetOf(one)) &&
         (tag === undefined || tags.get(tag[0]) === tag[1]));
-    const part = this.#part(sites, JSON.stringify([...own, ...tags.values()]), fits);
-    const isOfAuthor = origin === undefined ? part[0].some(({ keys }) => keys) : origin === AUTHOR;
-    return isOfAuthor ? part : undefined;
+    return this.#part(sites, JSON.stringify([...own, ...tags.values()]), fits);
   }
 
   /** `key` stands for `fits`. A table in the code has a site for each of its rows, so the result is kept. */
@@ -145,6 +152,11 @@ function successorOf(form: Form, [old, next]: EditedSites): Form | undefined {
     (form === "an object of a class" && site.form === "a plain object");
   const [before, after] = [old.filter(mayMake).length, next.filter(mayMake).length];
   const others = next.filter((site) => !mayMake(site));
+  const [certain, stillCertain] = [old, next].map(
+    (some) => some.filter((one) => one.form === form).length,
+  );
+  // A site of unknown form may have made another one all along.
+  if (certain! > 0 && stillCertain! >= certain!) return undefined;
   const isReplaced = after < before && others.length > old.length - before;
   const added = others.find((site) => !old.some((one) => one.form === site.form));
   return isReplaced ? (added ?? others[0]!).form : undefined;

@@ -11,6 +11,9 @@ const ENTRIES_MAX = 500;
 /** Ends the text of a conflict for which a refusal offers no `keep` line, because the new code would probably misread the data. */
 export const IN_MIGRATION = ": convert it in a migration";
 
+/** Ends the text of a note that is not told if a migration has used the variable. */
+export const BY_MIGRATION = ". A migration can add it";
+
 /** An edit that can't arrive without changing what a handler has written or stored. The data is kept. */
 export interface Conflict {
   readonly loss: LostData;
@@ -60,7 +63,9 @@ export class Report {
       migrations: this.migrations,
       migrated: [...this.migrated],
       lost: list(this.#lost.values()),
-      notes: list(this.#notes).map(([name, text]) => ({ name, text })),
+      notes: list(this.#notes)
+        .filter(([name, text]) => !(this.migrated.has(name) && text.endsWith(BY_MIGRATION)))
+        .map(([name, text]) => ({ name, text })),
     };
   }
 }

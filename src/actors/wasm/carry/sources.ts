@@ -2,7 +2,7 @@
 import type { AnyNode, Class } from "acorn";
 import { fullAncestor } from "acorn-walk";
 import { AUTHOR } from "../heap/heap.ts";
-import { outlineOf, parseProgram, runtimeOutlineOf } from "../heap/program-outline.ts";
+import { bundleOf, outlineOf, parseProgram, runtimeOutlineOf } from "../heap/program-outline.ts";
 import { FirstUses } from "./first-uses.ts";
 import { keyName, nameOf } from "./node-names.ts";
 import { StoredForms } from "./stored-forms.ts";
@@ -61,7 +61,7 @@ export class Sources {
   readonly assignedMembers = new Set<string>();
   /** The assigned members, and the fields of object literals and classes. */
   readonly setFields = new Set<string>();
-  readonly storedForms = new StoredForms();
+  readonly storedForms: StoredForms;
   readonly firstUses = new FirstUses();
   readonly #text: string;
   readonly #lineStarts = [0];
@@ -75,7 +75,9 @@ export class Sources {
       const line = countUpTo(this.#lineStarts.length, (i) => this.#lineStarts[i]! <= position);
       return (line < bundle.firstLine ? runtime : bundle).fileAt(line);
     };
-    fullAncestor(parseProgram(text), (node, _, way) => {
+    const tree = parseProgram(text);
+    this.storedForms = new StoredForms(bundleOf(tree));
+    fullAncestor(tree, (node, _, way) => {
       if (SOURCE_TYPE.test(node.type) && way.length > WRAPPER_DEPTH)
         this.#add(way, fileAt(node.start));
       if (!READ_TYPE.test(node.type) || fileAt(node.start).origin !== AUTHOR) return;

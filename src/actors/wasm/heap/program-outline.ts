@@ -86,7 +86,7 @@ export class ProgramOutline {
   constructor(text: string, firstLine: number) {
     this.firstLine = firstLine;
     const comments: Comment[] = [];
-    const statements = bundleOf(text, comments);
+    const statements = bundleOf(parseProgram(text, comments));
     let [file, next, lineEnd] = [HELPERS_FILE, 0, 0];
     const reach = (position: number): void => {
       for (; lineEnd <= position; lineEnd = text.indexOf("\n", lineEnd) + 1 || Infinity)
@@ -221,8 +221,7 @@ export function parseProgram(text: string, comments: Comment[] = []): Program {
 }
 
 /** Returns the statements of the function that contains the whole bundle. The runtime assigns its result. */
-function bundleOf(text: string, comments: Comment[]): Statement[] {
-  const { body: all } = parseProgram(text, comments);
+export function bundleOf({ body: all }: Program): Statement[] {
   const [first, last] = [all[0], all.at(-1)];
   const assigned = first?.type === "VariableDeclaration" ? first.declarations[0]!.init : undefined;
   const call = last?.type === "ExpressionStatement" ? last.expression : assigned;

@@ -69,6 +69,10 @@ def _fits(site: Site, slot: Slot) -> bool:
 
 def _replacing_form(alike: tuple[str, ...], old: list[str], new: list[str]) -> str:
     """Returns the form that has taken the place of these: fewer sites may make these, and more make another."""
+    certain, still_certain = (sum(one in alike[1:] for one in forms) for forms in (old, new))
+    # A site of unknown form may have made another one all along.
+    if 0 < certain <= still_certain:
+        return ""
     old_others, others = ([one for one in forms if one not in alike] for forms in (old, new))
     is_replaced = len(new) - len(others) < len(old) - len(old_others) and len(others) > len(old_others)
     return next((one for one in others if one not in old), others[0]) if is_replaced else ""

@@ -18,7 +18,7 @@ from .files import instructions, is_own, own_codes
 from .inner import caches, namespaces
 from .packages import is_made_again
 from .results import function_of
-from .shapes import ATOMS, OBJECT, OPAQUE, attributes_of, content_of, parameters_of, shapes
+from .shapes import ATOMS, LEAF, OBJECT, OPAQUE, attributes_of, content_of, parameters_of, shapes, text_of
 from .variable import Variable
 
 STALE = "is cached, and the code or a value from which it was computed is edited"
@@ -183,4 +183,4 @@ def _first_texts(variable: Variable) -> Iterable[Any]:
     if isinstance(first, type):
         return [plain_defaults(first), [*vars(first).get("__annotations__", ())]] if is_own(first) else []
     values = [first, *variable.contents, *(part for link in variable.links for part in link.contents)]
-    return [value for value in values if type(value) in ATOMS]
+    return [value if type(value) in ATOMS else text_of(value) for value in values if shapes[type(value)].kind == LEAF]

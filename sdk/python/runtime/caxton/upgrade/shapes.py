@@ -288,6 +288,9 @@ def entries_of(items: list[Any]) -> dict[Any, Any]:
 
 def text_of(leaf: Any) -> str:
     """Tells 1.0 from 1.00, and two time zones apart. A type may have a function in it, whose address differs in each version."""
+    if type(leaf) is re.Pattern:
+        # Its own text is cut off.
+        return repr((leaf.pattern, leaf.flags))
     return re.sub(" at 0x[0-9a-f]+", "", repr(leaf)) if type(leaf).__module__ == "typing" else repr(leaf)
 
 

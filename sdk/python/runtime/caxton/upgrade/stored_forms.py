@@ -3,11 +3,11 @@
 import builtins
 import opcode
 from collections import Counter, deque
-from types import CodeType, NoneType
+from types import CodeType, FunctionType, NoneType
 from typing import Any, NamedTuple
 
 from .fields import INITIALIZERS
-from .files import code_lists, files, instructions, locals_of, own_codes
+from .files import code_lists, files, instructions, is_own, locals_of, own_codes
 from .shapes import ABSENT, parameters_of
 
 OF_CLASS = "an object of a class"
@@ -40,6 +40,10 @@ _RESULTS |= dict.fromkeys("len timestamp time.time".split(), "a number")
 _RESULTS |= dict.fromkeys("sorted split splitlines".split(), "a list")
 _RESULTS |= dict.fromkeys("datetime.now utcnow today fromisoformat fromtimestamp strptime".split(), "a date")
 _ADDING = ("append", "appendleft", "add", "insert", "setdefault")
+# Until all functions are read, the form of a function's result is this, followed by the id of its code.
+_CALL = "("
+# The flags of generators and coroutines.
+_SUSPENDING = 0x2A0
 # These leave no result on the stack.
 _CONSUMING = ("STORE_", "POP_", "JUMP", "NOP", "RESUME", "DELETE_", "END_FOR", "LIST_", "SET_ADD", "SET_UPDATE", "MAP_", "DICT_")
 _LEAVING = ("JUMP", "RETURN_VALUE", "RETURN_CONST", "RAISE", "RERAISE")
@@ -82,12 +86,21 @@ class Uses(NamedTuple):
 
 def read_uses() -> Uses:
     uses = Uses({}, set(), set())
+    results: dict[str, str] = {}
     used = {name for code in own_codes() for name in code.co_names}
     for file in files.values():
         names = vars(builtins) | vars(file.module)
         for code in code_lists[file.module.__name__]:
             # The program's own functions don't call a handler.
-            _Function(code, names, uses, code.co_qualname.isidentifier() and code.co_name not in used).read()
+            function = _Function(code, names, uses, code.co_qualname.isidentifier() and code.co_name not in used)
+            function.read()
+            if len(function.results) == 1 and not code.co_flags & _SUSPENDING:
+                results[f"{_CALL}{id(code)}"] = function.results.pop()
+    for sites in uses.sites.values():
+        for at, (form, *rest) in enumerate(sites):
+            if form.startswith(_CALL):
+                found = results.get(form, "")
+                sites[at] = ("" if found.startswith(_CALL) else found, *rest)  # type: ignore[assignment]
     return uses
 
 
@@ -99,6 +112,8 @@ class _Function:
         self._by_id = uses.by_id
         # A constructor changes only its new object.
         self._changed = set() if code.co_name in INITIALIZERS else uses.changed
+        # The forms of the values that it returns, except None.
+        self.results: set[str] = set()
         self._steps = [*instructions(code)]
         self._stack: list[_Value] = []
         self._locals: dict[str, _Value] = {name: _Value(name=name) for name in ("self", "ctx")}
@@ -144,7 +159,7 @@ class _Function:
             if name in _MUTATORS or name == "setdefault":
                 self._note_change(owner, ANY_KEY if name in ("update", "setdefault") and operation == "LOAD_ATTR" else "")
             known = names.get(name, ABSENT)
-            is_code = isinstance(known, type) or _is_module(known)
+            is_code = isinstance(known, (type, FunctionType)) or _is_module(known)
             stack += [_Value("", name, owner.name, known if is_code else ABSENT), *[_UNKNOWN] * (argument & 1)]
         elif operation == "UNPACK_EX":
             after, before = divmod(argument, 256)
@@ -176,8 +191,11 @@ class _Function:
             return self._literal([key.known for key in taken[::2]], taken[1::2])
         elif operation == "BUILD_CONST_KEY_MAP" and type(taken[-1].known) is tuple:
             return self._literal([*taken[-1].known], taken[:-1])
-        elif operation == "RETURN_VALUE" and self._is_handler:
-            self._forget(taken[-1:])
+        elif operation == "RETURN_VALUE":
+            self.results.update(one.form for one in taken[-1:] if one.known is not None)
+            self._forget(taken[-1:] if self._is_handler else [])
+        elif operation == "RETURN_CONST" and self._code.co_consts[argument] is not None:
+            self.results.add(form_of(type(self._code.co_consts[argument])))
         elif operation in ("CALL", "CALL_KW"):
             keywords = taken[-1].known if operation == "CALL_KW" else ()
             return self._call(taken[0], taken[2 : 2 + argument], keywords if type(keywords) is tuple else ())
@@ -205,7 +223,10 @@ class _Function:
         elif callee.name in _ADDING and callee.owner and arguments:
             self._note(f"*{callee.owner}", arguments[-1])
         if callee.name in ("get", "setdefault") and arguments:
-            return _item_of(callee.owner, arguments[0])
+            item = _item_of(callee.owner, arguments[0])
+            return item._replace(form=arguments[1].form) if item.name and len(arguments) == 2 else item
+        if type(callee.known) is FunctionType and is_own(callee.known):
+            return _Value(f"{_CALL}{id(callee.known.__code__)}")
         return _Value(_RESULTS.get(callee.name) or _RESULTS.get(f"{callee.owner}.{callee.name}", ""))
 
     def _note_entry(self, holder: str, key: _Value, value: _Value) -> None:
@@ -217,8 +238,8 @@ class _Function:
             self._note(f"*{holder}", value)
 
     def _note_change(self, holder: _Value, if_unknown: str) -> None:
-        """A value with a known form is one that the function has just made."""
-        if not holder.form and (name := if_unknown if holder.name in ("", "self") else holder.name):
+        is_just_made = holder.form and not holder.name and not holder.form.startswith(_CALL)
+        if not is_just_made and (name := if_unknown if holder.name in ("", "self") else holder.name):
             self._changed.add(ANY_FIELD if name == "__dict__" else name)
 
     def _literal(self, keys: list[Any], values: list[_Value]) -> _Value:

@@ -69,6 +69,8 @@ class Targets:
         origins = [one.origin for one in named if one.file == file and one.origin not in (None, ABSENT)]
         declared = [one for one in origins if one is not None and one not in self.used]
         declared = declared or [one for one in named if one.origin is None]
+        # A file may have gained or lost outer folders.
+        declared = [one for one in declared if one.file.endswith(f"/{file}") or file.endswith(f"/{one.file}")] or declared
         return self._use(key, declared or [one for one in named if one.file == file] or _unassigned(file, name, was_declared))
 
     def field(self, key: str, name: str) -> Variable | None:

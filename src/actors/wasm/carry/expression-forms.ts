@@ -1,0 +1,147 @@
+/** Tells which form the value of an expression has, as far as the program's text shows it. */
+import type { AnyNode } from "acorn";
+import { simple } from "acorn-walk";
+import { isEmptyLiteral, nameOf } from "./node-names.ts";
+
+export type Form =
+  | `a ${"string" | "number" | "bigint" | "boolean" | "Map" | "Set" | "Date" | "plain object"}`
+  | "an array"
+  | "an object of a class";
+
+/** These match the `dottedName` of a callee. */
+const TO_STRING =
+  /^(String|JSON\.stringify|randomUUID)$|\.(randomUUID|trim|toFixed|to\w*String|to(Lower|Upper)Case)$/;
+const TO_NUMBER = /^(Number|(Number\.)?parse(Int|Float)|(Date|Math)\.\w+)$|\.getTime$/;
+const TO_ARRAY = /^(Array\.from|Object\.(keys|values|entries))$|\.(split|toSorted|toReversed)$/;
+/** The operators whose result is a boolean. */
+const TO_BOOLEAN = /^(!|[=!]==?|[<>]=?)$/;
+
+/** Stands for the value of `rest` in `const [first, ...rest] = words`. */
+const ANY_ARRAY: AnyNode = { type: "ArrayExpression", elements: [], start: 0, end: 0 };
+
+/** Number of constants and calls through which an expression is followed. */
+const STEPS_MAX = 8;
+
+/** An expression, with the way to it from within the bundle. */
+export interface Located {
+  readonly node: AnyNode;
+  readonly way: readonly AnyNode[];
+}
+
+export class ExpressionForms {
+  /** The functions of the bundle's top level, by their identifiers. */
+  readonly #functions = new Map<string, AnyNode>();
+  readonly #results = new Map<AnyNode, AnyNode | undefined>();
+
+  /** Takes the statements of the bundle's top level. */
+  constructor(statements: readonly AnyNode[]) {
+    for (const one of statements) {
+      if (one.type === "FunctionDeclaration" && one.id) this.#functions.set(one.id.name, one);
+      for (const { id, init } of one.type === "VariableDeclaration" ? one.declarations : [])
+        if (id.type === "Identifier" && init && "params" in init)
+          this.#functions.set(id.name, init);
+    }
+  }
+
+  /** Returns the expression that makes the value: that of a constant, a default, or what a function returns. */
+  makerOf(start: Located): Located {
+    let maker = start;
+    for (let i = 0, next; i < STEPS_MAX && (next = this.#step(maker)); i++) maker = next;
+    return maker;
+  }
+
+  /** Returns undefined unless the expression is known to make all items of an array alike. */
+  itemsOf({ node, way }: Located): { readonly form: Form | undefined } | undefined {
+    if (node.type !== "CallExpression" || node.callee.type !== "MemberExpression") return undefined;
+    const [method, [callback]] = [nameOf(node.callee), node.arguments];
+    if (method === "split") return { form: "a string" };
+    if (method !== "map" || callback === undefined) return undefined;
+    const result = this.#resultOf(callback, way);
+    return { form: result ? formOfNode(this.makerOf(result).node) : formOfCall(callback) };
+  }
+
+  #step({ node, way }: Located): Located | undefined {
+    if (node.type === "CallExpression") return this.#resultOf(node.callee, way);
+    if (node.type === "LogicalExpression" && node.operator === "??" && !isEmptyLiteral(node.right))
+      return { node: node.right, way };
+    const local = declarationOf(node, way);
+    return local?.kind === "const" && local.init ? { node: local.init, way } : undefined;
+  }
+
+  /** Returns undefined unless it is a plain function with one `return`. */
+  #resultOf(callee: AnyNode, way: readonly AnyNode[]): Located | undefined {
+    const isTop = callee.type === "Identifier" && declarationOf(callee, way) === undefined;
+    const code = isTop ? this.#functions.get(callee.name) : callee;
+    if (code === undefined || !("params" in code) || code.async || code.generator) return undefined;
+    const node = this.#results.getOrInsertComputed(code, () => onlyResultOf(code.body));
+    return node && { node, way: [...(isTop ? [] : way), code, code.body] };
+  }
+}
+
+function onlyResultOf(body: AnyNode): AnyNode | undefined {
+  if (body.type !== "BlockStatement") return body;
+  let count = 0;
+  simple(body, { ReturnStatement: () => count++ });
+  const last = body.body.at(-1);
+  return (count === 1 && last?.type === "ReturnStatement" && last.argument) || undefined;
+}
+
+export function dottedName(node: AnyNode | undefined): string {
+  return node?.type === "MemberExpression"
+    ? `${nameOf(node.object)}.${nameOf(node)}`
+    : nameOf(node);
+}
+
+/** Finds the declaration of an identifier in the functions around it. */
+export function declarationOf(
+  node: AnyNode,
+  way: readonly AnyNode[],
+): { kind: string; init: AnyNode | undefined } | undefined {
+  const isNamed = (id: AnyNode): boolean =>
+    id.type === "Identifier" && node.type === "Identifier" && id.name === node.name;
+  const start = node.type === "Identifier" ? way.findIndex((one) => "params" in one) : -1;
+  for (const outer of start < 0 ? [] : way.slice(start).toReversed()) {
+    if ("params" in outer && outer.params.some(isNamed))
+      return { kind: "parameter", init: undefined };
+    for (const statement of outer.type === "BlockStatement" ? outer.body : []) {
+      if (statement.type !== "VariableDeclaration") continue;
+      const found = statement.declarations.find(({ id }) => isNamed(id));
+      if (found !== undefined) return { kind: statement.kind, init: found.init ?? undefined };
+      const isRest = statement.declarations.some(({ id }) => {
+        const last = id.type === "ArrayPattern" ? id.elements.at(-1) : undefined;
+        return last?.type === "RestElement" && isNamed(last.argument);
+      });
+      if (isRest) return { kind: statement.kind, init: ANY_ARRAY };
+    }
+  }
+  return undefined;
+}
+
+export function plainForm(type: string): Form | undefined {
+  return type === "string" || type === "number" || type === "bigint" || type === "boolean"
+    ? `a ${type}`
+    : undefined;
+}
+
+export function formOfNode(node: AnyNode): Form | undefined {
+  if (node.type === "ArrayExpression") return "an array";
+  if (node.type === "ObjectExpression") return "a plain object";
+  if (node.type === "TemplateLiteral") return "a string";
+  if (node.type === "CallExpression") return formOfCall(node.callee);
+  if (node.type === "Literal") return plainForm(typeof node.value);
+  if (node.type === "BinaryExpression" || node.type === "UnaryExpression")
+    return TO_BOOLEAN.test(node.operator) ? "a boolean" : undefined;
+  const name = node.type === "NewExpression" ? nameOf(node.callee) : undefined;
+  if (name === "Map" || name === "Set" || name === "Date") return `a ${name}`;
+  return name === undefined || /^(Array|Object|Proxy)$/.test(name)
+    ? undefined
+    : "an object of a class";
+}
+
+function formOfCall(callee: AnyNode): Form | undefined {
+  const name = dottedName(callee);
+  if (TO_STRING.test(name)) return "a string";
+  if (name === "BigInt") return "a bigint";
+  if (TO_NUMBER.test(name)) return "a number";
+  return TO_ARRAY.test(name) ? "an array" : undefined;
+}

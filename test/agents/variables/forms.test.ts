@@ -1,0 +1,58 @@
+/** Stored values need a migration if the new code gives their place another form. */
+import { expect, test } from "vitest";
+import { upgraded } from "./edited-programs.ts";
+import { rename } from "./versions.ts";
+
+const TOP = `const rows = [], byKey = new Map();
+  function parse(text) { const parsed = { name: text }; return parsed; }
+  const clean = (text) => text.trim();`;
+const RENAMES = [rename("*.ok", "*.status")];
+
+const lossesOf = async (change: string): Promise<unknown> =>
+  (await upgraded([TOP, change, "0"], { renames: RENAMES })).report!.lost;
+
+test.each([
+  ["the rest of a list", "const [, ...who] = [0, m.text]; byKey.set(1, «who[0]|who»)", "an array"],
+  ["a longer tuple", `rows.push([m.text, «|"EUR", »5])`, "one of 3 instead of 2"],
+  [
+    "a list with a default",
+    "const all = byKey.get(1) ?? []; byKey.set(1, «{ at: 1 }|all»)",
+    "an array",
+  ],
+  ["what a function returns", "rows.push(«m.text|parse(m.text)»)", "a plain object"],
+  [
+    "the items that map makes",
+    `rows.push({ parts: m.text.split(",")«|.map(parse)» })`,
+    "a plain object",
+  ],
+  [
+    "a renamed field",
+    `rows.push({ who: 1, «ok: true|status: "ok"» }); String({ ok: true, code: 1 })`,
+    "a string",
+  ],
+  [
+    "a renamed field that began empty",
+    "rows.push({ «ok: null|status: []» }); «rows[0].ok = m.text|»",
+    "an array",
+  ],
+])("%s is another form", async (_, change, form) => {
+  expect(await lossesOf(change)).toMatchObject([
+    { reason: "value", detail: expect.stringContaining(`stores ${form}`) as string },
+  ]);
+});
+
+test.each([
+  ["an edited tuple", "rows.push([m.text, «5|6»])"],
+  ["a longer list of objects", "byKey.set(1, [{ a: 1 }, «|{ a: 2 }, »{ a: 3 }])"],
+  [
+    "a cleaned text",
+    `rows.push({ parts: m.text.split(",")«|.map(clean)» }, «m.text|clean(m.text)»)`,
+  ],
+  [
+    "a reply with a field of the same name",
+    `rows.push({ id: 1, parts: m.text.split(",") }); String({ to: 1, parts: [].map(«clean|parse») })`,
+  ],
+  ["a renamed field", "rows.push({ who: 1, «ok|status»: true })"],
+])("%s is no other form", async (_, change) => {
+  expect(await lossesOf(change)).toEqual([]);
+});
