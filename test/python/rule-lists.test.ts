@@ -106,7 +106,8 @@ def add(text): rows[text] = ${value}`;
   const actor = actorAfter(code("text"), "add('a')");
   for (const value of ["rows.get(text, [])", "parse(text)"])
     expect(actor.upgrade(code(value)).lost).toMatchObject([{ name: "rows", reason: "value" }]);
-  expect(actor.upgrade(code("clean(text)"))).toMatchObject(FINE);
+  for (const value of ["clean(text)", "vars().get(text, 0)"])
+    expect(actor.upgrade(code(value))).toMatchObject(FINE);
 });
 
 test("rows that only their classes tell apart keep their data when one is removed", () => {

@@ -77,9 +77,10 @@ test("calls may fill a variable again that a migration has emptied, if it began 
   const code = `${GLOBALS}\nlog = ["first"]\ndef note(text): log.append(text)`;
   const actor = actorAfter(code, "add('x'); note('x')");
   expect(() => actor.upgrade(code + migrations("v['log'] = []; note('y')"))).toThrow("global log");
-  const next = code + migrations("rows = v['notes']; v['notes'] = []; add(rows[0].upper())");
+  const next =
+    code + migrations("rows = v['notes']; v['notes'] = v['last'] = []; add(rows[0].upper())");
   expect(actor.upgrade(next, { keep: ["notes"] })).toMatchObject(FINE);
-  expect(actor.run("notes")).toBe("['X']");
+  expect(actor.run("notes, notes is last")).toBe("(['X'], True)");
 });
 
 test("a migration is named if it reads a global that lacks the actor's data", () => {
@@ -143,6 +144,7 @@ def cart(key): return carts.setdefault(key, [])
 def token(key): return tokens.setdefault(key, uuid.uuid4())
 def copy(key, to): totals[to] = totals.get(key, 0)
 def total(key): return totals.setdefault(key, 0)
+def join(key): totals[key] = 1 if "x" in totals else 2
 def get(key): return totals.get(key, 0)
 def pair(x, y):
     if (x, y) not in c: c[x, y] = x + y
@@ -181,6 +183,7 @@ test("a dict is no memo if the actor's entries would have changed the result", (
     ["totals", "copy('x', 'y')"],
     ["totals", "put('x', total('x') + 1)"],
     ["totals", "put('y', get('x'))"],
+    ["totals", "join('y')"],
     ["carts", "cart('x').append(1)"],
     ["carts", "v['out'].append(cart('empty'))"],
     ["tokens", "token('x')"],

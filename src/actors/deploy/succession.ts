@@ -61,6 +61,7 @@ export class Succession {
   #keyForDropOnce({ code }: BuiltCode, { upgrade, durability }: AgentManifest): string | undefined {
     const { revision } = this.#before;
     const haveVariables = revision?.migrations !== undefined && code.migrations !== undefined;
+    // An upgrade would reset the whole memory of an ephemeral actor.
     if (!haveVariables || durability === "ephemeral") return undefined;
     const names = newDropOnce(revision.manifest.upgrade, upgrade);
     const text = JSON.stringify([templateKeyOfCode(code), revision.id, names]);

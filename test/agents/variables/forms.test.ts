@@ -19,6 +19,16 @@ test.each([
     "const all = byKey.get(1) ?? []; byKey.set(1, «{ at: 1 }|all»)",
     "an array",
   ],
+  [
+    "a field that is reset elsewhere",
+    `const row = { due: "" }; rows.push(row); row.due = «m.text|new Date(0)»`,
+    "a Date",
+  ],
+  [
+    "an item beside a map of unknown form",
+    "rows.push(«m.text|{ text: m.text }»); «|if (0) ({ rows: rows.map((row) => row) })»",
+    "a plain object",
+  ],
   ["what a function returns", "rows.push(«m.text|parse(m.text)»)", "a plain object"],
   [
     "the items that map makes",
@@ -42,6 +52,7 @@ test.each([
 });
 
 test.each([
+  ["a default for another value", `rows.push({ age: m.text.length« | ?? "unknown"» })`],
   ["an edited tuple", "rows.push([m.text, «5|6»])"],
   ["a longer list of objects", "byKey.set(1, [{ a: 1 }, «|{ a: 2 }, »{ a: 3 }])"],
   [

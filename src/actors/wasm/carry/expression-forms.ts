@@ -43,32 +43,40 @@ export class ExpressionForms {
     }
   }
 
-  /** Returns the expression that makes the value: that of a constant, a default, or what a function returns. */
-  makerOf(start: Located): Located {
+  /** Returns the expression that makes the value: that of a constant, what a function returns, or the default of a lookup in `collection`. */
+  makerOf(start: Located, collection?: string): Located {
     let maker = start;
-    for (let i = 0, next; i < STEPS_MAX && (next = this.#step(maker)); i++) maker = next;
+    for (let i = 0, next; i < STEPS_MAX && (next = this.#step(maker, collection)); i++)
+      maker = next;
     return maker;
   }
 
-  /** Returns undefined unless the expression is known to make all items of an array alike. */
-  itemsOf({ node, way }: Located): { readonly form: Form | undefined } | undefined {
+  /** Returns the form of the items of an array that `split` or `map` makes. */
+  itemsOf({ node, way }: Located): Form | undefined {
     if (node.type !== "CallExpression" || node.callee.type !== "MemberExpression") return undefined;
     const [method, [callback]] = [nameOf(node.callee), node.arguments];
-    if (method === "split") return { form: "a string" };
+    if (method === "split") return "a string";
     if (method !== "map" || callback === undefined) return undefined;
     const result = this.#resultOf(callback, way);
-    return { form: result ? formOfNode(this.makerOf(result).node) : formOfCall(callback) };
+    return result ? formOfNode(this.makerOf(result).node) : formOfCall(callback);
   }
 
-  #step({ node, way }: Located): Located | undefined {
+  #step({ node, way }: Located, collection: string | undefined): Located | undefined {
     if (node.type === "CallExpression") return this.#resultOf(node.callee, way);
-    if (node.type === "LogicalExpression" && node.operator === "??" && !isEmptyLiteral(node.right))
-      return { node: node.right, way };
+    if (
+      node.type === "LogicalExpression" &&
+      node.operator !== "&&" &&
+      !isEmptyLiteral(node.right)
+    ) {
+      const lookup = node.left.type === "CallExpression" ? node.left.callee : node.left;
+      const isOwn = lookup.type === "MemberExpression" && nameOf(lookup.object) === collection;
+      return isOwn ? { node: node.right, way } : undefined;
+    }
     const local = declarationOf(node, way);
     return local?.kind === "const" && local.init ? { node: local.init, way } : undefined;
   }
 
-  /** Returns undefined unless it is a plain function with one `return`. */
+  /** Returns undefined unless the callee is a plain function with one `return`. */
   #resultOf(callee: AnyNode, way: readonly AnyNode[]): Located | undefined {
     const isTop = callee.type === "Identifier" && declarationOf(callee, way) === undefined;
     const code = isTop ? this.#functions.get(callee.name) : callee;

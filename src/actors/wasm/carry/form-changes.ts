@@ -41,7 +41,9 @@ export class FormChanges {
     if (form === undefined || (form === "a boolean" && place.parent?.parent === undefined)) return;
     const successor = this.#successors
       .getOrInsert(sites!, new Map())
-      .getOrInsertComputed(form, () => successorOf(form, sites!));
+      .getOrInsertComputed(form, () =>
+        isItem(place) && isStillMade(form, sites!) ? undefined : successorOf(form, sites!),
+      );
     const other = successor ?? (form === "an array" && this.#otherTuple(held as Ref, sites!));
     if (!other) return;
     const text = `is ${form}, but the new code stores ${other} there. If it reads both, list ${variableOf(place)} in spec.upgrade.keep. If not`;
@@ -49,10 +51,11 @@ export class FormChanges {
   }
 
   #otherTuple(array: Ref, [old, next]: EditedSites): string | undefined {
-    const { items } = this.#sides.actor.read(array);
+    const { actor } = this.#sides;
+    const { items } = actor.read(array);
     const { length } = items;
-    // It is rather a list, such as one of messages.
-    if (items.every((item) => typeof item === "number")) return undefined;
+    // An array of plain objects, such as messages, is a list.
+    if (items.every((item) => formOf(actor, item) === "a plain object")) return undefined;
     const arrays = next.filter(({ form }) => form === undefined || form === "an array");
     const isReplaced =
       old.some((one) => one.length === length) &&
@@ -144,6 +147,16 @@ export class FormChanges {
   }
 }
 
+function isItem({ step }: Place): boolean {
+  return typeof step === "number" || step?.kind === "entry";
+}
+
+/** A collection may have items of several forms, and a site of unknown form may have made another one all along. */
+function isStillMade(form: Form, sites: EditedSites): boolean {
+  const [before, after] = sites.map((some) => some.filter((one) => one.form === form).length);
+  return before! > 0 && after! >= before!;
+}
+
 /** Returns the form that has taken the place of this one: fewer sites may make this one, and more make another. */
 function successorOf(form: Form, [old, next]: EditedSites): Form | undefined {
   // An object that has a class serves as a plain one too.
@@ -152,11 +165,6 @@ function successorOf(form: Form, [old, next]: EditedSites): Form | undefined {
     (form === "an object of a class" && site.form === "a plain object");
   const [before, after] = [old.filter(mayMake).length, next.filter(mayMake).length];
   const others = next.filter((site) => !mayMake(site));
-  const [certain, stillCertain] = [old, next].map(
-    (some) => some.filter((one) => one.form === form).length,
-  );
-  // A site of unknown form may have made another one all along.
-  if (certain! > 0 && stillCertain! >= certain!) return undefined;
   const isReplaced = after < before && others.length > old.length - before;
   const added = others.find((site) => !old.some((one) => one.form === site.form));
   return isReplaced ? (added ?? others[0]!).form : undefined;

@@ -4,7 +4,7 @@ import { CLASS } from "../heap/quickjs-layout.ts";
 import { type Held, type Item, refsOf } from "./items.ts";
 import { isOwn } from "./names.ts";
 import { type Place, pathOf, placeName } from "./places.ts";
-import { BY_MIGRATION, IN_MIGRATION, variableOf } from "./report.ts";
+import { UNLESS_MIGRATED, IN_MIGRATION, variableOf } from "./report.ts";
 import type { Sides } from "./sides.ts";
 import { type Sources, sourcesOf } from "./sources.ts";
 
@@ -59,7 +59,7 @@ export function fieldNoter({
     if ("added" in edit)
       report.note(
         variableOf(place),
-        `has objects without ${edit.added}, which the new code gives only to those that it makes${BY_MIGRATION}`,
+        `has objects without ${edit.added}, which the new code gives only to those that it makes${UNLESS_MIGRATED}`,
       );
     else if (!names.changes.isRollback && place.root.isWhole !== true)
       report.conflict(

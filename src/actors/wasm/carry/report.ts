@@ -11,8 +11,8 @@ const ENTRIES_MAX = 500;
 /** Ends the text of a conflict for which a refusal offers no `keep` line, because the new code would probably misread the data. */
 export const IN_MIGRATION = ": convert it in a migration";
 
-/** Ends the text of a note that is not told if a migration has used the variable. */
-export const BY_MIGRATION = ". A migration can add it";
+/** Ends the text of a note that is left out if a migration has used the variable. */
+export const UNLESS_MIGRATED = ". A migration can add it";
 
 /** An edit that can't arrive without changing what a handler has written or stored. The data is kept. */
 export interface Conflict {
@@ -64,7 +64,7 @@ export class Report {
       migrated: [...this.migrated],
       lost: list(this.#lost.values()),
       notes: list(this.#notes)
-        .filter(([name, text]) => !(this.migrated.has(name) && text.endsWith(BY_MIGRATION)))
+        .filter(([name, text]) => !(this.migrated.has(name) && text.endsWith(UNLESS_MIGRATED)))
         .map(([name, text]) => ({ name, text })),
     };
   }

@@ -31,6 +31,7 @@ export const TAGS = ["role", "type", "kind"];
 
 const ADDING = /^(push|unshift|add|set)$/;
 const REARRANGING = /^(pop|shift|unshift|splice|sort|reverse|fill|copyWithin)$/;
+
 export class StoredForms {
   readonly variables: Sites = new Map();
   readonly items: Sites = new Map();
@@ -54,11 +55,16 @@ export class StoredForms {
       facts: Omit<Site, "form"> = {},
     ): void => {
       if (value.type === "SpreadElement" || isEmptyLiteral(value)) return;
-      const maker = this.#forms.makerOf({ node: value, way });
+      const maker = this.#forms.makerOf(
+        { node: value, way },
+        sites === this.items ? name : undefined,
+      );
       const length = sites === this.items ? tupleLength(maker.node) : undefined;
       sites.getOrInsert(name, []).push({ form: formOfNode(maker.node), length, ...facts });
       const items = sites === this.items ? undefined : this.#forms.itemsOf(maker);
-      if (items !== undefined) this.items.getOrInsert(name, []).push({ ...items, ...facts });
+      // The length of a mapped tuple is not known.
+      if (items !== undefined && items !== "an array")
+        this.items.getOrInsert(name, []).push({ form: items, ...facts });
     };
     const noteIn = (sites: Sites, target: AnyNode, value: AnyNode): void =>
       note(sites, nameOf(target), value, { isLocal: declarationOf(target, way) !== undefined });

@@ -41,7 +41,9 @@ class FormChanges:
             old, new = ([site[0] for site in sites if _fits(site, slot)] for sites in self.edited[place])
             # A named tuple serves as a plain one too.
             as_tuple = ("a tuple", tuple_form(len(slot.value))) if isinstance(slot.value, tuple) else ()
-            if form and (other := _replacing_form(("", form, *as_tuple), old, new)):
+            # A collection may have items of several forms, and a site of unknown form may have made another one all along.
+            is_still_made = place[0] == "*" and 0 < old.count(form) <= new.count(form)
+            if form and not is_still_made and (other := _replacing_form(("", form, *as_tuple), old, new)):
                 return f" is {tuple_form(len(slot.value)) if cls is tuple else form}, but the new code stores {other} there"
         return ""
 
@@ -69,10 +71,6 @@ def _fits(site: Site, slot: Slot) -> bool:
 
 def _replacing_form(alike: tuple[str, ...], old: list[str], new: list[str]) -> str:
     """Returns the form that has taken the place of these: fewer sites may make these, and more make another."""
-    certain, still_certain = (sum(one in alike[1:] for one in forms) for forms in (old, new))
-    # A site of unknown form may have made another one all along.
-    if 0 < certain <= still_certain:
-        return ""
     old_others, others = ([one for one in forms if one not in alike] for forms in (old, new))
     is_replaced = len(new) - len(others) < len(old) - len(old_others) and len(others) > len(old_others)
     return next((one for one in others if one not in old), others[0]) if is_replaced else ""

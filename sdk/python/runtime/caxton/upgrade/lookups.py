@@ -13,7 +13,7 @@ def globals_read_by(code: CodeType) -> set[str]:
     return {code.co_names[argument >> 1] for _, operation, argument in instructions(code) if operation == "LOAD_GLOBAL"}
 
 
-def use_only_stored_keys(codes: list[CodeType], name: str) -> bool:
+def are_keys_stored(codes: list[CodeType], name: str) -> bool:
     """Whether each function uses one key of the dict, and stores it or calls a function that does."""
     storing = {code.co_name for code in codes if any(use in _STORES for use, _ in _uses(code, name).values())}
     return bool(codes) and all(_uses_one_key(code, name) and storing & {code.co_name, *code.co_names} for code in codes)
@@ -58,5 +58,5 @@ def _uses(code: CodeType, name: str) -> dict[int, tuple[str, object]]:
             beside = steps[at - 1] if use == "CONTAINS_OP" else steps[at + 1 + is_method]
             keys = loaded[: loaded.index(name)] if use == "CONTAINS_OP" else loaded[loaded.index(name) + 1 :]
             keys = keys or locals_of(code, *beside)[1]
-            found[end] = use, keys[-1 if use == "CONTAINS_OP" else 0] if keys else None if use == "CONTAINS_OP" else beside
+            found[end] = use, keys[-1 if use == "CONTAINS_OP" else 0] if keys else None if beside[0] == "BUILD_TUPLE" else beside
     return found

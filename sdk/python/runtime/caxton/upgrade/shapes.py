@@ -289,9 +289,10 @@ def entries_of(items: list[Any]) -> dict[Any, Any]:
 def text_of(leaf: Any) -> str:
     """Tells 1.0 from 1.00, and two time zones apart. A type may have a function in it, whose address differs in each version."""
     if type(leaf) is re.Pattern:
-        # Its own text is cut off.
+        # The `repr` of a long pattern is cut off.
         return repr((leaf.pattern, leaf.flags))
-    return re.sub(" at 0x[0-9a-f]+", "", repr(leaf)) if type(leaf).__module__ == "typing" else repr(leaf)
+    has_address = type(leaf).__module__ == "typing" or isinstance(leaf, Enum)
+    return re.sub(" at 0x[0-9a-f]+", "", repr(leaf)) if has_address else repr(leaf)
 
 
 def _digest(opaque: Any) -> int:

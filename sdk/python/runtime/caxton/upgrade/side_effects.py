@@ -19,7 +19,7 @@ from .compare import is_equal
 from .files import own_codes
 from .inner import caches
 from .keys import last_name
-from .lookups import globals_read_by, is_memo, use_only_stored_keys
+from .lookups import are_keys_stored, globals_read_by, is_memo
 from .pairs import Pair
 from .results import function_of, unrecorded_results
 from .shapes import ABSENT, OBJECT, add_items, attributes_of, entries_of, is_immutable, items_of, set_attribute, shapes, split
@@ -94,14 +94,15 @@ class SideEffects:
             # A definition, such as a client, fills its caches when it is used.
             if (shapes[type(one.initial)].is_definition and one.name not in named) or not _is_changed(one.get(), state):
                 continue
-            keys = _keys_of(one, values) if one.name in assigned else []
-            results, is_first = [values[key] for key in keys], one.get() is state.initial
+            results = [values[key] for key in _keys_of(one, values)] if one.name in assigned else []
+            is_first = one.get() is state.initial
+            is_refilled = is_first and len(results) == 1 and _is_refilled(state, results[0])
+            if is_refilled:
+                add_items(results[0], [*items_of(one.get())])
+                unseen.discard(one.name)
             if is_first and any(value is state.initial for value in results):
                 self.changed.setdefault(one, "")
-            elif is_first and len(keys) == 1 and _is_refilled(state, results[0]):
-                values[keys[0]], self.changed[one] = one.get(), ""
-                unseen.discard(one.name)
-            elif any(value is one.get() or is_equal(value, one.get()) for value in results):
+            elif is_refilled or any(value is one.get() or is_equal(value, one.get()) for value in results):
                 if not _undo(one, state, values):
                     return _refusal(migration, one)
             elif results or (one.name in named and not (is_first and id(state.initial) in given)):
@@ -135,7 +136,7 @@ class SideEffects:
         if len(keys) != 1 or len(changes) != 1 or not memo is state.initial is changes[0][0] or variable in caches:
             return False
         ours, codes = values[keys[0]], [code for code in self._called if name in _used_names(code)]
-        if not (type(memo) is type(ours) is dict and use_only_stored_keys(codes, name)):
+        if not (type(memo) is type(ours) is dict and are_keys_stored(codes, name)):
             return False
         first = entries_of(changes[0][1][1:])
         if any(memo.get(key, ABSENT) is not value for key, value in first.items()):

@@ -59,6 +59,8 @@ class _Value(NamedTuple):
     known: Any = ABSENT
     # The places and sites of a dict literal that has just been built, with those of the literals in it.
     sites: tuple[tuple[str, Site], ...] = ()
+    # The form of the default in `rows.get(key, [])`.
+    default: str = ""
 
 
 _UNKNOWN = _Value()
@@ -224,7 +226,7 @@ class _Function:
             self._note(f"*{callee.owner}", arguments[-1])
         if callee.name in ("get", "setdefault") and arguments:
             item = _item_of(callee.owner, arguments[0])
-            return item._replace(form=arguments[1].form) if item.name and len(arguments) == 2 else item
+            return item._replace(default=arguments[-1].form) if len(arguments) == 2 else item
         if type(callee.known) is FunctionType and is_own(callee.known):
             return _Value(f"{_CALL}{id(callee.known.__code__)}")
         return _Value(_RESULTS.get(callee.name) or _RESULTS.get(f"{callee.owner}.{callee.name}", ""))
@@ -235,10 +237,10 @@ class _Function:
         if type(key.known) is str:
             self._note(f":{key.known}", value, holder)
         elif holder:
-            self._note(f"*{holder}", value)
+            self._note(f"*{holder}", value._replace(form=value.default) if value.name == f"{holder}[]" else value)
 
     def _note_change(self, holder: _Value, if_unknown: str) -> None:
-        is_just_made = holder.form and not holder.name and not holder.form.startswith(_CALL)
+        is_just_made = holder.form and not holder.form.startswith(_CALL)
         if not is_just_made and (name := if_unknown if holder.name in ("", "self") else holder.name):
             self._changed.add(ANY_FIELD if name == "__dict__" else name)
 
