@@ -160,3 +160,27 @@ test("a variable is not dropped before a migration of the same deployment uses i
   await node.deploy("inbox", version(2, move));
   expect(await node.ask("inbox/sleeper")).toBe("2,,a");
 });
+
+test("a rename or drop without an edit gets a warning, and the later edit a way on", async () => {
+  const source = (name: string) => ({
+    "index.ts": `let ${name} = 0; export const onMessage = () => String(++${name});`,
+  });
+  const upgrade = { rename: { asks: "turns" } };
+  await node.deploy("early", source("asks"));
+  await node.ask("early/a");
+  const early = await node.deploy("early", source("asks"), {
+    upgrade: { ...upgrade, drop: ["x"] },
+  });
+  expect(early.upgrade!.notes).toMatchObject([
+    { name: "spec.upgrade.rename" },
+    { name: "spec.upgrade.drop" },
+  ]);
+  await expect(node.deploy("early", source("turns"), { upgrade })).rejects.toMatchObject({
+    findings: expect.arrayContaining([
+      expect.objectContaining({ hint: expect.stringContaining("without the line") as string }),
+    ]) as unknown,
+  });
+  await node.deploy("early", source("asks"));
+  await node.deploy("early", source("turns"), { upgrade });
+  expect(await node.ask("early/a")).toBe("2");
+});

@@ -147,7 +147,9 @@ function remedies(
     findings.push({
       at: "spec.upgrade.rename",
       message: `has no new name for ${missing.join(", ")}`,
-      hint: `After a rename, ${pasteLine(settings, line)}`,
+      hint: missing.some((name) => Object.hasOwn(settings.rename ?? {}, name))
+        ? "A rename acts only in the deployment that adds it. Deploy the old code without the line, and then the new code with it."
+        : `After a rename, ${pasteLine(settings, line)}`,
     });
   }
   // A name in `dropOnce` whose data would be lost has had its deployment.

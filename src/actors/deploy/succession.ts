@@ -110,7 +110,22 @@ export class Succession {
     if (!isPinning) this.#checkWays(upgraded, next);
     const mayRehearse = upgraded.length > 0 && !isPinning && !this.#before.isLimited;
     const rehearsed = mayRehearse ? await this.#rehearse(next) : [];
-    return { ...judgeRehearsal(rehearsed, next), keepsMemory };
+    const preview = judgeRehearsal(rehearsed, next);
+    return { ...preview, notes: [...preview.notes, ...this.#idleLines(next)], keepsMemory };
+  }
+
+  /** Names the new lines of a deployment without an edit, which pass by the actors that keep their memory. */
+  #idleLines(next: AgentRevision): UpgradePreview["notes"] {
+    const { revision } = this.#before;
+    if (revision === undefined || !hasSameMemory(revision, next)) return [];
+    const [step] = next.lineage?.slice(revision.lineage?.length) ?? [];
+    const start = "acts only on actors that still run other code";
+    const rename = `${start}, and not in a later edit. Add such a line together with its edit`;
+    const drop = `${start}. To delete the data in all actors, use dropOnce`;
+    return [
+      ...(step?.rename.length ? [{ name: "spec.upgrade.rename", text: rename }] : []),
+      ...(step?.drop.length ? [{ name: "spec.upgrade.drop", text: drop }] : []),
+    ];
   }
 
   #checkDurability({ agent, manifest }: AgentRevision): void {

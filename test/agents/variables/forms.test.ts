@@ -67,3 +67,13 @@ test.each([
 ])("%s is no other form", async (_, change) => {
   expect(await lossesOf(change)).toEqual([]);
 });
+
+test("the arguments of a method `add` say nothing about the fields of its object", async () => {
+  const top = `class Day { constructor() { this["$" + "d"] = new Date(0); } add() {} } const rows = [];`;
+  const actor = await upgraded([
+    top,
+    "const day = new Day(); day.add(«24 * 30|720»); rows.push({ day })",
+    "0",
+  ]);
+  expect(actor.report!.lost).toEqual([]);
+});

@@ -89,7 +89,8 @@ export class FormChanges {
     if (step.kind !== "field") return undefined;
     const { members, setFields } = sourcesOf(next.program);
     const isUsed = (name: string): boolean => members.has(name) || setFields.has(name);
-    if (!isUsed(step.name) && !isUsed(names.renamedAnywhere(step.name))) return named(items);
+    if (!isUsed(step.name) && !isUsed(names.renamedAnywhere(step.name)))
+      return actor.originOf(holder!) === undefined ? named(items) : undefined;
     const sites = fields.get(step.name);
     return sites && this.#amongFields(holder!, sites);
   }
