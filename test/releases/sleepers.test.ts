@@ -89,7 +89,7 @@ test("renames, drops, selects and the end of a keep act in the order of their de
   expect(await node.kernel.actors.get("default/order/sleeper")).toMatchObject({ timers: 1 });
 });
 
-test("a keep or dropOnce that is added without an edit acts alike on both", async () => {
+test("a line that is added without an edit acts alike on both", async () => {
   const version = (prompt: string): string =>
     program(
       `let note = ""; const history = ["${prompt}"];`,
@@ -101,6 +101,12 @@ test("a keep or dropOnce that is added without an edit acts alike on both", asyn
   await story("dropped", [first, second, [version("2"), { dropOnce: ["note"] }]]);
   expect([await answers("kept"), await answers("dropped")]).toEqual(
     ["a", ""].map((note) => [0, 1].map(() => [note, ["2", "b"]])),
+  );
+  const listed = [version("2"), { drop: ["note"] }] as const;
+  await story("listed", [first, second, listed]);
+  await story("unlisted", [first, second, listed, [version("3")]]);
+  expect([await answers("listed"), await answers("unlisted")]).toEqual(
+    ["2", "3"].map((prompt) => [0, 1].map(() => ["a", [prompt, "b"]])),
   );
   await node.ask("dropped/awake", "go");
   await node.deploy("dropped", version("2"));

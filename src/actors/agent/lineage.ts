@@ -14,6 +14,8 @@ export interface LineageStep {
   readonly keep?: readonly string[];
   /** Number of migrations that the version before the step had. These use the old names. */
   readonly migrationsBefore: number;
+  /** The revisions whose actors have kept their whole memory in the deployment. The step passes these by, also while they sleep. */
+  readonly spared?: readonly number[];
 }
 
 /** The parts of a revision that this file reads. */
@@ -46,6 +48,7 @@ export function lineageAfter(
   before: Descendant,
   version: string,
   settings: UpgradeSettings,
+  spared: readonly number[] = [],
 ): readonly LineageStep[] {
   const { lineage = [], manifest, migrations = [] } = before;
   const { rename = {}, drop = [] } = settings;
@@ -58,6 +61,7 @@ export function lineageAfter(
       ...newDropOnce(manifest.upgrade, settings),
     ],
     migrationsBefore: migrations.length,
+    ...(spared.length > 0 && { spared }),
   };
   const keep = (settings.keep ?? []).filter(
     (name) => manifest.upgrade.keep?.includes(name) !== true,
@@ -74,7 +78,8 @@ function spellings(name: string, old: string): string[] {
 
 function only(one: Descendant, other: Descendant): LineageStep[] {
   return (one.lineage ?? []).filter(
-    ({ id }) => other.lineage?.some((step) => step.id === id) !== true,
+    ({ id, spared }) =>
+      spared?.includes(other.id) !== true && other.lineage?.some((step) => step.id === id) !== true,
   );
 }
 

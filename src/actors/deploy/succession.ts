@@ -1,7 +1,12 @@
 /** Decides how the existing actors of an agent get to a new version, and refuses a version that would lose their data. */
 import { hash } from "node:crypto";
 import { CaxtonError } from "../../base/errors.ts";
-import { type AgentRevision, hasSameMemory, wayBetween } from "../agent/agent-revision.ts";
+import {
+  type AgentRevision,
+  hasSameMemory,
+  memoryKeyOf,
+  wayBetween,
+} from "../agent/agent-revision.ts";
 import { lineageAfter, newDropOnce } from "../agent/lineage.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
 import { givesRequestsToHandler, ignoresChoice } from "../agent/request-receiver.ts";
@@ -47,7 +52,8 @@ export class Succession {
       ? { ...built, memoryKey }
       : ((await this.#keepingMemory(built, manifest)) ?? built);
     const version = versionOf(chosen.original, manifest);
-    const lineage = revision && lineageAfter(revision, version, manifest.upgrade);
+    const lineage =
+      revision && lineageAfter(revision, version, manifest.upgrade, this.#spared(revision, chosen));
     const keepsHandler = (revision && givesRequestsToHandler(revision)) || undefined;
     const { migrations } = chosen.code;
     const { earlier = [] } = this.#registry.find(manifest.namespace, manifest.name) ?? {};
@@ -55,6 +61,13 @@ export class Succession {
     const waypoints =
       revision && waypointsAfter(revision, { manifest, lineage, migrations }, rolledBack);
     return { ...chosen, version, manifest, lineage, waypoints, keepsHandler };
+  }
+
+  /** Returns the revisions that have the memory of both the stable one and the new code. */
+  #spared(stable: AgentRevision, { memoryKey, code }: BuiltCode): number[] {
+    if ((memoryKey ?? templateKeyOfCode(code)) !== memoryKeyOf(stable)) return [];
+    const all = this.#registry.allRevisions().filter(({ agent }) => agent === stable.agent);
+    return all.flatMap((one) => (hasSameMemory(one, stable) ? one.id : []));
   }
 
   /** A version that adds a name to `dropOnce` gets a key that no other has, so that even the actors that run its source are upgraded. */
@@ -119,7 +132,7 @@ export class Succession {
     const { revision } = this.#before;
     if (revision === undefined || !hasSameMemory(revision, next)) return [];
     const [step] = next.lineage?.slice(revision.lineage?.length) ?? [];
-    const start = "acts only on actors that still run other code";
+    const start = "acts only on actors that can't be upgraded to this code without it";
     const rename = `${start}, and not in a later edit. Add such a line together with its edit`;
     const drop = `${start}. To delete the data in all actors, use dropOnce`;
     return [

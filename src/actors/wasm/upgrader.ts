@@ -5,7 +5,12 @@
  * 1. Both have fuel of their own, which grows with the actor's size. The export also has memory of its own.
  * 2. Neither has effects or changes the actor. An export may ruin the instance that it runs in.
  */
-import { type AgentRevision, carriesTimers, wayBetween } from "../agent/agent-revision.ts";
+import {
+  type AgentRevision,
+  carriesTimers,
+  hasSameMemory,
+  wayBetween,
+} from "../agent/agent-revision.ts";
 import { changesBetween, dropsAfterMigrations } from "../agent/lineage.ts";
 import type { VariablesReport } from "../contract/upgrades.ts";
 import { encodeEnvelope } from "../message/envelope.ts";
@@ -164,7 +169,9 @@ export class Upgrader {
     const instance = live as WasmInstance;
     instance.refresh();
     const isScript = canCheck(instance.loaded, instance.loaded);
-    const changes = changesBetween(from, to, isScript ? recordedSpentDrops(instance.bytes) : []);
+    const all = changesBetween(from, to, isScript ? recordedSpentDrops(instance.bytes) : []);
+    // A copy has come to a waypoint with this code. An actor that was awake there has kept its whole memory.
+    const changes = hasSameMemory(from, to) ? { ...all, drop: [] } : all;
     // The earlier manifest may not know a package that the later code has begun to use.
     const listing = changes.isRollback ? [from, to] : [to];
     const caches = listing.flatMap(({ manifest }) => manifest.upgrade.caches ?? []);

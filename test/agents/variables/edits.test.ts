@@ -232,6 +232,19 @@ describe("variables", () => {
     expect(actor.report!.lost).toMatchObject([{ name: "votes", newName: "" }]);
   });
 
+  test("keep the count of a tool that is removed", async () => {
+    const version = (tools: string): string =>
+      agent(
+        `const TOOLS = { stay: 1${tools} }, uses = {};`,
+        "const key = m.text.concat(`ld`); uses[key] = TOOLS[key]",
+        "uses",
+      );
+    const old = await changed(version(", gold: 2"));
+    expect((await upgrade(old, version(", walk: 2"))).report!.lost).toHaveLength(1);
+    const actor = await upgrade(old, version(""));
+    expect([actor.report!.lost, shown(actor)]).toEqual([[], { gold: 2 }]);
+  });
+
   test("are named without the keys that handlers have computed", async () => {
     const code = agent("const jobs = {};", "jobs[m.text + m.text] = [].values()", "0");
     const { report } = await upgrade(await changed(code), `${code}\n// Edited`);

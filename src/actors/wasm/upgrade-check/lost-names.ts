@@ -38,6 +38,8 @@ const TO_NODE = "branch:to:";
 
 /** `table[name]`. */
 const VARIABLE_AS_KEY = new RegExp(String.raw`[\w$]\[(${WORD})\]`, "g");
+/** The `table` of `table[name]`. */
+const KEYED = new RegExp(String.raw`(?<![\w$])(${WORD})\[[^"'\]]`, "g");
 /** `table[a.name]` and `table[a["name"]]`. */
 const FIELD_AS_KEY = new RegExp(
   String.raw`[\w$]\[[\w$?.]+(?:\.|\[["'])(${WORD})(?:["']\])?\]`,
@@ -98,6 +100,8 @@ export class LostNames {
   readonly #unused: ReadonlySet<string>;
   /** The lost keys of a state of LangGraph, and the channels of lost nodes. */
   readonly #channels: ReadonlySet<string>;
+  /** The objects whose keys the new code computes. Empty if it has a new name, because a key may have got that. */
+  readonly #keyed: ReadonlySet<string>;
 
   constructor(old: string, next: string) {
     const [before, after] = [namesIn(old), namesIn(next)];
@@ -109,6 +113,7 @@ export class LostNames {
     this.#unused = new Set(unused);
     const keys = (pattern: RegExp, source = next): Set<string> =>
       new Set(source.matchAll(pattern).map(([, name]) => name!));
+    this.#keyed = this.added.length === 0 ? keys(KEYED) : new Set();
     const variable = keys(VARIABLE_AS_KEY);
     const unpacked = next.match(PATTERN)?.flatMap((one) => one.split(/[^\w$]+/)) ?? [];
     const ofFields = new Set([...unpacked, ...keys(COPY_OF_FIELD)]).intersection(variable);
@@ -139,6 +144,9 @@ export class LostNames {
   hasField(place: Place, holder: Content, key: string): boolean {
     const isNamed = key.startsWith(KEY.field) || key.startsWith('["');
     if (!isNamed || !this.#fields.has(nameOfKey(key)) || place.isOfPackage) return false;
+    // The count of a removed tool is no field.
+    if (this.#keyed.has(place.parent ? nameOfKey(String(place.step)) : place.variable.name))
+      return false;
     if (holder.origin !== undefined) return holder.origin === AUTHOR && holder.kind === "record";
     return place.origin === AUTHOR || holder.keys.every((one) => this.#old.has(nameOfKey(one)));
   }
