@@ -110,6 +110,16 @@ def add(text): rows[text] = ${value}`;
     expect(actor.upgrade(code(value))).toMatchObject(FINE);
 });
 
+test("constants that become an enum are another form", () => {
+  const code = (base: string) => `import enum
+class Status(${base}): done = "Done"
+rows = []
+def add(): rows.append({"status": Status.done})`;
+  const actor = actorAfter(code(""), "add()");
+  expect(actor.upgrade(code("enum.Enum")).lost).toMatchObject([{ name: "rows", reason: "value" }]);
+  expect(actor.upgrade(code("enum.StrEnum"))).toMatchObject(FINE);
+});
+
 test("rows that only their classes tell apart keep their data when one is removed", () => {
   const code = (rows: string) =>
     `class A:\n    def __init__(self): self.seen = {}\nclass B(A): pass\nTOOLS = [${rows}]`;

@@ -74,8 +74,13 @@ def call(): settings["calls"] += 1`;
 });
 
 test("calls may fill a variable again that a migration has emptied, if it began empty", () => {
-  const code = `${GLOBALS}\nlog = ["first"]\ndef note(text): log.append(text)`;
-  const actor = actorAfter(code, "add('x'); note('x')");
+  const code = `${GLOBALS}\nlog = ["first"]\ndef note(text): log.append(text)
+class Cart(list): total = 0
+cart = Cart()
+def buy(price): cart.append(price); cart.total += price`;
+  const actor = actorAfter(code, "add('x'); note('x'); buy(1)");
+  const refill = migrations("v['cart'] = Cart(); buy(2)");
+  expect(() => actor.upgrade(code + refill)).toThrow("global cart");
   expect(() => actor.upgrade(code + migrations("v['log'] = []; note('y')"))).toThrow("global log");
   const next =
     code + migrations("rows = v['notes']; v['notes'] = v['last'] = []; add(rows[0].upper())");
@@ -145,6 +150,9 @@ def token(key): return tokens.setdefault(key, uuid.uuid4())
 def copy(key, to): totals[to] = totals.get(key, 0)
 def total(key): return totals.setdefault(key, 0)
 def join(key): totals[key] = 1 if "x" in totals else 2
+def title(key):
+    if key.lower() not in a: a[key.lower()] = key.title()
+    return a[key.lower()]
 def get(key): return totals.get(key, 0)
 def pair(x, y):
     if (x, y) not in c: c[x, y] = x + y
@@ -167,8 +175,8 @@ test("a migration may fill memos and read cached results in which the actor has 
 });
 
 test("a migration may count a key that the actor lacks", () => {
-  const actor = actorAfter(MEMOS, "count('x'); pair(1, 2)");
-  expect(actor.upgrade(MEMOS + migrations("count('z'); pair(1, 2)")).lost).toEqual([]);
+  const actor = actorAfter(MEMOS, "count('x'); pair(1, 2); title('X')");
+  expect(actor.upgrade(MEMOS + migrations("count('z'); pair(1, 2); title('X')")).lost).toEqual([]);
   expect(actor.run("totals")).toBe("{'x': 1, 'z': 1}");
 });
 

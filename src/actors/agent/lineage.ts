@@ -14,7 +14,7 @@ export interface LineageStep {
   readonly keep?: readonly string[];
   /** Number of migrations that the version before the step had. These use the old names. */
   readonly migrationsBefore: number;
-  /** The revisions whose actors have kept their whole memory in the deployment. The step passes these by, also while they sleep. */
+  /** The revisions whose actors have kept their whole memory in the deployment. Its `drop` and `keep` do not apply to these, also if they sleep. */
   readonly spared?: readonly number[];
 }
 
@@ -77,10 +77,9 @@ function spellings(name: string, old: string): string[] {
 }
 
 function only(one: Descendant, other: Descendant): LineageStep[] {
-  return (one.lineage ?? []).filter(
-    ({ id, spared }) =>
-      spared?.includes(other.id) !== true && other.lineage?.some((step) => step.id === id) !== true,
-  );
+  return (one.lineage ?? [])
+    .filter(({ id }) => other.lineage?.some((step) => step.id === id) !== true)
+    .map((step) => (step.spared?.includes(other.id) ? { ...step, drop: [], keep: [] } : step));
 }
 
 /** The fix that follows a rollback is deployed over the same version, so its drop of the same name has the same checksum. */

@@ -24,7 +24,7 @@ const HINTS: Partial<Record<LostData["reason"], string>> = {
   class:
     "If its static fields or its objects have moved, move them in a migration, which in TypeScript can read them with `select`, and dropOnce the class: see docs/releases.md.",
   changed:
-    "To combine the data with the edit, convert it in a migration that uses this variable: see docs/releases.md.",
+    "To combine the data with the edit, convert it in a migration that uses this variable. In TypeScript, read the data of a package's object with `select`: see docs/releases.md.",
   value:
     "To keep it, build the value again in a migration, which in TypeScript can read the old memory with `select`, and closures and private fields with `internals`: see docs/releases.md. A renamed function needs a line in spec.upgrade.rename. If the agent has exportState or export_state, add the value there.",
   unreadable: "The actors can keep their version, with spec.upgrade.existingActors: pin.",
@@ -147,7 +147,7 @@ function remedies(
     findings.push({
       at: "spec.upgrade.rename",
       message: `has no new name for ${missing.join(", ")}`,
-      hint: missing.some((name) => Object.hasOwn(settings.rename ?? {}, name))
+      hint: missing.every((name) => Object.hasOwn(settings.rename ?? {}, name))
         ? "A rename acts only in the deployment that adds it. Deploy the old code without the line, and then the new code with it."
         : `After a rename, ${pasteLine(settings, line)}`,
     });

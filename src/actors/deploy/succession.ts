@@ -124,20 +124,21 @@ export class Succession {
     const mayRehearse = upgraded.length > 0 && !isPinning && !this.#before.isLimited;
     const rehearsed = mayRehearse ? await this.#rehearse(next) : [];
     const preview = judgeRehearsal(rehearsed, next);
-    return { ...preview, notes: [...preview.notes, ...this.#idleLines(next)], keepsMemory };
+    return { ...preview, notes: [...preview.notes, ...this.#linesWithoutEdit(next)], keepsMemory };
   }
 
-  /** Names the new lines of a deployment without an edit, which pass by the actors that keep their memory. */
-  #idleLines(next: AgentRevision): UpgradePreview["notes"] {
+  /** Warns of the new lines of a deployment without an edit, which do not apply to the actors that keep their memory. */
+  #linesWithoutEdit(next: AgentRevision): UpgradePreview["notes"] {
     const { revision } = this.#before;
     if (revision === undefined || !hasSameMemory(revision, next)) return [];
     const [step] = next.lineage?.slice(revision.lineage?.length) ?? [];
-    const start = "acts only on actors that can't be upgraded to this code without it";
-    const rename = `${start}, and not in a later edit. Add such a line together with its edit`;
-    const drop = `${start}. To delete the data in all actors, use dropOnce`;
+    const start = "does not act on actors that run this code";
+    const rename = `${start}, nor in a later edit. To reach them, deploy without the line, and then add it together with an edit`;
+    const drop = `${start}. To delete their data, deploy without the line, and then add dropOnce`;
+    const hasDrop = step?.drop.some((name) => next.manifest.upgrade.drop?.includes(name));
     return [
       ...(step?.rename.length ? [{ name: "spec.upgrade.rename", text: rename }] : []),
-      ...(step?.drop.length ? [{ name: "spec.upgrade.drop", text: drop }] : []),
+      ...(hasDrop ? [{ name: "spec.upgrade.drop", text: drop }] : []),
     ];
   }
 

@@ -245,6 +245,13 @@ describe("variables", () => {
     expect([actor.report!.lost, shown(actor)]).toEqual([[], { gold: 2 }]);
   });
 
+  test("don't lose a field that is also read by a computed key", async () => {
+    const version = (field: string): string =>
+      agent(`const user = {}, bot = { name: "b" };`, `user.${field} = m.text`, "user[m.text] ?? 0");
+    const { report } = await upgrade(await changed(version("nick")), version("name"));
+    expect(report!.lost).toMatchObject([{ name: "*.nick" }]);
+  });
+
   test("are named without the keys that handlers have computed", async () => {
     const code = agent("const jobs = {};", "jobs[m.text + m.text] = [].values()", "0");
     const { report } = await upgrade(await changed(code), `${code}\n// Edited`);

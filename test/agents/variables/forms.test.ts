@@ -77,3 +77,23 @@ test("the arguments of a method `add` say nothing about the fields of its object
   ]);
   expect(actor.report!.lost).toEqual([]);
 });
+
+test("an object that stands for an enum keeps its numbers, and a table does not", async () => {
+  const edited = (name: string) =>
+    upgraded([
+      `const rows = [], ${name} = { Inbox: 0, «Sent: 1|Junk: 1, Sent: 2» };`,
+      `rows.push(${name}.Sent)`,
+      "0",
+    ]);
+  await expect(edited("Folder")).rejects.toThrow("Folder.Sent from 1 to 2");
+  expect((await edited("RANKS")).report!.lost).toEqual([]);
+});
+
+test.each([
+  [`const Status = { Open: «"open"|"active"» };`, "Status.Open"],
+  [`const OPEN = «"open"|"active"»;`, "OPEN"],
+])("a stored string is refused after an edit of %s", async (top, name) => {
+  const view = `rows.some((row) => row.status === ${name})`;
+  const actor = await upgraded([`const rows = []; ${top}`, `rows.push({ status: ${name} })`, view]);
+  expect(actor.report!.lost).toMatchObject([{ name: "rows", reason: "changed" }]);
+});

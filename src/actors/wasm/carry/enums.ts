@@ -1,13 +1,19 @@
 /** Data has only the values of an enum's members, so each value must keep its meaning. */
-import { outlineOf } from "../heap/program-outline.ts";
+import { type EnumMember, outlineOf } from "../heap/program-outline.ts";
 import { failUpgrade } from "./builder.ts";
+import type { FirstState } from "./first-states.ts";
 import type { Sides } from "./sides.ts";
+import { sourcesOf } from "./sources.ts";
 
 const SHOWN_MAX = 3;
 
 /** With `checksNames`, a new member may not take the number of a removed one. It may take a string, which names its own meaning. */
 export function requireSameEnums({ first, next, names }: Sides, checksNames: boolean): void {
-  const [olds, members] = [outlineOf(first.program).enums, outlineOf(next.program).enums];
+  const enumsOf = ({ program }: FirstState): EnumMember[] => [
+    ...outlineOf(program).enums,
+    ...(checksNames ? sourcesOf(program).constants : []),
+  ];
+  const [olds, members] = [enumsOf(first), enumsOf(next)];
   const byName = Map.groupBy(members, ([name]) => name);
   const [changes, renames] = [[] as string[], [] as string[]];
   for (const [name, value, file] of olds) {

@@ -42,7 +42,7 @@ export class FormChanges {
     const successor = this.#successors
       .getOrInsert(sites!, new Map())
       .getOrInsertComputed(form, () =>
-        isItem(place) && isStillMade(form, sites!) ? undefined : successorOf(form, sites!),
+        isStillMade(form, sites!) ? undefined : successorOf(form, sites!),
       );
     const other = successor ?? (form === "an array" && this.#otherTuple(held as Ref, sites!));
     if (!other) return;
@@ -54,8 +54,9 @@ export class FormChanges {
     const { actor } = this.#sides;
     const { items } = actor.read(array);
     const { length } = items;
-    // An array of plain objects, such as messages, is a list.
-    if (items.every((item) => formOf(actor, item) === "a plain object")) return undefined;
+    // An array of similar objects, such as messages, is a list.
+    const forms = new Set(items.map((item) => typeof item === "number" && formOf(actor, item)));
+    if (forms.size === 1 && !forms.has(false)) return undefined;
     const arrays = next.filter(({ form }) => form === undefined || form === "an array");
     const isReplaced =
       old.some((one) => one.length === length) &&
@@ -148,13 +149,11 @@ export class FormChanges {
   }
 }
 
-function isItem({ step }: Place): boolean {
-  return typeof step === "number" || step?.kind === "entry";
-}
-
 /** A collection may have items of several forms, and a site of unknown form may have made another one all along. */
 function isStillMade(form: Form, sites: EditedSites): boolean {
-  const [before, after] = sites.map((some) => some.filter((one) => one.form === form).length);
+  const [before, after] = sites.map(
+    (some) => some.filter((one) => one.isItem && one.form === form).length,
+  );
   return before! > 0 && after! >= before!;
 }
 

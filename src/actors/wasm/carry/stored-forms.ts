@@ -13,6 +13,8 @@ import { isEmptyLiteral, keyName, nameOf } from "./node-names.ts";
 export interface Site {
   /** Undefined if it may have any. */
   readonly form: Form | undefined;
+  /** True if it is stored in a collection. */
+  readonly isItem?: boolean;
   /** The length of an array literal that may be a tuple. */
   readonly length?: number | undefined;
   /** True if it is stored in a variable of a function, or in the collection of one. */
@@ -55,16 +57,14 @@ export class StoredForms {
       facts: Omit<Site, "form"> = {},
     ): void => {
       if (value.type === "SpreadElement" || isEmptyLiteral(value)) return;
-      const maker = this.#forms.makerOf(
-        { node: value, way },
-        sites === this.items ? name : undefined,
-      );
-      const length = sites === this.items ? tupleLength(maker.node) : undefined;
-      sites.getOrInsert(name, []).push({ form: formOfNode(maker.node), length, ...facts });
-      const items = sites === this.items ? undefined : this.#forms.itemsOf(maker);
+      const isItem = sites === this.items;
+      const maker = this.#forms.makerOf({ node: value, way }, isItem ? name : undefined);
+      const length = isItem ? tupleLength(maker.node) : undefined;
+      sites.getOrInsert(name, []).push({ form: formOfNode(maker.node), isItem, length, ...facts });
+      const form = isItem ? undefined : this.#forms.itemsOf(maker);
       // The length of a mapped tuple is not known.
-      if (items !== undefined && items !== "an array")
-        this.items.getOrInsert(name, []).push({ form: items, ...facts });
+      if (form !== undefined && form !== "an array")
+        this.items.getOrInsert(name, []).push({ form, isItem: true, ...facts });
     };
     const noteIn = (sites: Sites, target: AnyNode, value: AnyNode): void =>
       note(sites, nameOf(target), value, { isLocal: declarationOf(target, way) !== undefined });

@@ -21,6 +21,11 @@ const FIELD = new RegExp(
 );
 /** `status: "open"`, `status = "open"` and `["status"] = "open"`. */
 const ASSIGNED = new RegExp(String.raw`(?<![\w$])(${WORD})["']?\]? ?[:=] ?${QUOTED}`, "g");
+/** `Status.open` and `OPEN`, but not `!== VERSION`: such a test expects the constant to change. */
+const CONSTANT = new RegExp(
+  String.raw`(?<![\w$.]|!==? )(?:[A-Z]\w*\.(${WORD})|[A-Z][A-Z\d_]+\b)`,
+  "g",
+);
 const ACCESS = new RegExp(String.raw`(?<![\w$])${WORD}\.${WORD}(?![\w$(])`, "g");
 /** `{ name: …`, `{ name }`, `"name": …`, `a.name = …` and `a["name"] = …`. */
 const SET = new RegExp(
@@ -40,6 +45,11 @@ const TO_NODE = "branch:to:";
 const VARIABLE_AS_KEY = new RegExp(String.raw`[\w$]\[(${WORD})\]`, "g");
 /** The `table` of `table[name]`. */
 const KEYED = new RegExp(String.raw`(?<![\w$])(${WORD})\[[^"'\]]`, "g");
+/** `owner.name`, `owner["name"]` and `owner.get("name"`. */
+const SPELLED = new RegExp(
+  String.raw`(?<![\w$])(${WORD})(?=(?:\??\.(?:get\(["'])?|\[["'])(${WORD}))`,
+  "g",
+);
 /** `table[a.name]` and `table[a["name"]]`. */
 const FIELD_AS_KEY = new RegExp(
   String.raw`[\w$]\[[\w$?.]+(?:\.|\[["'])(${WORD})(?:["']\])?\]`,
@@ -51,6 +61,12 @@ const COPY_OF_FIELD = new RegExp(String.raw`(?<![\w$.])(${WORD}) = [\w$?.]+(?:\.
 
 function namesIn(source: string): Set<string> {
   return new Set(source.matchAll(FIELD).map((match) => match.slice(1).find(Boolean)!));
+}
+
+/** Puts the strings of constants in the places that use them. */
+function withConstants(source: string): string {
+  const texts = new Map(source.matchAll(ASSIGNED).map(([, name, text]) => [name!, `"${text!}"`]));
+  return source.replaceAll(CONSTANT, (all, member?: string) => texts.get(member ?? all) ?? all);
 }
 
 /** Counts the matches of a pattern by the names in them. */
@@ -102,6 +118,8 @@ export class LostNames {
   readonly #channels: ReadonlySet<string>;
   /** The objects whose keys the new code computes. Empty if it has a new name, because a key may have got that. */
   readonly #keyed: ReadonlySet<string>;
+  /** Each `owner.name` that the old code spells out. */
+  readonly #spelled: ReadonlySet<string>;
 
   constructor(old: string, next: string) {
     const [before, after] = [namesIn(old), namesIn(next)];
@@ -114,6 +132,7 @@ export class LostNames {
     const keys = (pattern: RegExp, source = next): Set<string> =>
       new Set(source.matchAll(pattern).map(([, name]) => name!));
     this.#keyed = this.added.length === 0 ? keys(KEYED) : new Set();
+    this.#spelled = new Set(old.matchAll(SPELLED).map(([, owner, name]) => `${owner!}.${name!}`));
     const variable = keys(VARIABLE_AS_KEY);
     const unpacked = next.match(PATTERN)?.flatMap((one) => one.split(/[^\w$]+/)) ?? [];
     const ofFields = new Set([...unpacked, ...keys(COPY_OF_FIELD)]).intersection(variable);
@@ -123,14 +142,15 @@ export class LostNames {
     const nodes = /interrupt/i.test(old) ? keys(NODE, old).difference(keys(NODE)) : [];
     const goneNodes = [...nodes].filter((name) => !isQuoted(name));
     this.#channels = new Set([...this.#fields, ...goneNodes.map((name) => TO_NODE + name)]);
+    const inlined = withConstants(old);
     const gone = new Set(
-      old
+      inlined
         .matchAll(TESTED)
         .map(([, text]) => text!)
         .filter((text) => !isQuoted(text)),
     );
     this.#values = new Set(
-      old
+      inlined
         .matchAll(ASSIGNED)
         .flatMap(([, name, text]) => (gone.has(text!) ? [`${name!} ${text!}`] : [])),
     );
@@ -144,9 +164,9 @@ export class LostNames {
   hasField(place: Place, holder: Content, key: string): boolean {
     const isNamed = key.startsWith(KEY.field) || key.startsWith('["');
     if (!isNamed || !this.#fields.has(nameOfKey(key)) || place.isOfPackage) return false;
-    // The count of a removed tool is no field.
-    if (this.#keyed.has(place.parent ? nameOfKey(String(place.step)) : place.variable.name))
-      return false;
+    const owner = place.parent ? nameOfKey(String(place.step)) : place.variable.name;
+    // A key that the code only computes is data, such as the name of a tool among counts.
+    if (this.#keyed.has(owner) && !this.#spelled.has(`${owner}.${nameOfKey(key)}`)) return false;
     if (holder.origin !== undefined) return holder.origin === AUTHOR && holder.kind === "record";
     return place.origin === AUTHOR || holder.keys.every((one) => this.#old.has(nameOfKey(one)));
   }

@@ -1,6 +1,8 @@
 """Tells from its bytecode how a function uses a global, such as a dict that may be a memo."""
 
+import opcode
 from types import CodeType
+from typing import NamedTuple
 
 from .branches import conditional_offsets
 from .files import consumer_of, instructions, locals_of
@@ -9,31 +11,43 @@ _STORES = ("STORE_SUBSCR", "setdefault")
 _BY_KEY = ("CONTAINS_OP", "BINARY_SUBSCR", "get", *_STORES)
 
 
+class _Use(NamedTuple):
+    # The operation or method that takes the dict.
+    kind: str
+    # The first variable or step of the key.
+    key: object
+    # The index of the step that loads the dict.
+    start: int
+
+
 def globals_read_by(code: CodeType) -> set[str]:
     return {code.co_names[argument >> 1] for _, operation, argument in instructions(code) if operation == "LOAD_GLOBAL"}
 
 
 def are_keys_stored(codes: list[CodeType], name: str) -> bool:
     """Whether each function uses one key of the dict, and stores it or calls a function that does."""
-    storing = {code.co_name for code in codes if any(use in _STORES for use, _ in _uses(code, name).values())}
+    storing = {code.co_name for code in codes if any(use.kind in _STORES for use in _uses(code, name).values())}
     return bool(codes) and all(_uses_one_key(code, name) and storing & {code.co_name, *code.co_names} for code in codes)
 
 
 def _uses_one_key(code: CodeType, name: str) -> bool:
     """Whether other entries would make no difference to the function, as they would to `len(ids)` or `a[x] = a[y]`."""
     uses = _uses(code, name).values()
-    return all(use in _BY_KEY for use, _ in uses) and len({key for _, key in uses} - {None}) <= 1
+    return all(use.kind in _BY_KEY for use in uses) and len({use.key for use in uses}) <= 1
 
 
 def is_memo(code: CodeType, name: str) -> bool:
     """Whether the function only stores a value and returns it. A counter also computes with the value that it finds."""
-    steps, uses = [*instructions(code)], {at: use for at, (use, _) in _uses(code, name).items()}
+    steps, found = [*instructions(code)], _uses(code, name)
+    uses = {at: use.kind for at, use in found.items()}
     operations = [operation for _, operation, _ in steps]
     stores = [at for at, use in uses.items() if use in _STORES]
     # A swap precedes the store of `+=`.
     if len(stores) != 1 or not _uses_one_key(code, name) or operations[(store := stores[0]) - 1] == "SWAP":
         return False
     end = next((at for at in range(store, len(steps)) if operations[at].startswith("RETURN_")), len(steps))
+    # The key of a last lookup may be computed.
+    end = next((use.start for at, use in found.items() if at + 1 == end and use.start > store), end)
     return {"LOAD_ATTR", "STORE_ATTR", "STORE_SUBSCR", "BINARY_OP"}.isdisjoint(operations[store + 1 : end]) and all(
         use in ("CONTAINS_OP", "STORE_SUBSCR")
         or operations[at + 1] == "RETURN_VALUE"
@@ -43,10 +57,10 @@ def is_memo(code: CodeType, name: str) -> bool:
     )
 
 
-def _uses(code: CodeType, name: str) -> dict[int, tuple[str, object]]:
-    """Returns the operations and methods that take the value of this name, by their indexes, each with the start of its key."""
+def _uses(code: CodeType, name: str) -> dict[int, _Use]:
+    """Returns the uses of the value of this name, by the index of the step that takes it."""
     steps = [step[1:] for step in instructions(code)]
-    found: dict[int, tuple[str, object]] = {}
+    found: dict[int, _Use] = {}
     for at, (operation, argument) in enumerate(steps):
         is_named = operation in ("LOAD_GLOBAL", "LOAD_ATTR")
         loaded = [code.co_names[argument >> 1]] if is_named else locals_of(code, operation, argument)[1]
@@ -55,8 +69,19 @@ def _uses(code: CodeType, name: str) -> dict[int, tuple[str, object]]:
             is_method = loaded[-1] == name and steps[at + 1][0] == "LOAD_ATTR"
             use = code.co_names[steps[at + 1][1] >> 1] if is_method else steps[end][0]
             # One instruction may load the dict together with its key.
-            beside = steps[at - 1] if use == "CONTAINS_OP" else steps[at + 1 + is_method]
             keys = loaded[: loaded.index(name)] if use == "CONTAINS_OP" else loaded[loaded.index(name) + 1 :]
-            keys = keys or locals_of(code, *beside)[1]
-            found[end] = use, keys[-1 if use == "CONTAINS_OP" else 0] if keys else None if beside[0] == "BUILD_TUPLE" else beside
+            start = steps[_start_of_operand(steps, at) if use == "CONTAINS_OP" else at + 1 + is_method]
+            keys = keys or locals_of(code, *start)[1]
+            found[end] = _Use(use, keys[0] if keys else start, at)
     return found
+
+
+def _start_of_operand(steps: list[tuple[str, int]], end: int) -> int:
+    """Returns the index of the first step of the expression that ends before `end`."""
+    depth = 0
+    for at in range(end - 1, 0, -1):
+        operation, argument = steps[at]
+        depth += opcode.stack_effect(opcode.opmap[operation], argument)
+        if depth >= 1 or operation.startswith("STORE_"):
+            return at
+    return 0

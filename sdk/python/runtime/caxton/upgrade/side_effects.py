@@ -170,11 +170,14 @@ def _undo(variable: Variable, state: Variable, values: dict[str, Any]) -> bool:
 
 
 def _is_refilled(state: Variable, assigned: Any) -> bool:
-    """Whether a migration has assigned an empty collection, and its calls have filled a global that began empty too."""
+    """Whether a migration has assigned an empty collection, and its calls have only added items to an empty global."""
     if type(assigned) is not type(state.initial) or shapes[type(assigned)].kind <= OBJECT or [*islice(items_of(assigned), 1)]:
         return False
-    _, start, end = next(state.spans())
-    return not split([*state.contents[start:end]])[1]
+    (changed, first), *others = state.changed_objects()
+    attributes, items = split(first)
+    now = attributes_of(changed)
+    has_same_attributes = now.keys() == attributes.keys() and all(now[name] is attributes[name] for name in now)
+    return changed is state.initial and not others and not items and has_same_attributes
 
 
 def refuse_overwritten(effects: Effects, targets: list[Variable], pairs: Iterable[Pair]) -> None:
