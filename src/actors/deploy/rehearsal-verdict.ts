@@ -148,7 +148,7 @@ function remedies(
       at: "spec.upgrade.rename",
       message: `has no new name for ${missing.join(", ")}`,
       hint: missing.every((name) => Object.hasOwn(settings.rename ?? {}, name))
-        ? "A rename acts only in the deployment that adds it. Deploy the old code without the line, and then the new code with it."
+        ? "A rename acts only in the deployment that adds it. Deploy the old code without the line, and then the new code with it. If a rolled-back version has left data under the new name, combine the two in a migration instead."
         : `After a rename, ${pasteLine(settings, line)}`,
     });
   }

@@ -352,6 +352,18 @@ test("a variable that a rollback has put aside comes back with what was assigned
   expect([again.report!.lost, shown(again)]).toEqual([[], { a: 1, c: 2, d: 2 }]);
 });
 
+test("a rename does not hide a variable that a rollback has put aside", async () => {
+  const version = (name: string): Files => agent(`const ${name} = [];`, `${name}.push(5)`, name);
+  const back = await upgrade(await changed(version("paid")), version("due"), { isRollback: true });
+  const changes = { renames: [rename("due", "paid")] };
+  const again = await upgrade(back, version("paid"), changes);
+  expect([again.report!.lost, shown(again)]).toEqual([[], [5]]);
+  back.ask("go");
+  expect((await upgrade(back, version("paid"), changes)).report!.lost).toMatchObject([
+    { name: "due" },
+  ]);
+});
+
 test("variables that a rollback has put aside keep assignments of their first values", async () => {
   const version = (first: number): Files =>
     agent(`let a = ${first}; const s = { b: ${first}, c: ${first} };`, "a = 1; s.b = 1", "[a, s]");

@@ -36,7 +36,7 @@ import { isField, isOwn, Names } from "./names.ts";
 import type { Objects } from "./objects.ts";
 import { OldView } from "./old-view.ts";
 import { Owners } from "./owners.ts";
-import { parkedIn } from "./parking.ts";
+import { parkedIn, withoutRenamesToParked } from "./parking.ts";
 import { Placer } from "./placer.ts";
 import type { Root } from "./places.ts";
 import { Replacements } from "./replacements.ts";
@@ -89,7 +89,8 @@ export function carry(request: CarryRequest): Carried {
   const { from, to, bytes, changes, caches } = request;
   requirePrefix(from.migrations, to.migrations, changes.isRollback);
   try {
-    const [actor, names] = [objectsOf(from.loaded, bytes), new Names(changes)];
+    const actor = objectsOf(from.loaded, bytes);
+    const names = new Names(withoutRenamesToParked(changes, actor));
     const [first, next] = firstStatesOf(request, actor, names);
     const roots = rootsOf(actor, names);
     const hasAddresses = !first.isPerActor || recordedStart(bytes) !== undefined;

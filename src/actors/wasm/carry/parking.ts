@@ -2,6 +2,7 @@
  * Keeps the variables that the code of a rollback lacks, for a later version. They are in the map `parked` of the runtime, where
  * earlier releases have them too. A stand-in takes the place of a missing class or function, and is parked under its name.
  */
+import type { VariableChanges } from "../../agent/lineage.ts";
 import { AUTHOR } from "../heap/heap.ts";
 import { own, type Word } from "./builder.ts";
 import type { Held, Ref } from "./items.ts";
@@ -37,6 +38,15 @@ export function parkedIn(actor: Objects): Parked[] {
       unwritten: /^\d+$/.test(unwritten) ? Number(unwritten) : unwritten.split("\0"),
     };
   });
+}
+
+/** A rename to a name that is in use has no effect. That includes the name of a parked variable, which would otherwise never come back. */
+export function withoutRenamesToParked(changes: VariableChanges, actor: Objects): VariableChanges {
+  const { renames, isRollback } = changes;
+  if (isRollback || renames.length === 0) return changes;
+  const leaving = new Set(renames.map(({ from }) => from));
+  const used = new Set(parkedIn(actor).map(({ name }) => name)).difference(leaving);
+  return { ...changes, renames: renames.filter(({ to }) => !used.has(to)) };
 }
 
 export class Parking {
