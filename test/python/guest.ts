@@ -36,7 +36,7 @@ const OWN_FILES = [
   "moved/other.py",
 ];
 /** The memory of an agent whose manifest sets none. */
-const PAGES = 304;
+const PAGES = 320;
 const FUEL = 10n ** 12n;
 
 /** Runs each message as code in agent.py, and answers with the value of its last line. */

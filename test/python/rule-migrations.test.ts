@@ -153,6 +153,7 @@ def join(key): totals[key] = 1 if "x" in totals else 2
 def title(key):
     if key.lower() not in a: a[key.lower()] = key.title()
     return a[key.lower()]
+def invite(m): totals[m["to"]] = 1 if m["by"] in totals else 2
 def get(key): return totals.get(key, 0)
 def pair(x, y):
     if (x, y) not in c: c[x, y] = x + y
@@ -192,6 +193,7 @@ test("a dict is no memo if the actor's entries would have changed the result", (
     ["totals", "put('x', total('x') + 1)"],
     ["totals", "put('y', get('x'))"],
     ["totals", "join('y')"],
+    ["totals", "invite({'by': 'x', 'to': 'y'})"],
     ["carts", "cart('x').append(1)"],
     ["carts", "v['out'].append(cart('empty'))"],
     ["tokens", "token('x')"],

@@ -36,7 +36,7 @@ const actor = actorAfter(
 );
 const beside = (sets: string[] = [], one = actor) => {
   const { manifest } = one["solo"]["revision"];
-  const limits = { ...manifest.limits, memoryPagesMax: 304 };
+  const limits = { ...manifest.limits, memoryPagesMax: 320 };
   return new SoloScripts(() => one["solo"], { manifest: { ...manifest, limits } }, sets);
 };
 const scripts = beside();

@@ -263,10 +263,10 @@ test.each([
   ["vectors", "[]", "data.append([i / 3] * 100)"],
   ["one text", "None", "global data; data = data or 'x' * 6_500_000"],
   ["one buffer", "bytearray()", "global data; data = data or bytearray(6_500_000)"],
-])("an actor with 14 of 19 MiB in %s fits again", (_, initial, add) => {
+])("an actor with 16 of 20 MiB in %s fits again", (_, initial, add) => {
   const code = `import dataclasses\n@dataclasses.dataclass\nclass Turn: text: str; n: int\ndata = ${initial}\ndef add(i): ${add}`;
   const actor = new PythonActor(code);
-  for (let i = 0; actor.memoryBytes < 14 << 20 && i < 1e6; i += 1000)
+  for (let i = 0; actor.memoryBytes < 16 << 20 && i < 1e6; i += 1000)
     actor.run(`for i in range(${i}, ${i + 1000}): add(i)`, "0");
   const sizes = "len(data['a'] if type(data) is dict and 'a' in data else data)";
   const before = actor.run(sizes);

@@ -106,6 +106,8 @@ export function changesBetween(
   spent: readonly number[] = [],
 ): VariableChanges {
   const undone = only(from, to)
+    // The code of such a revision has the new names already.
+    .filter(({ spared }) => spared?.includes(to.id) !== true)
     .flatMap(({ rename }) =>
       rename.flatMap(([to, name]) =>
         spellings(name, to).map((from) => ({ from, to, beforeMigration: 0 })),

@@ -13,6 +13,7 @@ const lossesOf = async (change: string): Promise<unknown> =>
 
 test.each([
   ["the rest of a list", "const [, ...who] = [0, m.text]; byKey.set(1, «who[0]|who»)", "an array"],
+  ["a longer tuple of dates", "rows.push([new Date(0), «|new Date(1), »new Date(2)])", "one of 3"],
   ["a longer tuple", `rows.push([m.text, «|"EUR", »5])`, "one of 3 instead of 2"],
   [
     "a list with a default",
@@ -81,7 +82,7 @@ test("the arguments of a method `add` say nothing about the fields of its object
 test("an object that stands for an enum keeps its numbers, and a table does not", async () => {
   const edited = (name: string) =>
     upgraded([
-      `const rows = [], ${name} = { Inbox: 0, «Sent: 1|Junk: 1, Sent: 2» };`,
+      `const rows = [], ${name} = { Inbox: 0, «Sent: 1|Junk: 1, Sent: 2, Trash: 99» };`,
       `rows.push(${name}.Sent)`,
       "0",
     ]);

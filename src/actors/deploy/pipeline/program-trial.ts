@@ -37,7 +37,7 @@ const FUEL_LEAST = 50_000_000_000;
 /** Share of the memory that the top level may take, if the node chooses the limit. */
 const TIGHT_SHARE = 0.75;
 /** The interpreter has grown since earlier releases. Actors that they have filled must still fit after a deployment. */
-export const PYTHON_PAGES_MORE = 48;
+export const PYTHON_PAGES_MORE = 64;
 /** A build has the memory of an actor three times: in the instance, as changed pages, and encoded. */
 const COPIES = 3;
 /** Size from which a program gets more memory for compiling. Python needs more for the same text. */

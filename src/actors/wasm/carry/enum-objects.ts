@@ -6,9 +6,14 @@ import { keyName, nameOf } from "./node-names.ts";
 const NAME_OF_TYPE = /^[A-Z][a-z]/;
 const NAME_OF_MEMBER = /^[A-Z]/;
 
-/** The names and the numbers in a row tell such an object from a table, whose values may be edited. */
-export function membersIn(node: AnyNode, file: string): EnumMember[] {
-  if (node.type !== "VariableDeclarator" || !NAME_OF_TYPE.test(nameOf(node.id))) return [];
+export interface NumberedObject {
+  readonly members: readonly EnumMember[];
+  /** True if the names, and the numbers in a row from 0 or 1, tell it from a table, whose values may be edited. */
+  readonly isEnum: boolean;
+}
+
+export function numberedObjectIn(node: AnyNode, file: string): NumberedObject | undefined {
+  if (node.type !== "VariableDeclarator" || !NAME_OF_TYPE.test(nameOf(node.id))) return undefined;
   const { init } = node;
   const isFrozen = init?.type === "CallExpression" && nameOf(init.callee) === "freeze";
   const object = isFrozen ? init.arguments[0] : init;
@@ -18,10 +23,12 @@ export function membersIn(node: AnyNode, file: string): EnumMember[] {
       ? { name: keyName(one.key, one.computed), value: one.value.value }
       : [],
   );
-  const isEnum = members.every(
-    ({ name, value }, i) => NAME_OF_MEMBER.test(name) && value === members[0]!.value + i,
+  const start = members[0]?.value === 1 ? 1 : 0;
+  const isRow = members.every(
+    ({ name, value }, i) => NAME_OF_MEMBER.test(name) && value === start + i,
   );
-  return isEnum && members.length === properties.length && members.length > 1
-    ? members.map(({ name, value }) => [`${nameOf(node.id)}.${name}`, String(value), file])
-    : [];
+  return {
+    members: members.map(({ name, value }) => [`${nameOf(node.id)}.${name}`, String(value), file]),
+    isEnum: isRow && members.length === properties.length && members.length > 1,
+  };
 }

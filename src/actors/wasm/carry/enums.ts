@@ -9,11 +9,14 @@ const SHOWN_MAX = 3;
 
 /** With `checksNames`, a new member may not take the number of a removed one. It may take a string, which names its own meaning. */
 export function requireSameEnums({ first, next, names }: Sides, checksNames: boolean): void {
-  const enumsOf = ({ program }: FirstState): EnumMember[] => [
+  const enumsOf = ({ program }: FirstState, isOld: boolean): EnumMember[] => [
     ...outlineOf(program).enums,
-    ...(checksNames ? sourcesOf(program).constants : []),
+    // The edit may have broken the row of numbers.
+    ...sourcesOf(program).numberedObjects.flatMap(({ members, isEnum }) =>
+      checksNames && (isEnum || !isOld) ? members : [],
+    ),
   ];
-  const [olds, members] = [enumsOf(first), enumsOf(next)];
+  const [olds, members] = [enumsOf(first, true), enumsOf(next, false)];
   const byName = Map.groupBy(members, ([name]) => name);
   const [changes, renames] = [[] as string[], [] as string[]];
   for (const [name, value, file] of olds) {

@@ -55,8 +55,11 @@ export class FormChanges {
     const { items } = actor.read(array);
     const { length } = items;
     // An array of similar objects, such as messages, is a list.
-    const forms = new Set(items.map((item) => typeof item === "number" && formOf(actor, item)));
-    if (forms.size === 1 && !forms.has(false)) return undefined;
+    const isAlike = (item: Held): boolean =>
+      typeof item === "number" &&
+      [CLASS.object, CLASS.array].some((id) => id === actor.classId(item)) &&
+      actor.prototypeOf(item) === actor.prototypeOf(items[0] as Ref);
+    if (items.every(isAlike)) return undefined;
     const arrays = next.filter(({ form }) => form === undefined || form === "an array");
     const isReplaced =
       old.some((one) => one.length === length) &&

@@ -6,6 +6,7 @@ import type { VariableChanges } from "../../agent/lineage.ts";
 import { AUTHOR } from "../heap/heap.ts";
 import { own, type Word } from "./builder.ts";
 import type { Held, Ref } from "./items.ts";
+import { isField } from "./names.ts";
 import type { Objects } from "./objects.ts";
 import type { TopVariable } from "./scopes.ts";
 import { runtimeCell, type Sides } from "./sides.ts";
@@ -46,7 +47,7 @@ export function withoutRenamesToParked(changes: VariableChanges, actor: Objects)
   if (isRollback || renames.length === 0) return changes;
   const leaving = new Set(renames.map(({ from }) => from));
   const used = new Set(parkedIn(actor).map(({ name }) => name)).difference(leaving);
-  return { ...changes, renames: renames.filter(({ to }) => !used.has(to)) };
+  return { ...changes, renames: renames.filter(({ from, to }) => isField(from) || !used.has(to)) };
 }
 
 export class Parking {

@@ -2,14 +2,8 @@
 import type { AnyNode, Class } from "acorn";
 import { fullAncestor } from "acorn-walk";
 import { AUTHOR } from "../heap/heap.ts";
-import {
-  bundleOf,
-  type EnumMember,
-  outlineOf,
-  parseProgram,
-  runtimeOutlineOf,
-} from "../heap/program-outline.ts";
-import { membersIn } from "./enum-objects.ts";
+import { bundleOf, outlineOf, parseProgram, runtimeOutlineOf } from "../heap/program-outline.ts";
+import { type NumberedObject, numberedObjectIn } from "./enum-objects.ts";
 import { FirstUses } from "./first-uses.ts";
 import { keyName, nameOf } from "./node-names.ts";
 import { StoredForms } from "./stored-forms.ts";
@@ -69,8 +63,7 @@ export class Sources {
   /** The assigned members, and the fields of object literals and classes. */
   readonly setFields = new Set<string>();
   readonly storedForms: StoredForms;
-  /** The members of the author's objects that stand for enums. */
-  readonly constants: EnumMember[] = [];
+  readonly numberedObjects: NumberedObject[] = [];
   readonly firstUses = new FirstUses();
   readonly #text: string;
   readonly #lineStarts = [0];
@@ -93,7 +86,8 @@ export class Sources {
       const keys = keysOf(node);
       if (keys !== undefined) this.literals.add(keys);
       for (const one of flattenedIn(node)) this.flattened.push(one);
-      for (const member of membersIn(node, fileAt(node.start).path)) this.constants.push(member);
+      const numbered = numberedObjectIn(node, fileAt(node.start).path);
+      if (numbered !== undefined) this.numberedObjects.push(numbered);
       const inBundle = way.slice(WRAPPER_DEPTH);
       this.storedForms.add(inBundle);
       if (node.type === "AssignmentExpression" && isNamedMember(node.left))

@@ -21,9 +21,9 @@ const FIELD = new RegExp(
 );
 /** `status: "open"`, `status = "open"` and `["status"] = "open"`. */
 const ASSIGNED = new RegExp(String.raw`(?<![\w$])(${WORD})["']?\]? ?[:=] ?${QUOTED}`, "g");
-/** `Status.open` and `OPEN`, but not `!== VERSION`: such a test expects the constant to change. */
+/** `Status.open` and `OPEN`. Stored data is often tested against a model or a version because these change. */
 const CONSTANT = new RegExp(
-  String.raw`(?<![\w$.]|!==? )(?:[A-Z]\w*\.(${WORD})|[A-Z][A-Z\d_]+\b)`,
+  String.raw`(?<![\w$.])(?:[A-Z]\w*\.(${WORD})|(?<!!==? )(?!\w*(?:MODEL|VERSION))[A-Z][A-Z\d_]+\b)`,
   "g",
 );
 const ACCESS = new RegExp(String.raw`(?<![\w$])${WORD}\.${WORD}(?![\w$(])`, "g");
@@ -142,7 +142,7 @@ export class LostNames {
     const nodes = /interrupt/i.test(old) ? keys(NODE, old).difference(keys(NODE)) : [];
     const goneNodes = [...nodes].filter((name) => !isQuoted(name));
     this.#channels = new Set([...this.#fields, ...goneNodes.map((name) => TO_NODE + name)]);
-    const inlined = withConstants(old);
+    const inlined = `${old}\n${withConstants(old)}`;
     const gone = new Set(
       inlined
         .matchAll(TESTED)

@@ -82,3 +82,16 @@ test("no rename has the placeholder of a refusal, which would rewrite stored fie
     upgradeSchema.safeParse({ rename: { "*.a": to } }).success;
   expect(["*.b", "*.NEW_NAME"].map(accepts)).toEqual([true, false]);
 });
+
+test("a rename without an edit reaches an actor that has slept, and is not undone for the same code", () => {
+  const [old, same] = [{ id: 1 }, { id: 2 }].map((one) => ({ ...one, manifest: { upgrade: {} } }));
+  const upgrade = { rename: { "*.cents": "*.amount" }, drop: ["draft"] };
+  const late = {
+    id: 3,
+    manifest: { upgrade: {} },
+    lineage: lineageAfter(same!, "v", upgrade, [2]),
+  };
+  expect(changesBetween(same!, late)).toMatchObject({ renames: [{ from: "*.cents" }], drop: [] });
+  expect(changesBetween(late, same!).renames).toEqual([]);
+  expect(changesBetween(late, old!).renames).toMatchObject([{ from: "*.amount" }]);
+});

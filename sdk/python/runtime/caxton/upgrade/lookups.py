@@ -1,6 +1,8 @@
 """Tells from its bytecode how a function uses a global, such as a dict that may be a memo."""
 
 import opcode
+from collections.abc import Iterator
+from itertools import takewhile
 from types import CodeType
 from typing import NamedTuple
 
@@ -14,8 +16,8 @@ _BY_KEY = ("CONTAINS_OP", "BINARY_SUBSCR", "get", *_STORES)
 class _Use(NamedTuple):
     # The operation or method that takes the dict.
     kind: str
-    # The first variable or step of the key.
-    key: object
+    # The steps of the key. For a method, those of all arguments.
+    key: list[object]
     # The index of the step that loads the dict.
     start: int
 
@@ -33,7 +35,8 @@ def are_keys_stored(codes: list[CodeType], name: str) -> bool:
 def _uses_one_key(code: CodeType, name: str) -> bool:
     """Whether other entries would make no difference to the function, as they would to `len(ids)` or `a[x] = a[y]`."""
     uses = _uses(code, name).values()
-    return all(use.kind in _BY_KEY for use in uses) and len({use.key for use in uses}) <= 1
+    key = min((use.key for use in uses), key=len, default=[])
+    return all(use.kind in _BY_KEY and key == use.key[: len(key) if use.kind.islower() else None] for use in uses)
 
 
 def is_memo(code: CodeType, name: str) -> bool:
@@ -69,11 +72,19 @@ def _uses(code: CodeType, name: str) -> dict[int, _Use]:
             is_method = loaded[-1] == name and steps[at + 1][0] == "LOAD_ATTR"
             use = code.co_names[steps[at + 1][1] >> 1] if is_method else steps[end][0]
             # One instruction may load the dict together with its key.
-            keys = loaded[: loaded.index(name)] if use == "CONTAINS_OP" else loaded[loaded.index(name) + 1 :]
-            start = steps[_start_of_operand(steps, at) if use == "CONTAINS_OP" else at + 1 + is_method]
-            keys = keys or locals_of(code, *start)[1]
-            found[end] = _Use(use, keys[0] if keys else start, at)
+            if use == "CONTAINS_OP":
+                key = [*_parts(code, steps[_start_of_operand(steps, at) : at] if loaded[0] == name else []), *loaded[:-1]]
+            else:
+                key = [*loaded[loaded.index(name) + 1 :], *_parts(code, steps[at + 1 + is_method : end])]
+            found[end] = _Use(use, key, at)
     return found
+
+
+def _parts(code: CodeType, steps: list[tuple[str, int]]) -> Iterator[object]:
+    """Yields the steps of an expression, with names in place of those that load local variables. A copy begins a `+=`."""
+    for step in takewhile(lambda step: step[0] != "COPY", steps):
+        names = locals_of(code, *step)[1]
+        yield from names or (repr(step),)
 
 
 def _start_of_operand(steps: list[tuple[str, int]], end: int) -> int:

@@ -3,7 +3,7 @@
 import builtins
 import opcode
 from collections import Counter, deque
-from enum import Enum, EnumType
+from enum import EnumType
 from types import CodeType, FunctionType, NoneType
 from typing import Any, NamedTuple
 
@@ -163,10 +163,8 @@ class _Function:
                 self._note_change(owner, ANY_KEY if name in ("update", "setdefault") and operation == "LOAD_ATTR" else "")
             known = names.get(name, ABSENT)
             is_code = isinstance(known, (type, FunctionType)) or _is_module(known)
-            member = vars(owner.known).get(name) if isinstance(owner.known, type) else None
-            if isinstance(owner.known, EnumType):
-                member = owner.known.__members__.get(name)
-            form = form_of(type(member)) if isinstance(member, (str, Enum)) else ""
+            is_member = isinstance(owner.known, EnumType) and name in owner.known.__members__
+            form = form_of(owner.known) if is_member else ""
             stack += [_Value(form, name, owner.name, known if is_code else ABSENT), *[_UNKNOWN] * (argument & 1)]
         elif operation == "UNPACK_EX":
             after, before = divmod(argument, 256)
