@@ -56,13 +56,14 @@ def call(): settings["calls"] += 1`;
   const bodies = [
     "notes.extend(v['notes']); add('o'); v['notes'] = [*notes]",
     "globals()['made'] = v['made']; count(); v['made'] = made",
+    "v['old']['b'].append(v['made']); v['made'] = 0",
     "v['by'] = {}; index({'b': 2})",
     "call(); v['settings']['calls'] = 1; v['settings'] = v['settings']",
   ];
   expect(actor.upgrade(code("a") + migrations(...bodies))).toMatchObject(FINE);
   expect(actor.upgrade(code("b") + migrations(...bodies))).toMatchObject(FINE);
-  expect(actor.run("notes, made, by, settings")).toBe(
-    "(['x', 'o'], 2, {'b': 2}, {'model': 'b', 'calls': 1})",
+  expect(actor.run("notes, old['b'], made, by, settings")).toBe(
+    "(['x', 'o'], [2], 0, {'b': 2}, {'model': 'b', 'calls': 1})",
   );
   const losing = {
     notes: "add(v.pop('old')); v['notes'] = sorted(v['notes'])",
@@ -106,10 +107,8 @@ test("a cached result that a migration stores stays one object", () => {
 test("a change by a called function is not overwritten by keep or by another migration", () => {
   const actor = actorAfter(GLOBALS);
   const upgrade = (...bodies: string[]) => actor.upgrade(GLOBALS + migrations(...bodies));
-  expect(() => upgrade("add('a')", "v['notes'] = v['notes'][:9]")).toThrow("m0 changes the global");
-  expect(() => upgrade("count(); v['made'] = made", "count()")).toThrow(
-    "m1 changes the global made",
-  );
+  expect(() => upgrade("add('a')", "v['last'] = v['notes'][:9]")).toThrow("m0 changes the global");
+  expect(() => upgrade("add('a')", "notes.clear()")).toThrow("m1 changes the global notes");
   expect(() => actor.upgrade(GLOBALS + migrations("add('a')"), { keep: ["notes"] })).toThrow(
     "changes the global notes",
   );

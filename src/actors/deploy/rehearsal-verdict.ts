@@ -48,9 +48,12 @@ export function judgeRehearsal(
   const deciding = actors.filter((actor) => !stays(actor));
   refuseFailures(deciding, next);
   refuseLosses(deciding, added, next);
-  const staying = distinct(actors.filter(stays).flatMap(problemsOf), ({ message }) => message)
-    .slice(0, FAILURES_MAX)
-    .map(({ at, message }) => ({ name: at, text: `will stay on its version: ${message}` }));
+  const byProblem = Map.groupBy(actors.filter(stays).flatMap(problemsOf), ({ message }) => message);
+  const staying = [...byProblem].slice(0, FAILURES_MAX).map(([message, [first, ...others]]) => {
+    const more =
+      others.length > 0 ? `, and so will ${others.length} more of those that were tried` : "";
+    return { name: first!.at, text: `will stay on its version${more}: ${message}` };
+  });
   const notes = distinct(
     reports.flatMap((report) => report.notes),
     ({ name }) => name,
