@@ -153,6 +153,12 @@ def title(key):
     if key.lower() not in a: a[key.lower()] = key.title()
     return a[key.lower()]
 def invite(m): totals[m["to"]] = 1 if m["by"] in totals else 2
+def after(key): totals[key] = totals.get(key[:-1], 0)
+class Names:
+    memo = {}
+    def upper(self, key):
+        if key not in self.memo: self.memo[key] = key.upper()
+        return self.memo[key]
 def get(key): return totals.get(key, 0)
 def pair(x, y):
     if (x, y) not in c: c[x, y] = x + y
@@ -175,8 +181,11 @@ test("a migration may fill memos and read cached results in which the actor has 
 });
 
 test("a migration may count a key that the actor lacks", () => {
-  const actor = actorAfter(MEMOS, "count('x'); pair(1, 2); title('X')");
-  expect(actor.upgrade(MEMOS + migrations("count('z'); pair(1, 2); title('X')")).lost).toEqual([]);
+  const actor = actorAfter(MEMOS, "count('x'); pair(1, 2); title('X'); Names().upper('x')");
+  expect(
+    actor.upgrade(MEMOS + migrations("count('z'); pair(1, 2); title('X'); Names().upper('x')"))
+      .lost,
+  ).toEqual([]);
   expect(actor.run("totals")).toBe("{'x': 1, 'z': 1}");
 });
 
@@ -192,6 +201,7 @@ test("a dict is no memo if the actor's entries would have changed the result", (
     ["totals", "put('x', total('x') + 1)"],
     ["totals", "put('y', get('x'))"],
     ["totals", "join('y')"],
+    ["totals", "after('xy')"],
     ["totals", "invite({'by': 'x', 'to': 'y'})"],
     ["carts", "cart('x').append(1)"],
     ["carts", "v['out'].append(cart('empty'))"],

@@ -106,7 +106,7 @@ export function changesBetween(
   spent: readonly number[] = [],
 ): VariableChanges {
   const undone = only(from, to)
-    // The code of such a revision has the new names already.
+    // The line came without an edit, so the names are the same as in the code of such a revision.
     .filter(({ spared }) => spared?.includes(to.id) !== true)
     .flatMap(({ rename }) =>
       rename.flatMap(([to, name]) =>

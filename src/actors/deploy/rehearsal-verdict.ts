@@ -48,7 +48,10 @@ export function judgeRehearsal(
   const deciding = actors.filter((actor) => !stays(actor));
   refuseFailures(deciding, next);
   refuseLosses(deciding, added, next);
-  const byProblem = Map.groupBy(actors.filter(stays).flatMap(problemsOf), ({ message }) => message);
+  const byProblem = Map.groupBy(
+    actors.filter(stays).flatMap((actor) => distinct(problemsOf(actor), ({ message }) => message)),
+    ({ message }) => message,
+  );
   const staying = [...byProblem].slice(0, FAILURES_MAX).map(([message, [first, ...others]]) => {
     const more =
       others.length > 0 ? `, and so will ${others.length} more of those that were tried` : "";

@@ -133,7 +133,7 @@ export class Succession {
     if (revision === undefined || !hasSameMemory(revision, next)) return [];
     const [step] = next.lineage?.slice(revision.lineage?.length) ?? [];
     const start = "does not act on actors that run this code";
-    const rename = `${start}, also not at their next upgrade. To reach them, deploy without the line, and then add it together with an edit`;
+    const rename = `${start}, not even at their next upgrade. To reach them, deploy without the line, and then add it together with an edit`;
     const drop = `${start}. To delete their data, deploy without the line, and then add dropOnce`;
     const hasDrop = step?.drop.some((name) => next.manifest.upgrade.drop?.includes(name));
     return [

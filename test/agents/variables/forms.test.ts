@@ -5,6 +5,7 @@ import { rename } from "./versions.ts";
 
 const TOP = `const rows = [], byKey = new Map();
   function parse(text) { const parsed = { name: text }; return parsed; }
+  class Message {} class Prompt extends Message {} class Reply extends Message {}
   const clean = (text) => text.trim();`;
 const RENAMES = [rename("*.ok", "*.status")];
 
@@ -54,6 +55,7 @@ test.each([
 
 test.each([
   ["a default for another value", `rows.push({ age: m.text.length« | ?? "unknown"» })`],
+  ["a longer list of messages", "byKey.set(1, [new Prompt(), «|new Reply(), »new Reply()])"],
   ["an edited tuple", "rows.push([m.text, «5|6»])"],
   ["a longer list of objects", "byKey.set(1, [{ a: 1 }, «|{ a: 2 }, »{ a: 3 }])"],
   [
@@ -97,4 +99,10 @@ test.each([
   const view = `rows.some((row) => row.status === ${name})`;
   const actor = await upgraded([`const rows = []; ${top}`, `rows.push({ status: ${name} })`, view]);
   expect(actor.report!.lost).toMatchObject([{ name: "rows", reason: "changed" }]);
+});
+
+test("the model that a row notes may be edited", async () => {
+  const top = `const rows = [], MODEL = «"small"|"large"»;`;
+  const actor = await upgraded([top, "rows.push({ model: MODEL })", "rows[0].model === MODEL"]);
+  expect(actor.report!.lost).toEqual([]);
 });

@@ -7,8 +7,9 @@ const NAME_OF_TYPE = /^[A-Z][a-z]/;
 const NAME_OF_MEMBER = /^[A-Z]/;
 
 export interface NumberedObject {
+  readonly name: string;
   readonly members: readonly EnumMember[];
-  /** True if the names, and the numbers in a row from 0 or 1, tell it from a table, whose values may be edited. */
+  /** True if the members are capitalised, and numbered consecutively from 0 or 1. Any other object is a table, whose values may be edited. */
   readonly isEnum: boolean;
 }
 
@@ -24,11 +25,12 @@ export function numberedObjectIn(node: AnyNode, file: string): NumberedObject | 
       : [],
   );
   const start = members[0]?.value === 1 ? 1 : 0;
-  const isRow = members.every(
+  const isConsecutive = members.every(
     ({ name, value }, i) => NAME_OF_MEMBER.test(name) && value === start + i,
   );
   return {
+    name: nameOf(node.id),
     members: members.map(({ name, value }) => [`${nameOf(node.id)}.${name}`, String(value), file]),
-    isEnum: isRow && members.length === properties.length && members.length > 1,
+    isEnum: isConsecutive && members.length === properties.length && members.length > 1,
   };
 }

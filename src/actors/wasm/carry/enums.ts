@@ -1,7 +1,6 @@
 /** Data has only the values of an enum's members, so each value must keep its meaning. */
 import { type EnumMember, outlineOf } from "../heap/program-outline.ts";
 import { failUpgrade } from "./builder.ts";
-import type { FirstState } from "./first-states.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
 
@@ -9,14 +8,13 @@ const SHOWN_MAX = 3;
 
 /** With `checksNames`, a new member may not take the number of a removed one. It may take a string, which names its own meaning. */
 export function requireSameEnums({ first, next, names }: Sides, checksNames: boolean): void {
-  const enumsOf = ({ program }: FirstState, isOld: boolean): EnumMember[] => [
+  const objects = [first, next].map(({ program }) => sourcesOf(program).numberedObjects);
+  // The numbers need to be consecutive in only one of the versions.
+  const enums = new Set(objects.flat().flatMap(({ name, isEnum }) => (isEnum ? name : [])));
+  const [olds, members] = [first, next].map(({ program }, i) => [
     ...outlineOf(program).enums,
-    // The edit may have broken the row of numbers.
-    ...sourcesOf(program).numberedObjects.flatMap(({ members, isEnum }) =>
-      checksNames && (isEnum || !isOld) ? members : [],
-    ),
-  ];
-  const [olds, members] = [enumsOf(first, true), enumsOf(next, false)];
+    ...objects[i]!.flatMap((one) => (checksNames && enums.has(one.name) ? one.members : [])),
+  ]) as [EnumMember[], EnumMember[]];
   const byName = Map.groupBy(members, ([name]) => name);
   const [changes, renames] = [[] as string[], [] as string[]];
   for (const [name, value, file] of olds) {

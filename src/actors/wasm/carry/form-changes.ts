@@ -55,10 +55,11 @@ export class FormChanges {
     const { items } = actor.read(array);
     const { length } = items;
     // An array of similar objects, such as messages, is a list.
+    const baseOf = (item: Ref): Ref | undefined => actor.chainOf(actor.prototypeOf(item)).at(-2);
     const isAlike = (item: Held): boolean =>
       typeof item === "number" &&
-      [CLASS.object, CLASS.array].some((id) => id === actor.classId(item)) &&
-      actor.prototypeOf(item) === actor.prototypeOf(items[0] as Ref);
+      actor.classId(item) !== CLASS.date &&
+      baseOf(item) === baseOf(items[0] as Ref);
     if (items.every(isAlike)) return undefined;
     const arrays = next.filter(({ form }) => form === undefined || form === "an array");
     const isReplaced =

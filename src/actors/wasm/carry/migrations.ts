@@ -61,7 +61,7 @@ export function requirePrefix(
   if (at < 0) return;
   const fix = isRollback
     ? "Roll back with --restore, or deploy new code with a migration that undoes it"
-    : `Keep the list's beginning as it was (${ran.join(", ")}), and add new migrations at its end. A corrected migration keeps its name`;
+    : `Keep the list's beginning as it was (${ran.join(", ")}), and add new migrations at its end. If you correct a migration, keep its name`;
   failUpgrade(
     `the actor has run the migration "${ran[at]!}", which is not number ${at + 1} in the migrations of this version. ${fix}`,
   );

@@ -21,11 +21,10 @@ const FIELD = new RegExp(
 );
 /** `status: "open"`, `status = "open"` and `["status"] = "open"`. */
 const ASSIGNED = new RegExp(String.raw`(?<![\w$])(${WORD})["']?\]? ?[:=] ?${QUOTED}`, "g");
-/** `Status.open` and `OPEN`. Stored data is often tested against a model or a version because these change. */
-const CONSTANT = new RegExp(
-  String.raw`(?<![\w$.])(?:[A-Z]\w*\.(${WORD})|(?<!!==? )(?!\w*(?:MODEL|VERSION))[A-Z][A-Z\d_]+\b)`,
-  "g",
-);
+/** `Status.open` and `OPEN`. */
+const CONSTANT = new RegExp(String.raw`(?<![\w$.])(?:[A-Z]\w*\.(${WORD})|[A-Z][A-Z\d_]+\b)`, "g");
+/** Code tests such a field against a constant because that changes. */
+const STAMP = /(^|_)(model|version)$|[a-z](Model|Version)$/;
 const ACCESS = new RegExp(String.raw`(?<![\w$])${WORD}\.${WORD}(?![\w$(])`, "g");
 /** `{ name: …`, `{ name }`, `"name": …`, `a.name = …` and `a["name"] = …`. */
 const SET = new RegExp(
@@ -67,6 +66,14 @@ function namesIn(source: string): Set<string> {
 function withConstants(source: string): string {
   const texts = new Map(source.matchAll(ASSIGNED).map(([, name, text]) => [name!, `"${text!}"`]));
   return source.replaceAll(CONSTANT, (all, member?: string) => texts.get(member ?? all) ?? all);
+}
+
+/** Returns the names and strings that the old code sets and tests for, unless the new code has the string. */
+function lostValues(old: string, isKnown: (text: string) => boolean): [string, string][] {
+  const tested = old.matchAll(TESTED).map(([, text]) => text!);
+  const gone = new Set(tested.filter((text) => !isKnown(text)));
+  const assigned = old.matchAll(ASSIGNED).map(([, name, text]): [string, string] => [name!, text!]);
+  return [...assigned.filter(([, text]) => gone.has(text))];
 }
 
 /** Counts the matches of a pattern by the names in them. */
@@ -142,17 +149,9 @@ export class LostNames {
     const nodes = /interrupt/i.test(old) ? keys(NODE, old).difference(keys(NODE)) : [];
     const goneNodes = [...nodes].filter((name) => !isQuoted(name));
     this.#channels = new Set([...this.#fields, ...goneNodes.map((name) => TO_NODE + name)]);
-    const inlined = `${old}\n${withConstants(old)}`;
-    const gone = new Set(
-      inlined
-        .matchAll(TESTED)
-        .map(([, text]) => text!)
-        .filter((text) => !isQuoted(text)),
-    );
+    const inlined = lostValues(withConstants(old), isQuoted).filter(([name]) => !STAMP.test(name));
     this.#values = new Set(
-      inlined
-        .matchAll(ASSIGNED)
-        .flatMap(([, name, text]) => (gone.has(text!) ? [`${name!} ${text!}`] : [])),
+      [...lostValues(old, isQuoted), ...inlined].map((pair) => pair.join(" ")),
     );
   }
 

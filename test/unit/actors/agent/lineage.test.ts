@@ -83,7 +83,7 @@ test("no rename has the placeholder of a refusal, which would rewrite stored fie
   expect(["*.b", "*.NEW_NAME"].map(accepts)).toEqual([true, false]);
 });
 
-test("a rename without an edit reaches an actor that has slept, and is not undone for the same code", () => {
+test("a rename without an edit reaches a copy at a waypoint, and is not undone for the same code", () => {
   const [old, same] = [{ id: 1 }, { id: 2 }].map((one) => ({ ...one, manifest: { upgrade: {} } }));
   const upgrade = { rename: { "*.cents": "*.amount" }, drop: ["draft"] };
   const late = {

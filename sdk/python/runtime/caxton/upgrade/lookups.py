@@ -2,7 +2,7 @@
 
 import opcode
 from collections.abc import Iterator
-from itertools import takewhile
+from itertools import accumulate, takewhile
 from types import CodeType
 from typing import NamedTuple
 
@@ -13,11 +13,15 @@ _STORES = ("STORE_SUBSCR", "setdefault")
 _BY_KEY = ("CONTAINS_OP", "BINARY_SUBSCR", "get", *_STORES)
 
 
+# A step, or the name of a local variable that is loaded, with its effect on the depth of the stack.
+Part = tuple[object, int]
+
+
 class _Use(NamedTuple):
     # The operation or method that takes the dict.
     kind: str
-    # The steps of the key. For a method, those of all arguments.
-    key: list[object]
+    # The steps of the key.
+    key: list[Part]
     # The index of the step that loads the dict.
     start: int
 
@@ -35,8 +39,7 @@ def are_keys_stored(codes: list[CodeType], name: str) -> bool:
 def _uses_one_key(code: CodeType, name: str) -> bool:
     """Whether other entries would make no difference to the function, as they would to `len(ids)` or `a[x] = a[y]`."""
     uses = _uses(code, name).values()
-    key = min((use.key for use in uses), key=len, default=[])
-    return all(use.kind in _BY_KEY and key == use.key[: len(key) if use.kind.islower() else None] for use in uses)
+    return all(use.kind in _BY_KEY and use.key for use in uses) and len({(*use.key,) for use in uses}) <= 1
 
 
 def is_memo(code: CodeType, name: str) -> bool:
@@ -72,27 +75,38 @@ def _uses(code: CodeType, name: str) -> dict[int, _Use]:
             is_method = loaded[-1] == name and steps[at + 1][0] == "LOAD_ATTR"
             use = code.co_names[steps[at + 1][1] >> 1] if is_method else steps[end][0]
             # One instruction may load the dict together with its key.
+            names: list[Part] = [(one, 1) for one in loaded]
             if use == "CONTAINS_OP":
-                key = [*_parts(code, steps[_start_of_operand(steps, at) : at] if loaded[0] == name else []), *loaded[:-1]]
+                start = _start_of_operands(steps, at, 1 + (operation == "LOAD_ATTR")) if loaded[0] == name else at
+                parts = [*_parts(code, steps[start:at]), *names[:-1]]
             else:
-                key = [*loaded[loaded.index(name) + 1 :], *_parts(code, steps[at + 1 + is_method : end])]
-            found[end] = _Use(use, key, at)
+                parts = [*names[loaded.index(name) + 1 :], *_parts(code, steps[at + 1 + is_method : end])]
+            found[end] = _Use(use, _first_value(parts), at)
     return found
 
 
-def _parts(code: CodeType, steps: list[tuple[str, int]]) -> Iterator[object]:
-    """Yields the steps of an expression, with names in place of those that load local variables. A copy begins a `+=`."""
+def _parts(code: CodeType, steps: list[tuple[str, int]]) -> Iterator[Part]:
+    """Stops at `COPY`, which begins a `+=`."""
     for step in takewhile(lambda step: step[0] != "COPY", steps):
         names = locals_of(code, *step)[1]
-        yield from names or (repr(step),)
+        yield from ((name, 1) for name in names) if names else [(step, _effect(step))]
 
 
-def _start_of_operand(steps: list[tuple[str, int]], end: int) -> int:
-    """Returns the index of the first step of the expression that ends before `end`."""
+def _first_value(parts: list[Part]) -> list[Part]:
+    """Leaves out further arguments, and the owner of the dict."""
+    depths = [*accumulate(effect for _, effect in parts)]
+    return parts[: max((at + 1 for at, depth in enumerate(depths) if depth == 1), default=0)]
+
+
+def _start_of_operands(steps: list[tuple[str, int]], end: int, count: int) -> int:
+    """Returns the index of the first step of the `count` expressions that end before `end`."""
     depth = 0
     for at in range(end - 1, 0, -1):
-        operation, argument = steps[at]
-        depth += opcode.stack_effect(opcode.opmap[operation], argument)
-        if depth >= 1 or operation.startswith("STORE_"):
+        depth += _effect(steps[at])
+        if depth >= count or steps[at][0].startswith("STORE_"):
             return at
     return 0
+
+
+def _effect(step: tuple[str, int]) -> int:
+    return opcode.stack_effect(opcode.opmap[step[0]], step[1])
