@@ -1,4 +1,5 @@
 /** Everything that must hold: at each durable frame, now and then during the run, and at its end. */
+import { erasedKeyOf } from "../../src/actors/partition/state/client-message.ts";
 import type { SeededRandom } from "../../src/base/random.ts";
 import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
 import { envelopeParts } from "../../src/actors/message/envelope.ts";
@@ -27,7 +28,17 @@ const ROUNDING_MS = 100;
 /** Faults that end processes. */
 const CRASHES = ["kills", "powerLosses", "workerKills", "takeovers"] as const;
 
-const firstCommits = new WeakMap<PartitionProcessor, number>();
+const openings = new WeakMap<PartitionProcessor, ReturnType<typeof watchOpened>>();
+
+/** Returns the first committed frame, and collects the keys of retried messages. After its reply, the entry of one looks like any other. */
+function watchOpened({ frames, state: { clients } }: PartitionProcessor) {
+  const [retried, reopen] = [new Set<string>(), clients.reopen.bind(clients)];
+  clients.reopen = (message, nowMs) => {
+    retried.add(message.key).add(erasedKeyOf(message.key));
+    reopen(message, nowMs);
+  };
+  return { openedAt: frames.committedFrameNo, retried };
+}
 
 export interface ChecksPorts extends LedgerPorts {
   readonly swarm: Swarm;
@@ -99,10 +110,11 @@ export class Checks {
 
   committed(processor: PartitionProcessor): void {
     const { limits } = processor.ports;
-    const openedAt = firstCommits.get(processor) ?? processor.frames.committedFrameNo;
-    firstCommits.set(processor, openedAt);
-    // A recovery may have more ids, but none is accepted beyond the limit.
-    const accepted = clientIds(processor.state).filter(({ frame }) => frame > openedAt).length;
+    const { openedAt, retried } = openings.getOrInsertComputed(processor, watchOpened);
+    // A recovery and the retry of a dead letter may add more ids, but none is accepted beyond the limit.
+    const accepted = clientIds(processor.state).filter(
+      ({ frame, key }) => frame > openedAt && !retried.has(key),
+    ).length;
     promise(
       accepted <= limits.clientIdsMax,
       () => `${accepted} client ids of ${limits.clientIdsMax}`,
