@@ -507,6 +507,7 @@ export class Turns {
     const delayMs = backOffMs(actor, attempts);
     const retryAtMs = clock.servedMs() + delayMs;
     actor.phase = { kind: "backoff", retryAtMs };
+    if (isLast) this.keepForReplay(actor, message);
     this.whenWritable(actor, () => {
       if (!actor.agent.isEphemeral) {
         const { seq, logPosition } = message;
@@ -514,7 +515,9 @@ export class Turns {
         this.frames.writer.turnFailed({ ...failure, atMs: clock.nowMs() + delayMs });
       }
       this.state.turnFailed(actor, message, attempts);
-      if (isLast) this.abandon(actor, message, finalCode(code, this.state.clusterVersion), reason);
+      // In the same frame, because a crash between the two entries would give the message another attempt.
+      if (isLast)
+        this.writeDeadLetter(actor, message, finalCode(code, this.state.clusterVersion), reason);
       else this.host.backOff(actor, retryAtMs);
       if (message.isCrashSuspect) this.host.crashSuspects.hasResult(message);
     });
@@ -531,34 +534,52 @@ export class Turns {
 
   /** Makes the message a dead letter. The actor continues with its next message. */
   abandon(actor: Actor, message: PendingMessage, code: ErrorCode, reason: string): void {
-    const { flags, rootSeq } = message;
-    const isReplayed = (flags & FLAG_CANCEL) !== 0 && !actor.agent.isEphemeral;
-    if (isReplayed && sequenceOf(message.logPosition) < this.state.logFloor) this.move(message);
+    this.keepForReplay(actor, message);
     this.whenWritable(actor, () => {
-      // A deletion may have waited for space before this entry.
-      if (message.consumed) return;
-      const nowMs = this.host.clock.nowMs();
-      let entry = 0;
-      if (!actor.agent.isEphemeral) {
-        const { seq, logPosition, attempts } = message;
-        // A replay reads this entry like that of a turn, so it must be as long.
-        const text = isReplayed ? reason.padEnd(TURN_OVERHEAD_BYTES) : reason;
-        const failure = { seq, messagePosition: logPosition, attempts, code, reason: text };
-        entry = this.frames.position(this.frames.writer.deadLetter({ ...failure, atMs: nowMs }));
-      }
-      this.state.time.entryMs = this.host.clock.elapsedMs();
-      const endsHandler = actor.handlers.has(rootSeq);
-      const broken = abandonMessage(this.state, actor, message, { code, reason }, nowMs, entry);
-      this.mail.failures.answerFailure(message, code, reason);
-      this.notifyAsker(actor, broken);
-      if (endsHandler) this.mail.cancel(actor, rootSeq);
-      else if ((flags & FLAG_REPLY) !== 0)
-        this.mail.failures.replaceReply(actor, message, code, reason);
-      if (actor.phase.kind === "backoff") actor.phase = IDLE;
-      this.endStuck(actor);
-      this.wake(actor);
+      this.writeDeadLetter(actor, message, code, reason);
     });
   }
+
+  private keepForReplay(actor: Actor, message: PendingMessage): void {
+    const isBelowFloor = sequenceOf(message.logPosition) < this.state.logFloor;
+    if (isReplayed(actor, message) && isBelowFloor) this.move(message);
+  }
+
+  private writeDeadLetter(
+    actor: Actor,
+    message: PendingMessage,
+    code: ErrorCode,
+    reason: string,
+  ): void {
+    const { flags, rootSeq } = message;
+    // A deletion may have waited for space before this entry.
+    if (message.consumed) return;
+    const nowMs = this.host.clock.nowMs();
+    let entry = 0;
+    if (!actor.agent.isEphemeral) {
+      const { seq, logPosition, attempts } = message;
+      // A replay reads this entry like that of a turn, so it must be as long.
+      const text = isReplayed(actor, message) ? reason.padEnd(TURN_OVERHEAD_BYTES) : reason;
+      const failure = { seq, messagePosition: logPosition, attempts, code, reason: text };
+      entry = this.frames.position(this.frames.writer.deadLetter({ ...failure, atMs: nowMs }));
+    }
+    this.state.time.entryMs = this.host.clock.elapsedMs();
+    const endsHandler = actor.handlers.has(rootSeq);
+    const broken = abandonMessage(this.state, actor, message, { code, reason }, nowMs, entry);
+    this.mail.failures.answerFailure(message, code, reason);
+    this.notifyAsker(actor, broken);
+    if (endsHandler) this.mail.cancel(actor, rootSeq);
+    else if ((flags & FLAG_REPLY) !== 0)
+      this.mail.failures.replaceReply(actor, message, code, reason);
+    if (actor.phase.kind === "backoff") actor.phase = IDLE;
+    this.endStuck(actor);
+    this.wake(actor);
+  }
+}
+
+/** Whether a replay reads the message even though it becomes a dead letter. */
+function isReplayed(actor: Actor, message: PendingMessage): boolean {
+  return (message.flags & FLAG_CANCEL) !== 0 && !actor.agent.isEphemeral;
 }
 
 /**

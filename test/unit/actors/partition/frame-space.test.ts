@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { ShardDriver } from "../../../support/shard-driver.ts";
+import { lettersIn, ShardDriver } from "../../../support/shard-driver.ts";
 
 const module = (name: string) =>
   readFileSync(join(import.meta.dirname, "../../../agents/fixtures", name, "agent.wasm"));
@@ -105,5 +105,17 @@ test("a refused message of the NATS stream is settled, however little space the 
     });
     driver.settle();
     expect(driver.streamSettled, `${String(freeBytes)} bytes are free`).toEqual([1]);
+  }
+});
+
+test("a crash after the last failed attempt gives a message no further attempt, however little space the frame has", () => {
+  const hostile = { name: "hostile", wasm: module("hostile"), spec: "attemptsMax: 1" };
+  for (let bytes = 58_000; bytes < 62_000; bytes += 60) {
+    const driver = new ShardDriver([hostile, quiet], 1, { ...LIMITS, messageBytesMax: 70_000 });
+    driver.submit(driver.addressIn(0, "quiet"), "x".repeat(bytes));
+    framesUntil(driver, driver.submit(driver.addressIn(0, "hostile"), "trap"));
+    driver.restart();
+    driver.settle();
+    expect(lettersIn(driver), `after ${String(bytes)} bytes`).toMatchObject([{ attempts: 1 }]);
   }
 });
