@@ -31,8 +31,11 @@ const CRASHES = ["kills", "powerLosses", "workerKills", "takeovers"] as const;
 const openings = new WeakMap<PartitionProcessor, ReturnType<typeof watchOpened>>();
 
 /** Returns the first committed frame, and collects the keys of retried messages. After its reply, the entry of one looks like any other. */
-function watchOpened({ frames, state: { clients } }: PartitionProcessor) {
-  const [retried, reopen] = [new Set<string>(), clients.reopen.bind(clients)];
+function watchOpened({ frames, state }: PartitionProcessor) {
+  const { clients } = state;
+  // The recovery may have replayed the retry of a message that is still pending.
+  const pending = clientIds(state).filter(({ outcome }) => outcome === undefined);
+  const [retried, reopen] = [new Set(pending.map(({ key }) => key)), clients.reopen.bind(clients)];
   clients.reopen = (message, nowMs) => {
     retried.add(message.key).add(erasedKeyOf(message.key));
     reopen(message, nowMs);

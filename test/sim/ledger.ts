@@ -488,10 +488,12 @@ export class Ledger {
         const actor = actors.get(control.actor)!;
         // After a reset, only the key-value state is restored.
         const withoutMemory = actor.wasReset ? actor.beforeUpgrades : [];
-        actor.possible = [
+        const all = [
           ...actor.beforeUpgrades,
-          ...withoutMemory.map((each) => ({ ...each, turns: 0 })),
+          ...withoutMemory.map((one) => ({ ...one, turns: 0 })),
         ];
+        // With repeats, each upgrade and restore would double the list.
+        actor.possible = [...new Map(all.map((one) => [JSON.stringify(one), one])).values()];
         actor.wasReset = false;
         // The actor numbers its messages from an earlier number again, as after a removal.
         this.removed.add(agentOf(control.actor));
