@@ -149,7 +149,8 @@ export class FailureMail {
     if ((root.flags & FLAG_WANTS_REPLY) === 0 || (root.flags & FLAG_CLIENT) !== 0) return;
     const { state, frames } = this;
     const correlation = root.envelope.readBigUInt64LE(AT_CORRELATION);
-    frames.whenSpace(SMALL_ENTRY_BYTES, () => {
+    // Besides the reason, the envelope has two addresses and an id.
+    frames.whenSpace(2 * SMALL_ENTRY_BYTES, () => {
       const sendNo = state.nextSendNo++;
       const fields = answerFields(state, sendNo, sender, root);
       // These reasons come from an operator or from the message of another sender, so they stay in their namespace.

@@ -524,12 +524,12 @@ export class Turns {
   }
 
   /**
-   * Calls `write` when the open frame has space for two small entries. For an ephemeral actor, calls `write` at once,
+   * Calls `write` when the open frame has space for a failure, a dead letter and a cancellation. For an ephemeral actor, calls `write` at once,
    * because nothing is logged.
    */
   private whenWritable(actor: Actor, write: () => void): void {
     if (actor.agent.isEphemeral) write();
-    else this.frames.whenSpace(2 * SMALL_ENTRY_BYTES, write);
+    else this.frames.whenSpace(3 * SMALL_ENTRY_BYTES, write);
   }
 
   /** Makes the message a dead letter. The actor continues with its next message. */
@@ -566,10 +566,11 @@ export class Turns {
     this.state.time.entryMs = this.host.clock.elapsedMs();
     const endsHandler = actor.handlers.has(rootSeq);
     const broken = abandonMessage(this.state, actor, message, { code, reason }, nowMs, entry);
+    // First, because the failures could use up the reserved space.
+    if (endsHandler) this.mail.cancel(actor, rootSeq);
     this.mail.failures.answerFailure(message, code, reason);
     this.notifyAsker(actor, broken);
-    if (endsHandler) this.mail.cancel(actor, rootSeq);
-    else if ((flags & FLAG_REPLY) !== 0)
+    if (!endsHandler && (flags & FLAG_REPLY) !== 0)
       this.mail.failures.replaceReply(actor, message, code, reason);
     if (actor.phase.kind === "backoff") actor.phase = IDLE;
     this.endStuck(actor);
