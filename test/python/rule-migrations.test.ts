@@ -153,6 +153,10 @@ def title(key):
     if key.lower() not in a: a[key.lower()] = key.title()
     return a[key.lower()]
 def invite(m): totals[m["to"]] = 1 if m["by"] in totals else 2
+def follow(key, by): totals[key] = max(key, by in totals, key=bool)
+def label(key, is_long):
+    if key not in b: b.setdefault(key, "long" if is_long else "short")
+    return b[key]
 def after(key): totals[key] = totals.get(key[:-1], 0)
 class Names:
     memo = {}
@@ -181,10 +185,15 @@ test("a migration may fill memos and read cached results in which the actor has 
 });
 
 test("a migration may count a key that the actor lacks", () => {
-  const actor = actorAfter(MEMOS, "count('x'); pair(1, 2); title('X'); Names().upper('x')");
+  const actor = actorAfter(
+    MEMOS,
+    "count('x'); label('x', False); pair(1, 2); title('X'); Names().upper('x')",
+  );
   expect(
-    actor.upgrade(MEMOS + migrations("count('z'); pair(1, 2); title('X'); Names().upper('x')"))
-      .lost,
+    actor.upgrade(
+      MEMOS +
+        migrations("count('z'); label('y', True); pair(1, 2); title('X'); Names().upper('x')"),
+    ).lost,
   ).toEqual([]);
   expect(actor.run("totals")).toBe("{'x': 1, 'z': 1}");
 });
@@ -202,6 +211,7 @@ test("a dict is no memo if the actor's entries would have changed the result", (
     ["totals", "put('y', get('x'))"],
     ["totals", "join('y')"],
     ["totals", "after('xy')"],
+    ["totals", "follow('', 'x')"],
     ["totals", "invite({'by': 'x', 'to': 'y'})"],
     ["carts", "cart('x').append(1)"],
     ["carts", "v['out'].append(cart('empty'))"],

@@ -15,6 +15,7 @@ const lossesOf = async (change: string): Promise<unknown> =>
 test.each([
   ["the rest of a list", "const [, ...who] = [0, m.text]; byKey.set(1, «who[0]|who»)", "an array"],
   ["a longer tuple of dates", "rows.push([new Date(0), «|new Date(1), »new Date(2)])", "one of 3"],
+  ["a longer tuple with a symbol", `rows.push([Symbol.for("a"), «|"EUR", »5])`, "one of 3"],
   ["a longer tuple", `rows.push([m.text, «|"EUR", »5])`, "one of 3 instead of 2"],
   [
     "a list with a default",
@@ -83,12 +84,16 @@ test("the arguments of a method `add` say nothing about the fields of its object
 
 test("an object that stands for an enum keeps its numbers, and a table does not", async () => {
   const edited = (name: string) =>
-    upgraded([
-      `const rows = [], ${name} = { Inbox: 0, «Sent: 1|Junk: 1, Sent: 2, Trash: 99» };`,
-      `rows.push(${name}.Sent)`,
-      "0",
-    ]);
+    upgraded(
+      [
+        `const rows = [], ${name} = { Inbox: 0, «Sent: 1|Junk: 1, Sent: 2, Trash: 99» };`,
+        `rows.push(${name}.Sent)`,
+        "0",
+      ],
+      { renames: name.includes("Box") ? [rename("Folder", "Box")] : [] },
+    );
   await expect(edited("Folder")).rejects.toThrow("Folder.Sent from 1 to 2");
+  await expect(edited("«Folder|Box»")).rejects.toThrow("Folder.Sent from 1 to 2");
   expect((await edited("RANKS")).report!.lost).toEqual([]);
 });
 
@@ -101,8 +106,15 @@ test.each([
   expect(actor.report!.lost).toMatchObject([{ name: "rows", reason: "changed" }]);
 });
 
-test("the model that a row notes may be edited", async () => {
-  const top = `const rows = [], MODEL = «"small"|"large"»;`;
-  const actor = await upgraded([top, "rows.push({ model: MODEL })", "rows[0].model === MODEL"]);
-  expect(actor.report!.lost).toEqual([]);
-});
+test.each(["model", "modelId", "model_name"])(
+  "the %s that a row notes may be edited",
+  async (field) => {
+    const top = `const rows = [], MODEL = «"small"|"large"»;`;
+    const actor = await upgraded([
+      top,
+      `rows.push({ ${field}: MODEL })`,
+      `rows[0].${field} === MODEL`,
+    ]);
+    expect(actor.report!.lost).toEqual([]);
+  },
+);

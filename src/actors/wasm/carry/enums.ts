@@ -10,7 +10,9 @@ const SHOWN_MAX = 3;
 export function requireSameEnums({ first, next, names }: Sides, checksNames: boolean): void {
   const objects = [first, next].map(({ program }) => sourcesOf(program).numberedObjects);
   // The numbers need to be consecutive in only one of the versions.
-  const enums = new Set(objects.flat().flatMap(({ name, isEnum }) => (isEnum ? name : [])));
+  const enums = new Set(
+    objects.flat().flatMap(({ name, isEnum }) => (isEnum ? [name, names.renamed(name)] : [])),
+  );
   const [olds, members] = [first, next].map(({ program }, i) => [
     ...outlineOf(program).enums,
     ...objects[i]!.flatMap((one) => (checksNames && enums.has(one.name) ? one.members : [])),

@@ -2,7 +2,7 @@
 import { AUTHOR } from "../heap/heap.ts";
 import { CLASS } from "../heap/quickjs-layout.ts";
 import { type Form, plainForm } from "./expression-forms.ts";
-import type { Held, Ref } from "./items.ts";
+import { type Held, MARKS, type Ref } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import { type Place, placeName } from "./places.ts";
 import { IN_MIGRATION, variableOf } from "./report.ts";
@@ -58,6 +58,7 @@ export class FormChanges {
     const baseOf = (item: Ref): Ref | undefined => actor.chainOf(actor.prototypeOf(item)).at(-2);
     const isAlike = (item: Held): boolean =>
       typeof item === "number" &&
+      item % MARKS === 0 &&
       actor.classId(item) !== CLASS.date &&
       baseOf(item) === baseOf(items[0] as Ref);
     if (items.every(isAlike)) return undefined;

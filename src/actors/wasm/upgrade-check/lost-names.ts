@@ -24,7 +24,7 @@ const ASSIGNED = new RegExp(String.raw`(?<![\w$])(${WORD})["']?\]? ?[:=] ?${QUOT
 /** `Status.open` and `OPEN`. */
 const CONSTANT = new RegExp(String.raw`(?<![\w$.])(?:[A-Z]\w*\.(${WORD})|[A-Z][A-Z\d_]+\b)`, "g");
 /** Code tests such a field against a constant because that changes. */
-const STAMP = /(^|_)(model|version)$|[a-z](Model|Version)$/;
+const STAMP = /((^|_)(model|version)|[a-z](Model|Version))(Id|Name|_id|_name)?$/;
 const ACCESS = new RegExp(String.raw`(?<![\w$])${WORD}\.${WORD}(?![\w$(])`, "g");
 /** `{ name: …`, `{ name }`, `"name": …`, `a.name = …` and `a["name"] = …`. */
 const SET = new RegExp(

@@ -77,8 +77,11 @@ def _uses(code: CodeType, name: str) -> dict[int, _Use]:
             # One instruction may load the dict together with its key.
             names: list[Part] = [(one, 1) for one in loaded]
             if use == "CONTAINS_OP":
-                start = _start_of_operands(steps, at, 1 + (operation == "LOAD_ATTR")) if loaded[0] == name else at
+                count = 1 + (operation == "LOAD_ATTR")
+                start = _start_of_operands(steps, at, count) if loaded[0] == name else at
                 parts = [*_parts(code, steps[start:at]), *names[:-1]]
+                # The first instruction may also load a value of the expression before.
+                del parts[: max(0, sum(effect for _, effect in parts) - count)]
             else:
                 parts = [*names[loaded.index(name) + 1 :], *_parts(code, steps[at + 1 + is_method : end])]
             found[end] = _Use(use, _first_value(parts), at)
@@ -94,8 +97,10 @@ def _parts(code: CodeType, steps: list[tuple[str, int]]) -> Iterator[Part]:
 
 def _first_value(parts: list[Part]) -> list[Part]:
     """Leaves out further arguments, and the owner of the dict."""
-    depths = [*accumulate(effect for _, effect in parts)]
-    return parts[: max((at + 1 for at, depth in enumerate(depths) if depth == 1), default=0)]
+    depths = accumulate(effect for _, effect in parts)
+    # A jump that takes its condition from the stack is in the middle of a later argument.
+    ends = (at + 1 for at, depth in enumerate(depths) if depth == 1 and "POP_JUMP" not in str(parts[at][0]))
+    return parts[: max(ends, default=0)]
 
 
 def _start_of_operands(steps: list[tuple[str, int]], end: int, count: int) -> int:
