@@ -35,7 +35,8 @@ function watchOpened({ frames, state }: PartitionProcessor) {
   const { clients } = state;
   // The recovery may have replayed the retry of a message that is still pending.
   const pending = clientIds(state).filter(({ outcome }) => outcome === undefined);
-  const [retried, reopen] = [new Set(pending.map(({ key }) => key)), clients.reopen.bind(clients)];
+  const retried = new Set(pending.flatMap(({ key }) => [key, erasedKeyOf(key)]));
+  const reopen = clients.reopen.bind(clients);
   clients.reopen = (message, nowMs) => {
     retried.add(message.key).add(erasedKeyOf(message.key));
     reopen(message, nowMs);

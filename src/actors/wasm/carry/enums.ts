@@ -13,9 +13,10 @@ export function requireSameEnums({ first, next, names }: Sides, checksNames: boo
   const enums = new Set(
     objects.flat().flatMap(({ name, isEnum }) => (isEnum ? [name, names.renamed(name)] : [])),
   );
+  const isListed = (name: string): boolean => enums.has(name) || enums.has(names.renamed(name));
   const [olds, members] = [first, next].map(({ program }, i) => [
     ...outlineOf(program).enums,
-    ...objects[i]!.flatMap((one) => (checksNames && enums.has(one.name) ? one.members : [])),
+    ...objects[i]!.flatMap((one) => (checksNames && isListed(one.name) ? one.members : [])),
   ]) as [EnumMember[], EnumMember[]];
   const byName = Map.groupBy(members, ([name]) => name);
   const [changes, renames] = [[] as string[], [] as string[]];
