@@ -358,10 +358,11 @@ export class ShardDriver {
    * Delivers a message from another partition. `n` is the number of the message in the sequence between the two
    * partitions.
    */
-  relay(source: number, n: number, receiver: string, text: string): void {
+  relay(source: number, n: number, receiver: string, text: string, replyWith?: string): void {
     const packer = new Packer();
     const envelope = encodeEnvelope({
-      flags: 0,
+      flags: replyWith === undefined ? 0 : FLAG_WANTS_REPLY,
+      replyWith,
       id: `r-${String(n)}`,
       sender: "default/elsewhere/one",
       receiver,

@@ -149,8 +149,8 @@ export class FailureMail {
     if ((root.flags & FLAG_WANTS_REPLY) === 0 || (root.flags & FLAG_CLIENT) !== 0) return;
     const { state, frames } = this;
     const correlation = root.envelope.readBigUInt64LE(AT_CORRELATION);
-    // Besides the reason, the envelope has two addresses and an id.
-    frames.whenSpace(2 * SMALL_ENTRY_BYTES, () => {
+    // Besides the reason and two addresses, the failure repeats a field of the ask, which can be long.
+    frames.whenSpace(2 * SMALL_ENTRY_BYTES + envelopeParts(root.envelope, 0).content, () => {
       const sendNo = state.nextSendNo++;
       const fields = answerFields(state, sendNo, sender, root);
       // These reasons come from an operator or from the message of another sender, so they stay in their namespace.

@@ -524,7 +524,7 @@ export class Turns {
   }
 
   /**
-   * Calls `write` when the open frame has space for a failure, a dead letter and a cancellation. For an ephemeral actor, calls `write` at once,
+   * Calls `write` when the open frame has space for a failed turn, a dead letter and a cancellation. For an ephemeral actor, calls `write` at once,
    * because nothing is logged.
    */
   private whenWritable(actor: Actor, write: () => void): void {

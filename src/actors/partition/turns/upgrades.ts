@@ -251,12 +251,12 @@ export class Upgrades {
       wantedTimers(state, actor, false).length > 0 && passesTimers(actor.revision, revision);
     actor.blockingTimers = undefined;
     state.upgraded(actor, revision, parts, nowMs, hadHandlers);
+    // The new code has imported timers, but can set them only in a turn. This cancel message starts such a turn.
+    if (revision.importsTimers === true || hadTimers) mail.cancel(actor, ALL_HANDLERS);
     for (const { handler, code, reason } of broken) {
       mail.failures.sendFailure(actor.address, handler.root, code, reason);
       interruptStream(this.host, actor.address, handler.root);
     }
-    // The new code has imported timers, but can set them only in a turn. This cancel message starts such a turn.
-    if (revision.importsTimers === true || hadTimers) mail.cancel(actor, ALL_HANDLERS);
     turns.wake(actor);
     if (hadAnswers) this.host.crashSuspects.review();
   }

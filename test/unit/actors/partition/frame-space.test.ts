@@ -9,6 +9,7 @@ const module = (name: string) =>
 
 const busy = { name: "busy", wasm: module("sequence") };
 const quiet = { name: "quiet", wasm: module("echo") };
+const hostile = { name: "hostile", wasm: module("hostile"), spec: "attemptsMax: 1" };
 const LIMITS = { frameBytesMax: 64 * 1024, effectsBytesMax: 32 * 1024 };
 const KIB = "x".repeat(1024);
 
@@ -109,7 +110,6 @@ test("a refused message of the NATS stream is settled, however little space the 
 });
 
 test("a crash after the last failed attempt gives a message no further attempt, however little space the frame has", () => {
-  const hostile = { name: "hostile", wasm: module("hostile"), spec: "attemptsMax: 1" };
   for (let bytes = 58_000; bytes < 62_000; bytes += 60) {
     const driver = new ShardDriver([hostile, quiet], 1, { ...LIMITS, messageBytesMax: 70_000 });
     driver.submit(driver.addressIn(0, "quiet"), "x".repeat(bytes));
@@ -118,4 +118,11 @@ test("a crash after the last failed attempt gives a message no further attempt, 
     driver.settle();
     expect(lettersIn(driver), `after ${String(bytes)} bytes`).toMatchObject([{ attempts: 1 }]);
   }
+});
+
+test("the failure of an ask with a long replyWith waits for enough space", () => {
+  const driver = new ShardDriver([hostile], 2, LIMITS);
+  driver.relay(1, 1, driver.addressIn(0, "hostile"), "trap", "x".repeat(40_000));
+  driver.settle();
+  expect(lettersIn(driver)).toMatchObject([{ code: "AGENT_TRAPPED" }]);
 });
