@@ -358,7 +358,7 @@ export class ShardDriver {
    * Delivers a message from another partition. `n` is the number of the message in the sequence between the two
    * partitions.
    */
-  relay(source: number, n: number, receiver: string, text: string, replyWith?: string): void {
+  relay(source: number, n: number, receiver: string, text: string, replyWith?: Uint8Array): void {
     const packer = new Packer();
     const envelope = encodeEnvelope({
       flags: replyWith === undefined ? 0 : FLAG_WANTS_REPLY,

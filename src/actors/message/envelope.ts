@@ -55,7 +55,10 @@ interface EnvelopeHead {
   readonly correlation?: bigint | undefined;
 }
 
-interface EnvelopeBody extends Readonly<Partial<Record<TextField, string | undefined>>> {
+/** A field that is copied from another envelope stays in bytes, because decoding invalid UTF-8 would lengthen it. */
+type FieldValue = string | Uint8Array | undefined;
+
+interface EnvelopeBody extends Readonly<Partial<Record<TextField, FieldValue>>> {
   readonly performative?: string | undefined;
   readonly contentType?: string | undefined;
   readonly content: Uint8Array;
@@ -122,8 +125,9 @@ function encodeExtensions(
   contentType: number,
 ): Uint8Array {
   const parts: Uint8Array[] = [];
-  const add = (tag: number, text: string | undefined): void => {
-    if (text !== undefined) parts.push(extension(tag, utf8.encode(text)));
+  const add = (tag: number, value: FieldValue): void => {
+    if (value === undefined) return;
+    parts.push(extension(tag, typeof value === "string" ? utf8.encode(value) : value));
   };
   for (const name of TEXT_FIELDS) add(ENVELOPE_FIELDS[name].tag, fields[name]);
   if (performative === OTHER) add(TAG_PERFORMATIVE, fields.performative);

@@ -178,7 +178,7 @@ interface AnswerFields {
   readonly id: string;
   readonly sender: string;
   readonly receiver: string;
-  readonly inReplyTo: string | undefined;
+  readonly inReplyTo: Uint8Array | undefined;
 }
 
 /** Returns the fields by which the sender of a message recognises an answer. */
@@ -194,7 +194,7 @@ export function answerFields(
     id: messageIdOf(state.idPrefix, sendNo),
     sender,
     receiver: envelope.toString("latin1", parts.sender, parts.receiver),
-    inReplyTo: replyWith?.toString() ?? envelope.toString("utf8", parts.id, parts.sender),
+    inReplyTo: replyWith ?? envelope.subarray(parts.id, parts.sender),
   };
 }
 

@@ -122,7 +122,7 @@ export class HttpMail {
       const envelope = encodeEnvelope({
         ...answerFields(this.state, sendNo, ask.actor.address, root),
         flags: FLAG_CLIENT,
-        conversationId: conversation?.toString(),
+        conversationId: conversation,
         performative: "part",
         contentType: "text/plain",
         content: bytes,

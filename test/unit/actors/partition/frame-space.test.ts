@@ -121,8 +121,11 @@ test("a crash after the last failed attempt gives a message no further attempt, 
 });
 
 test("the failure of an ask with a long replyWith waits for enough space", () => {
-  const driver = new ShardDriver([hostile], 2, LIMITS);
-  driver.relay(1, 1, driver.addressIn(0, "hostile"), "trap", "x".repeat(40_000));
-  driver.settle();
-  expect(lettersIn(driver)).toMatchObject([{ code: "AGENT_TRAPPED" }]);
+  // The second is not valid UTF-8.
+  for (const fill of ["x", 0xff]) {
+    const driver = new ShardDriver([hostile], 2, LIMITS);
+    driver.relay(1, 1, driver.addressIn(0, "hostile"), "trap", Buffer.alloc(40_000, fill));
+    driver.settle();
+    expect(lettersIn(driver)).toMatchObject([{ code: "AGENT_TRAPPED" }]);
+  }
 });
