@@ -43,8 +43,8 @@ export function interruptStream(host: Writer, actor: string, root: RootMessage):
   if ((root.flags & FLAG_CLIENT) === 0) return;
   const { envelope } = root;
   const { sender, receiver, extensions, content } = envelopeParts(envelope, 0);
-  const stream = findExtension(envelope, extensions, content, TAG_REPLY_WITH)?.toString();
-  if (stream?.startsWith(STREAM_PREFIX) !== true) return;
+  const stream = findExtension(envelope, extensions, content, TAG_REPLY_WITH);
+  if (stream?.toString().startsWith(STREAM_PREFIX) !== true) return;
   write(host, {
     sender: actor,
     receiver: envelope.toString("latin1", sender, receiver),
