@@ -41,6 +41,7 @@ import { Placer } from "./placer.ts";
 import type { Root } from "./places.ts";
 import { Replacements } from "./replacements.ts";
 import { Report } from "./report.ts";
+import { refusePassedIds } from "./row-numbers.ts";
 import type { TopVariable } from "./scopes.ts";
 import { select, type Selection } from "./selection.ts";
 import type { Sides } from "./sides.ts";
@@ -167,12 +168,14 @@ function build(
     builder.boxed(migrations.answer(args.map((at) => builder.load(at)))),
   );
   const isMigrating = to.migrations.length > from.migrations.length;
+  const hasData = (): boolean => report.kept.size > 0 || request.hasState === true;
   if (isMigrating || variables.all.some(({ parked }) => parked)) migrations.holdFirstValues();
   keepChance(sides, manifests);
   takeEqualAssignments(sides, parts);
   carryTombstones(sides, parts);
   placer.run();
   refuseSplitAliases(sides, parts);
+  if (hasData()) refusePassedIds(sides, manifests, isMigrating);
   copier.finish();
   variables.takeParked();
   for (const ref of manifests.random) oldView.restore(writes.numberOf(ref)!, false);
@@ -191,8 +194,7 @@ function build(
     losses.forgetRemovedFields();
   }
   variables.settle(migrations.bindings);
-  if (!isMigrating && (report.kept.size > 0 || request.hasState === true))
-    requireSameEnums(sides, request.checksNames !== false);
+  if (!isMigrating && hasData()) requireSameEnums(sides, request.checksNames !== false);
   builder.allowCollection();
   copier.instances.finish();
   const blocked = carryTimers(sides, parts, request);

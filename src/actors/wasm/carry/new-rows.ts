@@ -8,7 +8,7 @@ import { variableOf } from "./report.ts";
 import { contentOf } from "./rows.ts";
 import type { Sides } from "./sides.ts";
 
-const ID_FIELD = /^(id|key|slug|sku)$/;
+export const ID_FIELD = /^(id|key|slug|sku)$/;
 const PROMPT_ROLE = /^(system|developer|SystemMessage)$/;
 
 /** Takes a list that handlers have only appended to. Returns the problem of putting its new first items before theirs, if there is one. */

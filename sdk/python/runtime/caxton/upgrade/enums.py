@@ -198,9 +198,14 @@ def _renamed_enum(names: set[str], old_names: Container[str]) -> Any:
     return next((cls for cls in added if 2 * len(names & cls.__members__.keys()) > len(names)), None)
 
 
+def uses_state() -> bool:
+    """Whether the actor may have key-value state, which is out of sight here."""
+    return any(operation == "LOAD_ATTR" and not is_of_self for _, operation, _, is_of_self in _loads(["state"]))
+
+
 def _maybe_stored(values: set[str], kept: list[str]) -> set[str]:
-    """Returns those of the values that the actor may have stored. Key-value state is out of sight here."""
-    if not values or any(operation == "LOAD_ATTR" and not is_of_self for _, operation, _, is_of_self in _loads(["state"])):
+    """Returns those of the values that the actor may have stored."""
+    if not values or uses_state():
         return values
     texts = {value for value in values if value[0] in "'\""}
     numbers = {value for value in values if value[0] in "-0123456789"}

@@ -14,6 +14,7 @@ from .inner import wrapper_labels
 from .memos import fingerprints
 from .overlap import tested_names
 from .records import FORMAT
+from .row_numbers import numbered_rows
 from .shapes import ABSENT, LEAF, MAPPING, NAMED, OBJECT, SEQUENCE, attributes_of, is_immutable, items_of, shapes
 from .stored_forms import read_uses
 from .successors import first_fields
@@ -61,6 +62,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "idle": [numbers[one] for one in everything if one in idle and one.get() is idle[one] and is_immutable(idle[one])],
         "paths": paths,
         "tested": sorted(tested_names()),
+        "numbered": [(numbers[one], rows) for one in everything if (rows := numbered_rows(one, changes.get(one, ())))],
         "members": members_with_values(),
         "constants": structured_members([one for one in everything if not changed.isdisjoint((one, *one.links))]),
         "forms": uses.sites,

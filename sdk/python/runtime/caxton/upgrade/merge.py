@@ -84,6 +84,8 @@ class Merge:
         self.orphans: list[tuple[Place, list[str]]] = []
         # Lists that stay as handlers have left them, because an edit has no clear position there. The text says why.
         self.missed_edits: list[tuple[Place, str]] = []
+        # Numbers that handlers have raised, and the edit too, with their old and new first values.
+        self.counters: list[tuple[Place, int, int]] = []
         # By the name of a variable: the place of its first reference to an edited first object, and that object.
         self.edited_references: dict[str, tuple[Place, Any]] = {}
         # Ids of the first objects of dropped variables. Stored references follow their edits.
@@ -154,6 +156,7 @@ class Merge:
 
     def _slot(self, slots: Slots, key: Any, ours: Any, base: Any, theirs: Any, place: Place, holder: Pair | None = None) -> None:
         """Takes a slot that the actor has. Each of the other two values may be ABSENT."""
+        self.note_counter(ours, base, theirs, place)
         is_unwritten = self.base.is_unwritten(ours, base) and not self._is_stuck(ours)
         if is_unwritten and not (place.is_whole and self.base.is_edited(base, theirs)):
             slots.unwritten.add(key)
@@ -178,6 +181,10 @@ class Merge:
                 self.missed_edits += [] if self._is_from_migration(ours, place) else [(place, ADVANCED)]
             elif has_parts(ours) and base is not ABSENT:
                 self.later(partial(self._replacements.extend, ours, base, theirs, place))
+
+    def note_counter(self, ours: Any, base: Any, theirs: Any, place: Place) -> None:
+        if type(ours) is type(base) is type(theirs) is int and 0 <= base < min(ours, theirs) and not place.is_kept:
+            self.counters.append((place, base, theirs))
 
     def _note_choice(self, slots: Slots, key: Any, ours: Any, theirs: Any) -> None:
         """Takes a written slot. It may refer to the object of the top level that the new code has there anyway."""

@@ -129,6 +129,8 @@ class Import:
             self._old[names[at]].has_ids = True
         for at, label in header.get("wrappers", ()):
             self._old[names[at]].label = label
+        for at, rows in header.get("numbered", ()):
+            self._old[names[at]].numbered = rows
         for at in header.get("idle", ()):
             self._old[names[at]].is_idle = True
         for at in header.get("drawn", ()):

@@ -108,6 +108,7 @@ class Replacements:
             value, inner = read(key), place.at(step(key))
             if value is ABSENT or has_parts(key) or key == "__pydantic_fields_set__":
                 continue
+            merge.note_counter(value, first, theirs.get(key), inner)
             if key not in theirs:
                 merge.orphans.append((inner, [place.path + step(one) for one in gained if type(one) is type(key) is str]))
             elif shapes[type(value)].kind > NAMED:

@@ -1,0 +1,118 @@
+/** Ids that the top level takes from a counter or from positions. */
+import { expect, test } from "vitest";
+import { filesOf, type Program, upgraded } from "./edited-programs.ts";
+import { build, shown } from "./versions.ts";
+
+const PAGES = `const first = [make("home")«|, make("help")»], own = [];`;
+const pages = (top: string): Program => [top + PAGES, `own.push(make("own"))`, "[first, own]"];
+
+const COUNTERS: Record<string, readonly [name: string, Program]> = {
+  "a variable": ["next", pages("let next = 0; const make = (title) => ({ id: next++, title });")],
+  "a variable that is raised first": [
+    "last",
+    pages("let last = 0; const make = (title) => ({ id: `page-${++last}`, title });"),
+  ],
+  "a closure": ["make", pages("const make = ((n) => (title) => ({ id: n++, title }))(1);")],
+  "a private field": [
+    "ids",
+    pages(`class Ids { #n = 0; take() { return this.#n++; } }
+      const ids = new Ids(), make = (title) => ({ key: ids.take(), title });`),
+  ],
+  "an object that is replaced": [
+    "state",
+    pages(
+      "let state = { n: 0 }; const make = (title) => (state = { n: state.n + 1 }, { id: state.n, title });",
+    ),
+  ],
+  "the keys of a Map": [
+    "next",
+    [
+      `let next = 0; const all = new Map(), add = (title) => all.set(next++, title); «|add("help");»`,
+      `add("own")`,
+      "all",
+    ],
+  ],
+  "a number that the author raises with the rows": [
+    "next",
+    [
+      `const first = [{ id: 1 }«|, { id: 2 }»], other = [{ id: 2 }], own = []; let next = «2|3»;`,
+      "own.push({ id: next++ })",
+      "[first, other, own]",
+    ],
+  ],
+};
+
+test.each(Object.entries(COUNTERS))(
+  "a new first row is refused if handlers have taken its id from %s",
+  async (_, [name, program]) => {
+    expect((await upgraded(program)).report!.lost).toMatchObject([
+      { name, reason: "value", detail: expect.stringContaining("may count ids") as string },
+    ]);
+    expect((await upgraded(program, { keep: [name] })).report!.lost).toEqual([]);
+  },
+);
+
+test("a migration moves the ids of handlers out of the way", async () => {
+  const [top, ...rest] = COUNTERS["a variable"]![1];
+  const migration = `«|export const migrations = [{ name: "a", run(v) { v.next++; for (const row of v.own) row.id++; } }];»`;
+  const actor = await upgraded([top + migration, ...rest]);
+  const ids = (shown(actor, "go") as { id: number }[][]).flat().map(({ id }) => id);
+  expect([actor.report!.lost, ids]).toEqual([[], [0, 1, 2, 3]]);
+});
+
+test.each([
+  ["let n = «1|100»; const rows = [{ id: 1 }];", "n++", 2],
+  ["let n = «1|2»; const rows = [«|{ id: 3 }»];", "n++", 2],
+  ["let n = «2|3»; const rows = [«|{ id: 2 }»];", "n--", 1],
+  ["let n = 0; const rows = [{ id: n++ }«|, { id: n++ }»];", "", 2],
+])("an edit that gives no id twice is accepted: %s", async (top, change, expected) => {
+  const actor = await upgraded([top, change, "rows && n"]);
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], expected]);
+});
+
+const TITLES = `[«|"jam", »"tea", "rye"]`;
+const TABLES = {
+  "a counter": `let n = 0; const items = ${TITLES}.map((title) => ({ id: n++, title })), title = (id) => items.find((one) => one.id === id).title;`,
+  "keys of a Map": `const items = new Map(${TITLES}.entries()), title = (id) => items.get(id);`,
+  "keys of an object": `const items = { ...${TITLES}.map((title) => ({ title })) }, title = (id) => items[id].title;`,
+};
+
+test.each(Object.entries(TABLES))(
+  "an edit that passes an id to another row is refused: %s",
+  async (_, table) => {
+    const program = [`${table} const cart = [];`, "cart.push(0)", "cart.map(title)"] as const;
+    expect((await upgraded(program)).report!.lost).toMatchObject([
+      { name: "items", reason: "changed", detail: expect.stringContaining("a stored 0") as string },
+    ]);
+    const kept = await upgraded(program, { keep: ["items"] });
+    const back = kept.upgrade(await build(filesOf(program, 0)), {
+      isRollback: true,
+      keep: ["items"],
+    });
+    const followed = await upgraded(program, { drop: ["items"] });
+    expect([kept, back, followed].map((one) => [one.report!.lost, shown(one)])).toEqual([
+      [[], ["tea"]],
+      [[], ["tea"]],
+      [[], ["jam"]],
+    ]);
+    expect((await upgraded([table, "", "title(0)"])).report!.lost).toEqual([]);
+  },
+);
+
+test("a migration of the stored ids settles that, unless the table has data", async () => {
+  const top = `${TABLES["a counter"]} let chosen;
+    «|export const migrations = [{ name: "a", run(v) { v.chosen++; } }];»`;
+  const actor = await upgraded([top, "chosen = 0", "title(chosen)"]);
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], "tea"]);
+  const withData = await upgraded([top, "chosen = 0; items[0].sold = 1", "0"]);
+  expect(withData.report!.lost).toMatchObject([{ name: "items" }]);
+});
+
+test.each([
+  `[{ id: "model-«4|5»", title: "smart" }, { id: "model-3", title: "fast" }]`,
+  `[«|{ id: 9, title: "jam" }, »{ id: 1, title: "«tea|green tea»" }]`,
+  `[{ id: 1, unit: "kg" }, { id: 2, unit: "«g|kg»" }]`,
+])("an edit that passes no id is accepted: %s", async (rows) => {
+  const actor = await upgraded([`const rows = ${rows}; let n = 0;`, "n++", "rows"]);
+  expect(actor.report!.lost).toEqual([]);
+});
