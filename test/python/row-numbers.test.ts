@@ -1,13 +1,13 @@
 /** Ids that the top level of a Python agent takes from a counter or from positions. */
 import { expect, test } from "vitest";
-import { actorAfter } from "./guest.ts";
+import { actorAfter, rename } from "./guest.ts";
 
 const FINE = { lost: [], notes: [] };
 
 test("a new first row is refused if handlers have taken its id from a counter", () => {
   const version = (titles: string) => `
 import dataclasses
-last, state, replaced, pages = 0, {"next": 1}, {"n": 0}, {}
+last, state, replaced, pages = -1, {"next": 1}, {"n": 0}, {}
 @dataclasses.dataclass
 class Row:
     key: str
@@ -30,7 +30,7 @@ def make(title):
 first, own = [make(title) for title in [${titles}]], []`;
   const actor = actorAfter(version("'home'"), "own.append(make('own'))");
   const [next, keep] = [version("'home', 'help'"), ["last", "replaced", "state", "take.n"]];
-  const refused = actor.upgrade(next).lost.filter(({ detail }) => detail?.includes("may count"));
+  const refused = actor.upgrade(next).lost.filter(({ detail }) => detail?.includes("a counter"));
   expect(refused.map(({ name }) => name).toSorted()).toEqual(keep);
   expect(actor.upgrade(next, { keep }).lost).toEqual([]);
 });
@@ -55,11 +55,11 @@ migrations = [move]`;
 test("an edit that gives no id twice, and passes none, is accepted", () => {
   const actor = actorAfter(
     `up, down, idle = 1, 200, 200
-rows = [{"id": 1, "title": "tea"}, {"id": "model-4", "title": "smart"}]`,
+rows = [{"id": 1, "title": "tea"}, {"id": "model-4", "title": "smart"}, {"id": "model-3", "title": "fast"}]`,
     "global up, down; up += 1; down -= 1",
   );
   const next = `up, down, idle = 100, 201, 201
-rows = [{"id": 200, "title": "jam"}, {"id": 1, "title": "green tea"}, {"id": "model-500", "title": "smart"}]`;
+rows = [{"id": 200, "title": "jam"}, {"id": 1, "title": "green tea"}, {"id": "model-5", "title": "smart"}, {"id": "model-4", "title": "fast"}]`;
   expect(actor.upgrade(next)).toMatchObject(FINE);
   expect(actor.run("up, down, idle")).toBe("(2, 199, 201)");
 });
@@ -68,7 +68,8 @@ test.each([
   ["[{'id': at, 'title': one} for at, one in enumerate(TITLES)]", "items[cart[0]]['title']"],
   ["tuple(Item(*one) for one in enumerate(TITLES))", "items[cart[0]].title"],
   ["dict(enumerate(TITLES))", "items[cart[0]]"],
-  ["{at: {'title': one} for at, one in enumerate(TITLES)}", "items[cart[0]]['title']"],
+  ["{str(at): one for at, one in enumerate(TITLES)}", "items[str(cart[0])]"],
+  ["{at: {'id': at, 'title': one} for at, one in enumerate(TITLES)}", "items[cart[0]]['title']"],
 ])("an edit that passes an id to another row is refused: %s", (table, shown) => {
   const version = (titles: string) => `
 import collections
@@ -93,4 +94,31 @@ cart, items = [], ${table.replace("TITLES", `[${titles}]`)}`;
     "'jam'",
     "'tea'",
   ]);
+});
+
+test("a table with another name needs its rename before it can be kept", () => {
+  const actor = actorAfter("cart, items = [], dict(enumerate('bc'))", "cart.append(0)");
+  const next = "cart, goods = [], dict(enumerate('abc'))";
+  expect(actor.upgrade(next, { keep: ["items"] }).lost).toMatchObject([{ reason: "gone" }]);
+  expect(actor.upgrade(next, { ...rename("items", "goods"), keep: ["goods"] }).lost).toEqual([]);
+  expect(actor.run("goods[cart[0]]")).toBe("'b'");
+});
+
+test("a large table fits the default memory, and a shift in it is seen", () => {
+  const version = (first: number) =>
+    `log, rows = [], [{"id": f"r{at}", "title": f"t{n}"} for at, n in enumerate(range(${String(first)}, 20000))]`;
+  const actor = actorAfter(version(0), "log.append('r7')");
+  expect(actor.upgrade(version(0))).toMatchObject(FINE);
+  expect(actor.upgrade(version(1)).lost).toMatchObject([{ name: "rows", reason: "changed" }]);
+});
+
+test("the search for ids runs no code of the author, and takes odd values", () => {
+  const program = `
+class Point:
+    def __init__(self, x): self.x = x
+    def __eq__(self, other): return self.x == other.x
+    def __hash__(self): return self.x
+class Row(list): _fields = None
+log, odd = [], [{1: {Point(0): "wall"}}, Row([1]), {"key": 1 << 16384, 1 << 16384: "", "id": "a²"}]`;
+  expect(actorAfter(program, "log.append(1)").upgrade(program)).toMatchObject(FINE);
 });

@@ -1,7 +1,7 @@
 /** Ids that the top level takes from a counter or from positions. */
 import { expect, test } from "vitest";
 import { filesOf, type Program, upgraded } from "./edited-programs.ts";
-import { build, shown } from "./versions.ts";
+import { build, rename, shown } from "./versions.ts";
 
 const PAGES = `const first = [make("home")«|, make("help")»], own = [];`;
 const pages = (top: string): Program => [top + PAGES, `own.push(make("own"))`, "[first, own]"];
@@ -10,7 +10,7 @@ const COUNTERS: Record<string, readonly [name: string, Program]> = {
   "a variable": ["next", pages("let next = 0; const make = (title) => ({ id: next++, title });")],
   "a variable that is raised first": [
     "last",
-    pages("let last = 0; const make = (title) => ({ id: `page-${++last}`, title });"),
+    pages("let last = -1; const make = (title) => ({ id: `page-${++last}`, title });"),
   ],
   "a closure": ["make", pages("const make = ((n) => (title) => ({ id: n++, title }))(1);")],
   "a private field": [
@@ -35,7 +35,7 @@ const COUNTERS: Record<string, readonly [name: string, Program]> = {
   "a number that the author raises with the rows": [
     "next",
     [
-      `const first = [{ id: 1 }«|, { id: 2 }»], other = [{ id: 2 }], own = []; let next = «2|3»;`,
+      `const first = [{ id: 1 }«|, { id: 2 }»], other = [{ id: 2 }], own = []; let next = «2|100»;`,
       "own.push({ id: next++ })",
       "[first, other, own]",
     ],
@@ -46,7 +46,7 @@ test.each(Object.entries(COUNTERS))(
   "a new first row is refused if handlers have taken its id from %s",
   async (_, [name, program]) => {
     expect((await upgraded(program)).report!.lost).toMatchObject([
-      { name, reason: "value", detail: expect.stringContaining("may count ids") as string },
+      { name, reason: "value", detail: expect.stringContaining("a counter of ids") as string },
     ]);
     expect((await upgraded(program, { keep: [name] })).report!.lost).toEqual([]);
   },
@@ -61,9 +61,10 @@ test("a migration moves the ids of handlers out of the way", async () => {
 });
 
 test.each([
-  ["let n = «1|100»; const rows = [{ id: 1 }];", "n++", 2],
+  ["let n, last = «1|100»; const rows = [{ id: 1 }];", "n = ++last", 2],
   ["let n = «1|2»; const rows = [«|{ id: 3 }»];", "n++", 2],
   ["let n = «2|3»; const rows = [«|{ id: 2 }»];", "n--", 1],
+  ["let n = «1|10»; const rows = [{ id: 1 }«|, { id: 2, line3: '' }»];", "n += 3", 4],
   ["let n = 0; const rows = [{ id: n++ }«|, { id: n++ }»];", "", 2],
 ])("an edit that gives no id twice is accepted: %s", async (top, change, expected) => {
   const actor = await upgraded([top, change, "rows && n"]);
@@ -73,6 +74,9 @@ test.each([
 const TITLES = `[«|"jam", »"tea", "rye"]`;
 const TABLES = {
   "a counter": `let n = 0; const items = ${TITLES}.map((title) => ({ id: n++, title })), title = (id) => items.find((one) => one.id === id).title;`,
+  "keys that the rows repeat, beside a table with the same texts": `const same = { 0: { title: "tea" }, 1: { title: "rye" } },
+    items = new Map(${TITLES}.map((title, id) => [id, { id, title }])), title = (id) => same && items.get(id).title;`,
+  "ids with a prefix": `const items = ${TITLES}.map((title, i) => ({ id: "p" + i, title })), title = (i) => items.find(({ id }) => id === "p" + i).title;`,
   "keys of a Map": `const items = new Map(${TITLES}.entries()), title = (id) => items.get(id);`,
   "keys of an object": `const items = { ...${TITLES}.map((title) => ({ title })) }, title = (id) => items[id].title;`,
 };
@@ -82,7 +86,11 @@ test.each(Object.entries(TABLES))(
   async (_, table) => {
     const program = [`${table} const cart = [];`, "cart.push(0)", "cart.map(title)"] as const;
     expect((await upgraded(program)).report!.lost).toMatchObject([
-      { name: "items", reason: "changed", detail: expect.stringContaining("a stored 0") as string },
+      {
+        name: "items",
+        reason: "changed",
+        detail: expect.stringContaining("would change its meaning") as string,
+      },
     ]);
     const kept = await upgraded(program, { keep: ["items"] });
     const back = kept.upgrade(await build(filesOf(program, 0)), {
@@ -99,6 +107,15 @@ test.each(Object.entries(TABLES))(
   },
 );
 
+test("a table with another name needs its rename before it can be kept", async () => {
+  const top = `const «items|goods» = ${TITLES}.map((title, id) => ({ id, title })), cart = [];`;
+  const program = [top, "cart.push(0)", "«items|goods»[cart[0]].title"] as const;
+  const unnamed = await upgraded(program, { keep: ["items"] });
+  expect(unnamed.report!.lost).toMatchObject([{ name: "items", reason: "gone" }]);
+  const kept = await upgraded(program, { renames: [rename("items", "goods")], keep: ["goods"] });
+  expect([kept.report!.lost, shown(kept)]).toEqual([[], "tea"]);
+});
+
 test("a migration of the stored ids settles that, unless the table has data", async () => {
   const top = `${TABLES["a counter"]} let chosen;
     «|export const migrations = [{ name: "a", run(v) { v.chosen++; } }];»`;
@@ -109,8 +126,9 @@ test("a migration of the stored ids settles that, unless the table has data", as
 });
 
 test.each([
-  `[{ id: "model-«4|5»", title: "smart" }, { id: "model-3", title: "fast" }]`,
+  `[{ id: "model-«4|5»", title: "smart" }, { id: "model-«3|4»", title: "fast" }]`,
   `[«|{ id: 9, title: "jam" }, »{ id: 1, title: "«tea|green tea»" }]`,
+  `{ 1: "low", 2: "«other|unknown»" }, topics = { 1: "bills"«|, 3: "other"» }; globalThis.topics = topics`,
   `[{ id: 1, unit: "kg" }, { id: 2, unit: "«g|kg»" }]`,
 ])("an edit that passes no id is accepted: %s", async (rows) => {
   const actor = await upgraded([`const rows = ${rows}; let n = 0;`, "n++", "rows"]);

@@ -8,7 +8,7 @@ import { type Held, type Item, type Ref, type Slot, slotsById } from "./items.ts
 import { twinRowsIn } from "./new-rows.ts";
 import { type Place, pathOf, placeIn, placeName } from "./places.ts";
 import { variableOf } from "./report.ts";
-import { refuseTakenNumbers } from "./row-numbers.ts";
+import { refuseTakenIds } from "./row-numbers.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
 
@@ -50,7 +50,7 @@ export class Replacements {
           first.objects.show(was) === actor.show(now);
         if (isEqual && fresh !== undefined && !this.#edits.isSame(was, fresh)) this.#note(place);
         if (typeof was === "object" && typeof now === "object" && typeof fresh === "object")
-          refuseTakenNumbers(this.#sides, place, was, now, fresh);
+          refuseTakenIds(this.#sides, place, was, now, fresh);
         continue;
       }
       const number = first.index.numbers.get(was)!;

@@ -7,112 +7,143 @@ import type { Manifests } from "./manifests.ts";
 import { isOwn } from "./names.ts";
 import { ID_FIELD } from "./new-rows.ts";
 import type { Objects } from "./objects.ts";
-import { type Place, placeIn } from "./places.ts";
+import { type Place, placeIn, placeName } from "./places.ts";
 import { IN_MIGRATION, variableOf } from "./report.ts";
 import type { Sides } from "./sides.ts";
 
 /** An id field or a key in a first state. */
-interface Numbered {
+interface Row {
+  readonly variable: string;
   readonly holder: Ref;
   readonly slotId: string;
   /** Such as `7` or `page-7`. */
   readonly id: string;
   readonly number: number;
-  /** The other texts of the row. "" if it has none, or if its key names it. */
-  readonly label: string;
+  /** The string fields by which another version finds the row. "" if it is not looked for. */
+  readonly texts: string;
+}
+
+interface RowEdits {
+  /** The new rows with ids that the old version has used less often. */
+  readonly gained: readonly Row[];
+  /** The old rows that get the id of another row, or leave theirs to one, with their new ids. */
+  readonly passed: readonly (readonly [Row, string])[];
 }
 
 const NUMBERED_ID = /^\D{0,20}(\d{1,15})$/;
-const NUMBER = /^(?:number|bigint):(\d+)$/;
+const INTEGER = /^(?:number|bigint):(-?\d+)$/;
+const COUNTER_NAME = /next|last|seq|serial|counter|id$/i;
+const IN_ROLLBACK = "Roll back with --restore, or deploy the earlier code as a new version";
 
-const known = new WeakMap<FirstState, readonly Numbered[]>();
-const moves = new WeakMap<FirstState, WeakMap<FirstState, (readonly [Numbered, Numbered])[]>>();
+const known = new WeakMap<FirstState, WeakMap<FirstState, RowEdits>>();
 
 /** Takes the values of a written slot. If handlers count on from its first value, the new top level must not have used those numbers. */
-export function refuseTakenNumbers(
-  { first, actor, next, report }: Sides,
+export function refuseTakenIds(
+  sides: Sides,
   place: Place,
   was: Plain,
   now: Plain,
   fresh: Plain,
 ): void {
-  const [from, to] = [Number(digitsOf(first.objects, was)), Number(digitsOf(next.objects, fresh))];
-  if (!(to > from && Number(digitsOf(actor, now)) > from) || place.root.origin !== AUTHOR) return;
-  const [old, rows] = [first, next].map((state) =>
-    Map.groupBy(
-      numberedIn(state).filter(({ number }) => number >= from && number <= to),
-      ({ id }) => id,
-    ),
-  );
-  const taken = rows!.keys().find((id) => rows!.get(id)!.length > (old!.get(id)?.length ?? 0));
+  const { first, actor, next, names, report } = sides;
+  const [start, end] = [integerIn(first.objects, was), integerIn(next.objects, fresh)];
+  if (!(end > start && integerIn(actor, now) > start) || place.root.origin !== AUTHOR) return;
+  // A number with another name is a counter only if it has stopped at the highest id.
+  const lowest = COUNTER_NAME.test(placeName(place)) ? start : end - 1;
+  const taken = editsOf(sides).gained.find(({ number }) => number >= lowest && number <= end);
   if (taken === undefined) return;
-  const text = `may count ids, and the edit gives the id ${taken} to a new first row, so a handler's row would have it too. Give the new row an id that the counter never reaches. If it counts no such ids, list ${variableOf(place)} in spec.upgrade.keep. Or else`;
+  const fix = names.changes.isRollback
+    ? IN_ROLLBACK
+    : `Give the new row an id that the counter never reaches. If it is no counter of such ids, list ${variableOf(place)} in spec.upgrade.keep`;
+  const text = `seems to be a counter of ids, and the edit gives the id ${taken.id} to a new first row, so a handler's row would have it too. ${fix}. To renumber the actor's data`;
   report.conflict(place, text + IN_MIGRATION);
 }
 
 /** Call it if the actor has data, because that may have the ids. Any migration settles this for a table without data. */
-export function refusePassedIds(
-  { first, next, writes, report }: Sides,
-  manifests: Manifests,
-  isMigrating: boolean,
-): void {
-  const passed = moves
-    .getOrInsert(first, new WeakMap())
-    .getOrInsertComputed(next, () => passedIds(numberedIn(first), next));
-  for (const [{ holder, slotId, id }, row] of passed) {
+export function refusePassedIds(sides: Sides, manifests: Manifests, isMigrating: boolean): void {
+  const { first, writes, pairs, names, report } = sides;
+  for (const [{ holder, slotId, id }, newId] of editsOf(sides).passed) {
     const number = first.index.numbers.get(holder)!;
     const ref = writes.refOf(number);
     // The edit does not arrive in what handlers have replaced.
     if (ref === 0 || writes.changes.get(number)?.written.has(slotId) === true) continue;
     const slot = slotsById(first.objects.read(holder)).get(slotId);
     const place = placeIn(writes.placeOf(number), ref, slot);
-    const isSettled = isMigrating && !report.kept.has(variableOf(place));
-    if (isSettled || place.root.origin !== AUTHOR || manifests.isDropped(place)) continue;
-    const text = `is the id of a row that has the id ${row.id} in the new code, so a stored ${id} would change its meaning. Add rows at the end, or give them their old ids`;
-    report.conflict(place, text);
+    const [name, { origin, variable }] = [variableOf(place), place.root];
+    const isSettled = isMigrating && !report.kept.has(name);
+    if (isSettled || origin !== AUTHOR || manifests.isDropped(place)) continue;
+    const fix = names.changes.isRollback
+      ? IN_ROLLBACK
+      : "Give the rows their old ids, or convert the stored ids in a migration. If the table has no data and no actor has stored its ids, dropOnce it";
+    const text = `changes from ${id} to ${newId} in the new code, so a stored ${id} would change its meaning. ${fix}`;
+    // `keep` can't hold back a table that has no successor.
+    if (variable === undefined || pairs.successors.has(variable.id)) report.conflict(place, text);
+    else report.lose({ name, reason: "gone" });
   }
 }
 
-/** Returns the old and the new form of each row that has got the id of another row, or has left its id to one. */
-function passedIds(old: readonly Numbered[], next: FirstState): (readonly [Numbered, Numbered])[] {
-  const [before, after] = [old, old.length === 0 ? [] : numberedIn(next)].map((rows) => {
-    const labelled = rows.filter(({ label }) => label !== "");
-    return {
-      ids: new Set(labelled.map(({ id }) => id)),
-      byLabel: Map.groupBy(labelled, ({ label }) => label),
-    };
-  });
-  return [...before!.byLabel].flatMap(([label, [was, ...twins]]) => {
-    const [row, ...others] = after!.byLabel.get(label) ?? [];
-    if (row === undefined || twins.length + others.length > 0 || row.id === was!.id) return [];
-    return before!.ids.has(row.id) || after!.ids.has(was!.id) ? [[was!, row] as const] : [];
+function editsOf({ first, next }: Sides): RowEdits {
+  return known.getOrInsert(first, new WeakMap()).getOrInsertComputed(next, () => {
+    const [old, fresh] = [rowsIn(first.objects), rowsIn(next.objects)];
+    const [before, after] = [old, fresh].map((rows) => Map.groupBy(rows, ({ id }) => id));
+    const isGained = ({ id }: Row): boolean =>
+      after!.get(id)!.length > (before!.get(id)?.length ?? 0);
+    return { gained: fresh.filter(isGained), passed: passedIds(old, fresh) };
   });
 }
 
-function numberedIn(state: FirstState): readonly Numbered[] {
-  return known.getOrInsertComputed(state, ({ objects }) => {
-    const found: Numbered[] = [];
-    const variables = objects.scopes.variables().filter(isOwn);
-    const due = new Set(variables.map(({ cell }) => cell));
+function passedIds(old: readonly Row[], fresh: readonly Row[]): RowEdits["passed"] {
+  const keyOf = ({ variable, id, texts }: Row): string => `${variable}\0${id}\0${texts}`;
+  const only = (rows: readonly Row[], others: readonly Row[]): Row[] => {
+    const keys = new Set(others.map(keyOf));
+    return rows.filter((row) => row.texts !== "" && !keys.has(keyOf(row)));
+  };
+  const [removed, added] = [only(old, fresh), only(fresh, old)];
+  const [oldIds, newIds] = [removed, added].map((rows) => new Set(rows.map(({ id }) => id)));
+  const byTexts = Map.groupBy(added, ({ texts }) => texts);
+  const tables = new Set(fresh.map(({ variable }) => variable));
+  // An id such as `gpt-4` is a name, because no series begins with `gpt-1` here.
+  const prefixOf = ({ id }: Row): string => id.replace(/\d+$/, "");
+  const series = new Set(["", ...old.filter(({ number }) => number <= 1).map(prefixOf)]);
+  return removed.flatMap((row) => {
+    const isInTable = ({ variable }: Row): boolean =>
+      variable === row.variable || !tables.has(row.variable);
+    const ids = new Set(
+      byTexts
+        .get(row.texts)
+        ?.filter(isInTable)
+        .map(({ id }) => id),
+    );
+    const [id = row.id] = ids.size === 1 ? ids : [];
+    const isPassed = id !== row.id && (oldIds!.has(id) || newIds!.has(row.id));
+    return isPassed && series.has(prefixOf(row)) ? [[row, id] as const] : [];
+  });
+}
+
+function rowsIn(objects: Objects): Row[] {
+  const [found, seen] = [[] as Row[], new Set<Ref>()];
+  for (const { cell, name: variable = "" } of objects.scopes.variables().filter(isOwn)) {
+    const due = [cell];
     for (const holder of due) {
-      if (holdsNoData(objects.originOf(holder) ?? "")) continue;
+      if (seen.has(holder) || holdsNoData(objects.originOf(holder) ?? "")) continue;
+      seen.add(holder);
       const item = objects.read(holder);
-      for (const ref of refsOf(item)) due.add(ref);
+      for (const ref of refsOf(item)) due.push(ref);
       for (const [slotId, { kind, name, key, value }] of slotsById(item)) {
         const isField = kind === "field" && ID_FIELD.test(name);
         const held = isField ? value : key;
-        const id = held === undefined ? name : (objects.text(held) ?? digitsOf(objects, held));
-        const digits = kind === "cell" ? undefined : NUMBERED_ID.exec(id ?? "")?.[1];
-        if (id === undefined || digits === undefined) continue;
-        const label = isField || id === digits ? labelOf(objects, isField ? holder : value) : "";
-        found.push({ holder, slotId, id, number: Number(digits), label });
+        const id = held === undefined ? name : idIn(objects, held);
+        const digits = kind === "cell" ? undefined : NUMBERED_ID.exec(id)?.[1];
+        if (digits === undefined) continue;
+        const texts = isField || id === digits ? textsOf(objects, isField ? holder : value) : "";
+        found.push({ variable, holder, slotId, id, number: Number(digits), texts });
       }
     }
-    return found;
-  });
+  }
+  return found;
 }
 
-function labelOf(objects: Objects, row: Held): string {
+function textsOf(objects: Objects, row: Held): string {
   if (typeof row !== "number") return objects.text(row) ?? "";
   return objects
     .read(row)
@@ -120,6 +151,11 @@ function labelOf(objects: Objects, row: Held): string {
     .join("\0");
 }
 
-function digitsOf(objects: Objects, held: Held): string | undefined {
-  return typeof held === "number" ? undefined : NUMBER.exec(objects.show(held))?.[1];
+function idIn(objects: Objects, held: Held): string {
+  return objects.text(held) ?? (integerIn(objects, held) >= 0 ? `${integerIn(objects, held)}` : "");
+}
+
+/** NaN if it is none. */
+function integerIn(objects: Objects, held: Held): number {
+  return typeof held === "number" ? NaN : Number(INTEGER.exec(objects.show(held))?.[1]);
 }

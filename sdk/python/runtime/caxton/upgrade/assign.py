@@ -21,7 +21,7 @@ from .packages import is_known
 from .pairs import Pair, Place, Slots
 from .report import Report
 from .retyped import misfit_of_global
-from .row_numbers import Row, refuse_reused_ids
+from .row_numbers import Row, RowEdits
 from .shapes import ABSENT, COMPOSITE, MAPPING, NAMED, is_immutable, items_of, shapes
 from .side_effects import Effects, refuse_overwritten
 from .successors import ANY_CLASS, ANY_FUNCTION, guess_new_field, guess_successor, may_have_successor
@@ -50,8 +50,8 @@ class Old:
         self.first_name = ""
         # Its entry in `inner.wrapper_labels`, if it has one.
         self.label = ""
-        # The result of `row_numbers.numbered_rows`.
-        self.numbered: list[Row] = []
+        # The result of `row_numbers.numbered_rows`, if the old code has exported it.
+        self.rows: list[Row] | None = None
         self.base = ABSENT
 
     def has_data(self, value: Any, base: Base, ignored: Container[int] = ()) -> bool:
@@ -99,8 +99,10 @@ class Assignment:
         merge = self._merge(targets, replaced, stale)
         refuse_overwritten(effects, [targets[key] for key in self._written(changed)], merge.pairs.values())
         parked = self._account(targets, changed, merge)
-        numbered = {key: one.numbered for key, one in old.items()}
-        refuse_reused_ids(numbered, merge, self._report, lambda key: self._is_named(key, self._keep + self._drop))
+        rows = {key: one.rows for key, one in old.items() if one.rows is not None}
+        edits = RowEdits(rows or None, merge, self._report, self._is_rollback)
+        edits.refuse_taken_ids()
+        edits.refuse_passed_ids(targets, partial(self._is_named, names=self._keep), partial(self._is_named, names=self._drop))
         survey = Survey(merge, self._classes, self._drop, self._is_rollback)
         self._settle(merge, survey, effects)
         for key in parked:

@@ -62,7 +62,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "idle": [numbers[one] for one in everything if one in idle and one.get() is idle[one] and is_immutable(idle[one])],
         "paths": paths,
         "tested": sorted(tested_names()),
-        "numbered": [(numbers[one], rows) for one in everything if (rows := numbered_rows(one, changes.get(one, ())))],
+        "rows": [numbered_rows(one, changes.get(one, ())) for one in everything],
         "members": members_with_values(),
         "constants": structured_members([one for one in everything if not changed.isdisjoint((one, *one.links))]),
         "forms": uses.sites,

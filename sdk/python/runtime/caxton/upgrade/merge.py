@@ -84,7 +84,7 @@ class Merge:
         self.orphans: list[tuple[Place, list[str]]] = []
         # Lists that stay as handlers have left them, because an edit has no clear position there. The text says why.
         self.missed_edits: list[tuple[Place, str]] = []
-        # Numbers that handlers have raised, and the edit too, with their old and new first values.
+        # The places of numbers that both handlers and the edit have raised, with their old and new first values.
         self.counters: list[tuple[Place, int, int]] = []
         # By the name of a variable: the place of its first reference to an edited first object, and that object.
         self.edited_references: dict[str, tuple[Place, Any]] = {}
@@ -183,7 +183,7 @@ class Merge:
                 self.later(partial(self._replacements.extend, ours, base, theirs, place))
 
     def note_counter(self, ours: Any, base: Any, theirs: Any, place: Place) -> None:
-        if type(ours) is type(base) is type(theirs) is int and 0 <= base < min(ours, theirs) and not place.is_kept:
+        if type(ours) is type(base) is type(theirs) is int and -1 <= base < min(ours, theirs) and not place.is_kept:
             self.counters.append((place, base, theirs))
 
     def _note_choice(self, slots: Slots, key: Any, ours: Any, theirs: Any) -> None:

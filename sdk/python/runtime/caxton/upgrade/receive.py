@@ -129,8 +129,8 @@ class Import:
             self._old[names[at]].has_ids = True
         for at, label in header.get("wrappers", ()):
             self._old[names[at]].label = label
-        for at, rows in header.get("numbered", ()):
-            self._old[names[at]].numbered = rows
+        for name, rows in zip(names, header.get("rows", ()), strict=False):
+            self._old[name].rows = rows
         for at in header.get("idle", ()):
             self._old[names[at]].is_idle = True
         for at in header.get("drawn", ()):

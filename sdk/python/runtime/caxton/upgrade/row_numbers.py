@@ -3,104 +3,144 @@
 import re
 from binascii import crc32
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Container, Iterable, Iterator
+from heapq import nlargest
+from itertools import islice
 from typing import Any
 
 from . import initial
 from .enums import uses_state
+from .keys import last_name, name_of
 from .merge import Merge
 from .pairs import Place
 from .report import Report
-from .shapes import MAPPING, OBJECT, content_of, entries_of, shapes, split
+from .shapes import MAPPING, OBJECT, content_of, shapes
 from .variable import Variable
 
-# An id such as "7" or "page-7", and a digest of the other texts of its row. That is 0 if it has none, or if its key names it.
-Row = tuple[str, int]
+# The number in an id, the text before it, and a checksum of the string fields by which another version finds the row. The
+# checksum is 0 if the row is not looked for.
+Row = tuple[int, str, int]
+_Test = Callable[[str], bool]
 
+# Bounds the memory for a large table. Its highest ids suffice, because an inserted or removed row shifts all later ones.
+_ROWS_MAX = 500
 _ID_FIELDS = ("id", "key", "slug", "sku")
-_NUMBERED_ID = re.compile(r"\D{0,20}(\d{1,15})")
-_TAKEN = (
-    " may count ids, and the edit gives the id {} to a new first row, so a handler's row would have it too. Give the new row"
-    " an id that the counter never reaches. If it counts no such ids, list {} in spec.upgrade.keep. Or else: convert it in a"
-    " migration"
-)
-_PASSED = (
-    " has a row with the id {0} that has the id {1} in the new code, so a stored {0} would change its meaning. Add rows at the"
-    " end, or give them their old ids"
+_NUMBERED_ID = re.compile(r"(\D{0,20})(\d{1,15})")
+_COUNTER_NAME = re.compile("next|last|seq|serial|counter|id$", re.IGNORECASE)
+_IN_ROLLBACK = "Roll back with --restore, or deploy the earlier code as a new version"
+_TAKEN = " seems to be a counter of ids, and the edit gives the id {} to a new first row, so a handler's row would have it too"
+_IF_TAKEN = "Give the new row an id that the counter never reaches. If it is no counter of such ids, list {} in spec.upgrade.keep"
+_PASSED = " has an id that changes from {0} to {1} in the new code, so a stored {0} would change its meaning"
+_IF_PASSED = (
+    "Give the rows their old ids, or convert the stored ids in a migration. If the table has no data and no actor has stored"
+    " its ids, dropOnce it"
 )
 
 
 def numbered_rows(variable: Variable, changed: Iterable[tuple[Any, list[Any]]] = ()) -> list[Row]:
     """Returns the id fields and keys of the first value. `changed` is the result of `Variable.changed_objects`."""
-    if variable.is_of_package:
-        return []
-    contents = {id(value): (value, variable.contents[start:end]) for value, start, end in variable.spans()}
+    return [] if variable.is_of_package else nlargest(_ROWS_MAX, _rows(variable, changed))
+
+
+def _rows(variable: Variable, changed: Iterable[tuple[Any, list[Any]]]) -> Iterator[Row]:
     # An edit does not arrive in what handlers have replaced, so such a row can't pass its id.
-    gone = set() if variable.get() is variable.initial else {*contents}
+    gone = set() if variable.get() is variable.initial else {id(variable.initial)}
     for value, before in changed:
-        gone |= contents.keys() & {*map(id, before)} - {*map(id, content_of(value))}
-    rows = []
-    for value, content in contents.values():
-        if id(value) in gone:
-            gone.update(map(id, content))
-        fields = _fields(value, content)
-        for key, part in fields.items():
-            if type(key) is int and key >= 0:
-                texts = _fields(*contents[id(part)]) if id(part) in contents else {"": part}
-                rows.append((str(key), 0 if id(value) in gone or id(part) in gone else _digest(texts)))
-            elif type(key) is str and key in _ID_FIELDS:
-                if type(part) in (int, str) and _NUMBERED_ID.fullmatch(str(part)):
-                    rows.append((str(part), 0 if id(value) in gone else _digest(fields)))
-            elif type(key) is str and key[-1:].isdigit() and _NUMBERED_ID.fullmatch(key):
-                rows.append((key, 0))
-    return rows
+        gone |= {*map(id, before)}.difference(map(id, content_of(value)))
+    for value, start, end in variable.spans():
+        content, is_gone = variable.contents[start:end], id(value) in gone
+        gone.update(map(id, content) if is_gone else ())
+        for key, part in _fields(value, content):
+            is_field = type(key) is str and key in _ID_FIELDS
+            if (found := _split_id(part if is_field else key)) is None:
+                continue
+            if is_gone or (not is_field and (found[1] or id(part) in gone)):
+                yield *found, 0
+            elif is_field:
+                yield *found, _checksum(_fields(value, content))
+            else:
+                is_row = shapes[type(part)].kind in (MAPPING, OBJECT) or isinstance(part, tuple)
+                yield *found, _checksum(_fields(part, content_of(part)) if is_row else [("", part)])
 
 
-def _fields(value: Any, content: list[Any]) -> dict[Any, Any]:
+def _split_id(value: Any) -> tuple[int, str] | None:
+    if type(value) is int:
+        return (value, "") if 0 <= value < 10**15 else None
+    found = _NUMBERED_ID.fullmatch(value) if type(value) is str and value[-1:].isdigit() else None
+    return found and (int(found[2]), found[1])
+
+
+def _fields(value: Any, content: list[Any]) -> Iterable[tuple[Any, Any]]:
+    """Builds no dict, because that would run the author's `__hash__`."""
     shape = shapes[type(value)]
     if not content or shape.is_definition:
-        return {}
-    attributes, items = split(content)
-    if shape.kind == MAPPING:
-        return entries_of(items)
-    return attributes if shape.kind == OBJECT else dict(zip(getattr(type(value), "_fields", ()), items, strict=False))
+        return ()
+    start = 1 + 2 * content[0]
+    if shape.kind in (MAPPING, OBJECT):
+        start, end = (start, len(content)) if shape.kind == MAPPING else (1, start)
+        return zip(islice(content, start, end), islice(content, (start + end) // 2, end), strict=False)
+    names = getattr(type(value), "_fields", None)
+    return zip(names, islice(content, start, None), strict=False) if type(names) is tuple else ()
 
 
-def _digest(fields: dict[Any, Any]) -> int:
-    texts = [part for key, part in fields.items() if type(part) is str and key not in _ID_FIELDS]
+def _checksum(fields: Iterable[tuple[Any, Any]]) -> int:
+    texts = [part for key, part in fields if type(part) is type(key) is str and key not in _ID_FIELDS]
     return crc32("\0".join(texts).encode(errors="replace"))
 
 
-def refuse_reused_ids(numbered: dict[str, list[Row]], merge: Merge, report: Report, is_listed: Callable[[str], bool]) -> None:
-    """Takes the rows of the old variables. `is_listed` tells whether the manifest keeps or drops one."""
-    old = [row for rows in numbered.values() for row in rows]
-    new = [row for one in initial.variables for row in numbered_rows(one)] if old or merge.counters else []
-    for place, start, end in merge.counters:
-        if place.name not in report.migrated and (taken := _taken_id(old, new, start, end)):
-            merge.conflicts.append(("value", place, _TAKEN.format(taken, place.name)))
-    passed = dict(_passed_ids(old, new))
-    for key, rows in numbered.items() if passed and (report.kept or uses_state()) else ():
-        # Any migration settles this for a table without data.
-        is_migrated = key in report.migrated or (bool(report.migrations) and key not in report.kept)
-        row = next((row for row in rows if row in passed), None)
-        if row and not is_migrated and not is_listed(key):
-            merge.conflicts.append(("changed", Place(key), _PASSED.format(row[0], passed[row])))
+class RowEdits:
+    """Compares the rows of the two first states."""
 
+    def __init__(self, old: dict[str, list[Row]] | None, merge: Merge, report: Report, is_rollback: bool) -> None:
+        """`old` has the rows by variable. Earlier releases export none."""
+        self._merge, self._report, self._is_rollback = merge, report, is_rollback
+        self._knows_old = old is not None
+        self._old = [(key, row) for key, rows in (old or {}).items() for row in rows]
+        variables = initial.variables if self._old or merge.counters else ()
+        self._new = [(one.name, row) for one in variables for row in numbered_rows(one)]
 
-def _taken_id(old: list[Row], new: list[Row], start: int, end: int) -> str | None:
-    """Takes the old and the new first value of a counter. Returns an id between them that the new top level has used."""
-    gained = Counter(name for name, _ in new) - Counter(name for name, _ in old)
-    return next((name for name in gained if start <= int(_NUMBERED_ID.sub(r"\1", name)) <= end), None)
+    def refuse_taken_ids(self) -> None:
+        """If handlers count on from a first value, the new top level must not have used those numbers."""
+        gained = Counter(row[:2] for _, row in self._new) - Counter(row[:2] for _, row in self._old)
+        for place, start, end in self._merge.counters:
+            # A number with another name is a counter only if it has stopped at the highest id.
+            lowest = start if self._knows_old and _COUNTER_NAME.search(last_name(name_of(place.path))) else end - 1
+            taken = next((f"{prefix}{number}" for number, prefix in gained if lowest <= number <= end), None)
+            if taken and place.name not in self._report.migrated:
+                fix = _IN_ROLLBACK if self._is_rollback else _IF_TAKEN.format(place.name)
+                text = f"{_TAKEN.format(taken)}. {fix}. To renumber the actor's data: convert it in a migration"
+                self._merge.conflicts.append(("value", place, text))
 
+    def refuse_passed_ids(self, successors: Container[str], is_kept: _Test, is_dropped: _Test) -> None:
+        """Any migration settles this for a table without data."""
+        report, passed = self._report, dict(self._passed())
+        for key, text in passed.items() if passed and (report.kept or uses_state()) else ():
+            if is_dropped(key) or key in report.migrated or (report.migrations and key not in report.kept):
+                continue
+            if key not in successors:
+                # `keep` can't hold back such a table.
+                report.lose(key, "gone")
+            elif not is_kept(key):
+                fix = _IN_ROLLBACK if self._is_rollback else _IF_PASSED
+                self._merge.conflicts.append(("changed", Place(key), f"{text}. {fix}"))
 
-def _passed_ids(old: list[Row], new: list[Row]) -> Iterator[tuple[Row, str]]:
-    """Yields each old row that has got the id of another row, or has left its id to one, with its new id."""
-    (before, old_ids), (after, new_ids) = ((_by_digest(rows), {name for name, digest in rows if digest}) for rows in (old, new))
-    for digest, name in before.items():
-        if after.get(digest, name) != name and (after[digest] in old_ids or name in new_ids):
-            yield (name, digest), after[digest]
-
-
-def _by_digest(rows: list[Row]) -> dict[int, str]:
-    counts = Counter(digest for _, digest in rows)
-    return {digest: name for name, digest in rows if digest and counts[digest] == 1}
+    def _passed(self) -> Iterator[tuple[str, str]]:
+        """Yields the variable of each old row that gets the id of another row, or leaves its id to one."""
+        old, new = {*self._old}, {*self._new}
+        removed = [(key, row) for key, row in self._old if row[2] and (key, row) not in new]
+        added = [(key, row) for key, row in new - old if row[2]]
+        old_ids, new_ids = ({row[:2] for _, row in rows} for rows in (removed, added))
+        tables = {key for key, _ in new}
+        # By table and checksum. "" stands for any table.
+        places: dict[tuple[str, int], set[tuple[int, str]]] = {}
+        for key, row in added:
+            for table in (key, ""):
+                places.setdefault((table, row[2]), set()).add(row[:2])
+        # An id such as `gpt-4` is a name, because no series begins with `gpt-1` here. A large table lacks its beginning.
+        counts = Counter(prefix for _, (_, prefix, _) in old)
+        series = {"", *(prefix for _, (number, prefix, _) in old if number <= 1 or 2 * counts[prefix] >= _ROWS_MAX)}
+        for key, (number, prefix, checksum) in removed:
+            was, ids = (number, prefix), places.get((key if key in tables else "", checksum), ())
+            for now in ids if len(ids) == 1 and prefix in series else ():
+                if now != was and (now in old_ids or was in new_ids):
+                    yield key, _PASSED.format(f"{prefix}{number}", f"{now[1]}{now[0]}")
