@@ -154,7 +154,7 @@ function remedies(
       at: "spec.upgrade.rename",
       message: `has no new name for ${missing.join(", ")}`,
       hint: missing.every((name) => Object.hasOwn(settings.rename ?? {}, name))
-        ? "A rename acts only in the deployment that adds it. Deploy the old code without the line, and then the new code with it. If a rolled-back version has left data under the new name, combine the two in a migration instead."
+        ? "A rename acts only in the deployment that adds it. If an earlier one has added it, deploy the old code without the line, and then the new code with it. It can't rename a key of a Map, move a field to another class, or take a name that has data: use a migration then."
         : `After a rename, ${pasteLine(settings, line)}`,
     });
   }

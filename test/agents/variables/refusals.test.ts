@@ -270,6 +270,15 @@ const REFUSED: Record<string, Refusal> = {
     { keep: ["rows"] },
     ["a", "mine"],
   ],
+  "a static field that moves to the base class": [
+    "class Tool { «|static calls = 0» } class Mail extends Tool { «static calls = 0|» }",
+    "Mail.calls++",
+    "Mail.calls",
+    "Mail",
+    "only inherits this field",
+    { keep: ["Mail"] },
+    1,
+  ],
   "the form of the members of a Set": [
     "const tags = new Set();",
     `tags.add(«"a"|{ name: "a" }»)`,

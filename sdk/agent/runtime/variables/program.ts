@@ -60,6 +60,11 @@ export const program = Object.assign(restoring, {
   changeHidden(id: number): void {
     if (program.loading === 0) changedHidden.add(id);
   },
+  /** Undoes what the bundler has done to the name of a function or class. */
+  rename(code: { name: unknown }, given: string, value: string): void {
+    if (Object.getOwnPropertyDescriptor(code, "name")?.value === given)
+      Object.defineProperty(code, "name", { value });
+  },
   proxy(proxy: object): object {
     (proxies.made ??= new WeakSet()).add(proxy);
     return proxy;

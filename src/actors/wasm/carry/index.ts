@@ -27,6 +27,7 @@ import {
   loadersOf,
   objectsOf,
 } from "./first-states.ts";
+import { requireSameNames } from "./function-names.ts";
 import type { Held } from "./items.ts";
 import { Losses } from "./losses.ts";
 import { Manifests } from "./manifests.ts";
@@ -194,7 +195,10 @@ function build(
     losses.forgetRemovedFields();
   }
   variables.settle(migrations.bindings);
-  if (!isMigrating && hasData()) requireSameEnums(sides, request.checksNames !== false);
+  if (!isMigrating && hasData()) {
+    requireSameEnums(sides, request.checksNames !== false);
+    requireSameNames(sides, request.hasState === true);
+  }
   builder.allowCollection();
   copier.instances.finish();
   const blocked = carryTimers(sides, parts, request);

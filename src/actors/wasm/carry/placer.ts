@@ -308,7 +308,7 @@ export class Placer {
 
   /** Takes a field with data that the new first value lacks. If that has new fields, one of them has probably taken its place. */
   #leaveField({ gained, fresh }: Edit, place: Place, target: Word): void {
-    const { names, next, actor } = this.#sides;
+    const { names, next, actor, report } = this.#sides;
     const { manifests, losses, owners } = this.#parts;
     const slot = place.step as Slot;
     const { objects } = next;
@@ -317,14 +317,19 @@ export class Placer {
       ({ value }) =>
         isEmpty(value) || isMethod === (typeof value === "number" && objects.isCode(value)),
     );
-    const isMember = [
+    const namesakes = [
       fresh,
       ...objects.chainOf(fresh.prototype).map((one) => objects.read(one)),
-    ].some(({ slots }) => slots.some(({ name, kind }) => name === slot.name && kind === "getter"));
+    ].flatMap(({ slots }) => slots.filter(({ name }) => name === slot.name));
+    const isMember = namesakes.some(({ kind }) => kind === "getter");
     if (names.changes.isRollback || manifests.isKept(place) || owners.of(place) !== undefined)
       return;
     const isStatic = actor.isCode(place.holder!);
     if (added.length === 0 && !isMember && !isStatic && slot.key === undefined) return;
+    if (isStatic && !isMember && slot.key === undefined && namesakes.length > 0) {
+      report.conflict(place, "has data, and the new class only inherits this field");
+      return;
+    }
     const isOfClass = actor.originOf(place.holder!) === AUTHOR;
     const owner = isOfClass ? names.renamed(manifests.ownersOf(place)[0]!) : pathOf(place.parent!);
     losses.ofField(

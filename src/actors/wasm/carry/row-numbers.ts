@@ -48,9 +48,13 @@ export function refuseTakenIds(
   const { first, actor, next, names, report } = sides;
   const [start, end] = [integerIn(first.objects, was), integerIn(next.objects, fresh)];
   if (!(end > start && integerIn(actor, now) > start) || place.root.origin !== AUTHOR) return;
-  // A number with another name is a counter only if it has stopped at the highest id.
-  const lowest = COUNTER_NAME.test(placeName(place)) ? start : end - 1;
-  const taken = editsOf(sides).gained.find(({ number }) => number >= lowest && number <= end);
+  const isNamed = COUNTER_NAME.test(placeName(place));
+  // A number with another name is a counter only if it has stopped at the highest id, and that is no key such as `v2`.
+  const taken = editsOf(sides).gained.find(
+    ({ id, number, texts }) =>
+      number <= end &&
+      (isNamed ? number >= start : number >= end - 1 && (texts !== "" || /^\d/.test(id))),
+  );
   if (taken === undefined) return;
   const fix = names.changes.isRollback
     ? IN_ROLLBACK

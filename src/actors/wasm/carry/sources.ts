@@ -58,7 +58,9 @@ export class Sources {
   readonly flattened: (readonly [field: string, keys: ReadonlySet<string>])[] = [];
   /** The names that the author's files have after a dot. */
   readonly members = new Set<string>();
-  /** Those of them that are on the left of an assignment operator. */
+  /** The names before `.name`. */
+  readonly nameOwners = new Set<string>();
+  /** The members that are on the left of an assignment operator. */
   readonly assignedMembers = new Set<string>();
   /** The assigned members, and the fields of object literals and classes. */
   readonly setFields = new Set<string>();
@@ -92,6 +94,8 @@ export class Sources {
       this.storedForms.add(inBundle);
       if (node.type === "AssignmentExpression" && isNamedMember(node.left))
         this.assignedMembers.add(nameOf(node.left));
+      if (node.type === "MemberExpression" && nameOf(node) === "name")
+        this.nameOwners.add(nameOf(node.object));
       if (isNamedMember(node)) this.members.add(nameOf(node));
       else if (inBundle.length > 0) this.firstUses.add(inBundle);
     });

@@ -44,6 +44,27 @@ def replace_ids(variables: list[Variable], by_id: set[str]) -> list[Variable]:
     return [*found]
 
 
+def with_stored_hashes(variables: list[Variable]) -> list[Variable]:
+    """Returns the variables with objects that have stored a hash of their class. That is computed from its address."""
+    codes = (code for code in own_codes() if "hash" in code.co_names and {"__class__", "type"} & {*code.co_names})
+    storing = {code.co_qualname.rpartition(".")[0] for code in codes if _stores_hash(code)}
+    found = []
+    for variable in variables if storing else ():
+        objects: dict[int, Any] = {}
+        for _ in _collections(variable.get(), objects):
+            pass
+        classes = {type(one) for one in objects.values()}
+        found += [variable] * any(base.__qualname__ in storing for cls in classes for base in cls.__mro__)
+    return found
+
+
+def _stores_hash(code: CodeType) -> bool:
+    steps = [step[1:] for step in instructions(code)]
+    starts = (at for at, (name, argument) in enumerate(steps) if name == "LOAD_GLOBAL" and code.co_names[argument >> 1] == "hash")
+    ends = (consumer_of(steps, start, 0) for start in starts)
+    return any(operation == "STORE_ATTR" for end in ends for operation, _ in steps[end + 1 : end + 5])
+
+
 def _positions_of_ids(keys: list[Any], objects: dict[int, Any], is_expected: bool) -> list[int]:
     """Among many ordinary numbers, some equal an address by chance.
 

@@ -42,8 +42,8 @@ class Old:
         self.is_imported = is_imported
         self.is_parked = is_parked
         self.is_by_chance = False
-        # True if it has keys from `id`.
-        self.has_ids = False
+        # Says what in it depends on addresses, which differ in the new version.
+        self.addresses = ""
         # True if handlers have only assigned it its first value.
         self.is_idle = False
         # Its name in the old code, if `rename` has changed that.

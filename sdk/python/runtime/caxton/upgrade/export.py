@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from . import initial
-from .addresses import replace_ids
+from .addresses import replace_ids, with_stored_hashes
 from .annotations import annotations_of, texts_of, types_of
 from .assignments import forget_assigned
 from .enums import members_with_values, structured_members
@@ -69,6 +69,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "cached": cached,
         "opened": opened,
         "ids": [numbers[one] for one in with_ids],
+        "hashes": [numbers[one] for one in with_stored_hashes([one for one in everything if one in changed])],
         "packages": [name for name in initial.late_modules if name.partition(".")[0] in packages],
         "drawn": [numbers[one] for one in everything if one in initial.by_chance],
         "variables": [(one.file, one.name, one.origin is not None, one in initial.parked) for one in everything],

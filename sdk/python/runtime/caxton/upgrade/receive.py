@@ -28,6 +28,10 @@ from .side_effects import SideEffects, without_file
 from .targets import field_in, names_of
 from .variable import is_assigned
 
+_ADDRESSES = {
+    "ids": "has id() of objects as keys: give it other keys in a migration",
+    "hashes": "has objects that store the hash of their class: hash its name instead, and build the objects again in a migration",
+}
 _COLLISION = (
     "has keys or members that are equal in the new code, so only one of them would be left. If the edit makes them equal, a"
     " migration in the same deployment comes too late: first deploy one that keeps them apart, without the edit. Then deploy the"
@@ -98,8 +102,8 @@ class Import:
             assignment = Assignment(self._request, self._old, self._values, base, self._classes, self._report)
             assignment.run(replaced, stale, forms, members, effects.changed)
         for name, old in self._old.items():
-            if old.has_ids and name in self._values and name not in self._report.migrated:
-                self._report.lose(name, "value", f"{name} has id() of objects as keys: give it other keys in a migration")
+            if old.addresses and name in self._values and name not in self._report.migrated:
+                self._report.lose(name, "value", f"{name} {old.addresses}")
         refuse_changed_values(header.get("members", []), self._classes, self._report, self._is_rollback, members.followed)
         # The check does not follow a field out of its object.
         self._report.migrated += self._emptied
@@ -125,8 +129,9 @@ class Import:
         listed = header["variables"]
         names = names_of([entry[:3] for entry in listed])
         self._old = {name: Old(file, *flags) for name, (file, _, *flags) in zip(names, listed, strict=True)}
-        for at in header.get("ids", ()):
-            self._old[names[at]].has_ids = True
+        for key, text in _ADDRESSES.items():
+            for at in header.get(key, ()):
+                self._old[names[at]].addresses = text
         for at, label in header.get("wrappers", ()):
             self._old[names[at]].label = label
         for name, rows in zip(names, header.get("rows", ()), strict=False):

@@ -102,10 +102,12 @@ class RowEdits:
     def refuse_taken_ids(self) -> None:
         """If handlers count on from a first value, the new top level must not have used those numbers."""
         gained = Counter(row[:2] for _, row in self._new) - Counter(row[:2] for _, row in self._old)
+        certain = [row[:2] for _, row in self._new if row[:2] in gained and (row[2] or not row[1])]
         for place, start, end in self._merge.counters:
-            # A number with another name is a counter only if it has stopped at the highest id.
-            lowest = start if self._knows_old and _COUNTER_NAME.search(last_name(name_of(place.path))) else end - 1
-            taken = next((f"{prefix}{number}" for number, prefix in gained if lowest <= number <= end), None)
+            is_named = self._knows_old and _COUNTER_NAME.search(last_name(name_of(place.path)))
+            # A number with another name is a counter only if it has stopped at the highest id, and that is no key such as `v2`.
+            lowest, ids = (start, [*gained]) if is_named else (end - 1, certain)
+            taken = next((f"{prefix}{number}" for number, prefix in ids if lowest <= number <= end), None)
             if taken and place.name not in self._report.migrated:
                 fix = _IN_ROLLBACK if self._is_rollback else _IF_TAKEN.format(place.name)
                 text = f"{_TAKEN.format(taken)}. {fix}. To renumber the actor's data: convert it in a migration"

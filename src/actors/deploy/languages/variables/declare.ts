@@ -18,6 +18,7 @@ import {
 import { describeClass, PROGRAM } from "./class-shapes.ts";
 import { Closures } from "./closures.ts";
 import { chanceIn, type Scope } from "./first-values.ts";
+import { innerNameOf, restoreNames } from "./function-names.ts";
 import { type MapOfBundle, originalNames } from "./original-names.ts";
 
 interface Declared {
@@ -39,8 +40,10 @@ export function declareVariables(program: Program, insertions: Insertions, map: 
   if (body === undefined || serving === undefined) return;
   const files = filesOf(body, code);
   const own = files.filter(({ isOwn }) => isOwn);
-  const numbered = own.flatMap(({ bindings }) => bindings).filter(({ id }) => /\d$/.test(id.name));
-  const names = originalNames(code, map, new Set(numbered.map(({ id }) => id.start)));
+  const numbered = own
+    .flatMap(({ bindings }) => bindings.flatMap(({ id, value }) => [id, innerNameOf(value) ?? id]))
+    .filter(({ name }) => /\d$/.test(name));
+  const names = originalNames(code, map, new Set(numbered.map(({ start }) => start)));
   const shared = scopeOf(own.filter(({ wrapper }) => wrapper?.isCommonJs !== true));
   const globals = new Set<string>();
   for (const file of own) describeObjects(file, insertions);
@@ -64,7 +67,9 @@ export function declareVariables(program: Program, insertions: Insertions, map: 
   });
   const enums = JSON.stringify(enumMembersOf(code.slice(body.end)));
   const start = `var ${PROGRAM} = ${RUNTIME_VARIABLE}.program; ${PROGRAM}.files = [${table.join()}]; ${PROGRAM}.enums = ${enums};`;
-  insertions.add(body.body.find((one) => !("directive" in one))!.start, start);
+  const startAt = body.body.find((one) => !("directive" in one))!.start;
+  insertions.add(startAt, start);
+  for (const file of own) restoreNames(file, names, insertions, startAt);
   for (const file of files) if (!file.isOwn) offerClasses(file, insertions, serving.start);
 }
 
