@@ -122,3 +122,15 @@ class Row(list): _fields = None
 log, odd = [], [{1: {Point(0): "wall"}}, Row([1]), {"key": 1 << 16384, 1 << 16384: "", "id": "a²"}]`;
   expect(actorAfter(program, "log.append(1)").upgrade(program)).toMatchObject(FINE);
 });
+
+test("a row is recognised by its first strings, and only if no other row has them", () => {
+  const version = (titles: string, same = "aba") =>
+    `tasks, same = {1: {"state": "todo"}, 2: {"state": "doing"}}, dict(enumerate("${same}"))
+items = {at: {"title": one, "state": "new"} for at, one in enumerate([${titles}])}`;
+  const actor = actorAfter(
+    version("'tea'", "aa"),
+    "tasks[1]['state'], tasks[2]['state'], items[0]['state'] = 'doing', 'done', 'sold'",
+  );
+  expect(actor.upgrade(version("'tea'"))).toMatchObject(FINE);
+  expect(actor.upgrade(version("'jam', 'tea'")).lost).toMatchObject([{ name: "items" }]);
+});

@@ -321,22 +321,25 @@ def count(row):
   expect(names(actor.upgrade(code))).toEqual(["counts", "box"]);
 });
 
-test("objects that store the hash of their class are refused, until a migration builds them again", () => {
-  const version = (part: string) => `class Key:
-    def __init__(self, text): self.text, self._hash = text, hash((text, ${part}))
+test.each(["self.__class__", "type(self)", "Key"])(
+  "objects that store the hash of their class are refused, until a migration builds them again: %s",
+  (part) => {
+    const version = (cls: string) => `class Key:
+    def __init__(self, text): self.text, self._hash = text, hash((text, ${cls}))
     def __hash__(self): return self._hash
     def __eq__(self, other): return self.text == other.text
 notes, plain = {}, {}`;
-  const actor = actorAfter(version("self.__class__"), "notes[Key('a')] = plain['a'] = 1");
-  const next = version("'Key'");
-  expect(names(actor.upgrade(next))).toEqual(["notes"]);
-  const migration = `
+    const actor = actorAfter(version(part), "notes[Key('a')] = plain['a'] = 1");
+    const next = version(`${part}.__name__`);
+    expect(names(actor.upgrade(next))).toEqual(["notes"]);
+    const migration = `
 def again(variables): variables["notes"] = {Key(key.text): one for key, one in variables["notes"].items()}
 migrations = [again]`;
-  for (const more of ["", "\nclass Other: pass"])
-    expect(actor.upgrade(next + migration + more).lost).toEqual([]);
-  expect(actor.run("notes[Key('a')]")).toBe("1");
-});
+    for (const more of ["", "\nclass Other: pass"])
+      expect(actor.upgrade(next + migration + more).lost).toEqual([]);
+    expect(actor.run("notes[Key('a')]")).toBe("1");
+  },
+);
 
 test("a stored value is refused where a text or a count would stand for a bool, or a bool for a text", () => {
   const [old, next] = versions(

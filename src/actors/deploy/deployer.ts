@@ -204,6 +204,7 @@ export class Deployer {
     const outcome = await builds.run({
       ...{ source, manifest, limits, deployedVersion, wantsBundles },
       library: await this.libraryFor(before),
+      keepsBundlerNames: !supports(this.ports.controller.clusterVersion, "upgradedMemories"),
       choosesMemory: namedMemoryPages(request.manifest) === undefined,
       sourceWithDefault: hasDefault ? (stable.sourceSha256 ?? "") : undefined,
     });

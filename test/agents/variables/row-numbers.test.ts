@@ -76,7 +76,7 @@ const TABLES = {
   "a counter": `let n = 0; const items = ${TITLES}.map((title) => ({ id: n++, title })), title = (id) => items.find((one) => one.id === id).title;`,
   "keys that the rows repeat, beside a table with the same texts": `const same = { 0: { title: "tea" }, 1: { title: "rye" } },
     items = new Map(${TITLES}.map((title, id) => [id, { id, title }])), title = (id) => same && items.get(id).title;`,
-  "ids with a prefix": `const items = ${TITLES}.map((title, i) => ({ id: "p" + i, title })), title = (i) => items.find(({ id }) => id === "p" + i).title;`,
+  "ids with a prefix": `const items = ${TITLES}.map((title, i) => ({ id: "p" + (100 + i), title })), title = (i) => items.find(({ id }) => id === "p" + (100 + i)).title;`,
   "keys of a Map": `const items = new Map(${TITLES}.entries()), title = (id) => items.get(id);`,
   "keys of an object": `const items = { ...${TITLES}.map((title) => ({ title })) }, title = (id) => items[id].title;`,
 };
@@ -129,6 +129,7 @@ test.each([
   `[{ id: "model-«4|5»", title: "smart" }, { id: "model-«3|4»", title: "fast" }]`,
   `[«|{ id: 9, title: "jam" }, »{ id: 1, title: "«tea|green tea»" }]`,
   `{ 1: "low", 2: "«other|unknown»" }, topics = { 1: "bills"«|, 3: "other"» }; globalThis.topics = topics`,
+  `[{ id: 1, is: "open" }, { id: 2, is: "«open|closed»" }«|, { id: 3, is: "open" }»]`,
   `[{ id: 1, unit: "kg" }, { id: 2, unit: "«g|kg»" }]`,
 ])("an edit that passes no id is accepted: %s", async (rows) => {
   const actor = await upgraded([`const rows = ${rows}; let n = 0;`, "n++", "rows"]);

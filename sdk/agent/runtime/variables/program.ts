@@ -60,9 +60,12 @@ export const program = Object.assign(restoring, {
   changeHidden(id: number): void {
     if (program.loading === 0) changedHidden.add(id);
   },
-  /** Undoes what the bundler has done to the name of a function or class. */
-  rename(code: { name: unknown }, given: string, value: string): void {
-    if (Object.getOwnPropertyDescriptor(code, "name")?.value === given)
+  /** Gives a function or class the name `value`, if it still has the one that the bundler has given it. */
+  rename(code: unknown, given: string, value: string): void {
+    if (
+      typeof code === "function" &&
+      Object.getOwnPropertyDescriptor(code, "name")?.value === given
+    )
       Object.defineProperty(code, "name", { value });
   },
   proxy(proxy: object): object {

@@ -34,7 +34,10 @@ const SOURCE_MAP = /\n\/\/# sourceMappingURL=data:application\/json;base64,([\w+
 const runtimes = new Map<string, Promise<string>>();
 const RUNTIMES_MAX = 16;
 
-export async function withRuntime(bundle: string): Promise<LinkedProgram> {
+export async function withRuntime(
+  bundle: string,
+  keepsBundlerNames = false,
+): Promise<LinkedProgram> {
   const [comment = "", map = ""] = SOURCE_MAP.exec(bundle) ?? [];
   const code = bundle.slice(0, bundle.length - comment.length);
   const globals = webGlobalsOf(code);
@@ -45,13 +48,18 @@ export async function withRuntime(bundle: string): Promise<LinkedProgram> {
   const shift = ";".repeat(runtime.split("\n").length - 1);
   return {
     bundle: code,
-    program: Buffer.from(`${runtime}${connected(code, sourceMap, hasOwners)}\n`),
+    program: Buffer.from(`${runtime}${connected(code, sourceMap, hasOwners, keepsBundlerNames)}\n`),
     sourceMap: JSON.stringify({ version: 3, sources, names: [], mappings: shift + mappings }),
   };
 }
 
 /** Inserts the calls by which the runtime follows the program's awaits and reaches its variables. */
-function connected(code: string, sourceMap: MapOfBundle, hasOwners: boolean): string {
+function connected(
+  code: string,
+  sourceMap: MapOfBundle,
+  hasOwners: boolean,
+  keepsBundlerNames: boolean,
+): string {
   let program: Program;
   try {
     program = parse(code, { ecmaVersion: "latest" });
@@ -61,7 +69,9 @@ function connected(code: string, sourceMap: MapOfBundle, hasOwners: boolean): st
   }
   const insertions = new Insertions(code);
   if (hasOwners) wrapAwaits(program, insertions);
-  declareVariables(program, insertions, sourceMap);
+  // The state that `exportState` returns may have such names too, and no node reads it.
+  const restoresNames = !keepsBundlerNames && !/^ +exportState: \(\) => /m.test(code);
+  declareVariables(program, insertions, sourceMap, restoresNames);
   return insertions.apply();
 }
 

@@ -26,6 +26,7 @@ const NO_ENTRY: Finding = {
 export async function compileTypeScript(
   files: ReadonlyMap<string, string>,
   bundleBytesMax: number,
+  keepsBundlerNames = false,
 ): Promise<BundleResult> {
   const own = [...files.keys()].filter((path) => !path.startsWith("node_modules/"));
   const entry = ENTRIES.find((path) => files.has(path)) ?? (own.length === 1 ? own[0] : undefined);
@@ -36,7 +37,7 @@ export async function compileTypeScript(
   // The CLI has bundled its agents already.
   const bundle = only.startsWith(BUNDLE_MARK) ? only : await bundleFiles(files, entry);
   if (typeof bundle !== "string") return { kind: "failed", findings: bundle };
-  const linked = await withRuntime(bundle);
+  const linked = await withRuntime(bundle, keepsBundlerNames);
   const { length } = linked.program;
   if (length <= bundleBytesMax) return { kind: "bundled", ...linked };
   const message = `The bundle has ${length} bytes; limits.bundleBytesMax is ${bundleBytesMax}.`;

@@ -37,6 +37,8 @@ export interface BuildRequest {
   readonly sourceWithDefault?: string | undefined;
   /** Whether the agent has revisions that an earlier release has built. */
   readonly wantsBundles?: boolean;
+  /** True while no node can tell whether an actor has data under a name that the bundler has given a function. */
+  readonly keepsBundlerNames?: boolean;
   /** Set if all nodes can read a library of Python. `earlier` is that of the agent's newest revision. */
   readonly library?: { readonly earlier: Uint8Array | undefined } | undefined;
   /**
@@ -174,7 +176,8 @@ type Compiled =
     }
   | { readonly kind: "failed"; readonly findings: readonly Finding[] };
 
-async function compile({ source, limits, library }: BuildRequest): Promise<Compiled> {
+async function compile(request: BuildRequest): Promise<Compiled> {
+  const { source, limits, library, keepsBundlerNames } = request;
   if (source.kind === "module") {
     return { kind: "compiled", original: source.bytes, module: source.bytes };
   }
@@ -185,7 +188,11 @@ async function compile({ source, limits, library }: BuildRequest): Promise<Compi
       return { kind: "compiled", original: result.wasm, module: result.wasm };
     }
     case "typescript": {
-      const bundled = await compileTypeScript(source.files, limits.bundleBytesMax);
+      const bundled = await compileTypeScript(
+        source.files,
+        limits.bundleBytesMax,
+        keepsBundlerNames,
+      );
       if (bundled.kind === "failed") return bundled;
       const { program: text, sourceMap, bundle } = bundled;
       const program = { guestKind: "quickjs", text, sourceMap } as const;

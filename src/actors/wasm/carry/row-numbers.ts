@@ -32,7 +32,7 @@ interface RowEdits {
 
 const NUMBERED_ID = /^\D{0,20}(\d{1,15})$/;
 const INTEGER = /^(?:number|bigint):(-?\d+)$/;
-const COUNTER_NAME = /next|last|seq|serial|counter|id$/i;
+const COUNTER_NAME = /[nN]ext|[lL]ast|[sS]eq|[sS]erial|[cC]ounter|^count$|(^|[_#])id$|I[dD]$/;
 const IN_ROLLBACK = "Roll back with --restore, or deploy the earlier code as a new version";
 
 const known = new WeakMap<FirstState, WeakMap<FirstState, RowEdits>>();
@@ -106,9 +106,15 @@ function passedIds(old: readonly Row[], fresh: readonly Row[]): RowEdits["passed
   const [oldIds, newIds] = [removed, added].map((rows) => new Set(rows.map(({ id }) => id)));
   const byTexts = Map.groupBy(added, ({ texts }) => texts);
   const tables = new Set(fresh.map(({ variable }) => variable));
-  // An id such as `gpt-4` is a name, because no series begins with `gpt-1` here.
+  // A short run of ids such as `gpt-3` and `gpt-4` has names, and no positions.
   const prefixOf = ({ id }: Row): string => id.replace(/\d+$/, "");
-  const series = new Set(["", ...old.filter(({ number }) => number <= 1).map(prefixOf)]);
+  const series = new Set([
+    "",
+    ...old.filter(({ number }) => number <= 1 || number >= 10).map(prefixOf),
+  ]);
+  const alike = Map.groupBy(old, ({ variable, texts }) => `${variable}\0${texts}`);
+  const isUnique = ({ variable, texts, id }: Row): boolean =>
+    alike.get(`${variable}\0${texts}`)!.every((one) => one.id === id);
   return removed.flatMap((row) => {
     const isInTable = ({ variable }: Row): boolean =>
       variable === row.variable || !tables.has(row.variable);
@@ -120,7 +126,7 @@ function passedIds(old: readonly Row[], fresh: readonly Row[]): RowEdits["passed
     );
     const [id = row.id] = ids.size === 1 ? ids : [];
     const isPassed = id !== row.id && (oldIds!.has(id) || newIds!.has(row.id));
-    return isPassed && series.has(prefixOf(row)) ? [[row, id] as const] : [];
+    return isPassed && series.has(prefixOf(row)) && isUnique(row) ? [[row, id] as const] : [];
   });
 }
 

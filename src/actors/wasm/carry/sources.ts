@@ -58,8 +58,8 @@ export class Sources {
   readonly flattened: (readonly [field: string, keys: ReadonlySet<string>])[] = [];
   /** The names that the author's files have after a dot. */
   readonly members = new Set<string>();
-  /** The names before `.name`. */
-  readonly nameOwners = new Set<string>();
+  /** Has `Cart` for each `Cart.name`. `this.name` in a static member counts as `constructor.name`. */
+  readonly namesRead = new Set<string>();
   /** The members that are on the left of an assignment operator. */
   readonly assignedMembers = new Set<string>();
   /** The assigned members, and the fields of object literals and classes. */
@@ -95,7 +95,11 @@ export class Sources {
       if (node.type === "AssignmentExpression" && isNamedMember(node.left))
         this.assignedMembers.add(nameOf(node.left));
       if (node.type === "MemberExpression" && nameOf(node) === "name")
-        this.nameOwners.add(nameOf(node.object));
+        this.namesRead.add(
+          node.object.type === "ThisExpression" && way.some((one) => "static" in one && one.static)
+            ? "constructor"
+            : nameOf(node.object),
+        );
       if (isNamedMember(node)) this.members.add(nameOf(node));
       else if (inBundle.length > 0) this.firstUses.add(inBundle);
     });

@@ -1,6 +1,7 @@
 """Finds keys that are results of `id`. The objects have other ids in the new version, so such a key would find nothing."""
 
 import gc
+import re
 from collections.abc import Iterator
 from types import CodeType, FunctionType
 from typing import Any
@@ -14,6 +15,7 @@ from .variable import Variable
 
 # Objects are aligned, and the memory has 32 bits. Built-in objects such as `None` have the lowest addresses.
 _ADDRESSES = range(min(id(None), id(object), id(0)) // 8 * 4, 1 << 32, 4)
+_MARKS = {"LOAD_GLOBAL": "$", "LOAD_ATTR": "."}
 _WITHOUT_IDENTITY = ATOMS - {str, bytes}
 
 
@@ -46,7 +48,7 @@ def replace_ids(variables: list[Variable], by_id: set[str]) -> list[Variable]:
 
 def with_stored_hashes(variables: list[Variable]) -> list[Variable]:
     """Returns the variables with objects that have stored a hash of their class. That is computed from its address."""
-    codes = (code for code in own_codes() if "hash" in code.co_names and {"__class__", "type"} & {*code.co_names})
+    codes = (code for code in own_codes() if "hash" in code.co_names)
     storing = {code.co_qualname.rpartition(".")[0] for code in codes if _stores_hash(code)}
     found = []
     for variable in variables if storing else ():
@@ -60,9 +62,17 @@ def with_stored_hashes(variables: list[Variable]) -> list[Variable]:
 
 def _stores_hash(code: CodeType) -> bool:
     steps = [step[1:] for step in instructions(code)]
-    starts = (at for at, (name, argument) in enumerate(steps) if name == "LOAD_GLOBAL" and code.co_names[argument >> 1] == "hash")
-    ends = (consumer_of(steps, start, 0) for start in starts)
-    return any(operation == "STORE_ATTR" for end in ends for operation, _ in steps[end + 1 : end + 5])
+    words = [
+        _MARKS[operation] + code.co_names[argument >> 1] if operation in _MARKS else operation for operation, argument in steps
+    ]
+    own = re.escape(code.co_qualname.rpartition(".")[0].rpartition(".")[2])
+    of_class = rf"(?:\.__class__|\${own}|\$type LOAD_FAST CALL)(?= [^.])"
+    for start in (at for at, word in enumerate(words) if word == "$hash"):
+        end = consumer_of(steps, start, 0)
+        is_stored = "STORE_ATTR" in words[end + 1 : end + 5] or ".__setattr__" in words[:start]
+        if is_stored and re.search(of_class, " ".join(words[start : end + 1])):
+            return True
+    return False
 
 
 def _positions_of_ids(keys: list[Any], objects: dict[int, Any], is_expected: bool) -> list[int]:

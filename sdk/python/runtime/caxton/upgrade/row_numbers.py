@@ -26,7 +26,7 @@ _Test = Callable[[str], bool]
 _ROWS_MAX = 500
 _ID_FIELDS = ("id", "key", "slug", "sku")
 _NUMBERED_ID = re.compile(r"(\D{0,20})(\d{1,15})")
-_COUNTER_NAME = re.compile("next|last|seq|serial|counter|id$", re.IGNORECASE)
+_COUNTER_NAME = re.compile("next|last|seq|serial|counter|^count$|(^|_)id$", re.IGNORECASE)
 _IN_ROLLBACK = "Roll back with --restore, or deploy the earlier code as a new version"
 _TAKEN = " seems to be a counter of ids, and the edit gives the id {} to a new first row, so a handler's row would have it too"
 _IF_TAKEN = "Give the new row an id that the counter never reaches. If it is no counter of such ids, list {} in spec.upgrade.keep"
@@ -45,7 +45,9 @@ def numbered_rows(variable: Variable, changed: Iterable[tuple[Any, list[Any]]] =
 def _rows(variable: Variable, changed: Iterable[tuple[Any, list[Any]]]) -> Iterator[Row]:
     # An edit does not arrive in what handlers have replaced, so such a row can't pass its id.
     gone = set() if variable.get() is variable.initial else {id(variable.initial)}
+    firsts = {}
     for value, before in changed:
+        firsts[id(value)] = before
         gone |= {*map(id, before)}.difference(map(id, content_of(value)))
     for value, start, end in variable.spans():
         content, is_gone = variable.contents[start:end], id(value) in gone
@@ -60,7 +62,7 @@ def _rows(variable: Variable, changed: Iterable[tuple[Any, list[Any]]]) -> Itera
                 yield *found, _checksum(_fields(value, content))
             else:
                 is_row = shapes[type(part)].kind in (MAPPING, OBJECT) or isinstance(part, tuple)
-                yield *found, _checksum(_fields(part, content_of(part)) if is_row else [("", part)])
+                yield *found, _checksum(_fields(part, firsts.get(id(part)) or content_of(part)) if is_row else [("", part)])
 
 
 def _split_id(value: Any) -> tuple[int, str] | None:
@@ -138,11 +140,11 @@ class RowEdits:
         for key, row in added:
             for table in (key, ""):
                 places.setdefault((table, row[2]), set()).add(row[:2])
-        # An id such as `gpt-4` is a name, because no series begins with `gpt-1` here. A large table lacks its beginning.
-        counts = Counter(prefix for _, (_, prefix, _) in old)
-        series = {"", *(prefix for _, (number, prefix, _) in old if number <= 1 or 2 * counts[prefix] >= _ROWS_MAX)}
+        # A short run of ids such as `gpt-3` and `gpt-4` has names, and no positions.
+        series = {"", *(prefix for _, (number, prefix, _) in old if not 1 < number < 10)}
+        alike = Counter((key, row[2]) for key, row in old)
         for key, (number, prefix, checksum) in removed:
             was, ids = (number, prefix), places.get((key if key in tables else "", checksum), ())
-            for now in ids if len(ids) == 1 and prefix in series else ():
+            for now in ids if len(ids) == alike[key, checksum] == 1 and prefix in series else ():
                 if now != was and (now in old_ids or was in new_ids):
                     yield key, _PASSED.format(f"{prefix}{number}", f"{now[1]}{now[0]}")

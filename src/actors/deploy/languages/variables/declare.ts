@@ -33,7 +33,12 @@ const [INDEX, VALUE] = [`${PROGRAM}i`, `${PROGRAM}v`];
 /** Signs that a class of a package has fields that only its own code can reach. */
 const PRIVATE_FIELDS = /this\.#|__(classPrivateField|private)[A-Z]|\b_\w+\.(set|add)\(this\b/;
 
-export function declareVariables(program: Program, insertions: Insertions, map: MapOfBundle): void {
+export function declareVariables(
+  program: Program,
+  insertions: Insertions,
+  map: MapOfBundle,
+  restoresNames: boolean,
+): void {
   const { code } = insertions;
   const body = bodyOf(program);
   const serving = body?.body.at(-1);
@@ -69,7 +74,7 @@ export function declareVariables(program: Program, insertions: Insertions, map: 
   const start = `var ${PROGRAM} = ${RUNTIME_VARIABLE}.program; ${PROGRAM}.files = [${table.join()}]; ${PROGRAM}.enums = ${enums};`;
   const startAt = body.body.find((one) => !("directive" in one))!.start;
   insertions.add(startAt, start);
-  for (const file of own) restoreNames(file, names, insertions, startAt);
+  for (const file of restoresNames ? own : []) restoreNames(file, names, insertions, startAt);
   for (const file of files) if (!file.isOwn) offerClasses(file, insertions, serving.start);
 }
 

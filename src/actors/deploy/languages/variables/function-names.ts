@@ -3,6 +3,7 @@
  * has twice, and calls a class `_Cart` if it refers to itself. So an edit elsewhere would change keys such as `constructor.name`.
  */
 import type { AnyNode, Identifier } from "acorn";
+import { withoutNumber } from "../../../wasm/heap/program-outline.ts";
 import type { Insertions } from "../insertions.ts";
 import { type BundleFile, isFunction, startOf } from "./bundle-files.ts";
 import { PROGRAM } from "./class-shapes.ts";
@@ -14,14 +15,22 @@ export function restoreNames(
   insertions: Insertions,
   start: number,
 ): void {
+  const aliases = new Map(
+    bindings
+      .flatMap(({ id, value }) => (value?.type === "Identifier" ? [[value.name, id] as const] : []))
+      .toReversed(),
+  );
   for (const { id, value } of bindings) {
     const isClass = value?.type === "ClassExpression" || value?.type === "ClassDeclaration";
     if (value === undefined || !(isClass || isFunction(value))) continue;
     const written = (one: Identifier): string => names.get(one.start) ?? one.name;
     const inner = innerNameOf(value) ?? id;
-    const isAdded =
-      isClass && inner.name.replace(/\d+$/, "") === `_${written(id).replace(/\d+$/, "")}`;
-    const [given, name] = [inner.name, written(isAdded ? id : inner)];
+    // A class with decorators becomes `var _Cart = class _Cart {}; var Cart = _Cart`.
+    const alias = aliases.get(id.name) ?? id;
+    const outer = [id, alias].find(
+      (one) => isClass && withoutNumber(inner.name) === `_${withoutNumber(written(one))}`,
+    );
+    const [given, name] = [inner.name, written(outer ?? inner)];
     if (given === name) continue;
     const call = `${PROGRAM}.rename(${isClass ? "this" : id.name}, "${given}", ${JSON.stringify(name)});`;
     // The static fields of a class may read its name, and code may use a declared function before its line.
