@@ -38,6 +38,7 @@ import type { Manifests } from "./manifests.ts";
 import { fieldNoter } from "./missed-edits.ts";
 import { Parking } from "./parking.ts";
 import { type Place, pathOf, placeIn, upFrom } from "./places.ts";
+import { variableOf } from "./report.ts";
 import type { Arrivals } from "./replacements.ts";
 import { describeUncarried, NULL, setInner, shellOf } from "./shells.ts";
 import type { Sides } from "./sides.ts";
@@ -234,7 +235,15 @@ export class Copier {
     let shell: Word | string | undefined;
     if (item.id === CELL) shell = builder.cell();
     else if (item.bytecode !== 0)
-      shell = this.#closures.shellOf(item, prototype, (slot) => inner(slot.value, slot));
+      shell = this.#closures.shellOf(
+        item,
+        prototype,
+        (slot) => inner(slot.value, slot),
+        (slot) =>
+          this.#parts.manifests.isDroppedField(placeIn(place, ref, slot))
+            ? undefined
+            : `${variableOf(place)}.${slot.name}`,
+      );
     else
       shell = shellOf(builder, item, prototype, (held) =>
         inner(

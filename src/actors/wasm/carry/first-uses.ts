@@ -7,7 +7,7 @@ import { recursive, type RecursiveVisitors, simple } from "acorn-walk";
 import { isEmptyLiteral, nameOf } from "./node-names.ts";
 
 /** The usual name of a handler's context, which holds no input. */
-const CONTEXT = /^ctx\d*$/;
+export const CONTEXT = /^ctx\d*$/;
 /** Secrets and config are no inputs either if the context has another usual name. */
 const OF_CONTEXT = /^(context|env)\.(secret|config)$/;
 const FUNCTION_TYPE = /^(ArrowFunctionExpression|Function(Expression|Declaration))$/;

@@ -19,8 +19,11 @@ const FIELD = new RegExp(
   ].join("|"),
   "gm",
 );
-/** `status: "open"`, `status = "open"` and `["status"] = "open"`. */
-const ASSIGNED = new RegExp(String.raw`(?<![\w$])(${WORD})["']?\]? ?[:=] ?${QUOTED}`, "g");
+/** `status: "open"`, `status = "open"`, `status: str = "open"` and `["status"] = "open"`. */
+const ASSIGNED = new RegExp(
+  String.raw`(?<![\w$])(${WORD})(?:["']?\]? ?[:=]|: (?:str|str \| None|Optional\[str\]) =) ?(?:(?:\w+\.)?[fF]ield\((?:default=)?)?${QUOTED}`,
+  "g",
+);
 /** `Status.open` and `OPEN`. */
 const CONSTANT = new RegExp(String.raw`(?<![\w$.])(?:[A-Z]\w*\.(${WORD})|[A-Z][A-Z\d_]+\b)`, "g");
 /** Code tests such a field against a constant because that changes. */

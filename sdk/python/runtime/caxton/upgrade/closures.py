@@ -9,6 +9,7 @@ from itertools import takewhile
 from types import CellType, CodeType, FunctionType
 from typing import Any, NamedTuple
 
+from .cell_changes import changed_cells
 from .code_index import CodeIndex
 from .files import files
 from .results import CACHED, fill_later
@@ -33,6 +34,8 @@ class Identity(NamedTuple):
     parameters: tuple[str, ...]
     # A fingerprint of the literals in its default arguments, which are in the code around it. None if that is not known.
     literals: int | None = None
+    # The result of `changed_cells`.
+    changed: tuple[str, ...] = ()
 
 
 # Follows the bytecode in the recipe `factory`, and precedes the identity.
@@ -98,9 +101,8 @@ class Codes:
             number = fingerprint(code)
             twins = [*map(self._fingerprint, namesakes)].count(number)
             file = code.co_filename if code.co_filename in files else ""
-            self._identities[code] = Identity(
-                file, module, code.co_qualname, number, len(namesakes), twins, parameters_of(code), self.literals_of(module, code)
-            )
+            details = parameters_of(code), self.literals_of(module, code), changed_cells(code)
+            self._identities[code] = Identity(file, module, code.co_qualname, number, len(namesakes), twins, *details)
         own = {"__name__": code.co_name, "__qualname__": code.co_qualname, "__module__": self._identities[code].module}
         labels = {name: value for name in _LABELS if (value := getattr(function, name)) and value != own.get(name)}
         if labels.get("__doc__") in code.co_consts[:1]:

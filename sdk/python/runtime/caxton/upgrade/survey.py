@@ -6,11 +6,12 @@ import weakref
 from collections.abc import Callable, Container, Iterable, Iterator
 from functools import cache, partial
 from itertools import chain
-from types import CellType
+from types import CellType, FunctionType
 from typing import Any
 
 from .classes import Classes, Missing, is_stand_in, lacks_field
 from .closures import Closure, class_of, complete, has_edited_defaults, rebuilt
+from .compare import is_equal
 from .fields import fields_of, is_model
 from .files import is_own, mentioned
 from .formulas import compute
@@ -123,7 +124,9 @@ class Survey:
 
     def _parts(self, value: Any) -> Iterable[Any]:
         if type(value) is Closure:
-            return self._tracked(vars(value).values())
+            code = getattr(self.final(value), "__code__", None)
+            used = code.co_freevars if code else vars(value)
+            return self._tracked(part for name, part in vars(value).items() if name in used or type(part) is not CellType)
         is_plain = _is_small(value) and shapes[type(value)].base is not weakref.ref
         return self._tracked(gc.get_referents(value) if is_plain else chain(attributes_of(value).values(), items_of(value)))
 
@@ -158,11 +161,42 @@ class Survey:
         function = rebuilt(closure, self.final)
         if isinstance(function, str):
             self._lose("value", "", path, place, f" is {function}")
+        elif name := next((one for one in self._unused_data(closure, function) if f"{place.name}.{one}" not in self._drop), ""):
+            text = f" is a function whose new code no longer uses the data in its variable {name}. A migration can read its"
+            fix = f" attribute {name}.cell_contents. Then list {place.name}.{name} in spec.upgrade.dropOnce"
+            self._lose("value", "", path, place, text + fix)
         elif has_edited_defaults(closure) and not place.is_kept:
             self._lose("changed", "", path, place, " is a function that a handler has made, and its default arguments are edited")
         else:
             self._merge.moved[id(closure)] = (closure, function)
             self._functions.append((function, closure))
+
+    def _unused_data(self, closure: Closure, function: Any) -> Iterator[str]:
+        """Yields the captured variables with data that the new code does not use.
+
+        One has data if the function changes it, or if a global with another value has taken its name. Others were inputs."""
+        is_own_code = type(function) is FunctionType and closure._caxton_parts[0].file
+        for name, value in self._captured(closure) if is_own_code else ():
+            if name in function.__code__.co_freevars:
+                continue
+            heir = function.__globals__.get(name, value) if name in function.__code__.co_names else value
+            is_replaced = heir is not value and not callable(heir) and not is_equal(value, heir)
+            if is_replaced or self._is_changed(closure, name, value, set()):
+                yield name
+
+    def _is_changed(self, closure: Closure, name: str, value: Any, seen: set[int]) -> bool:
+        if type(value) is not Closure or id(value) in seen:
+            return name in closure._caxton_parts[0].changed
+        seen.add(id(value))
+        return any(self._is_changed(value, *inner, seen) for inner in self._captured(value))
+
+    def _captured(self, closure: Closure) -> Iterator[tuple[str, Any]]:
+        """Leaves out empty variables and those of the top level, and its objects: they stay in their own places."""
+        first = self._merge.base.objects
+        for name, cell in vars(closure).items():
+            value = attributes_of(cell).get("cell_contents") if type(cell) is CellType and id(cell) not in first else None
+            if value is not None and id(value) not in first and id(cell) not in self._merge.moved:
+                yield name, value
 
     def _lose(self, reason: str, name: str, path: list[Any], place: Place, text: str) -> None:
         if (reason, name or place.name) not in self._lost:

@@ -1,0 +1,48 @@
+/** A function that a handler has made, whose new code no longer uses a variable that it has captured. */
+import { expect, test } from "vitest";
+import { upgraded } from "./edited-programs.ts";
+import { shown } from "./versions.ts";
+
+/** Moves declarations from a factory to the top level. */
+const hoisted = (declared: string, body: string): string =>
+  `«|${declared}» function make(text) { «${declared}|» return () => ${body}; } const jobs = new Map();`;
+const RUN = "jobs.set(1, make(m.text)).get(1)()";
+
+test.each([
+  ["lines", "const lines = [];", "lines.push(1)"],
+  ["n", "let n = 0;", "++n"],
+  ["user", "const user = { seen: {} };", "(user.seen[text] ??= 1)"],
+  ["add", "let n = 0; const add = () => (n += 1);", "add()"],
+])("the data in %s does not vanish when it moves to the top level", async (name, ...parts) => {
+  const program = [hoisted(...parts), RUN, "0"] as const;
+  const [loss, ...others] = (await upgraded(program)).report!.lost;
+  expect([loss!.name, others]).toEqual(["jobs", []]);
+  expect(loss!.detail).toContain(`list jobs.${name} in`);
+  expect((await upgraded(program, { drop: [`jobs.${name}`] })).report!.lost).toEqual([]);
+});
+
+test("a migration moves it there, also under another name", async () => {
+  const top = `«|let all = []; export const migrations = [{ name: "a", select: "internals(job).lines", run(v, lines) { v.all = lines; } }];»
+    function make() { «const lines = [];|» return () => «lines|all».push(1); } let job;`;
+  const program = [top, "(job = make())()", "job()"] as const;
+  expect((await upgraded(program)).report!.lost).toMatchObject([{ name: "job" }]);
+  const actor = await upgraded(program, { drop: ["job.lines"] });
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], 3]);
+});
+
+test("a variable of the top level does not take the name of a captured one with another value", async () => {
+  const program = ["let job«|, who»;", "«const |»who = m.text; job = () => who", "job()"] as const;
+  expect((await upgraded(program)).report!.lost).toMatchObject([{ name: "job" }]);
+});
+
+test.each([
+  hoisted(
+    "const LIMIT = 5, limits = { a: [1] }, twice = (n) => 2 * n;",
+    "twice(LIMIT) + limits.a[0]",
+  ),
+  `const jobs = new Map(), all = [];
+    function make(text, rows = all, user = { text }) { return () => «rows.push(text + user.text.length, user === 1)|11»; }`,
+])("an edit may hoist constants and functions, and do without inputs: %s", async (top) => {
+  const actor = await upgraded([top, RUN, "jobs.get(1)()"]);
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], 11]);
+});
