@@ -17,7 +17,7 @@ export function requireSameNames(sides: Sides, hasState: boolean): void {
   const { first, next, pairs, names } = sides;
   let texts: readonly string[] | undefined;
   const found = first.objects.scopes.variables().flatMap((variable) => {
-    const [{ id, cell, name = "" }, successor] = [variable, pairs.successors.get(variable.id)];
+    const [{ cell, name = "" }, successor] = [variable, pairs.successors.get(variable.id)];
     if (!isOwn(variable) || successor?.name !== name) return [];
     const [was, is] = [nameIn(first.objects, cell), nameIn(next.objects, successor.cell)];
     const stem = stemOf(name);
