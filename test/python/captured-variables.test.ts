@@ -20,13 +20,11 @@ test.each([
   ["n", "n = 0", "nonlocal n; n += 1"],
   ["user", "user = {'seen': {'a': 0}}", "user['seen'][text] += 1"],
   ["add", "lines = []; add = lambda: lines.append(1)", "add()"],
-  ["who", "who = locals().get('text')", "return who"],
+  ["who", "who = locals().get('text')", "return [*(who for _ in text)]"],
 ])("the data in %s does not vanish when it moves to the top level", (name, declared, body) => {
   const [old, next] = hoisted(declared, body) as [string, string];
   const actor = actorAfter(old, RUN);
-  const [loss, ...others] = actor.upgrade(next).lost;
-  expect([loss!.name, others]).toEqual(["jobs", []]);
-  expect(loss!.detail).toContain(`list jobs.${name} in`);
+  expect(actor.upgrade(next).lost).toMatchObject([{ name: `jobs.${name}` }]);
   expect(actor.upgrade(next, { drop: [`jobs.${name}`] }).lost).toEqual([]);
 });
 
@@ -36,8 +34,7 @@ test("a migration moves it there, also under another name", () => {
   const migrating = `${next.replaceAll("lines", "log")}
 def move(variables): variables["log"] = variables["jobs"][1].lines.cell_contents
 migrations = [move]`;
-  expect(actor.upgrade(migrating).lost).toMatchObject([{ name: "jobs" }]);
-  expect(actor.upgrade(migrating, { drop: ["jobs.lines"] }).lost).toEqual([]);
+  expect(actor.upgrade(migrating).lost).toEqual([]);
   expect(actor.run("jobs[1]()")).toBe("[1, 1]");
 });
 
@@ -48,4 +45,22 @@ test("an edit may hoist constants and functions, and do without inputs", () => {
   const actor = actorAfter(old, RUN);
   expect(actor.upgrade(next.replace(" + len(text)", "")).lost).toEqual([]);
   expect(actor.run("jobs[1]()")).toBe("11");
+});
+
+test("a list does not vanish when a new global list takes its place", () => {
+  const [old, next] = hoisted("heap = []", "import heapq; heapq.heappush(heap, 1)");
+  const refused = actorAfter(old!, RUN).upgrade(next!.replace(/\bheap\b/g, "queue"));
+  expect(refused.lost).toMatchObject([{ name: "jobs.heap" }]);
+});
+
+test("a variable may fall out of use if others lead to its data", () => {
+  const version = (body: string) => `jobs, held = {}, []
+def make(text):
+    cart, calls = [], 0
+    held.extend([cart, lambda: calls])
+    def job(): ${body}
+    return job`;
+  const actor = actorAfter(version("nonlocal calls; calls += 1; cart.append(1)"), RUN);
+  expect(actor.upgrade(version("held[0].append(2)")).lost).toEqual([]);
+  expect(actor.run("jobs[1]()", "held[0], held[1]()")).toBe("([1, 2], 1)");
 });

@@ -392,13 +392,17 @@ test("globals of the same name follow their files into a folder", () => {
   expect(actor.run("state.seen, other.seen")).toBe("([1], [2])");
 });
 
-test.each([`"TEXT"`, `dataclasses.field(default="TEXT")`])(
+test.each([
+  `str = "TEXT"`,
+  `str = dataclasses.field(default="TEXT")`,
+  `typing.Literal["TEXT", "done"] = "TEXT"`,
+])(
   "a stored status that the new code lacks is refused if it was a field's default: %s",
   (value) => {
-    const version = (text: string) => `import dataclasses
+    const version = (text: string) => `import dataclasses, typing
 @dataclasses.dataclass
 class Ticket:
-    status: str = ${value.replace("TEXT", text)}
+    status: ${value.replaceAll("TEXT", text)}
 tickets = []
 def count(): return sum(one.status == "${text}" for one in tickets)`;
     const actor = actorAfter(version("open"), "tickets.append(Ticket())");

@@ -15,9 +15,7 @@ test.each([
   ["add", "let n = 0; const add = () => (n += 1);", "add()"],
 ])("the data in %s does not vanish when it moves to the top level", async (name, ...parts) => {
   const program = [hoisted(...parts), RUN, "0"] as const;
-  const [loss, ...others] = (await upgraded(program)).report!.lost;
-  expect([loss!.name, others]).toEqual(["jobs", []]);
-  expect(loss!.detail).toContain(`list jobs.${name} in`);
+  expect((await upgraded(program)).report!.lost).toMatchObject([{ name: `jobs.${name}` }]);
   expect((await upgraded(program, { drop: [`jobs.${name}`] })).report!.lost).toEqual([]);
 });
 
@@ -25,14 +23,14 @@ test("a migration moves it there, also under another name", async () => {
   const top = `«|let all = []; export const migrations = [{ name: "a", select: "internals(job).lines", run(v, lines) { v.all = lines; } }];»
     function make() { «const lines = [];|» return () => «lines|all».push(1); } let job;`;
   const program = [top, "(job = make())()", "job()"] as const;
-  expect((await upgraded(program)).report!.lost).toMatchObject([{ name: "job" }]);
+  expect((await upgraded(program)).report!.lost).toMatchObject([{ name: "job.lines" }]);
   const actor = await upgraded(program, { drop: ["job.lines"] });
   expect([actor.report!.lost, shown(actor)]).toEqual([[], 3]);
 });
 
 test("a variable of the top level does not take the name of a captured one with another value", async () => {
   const program = ["let job«|, who»;", "«const |»who = m.text; job = () => who", "job()"] as const;
-  expect((await upgraded(program)).report!.lost).toMatchObject([{ name: "job" }]);
+  expect((await upgraded(program)).report!.lost).toMatchObject([{ name: "job.who" }]);
 });
 
 test.each([
@@ -46,3 +44,28 @@ test.each([
   const actor = await upgraded([top, RUN, "jobs.get(1)()"]);
   expect([actor.report!.lost, shown(actor)]).toEqual([[], 11]);
 });
+
+test("an object does not vanish when one of its class at the top level takes its place", async () => {
+  const top = `class Chat { turns = []; say() { this.turns.push(1); } } «|const shared = new Chat();»`;
+  const change = "«const chat = new Chat();|» (globalThis.job = () => «chat|shared».say())()";
+  const [refused, dropped] = [
+    await upgraded([top, change, "0"]),
+    await upgraded([top, change, "0"], { drop: ["globalThis.job.chat"] }),
+  ];
+  expect([refused.report!.lost, dropped.report!.lost]).toMatchObject([
+    [{ name: "globalThis.job.chat" }],
+    [],
+  ]);
+});
+
+test.each([
+  "const cart = []; all.push(cart); job = () => «cart|all[0]».push(1)",
+  "let calls = 0; job = () => { «calls++|» }; all.push(() => calls)",
+  "let tries = 0; job = () => 0; setInterval(() => { «tries++|» }, 1000)",
+])(
+  "a variable may fall out of use if others lead to its data, or a timer has it: %s",
+  async (change) => {
+    const actor = await upgraded(["let job; const all = [];", `${change}; job()`, "0"]);
+    expect([actor.report!.lost, actor.blockedTimers!.size]).toEqual([[], 0]);
+  },
+);

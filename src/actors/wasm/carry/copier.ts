@@ -38,7 +38,6 @@ import type { Manifests } from "./manifests.ts";
 import { fieldNoter } from "./missed-edits.ts";
 import { Parking } from "./parking.ts";
 import { type Place, pathOf, placeIn, upFrom } from "./places.ts";
-import { variableOf } from "./report.ts";
 import type { Arrivals } from "./replacements.ts";
 import { describeUncarried, NULL, setInner, shellOf } from "./shells.ts";
 import type { Sides } from "./sides.ts";
@@ -235,15 +234,7 @@ export class Copier {
     let shell: Word | string | undefined;
     if (item.id === CELL) shell = builder.cell();
     else if (item.bytecode !== 0)
-      shell = this.#closures.shellOf(
-        item,
-        prototype,
-        (slot) => inner(slot.value, slot),
-        (slot) =>
-          this.#parts.manifests.isDroppedField(placeIn(place, ref, slot))
-            ? undefined
-            : `${variableOf(place)}.${slot.name}`,
-      );
+      shell = this.#closures.shellOf(item, place, prototype, (slot) => inner(slot.value, slot));
     else
       shell = shellOf(builder, item, prototype, (held) =>
         inner(
@@ -267,6 +258,7 @@ export class Copier {
     // The order gives each object its shortest path.
     for (const { ref, item, place } of this.#due) this.#fill(ref, item, place);
     this.#due.length = 0;
+    this.#closures.unused.settle(this.made, this.#parts.losses);
   }
 
   #fill(ref: Ref, item: Item, place: Place): void {

@@ -4,6 +4,7 @@ import { failUpgrade } from "./builder.ts";
 import { type Held, type Ref, type Slot, slotsById } from "./items.ts";
 import { isOwn } from "./names.ts";
 import type { Objects } from "./objects.ts";
+import { IN_ROLLBACK } from "./report.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
 
@@ -40,7 +41,7 @@ export function requireSameNames(sides: Sides, hasState: boolean): void {
       : `Object.defineProperty(${name}, "name", { value: "${was}" }) right after ${name}`,
   );
   const fix = names.changes.isRollback
-    ? "Roll back with --restore, or deploy the earlier code as a new version"
+    ? IN_ROLLBACK
     : `Convert the data in a new migration, or keep the old name with ${lines.join(", and ")}`;
   const changes = found.map(({ was, is }) => `from ${was} to ${is}`).join(", ");
   failUpgrade(

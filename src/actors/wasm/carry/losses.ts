@@ -72,7 +72,7 @@ export class Losses {
 
   /** Marks an object or a closure with a field or variable that the new code can't reach. `added` has the names of the new fields, for the rename to suggest. */
   ofField(place: Place, name: string, object: Word, added: readonly string[]): void {
-    const { builder, actor } = this.#sides;
+    const { actor } = this.#sides;
     const origin = actor.originOf(place.holder!);
     const placeholder = isPackage(origin)
       ? this.ofValue(
@@ -80,10 +80,25 @@ export class Losses {
           `an object of the package ${packageOf(origin)}, whose new version has other fields (${name})`,
         )
       : this.#add(() => ({ name, reason: "gone", detail: "" }), added);
-    const mark = builder.symbol("lost", "private");
-    builder.define(object, mark, placeholder, PROPERTY_FLAG.configurable);
+    const mark = this.#attach(object, placeholder);
     if (!isPackage(origin) && (place.step as Slot).kind !== "cell")
       this.#fields.push({ object, mark, field: stepName(place.step) });
+  }
+
+  /** Adds a loss that counts unless a migration removes the object. */
+  mark(object: Word, loss: LostData): void {
+    this.#attach(
+      object,
+      this.#add(() => loss),
+    );
+  }
+
+  /** Returns the key under which the object has the placeholder. */
+  #attach(object: Word, placeholder: Word): Word {
+    const { builder } = this.#sides;
+    const mark = builder.symbol("lost", "private");
+    builder.define(object, mark, placeholder, PROPERTY_FLAG.configurable);
+    return mark;
   }
 
   /** Call it after migrations, which may have moved such fields. */

@@ -11,6 +11,9 @@ const ENTRIES_MAX = 500;
 /** Ends the text of a conflict for which a refusal offers no `keep` line, because the new code would probably misread the data. */
 export const IN_MIGRATION = ": convert it in a migration";
 
+/** The way on for a rollback, whose code can't be edited. */
+export const IN_ROLLBACK = "Roll back with --restore, or deploy the earlier code as a new version";
+
 /** Ends the text of a note that is left out if a migration has used the variable. */
 export const UNLESS_MIGRATED = ". A migration can add it";
 

@@ -8,7 +8,7 @@ import { isOwn } from "./names.ts";
 import { ID_FIELD } from "./new-rows.ts";
 import type { Objects } from "./objects.ts";
 import { type Place, placeIn, placeName } from "./places.ts";
-import { IN_MIGRATION, variableOf } from "./report.ts";
+import { IN_MIGRATION, IN_ROLLBACK, variableOf } from "./report.ts";
 import type { Sides } from "./sides.ts";
 
 /** An id field or a key in a first state. */
@@ -33,7 +33,6 @@ interface RowEdits {
 const NUMBERED_ID = /^\D{0,20}(\d{1,15})$/;
 const INTEGER = /^(?:number|bigint):(-?\d+)$/;
 const COUNTER_NAME = /[nN]ext|[lL]ast|[sS]eq|[sS]erial|[cC]ounter|^count$|(^|[_#])id$|I[dD]$/;
-const IN_ROLLBACK = "Roll back with --restore, or deploy the earlier code as a new version";
 
 const known = new WeakMap<FirstState, WeakMap<FirstState, RowEdits>>();
 

@@ -7,8 +7,8 @@ from types import CodeType
 from .files import instructions, nested_codes
 
 # These find `rows.append`, `rows[key] = `, `user.name = ` and the like in the result of `_words`.
-_KEY = r"(?:value|@\w+)(?: \.\w+)*"
-_METHOD = r"\.(?:add|append|appendleft|discard|extend|insert|pop|popleft|put|remove|set|setdefault|update)(?:_\w+)? "
+_KEY = r"(?:value|@\w+)(?: \.\w+(?:\( CALL)?| FORMAT_SIMPLE)*"
+_METHOD = r"\.(?:add|append|appendleft|discard|extend|insert|pop|popleft|put|remove|set|setdefault|update)(?:_\w+)?\("
 _CHANGE = rf"@(\w+)(?=(?: \.\w+| {_KEY} BINARY_SUBSCR)* (?:{_METHOD}|STORE_ATTR|COPY \.|{_KEY} (?:STORE_SUBSCR|COPY COPY)))"
 
 
@@ -24,6 +24,6 @@ def _words(code: CodeType) -> Iterator[str]:
         if operation in ("LOAD_DEREF", "STORE_DEREF"):
             yield "@="[operation == "STORE_DEREF"] + code._varname_from_oparg(argument)  # type: ignore[attr-defined]
         elif operation == "LOAD_ATTR":
-            yield f".{code.co_names[argument >> 1]}"
+            yield f".{code.co_names[argument >> 1]}{'(' * (argument & 1)}"
         else:
             yield "value" if operation in ("LOAD_CONST", "LOAD_FAST", "LOAD_GLOBAL") else operation

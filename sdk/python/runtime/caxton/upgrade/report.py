@@ -2,6 +2,9 @@
 
 import json
 
+# The way on for a rollback, whose code can't be edited.
+IN_ROLLBACK = "Roll back with --restore, or deploy the earlier code as a new version"
+
 
 class Report:
     def __init__(self) -> None:

@@ -13,7 +13,7 @@ from .enums import uses_state
 from .keys import last_name, name_of
 from .merge import Merge
 from .pairs import Place
-from .report import Report
+from .report import IN_ROLLBACK, Report
 from .shapes import MAPPING, OBJECT, content_of, shapes
 from .variable import Variable
 
@@ -27,7 +27,6 @@ _ROWS_MAX = 500
 _ID_FIELDS = ("id", "key", "slug", "sku")
 _NUMBERED_ID = re.compile(r"(\D{0,20})(\d{1,15})")
 _COUNTER_NAME = re.compile("next|last|seq|serial|counter|^count$|(^|_)id$", re.IGNORECASE)
-_IN_ROLLBACK = "Roll back with --restore, or deploy the earlier code as a new version"
 _TAKEN = " seems to be a counter of ids, and the edit gives the id {} to a new first row, so a handler's row would have it too"
 _IF_TAKEN = "Give the new row an id that the counter never reaches. If it is no counter of such ids, list {} in spec.upgrade.keep"
 _PASSED = " has an id that changes from {0} to {1} in the new code, so a stored {0} would change its meaning"
@@ -111,7 +110,7 @@ class RowEdits:
             lowest, ids = (start, [*gained]) if is_named else (end - 1, certain)
             taken = next((f"{prefix}{number}" for number, prefix in ids if lowest <= number <= end), None)
             if taken and place.name not in self._report.migrated:
-                fix = _IN_ROLLBACK if self._is_rollback else _IF_TAKEN.format(place.name)
+                fix = IN_ROLLBACK if self._is_rollback else _IF_TAKEN.format(place.name)
                 text = f"{_TAKEN.format(taken)}. {fix}. To renumber the actor's data: convert it in a migration"
                 self._merge.conflicts.append(("value", place, text))
 
@@ -125,7 +124,7 @@ class RowEdits:
                 # `keep` can't hold back such a table.
                 report.lose(key, "gone")
             elif not is_kept(key):
-                fix = _IN_ROLLBACK if self._is_rollback else _IF_PASSED
+                fix = IN_ROLLBACK if self._is_rollback else _IF_PASSED
                 self._merge.conflicts.append(("changed", Place(key), f"{text}. {fix}"))
 
     def _passed(self) -> Iterator[tuple[str, str]]:

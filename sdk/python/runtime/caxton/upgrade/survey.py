@@ -11,13 +11,13 @@ from typing import Any
 
 from .classes import Classes, Missing, is_stand_in, lacks_field
 from .closures import Closure, class_of, complete, has_edited_defaults, rebuilt
-from .compare import is_equal
 from .fields import fields_of, is_model
 from .files import is_own, mentioned
 from .formulas import compute
 from .memos import AGAIN, STALE, cached_properties, cached_properties_of_class
 from .merge import LEFT_TO_CHECK, Merge
 from .pairs import Pair, Place
+from .report import IN_ROLLBACK
 from .results import CACHED, write_all
 from .shapes import (
     ABSENT,
@@ -36,11 +36,14 @@ from .shapes import (
     set_attribute,
     shapes,
 )
+from .unused_cells import UnusedCells
 
 # References to an object with one holder, while `Survey._walk` looks at it.
 _REFERENCES_OF_ONE_HOLDER = 4
 _ITEMS_MAX = 512
 _STEPS_SHOWN = 12
+_UNUSED = " is a function whose new code no longer uses the data behind its variable {}"
+_IF_UNUSED = "To keep it, read the function's attribute {}.cell_contents in a migration, and drop the variable"
 
 # The first path of each loss, by reason and name. The reason "parked" is no loss: see `_can_wait`.
 Losses = dict[tuple[str, str], str]
@@ -59,6 +62,8 @@ class Survey:
         self._seen: set[int] = set()
         self._holders: dict[int, Any] = {}
         self._functions: list[tuple[Any, Closure]] = []
+        # The functions that may have cells which their new code does not use, with their places and paths.
+        self._with_more_parts: list[tuple[FunctionType, Closure, Place, list[Any]]] = []
         # The walk skips what the garbage collector does not track, unless that is true of an object that has moved.
         self._skips_plain = all(_track(old) for old, _ in merge.moved.values())
         self._lost: Losses = {}
@@ -161,42 +166,24 @@ class Survey:
         function = rebuilt(closure, self.final)
         if isinstance(function, str):
             self._lose("value", "", path, place, f" is {function}")
-        elif name := next((one for one in self._unused_data(closure, function) if f"{place.name}.{one}" not in self._drop), ""):
-            text = f" is a function whose new code no longer uses the data in its variable {name}. A migration can read its"
-            fix = f" attribute {name}.cell_contents. Then list {place.name}.{name} in spec.upgrade.dropOnce"
-            self._lose("value", "", path, place, text + fix)
         elif has_edited_defaults(closure) and not place.is_kept:
             self._lose("changed", "", path, place, " is a function that a handler has made, and its default arguments are edited")
         else:
             self._merge.moved[id(closure)] = (closure, function)
             self._functions.append((function, closure))
+            if type(function) is FunctionType and len(vars(closure)) > len(function.__code__.co_freevars):
+                self._with_more_parts.append((function, closure, place, [*path]))
 
-    def _unused_data(self, closure: Closure, function: Any) -> Iterator[str]:
-        """Yields the captured variables with data that the new code does not use.
-
-        One has data if the function changes it, or if a global with another value has taken its name. Others were inputs."""
-        is_own_code = type(function) is FunctionType and closure._caxton_parts[0].file
-        for name, value in self._captured(closure) if is_own_code else ():
-            if name in function.__code__.co_freevars:
-                continue
-            heir = function.__globals__.get(name, value) if name in function.__code__.co_names else value
-            is_replaced = heir is not value and not callable(heir) and not is_equal(value, heir)
-            if is_replaced or self._is_changed(closure, name, value, set()):
-                yield name
-
-    def _is_changed(self, closure: Closure, name: str, value: Any, seen: set[int]) -> bool:
-        if type(value) is not Closure or id(value) in seen:
-            return name in closure._caxton_parts[0].changed
-        seen.add(id(value))
-        return any(self._is_changed(value, *inner, seen) for inner in self._captured(value))
-
-    def _captured(self, closure: Closure) -> Iterator[tuple[str, Any]]:
-        """Leaves out empty variables and those of the top level, and its objects: they stay in their own places."""
-        first = self._merge.base.objects
-        for name, cell in vars(closure).items():
-            value = attributes_of(cell).get("cell_contents") if type(cell) is CellType and id(cell) not in first else None
-            if value is not None and id(value) not in first and id(cell) not in self._merge.moved:
-                yield name, value
+    def of_unused_cells(self) -> Losses:
+        """Call it after the walks."""
+        lost: Losses = {}
+        cells = UnusedCells(self._functions, self._merge.base.objects, self._classes.old_names)
+        for function, closure, place, path in self._with_more_parts:
+            for name in cells.with_data(function, closure) if closure._caxton_parts[0].file else ():
+                if (key := f"{place.name}.{name}") not in self._drop and ("value", key) not in lost:
+                    fix = IN_ROLLBACK if self._is_rollback else _IF_UNUSED.format(name)
+                    lost["value", key] = f"{_path_text(place, path)}{_UNUSED.format(name)}. {fix}"
+        return lost
 
     def _lose(self, reason: str, name: str, path: list[Any], place: Place, text: str) -> None:
         if (reason, name or place.name) not in self._lost:
