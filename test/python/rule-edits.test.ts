@@ -409,3 +409,18 @@ def count(): return sum(one.status == "${text}" for one in tickets)`;
     expect(names(actor.upgrade(version("pending")))).toEqual(["tickets"]);
   },
 );
+
+test("the stored arguments of a partial must reach the same parameters", () => {
+  const version = (a: string, b: string) => `import functools
+def remind(${a}): pass
+class Bot:
+    def say(self, ${b}): pass
+calls, methods = [], []`;
+  const actor = actorAfter(
+    version("who, is_new", "text"),
+    "calls.append(functools.partial(remind, 'a', True)); methods.append(functools.partial(Bot().say, 'a'))",
+  );
+  const moved = actor.upgrade(version("who, site, is_new", "to, text"));
+  expect(names(moved).toSorted()).toEqual(["calls", "methods"]);
+  expect(actor.upgrade(version("user, is_new, site=None", "text, to=None")).lost).toEqual([]);
+});

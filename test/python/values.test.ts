@@ -60,6 +60,10 @@ describe("values", () => {
     ["value = Bag(a=1); value.__dict__ = value", "value.a == 1 and vars(value) is value"],
     ["value = Failure(7, 'no')", "value.code == 7"],
     [
+      "value = [Failure(1, 'a'), KeyError(2)]; a, b = value; a.__cause__ = b; b.__context__ = Failure(3, 'c')",
+      "value[0].__cause__ is value[1] and value[1].__context__.code == 3 and [one.__suppress_context__ for one in value] == [True, False] and vars(value[0]) == {'code': 1}",
+    ],
+    [
       "value = [random.Random(1), io.StringIO('ab')]; value[1].read(1)",
       "value[0].random() == random.Random(1).random() and value[1].read() == 'b'",
     ],

@@ -43,3 +43,16 @@ test.each(["", "export function importTimers() {}"])(
     ]);
   },
 );
+
+test.each([
+  ["who, «|site, »isNew", 1],
+  ["who, isNew«|, site»", 0],
+  ["«who|user», isNew, «a, b|b, a»", 0],
+])("stored arguments must reach the same parameters: %s", async (parameters, count) => {
+  const top = `function remind(${parameters}) {} const calls = [];`;
+  const [bound, timed] = [
+    await upgraded([top, `calls.push(remind.bind(null, "a", true))`, "0"]),
+    await upgraded([top, `setTimeout(remind, 9000, "a", true)`, "0"]),
+  ];
+  expect([bound.report!.lost.length, timed.blockedTimers!.size]).toEqual([count, count]);
+});

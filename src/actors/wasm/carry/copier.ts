@@ -41,6 +41,7 @@ import { type Place, pathOf, placeIn, upFrom } from "./places.ts";
 import type { Arrivals } from "./replacements.ts";
 import { describeUncarried, NULL, setInner, shellOf } from "./shells.ts";
 import type { Sides } from "./sides.ts";
+import { movedArgument } from "./stored-arguments.ts";
 
 export interface CopierParts {
   readonly edits: Edits;
@@ -232,7 +233,13 @@ export class Copier {
     const target = item.id === CLASS.bound ? inner(innerOf(item, "target")!) : undefined;
     if (target !== undefined && this.#parts.losses.isPlaceholder(target)) return target;
     let shell: Word | string | undefined;
-    if (item.id === CELL) shell = builder.cell();
+    // Its other inner slots are the target and `this`.
+    const count =
+      target === undefined ? 0 : item.slots.filter(({ kind }) => kind === "inner").length - 2;
+    const moved =
+      count > 0 ? movedArgument(this.#sides, innerOf(item, "target"), count) : undefined;
+    if (moved !== undefined) shell = moved;
+    else if (item.id === CELL) shell = builder.cell();
     else if (item.bytecode !== 0)
       shell = this.#closures.shellOf(item, place, prototype, (slot) => inner(slot.value, slot));
     else

@@ -25,6 +25,8 @@ export interface Source {
   /** Undefined in a top level. */
   parent: Source | undefined;
   readonly children: Source[];
+  /** The names of a function's parameters. "" for a pattern. */
+  readonly parameters: readonly string[];
   /** The fields that a class declares, or that its constructor always assigns. */
   readonly fields: readonly string[] | undefined;
 }
@@ -148,6 +150,9 @@ export class Sources {
       origin,
       parent: undefined,
       children: [],
+      parameters: ("params" in node ? node.params : []).map((one) =>
+        nameOf(one.type === "AssignmentPattern" ? one.left : one),
+      ),
       fields,
     });
   }

@@ -14,6 +14,7 @@ import { type Held, isEmpty, type Plain, type Ref } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import type { PlacerParts } from "./placer.ts";
 import { agentModule, runtimeCell, type Sides } from "./sides.ts";
+import { movedArgument } from "./stored-arguments.ts";
 
 /** A timer of `setTimeout` or `setInterval`, as sdk/agent/runtime/handlers.ts has it. */
 interface Timer {
@@ -129,6 +130,9 @@ export function carryTimers(
   if (!request.carriesTimers) return blocked;
   for (const timer of timers) {
     const isOfHandler = timer.id.low > TOP_LEVEL_TIMERS;
+    const { length } = actor.read(actor.field(timer.set, "args") as Ref).items;
+    const moved = isOfHandler ? movedArgument(sides, callbackOf(actor, timer), length) : undefined;
+    if (moved !== undefined) blocked.set(BigInt(timer.id.low), `timer ${timer.id.low} is ${moved}`);
     if (isOfHandler) builder.change(waiting(), "put", own(timer.id), copy(timer.ref, timer));
     const set = isOfHandler ? copier.made.get(timer.set) : keepTime(sides, timer, fresh);
     const dueMs = request.timersDueMs?.get(BigInt(timer.id.low));

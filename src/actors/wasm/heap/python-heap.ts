@@ -414,8 +414,10 @@ export class PythonHeap implements Heap {
     const decode = DECODERS[native];
     if (scalar !== undefined) slots.add(`${KEY.internal}value`, scalar);
     else if (decode !== undefined) addBytes(this.#values[decode](address));
-    else if (type.flags & TYPE_FLAG.exception) add("arguments", at.EXCEPTION.arguments);
-    else if (/^(mappingproxy|weakref\.ReferenceType|datetime\.timezone)$/.test(native))
+    else if (type.flags & TYPE_FLAG.exception) {
+      add("arguments", at.EXCEPTION.arguments);
+      if (memory.u32(address + at.EXCEPTION.cause) !== 0) add("cause", at.EXCEPTION.cause);
+    } else if (/^(mappingproxy|weakref\.ReferenceType|datetime\.timezone)$/.test(native))
       add("target", OBJECT.body);
     else if (moment !== undefined) {
       const [from, to, zone] = moment;

@@ -97,6 +97,8 @@ class Classes:
         self.old_paths: Container[str] = ()
         # The attributes that the old code assigns from outside of their classes.
         self.old_assigned: Container[str] = ()
+        # The result of `arguments.own_parameters` for the old code.
+        self.old_parameters: dict[str, tuple[str, ...]] = {}
         # The old name of each class, and its old fields with their defaults.
         self._before: dict[type, tuple[str, dict[str, Any]]] = {}
         self._models: list[tuple[Any, dict[str, str | None]]] = []

@@ -7,6 +7,7 @@ from typing import Any
 from . import initial
 from .addresses import replace_ids, with_stored_hashes
 from .annotations import annotations_of, texts_of, types_of
+from .arguments import own_parameters
 from .assignments import forget_assigned
 from .enums import members_with_values, structured_members
 from .files import assigned, files
@@ -63,6 +64,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "paths": paths,
         "tested": sorted(tested_names()),
         "rows": [numbered_rows(one, changes.get(one, ())) for one in everything],
+        "parameters": own_parameters(),
         "members": members_with_values(),
         "constants": structured_members([one for one in everything if not changed.isdisjoint((one, *one.links))]),
         "forms": uses.sites,

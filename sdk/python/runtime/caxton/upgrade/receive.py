@@ -76,6 +76,7 @@ class Import:
         stale = stale_names(header.get("cached", {}), header.get("opened", []), self._keep)
         self._classes.old_names = {*header["names"]}
         self._classes.old_paths = {*header.get("paths", ())}
+        self._classes.old_parameters = header.get("parameters", {})
         self._classes.old_assigned = {*header.get("assigned", ())}
         self._classes.retyped.old_types = header.get("types", {})
         self._classes.retyped.old_annotations = header.get("annotations", {})

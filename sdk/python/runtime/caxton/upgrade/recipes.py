@@ -19,6 +19,7 @@ from .closures import IDENTITY_MARK, Closure, Codes
 from .fields import plain_defaults
 from .files import files, is_own
 from .packages import is_cache
+from .records import CHAIN
 from .shapes import ABSENT, COMPOSITE, FUNCTIONS, LOCKS, NAMED, OBJECT, attributes_of, follow, items_of, shapes
 from .variable import cells
 
@@ -122,13 +123,15 @@ class Recipes:
         cls = type(value)
         if isinstance(value, BaseException) and cls.__module__ != "builtins":
             # Their constructors rarely take their own `args`.
-            return ["new", cls, *value.args], [dict(attributes_of(value)), None, None]
+            return ["new", cls, *value.args], [attributes_of(value) | _chain_of(value), None, None]
         reducer = copyreg.dispatch_table.get(cls)
         reduced: Any = reducer(value) if reducer else value.__reduce_ex__(4)
         if isinstance(reduced, str):
             return ["name", "", getattr(value, "__module__", "builtins"), reduced], []
         function, arguments = reduced[:2]
         state, items, pairs = [*reduced, None, None, None][2:5]
+        if isinstance(value, BaseException) and (chain := _chain_of(value)):
+            state = (state or {}) | chain
         is_new = function is vars(copyreg)["__newobj__"]
         recipe: Recipe = ["new", *arguments] if is_new else ["call", function, *arguments]
         rest = [dict(state) if type(state) is dict else state, items and list(items), pairs and list(pairs)]
@@ -186,6 +189,12 @@ class Recipes:
             values = {} if values.get("__file__") in files else values
             self._globals[module] = dict(zip(map(id, values.values()), values, strict=True))
         return self._globals[module]
+
+
+def _chain_of(error: BaseException) -> dict[str, Any]:
+    """`__reduce__` leaves these out. The traceback is not carried, because it consists of frames of the old code."""
+    chain = {name: getattr(error, name) for name in CHAIN}
+    return chain if any(part is not None and part is not False for part in chain.values()) else {}
 
 
 def _is_of_class(method: MethodType) -> bool:

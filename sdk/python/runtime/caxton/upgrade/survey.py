@@ -9,6 +9,7 @@ from itertools import chain
 from types import CellType, FunctionType
 from typing import Any
 
+from .arguments import moved_parameter
 from .classes import Classes, Missing, is_stand_in, lacks_field
 from .closures import Closure, class_of, complete, has_edited_defaults, rebuilt
 from .fields import fields_of, is_model
@@ -42,6 +43,7 @@ from .unused_cells import UnusedCells
 _REFERENCES_OF_ONE_HOLDER = 4
 _ITEMS_MAX = 512
 _STEPS_SHOWN = 12
+_MOVED = " has an argument for {}, which the new code moves. Add parameters at the end, or make the call again in a migration"
 _UNUSED = " is a function whose new code no longer uses the data behind its variable {}"
 _IF_UNUSED = "To keep it, read the function's attribute {}.cell_contents in a migration, and drop the variable"
 
@@ -119,6 +121,8 @@ class Survey:
                         moved[key] = (value, value)
                     elif type(value) is Closure:
                         self._rebuild(path, place)
+                    elif type(value) is partial and (name := moved_parameter(value, self._classes.old_parameters)):
+                        self._lose("value", "", path, place, _MOVED.format(name))
                     is_usable = type(value) not in doubtful or self._check(path, place)
                     iterators.append(iter(self._parts(value) if is_usable else ()))
                     break
