@@ -17,6 +17,7 @@ const RUN = "jobs[1] = make('a'); jobs[1]()";
 
 test.each([
   ["lines", "lines = []", "lines.append(1)"],
+  ["ring", "ring = []; ring.append(ring)", "ring.append(1)"],
   ["n", "n = 0", "nonlocal n; n += 1"],
   ["user", "user = {'seen': {'a': 0}}", "user['seen'][text] += 1"],
   ["add", "lines = []; add = lambda: lines.append(1)", "add()"],

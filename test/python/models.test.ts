@@ -319,3 +319,13 @@ test("a value that no longer fits its field of a model is refused until a migrat
   expect(actor.upgrade(program(fields, migration))).toMatchObject({ lost: [], notes: [] });
   expect(actor.run("history")).toBe("[Message(tags=['tea'], n=1, wrong=5)]");
 });
+
+test("an exception keeps the error of a validation as its context", () => {
+  const source = program("text: str", "errors = []");
+  const actor = largeActorAfter(
+    source,
+    "try: Message()\nexcept Exception as error: errors.append(KeyError()); errors[0].__context__ = error",
+  );
+  expect(actor.upgrade(source).lost).toEqual([]);
+  expect(actor.run("errors[0].__context__.error_count()")).toBe("1");
+});

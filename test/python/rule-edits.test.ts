@@ -422,5 +422,22 @@ calls, methods = [], []`;
   );
   const moved = actor.upgrade(version("who, site, is_new", "to, text"));
   expect(names(moved).toSorted()).toEqual(["calls", "methods"]);
+  expect(names(actor.upgrade(version("is_new", "text")))).toEqual(["calls"]);
   expect(actor.upgrade(version("user, is_new, site=None", "text, to=None")).lost).toEqual([]);
+  const migration = `
+def again(v): v["calls"] = [functools.partial(one.func, "s", *one.args) for one in v["calls"]]
+migrations = [again]`;
+  expect(actor.upgrade(version("site, user, is_new", "text") + migration).lost).toEqual([]);
+});
+
+test("a cause whose class is gone is refused until a migration removes it, and a context is not", () => {
+  const actor = actorAfter(
+    "class Low(Exception): pass\na, b = [], []",
+    "a.append(KeyError()); b.append(KeyError()); a[0].__cause__, b[0].__context__ = Low(), Low()",
+  );
+  expect(actor.upgrade("a, b = [], []").lost).toMatchObject([
+    { detail: expect.stringContaining("a[0].__cause__") as string },
+  ]);
+  const migration = `def clear(variables): del vars(variables["a"][0])["__cause__"]\nmigrations = [clear]`;
+  expect(actor.upgrade(`a, b = [], []\n${migration}`).lost).toEqual([]);
 });

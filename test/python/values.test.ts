@@ -60,6 +60,15 @@ describe("values", () => {
     ["value = Bag(a=1); value.__dict__ = value", "value.a == 1 and vars(value) is value"],
     ["value = Failure(7, 'no')", "value.code == 7"],
     [
+      "import urllib.error as u; value = [u.URLError('down'), SyntaxError('a', ('f', 1, 2, 't')), OSError(2, 'no', 'f')]",
+      "[*map(str, value)] == ['<urlopen error down>', 'a (f, line 1)', \"[Errno 2] no: 'f'\"] and value[0].args == ('down',)",
+    ],
+    [
+      "import queue; value = queue.Queue(); value.put(1)",
+      "(value.put(2), value.get_nowait(), value.qsize()) == (None, 1, 1)",
+    ],
+    ["import os; value = os; os.environ['KEY'] = 'a'", "value.getenv('KEY') == 'a'"],
+    [
       "value = [Failure(1, 'a'), KeyError(2)]; a, b = value; a.__cause__ = b; b.__context__ = Failure(3, 'c')",
       "value[0].__cause__ is value[1] and value[1].__context__.code == 3 and [one.__suppress_context__ for one in value] == [True, False] and vars(value[0]) == {'code': 1}",
     ],

@@ -61,11 +61,12 @@ test("an object does not vanish when one of its class at the top level takes its
 test.each([
   "const cart = []; all.push(cart); job = () => «cart|all[0]».push(1)",
   "let calls = 0; job = () => { «calls++|» }; all.push(() => calls)",
+  "const words = [m.text]; job = () => «words.length|all.push(1)»",
   "let tries = 0; job = () => 0; setInterval(() => { «tries++|» }, 1000)",
 ])(
   "a variable may fall out of use if others lead to its data, or a timer has it: %s",
   async (change) => {
-    const actor = await upgraded(["let job; const all = [];", `${change}; job()`, "0"]);
+    const actor = await upgraded(["let job; const all = [];", `${change}; job()`, "all.length"]);
     expect([actor.report!.lost, actor.blockedTimers!.size]).toEqual([[], 0]);
   },
 );

@@ -46,6 +46,7 @@ test.each(["", "export function importTimers() {}"])(
 
 test.each([
   ["who, «|site, »isNew", 1],
+  ["who, «isNew, |»at", 1],
   ["who, isNew«|, site»", 0],
   ["«who|user», isNew, «a, b|b, a»", 0],
 ])("stored arguments must reach the same parameters: %s", async (parameters, count) => {

@@ -142,7 +142,7 @@ function rowsIn(objects: Objects): Row[] {
         const isField = kind === "field" && ID_FIELD.test(name);
         const held = isField ? value : key;
         const id = held === undefined ? name : idIn(objects, held);
-        const digits = kind === "cell" ? undefined : NUMBERED_ID.exec(id)?.[1];
+        const digits = kind === "cell" || kind === "inner" ? undefined : NUMBERED_ID.exec(id)?.[1];
         if (digits === undefined) continue;
         const texts = isField || id === digits ? textsOf(objects, isField ? holder : value) : "";
         found.push({ variable, holder, slotId, id, number: Number(digits), texts });

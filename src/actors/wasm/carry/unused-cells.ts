@@ -55,15 +55,15 @@ export class UnusedCells {
       if (names.isDropped(name) || !this.#hasData(cell, isLeft, new Set())) continue;
       const fix = names.changes.isRollback
         ? IN_ROLLBACK
-        : "To keep it, read it in a migration with select and internals, and drop the variable";
+        : "A migration can read that data with select and internals. Then list the variable in dropOnce";
       const problem = `${pathOf(place)} is a function whose new code no longer uses the data behind its variable ${slot.name}`;
-      const detail = place.root.variable || place.parent ? `${problem}. ${fix}` : problem;
+      const detail = isOfTimer(place) ? problem : `${problem}. ${fix}`;
       losses.mark(shell, { name, reason: "value", detail });
     }
   }
 
   #hasData(cell: UnusedCell, isLeft: (held: Held) => boolean, seen: Set<Held>): boolean {
-    const { actor, next } = this.#sides;
+    const { actor, next, pairs } = this.#sides;
     const { item, slot, place, heirs } = cell;
     const value = actor.cellValue(slot.value as Ref);
     if (!isLeft(slot.value) || !isLeft(value) || seen.has(value) || CONTEXT.test(slot.name))
@@ -77,12 +77,16 @@ export class UnusedCells {
           this.#hasData({ ...cell, item: inner, slot: one, heirs: [] }, isLeft, seen),
       );
     }
+    const isAlike = (fresh: Held): boolean =>
+      typeof fresh === "number" &&
+      !pairs.hasPredecessor(fresh) &&
+      kindOf(next.objects, fresh) === (kindOf(actor, value) ?? "") &&
+      (next.objects.originOf(fresh) === AUTHOR || contentOf(next.objects, fresh) === "[]");
     const isHeir = ([{ name }, fresh]: UnusedCell["heirs"][number]): boolean =>
-      (name === slot.name || (kindOf(actor, value) ?? "") === kindOf(next.objects, fresh)) &&
+      (isAlike(fresh) || (name === slot.name && shown(next.objects, fresh) !== "")) &&
       shown(actor, value) !== shown(next.objects, fresh);
     // A timer has no name for a manifest, so its own counters and flags must not keep an actor on its version.
-    const isTimer = place.root.key.startsWith("timer ");
-    return heirs.some(isHeir) || (!isTimer && this.#isChanged(item, slot));
+    return heirs.some(isHeir) || (!isOfTimer(place) && this.#isChanged(item, slot));
   }
 
   #isChanged({ bytecode }: Item, { name }: Slot): boolean {
@@ -100,6 +104,8 @@ export class UnusedCells {
   }
 }
 
+const isOfTimer = ({ root }: Place): boolean => root.key.startsWith("timer ");
+
 /** Returns the class of a collection, or of an object of a class. Plain values and records are too common to tell anything. */
 function kindOf(objects: Objects, held: Held): string | undefined {
   if (typeof held !== "number" || objects.isCode(held)) return undefined;
@@ -110,6 +116,7 @@ function kindOf(objects: Objects, held: Held): string | undefined {
   return isCollection || origin === AUTHOR ? `${objects.classId(held)} ${name}` : undefined;
 }
 
+/** "" for a function. */
 function shown(objects: Objects, held: Held): string {
   if (typeof held !== "number") return objects.show(held);
   return objects.isCode(held) ? "" : contentOf(objects, held);

@@ -15,12 +15,16 @@ def own_parameters() -> Parameters:
 
 
 def moved_parameter(call: Any, old: Parameters) -> str | None:
-    """Returns a parameter that has a stored argument, and another position now."""
+    """Returns a parameter that moves from or to the position of a stored argument."""
     is_bound = type(call.func) is MethodType
     function = call.func.__func__ if is_bound else call.func
+    while type(function) is FunctionType and type(vars(function).get("__wrapped__")) is FunctionType:
+        function = vars(function)["__wrapped__"]
     if type(function) is not FunctionType:
         return None
     code = function.__code__
     names = code.co_varnames[: code.co_argcount]
-    stored = old.get(f"{code.co_filename}:{code.co_qualname}", ())[: len(call.args) + is_bound]
-    return next((name for at, name in enumerate(stored) if name in names and names.index(name) != at), None)
+    before = old.get(f"{code.co_filename}:{code.co_qualname}", ())
+    count = len(call.args) + is_bound
+    moved = (name for at, name in enumerate(before) if name in names and names.index(name) != at)
+    return next((name for name in moved if min(before.index(name), names.index(name)) < count), None)

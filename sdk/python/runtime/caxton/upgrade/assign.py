@@ -296,7 +296,7 @@ class Assignment:
                     lost = {loss: path + way * (loss[0] == "value") for loss, path in found.items()} | lost
         for variable in effects:
             lost |= survey.of_value(variable.get(), Place(variable.name))
-        lost |= survey.of_unused_cells()
+        lost |= survey.of_unused_cells(self._values.values())
         constants = self._name_constants(merge)
         failed = (failed | {package_in(place.name) for _, place, _ in merge.conflicts}) - {""}
         # The check has no first state of these.

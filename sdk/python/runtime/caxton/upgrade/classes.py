@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any, cast
 
 from . import initial
+from .arguments import Parameters
 from .closures import Codes
 from .fields import (
     COMPUTED,
@@ -98,7 +99,9 @@ class Classes:
         # The attributes that the old code assigns from outside of their classes.
         self.old_assigned: Container[str] = ()
         # The result of `arguments.own_parameters` for the old code.
-        self.old_parameters: dict[str, tuple[str, ...]] = {}
+        self.old_parameters: Parameters = {}
+        # The partials that the old code has made, by their ids.
+        self.old_partials: dict[int, Any] = {}
         # The old name of each class, and its old fields with their defaults.
         self._before: dict[type, tuple[str, dict[str, Any]]] = {}
         self._models: list[tuple[Any, dict[str, str | None]]] = []
@@ -280,7 +283,8 @@ class Classes:
         """Matches the items of a named tuple by their names."""
         names = tuple(self._before.get(cls, ("", {}))[1])
         if not names or names == getattr(cls, "_fields", None):
-            return compose(cls, items)
+            made = compose(cls, items)
+            return self.old_partials.setdefault(id(made), made) if cls is partial else made
         if shapes[cls].kind == OBJECT:
             target = object.__new__(cls)
             self.fill(target, names, items)

@@ -1,6 +1,7 @@
 """Remembers what the variables held after the top level, so that an upgrade can tell what the actor has changed."""
 
 import gc
+import os
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -49,6 +50,10 @@ def start(migrations: Any) -> None:
     ignored.append(migrations)
     homes = _record(files.values())
     _record_packages([*sys.modules], homes)
+    # Handlers put keys for packages there.
+    environment = Variable("", "<os>.environ", vars(os.environ), "_data")
+    environment.remember(homes)
+    of_packages.append(environment)
     constants.clear()
 
 

@@ -9,9 +9,10 @@ from typing import Any
 
 from .classes import Classes, Missing
 from .collisions import load
+from .exceptions import take_native_state
 from .files import is_own
 from .makers import has_plain_state, make, restore
-from .records import CHAIN, EMPTY, FILL, FORMAT, HEAD, ITEMS, LEAVES, LONG, MAKE, PICKLED, RESULT, STATE
+from .records import EMPTY, FILL, FORMAT, HEAD, ITEMS, LEAVES, LONG, MAKE, PICKLED, RESULT, STATE
 from .shapes import MAPPING, SEQUENCE, add_items, shapes
 
 # Opcodes of pickle that put the next of `buffers` into the memo. It may be any object.
@@ -63,10 +64,8 @@ class Reader:
                 nodes.append(self._long(*items))
 
     def _restore(self, node: Any, state: Any, *rest: Any) -> None:
-        for name in CHAIN if isinstance(node, BaseException) and type(state) is dict and CHAIN[0] in state else ():
-            # As an attribute, an exception that can't be made is found and reported.
-            is_missing = type(value := state.pop(name)) is Missing
-            vars(node).update({name: value}) if is_missing else BaseException.__setattr__(node, name, value)
+        if isinstance(node, BaseException) and type(state) is dict:
+            take_native_state(node, state)
         if self._unfilled.pop(id(node), None) is not None:
             found = {name: value for part in (state if type(state) is tuple else [state]) for name, value in (part or {}).items()}
             self._classes.fill(node, tuple(found), [*found.values()])

@@ -16,10 +16,10 @@ from typing import Any
 from ..context import Context, State
 from . import initial
 from .closures import IDENTITY_MARK, Closure, Codes
+from .exceptions import native_state
 from .fields import plain_defaults
 from .files import files, is_own
 from .packages import is_cache
-from .records import CHAIN
 from .shapes import ABSENT, COMPOSITE, FUNCTIONS, LOCKS, NAMED, OBJECT, attributes_of, follow, items_of, shapes
 from .variable import cells
 
@@ -105,6 +105,9 @@ class Recipes:
             return ["call", asyncio.get_running_loop]
         if isinstance(value, (asyncio.Semaphore, threading.Semaphore)):
             return ["call", cls, getattr(value, "_bound_value", None) or value._value]
+        if isinstance(value, (asyncio.Condition, threading.Condition)):
+            # The conditions of a queue share its lock.
+            return ["call", cls, vars(value)["_lock"]]
         if isinstance(value, LOCKS):
             return ["call", {"lock": threading.Lock, "RLock": threading.RLock}.get(cls.__name__, cls)]
         if isinstance(value, asyncio.Future) and value.done():
@@ -121,17 +124,17 @@ class Recipes:
 
     def _reduced(self, value: Any) -> tuple[Recipe, list[Any]]:
         cls = type(value)
-        if isinstance(value, BaseException) and cls.__module__ != "builtins":
+        if isinstance(value, BaseException) and cls.__module__ != "builtins" and not _has_native_reducer(cls):
             # Their constructors rarely take their own `args`.
-            return ["new", cls, *value.args], [attributes_of(value) | _chain_of(value), None, None]
+            return ["new", cls, *value.args], [attributes_of(value) | native_state(value), None, None]
         reducer = copyreg.dispatch_table.get(cls)
         reduced: Any = reducer(value) if reducer else value.__reduce_ex__(4)
         if isinstance(reduced, str):
             return ["name", "", getattr(value, "__module__", "builtins"), reduced], []
         function, arguments = reduced[:2]
         state, items, pairs = [*reduced, None, None, None][2:5]
-        if isinstance(value, BaseException) and (chain := _chain_of(value)):
-            state = (state or {}) | chain
+        if isinstance(value, BaseException) and (native := native_state(value)):
+            state = (state or {}) | native
         is_new = function is vars(copyreg)["__newobj__"]
         recipe: Recipe = ["new", *arguments] if is_new else ["call", function, *arguments]
         rest = [dict(state) if type(state) is dict else state, items and list(items), pairs and list(pairs)]
@@ -191,10 +194,8 @@ class Recipes:
         return self._globals[module]
 
 
-def _chain_of(error: BaseException) -> dict[str, Any]:
-    """`__reduce__` leaves these out. The traceback is not carried, because it consists of frames of the old code."""
-    chain = {name: getattr(error, name) for name in CHAIN}
-    return chain if any(part is not None and part is not False for part in chain.values()) else {}
+def _has_native_reducer(cls: type) -> bool:
+    return shapes[cls].base is cls and "__reduce__" in vars(cls)
 
 
 def _is_of_class(method: MethodType) -> bool:

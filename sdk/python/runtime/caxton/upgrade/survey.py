@@ -37,15 +37,15 @@ from .shapes import (
     set_attribute,
     shapes,
 )
-from .unused_cells import UnusedCells
+from .unused_cells import UnusedCells, used_parts
 
 # References to an object with one holder, while `Survey._walk` looks at it.
 _REFERENCES_OF_ONE_HOLDER = 4
 _ITEMS_MAX = 512
 _STEPS_SHOWN = 12
-_MOVED = " has an argument for {}, which the new code moves. Add parameters at the end, or make the call again in a migration"
+_IF_MOVED = "Add parameters at the end, or create the partial again in a migration"
 _UNUSED = " is a function whose new code no longer uses the data behind its variable {}"
-_IF_UNUSED = "To keep it, read the function's attribute {}.cell_contents in a migration, and drop the variable"
+_IF_UNUSED = "A migration can move that data: it is the function's attribute {}.cell_contents"
 
 # The first path of each loss, by reason and name. The reason "parked" is no loss: see `_can_wait`.
 Losses = dict[tuple[str, str], str]
@@ -65,7 +65,7 @@ class Survey:
         self._holders: dict[int, Any] = {}
         self._functions: list[tuple[Any, Closure]] = []
         # The functions that may have cells which their new code does not use, with their places and paths.
-        self._with_more_parts: list[tuple[FunctionType, Closure, Place, list[Any]]] = []
+        self._with_unused_cells: list[tuple[FunctionType, Closure, Place, list[Any]]] = []
         # The walk skips what the garbage collector does not track, unless that is true of an object that has moved.
         self._skips_plain = all(_track(old) for old, _ in merge.moved.values())
         self._lost: Losses = {}
@@ -121,8 +121,9 @@ class Survey:
                         moved[key] = (value, value)
                     elif type(value) is Closure:
                         self._rebuild(path, place)
-                    elif type(value) is partial and (name := moved_parameter(value, self._classes.old_parameters)):
-                        self._lose("value", "", path, place, _MOVED.format(name))
+                    elif key in self._classes.old_partials and (name := moved_parameter(value, self._classes.old_parameters)):
+                        fix = IN_ROLLBACK if self._is_rollback else _IF_MOVED
+                        self._lose("value", "", path, place, f" has a stored argument, and the new code moves {name}. {fix}")
                     is_usable = type(value) not in doubtful or self._check(path, place)
                     iterators.append(iter(self._parts(value) if is_usable else ()))
                     break
@@ -133,9 +134,7 @@ class Survey:
 
     def _parts(self, value: Any) -> Iterable[Any]:
         if type(value) is Closure:
-            code = getattr(self.final(value), "__code__", None)
-            used = code.co_freevars if code else vars(value)
-            return self._tracked(part for name, part in vars(value).items() if name in used or type(part) is not CellType)
+            return self._tracked(used_parts(value, self.final(value)))
         is_plain = _is_small(value) and shapes[type(value)].base is not weakref.ref
         return self._tracked(gc.get_referents(value) if is_plain else chain(attributes_of(value).values(), items_of(value)))
 
@@ -176,13 +175,13 @@ class Survey:
             self._merge.moved[id(closure)] = (closure, function)
             self._functions.append((function, closure))
             if type(function) is FunctionType and len(vars(closure)) > len(function.__code__.co_freevars):
-                self._with_more_parts.append((function, closure, place, [*path]))
+                self._with_unused_cells.append((function, closure, place, [*path]))
 
-    def of_unused_cells(self) -> Losses:
-        """Call it after the walks."""
+    def of_unused_cells(self, values: Iterable[Any]) -> Losses:
+        """Call it after the walks, with the values of the variables."""
         lost: Losses = {}
-        cells = UnusedCells(self._functions, self._merge.base.objects, self._classes.old_names)
-        for function, closure, place, path in self._with_more_parts:
+        cells = UnusedCells(self._functions, [*values, *self._merge.base.objects.values()], self._classes.old_names)
+        for function, closure, place, path in self._with_unused_cells:
             for name in cells.with_data(function, closure) if closure._caxton_parts[0].file else ():
                 if (key := f"{place.name}.{name}") not in self._drop and ("value", key) not in lost:
                     fix = IN_ROLLBACK if self._is_rollback else _IF_UNUSED.format(name)

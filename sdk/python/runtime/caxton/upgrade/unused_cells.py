@@ -3,49 +3,52 @@
 Such a variable has data if the old code changes it, or if a global seems to take its place. Otherwise it was an input.
 """
 
-import sys
+import gc
 from collections.abc import Container, Iterator
-from types import CellType, FunctionType
+from functools import cached_property
+from types import CellType, FunctionType, ModuleType
 from typing import Any
 
 from .closures import Closure
 from .compare import is_equal
 from .files import is_own, nested_codes
-from .shapes import OBJECT, attributes_of, shapes
-
-# References to an object that only its cell holds, while `_left_in` looks at it.
-_REFERENCES_OF_CELL = 3
+from .shapes import OBJECT, REMADE, attributes_of, shapes
 
 
 class UnusedCells:
-    def __init__(self, functions: list[tuple[Any, Closure]], first: Container[int], old_names: Container[str]) -> None:
-        """Takes the new functions with what they were made from, the ids of the first objects, and the old variables."""
-        self._first, self._old_names = first, old_names
-        self._used = {
-            id(vars(closure)[name])
-            for function, closure in functions
-            if type(function) is FunctionType
-            for name in function.__code__.co_freevars
-        }
+    def __init__(self, functions: list[tuple[Any, Closure]], roots: list[Any], old_names: Container[str]) -> None:
+        """Takes the new functions with what they were made from, the values of the variables, and the names of the old ones."""
+        self._functions = {id(closure): function for function, closure in functions}
+        self._roots, self._old_names = roots, old_names
 
     def with_data(self, function: FunctionType, closure: Closure) -> Iterator[str]:
-        for name, value in self._left_in(closure):
-            if self._is_changed(closure, name, value, set()) or self._has_heir(function, name, value):
+        for name, value in _captured(closure):
+            if name in function.__code__.co_freevars:
+                continue
+            has_data = self._is_changed(closure, name, value, set())
+            if has_data or (self._has_heir(function, name, value) and self._is_left(closure, name, value)):
                 yield name
-
-    def _left_in(self, closure: Closure) -> Iterator[tuple[str, Any]]:
-        for name, cell in vars(closure).items():
-            if type(cell) is CellType and id(cell) not in self._used and id(cell) not in self._first:
-                value = attributes_of(cell).get("cell_contents")
-                is_shared = shapes[type(value)].kind >= OBJECT and sys.getrefcount(value) > _REFERENCES_OF_CELL
-                if value is not None and not is_shared:
-                    yield name, value
 
     def _is_changed(self, closure: Closure, name: str, value: Any, seen: set[int]) -> bool:
         if type(value) is not Closure or id(value) in seen:
-            return name in closure._caxton_parts[0].changed
+            return name in closure._caxton_parts[0].changed and self._is_left(closure, name, value)
         seen.add(id(value))
-        return any(self._is_changed(value, *inner, seen) for inner in self._left_in(value))
+        return any(self._is_changed(value, *inner, seen) for inner in _captured(value))
+
+    def _is_left(self, closure: Closure, name: str, value: Any) -> bool:
+        return self._reached.isdisjoint((id(vars(closure)[name]), id(value)))
+
+    @cached_property
+    def _reached(self) -> set[int]:
+        """Has the ids of all objects that the new code can get to. It is computed only for a suspected loss."""
+        found, todo = set(), [*self._roots]
+        while todo:
+            value = todo.pop()
+            if shapes[type(value)].kind > REMADE and id(value) not in found:
+                found.add(id(value))
+                is_closure = type(value) is Closure
+                todo += used_parts(value, self._functions.get(id(value))) if is_closure else gc.get_referents(value)
+        return found
 
     def _has_heir(self, function: FunctionType, name: str, value: Any) -> bool:
         """Plain values and records are too common to tell anything by their type."""
@@ -53,7 +56,20 @@ class UnusedCells:
         is_telling = cls is not dict and (shapes[cls].kind > OBJECT or (shapes[cls].kind == OBJECT and is_own(cls)))
         for used in {one for inner in (code, *nested_codes(code)) for one in inner.co_names} if cls is not Closure else ():
             heir = function.__globals__.get(used, value)
-            is_alike = is_telling and type(heir) is cls and used not in self._old_names
-            if (used == name or is_alike) and heir is not value and not is_equal(value, heir):
+            is_alike = is_telling and type(heir) is cls and used not in self._old_names and (is_own(cls) or not heir)
+            is_namesake = used == name and type(heir) not in (FunctionType, ModuleType)
+            if (is_namesake or is_alike) and heir is not value and not is_equal(value, heir):
                 return True
         return False
+
+
+def used_parts(closure: Closure, function: Any) -> Iterator[Any]:
+    """Leaves out the cells that the new function does not have."""
+    used = function.__code__.co_freevars if type(function) is FunctionType else vars(closure)
+    return (part for name, part in vars(closure).items() if name in used or type(part) is not CellType)
+
+
+def _captured(closure: Closure) -> Iterator[tuple[str, Any]]:
+    for name, cell in vars(closure).items():
+        if type(cell) is CellType and (value := attributes_of(cell).get("cell_contents")) is not None:
+            yield name, value
