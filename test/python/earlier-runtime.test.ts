@@ -89,3 +89,16 @@ test("the result of export_state in the last release is imported", () => {
     expect(actor.run("seen[0]")).toBe(value);
   }
 });
+
+test("built-in exceptions return to the runtime of the release, unless that would lose a cause", () => {
+  const actor = actorAfter("errors = []", "errors.extend([TimeoutError('t'), OSError(2, 'no')])");
+  const withCause = actorAfter(
+    "errors = []",
+    "errors.append(KeyError()); errors[0].__cause__ = KeyError()",
+  );
+  const back = [actor, withCause].map(
+    (one) => one.upgrade("errors = []", { commit: PREVIOUS, isRollback: true }).lost,
+  );
+  expect(back).toMatchObject([[], [{ name: "errors" }]]);
+  expect(actor.run("errors[1].errno, vars(errors[0])")).toBe("(2, {})");
+});

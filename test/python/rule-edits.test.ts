@@ -441,3 +441,18 @@ test("a cause whose class is gone is refused until a migration removes it, and a
   const migration = `def clear(variables): del vars(variables["a"][0])["__cause__"]\nmigrations = [clear]`;
   expect(actor.upgrade(`a, b = [], []\n${migration}`).lost).toEqual([]);
 });
+
+test("environment variables of handlers are kept, and those of imports follow edits", () => {
+  const version = (text: string) => ({
+    "agent.py": `import os\nos.environ.update(dict.fromkeys(["TOP", "OWN", "GONE"], "${text}"))`,
+    "other.py": `import os\nos.environ["LATE"] = "${text}"`,
+  });
+  const actor = actorAfter(
+    version("a"),
+    "import other; os.environ['OWN'] = 'own'; del os.environ['GONE']",
+  );
+  for (const text of ["b", "c"]) expect(actor.upgrade(version(text)).lost).toEqual([]);
+  expect(actor.run("[*map(os.getenv, ['TOP', 'LATE', 'OWN', 'GONE'])]")).toBe(
+    "['c', 'c', 'own', None]",
+  );
+});

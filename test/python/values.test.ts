@@ -14,6 +14,7 @@ class Name(str): pass
 class Bag(dict): pass
 class Failure(Exception):
     def __init__(self, code, text): super().__init__(text); self.code = code
+class Failures(ExceptionGroup): pass
 class Person:
     def __init__(self, name): self.__name = name; self.friends = set()
     def __hash__(self): return hash(self.__name)
@@ -59,6 +60,10 @@ describe("values", () => {
     ],
     ["value = Bag(a=1); value.__dict__ = value", "value.a == 1 and vars(value) is value"],
     ["value = Failure(7, 'no')", "value.code == 7"],
+    [
+      "value = [ExceptionGroup('a', [KeyError(1)]), Failures('b', [KeyError(2)])]",
+      "[one.exceptions[0].args for one in value] == [(1,), (2,)]",
+    ],
     [
       "import urllib.error as u; value = [u.URLError('down'), SyntaxError('a', ('f', 1, 2, 't')), OSError(2, 'no', 'f')]",
       "[*map(str, value)] == ['<urlopen error down>', 'a (f, line 1)', \"[Errno 2] no: 'f'\"] and value[0].args == ('down',)",

@@ -28,6 +28,7 @@ import {
   objectsOf,
 } from "./first-states.ts";
 import { requireSameNames } from "./function-names.ts";
+import { refuseNewKeyMethods, refuseShadowed } from "./hidden-data.ts";
 import type { Held } from "./items.ts";
 import { Losses } from "./losses.ts";
 import { Manifests } from "./manifests.ts";
@@ -176,6 +177,8 @@ function build(
   carryTombstones(sides, parts);
   placer.run();
   refuseSplitAliases(sides, parts);
+  refuseShadowed(sides);
+  refuseNewKeyMethods(sides, manifests);
   if (hasData()) refusePassedIds(sides, manifests, isMigrating);
   copier.finish();
   variables.takeParked();

@@ -12,6 +12,7 @@ from .constants import edited_step, first_objects
 from .enums import EditedMembers
 from .files import is_own
 from .form_changes import FormChanges
+from .hidden_data import shadowed, with_new_key_methods
 from .inner import caches
 from .keys import name_of
 from .memos import AGAIN, ORDER, STALE
@@ -99,10 +100,7 @@ class Assignment:
         merge = self._merge(targets, replaced, stale)
         refuse_overwritten(effects, [targets[key] for key in self._written(changed)], merge.pairs.values())
         parked = self._account(targets, changed, merge)
-        rows = {key: one.rows for key, one in old.items() if one.rows is not None}
-        edits = RowEdits(rows or None, merge, self._report, self._is_rollback)
-        edits.refuse_taken_ids()
-        edits.refuse_passed_ids(targets, partial(self._is_named, names=self._keep), partial(self._is_named, names=self._drop))
+        self._refuse_hidden_data(targets, changed, merge)
         survey = Survey(merge, self._classes, self._drop, self._is_rollback)
         self._settle(merge, survey, effects)
         for key in parked:
@@ -148,6 +146,18 @@ class Assignment:
             else:
                 fix = "leave the member as it was and add another, or replace it in the data with a migration"
                 self._report.lose(key, "value", f"{text} the new code has edited: {fix}", constant=found[1])
+
+    def _refuse_hidden_data(self, targets: dict[str, Variable], changed: set[str], merge: Merge) -> None:
+        rows = {key: one.rows for key, one in self._old.items() if one.rows is not None}
+        edits = RowEdits(rows or None, merge, self._report, self._is_rollback)
+        edits.refuse_taken_ids()
+        edits.refuse_passed_ids(targets, partial(self._is_named, names=self._keep), partial(self._is_named, names=self._drop))
+        homes = {(target.file, target.name): key for key, target in targets.items()}
+        with_data = {home: key for home, key in homes.items() if key in changed and not self._is_rollback}
+        found = [("changed", *one) for one in shadowed(self._classes.old_imports, with_data, homes)]
+        for reason, place, text in [*found, *(("value", *one) for one in with_new_key_methods(merge.pairs.values()))]:
+            if place.name not in self._report.migrated and not self._is_named(place.name, self._keep):
+                merge.conflicts.append((reason, place, text))
 
     def _is_named(self, key: str, names: list[str]) -> bool:
         """The variables of a class or function count with it."""

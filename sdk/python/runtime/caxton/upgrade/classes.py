@@ -100,6 +100,8 @@ class Classes:
         self.old_assigned: Container[str] = ()
         # The result of `arguments.own_parameters` for the old code.
         self.old_parameters: Parameters = {}
+        # The result of `hidden_data.imported_variables` for the old code.
+        self.old_imports: dict[tuple[str, str], tuple[str, str]] = {}
         # The partials that the old code has made, by their ids.
         self.old_partials: dict[int, Any] = {}
         # The old name of each class, and its old fields with their defaults.

@@ -1,4 +1,4 @@
-"""Carries the fields that an exception has besides its attributes. Its traceback has frames of the old code, and is not kept."""
+"""Carries the fields that an exception has besides its attributes. Its traceback and `AttributeError.obj` are not kept."""
 
 from types import MemberDescriptorType
 from typing import Any
@@ -7,27 +7,32 @@ from .classes import Missing
 from .records import NATIVE
 from .shapes import shapes
 
+_CAUSE, _CONTEXT, _SUPPRESS = "__cause__", "__context__", "__suppress_context__"
 
-def native_state(error: BaseException) -> dict[str, Any]:
-    """Returns what `__reduce__` leaves out. The object that an `AttributeError` was about counts with the traceback."""
+
+def chain_of(error: BaseException) -> dict[str, Any]:
+    """Returns what `__reduce__` leaves out."""
+    found = {name: value for name in (_CAUSE, _CONTEXT) if (value := getattr(error, name)) is not None}
+    # Last, because an assignment of the cause sets it.
+    return found | {_SUPPRESS: error.__suppress_context__} if error.__suppress_context__ or _CAUSE in found else found
+
+
+def native_fields(error: BaseException) -> dict[str, Any]:
+    """Returns the fields that a built-in base, such as `OSError`, sets in its constructor. That does not run for a subclass."""
     base = shapes[type(error)].base
     members = (name for cls in base.__mro__ for name, one in vars(cls).items() if type(one) is MemberDescriptorType)
-    names = [name for name in members if name not in ("obj", "__suppress_context__")]
-    # A class with its own constructor may have got other arguments from `__new__`.
-    names += ["args"] * bool(names) + ["__cause__", "__context__"]
-    found = {name: value for name in names if (value := getattr(base, name).__get__(error)) is not None}
-    # Last, because an assignment of `__cause__` sets it.
-    if error.__suppress_context__ or "__cause__" in found:
-        found["__suppress_context__"] = error.__suppress_context__
-    return {NATIVE + name: value for name, value in found.items()}
+    names = [name for name in members if name not in ("obj", _SUPPRESS)]
+    if not names or isinstance(error, BaseExceptionGroup):
+        return {}
+    return {NATIVE + name: value for name in (*names, "args") if (value := getattr(base, name).__get__(error)) is not None}
 
 
 def take_native_state(error: BaseException, state: dict[str, Any]) -> None:
-    """Removes the result of `native_state` from the state."""
-    for key in [key for key in state if key.startswith(NATIVE)]:
+    """Removes the results of `chain_of` and `native_fields` from the state."""
+    for key in [key for key in state if key.startswith(NATIVE) or key in (_CAUSE, _CONTEXT, _SUPPRESS)]:
         name, value = key.removeprefix(NATIVE), state.pop(key)
-        if type(value) is not Missing or name not in ("__cause__", "__context__"):
+        if type(value) is not Missing or name not in (_CAUSE, _CONTEXT):
             getattr(shapes[type(error)].base, name).__set__(error, value)
-        elif name == "__cause__":
-            # Among the attributes, it is found and refused. Python has added the context for the traceback, so that is not.
+        elif name == _CAUSE:
+            # A missing cause becomes an attribute, so the survey refuses it. A missing context is dropped, like the traceback.
             vars(error)[name] = value

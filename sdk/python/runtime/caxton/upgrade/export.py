@@ -4,13 +4,14 @@ import gc
 from collections.abc import Iterator
 from typing import Any
 
-from . import initial
+from . import environment, initial
 from .addresses import replace_ids, with_stored_hashes
 from .annotations import annotations_of, texts_of, types_of
 from .arguments import own_parameters
 from .assignments import forget_assigned
 from .enums import members_with_values, structured_members
 from .files import assigned, files
+from .hidden_data import imported_variables
 from .inner import wrapper_labels
 from .memos import fingerprints
 from .overlap import tested_names
@@ -65,6 +66,8 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "tested": sorted(tested_names()),
         "rows": [numbered_rows(one, changes.get(one, ())) for one in everything],
         "parameters": own_parameters(),
+        "environment": environment.written(),
+        "imports": imported_variables(),
         "members": members_with_values(),
         "constants": structured_members([one for one in everything if not changed.isdisjoint((one, *one.links))]),
         "forms": uses.sites,

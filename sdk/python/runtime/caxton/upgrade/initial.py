@@ -1,13 +1,13 @@
 """Remembers what the variables held after the top level, so that an upgrade can tell what the actor has changed."""
 
 import gc
-import os
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from types import FunctionType, ModuleType
 from typing import Any
 
+from . import environment
 from .assignments import watch
 from .files import File, constants, files, is_own, is_standard
 from .inner import add_inner, data_names, ignored, namespaces, unlisted, wrapped_by
@@ -50,10 +50,7 @@ def start(migrations: Any) -> None:
     ignored.append(migrations)
     homes = _record(files.values())
     _record_packages([*sys.modules], homes)
-    # Handlers put keys for packages there.
-    environment = Variable("", "<os>.environ", vars(os.environ), "_data")
-    environment.remember(homes)
-    of_packages.append(environment)
+    environment.watch()
     constants.clear()
 
 

@@ -65,7 +65,7 @@ def restore(target: Any, state: Any, items: list[Any] | None, pairs: list[Any] |
 
 
 def has_plain_state(target: Any) -> bool:
-    """Whether the state in a recipe is the attributes. That of an exception uses `__reduce__` only if its class is built in."""
+    """Whether the state in a recipe is the attributes. That of an exception is, unless its class is built in."""
     is_reduced = not isinstance(target, BaseException) or type(target).__module__ == "builtins"
     return not (hasattr(target, "__setstate__") and is_reduced)
 

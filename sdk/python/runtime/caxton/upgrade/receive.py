@@ -9,7 +9,7 @@ from functools import cache
 from itertools import chain
 from typing import Any
 
-from . import initial
+from . import environment, initial
 from .assign import Assignment, Old
 from .assignments import unwatched
 from .classes import ANY, Classes
@@ -73,10 +73,12 @@ class Import:
             # The new code may no longer have the package.
             with suppress(ImportError):
                 importlib.import_module(module)
+        environment.restore(header.get("environment", {}))
         stale = stale_names(header.get("cached", {}), header.get("opened", []), self._keep)
         self._classes.old_names = {*header["names"]}
         self._classes.old_paths = {*header.get("paths", ())}
         self._classes.old_parameters = header.get("parameters", {})
+        self._classes.old_imports = header.get("imports", {})
         self._classes.old_assigned = {*header.get("assigned", ())}
         self._classes.retyped.old_types = header.get("types", {})
         self._classes.retyped.old_annotations = header.get("annotations", {})

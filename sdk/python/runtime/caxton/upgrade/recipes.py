@@ -16,7 +16,7 @@ from typing import Any
 from ..context import Context, State
 from . import initial
 from .closures import IDENTITY_MARK, Closure, Codes
-from .exceptions import native_state
+from .exceptions import chain_of, native_fields
 from .fields import plain_defaults
 from .files import files, is_own
 from .packages import is_cache
@@ -105,7 +105,7 @@ class Recipes:
             return ["call", asyncio.get_running_loop]
         if isinstance(value, (asyncio.Semaphore, threading.Semaphore)):
             return ["call", cls, getattr(value, "_bound_value", None) or value._value]
-        if isinstance(value, (asyncio.Condition, threading.Condition)):
+        if cls in (asyncio.Condition, threading.Condition):
             # The conditions of a queue share its lock.
             return ["call", cls, vars(value)["_lock"]]
         if isinstance(value, LOCKS):
@@ -126,15 +126,15 @@ class Recipes:
         cls = type(value)
         if isinstance(value, BaseException) and cls.__module__ != "builtins" and not _has_native_reducer(cls):
             # Their constructors rarely take their own `args`.
-            return ["new", cls, *value.args], [attributes_of(value) | native_state(value), None, None]
+            return ["new", cls, *value.args], [attributes_of(value) | native_fields(value) | chain_of(value), None, None]
         reducer = copyreg.dispatch_table.get(cls)
         reduced: Any = reducer(value) if reducer else value.__reduce_ex__(4)
         if isinstance(reduced, str):
             return ["name", "", getattr(value, "__module__", "builtins"), reduced], []
         function, arguments = reduced[:2]
         state, items, pairs = [*reduced, None, None, None][2:5]
-        if isinstance(value, BaseException) and (native := native_state(value)):
-            state = (state or {}) | native
+        if isinstance(value, BaseException) and (chain := chain_of(value)):
+            state = (state or {}) | chain
         is_new = function is vars(copyreg)["__newobj__"]
         recipe: Recipe = ["new", *arguments] if is_new else ["call", function, *arguments]
         rest = [dict(state) if type(state) is dict else state, items and list(items), pairs and list(pairs)]
@@ -195,6 +195,7 @@ class Recipes:
 
 
 def _has_native_reducer(cls: type) -> bool:
+    """Only that can make some exceptions of packages in C or Rust, such as pydantic's `ValidationError`."""
     return shapes[cls].base is cls and "__reduce__" in vars(cls)
 
 

@@ -10,5 +10,5 @@ HEAD = struct.Struct("<BII")
 RESULT, LEAVES, EMPTY, FILL, ITEMS, MAKE, STATE, LONG, PART = range(9)
 # Added to the operation if the data is from `pickle`, and not from `marshal`.
 PICKLED = 128
-# In the state of an exception, this precedes the names of the fields that its built-in class has, such as `__cause__`.
+# In the state of an exception, this precedes the names of the fields that its built-in class has, such as `errno`.
 NATIVE = "<"

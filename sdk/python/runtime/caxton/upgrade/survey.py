@@ -45,7 +45,7 @@ _ITEMS_MAX = 512
 _STEPS_SHOWN = 12
 _IF_MOVED = "Add parameters at the end, or create the partial again in a migration"
 _UNUSED = " is a function whose new code no longer uses the data behind its variable {}"
-_IF_UNUSED = "A migration can move that data: it is the function's attribute {}.cell_contents"
+_IF_UNUSED = "A migration can move that data: it is the function's attribute {}.cell_contents. Or list the variable in dropOnce"
 
 # The first path of each loss, by reason and name. The reason "parked" is no loss: see `_can_wait`.
 Losses = dict[tuple[str, str], str]

@@ -1,0 +1,41 @@
+"""Finds edits after which data arrives whole, but where the new code would not find it."""
+
+from collections.abc import Container, Iterable, Iterator
+
+from . import initial
+from .files import is_own
+from .pairs import Pair, Place
+from .shapes import MAPPING, SET, shapes
+from .variable import Variable
+
+# The file and the name of a variable.
+Home = tuple[str, str]
+
+_KEY_METHODS = ("__getitem__", "__contains__", "__setitem__", "get", "add")
+
+
+def imported_variables() -> dict[Home, Home]:
+    """Returns for each name that a file imports the variable that it is from."""
+    found = ((one, one.origin) for one in initial.variables)
+    return {(one.file, one.name): (origin.file, origin.name) for one, origin in found if isinstance(origin, Variable)}
+
+
+def shadowed(old: dict[Home, Home], with_data: dict[Home, str], used: Container[Home]) -> Iterator[tuple[Place, str]]:
+    """A variable stays in its file if that still has the name. But a file may now import a new one with that name.
+
+    `with_data` has the old names of the new variables that get data, and `used` all that have an old one."""
+    for name, home in imported_variables().items():
+        if (was := old.get(name)) in with_data and was != home and was[1] == home[1] and home not in used:
+            line = f'rename: {{ "{":".join(was)}": "{":".join(home)}" }}'
+            text = f" has data, but {name[0]} now imports a new variable of that name"
+            yield Place(with_data[was]), f"{text}. To move the data there, add to spec.upgrade: {line}"
+
+
+def with_new_key_methods(pairs: Iterable[Pair]) -> Iterator[tuple[Place, str]]:
+    """The entries of a collection are put into the new one as they are, without its methods. These may change keys."""
+    for pair in pairs:
+        if type(pair.ours) is not type(pair.theirs) and shapes[type(pair.ours)].kind in (MAPPING, SET):
+            own = {name for cls in type(pair.theirs).__mro__ if is_own(cls) for name in vars(cls)}
+            if method := next((name for name in _KEY_METHODS if name in own), None):
+                fix = f"If it finds the old ones, list {pair.place.name} in spec.upgrade.keep. If not: convert it in a migration"
+                yield pair.place, f" has data, and its new class has its own {method}, which may change keys. {fix}"

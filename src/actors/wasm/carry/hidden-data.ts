@@ -1,0 +1,68 @@
+/** Refuses edits after which data arrives whole, but where the new code would not find it. */
+import { AUTHOR } from "../heap/heap.ts";
+import { CLASS } from "../heap/quickjs-layout.ts";
+import type { Ref } from "./items.ts";
+import type { Manifests } from "./manifests.ts";
+import { isOwn, keysOf } from "./names.ts";
+import type { Objects } from "./objects.ts";
+import { IN_MIGRATION, variableOf } from "./report.ts";
+import type { Sides } from "./sides.ts";
+
+const KEY_METHOD = /^(get|has|set|add)$/;
+
+/** A variable stays in its file if that still has the name. But the functions that used it may have gone to a new one with that name. */
+export function refuseShadowed({ first, next, writes, pairs, names, report }: Sides): void {
+  if (names.changes.isRollback) return;
+  const taken = new Set(pairs.successors.values());
+  const all = next.objects.scopes.variables().filter(isOwn);
+  const added = Map.groupBy(
+    all.filter((one) => !taken.has(one)),
+    ({ name }) => name,
+  );
+  const uses = ({ scopes }: Objects, bytecode: number | undefined, id: string): boolean =>
+    bytecode !== undefined &&
+    scopes.codeOf(bytecode).captured.some((one) => typeof one !== "string" && one.id === id);
+  for (const { id, name, cell, file } of first.objects.scopes.variables().filter(isOwn)) {
+    const [successor, number] = [pairs.successors.get(id), first.index.numbers.get(cell)!];
+    if (successor?.file.path !== file.path || !added.has(name) || !writes.dirty.has(number))
+      continue;
+    const place = writes.placeOf(number);
+    if (!report.kept.has(variableOf(place))) continue;
+    const users = [...first.objects.values.bytecodes()]
+      .filter((one) => uses(first.objects, one, id))
+      .map((one) => pairs.code.of(one))
+      .filter((one) => !uses(next.objects, one, successor.id));
+    const other = added
+      .get(name)!
+      .find((one) => users.some((code) => uses(next.objects, code, one.id)));
+    if (other === undefined) continue;
+    const line = `rename: { "${file.path}:${name!}": "${keysOf(all).get(other)!}" }`;
+    report.conflict(
+      place,
+      `has data, but code that used it now uses a new variable of that name. To move the data there, add to spec.upgrade: ${line}`,
+    );
+  }
+}
+
+/** The entries of a collection are put into the new one as they are, without its methods. These may change keys, such as their case. */
+export function refuseNewKeyMethods(sides: Sides, manifests: Manifests): void {
+  const { actor, next, writes, pairs, report } = sides;
+  for (const [number, { now }] of writes.changes) {
+    const isCollection = now.id === CLASS.map || now.id === CLASS.set;
+    if (!isCollection || now.slots.length === 0 || pairs.of(number) === 0) continue;
+    const method = keyMethodOf(next.objects, next.objects.prototypeOf(pairs.of(number)));
+    const place = writes.placeOf(number);
+    if (method === undefined || keyMethodOf(actor, now.prototype) || manifests.isDropped(place))
+      continue;
+    const text = `has data, and its new class has its own ${method}, which may change keys. If it finds the old ones, list ${variableOf(place)} in spec.upgrade.keep. If not`;
+    report.conflict(place, text + IN_MIGRATION);
+  }
+}
+
+function keyMethodOf(objects: Objects, prototype: Ref): string | undefined {
+  return objects
+    .chainOf(prototype)
+    .filter((one) => objects.classOf(one).origin === AUTHOR)
+    .flatMap((one) => objects.read(one).slots.map(({ name }) => name))
+    .find((name) => KEY_METHOD.test(name));
+}

@@ -1,0 +1,45 @@
+/** Edits after which data arrives whole, but where the new code would not find it. */
+import { expect, test } from "vitest";
+import { upgraded } from "./edited-programs.ts";
+import { agent, changed, rename, shown, upgrade } from "./versions.ts";
+
+test("code that turns to a new variable with the name of one with data is refused, until a rename", async () => {
+  const cart = "export const items = [], count = () => items.length;";
+  const program = (file: string) => ({
+    "index.ts": agent(
+      `import { items } from "./${file}.ts"; import { count } from "./cart.ts"; import { size } from "./orders.ts";`,
+      "items.push(1)",
+      "[items, count(), size()]",
+    ),
+    "cart.ts": cart,
+  });
+  const actor = await changed({ ...program("cart"), "orders.ts": "export const size = () => 0;" });
+  const orders = "export const items = [], size = () => items.length;";
+  const next = { ...program("orders"), "orders.ts": orders };
+  expect((await upgrade(actor, next)).report!.lost).toMatchObject([
+    { detail: expect.stringContaining(`"cart.ts:items": "orders.ts:items"`) as string },
+  ]);
+  const results = [
+    await upgrade(actor, next, { renames: [rename("cart.ts:items", "orders.ts:items")] }),
+    await upgrade(actor, next, { keep: ["items"] }),
+    await upgrade(actor, { ...program("cart"), "orders.ts": orders }),
+  ];
+  expect(results.map((one) => [one.report!.lost, shown(one)])).toEqual([
+    [[], [[1], 0, 1]],
+    [[], [[], 1, 0]],
+    [[], [[1], 1, 0]],
+  ]);
+});
+
+test("a Map with data does not get a class that may change its keys, until a migration", async () => {
+  const top = `«|class Lower extends Map { get(key) { return super.get(key.toLowerCase()); } }»
+    const names = new «Map|Lower»(), empty = new «Map|Lower»();`;
+  const rest = [`names.set("Ada", 1)`, `[names.get("ADA"), empty]`] as const;
+  expect((await upgraded([top, ...rest])).report!.lost).toMatchObject([
+    { name: "names", reason: "value" },
+  ]);
+  const migration = `«|export const migrations = [{ name: "a", run(v) {
+    v.names = new Lower([...v.names].map(([key, one]) => [key.toLowerCase(), one])); } }];»`;
+  const actor = await upgraded([top + migration, ...rest]);
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], [1, []]]);
+});

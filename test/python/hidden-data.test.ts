@@ -1,0 +1,40 @@
+/** Edits of a Python agent after which data arrives whole, but where the new code would not find it. */
+import { expect, test } from "vitest";
+import { actorAfter, rename } from "./guest.ts";
+
+test("a file that imports a new variable in place of one with data is refused, until a rename", () => {
+  const state = "TAX, items = 1, []";
+  const actor = actorAfter(
+    { "agent.py": "from state import TAX, items", "state.py": state },
+    "items.append(1)",
+  );
+  const kept = actor.sibling();
+  kept.run("items.append(1)");
+  const next = {
+    "agent.py": "from state import TAX\nfrom other import items",
+    "state.py": state,
+    "other.py": "items = []",
+  };
+  expect(actor.upgrade(next).lost).toMatchObject([
+    {
+      name: "items",
+      detail: expect.stringContaining(`"state.py:items": "other.py:items"`) as string,
+    },
+  ]);
+  expect(actor.upgrade(next, rename("state.py:items", "other.py:items")).lost).toEqual([]);
+  expect(kept.upgrade(next, { keep: ["items"] }).lost).toEqual([]);
+  expect([actor.run("items"), kept.run("items")]).toEqual(["[1]", "[]"]);
+});
+
+test("a dict with data does not get a class that may change its keys, until a migration", () => {
+  const next = `class Lower(dict):
+    def __getitem__(self, key): return super().__getitem__(key.lower())
+names, empty = Lower(), Lower()`;
+  const actor = actorAfter("names, empty = {}, {}", "names['Ada'] = 1");
+  expect(actor.upgrade(next).lost).toMatchObject([{ name: "names", reason: "value" }]);
+  const migration = `
+def lower(v): v["names"] = {key.lower(): one for key, one in v["names"].items()}
+migrations = [lower]`;
+  expect(actor.upgrade(next + migration).lost).toEqual([]);
+  expect(actor.run("names['ADA']")).toBe("1");
+});
