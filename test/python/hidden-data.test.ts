@@ -4,10 +4,8 @@ import { actorAfter, rename } from "./guest.ts";
 
 test("a file that imports a new variable in place of one with data is refused, until a rename", () => {
   const state = "TAX, items = 1, []";
-  const actor = actorAfter(
-    { "agent.py": "from state import TAX, items", "state.py": state },
-    "items.append(1)",
-  );
+  const old = { "agent.py": "from state import TAX, items", "state.py": state };
+  const actor = actorAfter(old, "items.append(1)");
   const kept = actor.sibling();
   kept.run("items.append(1)");
   const next = {
@@ -24,6 +22,8 @@ test("a file that imports a new variable in place of one with data is refused, u
   expect(actor.upgrade(next, rename("state.py:items", "other.py:items")).lost).toEqual([]);
   expect(kept.upgrade(next, { keep: ["items"] }).lost).toEqual([]);
   expect([actor.run("items"), kept.run("items")]).toEqual(["[1]", "[]"]);
+  const back = { ...rename("other.py:items", "state.py:items"), isRollback: true };
+  expect([actor.upgrade(old, back).lost, actor.run("items")]).toEqual([[], "[1]"]);
 });
 
 test("a dict with data does not get a class that may change its keys, until a migration", () => {

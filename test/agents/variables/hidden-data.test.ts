@@ -29,6 +29,14 @@ test("code that turns to a new variable with the name of one with data is refuse
     [[], [[], 1, 0]],
     [[], [[1], 1, 0]],
   ]);
+  const there = [rename("cart.ts:items", "orders.ts:items")];
+  const renames = [rename("orders.ts:items", "cart.ts:items")];
+  const back = results[0]!.upgrade(actor.code, { renames, isRollback: true });
+  const again = await upgrade(back, next, { renames: there });
+  expect([back, again].map((one) => [one.report!.lost, shown(one)])).toEqual([
+    [[], [[1], 1, 0]],
+    [[], [[1], 0, 1]],
+  ]);
 });
 
 test("a Map with data does not get a class that may change its keys, until a migration", async () => {

@@ -67,7 +67,7 @@ export class FirstState implements Version {
     const known = this.#pairs.getOrInsert(next, new Map());
     if (known.size > KEPT_MAX) known.clear();
     return known.getOrInsertComputed(
-      JSON.stringify(names.changes.renames),
+      JSON.stringify([names.changes.renames, names.changes.isRollback]),
       () => new Pairs(this, next, names),
     );
   }

@@ -8,7 +8,10 @@ import type { Objects } from "./objects.ts";
 import { IN_MIGRATION, variableOf } from "./report.ts";
 import type { Sides } from "./sides.ts";
 
-const KEY_METHOD = /^(get|has|set|add)$/;
+const KEY_METHODS = new Map([
+  [CLASS.map, /^(get|has|set)$/],
+  [CLASS.set, /^(has|add)$/],
+] as [number, RegExp][]);
 
 /** A variable stays in its file if that still has the name. But the functions that used it may have gone to a new one with that name. */
 export function refuseShadowed({ first, next, writes, pairs, names, report }: Sides): void {
@@ -46,23 +49,27 @@ export function refuseShadowed({ first, next, writes, pairs, names, report }: Si
 
 /** The entries of a collection are put into the new one as they are, without its methods. These may change keys, such as their case. */
 export function refuseNewKeyMethods(sides: Sides, manifests: Manifests): void {
-  const { actor, next, writes, pairs, report } = sides;
-  for (const [number, { now }] of writes.changes) {
-    const isCollection = now.id === CLASS.map || now.id === CLASS.set;
-    if (!isCollection || now.slots.length === 0 || pairs.of(number) === 0) continue;
-    const method = keyMethodOf(next.objects, next.objects.prototypeOf(pairs.of(number)));
+  const { actor, next, writes, pairs, names, report } = sides;
+  for (const [number, { now }] of names.changes.isRollback ? [] : writes.changes) {
+    const pattern = KEY_METHODS.get(now.id);
+    if (pattern === undefined || now.slots.length === 0 || pairs.of(number) === 0) continue;
+    const method = keyMethodOf(next.objects, next.objects.prototypeOf(pairs.of(number)), pattern);
     const place = writes.placeOf(number);
-    if (method === undefined || keyMethodOf(actor, now.prototype) || manifests.isDropped(place))
+    if (
+      method === undefined ||
+      keyMethodOf(actor, now.prototype, pattern) ||
+      manifests.isDropped(place)
+    )
       continue;
-    const text = `has data, and its new class has its own ${method}, which may change keys. If it finds the old ones, list ${variableOf(place)} in spec.upgrade.keep. If not`;
+    const text = `has data, and its new class has its own ${method}, which may change keys. If that still finds the stored keys, list ${variableOf(place)} in spec.upgrade.keep. If not`;
     report.conflict(place, text + IN_MIGRATION);
   }
 }
 
-function keyMethodOf(objects: Objects, prototype: Ref): string | undefined {
+function keyMethodOf(objects: Objects, prototype: Ref, pattern: RegExp): string | undefined {
   return objects
     .chainOf(prototype)
     .filter((one) => objects.classOf(one).origin === AUTHOR)
     .flatMap((one) => objects.read(one).slots.map(({ name }) => name))
-    .find((name) => KEY_METHOD.test(name));
+    .find((name) => pattern.test(name));
 }

@@ -58,8 +58,12 @@ export class Names {
     const byId = new Map([...keys].map(([{ id }, key]) => [id, key]));
     for (const { from, to, beforeMigration } of this.changes.renames) {
       const name = now.has(from) ? from : byId.get(from);
-      if (beforeMigration > migration || !now.has(name!) || now.has(to)) continue;
+      // A variable returns to its file, even if that has kept a variable with its name. The two change places.
+      const returns = this.changes.isRollback && nameIn(from) === nameIn(to);
+      if (beforeMigration > migration || !now.has(name!) || (now.has(to) && !returns)) continue;
+      const other = now.get(to);
       now.set(to, now.get(name!)!).delete(name!);
+      if (other !== undefined) now.set(name!, other);
     }
     return new Map([...now].map(([key, old]) => [old, key]));
   }

@@ -148,12 +148,15 @@ class Assignment:
                 self._report.lose(key, "value", f"{text} the new code has edited: {fix}", constant=found[1])
 
     def _refuse_hidden_data(self, targets: dict[str, Variable], changed: set[str], merge: Merge) -> None:
+        """Data may arrive whole, but under an id, in a variable or with a class by which the new code does not find it."""
         rows = {key: one.rows for key, one in self._old.items() if one.rows is not None}
         edits = RowEdits(rows or None, merge, self._report, self._is_rollback)
         edits.refuse_taken_ids()
         edits.refuse_passed_ids(targets, partial(self._is_named, names=self._keep), partial(self._is_named, names=self._drop))
+        if self._is_rollback:
+            return
         homes = {(target.file, target.name): key for key, target in targets.items()}
-        with_data = {home: key for home, key in homes.items() if key in changed and not self._is_rollback}
+        with_data = {home: key for home, key in homes.items() if key in changed}
         found = [("changed", *one) for one in shadowed(self._classes.old_imports, with_data, homes)]
         for reason, place, text in [*found, *(("value", *one) for one in with_new_key_methods(merge.pairs.values()))]:
             if place.name not in self._report.migrated and not self._is_named(place.name, self._keep):

@@ -11,7 +11,7 @@ from .variable import Variable
 # The file and the name of a variable.
 Home = tuple[str, str]
 
-_KEY_METHODS = ("__getitem__", "__contains__", "__setitem__", "get", "add")
+_KEY_METHODS = {MAPPING: ("__getitem__", "__contains__", "__setitem__", "get"), SET: ("__contains__", "add")}
 
 
 def imported_variables() -> dict[Home, Home]:
@@ -34,8 +34,8 @@ def shadowed(old: dict[Home, Home], with_data: dict[Home, str], used: Container[
 def with_new_key_methods(pairs: Iterable[Pair]) -> Iterator[tuple[Place, str]]:
     """The entries of a collection are put into the new one as they are, without its methods. These may change keys."""
     for pair in pairs:
-        if type(pair.ours) is not type(pair.theirs) and shapes[type(pair.ours)].kind in (MAPPING, SET):
+        if type(pair.ours) is not type(pair.theirs) and (methods := _KEY_METHODS.get(shapes[type(pair.ours)].kind)):
             own = {name for cls in type(pair.theirs).__mro__ if is_own(cls) for name in vars(cls)}
-            if method := next((name for name in _KEY_METHODS if name in own), None):
-                fix = f"If it finds the old ones, list {pair.place.name} in spec.upgrade.keep. If not: convert it in a migration"
+            if method := next((name for name in methods if name in own), None):
+                fix = "Put the entries into an object of that class in a migration"
                 yield pair.place, f" has data, and its new class has its own {method}, which may change keys. {fix}"

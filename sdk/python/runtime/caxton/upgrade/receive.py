@@ -68,6 +68,8 @@ class Import:
         reader = Reader(pull, self._classes)
         (header,) = reader.read()
         check_order(header["migrations"], [*self._migrations], self._is_rollback)
+        # The files that handlers have imported may read these, or set them.
+        environment.restore(header.get("environment", {}))
         self._import_late_files(header["files"])
         for module in header.get("packages", ()):
             # The new code may no longer have the package.
@@ -227,6 +229,10 @@ class Import:
             qualified = f"{self._old[key].file}:{key}" if key in self._old and ":" in old and ":" not in key else key
             if qualified == old or qualified.startswith(f"{old}."):
                 name = new + qualified[len(old) :]
+                if self._is_rollback and last_name(old) == last_name(new) and ":" in name and not self._has_data(base, name):
+                    # A variable returns to its file, which has kept an unused one with its name.
+                    self._old.pop(name, None)
+                    self._values.pop(name, None)
                 if name not in self._old and name not in self._values:
                     self._old = {name if one == key else one: value for one, value in self._old.items()}
                     if name in self._old:
