@@ -51,3 +51,29 @@ test("a Map with data does not get a class that may change its keys, until a mig
   const actor = await upgraded([top + migration, ...rest]);
   expect([actor.report!.lost, shown(actor)]).toEqual([[], [1, []]]);
 });
+
+test("a rollback returns a variable to its file only if that loses nothing", async () => {
+  const list = "export const items = [];";
+  const items = (file: string) => `(await import("./${file}.ts")).items`;
+  const program = (files: string[], filled: string[]) => ({
+    "index.ts": agent(
+      "",
+      filled.map((one) => `${items(one)}.push("${one}");`).join(""),
+      `[${files.map(items).join()}]`,
+    ),
+    "cart.ts": list,
+    "orders.ts": list,
+  });
+  const [both, one] = [["cart", "orders"], ["cart"]];
+  const back = async (filled: string[], files: string[], to = "cart.ts:items") => {
+    const actor = await changed(program(both, filled));
+    shown(actor);
+    const renames = [rename("orders.ts:items", to)];
+    return shown(await upgrade(actor, program(files, []), { renames, isRollback: true }));
+  };
+  await expect(back(both, one)).rejects.toThrow("can't be undone");
+  expect([await back(both, both), await back(["orders"], one, "items")]).toEqual([
+    [["cart"], ["orders"]],
+    [["orders"]],
+  ]);
+});

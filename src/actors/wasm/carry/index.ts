@@ -34,7 +34,7 @@ import { Losses } from "./losses.ts";
 import { Manifests } from "./manifests.ts";
 import { type MigrationParts, Migrations, requirePrefix } from "./migrations.ts";
 import { noteEntriesWithoutRun } from "./missed-edits.ts";
-import { isField, isOwn, Names } from "./names.ts";
+import { isField, isOwn, Names, withReturnsTo } from "./names.ts";
 import type { Objects } from "./objects.ts";
 import { OldView } from "./old-view.ts";
 import { Owners } from "./owners.ts";
@@ -93,7 +93,9 @@ export function carry(request: CarryRequest): Carried {
   requirePrefix(from.migrations, to.migrations, changes.isRollback);
   try {
     const actor = objectsOf(from.loaded, bytes);
-    const names = new Names(withoutRenamesToParked(changes, actor));
+    const names = new Names(
+      withoutRenamesToParked(withReturnsTo(to.loaded.program!, changes), actor),
+    );
     const [first, next] = firstStatesOf(request, actor, names);
     const roots = rootsOf(actor, names);
     const hasAddresses = !first.isPerActor || recordedStart(bytes) !== undefined;

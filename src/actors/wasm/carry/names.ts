@@ -1,6 +1,7 @@
 /** Applies `rename`, `drop` and `keep` of the manifests to variables, classes and fields. */
 import type { VariableChanges } from "../../agent/lineage.ts";
 import { AUTHOR } from "../heap/heap.ts";
+import { outlineOf } from "../heap/program-outline.ts";
 import { failUpgrade } from "./builder.ts";
 import type { TopVariable } from "./scopes.ts";
 
@@ -28,6 +29,26 @@ export function keysOf<T extends Named>(variables: readonly T[]): Map<T, string>
   );
 }
 
+/** Whether a rollback returns a variable to its file. It changes places with one of its name there, which must have no data. */
+export function isReturn(
+  { isRollback }: VariableChanges,
+  { from, to }: { from: string; to: string },
+): boolean {
+  return isRollback && nameIn(from) === nameIn(to);
+}
+
+/** Names the file that each variable returns to. Leaves out the moves that had no effect, because the earlier code has both variables. */
+export function withReturnsTo(program: Uint8Array, changes: VariableChanges): VariableChanges {
+  const renames = changes.renames.flatMap((one) => {
+    if (!isReturn(changes, one)) return [one];
+    const homes = outlineOf(program).declared.flatMap(({ file, name }) =>
+      file.origin === AUTHOR && name === nameIn(one.to) ? `${file.path}:${name}` : [],
+    );
+    return homes.includes(one.from) ? [] : [homes.length === 1 ? { ...one, to: homes[0]! } : one];
+  });
+  return { ...changes, renames };
+}
+
 export class Names {
   readonly changes: VariableChanges;
   readonly #dropped: ReadonlySet<string>;
@@ -52,14 +73,13 @@ export class Names {
     );
   }
 
-  /** Returns the new names of the author's variables, by their old ones. A rename to a name that is in use has no effect. */
+  /** Returns the new names of the author's variables, by their old ones. A rename to a name that is in use has no effect, unless `isReturn`. */
   newKeys(keys: ReadonlyMap<Named, string>, migration = Infinity): Map<string, string> {
     const now = new Map([...keys.values()].map((key) => [key, key]));
     const byId = new Map([...keys].map(([{ id }, key]) => [id, key]));
     for (const { from, to, beforeMigration } of this.changes.renames) {
       const name = now.has(from) ? from : byId.get(from);
-      // A variable returns to its file, even if that has kept a variable with its name. The two change places.
-      const returns = this.changes.isRollback && nameIn(from) === nameIn(to);
+      const returns = isReturn(this.changes, { from, to });
       if (beforeMigration > migration || !now.has(name!) || (now.has(to) && !returns)) continue;
       const other = now.get(to);
       now.set(to, now.get(name!)!).delete(name!);
@@ -151,7 +171,8 @@ export class Names {
     const count = (old: string, name: string): number =>
       this.changes.renames.filter((one) => lastPart(one.from) === old && lastPart(one.to) === name)
         .length;
-    if (!this.changes.isRollback || count(from, to) === count(to, from)) return;
+    const cancelsOut = !isReturn(this.changes, { from, to }) && count(from, to) === count(to, from);
+    if (!this.changes.isRollback || cancelsOut) return;
     failUpgrade(
       `the rename of ${to} to ${from} can't be undone, because the newer code uses ${to} for other data. Deploy a fix, or roll back with --restore`,
     );

@@ -4,7 +4,7 @@ import { CLASS, PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
 import { own } from "./builder.ts";
 import { type Held, idOf, isEmpty, type Item, type Ref, slotsById } from "./items.ts";
 import type { Binding, MigrationParts } from "./migrations.ts";
-import { isOwn, keysOf, type Names } from "./names.ts";
+import { isOwn, isReturn, keysOf, type Names } from "./names.ts";
 import type { Objects } from "./objects.ts";
 import { type Parked, parkedIn } from "./parking.ts";
 import type { Place, Root } from "./places.ts";
@@ -296,8 +296,11 @@ export class Variables {
       const [a, b] = [value, other.value].map((held) =>
         typeof held === "number" ? held : actor.show(held),
       );
-      if (a !== b && [number, other.number].some((one) => writes.dirty.has(one ?? -1)))
-        names.refuseReusedName(from, to);
+      const hasData = (one = -1): boolean => writes.dirty.has(one) || writes.assigned.has(one);
+      const clashes = isReturn(names.changes, { from, to })
+        ? hasData(other.number)
+        : a !== b && [number, other.number].some((one) => writes.dirty.has(one ?? -1));
+      if (clashes) names.refuseReusedName(from, to);
     }
   }
 }

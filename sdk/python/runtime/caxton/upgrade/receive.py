@@ -68,7 +68,7 @@ class Import:
         reader = Reader(pull, self._classes)
         (header,) = reader.read()
         check_order(header["migrations"], [*self._migrations], self._is_rollback)
-        # The files that handlers have imported may read these, or set them.
+        # Restores the environment before the imports, which may read it, and after them, because they may overwrite it.
         environment.restore(header.get("environment", {}))
         self._import_late_files(header["files"])
         for module in header.get("packages", ()):
@@ -225,12 +225,14 @@ class Import:
         self._take_out(base, old, new)
         if not self._move_key(base, old, new):
             self._classes.refuse_reused_name(old, new)
+        is_move = self._is_rollback and ":" in new and last_name(old) == last_name(new)
+        returns = is_move and all(f"{one.file}:{one.name}" != old for one in initial.variables if one.origin is None)
         for key in [*(self._old | self._values)]:
             qualified = f"{self._old[key].file}:{key}" if key in self._old and ":" in old and ":" not in key else key
             if qualified == old or qualified.startswith(f"{old}."):
                 name = new + qualified[len(old) :]
-                if self._is_rollback and last_name(old) == last_name(new) and ":" in name and not self._has_data(base, name):
-                    # A variable returns to its file, which has kept an unused one with its name.
+                if returns and not self._has_data(base, name):
+                    # It replaces the variable without data that its file has kept.
                     self._old.pop(name, None)
                     self._values.pop(name, None)
                 if name not in self._old and name not in self._values:
