@@ -34,7 +34,7 @@ import { Losses } from "./losses.ts";
 import { Manifests } from "./manifests.ts";
 import { type MigrationParts, Migrations, requirePrefix } from "./migrations.ts";
 import { noteEntriesWithoutRun } from "./missed-edits.ts";
-import { isField, isOwn, Names, withReturnsTo } from "./names.ts";
+import { isField, isOwn, Names, withReturns } from "./names.ts";
 import type { Objects } from "./objects.ts";
 import { OldView } from "./old-view.ts";
 import { Owners } from "./owners.ts";
@@ -94,7 +94,7 @@ export function carry(request: CarryRequest): Carried {
   try {
     const actor = objectsOf(from.loaded, bytes);
     const names = new Names(
-      withoutRenamesToParked(withReturnsTo(to.loaded.program!, changes), actor),
+      withoutRenamesToParked(withReturns(from.loaded.program!, to.loaded.program!, changes), actor),
     );
     const [first, next] = firstStatesOf(request, actor, names);
     const roots = rootsOf(actor, names);

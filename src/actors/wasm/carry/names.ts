@@ -29,22 +29,35 @@ export function keysOf<T extends Named>(variables: readonly T[]): Map<T, string>
   );
 }
 
-/** Whether a rollback returns a variable to its file. It changes places with one of its name there, which must have no data. */
-export function isReturn(
-  { isRollback }: VariableChanges,
-  { from, to }: { from: string; to: string },
-): boolean {
-  return isRollback && nameIn(from) === nameIn(to);
+type Rename = Pick<VariableChanges["renames"][number], "from" | "to">;
+
+const isMove = ({ from, to }: Rename): boolean => nameIn(from) === nameIn(to);
+
+/**
+ * Whether a rollback returns a variable to its file in one step. If that file has kept a variable of the same name, the two are
+ * swapped, and the kept one must have no data.
+ */
+export function isReturn({ isRollback, renames }: VariableChanges, one: Rename): boolean {
+  const isOfName = ({ from, to }: Rename): boolean =>
+    [from, to].map(nameIn).includes(nameIn(one.to));
+  return isRollback && isMove(one) && renames.filter(isOfName).length === 1;
 }
 
-/** Names the file that each variable returns to. Leaves out the moves that had no effect, because the earlier code has both variables. */
-export function withReturnsTo(program: Uint8Array, changes: VariableChanges): VariableChanges {
+/** Gives each return the file that the manifest has left out. Skips one that had no effect, because both programs have both variables. */
+export function withReturns(
+  old: Uint8Array,
+  next: Uint8Array,
+  changes: VariableChanges,
+): VariableChanges {
   const renames = changes.renames.flatMap((one) => {
     if (!isReturn(changes, one)) return [one];
-    const homes = outlineOf(program).declared.flatMap(({ file, name }) =>
-      file.origin === AUTHOR && name === nameIn(one.to) ? `${file.path}:${name}` : [],
-    );
-    return homes.includes(one.from) ? [] : [homes.length === 1 ? { ...one, to: homes[0]! } : one];
+    const [before, homes] = [old, next].map((program) =>
+      outlineOf(program).declared.flatMap(({ file, name }) =>
+        file.origin === AUTHOR && name === nameIn(one.to) ? `${file.path}:${name}` : [],
+      ),
+    ) as [string[], string[]];
+    if (homes.includes(one.from) && before.includes(one.to)) return [];
+    return [!one.to.includes(":") && homes.length === 1 ? { ...one, to: homes[0]! } : one];
   });
   return { ...changes, renames };
 }
@@ -164,14 +177,14 @@ export class Names {
   }
 
   /**
-   * Called if the actor has different data under both names of a rename. Fails a rollback, whose old code would take the data of a
-   * version that has reused its name for its own. Renames that cancel out do no harm.
+   * Called if the actor's data is in the way of a rename. Fails a rollback, whose old code would take the data of a
+   * version that has reused its name for its own. Renames that cancel out do no harm. A move between files always fails.
    */
   refuseReusedName(from: string, to: string): void {
     const count = (old: string, name: string): number =>
       this.changes.renames.filter((one) => lastPart(one.from) === old && lastPart(one.to) === name)
         .length;
-    const cancelsOut = !isReturn(this.changes, { from, to }) && count(from, to) === count(to, from);
+    const cancelsOut = !isMove({ from, to }) && count(from, to) === count(to, from);
     if (!this.changes.isRollback || cancelsOut) return;
     failUpgrade(
       `the rename of ${to} to ${from} can't be undone, because the newer code uses ${to} for other data. Deploy a fix, or roll back with --restore`,
