@@ -80,7 +80,12 @@ export class Machines {
       const pid = this.natsPid(id);
       this.running.delete(id);
       const ended = server.kill(signal);
-      if (signal === "SIGKILL") process.kill(pid, signal);
+      try {
+        if (signal === "SIGKILL") process.kill(pid, signal);
+      } catch (error) {
+        // It may have ended with its node already.
+        if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
+      }
       await ended;
       wire.close();
       await until(() => commandOf(pid).length === 0);

@@ -21,6 +21,7 @@ import type { Storage } from "../../storage/index.ts";
 import type { ApiContext } from "../request.ts";
 import { clusterVersionOf } from "../service/granting.ts";
 import { messageService } from "../service/message-service.ts";
+import { accountOf } from "./account.ts";
 import { AskService, type AskServicePorts } from "./ask-service.ts";
 import { ClientAccess } from "./client-access.ts";
 import { DeadLetters } from "./dead-letters.ts";
@@ -68,7 +69,6 @@ const WARN_EVERY_MS = 10_000;
  * request.
  */
 const API_TIMEOUT_MS = 2000;
-const USER_INFO_TIMEOUT_MS = 2000;
 
 export async function startNatsGateway(options: NatsGatewayOptions): Promise<NatsGateway> {
   const { connection, api, cluster, replicas } = options;
@@ -187,22 +187,5 @@ async function resetOnReconnect(
 ): Promise<void> {
   for await (const { type } of connection.status()) {
     if (type === "reconnect") for (const consumer of consumers) consumer.reset();
-  }
-}
-
-/**
- * Returns the name of the NATS account. It is part of the client name of all shared clients, because a message in a stream
- * does not contain its publisher.
- */
-async function accountOf(connection: NatsConnection): Promise<string> {
-  try {
-    const options = { timeout: USER_INFO_TIMEOUT_MS };
-    const answer = await connection.request("$SYS.REQ.USER.INFO", "", options);
-    const account = answer.json<{ data?: { account?: unknown } }>().data?.account;
-    return typeof account === "string" && /^[^/\p{Cc}]{1,100}$/u.test(account)
-      ? account
-      : "unknown";
-  } catch {
-    return "unknown";
   }
 }

@@ -4,7 +4,7 @@
  */
 import { DeliverPolicy, jetstream, type JsMsg } from "@nats-io/jetstream";
 import { maxOf } from "../../../base/collections/long-lists.ts";
-import { CaxtonError, ensureError } from "../../../base/errors.ts";
+import { CaxtonError, ensureError, hasCode } from "../../../base/errors.ts";
 import { indexedMessage } from "./frame-headers.ts";
 import { type JetStreamApi, serversUnavailable } from "../client/jetstream-api.ts";
 import type { NatsLink } from "../client/nats-link.ts";
@@ -25,8 +25,27 @@ export async function loadIndexes(
   stream: string,
   partitions: readonly LogPartition[],
 ): Promise<void> {
-  const { state } = await api.streamInfo(stream);
-  if (state.messages === 0) return;
+  for (let { state } = await api.streamInfo(stream); state.messages > 0;) {
+    try {
+      await loadAll(api, stream, partitions, state);
+      return;
+    } catch (error) {
+      // The owner of a partition may have trimmed messages that follow those which were read.
+      if (!hasCode(error, "STORAGE_CORRUPT")) throw error;
+      const before = state.first_seq;
+      ({ state } = await api.streamInfo(stream));
+      if (state.first_seq <= before) throw error;
+      for (const { index } of partitions) index.clear();
+    }
+  }
+}
+
+async function loadAll(
+  api: JetStreamApi,
+  stream: string,
+  partitions: readonly LogPartition[],
+  state: { readonly first_seq: number; readonly last_seq: number },
+): Promise<void> {
   let to = state.last_seq;
   // The newest message may be padding (see ../scrubber.ts).
   const last = await api.message(stream, { seq: to });

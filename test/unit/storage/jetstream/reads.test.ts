@@ -2,8 +2,12 @@
  * Where reads go: to the leader of the stream, never to a follower, which may lack the newest or have what was deleted. And
  * how many there are.
  */
+import { jetstreamManager } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { CaxtonError } from "../../../../src/base/errors.ts";
+import { JetStreamApi } from "../../../../src/storage/jetstream/client/jetstream-api.ts";
+import { PartitionIndex } from "../../../../src/storage/jetstream/log/partition-index.ts";
 import { connectTo, newCluster, openJetStream, serverForFile } from "./support.ts";
 
 const { server, connection } = await serverForFile();
@@ -130,3 +134,34 @@ test("a listing has every earlier write, also while the records are written agai
   await Promise.all(writing);
   expect(outdated).toEqual([]);
 });
+
+test.each([true, false])(
+  "a gap that a starting node meets is damage only if the owner has not trimmed the log meanwhile (trimmed: %s)",
+  async (isTrimmed) => {
+    const cluster = newCluster();
+    const owner = await openJetStream(connection, { cluster });
+    await owner.log.append(1, null, frame, 1);
+    for (const last of [1, 2, 3]) await owner.log.append(1, last, frame, 1);
+    // The messages arrive in one batch, so a real trim can't be placed between two of them.
+    const { streams } = await jetstreamManager(connection);
+    let trim: Promise<unknown> | undefined;
+    const gap = vi.spyOn(PartitionIndex.prototype, "add").mockImplementationOnce(() => {
+      if (isTrimmed) trim = streams.purge(`CAXTON_${cluster}_LOG_0`, { seq: 3 });
+      throw new CaxtonError("STORAGE_CORRUPT");
+    });
+    // oxlint-disable-next-line typescript/unbound-method -- it is called with its object
+    const { streamInfo } = JetStreamApi.prototype;
+    const info = vi.spyOn(JetStreamApi.prototype, "streamInfo").mockImplementation(async function (
+      this: JetStreamApi,
+      stream,
+    ) {
+      await trim;
+      return streamInfo.call(this, stream);
+    });
+    const newest = await openJetStream(connection, { cluster })
+      .then(async (storage) => (await storage.log.append(1, 4, frame, 1)).kind)
+      .catch((error: unknown) => (error as CaxtonError).code);
+    for (const spy of [gap, info]) spy.mockRestore();
+    expect(newest).toBe(isTrimmed ? "acked" : "STORAGE_CORRUPT");
+  },
+);
