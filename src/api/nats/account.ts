@@ -4,12 +4,12 @@ import { untilAnswered } from "./outages.ts";
 
 const UNKNOWN = "unknown";
 const TIMEOUT_MS = 2000;
-/** Number of requests that a reachable server may leave unanswered before it counts as one that does not tell. */
+/** Number of requests that a reachable server may leave unanswered in a row before it counts as one that does not report it. */
 const SILENT_MAX = 3;
 
 /**
- * Returns "unknown" only if the server does not tell, and never because of an outage. Otherwise nodes would give one client two
- * names, and its repeats would take effect twice. Rejects with STORAGE_UNAVAILABLE if an outage lasts.
+ * Returns "unknown" only if the server does not report it, and never because of an outage. Otherwise nodes would give one client two
+ * names, and its duplicates would take effect twice. Rejects with STORAGE_UNAVAILABLE if an outage lasts.
  */
 export function accountOf(connection: Pick<NatsConnection, "request" | "flush">): Promise<string> {
   let silent = 0;
@@ -28,7 +28,8 @@ export function accountOf(connection: Pick<NatsConnection, "request" | "flush">)
         : UNKNOWN;
     } catch (error) {
       const cause = error instanceof RequestError ? error.cause : error;
-      if (!(cause instanceof TimeoutError) || (isRead && ++silent === SILENT_MAX)) return UNKNOWN;
+      silent = isRead ? silent + 1 : 0;
+      if (!(cause instanceof TimeoutError) || silent === SILENT_MAX) return UNKNOWN;
       throw cause;
     }
   });

@@ -72,11 +72,11 @@ test("a rollback returns a variable to its file only if that loses nothing", asy
     return shown(await upgrade(actor, program(files, []), { renames, isRollback: true }));
   };
   await expect(back(both, one)).rejects.toThrow("can't be undone");
-  const chain = [rename("orders.ts:items", "cart.ts:items"), rename("cart.ts:items", "a.ts:items")];
+  const chain = [rename("orders.ts:items", "a.ts:items"), rename("a.ts:items", "cart.ts:items")];
   const moved = await changed(program(both, ["orders"]));
   shown(moved);
   await expect(
-    upgrade(moved, { ...program(["a"], []), "a.ts": list }, { renames: chain, isRollback: true }),
+    upgrade(moved, program(one, []), { renames: chain, isRollback: true }),
   ).rejects.toThrow("can't be undone");
   expect([await back(both, both), await back(["orders"], one, "items")]).toEqual([
     [["cart"], ["orders"]],

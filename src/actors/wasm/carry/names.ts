@@ -31,7 +31,7 @@ export function keysOf<T extends Named>(variables: readonly T[]): Map<T, string>
 
 type Rename = Pick<VariableChanges["renames"][number], "from" | "to">;
 
-const isMove = ({ from, to }: Rename): boolean => nameIn(from) === nameIn(to);
+export const isMove = ({ from, to }: Rename): boolean => nameIn(from) === nameIn(to);
 
 /**
  * Whether a rollback returns a variable to its file in one step. If that file has kept a variable of the same name, the two are
@@ -43,7 +43,7 @@ export function isReturn({ isRollback, renames }: VariableChanges, one: Rename):
   return isRollback && isMove(one) && renames.filter(isOfName).length === 1;
 }
 
-/** Gives each return the file that the manifest has left out. Skips one that had no effect, because both programs have both variables. */
+/** Adds the target file to a return whose manifest line omits it. Skips one that had no effect, because both programs have both variables. */
 export function withReturns(
   old: Uint8Array,
   next: Uint8Array,
@@ -56,8 +56,8 @@ export function withReturns(
         file.origin === AUTHOR && name === nameIn(one.to) ? `${file.path}:${name}` : [],
       ),
     ) as [string[], string[]];
-    if (homes.includes(one.from) && before.includes(one.to)) return [];
-    return [!one.to.includes(":") && homes.length === 1 ? { ...one, to: homes[0]! } : one];
+    const to = !one.to.includes(":") && homes.length === 1 ? homes[0]! : one.to;
+    return homes.includes(one.from) && before.includes(to) ? [] : [{ ...one, to }];
   });
   return { ...changes, renames };
 }
@@ -178,7 +178,7 @@ export class Names {
 
   /**
    * Called if the actor's data is in the way of a rename. Fails a rollback, whose old code would take the data of a
-   * version that has reused its name for its own. Renames that cancel out do no harm. A move between files always fails.
+   * version that has reused its name for its own. Renames that cancel out do no harm. Moves between files never count as cancelling out.
    */
   refuseReusedName(from: string, to: string): void {
     const count = (old: string, name: string): number =>

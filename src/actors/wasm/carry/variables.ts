@@ -4,7 +4,7 @@ import { CLASS, PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
 import { own } from "./builder.ts";
 import { type Held, idOf, isEmpty, type Item, type Ref, slotsById } from "./items.ts";
 import type { Binding, MigrationParts } from "./migrations.ts";
-import { isOwn, isReturn, keysOf, type Names } from "./names.ts";
+import { isMove, isOwn, isReturn, keysOf, type Names } from "./names.ts";
 import type { Objects } from "./objects.ts";
 import { type Parked, parkedIn } from "./parking.ts";
 import type { Place, Root } from "./places.ts";
@@ -288,15 +288,19 @@ export class Variables {
     return [...unwritten, ...removed.map((id) => REMOVED + id)];
   }
 
-  #refuseReusedName({ root, value, number }: OldVariable): void {
+  #refuseReusedName({ name, root, value, number }: OldVariable): void {
     const { names, writes, actor } = this.#sides;
+    const hasData = (one = -1): boolean => writes.dirty.has(one) || writes.assigned.has(one);
     for (const { from, to } of names.changes.renames) {
+      // In a chain of moves, any step may find its name in use.
+      const isChain = isMove({ from, to }) && !isReturn(names.changes, { from, to });
+      const isAmbiguous = root.key !== name && `:${to}`.endsWith(`:${name}`);
+      if (isChain && isAmbiguous && hasData(number)) names.refuseReusedName(from, to);
       const other = from === root.key ? this.all.find((one) => one.root.key === to) : undefined;
       if (other === undefined) continue;
       const [a, b] = [value, other.value].map((held) =>
         typeof held === "number" ? held : actor.show(held),
       );
-      const hasData = (one = -1): boolean => writes.dirty.has(one) || writes.assigned.has(one);
       const clashes = isReturn(names.changes, { from, to })
         ? hasData(other.number)
         : a !== b && [number, other.number].some((one) => writes.dirty.has(one ?? -1));

@@ -27,7 +27,7 @@ test("an outage does not change the name of the account", async () => {
   });
 });
 
-test("the account is unknown if a reachable server never tells it", async () => {
+test("the account is unknown if a reachable server never reports it", async () => {
   expect([await accountOf(losing(1, true)), await accountOf(losing(Infinity, true))]).toEqual([
     "$G",
     "unknown",

@@ -136,7 +136,7 @@ test("a listing has every earlier write, also while the records are written agai
 });
 
 test.each([true, false])(
-  "a gap that a starting node meets is damage only if the owner has not trimmed the log meanwhile (trimmed: %s)",
+  "a gap that a starting node sees is damage only if the owner has not trimmed the log meanwhile (trimmed: %s)",
   async (isTrimmed) => {
     const cluster = newCluster();
     const owner = await openJetStream(connection, { cluster });
@@ -145,10 +145,15 @@ test.each([true, false])(
     // The messages arrive in one batch, so a real trim can't be placed between two of them.
     const { streams } = await jetstreamManager(connection);
     let trim: Promise<unknown> | undefined;
-    const gap = vi.spyOn(PartitionIndex.prototype, "add").mockImplementationOnce(() => {
-      if (isTrimmed) trim = streams.purge(`CAXTON_${cluster}_LOG_0`, { seq: 3 });
-      throw new CaxtonError("STORAGE_CORRUPT");
-    });
+    // oxlint-disable-next-line typescript/unbound-method -- it is called with its object
+    const { add } = PartitionIndex.prototype;
+    const gap = vi
+      .spyOn(PartitionIndex.prototype, "add")
+      .mockImplementationOnce(add)
+      .mockImplementationOnce(() => {
+        if (isTrimmed) trim = streams.purge(`CAXTON_${cluster}_LOG_0`, { seq: 3 });
+        throw new CaxtonError("STORAGE_CORRUPT");
+      });
     // oxlint-disable-next-line typescript/unbound-method -- it is called with its object
     const { streamInfo } = JetStreamApi.prototype;
     const info = vi.spyOn(JetStreamApi.prototype, "streamInfo").mockImplementation(async function (
