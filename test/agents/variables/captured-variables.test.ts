@@ -70,3 +70,9 @@ test.each([
     expect([actor.report!.lost, actor.blockedTimers!.size]).toEqual([[], 0]);
   },
 );
+
+test("a number that the function has changed does not vanish under another name", async () => {
+  const change = "«let n = 0;|» (job = () => ++«n|total»)()";
+  const actor = await upgraded(["let job«|, total = 0»;", change, "0"]);
+  expect(actor.report!.lost).toMatchObject([{ name: "job.n" }]);
+});
