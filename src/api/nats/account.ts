@@ -4,7 +4,7 @@ import { untilAnswered } from "./outages.ts";
 
 const UNKNOWN = "unknown";
 const TIMEOUT_MS = 2000;
-/** Number of requests that a reachable server may leave unanswered in a row before it counts as one that does not report it. */
+/** Number of requests that a reachable server may leave unanswered in a row before it counts as one that does not report the account. */
 const SILENT_MAX = 3;
 
 /**

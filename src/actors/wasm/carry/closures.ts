@@ -60,8 +60,9 @@ export class Closures {
       unused.delete(slot!);
     }
     const shell = builder.closure(prototype, bytecode, cells);
-    for (const slot of code.origin === AUTHOR ? unused : [])
-      this.unused.due.push({ item, slot, shell, place, heirs: this.#heirs(item.bytecode, code) });
+    if (unused.size === 0 || code.origin !== AUTHOR) return shell;
+    const heirs = this.#heirs(item.bytecode, code);
+    for (const slot of unused) this.unused.due.push({ item, slot, shell, place, heirs });
     return shell;
   }
 

@@ -22,6 +22,7 @@ export function refuseShadowed({ first, next, writes, pairs, names, report }: Si
     all.filter((one) => !taken.has(one)),
     ({ name }) => name,
   );
+  if (added.size === 0) return;
   const uses = ({ scopes }: Objects, bytecode: number | undefined, id: string): boolean =>
     bytecode !== undefined &&
     scopes.codeOf(bytecode).captured.some((one) => typeof one !== "string" && one.id === id);

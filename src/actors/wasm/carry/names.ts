@@ -14,7 +14,7 @@ const dotted = (name: string): string => name.replaceAll(/\[(\d+)\]/g, ".$1");
 const lastPart = (name: string): string => name.slice(name.lastIndexOf(".") + 1);
 /** Takes the ids of two variables, which begin with the paths of their files. */
 const areNested = (a: string, b: string): boolean => a.endsWith(`/${b}`) || b.endsWith(`/${a}`);
-const nameIn = (key: string): string => key.slice(key.lastIndexOf(":") + 1);
+export const nameIn = (key: string): string => key.slice(key.lastIndexOf(":") + 1);
 
 export const isField = (name: string): boolean => /\.[^.:]*$/.test(name);
 

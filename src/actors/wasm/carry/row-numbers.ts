@@ -161,7 +161,10 @@ function textsOf(objects: Objects, row: Held): string {
 }
 
 function idIn(objects: Objects, held: Held): string {
-  return objects.text(held) ?? (integerIn(objects, held) >= 0 ? `${integerIn(objects, held)}` : "");
+  const text = objects.text(held);
+  if (text !== undefined) return text;
+  const integer = integerIn(objects, held);
+  return integer >= 0 ? String(integer) : "";
 }
 
 /** NaN if it is none. */

@@ -4,7 +4,7 @@ import { CLASS, PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
 import { own } from "./builder.ts";
 import { type Held, idOf, isEmpty, type Item, type Ref, slotsById } from "./items.ts";
 import type { Binding, MigrationParts } from "./migrations.ts";
-import { isMove, isOwn, isReturn, keysOf, type Names } from "./names.ts";
+import { isMove, isOwn, isReturn, keysOf, nameIn, type Names } from "./names.ts";
 import type { Objects } from "./objects.ts";
 import { type Parked, parkedIn } from "./parking.ts";
 import type { Place, Root } from "./places.ts";
@@ -294,7 +294,7 @@ export class Variables {
     for (const { from, to } of names.changes.renames) {
       // In a chain of moves, any step may find its name in use.
       const isChain = isMove({ from, to }) && !isReturn(names.changes, { from, to });
-      const isAmbiguous = root.key !== name && `:${to}`.endsWith(`:${name}`);
+      const isAmbiguous = root.key !== name && nameIn(to) === name;
       if (isChain && isAmbiguous && hasData(number)) names.refuseReusedName(from, to);
       const other = from === root.key ? this.all.find((one) => one.root.key === to) : undefined;
       if (other === undefined) continue;

@@ -56,7 +56,8 @@ def with_stored_hashes(variables: list[Variable]) -> list[Variable]:
         for _ in _collections(variable.get(), objects):
             pass
         classes = {type(one) for one in objects.values()}
-        found += [variable] * any(base.__qualname__ in storing for cls in classes for base in cls.__mro__)
+        if any(base.__qualname__ in storing for cls in classes for base in cls.__mro__):
+            found.append(variable)
     return found
 
 

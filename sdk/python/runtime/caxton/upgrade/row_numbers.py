@@ -102,6 +102,8 @@ class RowEdits:
 
     def refuse_taken_ids(self) -> None:
         """If handlers count on from a first value, the new top level must not have used those numbers."""
+        if not self._merge.counters:
+            return
         gained = Counter(row[:2] for _, row in self._new) - Counter(row[:2] for _, row in self._old)
         certain = [row[:2] for _, row in self._new if row[:2] in gained and (row[2] or not row[1])]
         for place, start, end in self._merge.counters:
