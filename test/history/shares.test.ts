@@ -11,7 +11,7 @@ import type { HistoryRecord } from "../../src/actors/log/kept-starts.ts";
 import { nodeIdentity } from "../../src/actors/log/node-identity.ts";
 import { PastCode } from "../../src/actors/past/past-code.ts";
 import { Past } from "../../src/actors/past/past.ts";
-import type { HistoryStart } from "../../src/actors/past/source.ts";
+import type { HistoryStart, PastSource } from "../../src/actors/past/source.ts";
 import { storedSource } from "../../src/actors/past/stored-source.ts";
 import { loadConfig } from "../../src/base/config/config.ts";
 import { openEmbeddedStorage } from "../../src/storage/index.ts";
@@ -88,6 +88,20 @@ function listedExcerptBlobs(): string[] {
 }
 
 const losses = () => server.log().filter((line) => /excerpts/.test(JSON.stringify(line)));
+
+/** Reads the data of a server that has stopped. */
+async function openStopped(path: string) {
+  const { storage: settings, limits } = loadConfig({
+    sets: [...CROWDED, `storage.directory=${path}`],
+  });
+  const storage = await openEmbeddedStorage(settings);
+  onTestFinished(() => storage.close());
+  const bounds = async () => ({ position: 0, timeMs: 0 });
+  const ports = { ...(await nodeIdentity(storage, 2)), limits, bounds };
+  const pastOver = (source: PastSource) =>
+    new Past({ ...ports, source, code: new PastCode(source) });
+  return { stored: storedSource(storage), pastOver };
+}
 
 beforeAll(async () => {
   await start();
@@ -226,16 +240,12 @@ test("a backup file has the kept past", async () => {
 test("a walk goes on in the excerpt that has replaced the history ahead of it", async () => {
   const { turn: newest } = (await client.history.getPastActor({ address: C })).moment!;
   await server.kill("SIGTERM");
-  const config = loadConfig({ sets: [...CROWDED, `storage.directory=${directory}`] });
-  const storage = await openEmbeddedStorage(config.storage);
-  onTestFinished(() => storage.close());
-  const stored = storedSource(storage);
+  const { stored, pastOver } = await openStopped(directory);
   const [first, second] = await stored.starts(partitionOfReceiver(C, 2), "pay");
   expect(second!.excerpt).toBeDefined();
   const { stateFrameNo, timeMs } = second!;
   const deletedCheckpoint = { stateFrameNo, timeMs, sha256: "0".repeat(64) };
   const trimmedLog = { stateFrameNo: first!.stateFrameNo, timeMs: 0, sha256: undefined };
-  const common = { ...(await nodeIdentity(storage, 2)), limits: config.limits };
   for (const outdated of [[first!, deletedCheckpoint], [trimmedLog]]) {
     const listings: HistoryStart[][] = [outdated];
     const source = {
@@ -243,8 +253,7 @@ test("a walk goes on in the excerpt that has replaced the history ahead of it", 
       starts: async (id: number, namespace?: string) =>
         listings.pop() ?? stored.starts(id, namespace),
     };
-    const bounds = async () => ({ position: 0, timeMs: 0 });
-    const past = new Past({ ...common, source, code: new PastCode(source), bounds });
+    const past = pastOver(source);
     const copy = await past.open(C, { kind: "earliest" });
     const turns = [];
     while (await copy.nextTurn()) turns.push(copy.turn);
@@ -252,3 +261,36 @@ test("a walk goes on in the excerpt that has replaced the history ahead of it", 
     await past.close();
   }
 });
+
+test("a turn runs again from the excerpt that has replaced the snapshot before it", async () => {
+  client.close();
+  await start();
+  await say(C, "note overtaken");
+  const { turn: newest } = (await client.history.getPastActor({ address: C })).moment!;
+  await server.kill("SIGTERM");
+  client.close();
+  const earlier = join(folder, "earlier");
+  cpSync(directory, earlier, { recursive: true });
+  await start();
+  await flood(server, client);
+  await server.kill("SIGTERM");
+  const [before, after] = [await openStopped(earlier), await openStopped(directory)];
+  let current = before.stored;
+  const past = before.pastOver({
+    starts: (...of) => current.starts(...of),
+    revision: (id) => current.revision(id),
+    get log() {
+      return current.log;
+    },
+    get blobs() {
+      return current.blobs;
+    },
+  });
+  const copy = await past.open(C, { kind: "turn", turn: newest });
+  const { timeMs } = copy;
+  current = after.stored;
+  const { logs } = await copy.rerun();
+  expect(logs[0]!.text).toContain("overtaken");
+  expect([copy.turn, copy.timeMs]).toEqual([newest, timeMs]);
+  await past.close();
+}, 120_000);

@@ -1,7 +1,7 @@
 /** One actor at a past moment. It can move forward through the actor's history, but not back. */
 import { invariant } from "../../base/assert.ts";
 import { CaxtonError } from "../../base/errors.ts";
-import type { HistoryReach } from "../contract/past.ts";
+import type { HistoryReach, PastMoment } from "../contract/past.ts";
 import { plainAddress } from "../message/address.ts";
 import type { Actor } from "../partition/state/actor.ts";
 import type { PartitionState } from "../partition/state/partition-state.ts";
@@ -10,16 +10,30 @@ import type { CursorLimit, PartitionCursor } from "./partition-cursor.ts";
 import { type MemoryPorts, PastMemory, type Rerun } from "./past-memory.ts";
 import type { LoggedStep } from "./steps.ts";
 
+/** Number of times that one operation starts again because the history was trimmed while it ran. */
+export const RETRIES_MAX = 3;
+
+/** Opens the actor from the starts that are kept now. Rethrows `error` unless a deleted start explains it. */
+export type Reopen = (error: unknown, point: PastMoment) => Promise<ActorPast>;
+
 export class ActorPast {
   /** The escaped address. */
   readonly address: string;
   readonly reach: HistoryReach;
   /** The entry that has just been applied. Undefined if the moment was not chosen by an entry of the actor. */
   step: LoggedStep | undefined;
-  readonly #cursor: PartitionCursor;
-  readonly #memory: PastMemory;
+  #cursor: PartitionCursor;
+  #memory: PastMemory;
+  #reopen: Reopen | undefined;
 
-  constructor(address: string, reach: HistoryReach, cursor: PartitionCursor, ports: MemoryPorts) {
+  constructor(
+    address: string,
+    reach: HistoryReach,
+    cursor: PartitionCursor,
+    ports: MemoryPorts,
+    reopen?: Reopen,
+  ) {
+    this.#reopen = reopen;
     this.address = address;
     this.reach = reach;
     this.#cursor = cursor;
@@ -31,7 +45,7 @@ export class ActorPast {
     return this.#cursor.state;
   }
 
-  /** Undefined if the actor does not exist at this moment. May be another object after `next`. */
+  /** Undefined if the actor does not exist at this moment. May be another object after `next`, `rerun` or `memory`. */
   get actor(): Actor | undefined {
     return this.partition.actorByAddress(this.address);
   }
@@ -70,14 +84,35 @@ export class ActorPast {
   /** Runs the present step again, which must be a turn or a failed turn. */
   rerun(): Promise<Rerun> {
     const { step } = this;
-    if (step?.kind === "failed") return this.#memory.rerunFailed(this.existing(), step);
+    if (step?.kind === "failed")
+      return this.#retry(() => this.#memory.rerunFailed(this.existing(), step));
     invariant(step?.kind === "turn", "the step is a turn");
-    return this.#memory.rerunNewest(this.existing());
+    return this.#retry(() => this.#memory.rerunNewest(this.existing()));
   }
 
   /** Returns the actor's instance at this moment. Later turns run in it, so the caller must not change it. */
   memory(): Promise<WasmInstance> {
-    return this.#memory.load(this.existing());
+    return this.#retry(() => this.#memory.load(this.existing()));
+  }
+
+  /**
+   * The snapshots and frames that the state references are deleted with the start at which the cursor began. An excerpt or a
+   * later start may still lead to the same moment.
+   */
+  async #retry<T>(work: () => Promise<T>, triesLeft = RETRIES_MAX): Promise<T> {
+    try {
+      return await work();
+    } catch (error) {
+      if (triesLeft === 0 || this.#reopen === undefined) throw error;
+      const other = await this.#reopen(error, { kind: "position", position: this.position });
+      await this.close();
+      // An excerpt lacks the frames of other namespaces, and so their times.
+      other.#cursor.timeMs = this.timeMs;
+      this.#cursor = other.#cursor;
+      this.#memory = other.#memory;
+      this.#reopen = other.#reopen;
+      return this.#retry(work, triesLeft - 1);
+    }
   }
 
   /** Returns the actor, or throws ACTOR_NOT_FOUND. */

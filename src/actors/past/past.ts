@@ -12,7 +12,7 @@ import { EffectRing } from "../message/effects.ts";
 import type { Actor } from "../partition/state/actor.ts";
 import { TurnBatch } from "../partition/turns/turn-batch.ts";
 import { WasmExecutor } from "../wasm/wasm-executor.ts";
-import { ActorPast } from "./actor-past.ts";
+import { ActorPast, RETRIES_MAX } from "./actor-past.ts";
 import { type CursorPorts, PartitionCursor } from "./partition-cursor.ts";
 import type { PastCode } from "./past-code.ts";
 import type { MemoryPorts } from "./past-memory.ts";
@@ -21,8 +21,6 @@ import type { HistoryStart, PastSource } from "./source.ts";
 
 /** A job has few instances at a time. The bytes also bound its garbage. */
 const LIVE_INSTANCES = { actorsMax: 256, bytesMax: 512 * 1024 * 1024 };
-
-const RETRIES_MAX = 3;
 
 export interface PastPorts extends CursorPorts {
   readonly limits: NodeLimits;
@@ -71,17 +69,25 @@ export class Past {
     ]);
     const seek = new Seek(cursor, starts, address, bounds);
     const ports = this.#memoryPorts((...part) => source.blobs.readRange(...part));
-    const past = new ActorPast(address, { timeMs: seek.earliestMs }, cursor, ports);
+    const reopen = async (
+      error: unknown,
+      at: PastMoment,
+      tries = RETRIES_MAX,
+    ): Promise<ActorPast> => {
+      if (!hasCode(error, "HISTORY_UNAVAILABLE")) throw error;
+      // The start that was chosen may have been deleted meanwhile.
+      const kept = new Set((await source.starts(partition, namespace)).map(({ sha256 }) => sha256));
+      if (starts.every(({ sha256 }) => kept.has(sha256))) throw error;
+      return this.open(address, at, tries);
+    };
+    const past = new ActorPast(address, { timeMs: seek.earliestMs }, cursor, ports, reopen);
     try {
       past.step = await seek.to(point);
       return past;
     } catch (error) {
       await past.close();
-      if (!hasCode(error, "HISTORY_UNAVAILABLE")) throw error;
-      // The start that was chosen may have been deleted meanwhile.
-      const kept = new Set((await source.starts(partition, namespace)).map(({ sha256 }) => sha256));
-      if (triesLeft === 0 || starts.every(({ sha256 }) => kept.has(sha256))) throw error;
-      return this.open(address, point, triesLeft - 1);
+      if (triesLeft === 0) throw error;
+      return reopen(error, point, triesLeft - 1);
     }
   }
 

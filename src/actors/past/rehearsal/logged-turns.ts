@@ -89,7 +89,7 @@ async function* eventsOf(
   for (let extra = endsHandlers ? HANDLER_TURNS_MAX : 0; ;) {
     const before = cursor.actor;
     if (attempt === undefined && isCalm(before) && cursor.position < end) yield { kind: "calm" };
-    const memory = memoryMarks(before);
+    const memory = memoryMarks(cursor.actor);
     const goesOn = cursor.position >= end && (before?.handlers.size ?? 0) > 0 && extra-- > 0;
     const step = await cursor.next(goesOn ? {} : { position: end });
     if (step === undefined) break;

@@ -110,12 +110,12 @@ function timersOf(actor: Actor, { partition, timeMs }: ActorPast): CopiedTimer[]
 /** Changes the actor of `point`. */
 async function memoryOf(past: Past, point: ActorPast, request: CopyRequest): Promise<CopiedMemory> {
   const { code, executor } = past;
-  const { actor } = point;
-  if (actor?.hasMemory !== true) {
+  if (point.actor?.hasMemory !== true) {
     const memory = packMemory("initial", new Uint8Array(0));
     return { revision: request.revisions[0], memory, isUpgraded: false };
   }
   await point.memory();
+  const actor = point.existing();
   const revisions = await Promise.all(request.revisions.map((id) => code.fetch(id)));
   const same = revisions.find((each) => !each.replayOnly && hasSameMemory(each, actor.revision));
   const revision = same ?? revisions[0]!;
