@@ -14,6 +14,7 @@ export interface Root {
   readonly isWhole?: boolean;
   /** True if even the objects of the top level are copied. */
   readonly isCopied?: boolean;
+  readonly isTimer?: boolean;
 }
 
 export interface Place {

@@ -101,7 +101,7 @@ export function carryTimers(
   const blocked = new Map<bigint, string>();
   const copy = (held: Held, { id }: Timer): Word => {
     const [key, count, forget] = [`timer ${id.low}`, losses.count, copier.mark()];
-    const word = copier.word(held, { root: { key, origin: AUTHOR, isWhole: true } });
+    const word = copier.word(held, { root: { key, origin: AUTHOR, isWhole: true, isTimer: true } });
     copier.finish();
     const problem = losses.withdraw(count) ?? report.conflicts.get(key)?.loss.detail;
     report.conflicts.delete(key);

@@ -57,7 +57,7 @@ export class UnusedCells {
         ? IN_ROLLBACK
         : "A migration can read that data with select and internals. Then list the variable in dropOnce";
       const problem = `${pathOf(place)} is a function whose new code no longer uses the data behind its variable ${slot.name}`;
-      const detail = isOfTimer(place) ? problem : `${problem}. ${fix}`;
+      const detail = place.root.isTimer ? problem : `${problem}. ${fix}`;
       losses.mark(shell, { name, reason: "value", detail });
     }
   }
@@ -86,7 +86,7 @@ export class UnusedCells {
       (isAlike(fresh) || (name === slot.name && shown(next.objects, fresh) !== "")) &&
       shown(actor, value) !== shown(next.objects, fresh);
     // A timer has no name for a manifest, so its own counters and flags must not keep an actor on its version.
-    return heirs.some(isHeir) || (!isOfTimer(place) && this.#isChanged(item, slot));
+    return heirs.some(isHeir) || (!place.root.isTimer && this.#isChanged(item, slot));
   }
 
   #isChanged({ bytecode }: Item, { name }: Slot): boolean {
@@ -103,8 +103,6 @@ export class UnusedCells {
     });
   }
 }
-
-const isOfTimer = ({ root }: Place): boolean => root.key.startsWith("timer ");
 
 /** Returns the class of a collection, or of an object of a class. Plain values and records are too common to tell anything. */
 function kindOf(objects: Objects, held: Held): string | undefined {

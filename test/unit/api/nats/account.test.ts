@@ -7,7 +7,10 @@ import { serverForFile } from "../../storage/jetstream/support.ts";
 const { connection } = await serverForFile();
 
 /** Returns a connection whose first requests get no answer. */
-function losing(count: number, answersPings: boolean): Pick<NatsConnection, "request" | "flush"> {
+function losing(
+  count: number,
+  answersPings: (left: number) => boolean,
+): Pick<NatsConnection, "request" | "flush"> {
   let left = count;
   return {
     request: async (subject, payload, options) => {
@@ -16,20 +19,28 @@ function losing(count: number, answersPings: boolean): Pick<NatsConnection, "req
       left--;
       throw new TimeoutError();
     },
-    flush: () => (answersPings ? Promise.resolve() : Promise.reject(new Error("disconnected"))),
+    flush: () =>
+      answersPings(left) ? Promise.resolve() : Promise.reject(new Error("disconnected")),
   };
 }
 
 test("an outage does not change the name of the account", async () => {
-  expect([await accountOf(connection), await accountOf(losing(5, false))]).toEqual(["$G", "$G"]);
-  await expect(accountOf(losing(Infinity, false))).rejects.toMatchObject({
+  expect([await accountOf(connection), await accountOf(losing(5, () => false))]).toEqual([
+    "$G",
+    "$G",
+  ]);
+  await expect(accountOf(losing(Infinity, () => false))).rejects.toMatchObject({
     code: "STORAGE_UNAVAILABLE",
   });
 });
 
 test("the account is unknown if a reachable server never reports it", async () => {
-  expect([await accountOf(losing(1, true)), await accountOf(losing(Infinity, true))]).toEqual([
-    "$G",
-    "unknown",
-  ]);
+  expect([
+    await accountOf(losing(1, () => true)),
+    await accountOf(losing(Infinity, () => true)),
+  ]).toEqual(["$G", "unknown"]);
+});
+
+test("silences of a server do not add up over outages", async () => {
+  expect(await accountOf(losing(8, (left) => left % 3 !== 0))).toBe("$G");
 });
