@@ -38,3 +38,31 @@ migrations = [lower]`;
   expect(actor.upgrade(next + migration).lost).toEqual([]);
   expect(actor.run("names['ADA']")).toBe("1");
 });
+
+test("a rollback over a move and a rename finds the variable, or is refused", () => {
+  const program = (state: string, other: string) => ({
+    "agent.py": "import state, other",
+    "state.py": state,
+    "other.py": other,
+  });
+  const renames = [
+    ...rename("lines", "other.py:items").renames,
+    ...rename("other.py:items", "state.py:items").renames,
+  ];
+  const back = (state: string, change = "") => {
+    const actor = actorAfter(program(state, "lines = []"), "other.lines.append(1)", change);
+    return [
+      actor.upgrade(program("items = []", ""), { renames, isRollback: true }).lost,
+      actor.run("state.items"),
+    ];
+  };
+  expect(back("items = []")).toEqual([[], "[1]"]);
+  expect(() => back("items = []", "state.items.append(2)")).toThrow("uses items for other data");
+  expect(() => back("lines = []")).toThrow("uses lines for other data");
+});
+
+test("a variable that a rollback has put aside comes back under its newest name", () => {
+  const actor = actorAfter("lines = []", "lines.append(1)");
+  actor.upgrade("", { ...rename("lines", "items"), isRollback: true });
+  expect([actor.upgrade("lines = []").lost, actor.run("lines")]).toEqual([[], "[1]"]);
+});

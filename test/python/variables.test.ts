@@ -212,7 +212,6 @@ describe("names", () => {
   const CLASS = "from dataclasses import dataclass\n@dataclass\nclass C: FIELDS\no = []";
   test.for([
     ["", "a = 0", "a = b = 0", "global a; a = 5"],
-    ["", "a = 0", "a = b = 0", "global b; b = 5"],
     ["o.", "o = dict(a=0)", "o = dict(a=None, b=0)", "o['b'] = 5"],
     ["o.", "o = dict(a=0)", "o = dict(b=0)", "o['a'] = 5"],
     [

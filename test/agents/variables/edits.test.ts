@@ -301,7 +301,6 @@ describe("variables", () => {
 
   test.for([
     ["", "let FIELDS;", "", "a = 5;"],
-    ["", "let FIELDS;", "", "b = 5;"],
     ["o.", "const o = { FIELDS };", "", "o.b = 5;"],
     ["o.", "const o = { FIELDS }; delete o.a;", "", "o.a = 5;"],
     ["o.", "const o = { FIELDS };", "[]", "o.b.push(5);"],
@@ -339,6 +338,10 @@ describe("variables", () => {
     const renames = ["", "o.", "C."].map((owner) => rename(`${owner}b`, `${owner}a`));
     const equal = await after("a = b = o.a = o.b = c.a = c.b = 5;");
     expect(shown(equal.upgrade(older, { renames, isRollback: true }))).toEqual([5, 5, 5]);
+    const unused = await after("b = 5;");
+    expect(shown(unused.upgrade(older, { renames: [renames[0]!], isRollback: true }))).toEqual([
+      5, 0, 0,
+    ]);
     const thrice = {
       renames: [rename("b", "a"), rename("a", "b"), rename("b", "a")],
       isRollback: true,

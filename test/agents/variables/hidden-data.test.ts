@@ -75,11 +75,52 @@ test("a rollback returns a variable to its file only if that loses nothing", asy
   const chain = [rename("orders.ts:items", "a.ts:items"), rename("a.ts:items", "cart.ts:items")];
   const moved = await changed(program(both, ["orders"]));
   shown(moved);
-  await expect(
-    upgrade(moved, program(one, []), { renames: chain, isRollback: true }),
-  ).rejects.toThrow("can't be undone");
+  expect(
+    shown(await upgrade(moved, program(one, []), { renames: chain, isRollback: true })),
+  ).toEqual([["orders"]]);
   expect([await back(both, both), await back(["orders"], one, "items")]).toEqual([
     [["cart"], ["orders"]],
     [["orders"]],
   ]);
+});
+
+test("a rollback over a move and a rename finds the variable, or is refused", async () => {
+  const program = (cart: string, orders: string, change = "") => ({
+    "index.ts": agent(
+      `import * as cart from "./cart.ts"; import * as orders from "./orders.ts";`,
+      change,
+      "[cart, orders]",
+    ),
+    "cart.ts": `export const ${cart};`,
+    "orders.ts": `export const ${orders};`,
+  });
+  const renames = [rename("lines", "orders.ts:items"), rename("orders.ts:items", "cart.ts:items")];
+  const back = async (cart: string, change: string) => {
+    const actor = await changed(
+      program(cart, "tax = 1, lines = []", `orders.lines.push(1); ${change}`),
+    );
+    return shown(
+      await upgrade(actor, program("items = []", "tax = 1"), { renames, isRollback: true }),
+    );
+  };
+  expect(await back("items = []", "")).toEqual([{ items: [1] }, { tax: 1 }]);
+  await expect(back("items = []", "cart.items.push(2)")).rejects.toThrow(
+    "uses items for other data",
+  );
+  await expect(back("lines = []", "")).rejects.toThrow("uses lines for other data");
+});
+
+test("a rename leads into a file that is imported late", async () => {
+  const late = {
+    "index.ts": agent("", "", `(await import("./cart.ts")).items`),
+    "cart.ts": "export const items = [];",
+  };
+  const actor = await changed(agent("const lines = [];", "lines.push(1)", "lines"));
+  for (const isRollback of [false, true]) {
+    const next = await upgrade(actor, late, {
+      renames: [rename("lines", "cart.ts:items")],
+      isRollback,
+    });
+    expect([next.report!.lost, shown(next)]).toEqual([[], [1]]);
+  }
 });

@@ -34,7 +34,7 @@ import { Losses } from "./losses.ts";
 import { Manifests } from "./manifests.ts";
 import { type MigrationParts, Migrations, requirePrefix } from "./migrations.ts";
 import { noteEntriesWithoutRun } from "./missed-edits.ts";
-import { isField, isOwn, Names, withReturns } from "./names.ts";
+import { isField, isOwn, keysOf, Names } from "./names.ts";
 import type { Objects } from "./objects.ts";
 import { OldView } from "./old-view.ts";
 import { Owners } from "./owners.ts";
@@ -49,6 +49,7 @@ import { select, type Selection } from "./selection.ts";
 import type { Sides } from "./sides.ts";
 import { carryTimers, type TimerRequest } from "./timers.ts";
 import { carryTombstones } from "./tombstones.ts";
+import { nameIn } from "./undone-renames.ts";
 import { rootsOf, Variables } from "./variables.ts";
 import { answerCalls } from "./workbench.ts";
 import { Writes } from "./writes.ts";
@@ -93,9 +94,7 @@ export function carry(request: CarryRequest): Carried {
   requirePrefix(from.migrations, to.migrations, changes.isRollback);
   try {
     const actor = objectsOf(from.loaded, bytes);
-    const names = new Names(
-      withoutRenamesToParked(withReturns(from.loaded.program!, to.loaded.program!, changes), actor),
-    );
+    const names = new Names(withoutRenamesToParked(changes, actor), to.loaded.program!);
     const [first, next] = firstStatesOf(request, actor, names);
     const roots = rootsOf(actor, names);
     const hasAddresses = !first.isPerActor || recordedStart(bytes) !== undefined;
@@ -146,7 +145,13 @@ function firstStatesOf(
     ...actor.scopes.variables().filter((one) => isOwn(one) && !waiting.has(one.file)),
     ...parkedIn(actor),
   ];
-  const files = filesWith(to.loaded.program!, new Set(own.map(({ name }) => names.renamed(name!))));
+  const files = filesWith(
+    to.loaded.program!,
+    new Set([
+      ...own.map(({ name }) => names.renamed(name!)),
+      ...names.newIds(keysOf(own)).values().map(nameIn),
+    ]),
+  );
   const unloaded = new Set([...waiting].map(({ path }) => path));
   const isWanted = ({ id, file }: TopVariable): boolean =>
     ids.has(id) || (files.has(file) && !unloaded.has(file.path));

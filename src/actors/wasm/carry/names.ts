@@ -4,6 +4,7 @@ import { AUTHOR } from "../heap/heap.ts";
 import { outlineOf } from "../heap/program-outline.ts";
 import { failUpgrade } from "./builder.ts";
 import type { TopVariable } from "./scopes.ts";
+import { idAs, nameIn, type Trace, traceBack } from "./undone-renames.ts";
 
 /** Stands for all of the author's objects in the name of a field. */
 export const ANY_OWNER = "*";
@@ -14,7 +15,6 @@ const dotted = (name: string): string => name.replaceAll(/\[(\d+)\]/g, ".$1");
 const lastPart = (name: string): string => name.slice(name.lastIndexOf(".") + 1);
 /** Takes the ids of two variables, which begin with the paths of their files. */
 const areNested = (a: string, b: string): boolean => a.endsWith(`/${b}`) || b.endsWith(`/${a}`);
-export const nameIn = (key: string): string => key.slice(key.lastIndexOf(":") + 1);
 
 export const isField = (name: string): boolean => /\.[^.:]*$/.test(name);
 
@@ -29,46 +29,16 @@ export function keysOf<T extends Named>(variables: readonly T[]): Map<T, string>
   );
 }
 
-type Rename = Pick<VariableChanges["renames"][number], "from" | "to">;
-
-export const isMove = ({ from, to }: Rename): boolean => nameIn(from) === nameIn(to);
-
-/**
- * Whether a rollback returns a variable to its file in one step. If that file has kept a variable of the same name, the two are
- * swapped, and the kept one must have no data.
- */
-export function isReturn({ isRollback, renames }: VariableChanges, one: Rename): boolean {
-  const isOfName = ({ from, to }: Rename): boolean =>
-    [from, to].map(nameIn).includes(nameIn(one.to));
-  return isRollback && isMove(one) && renames.filter(isOfName).length === 1;
-}
-
-/** Adds the target file to a return whose manifest line omits it. Skips one that had no effect, because both programs have both variables. */
-export function withReturns(
-  old: Uint8Array,
-  next: Uint8Array,
-  changes: VariableChanges,
-): VariableChanges {
-  const renames = changes.renames.flatMap((one) => {
-    if (!isReturn(changes, one)) return [one];
-    const [before, homes] = [old, next].map((program) =>
-      outlineOf(program).declared.flatMap(({ file, name }) =>
-        file.origin === AUTHOR && name === nameIn(one.to) ? `${file.path}:${name}` : [],
-      ),
-    ) as [string[], string[]];
-    const to = !one.to.includes(":") && homes.length === 1 ? homes[0]! : one.to;
-    return homes.includes(one.from) && before.includes(to) ? [] : [{ ...one, to }];
-  });
-  return { ...changes, renames };
-}
-
 export class Names {
   readonly changes: VariableChanges;
   readonly #dropped: ReadonlySet<string>;
   /** The last parts of all names with a dot. Most fields are ruled out by them. */
   readonly #fields: ReadonlySet<string>;
+  readonly #program: Uint8Array;
 
-  constructor(changes: VariableChanges) {
+  /** `program` is the one that the actor is upgraded to. */
+  constructor(changes: VariableChanges, program: Uint8Array) {
+    this.#program = program;
     // A variable can't become a field. The lineage has such a rename as one reading of an undone `Cart.items: lines`.
     const renames = changes.renames.filter(({ from, to }) => isField(from) || !isField(to));
     this.changes = { ...changes, renames };
@@ -86,19 +56,42 @@ export class Names {
     );
   }
 
-  /** Returns the new names of the author's variables, by their old ones. A rename to a name that is in use has no effect, unless `isReturn`. */
+  /** Returns the new names of the author's variables, by their old ones. A rename to a name that is in use has no effect. */
   newKeys(keys: ReadonlyMap<Named, string>, migration = Infinity): Map<string, string> {
     const now = new Map([...keys.values()].map((key) => [key, key]));
     const byId = new Map([...keys].map(([{ id }, key]) => [id, key]));
     for (const { from, to, beforeMigration } of this.changes.renames) {
       const name = now.has(from) ? from : byId.get(from);
-      const returns = isReturn(this.changes, { from, to });
-      if (beforeMigration > migration || !now.has(name!) || (now.has(to) && !returns)) continue;
-      const other = now.get(to);
+      if (beforeMigration > migration || !now.has(name!) || now.has(to)) continue;
       now.set(to, now.get(name!)!).delete(name!);
-      if (other !== undefined) now.set(name!, other);
     }
     return new Map([...now].map(([key, old]) => [old, key]));
+  }
+
+  /** Returns what a rollback makes of these variables, by their ids. Empty for other upgrades. */
+  traces(variables: readonly Named[]): Map<string, Trace> {
+    const renames = this.changes.renames.filter(({ from }) => !isField(from));
+    if (!this.changes.isRollback || renames.length === 0) return new Map();
+    const older = outlineOf(this.#program).declared.flatMap(({ file, name }) =>
+      file.origin === AUTHOR && name !== undefined ? `${file.path}:${name}` : [],
+    );
+    return traceBack(
+      variables.map(({ id }) => id),
+      renames,
+      new Set(older),
+    );
+  }
+
+  /** Returns the ids after the renames. Leaves out the variables that a rollback gives no counterpart. */
+  newIds<T extends Named>(keys: ReadonlyMap<T, string>): Map<T, string> {
+    const [newKeys, traces] = [this.newKeys(keys), this.traces([...keys.keys()])];
+    const newIds = new Map<T, string>();
+    for (const [one, key] of keys) {
+      const trace = traces.get(one.id);
+      if (trace?.conflict === undefined)
+        newIds.set(one, trace?.id ?? idAs(one.id, newKeys.get(key)!));
+    }
+    return newIds;
   }
 
   /**
@@ -109,18 +102,16 @@ export class Names {
     keys: ReadonlyMap<T, string>,
     next: readonly TopVariable[],
   ): Map<T, TopVariable> {
-    const newKeys = this.newKeys(keys);
+    const newIds = this.newIds(keys);
     const free = new Map(next.map((one) => [one.id, one]));
     const found = new Map<T, TopVariable>();
-    for (const [variable, key] of keys) {
-      const newKey = newKeys.get(key)!;
-      const file = variable.id.slice(0, variable.id.lastIndexOf(":") + 1);
-      const same = free.get(newKey.includes(":") ? newKey : file + newKey);
+    for (const [variable, id] of newIds) {
+      const same = free.get(id);
       if (same !== undefined && free.delete(same.id)) found.set(variable, same);
     }
-    const left = [...keys.keys()].filter((one) => !found.has(one));
+    const left = [...newIds.keys()].filter((one) => !found.has(one));
     const offered = Map.groupBy(free.values(), ({ name }) => name);
-    for (const [name, all] of Map.groupBy(left, (one) => nameIn(newKeys.get(keys.get(one)!)!))) {
+    for (const [name, all] of Map.groupBy(left, (one) => nameIn(newIds.get(one)!))) {
       const others = offered.get(name) ?? [];
       const fits = (a: Named, b: Named): boolean =>
         (all.length === 1 && others.length === 1) || areNested(a.id, b.id);
@@ -176,20 +167,20 @@ export class Names {
     return [...owners, ...renamed];
   }
 
-  /**
-   * Called if the actor's data is in the way of a rename. Fails a rollback, whose old code would take the data of a
-   * version that has reused its name for its own. Renames that cancel out do no harm. Moves between files never count as cancelling out.
-   */
+  /** Called if both names of a field's rename hold data. Fails a rollback, unless its renames cancel out. */
   refuseReusedName(from: string, to: string): void {
     const count = (old: string, name: string): number =>
       this.changes.renames.filter((one) => lastPart(one.from) === old && lastPart(one.to) === name)
         .length;
-    const cancelsOut = !isMove({ from, to }) && count(from, to) === count(to, from);
-    if (!this.changes.isRollback || cancelsOut) return;
-    failUpgrade(
-      `the rename of ${to} to ${from} can't be undone, because the newer code uses ${to} for other data. Deploy a fix, or roll back with --restore`,
-    );
+    if (this.changes.isRollback && count(from, to) !== count(to, from)) failUndoing(from, to, to);
   }
+}
+
+/** Fails a rollback whose old code would take other data for that of a renamed variable or field. */
+export function failUndoing(from: string, to: string, reused: string): never {
+  failUpgrade(
+    `the rename of ${to} to ${from} can't be undone, because the newer code uses ${reused} for other data. Deploy a fix, or roll back with --restore`,
+  );
 }
 
 /** Returns the names that a field may have after it has become private or public. */

@@ -4,7 +4,7 @@ import { CLASS, PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
 import { own } from "./builder.ts";
 import { type Held, idOf, isEmpty, type Item, type Ref, slotsById } from "./items.ts";
 import type { Binding, MigrationParts } from "./migrations.ts";
-import { isMove, isOwn, isReturn, keysOf, nameIn, type Names } from "./names.ts";
+import { failUndoing, isOwn, keysOf, type Names } from "./names.ts";
 import type { Objects } from "./objects.ts";
 import { type Parked, parkedIn } from "./parking.ts";
 import type { Place, Root } from "./places.ts";
@@ -184,10 +184,10 @@ export class Variables {
         !(typeof value === "number" && next.objects.isCode(value))
       );
     });
+    this.#refuseConflicts();
     for (const old of this.all) {
       const { root, successor, parked, number, isCode } = old;
       const binding = used.get(old);
-      this.#refuseReusedName(old);
       // An assignment of the first value is of no further use, unless the variable may come back or may have got another name.
       const isChoice =
         successor === undefined &&
@@ -288,23 +288,19 @@ export class Variables {
     return [...unwritten, ...removed.map((id) => REMOVED + id)];
   }
 
-  #refuseReusedName({ name, root, value, number }: OldVariable): void {
+  /** Fails a rollback if an undone rename leaves a variable with data without a counterpart. */
+  #refuseConflicts(): void {
     const { names, writes, actor } = this.#sides;
-    const hasData = (one = -1): boolean => writes.dirty.has(one) || writes.assigned.has(one);
-    for (const { from, to } of names.changes.renames) {
-      // In a chain of moves, any step may find its name in use.
-      const isChain = isMove({ from, to }) && !isReturn(names.changes, { from, to });
-      const isAmbiguous = root.key !== name && nameIn(to) === name;
-      if (isChain && isAmbiguous && hasData(number)) names.refuseReusedName(from, to);
-      const other = from === root.key ? this.all.find((one) => one.root.key === to) : undefined;
-      if (other === undefined) continue;
-      const [a, b] = [value, other.value].map((held) =>
-        typeof held === "number" ? held : actor.show(held),
-      );
-      const clashes = isReturn(names.changes, { from, to })
-        ? hasData(other.number)
-        : a !== b && [number, other.number].some((one) => writes.dirty.has(one ?? -1));
-      if (clashes) names.refuseReusedName(from, to);
+    const live = this.all.filter(({ parked }) => parked === undefined);
+    const traces = names.traces(live);
+    const shown = (held: Held): unknown => (typeof held === "number" ? held : actor.show(held));
+    for (const { id, name, value, number } of live) {
+      const conflict = traces.get(id)?.conflict;
+      if (conflict === undefined || !(writes.dirty.has(number!) || writes.assigned.has(number!)))
+        continue;
+      const rival = live.find((one) => one.id === conflict.rival);
+      if (rival === undefined || shown(rival.value) !== shown(value))
+        failUndoing(conflict.from, conflict.to, name);
     }
   }
 }

@@ -39,7 +39,7 @@ class Old:
     """A variable of the old code, or one that a migration has made."""
 
     def __init__(self, file: str = "", is_imported: bool = False, is_parked: bool = False) -> None:
-        self.file = file
+        self.file = self.first_file = file
         self.is_imported = is_imported
         self.is_parked = is_parked
         self.is_by_chance = False
@@ -243,7 +243,9 @@ class Assignment:
             if key in targets:
                 report.kept += [key] * (key in changed)
             elif key in changed and (self._is_rollback or old.is_parked or self._is_only_removed(key)):
-                parked[key] = variable = Variable(old.file, key.rpartition(":")[2], {key: old.base}, key)
+                # The fix that follows a rollback has the newest name, with or without the line that renames it.
+                file, name = (old.first_file, old.first_name or key) if self._is_rollback else (old.file, key)
+                parked[key] = variable = Variable(file, name.rpartition(":")[2], {key: old.base}, key)
                 variable.remember({}, self._base.content)
                 initial.parked.append(variable)
             elif key in changed and self._values[key] is not ABSENT and old.has_data(self._values[key], self._base, merge.moved):

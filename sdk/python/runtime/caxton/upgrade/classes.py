@@ -187,8 +187,7 @@ class Classes:
         """Called if both names of a rename are in use. Fails a rollback, whose old code would take the data of a version that has
         reused its name for its own. Renames that cancel out do no harm."""
         if self._is_rollback and self._renames.count((old, new)) != self._renames.count((new, old)):
-            why = f"the newer code uses {new} for other data. Deploy a fix, or roll back with --restore"
-            raise TypeError(f"the rename of {new} to {old} can't be undone, because {why}")
+            fail_undoing(old, new, new)
 
     def renamed_field(self, cls: type, name: str, present: Container[str]) -> str:
         """Follows renames such as `Cart.items: Cart.lines` or `*.items: *.lines`, and that of a class in its private names."""
@@ -407,3 +406,8 @@ def lacks_field(cls: type, name: str) -> str:
 
 # In a named tuple, in place of a new field that has no default.
 _UNSET = Missing(["missing", "a field without a value"], "a new field without a default")
+
+
+def fail_undoing(old: str, new: str, reused: str) -> None:
+    why = f"the newer code uses {reused} for other data. Deploy a fix, or roll back with --restore"
+    raise TypeError(f"the rename of {new} to {old} can't be undone, because {why}")

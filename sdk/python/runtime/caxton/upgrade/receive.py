@@ -26,6 +26,7 @@ from .results import forget_computed
 from .shapes import ABSENT, COMPOSITE, MAPPING, OPAQUE, SEQUENCE, entries_of, shapes, split
 from .side_effects import SideEffects, without_file
 from .targets import field_in, names_of
+from .undone_renames import UndoneRenames
 from .variable import is_assigned
 
 _ADDRESSES = {
@@ -51,7 +52,9 @@ class Import:
         self._is_rollback: bool = request.get("isRollback", False)
         self._migrations = migrations
         self._renamed_names = [(last_name(one["from"]), last_name(one["to"])) for one in self._renames]
-        self._classes = Classes([(one["from"], one["to"]) for one in self._renames], self._drop, self._is_rollback, self._keep)
+        lines = [(one["from"], one["to"]) for one in self._renames]
+        self._classes = Classes(lines, self._drop, self._is_rollback, self._keep)
+        self._undone = UndoneRenames(lines)
         self._old: dict[str, Old] = {}
         # The values by name. A variable that the actor has no part in is here only for migrations and `keep`.
         self._values: dict[str, Any] = {}
@@ -225,20 +228,18 @@ class Import:
         self._take_out(base, old, new)
         if not self._move_key(base, old, new):
             self._classes.refuse_reused_name(old, new)
-        is_move = self._is_rollback and ":" in new and last_name(old) == last_name(new)
-        returns = is_move and all(f"{one.file}:{one.name}" != old for one in initial.variables if one.origin is None)
+        if self._is_rollback and not any("." in name.rpartition(":")[2] for name in (old, new)):
+            if (old := self._undone.source(old, new, self._old, self._values, base)) is None:
+                return
         for key in [*(self._old | self._values)]:
             qualified = f"{self._old[key].file}:{key}" if key in self._old and ":" in old and ":" not in key else key
             if qualified == old or qualified.startswith(f"{old}."):
                 name = new + qualified[len(old) :]
-                if returns and not self._has_data(base, name):
-                    # It replaces the variable without data that its file has kept.
-                    self._old.pop(name, None)
-                    self._values.pop(name, None)
                 if name not in self._old and name not in self._values:
                     self._old = {name if one == key else one: value for one, value in self._old.items()}
                     if name in self._old:
                         self._old[name].first_name = self._old[name].first_name or key
+                        self._old[name].file = name.rpartition(":")[0] or key.rpartition(":")[0] or self._old[name].file
                     if key in self._values:
                         self._values[name] = self._values.pop(key)
                 elif self._is_rollback and not is_one_value(self._values.get(key), self._values.get(name)):
