@@ -57,12 +57,28 @@ test("a rollback over a move and a rename finds the variable, or is refused", ()
     ];
   };
   expect(back("items = []")).toEqual([[], "[1]"]);
-  expect(() => back("items = []", "state.items.append(2)")).toThrow("uses items for other data");
-  expect(() => back("lines = []")).toThrow("uses lines for other data");
+  expect(() => back("items = []", "state.items.append(2)")).toThrow(":items has data");
+  expect(() => back("lines = []")).toThrow(":lines has data");
 });
 
 test("a variable that a rollback has put aside comes back under its newest name", () => {
   const actor = actorAfter("lines = []", "lines.append(1)");
   actor.upgrade("", { ...rename("lines", "items"), isRollback: true });
   expect([actor.upgrade("lines = []").lost, actor.run("lines")]).toEqual([[], "[1]"]);
+});
+
+test("a rollback renames the fields of a class whose old name is reused, and a rebound import", () => {
+  const actor = actorAfter("class B: n = m = 0\nclass A: n = 0", "B.n = A.n = 5; B.m = 3");
+  actor.upgrade("class A: n = m = 0", { ...rename("B", "A"), isRollback: true });
+  const program = (name: string) => ({
+    "agent.py": `from state import ${name}`,
+    "state.py": `${name} = 0`,
+  });
+  const importer = actorAfter(program("total"), "global total; total = 5");
+  const renames = [
+    ...rename("agent.py:total", "agent.py:count").renames,
+    ...rename("total", "count").renames,
+  ];
+  importer.upgrade(program("count"), { renames, isRollback: true });
+  expect([actor.run("A.n, A.m"), importer.run("count")]).toEqual(["(5, 3)", "5"]);
 });

@@ -206,3 +206,19 @@ test("objects of attrs and pydantic get new fields, also with a client that does
   expect(upgrade).toMatchObject({ kept: ["cart"], added: [], notes: [] });
   expect(await ask("models/x")).toBe("(Line(item='tea', tags=[]), Order(item='tea', tags=[]))");
 });
+
+test("the fix after a rollback is compared with the version that has written the data", async () => {
+  const version = (name: string, key = "book") => `${name} = []
+def handle(message, ctx):
+    if message.text: ${name}.append({"${key}": message.text})
+    return ",".join(row["${key}"] for row in ${name})`;
+  await deploy("holds", "def handle(message, ctx): return ''");
+  await deploy("holds", version("holds"));
+  await ask("holds/a", "Emma");
+  await caxton("agent", "rollback", "holds");
+  await ask("holds/a");
+  expect((await deploy("holds", version("holds", "title"))).stderr).toContain("*.book");
+  expect((await deploy("holds", version("wishes"))).stderr).toContain("rename: { holds: wishes }");
+  await deploy("holds", version("wishes"), "{ upgrade: { rename: { holds: wishes } } }");
+  expect(await ask("holds/a")).toBe("Emma");
+});

@@ -143,6 +143,15 @@ test("dropOnce deletes nothing when an actor returns to a version that it has ru
   expect(await node.ask("draft/a", "er")).toBe("1 newer");
   await node.deploy("draft", version(3), { upgrade: { dropOnce: ["draft"] } });
   expect([await node.ask("draft/a"), await node.ask("draft/sleeper")]).toEqual(["3 newer", "3 "]);
+  // A hotfix comes first.
+  await rollback(undefined);
+  await node.deploy("draft", version(4));
+  expect(await node.ask("draft/a")).toBe("4 newer");
+  await node.deploy("draft", version(5), { upgrade: { dropOnce: ["draft"] } });
+  expect(await node.ask("draft/a")).toBe("5 newer");
+  await node.deploy("draft", version(6));
+  await node.deploy("draft", version(7), { upgrade: { dropOnce: ["draft"] } });
+  expect(await node.ask("draft/a")).toBe("7 ");
 });
 
 test("a variable is not dropped before a migration of the same deployment uses it", async () => {

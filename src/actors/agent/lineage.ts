@@ -16,6 +16,8 @@ export interface LineageStep {
   readonly migrationsBefore: number;
   /** The revisions whose actors have kept their whole memory in the deployment. Its `drop` and `keep` do not apply to these, also if they sleep. */
   readonly spared?: readonly number[];
+  /** The names in `drop` that a rolled-back version has dropped too, with the checksums of those drops. */
+  readonly repeats?: readonly (readonly [name: string, checksum: number])[];
 }
 
 /** The parts of a revision that this file reads. */
@@ -27,15 +29,28 @@ export interface Descendant {
   readonly migrations?: readonly string[] | undefined;
 }
 
+export interface Rename {
+  readonly from: string;
+  readonly to: string;
+  /** Index of the first migration that uses the new name. */
+  readonly beforeMigration: number;
+}
+
+/** The actor's memory keeps these lists from upgrade to upgrade. Empty ones are absent. */
+export interface RollbackRecord {
+  /** The checksums of the drops that the actor has had, and has gone back over. */
+  readonly spentDrops?: readonly number[];
+  /** The revisions that the actor was rolled back from, and may still have data of. */
+  readonly leftRevisions?: readonly number[];
+}
+
 /** Instructions for the runtime that imports an actor's variables. */
-export interface VariableChanges {
-  readonly renames: readonly { from: string; to: string; beforeMigration: number }[];
+export interface VariableChanges extends RollbackRecord {
+  readonly renames: readonly Rename[];
   readonly drop: readonly string[];
   /** Absent in the instructions that earlier releases have logged. */
   readonly keep?: readonly string[];
   readonly isRollback: boolean;
-  /** The checksums of the drops that the actor has had, and has gone back over. Absent if there are none. */
-  readonly spentDrops?: readonly number[];
 }
 
 /** A name that moves there from `drop` has had its deployment. */
@@ -43,25 +58,31 @@ export function newDropOnce(before: UpgradeSettings, { dropOnce = [] }: UpgradeS
   return dropOnce.filter((name) => ![before.dropOnce, before.drop].flat().includes(name));
 }
 
-/** Returns the lineage of a version that is deployed over `before`. */
+/** Returns the lineage of a version that is deployed over `before`. `rolledBack` has the agent's versions that were taken back. */
 export function lineageAfter(
   before: Descendant,
   version: string,
   settings: UpgradeSettings,
-  spared: readonly number[] = [],
+  {
+    spared = [],
+    rolledBack = [],
+  }: { spared?: readonly number[]; rolledBack?: readonly Descendant[] } = {},
 ): readonly LineageStep[] {
   const { lineage = [], manifest, migrations = [] } = before;
   const { rename = {}, drop = [] } = settings;
   const { rename: renamed = {}, drop: dropped = [] } = manifest.upgrade;
+  const newDrops = [
+    ...drop.filter((name) => !dropped.includes(name)),
+    ...newDropOnce(manifest.upgrade, settings),
+  ];
+  const repeats = [...undoneDrops(before, rolledBack)].filter(([name]) => newDrops.includes(name));
   const step: LineageStep = {
     id: `${before.id} ${version}`,
     rename: Object.entries(rename).filter(([from, to]) => renamed[from] !== to),
-    drop: [
-      ...drop.filter((name) => !dropped.includes(name)),
-      ...newDropOnce(manifest.upgrade, settings),
-    ],
+    drop: newDrops,
     migrationsBefore: migrations.length,
     ...(spared.length > 0 && { spared }),
+    ...(repeats.length > 0 && { repeats }),
   };
   const keep = (settings.keep ?? []).filter(
     (name) => manifest.upgrade.keep?.includes(name) !== true,
@@ -76,15 +97,49 @@ function spellings(name: string, old: string): string[] {
   return owner === undefined || /[.:]/.test(name) ? [name] : [name, owner + name];
 }
 
+/** Returns a name of a manifest without its file. */
+export const nameIn = (key: string): string => key.slice(key.lastIndexOf(":") + 1);
+
+export const isField = (name: string): boolean => /\.[^.:]*$/.test(name);
+
+/** Whether the order of two lines can matter. The name of a field begins with that of its variable or class. */
+export function shareName(a: Rename, b: Rename): boolean {
+  const tops = ({ from, to }: Rename): string[] =>
+    [from, to].map((key) => nameIn(key).split(".", 1)[0]!);
+  return tops(a).some((name) => tops(b).includes(name));
+}
+
+/** Leaves out the renames of variables that cancel out, as in a rollback to another branch that has the same line. */
+function withoutRoundTrips(renames: readonly Rename[]): Rename[] {
+  const left: Rename[] = [];
+  for (const one of renames) {
+    const at = left.findLastIndex((earlier) => shareName(earlier, one));
+    const isInverse = left[at]?.from === one.to && left[at].to === one.from;
+    if (isInverse && ![one.from, one.to].some(isField)) left.splice(at, 1);
+    else left.push(one);
+  }
+  return left;
+}
+
 function only(one: Descendant, other: Descendant): LineageStep[] {
   return (one.lineage ?? [])
     .filter(({ id }) => other.lineage?.some((step) => step.id === id) !== true)
     .map((step) => (step.spared?.includes(other.id) ? { ...step, drop: [], keep: [] } : step));
 }
 
-/** The fix that follows a rollback is deployed over the same version, so its drop of the same name has the same checksum. */
-function checksumOf({ id }: LineageStep, name: string): number {
-  return crc32(`${id.split(" ", 1)[0]!} ${name}`);
+/** Identifies a drop. The fix that follows a rollback has the same checksum for it. */
+function checksumOf({ id, repeats = [] }: LineageStep, name: string): number {
+  return new Map(repeats).get(name) ?? crc32(`${id.split(" ", 1)[0]!} ${name}`);
+}
+
+/** Returns the checksums of the drops in rolled-back versions that the stable one has not repeated, by their names. */
+function undoneDrops(stable: Descendant, rolledBack: readonly Descendant[]): Map<string, number> {
+  const dropsOf = ({ lineage = [] }: Descendant): [string, number][] =>
+    lineage.flatMap((step) =>
+      step.drop.map((name): [string, number] => [name, checksumOf(step, name)]),
+    );
+  const done = new Set(dropsOf(stable).map(([, checksum]) => checksum));
+  return new Map(rolledBack.flatMap(dropsOf).filter(([, checksum]) => !done.has(checksum)));
 }
 
 /** Returns the names that `to` itself drops once, and those dropped after a migration that an actor of `from` has yet to run. */
@@ -99,11 +154,11 @@ export function dropsAfterMigrations(
   });
 }
 
-/** Undoes the steps that only `from` has, and then takes those that only `to` has. `spent` has the `spentDrops` of the actor's last upgrade. */
+/** Undoes the steps that only `from` has, and then takes those that only `to` has. `record` is that of the actor. */
 export function changesBetween(
   from: Descendant,
   to: Descendant,
-  spent: readonly number[] = [],
+  record: RollbackRecord = {},
 ): VariableChanges {
   const undone = only(from, to)
     // The line came without an edit, so the names are the same as in the code of such a revision.
@@ -122,7 +177,10 @@ export function changesBetween(
   // A line that stays in the manifest drops its variable in each deployment, but a rollback must lose nothing.
   const listed = isRollback ? [] : (to.manifest.upgrade.drop ?? []);
   const left = only(from, to).flatMap((step) => step.drop.map((name) => checksumOf(step, name)));
-  const spentDrops = [...new Set([...spent, ...left])];
+  const spentDrops = [...new Set([...(record.spentDrops ?? []), ...left])];
+  const leftRevisions = [
+    ...new Set([...(record.leftRevisions ?? []), ...(isRollback ? [from.id] : [])]),
+  ];
   const drop = new Set([
     ...steps.flatMap((step) =>
       step.drop.filter((name) => !spentDrops.includes(checksumOf(step, name))),
@@ -132,10 +190,11 @@ export function changesBetween(
   // The data that a deployment has kept from an edit is kept from the undoing of the edit too.
   const kept = [...steps, ...only(from, to), to.manifest.upgrade].flatMap(({ keep = [] }) => keep);
   return {
-    renames: [...undone, ...taken],
+    renames: isRollback ? withoutRoundTrips([...undone, ...taken]) : [...undone, ...taken],
     drop: [...drop],
     keep: [...new Set(kept)],
     isRollback,
     ...(spentDrops.length > 0 && { spentDrops }),
+    ...(leftRevisions.length > 0 && { leftRevisions }),
   };
 }

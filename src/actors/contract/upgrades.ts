@@ -18,6 +18,8 @@ export interface LostData {
   readonly constant?: string | undefined;
   /** The name that it seems to have in the new code. "" if nothing there could take its data. */
   readonly newName?: string | undefined;
+  /** Names the rolled-back version that has written the data, if the actor's present code knows nothing of it. */
+  readonly rolledBack?: string | undefined;
 }
 
 /** Says what happens to the variables of actors. All lists have names. */

@@ -168,7 +168,9 @@ function remedies(
     ...new Set(
       named("changed").map((name) => /^(globalThis\.[^.]*|.*:[^.]*|[^.]*)/.exec(name)![0]),
     ),
-    ...missing.filter((name) => name.startsWith("*.")),
+    ...missing.filter(
+      (name) => name.startsWith("*.") || losses.some((one) => one.name === name && one.rolledBack),
+    ),
     ...losses
       .filter(({ reason, detail }) => reason === "package" && detail?.includes("the edit changes"))
       .map(({ name }) => name),

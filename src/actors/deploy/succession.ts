@@ -52,12 +52,16 @@ export class Succession {
       ? { ...built, memoryKey }
       : ((await this.#keepingMemory(built, manifest)) ?? built);
     const version = versionOf(chosen.original, manifest);
-    const lineage =
-      revision && lineageAfter(revision, version, manifest.upgrade, this.#spared(revision, chosen));
     const keepsHandler = (revision && givesRequestsToHandler(revision)) || undefined;
     const { migrations } = chosen.code;
     const { earlier = [] } = this.#registry.find(manifest.namespace, manifest.name) ?? {};
     const rolledBack = earlier.flatMap((one) => (one.rolledBack === undefined ? [] : one.revision));
+    const lineage =
+      revision &&
+      lineageAfter(revision, version, manifest.upgrade, {
+        spared: this.#spared(revision, chosen),
+        rolledBack: rolledBack.map((id) => this.#registry.revision(id)),
+      });
     const waypoints =
       revision && waypointsAfter(revision, { manifest, lineage, migrations }, rolledBack);
     return { ...chosen, version, manifest, lineage, waypoints, keepsHandler };

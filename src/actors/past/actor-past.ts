@@ -13,7 +13,7 @@ import type { LoggedStep } from "./steps.ts";
 /** Number of times that one operation starts again because the history was trimmed while it ran. */
 export const RETRIES_MAX = 3;
 
-/** Opens the actor from the starts that are kept now. Rethrows `error` unless a deleted start explains it. */
+/** Opens the actor from the starts that are kept now. Rethrows `error` if no start was deleted, or it is of another kind. */
 export type Reopen = (error: unknown, point: PastMoment) => Promise<ActorPast>;
 
 export class ActorPast {
@@ -96,8 +96,8 @@ export class ActorPast {
   }
 
   /**
-   * The snapshots and frames that the state references are deleted with the start at which the cursor began. An excerpt or a
-   * later start may still lead to the same moment.
+   * Moves to the same moment from a kept start if the work fails, and runs it again. The snapshots and frames that the state
+   * references are deleted with the start at which the cursor began.
    */
   async #retry<T>(work: () => Promise<T>, triesLeft = RETRIES_MAX): Promise<T> {
     try {
@@ -105,6 +105,8 @@ export class ActorPast {
     } catch (error) {
       if (triesLeft === 0 || this.#reopen === undefined) throw error;
       const other = await this.#reopen(error, { kind: "position", position: this.position });
+      // A gap in the log takes a cursor beyond the moment.
+      if (other.position !== this.position) throw error;
       await this.close();
       // An excerpt lacks the frames of other namespaces, and so their times.
       other.#cursor.timeMs = this.timeMs;

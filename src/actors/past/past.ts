@@ -78,7 +78,10 @@ export class Past {
       // The start that was chosen may have been deleted meanwhile.
       const kept = new Set((await source.starts(partition, namespace)).map(({ sha256 }) => sha256));
       if (starts.every(({ sha256 }) => kept.has(sha256))) throw error;
-      return this.open(address, at, tries);
+      const other = await this.open(address, at, tries);
+      // Frees the state of a long job's earlier cursors. The cursor itself may still be used.
+      this.#cursors.delete(cursor);
+      return other;
     };
     const past = new ActorPast(address, { timeMs: seek.earliestMs }, cursor, ports, reopen);
     try {

@@ -13,8 +13,9 @@ import type {
 import type { ActorMemories } from "./actor-memories.ts";
 import type { Carried } from "./carry/index.ts";
 import type { WasmInstance } from "./instance.ts";
+import { checkLeftVersions, type LeftVersions } from "./left-versions.ts";
 import type { LiveInstances } from "./live-instances.ts";
-import { memoryIn, refuseLosses, stateOfMemory } from "./upgrade-form.ts";
+import { describeLosses, memoryIn, refuseLosses, stateOfMemory } from "./upgrade-form.ts";
 import { type LastStep, lastStepOf, type UpgradedCopy } from "./upgrade-route.ts";
 import type { Upgrader } from "./upgrader.ts";
 
@@ -44,7 +45,15 @@ export class ActorUpgrades {
       this.host.leaving(actor);
       this.memories.recall(actor);
     });
-    const { source, request } = this.lastStep(actor, wanted);
+    const { source, request: last } = this.lastStep(actor, wanted);
+    const left = this.checkLeftVersions(source, last);
+    if ("kind" in left || left.lost.length > 0) {
+      this.liveInstances.drop(actor);
+      return "kind" in left
+        ? left
+        : { kind: "failed", code: "UPGRADE_FAILED", reason: describeLosses(left.lost) };
+    }
+    const request = { ...last, leftRevisions: left.leftRevisions };
     const isCarried = this.upgrader.carries(source, request);
     let state: Buffer | undefined;
     try {
@@ -72,11 +81,25 @@ export class ActorUpgrades {
   private lastStep(actor: Actor, request: UpgradeRequest): LastStep {
     return lastStepOf(actor, this.host.revision(request.revision), request, {
       findRevision: (id) => this.host.findRevision?.(id),
-      tryCopy: (source, step) => {
-        const copy = this.upgradeCopy(source, step);
-        return "kind" in copy || (copy.report?.lost.length ?? 0) > 0 ? undefined : copy;
-      },
+      upgradeCopy: (source, step) => this.checkedCopy(source, step),
     });
+  }
+
+  private checkLeftVersions(actor: Actor, request: UpgradeRequest): LeftVersions | UpgradeFailure {
+    const { leftRevisions = [] } = this.upgrader.rollbacksOf(actor);
+    return checkLeftVersions(actor, leftRevisions, this.host.revision(request.revision), request, {
+      findRevision: (id) => this.host.findRevision?.(id),
+      upgradeCopy: (source, step) => this.upgradeCopy(source, step),
+    });
+  }
+
+  /** Like `upgradeCopy`, with the losses that only the versions which the actor has left show. */
+  private checkedCopy(actor: Actor, request: UpgradeRequest): UpgradedCopy | UpgradeFailure {
+    const left = this.checkLeftVersions(actor, request);
+    if ("kind" in left) return left;
+    const copy = this.upgradeCopy(actor, { ...request, leftRevisions: left.leftRevisions });
+    if ("kind" in copy || copy.report === undefined) return copy;
+    return { ...copy, report: { ...copy.report, lost: [...copy.report.lost, ...left.lost] } };
   }
 
   /** The actor stays as it is, unless its code is `replayOnly`. */
@@ -120,7 +143,7 @@ export class ActorUpgrades {
     inHost(() => this.memories.recall(actor));
     try {
       const step = this.lastStep(actor, request);
-      const copy = this.upgradeCopy(step.source, step.request);
+      const copy = this.checkedCopy(step.source, step.request);
       return "kind" in copy ? copy : rehearsalOf(step, copy);
     } finally {
       // Memory that can't be copied was exported in place.

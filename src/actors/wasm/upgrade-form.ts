@@ -64,8 +64,8 @@ export function splitInstructions(state: Buffer): { request: Buffer; carried: Bu
 }
 
 /** Takes the `request` of `splitInstructions`. */
-export function spentDropsIn(request: Buffer): VariableChanges["spentDrops"] {
-  return (JSON.parse(request.toString("utf8", 1)) as VariableChanges).spentDrops;
+export function changesIn(request: Buffer): VariableChanges {
+  return JSON.parse(request.toString("utf8", 1)) as VariableChanges;
 }
 
 const TEXT_LENGTH_MAX = 500;
@@ -110,10 +110,22 @@ export function parseDescription(json: Buffer): readonly string[] {
 }
 
 export function refuseLosses({ lost = [] }: Partial<VariablesReport> = {}): void {
-  if (lost.length > 0) trap("UPGRADE_FAILED", lost.map(describeLoss).join("; "));
+  if (lost.length > 0) trap("UPGRADE_FAILED", describeLosses(lost));
 }
 
-export function describeLoss({ name, reason, detail = "" }: LostData): string {
+export const describeLosses = (lost: readonly LostData[]): string =>
+  lost.map(describeLoss).join("; ");
+
+export function describeLoss(loss: LostData): string {
+  const { rolledBack } = loss;
+  return rolledBack === undefined ? problemOf(loss) : ofRolledBack(rolledBack, problemOf(loss));
+}
+
+export function ofRolledBack(version: string, problem: string): string {
+  return `compared with the rolled-back ${version}, whose data it has: ${problem}`;
+}
+
+function problemOf({ name, reason, detail = "" }: LostData): string {
   if (name.startsWith("*."))
     return `${detail} has data, but the new code no longer uses the field ${name.slice(2)}`;
   if (reason === "gone")

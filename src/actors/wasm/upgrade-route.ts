@@ -14,7 +14,7 @@ import {
 import { waypointsFrom } from "../agent/waypoints.ts";
 import type { VariablesReport } from "../contract/upgrades.ts";
 import type { Actor } from "../partition/state/actor.ts";
-import type { UpgradeRequest } from "../partition/turns/turn-batch.ts";
+import type { UpgradeFailure, UpgradeRequest } from "../partition/turns/turn-batch.ts";
 import type { WasmInstance } from "./instance.ts";
 import { standIn } from "./stand-in.ts";
 
@@ -38,8 +38,7 @@ export interface LastStep {
 export interface RoutePorts {
   /** Returns undefined for a revision that is no longer kept. */
   findRevision(id: number): AgentRevision | undefined;
-  /** Returns undefined if the upgrade fails, or would lose data. */
-  tryCopy(source: Actor, request: UpgradeRequest): UpgradedCopy | undefined;
+  upgradeCopy(source: Actor, request: UpgradeRequest): UpgradedCopy | UpgradeFailure;
 }
 
 export function lastStepOf(
@@ -53,21 +52,33 @@ export function lastStepOf(
   for (const id of waypointsFrom(actor.revision.id, to)) {
     const [{ source }, waypoint] = [step, ports.findRevision(id)];
     if (waypoint === undefined || !isBetween(source.revision, waypoint, to)) continue;
-    // With one seed, the migrations of two steps would draw the same ids.
-    const seed = crc32(String(id), request.seed);
-    const copy = ports.tryCopy(source, { ...step.request, revision: id, seed });
+    const there = copyAt(source, waypoint, step.request, ports);
     const lostTimers =
-      copy?.blockedTimers?.size ??
+      there?.copy.blockedTimers?.size ??
       (passesTimers(source.revision, to) ? request.wantedTimers?.length : 0);
-    if (copy === undefined || (lostTimers ?? 0) > 0) continue;
-    step = {
-      source: Object.assign(standIn(actor.address, waypoint, actor.state), { live: copy.instance }),
-      // The copy has the times now, and the timers of its top level have other ids.
-      request: { ...request, timersDueMs: undefined },
-      migrations: [...step.migrations, ...(copy.report?.migrations ?? [])],
-    };
+    if (there === undefined || (lostTimers ?? 0) > 0) continue;
+    step = { ...there, migrations: [...step.migrations, ...(there.copy.report?.migrations ?? [])] };
   }
   return step;
+}
+
+/** Upgrades a copy to a revision, and returns it with the request for the next step. Undefined if that fails, or would lose data. */
+export function copyAt(
+  actor: Actor,
+  revision: AgentRevision,
+  request: UpgradeRequest,
+  ports: RoutePorts,
+): (Omit<LastStep, "migrations"> & { readonly copy: UpgradedCopy }) | undefined {
+  // With one seed, the migrations of two steps would draw the same ids.
+  const seed = crc32(String(revision.id), request.seed);
+  const copy = ports.upgradeCopy(actor, { ...request, revision: revision.id, seed });
+  if ("kind" in copy || (copy.report?.lost.length ?? 0) > 0) return undefined;
+  return {
+    copy,
+    source: Object.assign(standIn(actor.address, revision, actor.state), { live: copy.instance }),
+    // The copy has the times now, and the timers of its top level have other ids.
+    request: { ...request, timersDueMs: undefined },
+  };
 }
 
 /** Whether both steps carry all that the direct way would. */

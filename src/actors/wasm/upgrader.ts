@@ -11,7 +11,7 @@ import {
   hasSameMemory,
   wayBetween,
 } from "../agent/agent-revision.ts";
-import { changesBetween, dropsAfterMigrations } from "../agent/lineage.ts";
+import { changesBetween, dropsAfterMigrations, type RollbackRecord } from "../agent/lineage.ts";
 import type { VariablesReport } from "../contract/upgrades.ts";
 import { encodeEnvelope } from "../message/envelope.ts";
 import type { Actor } from "../partition/state/actor.ts";
@@ -23,7 +23,7 @@ import type {
 } from "../partition/turns/turn-batch.ts";
 import { canCarry, type Carried, carry, type CarryCode } from "./carry/index.ts";
 import { explainFailure, requireGuestFailure } from "./explain-failure.ts";
-import { recordedSpentDrops, recordSpentDrops } from "./heap/spent-drops.ts";
+import { recordedRollbacks, recordRollbacks } from "./heap/rollback-record.ts";
 import type { StartInputs } from "./heap/start-record.ts";
 import { forgetMarks, hasMarks } from "./heap/write-marks.ts";
 import { START_FUEL } from "./host/guest-adapter.ts";
@@ -45,7 +45,7 @@ import {
   EXPORT_VARIABLES,
   isOnlyForPython,
   parseReport,
-  spentDropsIn,
+  changesIn,
   splitInstructions,
   withInstructions,
 } from "./upgrade-form.ts";
@@ -108,7 +108,7 @@ export class Upgrader {
     const carryWithout = (omittedTimers: ReadonlySet<bigint>): Carried =>
       carry({
         ...request,
-        ...this.settingsOf(actor, from, to),
+        ...this.settingsOf(actor, request),
         from: oldCode!,
         to: newCode!,
         bytes: before.bytes,
@@ -161,17 +161,21 @@ export class Upgrader {
     };
   }
 
-  private settingsOf(
-    { live }: Actor,
-    from: AgentRevision,
-    to: AgentRevision,
-  ): Omit<CheckSettings, "way"> {
+  /** Empty for compiled code. */
+  rollbacksOf({ live }: Actor): RollbackRecord {
     const instance = live as WasmInstance;
     instance.refresh();
-    const isScript = canCheck(instance.loaded, instance.loaded);
-    const all = changesBetween(from, to, isScript ? recordedSpentDrops(instance.bytes) : []);
+    return canCheck(instance.loaded, instance.loaded) ? recordedRollbacks(instance.bytes) : {};
+  }
+
+  private settingsOf(actor: Actor, request: UpgradeRequest): Omit<CheckSettings, "way"> {
+    const [from, to] = [actor.revision, this.ports.revision(request.revision)];
+    const record = this.rollbacksOf(actor);
+    const { leftRevisions = record.leftRevisions ?? [] } = request;
+    const all = changesBetween(from, to, { ...record, leftRevisions });
     // A copy has come to a waypoint with this code. An actor that was awake there has kept its whole memory.
-    const changes = hasSameMemory(from, to) ? { ...all, drop: [] } : all;
+    const drop = hasSameMemory(from, to) ? [] : all.drop;
+    const changes = { ...all, drop, isRollback: all.isRollback && request.isStrict !== true };
     // The earlier manifest may not know a package that the later code has begun to use.
     const listing = changes.isRollback ? [from, to] : [to];
     const caches = listing.flatMap(({ manifest }) => manifest.upgrade.caches ?? []);
@@ -199,7 +203,7 @@ export class Upgrader {
     if (from.guestKind === "quickjs-first-runtime" && isScript)
       exported = stateForLaterRuntime(exported);
     if (to.migrations === undefined || request.isLimited) return exported;
-    const settings = this.settingsOf(actor, from, to);
+    const settings = this.settingsOf(actor, request);
     const { changes } = settings;
     const isPlain =
       way === "hooks" && !isRehearsal && changes.renames.length === 0 && !changes.spentDrops;
@@ -288,7 +292,7 @@ export class Upgrader {
         this.turn.carried = split.carried;
         const report = parseReport(instance.adapter.importCarried!(split.request));
         instance.refresh();
-        recordSpentDrops(instance.bytes, spentDropsIn(split.request));
+        recordRollbacks(instance.bytes, changesIn(split.request));
         return report;
       }
       if (instance.adapter.importState(state)) return undefined;
@@ -317,7 +321,7 @@ export class Upgrader {
     });
     instance.refresh();
     const way = this.carries(actor, request) ? "host" : wayBetween(from, to)!;
-    const settings = { ...this.settingsOf(actor, from, to), way } as const;
+    const settings = { ...this.settingsOf(actor, request), way } as const;
     refuseEarlyDrops(dropsAfterMigrations(from, to), settings.changes, report);
     return checkUpgrade(memoryOf(from, before), memoryOf(to, instance), settings, report);
   }

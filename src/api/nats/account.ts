@@ -4,7 +4,7 @@ import { untilAnswered } from "./outages.ts";
 
 const UNKNOWN = "unknown";
 const TIMEOUT_MS = 2000;
-/** Number of requests that a reachable server may leave unanswered in a row before it counts as one that does not report the account. */
+/** The account is unknown after this many consecutive requests that a reachable server has not answered. */
 const SILENT_MAX = 3;
 
 /**

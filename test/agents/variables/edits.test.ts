@@ -301,6 +301,7 @@ describe("variables", () => {
 
   test.for([
     ["", "let FIELDS;", "", "a = 5;"],
+    ["", "let FIELDS;", "", "b = 5;"],
     ["o.", "const o = { FIELDS };", "", "o.b = 5;"],
     ["o.", "const o = { FIELDS }; delete o.a;", "", "o.a = 5;"],
     ["o.", "const o = { FIELDS };", "[]", "o.b.push(5);"],
@@ -324,7 +325,7 @@ describe("variables", () => {
       expect(() => actor.upgrade(older, back)).toThrow("can't be undone");
       expect(new Running(newer).upgrade(older, back).report!.lost).toEqual([]);
       // A fix has the same line, and this actor has slept through the rollback.
-      for (const isRollback of [false, true])
+      for (const isRollback of owner === "" ? [false] : [false, true])
         expect(actor.upgrade(newer, { renames: [undone, taken], isRollback }).report!.lost).toEqual(
           [],
         );
@@ -338,10 +339,6 @@ describe("variables", () => {
     const renames = ["", "o.", "C."].map((owner) => rename(`${owner}b`, `${owner}a`));
     const equal = await after("a = b = o.a = o.b = c.a = c.b = 5;");
     expect(shown(equal.upgrade(older, { renames, isRollback: true }))).toEqual([5, 5, 5]);
-    const unused = await after("b = 5;");
-    expect(shown(unused.upgrade(older, { renames: [renames[0]!], isRollback: true }))).toEqual([
-      5, 0, 0,
-    ]);
     const thrice = {
       renames: [rename("b", "a"), rename("a", "b"), rename("b", "a")],
       isRollback: true,

@@ -104,10 +104,8 @@ test("a rollback over a move and a rename finds the variable, or is refused", as
     );
   };
   expect(await back("items = []", "")).toEqual([{ items: [1] }, { tax: 1 }]);
-  await expect(back("items = []", "cart.items.push(2)")).rejects.toThrow(
-    "uses items for other data",
-  );
-  await expect(back("lines = []", "")).rejects.toThrow("uses lines for other data");
+  await expect(back("items = []", "cart.items.push(2)")).rejects.toThrow(":items has data");
+  await expect(back("lines = []", "")).rejects.toThrow(":lines has data");
 });
 
 test("a rename leads into a file that is imported late", async () => {
@@ -123,4 +121,29 @@ test("a rename leads into a file that is imported late", async () => {
     });
     expect([next.report!.lost, shown(next)]).toEqual([[], [1]]);
   }
+});
+
+test("a stored wrapper under a function's old name becomes that function in a rollback", async () => {
+  const actor = await changed(
+    agent(
+      "const s = []; function g() { return 1; } function f() { return g(); }",
+      "s.push(f)",
+      "0",
+    ),
+  );
+  const older = agent("const s = []; function f() { return 1; }", "", "[s[0] === f, s[0]()]");
+  expect(
+    shown(await upgrade(actor, older, { renames: [rename("g", "f")], isRollback: true })),
+  ).toEqual([true, 1]);
+});
+
+test("a rollback does not take the name of a variable that an earlier one has put aside", async () => {
+  const actor = await changed(agent("const b = [], x = [];", "b.push(1); x.push(2)", "[b, x]"));
+  const back = await upgrade(actor, agent("const b = [];", "", "b"), { isRollback: true });
+  await expect(
+    upgrade(back, agent("const x = [];", "", "x"), {
+      renames: [rename("b", "x")],
+      isRollback: true,
+    }),
+  ).rejects.toThrow("can't be undone");
 });

@@ -303,6 +303,10 @@ export interface UpgradeRequest extends Omit<ReplayImport, "state"> {
   readonly timersDueMs?: ReadonlyMap<bigint, number> | undefined;
   /** Ids of the timers for which the upgrade waits if it can't carry them. It drops others. */
   readonly awaitedTimers?: readonly bigint[];
+  /** Replaces the list of that name in the actor's `RollbackRecord`. */
+  readonly leftRevisions?: readonly number[];
+  /** True if a way back is judged like an upgrade, so that data which the older code lacks counts as lost. */
+  readonly isStrict?: boolean;
 }
 
 export interface UpgradeFailure {

@@ -4,11 +4,11 @@
  *
  * The old memory does not change, because code that needs it gets a copy.
  */
-import type { VariableChanges } from "../../agent/lineage.ts";
+import { isField, nameIn, type VariableChanges } from "../../agent/lineage.ts";
 import type { VariablesReport } from "../../contract/upgrades.ts";
 import { UnreadableMemory } from "../heap/bounded-memory.ts";
 import { AUTHOR } from "../heap/heap.ts";
-import { recordSpentDrops } from "../heap/spent-drops.ts";
+import { recordRollbacks } from "../heap/rollback-record.ts";
 import { recordedStart, type StartInputs } from "../heap/start-record.ts";
 import type { WasmInstance } from "../instance.ts";
 import { refuseSplitAliases } from "./aliases.ts";
@@ -34,7 +34,7 @@ import { Losses } from "./losses.ts";
 import { Manifests } from "./manifests.ts";
 import { type MigrationParts, Migrations, requirePrefix } from "./migrations.ts";
 import { noteEntriesWithoutRun } from "./missed-edits.ts";
-import { isField, isOwn, keysOf, Names } from "./names.ts";
+import { isOwn, keysOf, Names } from "./names.ts";
 import type { Objects } from "./objects.ts";
 import { OldView } from "./old-view.ts";
 import { Owners } from "./owners.ts";
@@ -49,7 +49,6 @@ import { select, type Selection } from "./selection.ts";
 import type { Sides } from "./sides.ts";
 import { carryTimers, type TimerRequest } from "./timers.ts";
 import { carryTombstones } from "./tombstones.ts";
-import { nameIn } from "./undone-renames.ts";
 import { rootsOf, Variables } from "./variables.ts";
 import { answerCalls } from "./workbench.ts";
 import { Writes } from "./writes.ts";
@@ -215,7 +214,7 @@ function build(
   builder.runJobs();
   losses.settle(isMigrating);
   builder.release();
-  recordSpentDrops(builder.bytes, request.changes.spentDrops);
+  recordRollbacks(builder.bytes, request.changes);
   return blocked;
 }
 

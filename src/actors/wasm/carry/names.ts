@@ -1,10 +1,10 @@
 /** Applies `rename`, `drop` and `keep` of the manifests to variables, classes and fields. */
-import type { VariableChanges } from "../../agent/lineage.ts";
+import { isField, nameIn, type VariableChanges } from "../../agent/lineage.ts";
 import { AUTHOR } from "../heap/heap.ts";
 import { outlineOf } from "../heap/program-outline.ts";
 import { failUpgrade } from "./builder.ts";
 import type { TopVariable } from "./scopes.ts";
-import { idAs, nameIn, type Trace, traceBack } from "./undone-renames.ts";
+import { idAs, type Undone, undoRenames } from "./undone-renames.ts";
 
 /** Stands for all of the author's objects in the name of a field. */
 export const ANY_OWNER = "*";
@@ -15,8 +15,6 @@ const dotted = (name: string): string => name.replaceAll(/\[(\d+)\]/g, ".$1");
 const lastPart = (name: string): string => name.slice(name.lastIndexOf(".") + 1);
 /** Takes the ids of two variables, which begin with the paths of their files. */
 const areNested = (a: string, b: string): boolean => a.endsWith(`/${b}`) || b.endsWith(`/${a}`);
-
-export const isField = (name: string): boolean => /\.[^.:]*$/.test(name);
 
 export const isOwn = ({ origin, name }: TopVariable): boolean =>
   origin === AUTHOR && name !== undefined;
@@ -68,30 +66,29 @@ export class Names {
     return new Map([...now].map(([key, old]) => [old, key]));
   }
 
-  /** Returns what a rollback makes of these variables, by their ids. Empty for other upgrades. */
-  traces(variables: readonly Named[]): Map<string, Trace> {
-    const renames = this.changes.renames.filter(({ from }) => !isField(from));
-    if (!this.changes.isRollback || renames.length === 0) return new Map();
+  /** Returns undefined unless this is a rollback that undoes renames of variables. */
+  undone(variables: readonly Named[]): Undone | undefined {
+    const lines = this.changes.renames.filter(({ from }) => !isField(from));
+    if (!this.changes.isRollback || lines.length === 0) return undefined;
     const older = outlineOf(this.#program).declared.flatMap(({ file, name }) =>
       file.origin === AUTHOR && name !== undefined ? `${file.path}:${name}` : [],
     );
-    return traceBack(
+    return undoRenames(
       variables.map(({ id }) => id),
-      renames,
+      lines,
       new Set(older),
     );
   }
 
-  /** Returns the ids after the renames. Leaves out the variables that a rollback gives no counterpart. */
+  /** Returns the ids that the variables have after the renames. */
   newIds<T extends Named>(keys: ReadonlyMap<T, string>): Map<T, string> {
-    const [newKeys, traces] = [this.newKeys(keys), this.traces([...keys.keys()])];
-    const newIds = new Map<T, string>();
+    const [newKeys, undone] = [this.newKeys(keys), this.undone([...keys.keys()])];
+    const ids = new Map<T, string>();
     for (const [one, key] of keys) {
-      const trace = traces.get(one.id);
-      if (trace?.conflict === undefined)
-        newIds.set(one, trace?.id ?? idAs(one.id, newKeys.get(key)!));
+      const id = undone === undefined ? idAs(one.id, newKeys.get(key)!) : undone.ids.get(one.id);
+      if (id !== undefined) ids.set(one, id);
     }
-    return newIds;
+    return ids;
   }
 
   /**
@@ -172,14 +169,15 @@ export class Names {
     const count = (old: string, name: string): number =>
       this.changes.renames.filter((one) => lastPart(one.from) === old && lastPart(one.to) === name)
         .length;
-    if (this.changes.isRollback && count(from, to) !== count(to, from)) failUndoing(from, to, to);
+    if (this.changes.isRollback && count(from, to) !== count(to, from))
+      failUndoing(from, to, `the newer code uses ${to} for other data`);
   }
 }
 
 /** Fails a rollback whose old code would take other data for that of a renamed variable or field. */
-export function failUndoing(from: string, to: string, reused: string): never {
+export function failUndoing(from: string, to: string, why: string): never {
   failUpgrade(
-    `the rename of ${to} to ${from} can't be undone, because the newer code uses ${reused} for other data. Deploy a fix, or roll back with --restore`,
+    `the rename of ${to} to ${from} can't be undone, because ${why}. Deploy a fix, or roll back with --restore`,
   );
 }
 

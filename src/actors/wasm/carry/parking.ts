@@ -2,11 +2,10 @@
  * Keeps the variables that the code of a rollback lacks, for a later version. They are in the map `parked` of the runtime, where
  * earlier releases have them too. A stand-in takes the place of a missing class or function, and is parked under its name.
  */
-import type { VariableChanges } from "../../agent/lineage.ts";
+import { isField, type VariableChanges } from "../../agent/lineage.ts";
 import { AUTHOR } from "../heap/heap.ts";
 import { own, type Word } from "./builder.ts";
 import type { Held, Ref } from "./items.ts";
-import { isField } from "./names.ts";
 import type { Objects } from "./objects.ts";
 import type { TopVariable } from "./scopes.ts";
 import { runtimeCell, type Sides } from "./sides.ts";
@@ -46,7 +45,7 @@ export function withoutRenamesToParked(changes: VariableChanges, actor: Objects)
   const { renames, isRollback } = changes;
   if (isRollback || renames.length === 0) return changes;
   const leaving = new Set(renames.map(({ from }) => from));
-  const used = new Set(parkedIn(actor).map(({ name }) => name)).difference(leaving);
+  const used = new Set(parkedIn(actor).flatMap(({ id, name }) => [id, name])).difference(leaving);
   return { ...changes, renames: renames.filter(({ from, to }) => isField(from) || !used.has(to)) };
 }
 

@@ -288,19 +288,17 @@ export class Variables {
     return [...unwritten, ...removed.map((id) => REMOVED + id)];
   }
 
-  /** Fails a rollback if an undone rename leaves a variable with data without a counterpart. */
+  /** Fails a rollback if an undone rename could give data to the wrong variable, or to none. */
   #refuseConflicts(): void {
     const { names, writes, actor } = this.#sides;
-    const live = this.all.filter(({ parked }) => parked === undefined);
-    const traces = names.traces(live);
+    const find = (id?: string): OldVariable | undefined => this.all.find((one) => one.id === id);
     const shown = (held: Held): unknown => (typeof held === "number" ? held : actor.show(held));
-    for (const { id, name, value, number } of live) {
-      const conflict = traces.get(id)?.conflict;
-      if (conflict === undefined || !(writes.dirty.has(number!) || writes.assigned.has(number!)))
-        continue;
-      const rival = live.find((one) => one.id === conflict.rival);
-      if (rival === undefined || shown(rival.value) !== shown(value))
-        failUndoing(conflict.from, conflict.to, name);
+    for (const { line, id, equalTo } of names.undone(this.all)?.conflicts ?? []) {
+      const [{ value, number, isCode }, other] = [find(id)!, find(equalTo)];
+      const hasData =
+        number === undefined ? !isCode : writes.dirty.has(number) || writes.assigned.has(number);
+      if (hasData && (other === undefined || shown(other.value) !== shown(value)))
+        failUndoing(line.from, line.to, `${id} has data, and another variable has or had its name`);
     }
   }
 }

@@ -1,5 +1,5 @@
 /** Decides which differences between an actor's old and new memory are losses, and names them for the author. */
-import type { VariableChanges } from "../../agent/lineage.ts";
+import type { Rename, VariableChanges } from "../../agent/lineage.ts";
 import type { LostData, VariablesReport } from "../../contract/upgrades.ts";
 import { AUTHOR, type Heap, KEY, nameOfKey, RUNTIME, type Variable } from "../heap/heap.ts";
 import { Caches } from "./caches.ts";
@@ -146,7 +146,7 @@ export class UpgradeCheck implements Findings {
       : report.migrations.length > 0;
     if (isMigrated && (isGone || this.#upgrade.migratesHidden)) return true;
     // The runtimes of earlier releases can't give a field back to the variable that it was.
-    const hasLeft = ({ from, to }: VariableChanges["renames"][number]): boolean =>
+    const hasLeft = ({ from, to }: Rename): boolean =>
       from.startsWith(`${variable.name}.`) && !to.includes(".");
     const isParked = isGone && changes.isRollback && !changes.renames.some(hasLeft);
     // Python gives a migration the variables of a closure by name, as `search.used`.

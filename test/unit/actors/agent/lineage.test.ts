@@ -77,6 +77,17 @@ test("an actor that stayed on a version that was taken back finds the next one",
   ]);
 });
 
+test("a rollback to another branch leaves out the renames that both have", () => {
+  const [bad, mended] = [{}, { c: "d" }].map((more) =>
+    deployed(first, { rename: { a: "b", ...more, "*.x": "*.y" } }),
+  );
+  expect(changesBetween(mended!, bad!).renames.map(({ from }) => from)).toEqual([
+    "*.y",
+    "d",
+    "*.x",
+  ]);
+});
+
 test("no rename has the placeholder of a refusal, which would rewrite stored fields", () => {
   const accepts = (to: string): boolean =>
     upgradeSchema.safeParse({ rename: { "*.a": to } }).success;
@@ -89,7 +100,7 @@ test("a rename without an edit reaches a copy at a waypoint, and is not undone f
   const late = {
     id: 3,
     manifest: { upgrade: {} },
-    lineage: lineageAfter(same!, "v", upgrade, [2]),
+    lineage: lineageAfter(same!, "v", upgrade, { spared: [2] }),
   };
   expect(changesBetween(same!, late)).toMatchObject({ renames: [{ from: "*.cents" }], drop: [] });
   expect(changesBetween(late, same!).renames).toEqual([]);

@@ -5,7 +5,7 @@ from collections import namedtuple
 from collections.abc import Callable, Container, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
-from typing import Any, cast
+from typing import Any, cast, NoReturn
 
 from . import initial
 from .arguments import Parameters
@@ -187,7 +187,7 @@ class Classes:
         """Called if both names of a rename are in use. Fails a rollback, whose old code would take the data of a version that has
         reused its name for its own. Renames that cancel out do no harm."""
         if self._is_rollback and self._renames.count((old, new)) != self._renames.count((new, old)):
-            fail_undoing(old, new, new)
+            fail_undoing(old, new, f"the newer code uses {new} for other data")
 
     def renamed_field(self, cls: type, name: str, present: Container[str]) -> str:
         """Follows renames such as `Cart.items: Cart.lines` or `*.items: *.lines`, and that of a class in its private names."""
@@ -408,6 +408,5 @@ def lacks_field(cls: type, name: str) -> str:
 _UNSET = Missing(["missing", "a field without a value"], "a new field without a default")
 
 
-def fail_undoing(old: str, new: str, reused: str) -> None:
-    why = f"the newer code uses {reused} for other data. Deploy a fix, or roll back with --restore"
-    raise TypeError(f"the rename of {new} to {old} can't be undone, because {why}")
+def fail_undoing(old: str, new: str, why: str) -> NoReturn:
+    raise TypeError(f"the rename of {new} to {old} can't be undone, because {why}. Deploy a fix, or roll back with --restore")

@@ -26,7 +26,7 @@ from .results import forget_computed
 from .shapes import ABSENT, COMPOSITE, MAPPING, OPAQUE, SEQUENCE, entries_of, shapes, split
 from .side_effects import SideEffects, without_file
 from .targets import field_in, names_of
-from .undone_renames import UndoneRenames
+from .undone_renames import UndoneRenames, member_in
 from .variable import is_assigned
 
 _ADDRESSES = {
@@ -228,8 +228,8 @@ class Import:
         self._take_out(base, old, new)
         if not self._move_key(base, old, new):
             self._classes.refuse_reused_name(old, new)
-        if self._is_rollback and not any("." in name.rpartition(":")[2] for name in (old, new)):
-            if (old := self._undone.source(old, new, self._old, self._values, base)) is None:
+        if self._is_rollback and not member_in(old) and not member_in(new):
+            if (old := self._undone.clear_way(old, new, self._old, self._values, base)) is None:
                 return
         for key in [*(self._old | self._values)]:
             qualified = f"{self._old[key].file}:{key}" if key in self._old and ":" in old and ":" not in key else key

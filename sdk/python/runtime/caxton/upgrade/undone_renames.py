@@ -26,32 +26,28 @@ class UndoneRenames:
         """The ids in the program that the rollback leads to, with the files that handlers had imported."""
         return {f"{one.file}:{one.name}" for one in initial.variables if one.origin is None}
 
-    def source(self, old: str, new: str, olds: dict[str, Old], values: dict[str, Any], base: Base) -> str | None:
-        """Returns the name under which to find the variable, or None if the line has no effect.
+    def clear_way(self, old: str, new: str, olds: dict[str, Old], values: dict[str, Any], base: Base) -> str | None:
+        """Removes the variables without data that a line may confuse, and fails for others unless they equal the one that it means.
 
-        Removes the variables that the line leaves without a counterpart. Fails if one has data that the source lacks."""
+        Returns the name under which to find that variable, or None if the line has no effect."""
         keys = _keys_by_id(olds)
         sources = [one for one in keys if self._fits(one, old)]
-        holders = [one for one in keys if self._fits(one, new) and one not in sources]
-        if holders and self._has_no_effect(old, new, sources + holders):
+        occupants = [one for one in keys if self._fits(one, new) and one not in sources]
+        if occupants and self._was_ignored(old, new, sources + occupants):
             return None
         source = sources[0] if len(sources) == 1 else None
         # Without a source, the variable may have moved on to another file, which needs no line.
         moved = [one for one in keys if self._fits(one, last_name(old)) and (one in self._assumed or one not in self._older)]
-        if not sources and not moved:
+        if (not sources and not moved) or (old in olds and olds[old].is_imported):
             return old
-        surplus = holders if source else {*holders, *(sources or moved)}
-        removed = [key for one in keys if one in surplus for key in keys[one]]
-        with_data = [key for key in removed if key in values and olds[key].has_data(values[key], base)]
-        rivals = {_member(key): values.get(key) for key in keys[source]} if source else {}
-        for key in with_data:
-            if _member(key) not in rivals or not is_one_value(rivals[_member(key)], values[key]):
-                fail_undoing(old, new, key.rpartition(":")[2])
-        if with_data:
-            return None
-        for key in removed:
-            del olds[key]
-            values.pop(key, None)
+        confusable = occupants if source else {*occupants, *(sources or moved)}
+        meant = {member_in(key): values.get(key) for key in keys[source]} if source else {}
+        for variable, key in [(one, key) for one in keys if one in confusable for key in keys[one]]:
+            if key not in values or not olds[key].has_data(values[key], base):
+                del olds[key]
+                values.pop(key, None)
+            elif member_in(key) not in meant or not is_one_value(meant[member_in(key)], values[key]):
+                fail_undoing(old, new, f"{variable} has data, and another variable has or had its name")
         if source:
             self._assumed -= {source, new}
             if ":" not in new:
@@ -62,11 +58,10 @@ class UndoneRenames:
         may_be_in_any_file = ":" not in key or (variable in self._assumed and variable not in self._older)
         return last_name(variable) == last_name(key) if may_be_in_any_file else variable == key
 
-    def _has_no_effect(self, old: str, new: str, variables: list[str]) -> bool:
-        """A rollback to another branch may take the same line again. And a line that found its new name in use was ignored."""
+    def _was_ignored(self, old: str, new: str, variables: list[str]) -> bool:
+        """A line that found its new name in use has had no effect."""
         names = {last_name(old), last_name(new)}
-        lines = [line for line in self._lines if names & {*map(last_name, line)}]
-        return lines.count((old, new)) == lines.count((new, old)) or (len(lines) == 1 and self._older.issuperset(variables))
+        return sum(not names.isdisjoint(map(last_name, line)) for line in self._lines) == 1 and self._older.issuperset(variables)
 
 
 def _keys_by_id(olds: dict[str, Old]) -> dict[str, list[str]]:
@@ -78,6 +73,6 @@ def _keys_by_id(olds: dict[str, Old]) -> dict[str, list[str]]:
     return keys
 
 
-def _member(key: str) -> str:
+def member_in(key: str) -> str:
     """Returns `turns` for `chat.py:Chat.turns`, and "" for `chat.py:turns`."""
     return key.rpartition(":")[2].partition(".")[2]

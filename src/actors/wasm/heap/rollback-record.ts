@@ -1,0 +1,25 @@
+/**
+ * An actor's memory records what rollbacks have undone for it, beside the record of its start. So a restore brings back the record
+ * that fits the restored data. docs/storage-format.md describes the bytes.
+ */
+import type { RollbackRecord } from "../../agent/lineage.ts";
+
+/** The offset and the length of each list. Older entries give way: only the few versions that an agent keeps can be returned to. */
+const LISTS = { spentDrops: [64, 64], leftRevisions: [320, 8] } as const;
+type List = keyof typeof LISTS;
+
+export function recordRollbacks(memory: Buffer, record: RollbackRecord): void {
+  for (const [list, [at, length]] of Object.entries(LISTS))
+    for (const [i, one] of (record[list as List] ?? []).slice(-length).entries())
+      memory.writeUInt32LE(one, at + 4 * i);
+}
+
+export function recordedRollbacks(memory: Buffer): Required<RollbackRecord> {
+  const read = (list: List): number[] => {
+    const [at, length] = LISTS[list];
+    return Array.from({ length }, (_, i) => memory.readUInt32LE(at + 4 * i)).filter(
+      (one) => one !== 0,
+    );
+  };
+  return { spentDrops: read("spentDrops"), leftRevisions: read("leftRevisions") };
+}

@@ -1,0 +1,105 @@
+/** An actor keeps the data of a version that was rolled back. The fix must fit that data, although the code between knows nothing of it. */
+import { afterAll, beforeAll, expect, test } from "vitest";
+import type { CaxtonError } from "../../src/base/errors.ts";
+import { AgentKernel } from "../support/agent-kernel.ts";
+
+let node: AgentKernel;
+
+beforeAll(async () => {
+  node = await AgentKernel.start();
+});
+
+afterAll(() => node.stop());
+
+const program = (top = "", change = "", view = "0"): string =>
+  `${top} export function onMessage({ text }) { if (text) { ${change} } return JSON.stringify(${view}); }`;
+const list = (name: string, key = "book"): string =>
+  program(
+    `const ${name} = [];`,
+    `${name}.push({ ${key}: text })`,
+    `${name}.map((row) => row.${key})`,
+  );
+
+/** The actor `a` writes in the bad version, and returns to the good one. */
+async function rolledBack(name: string, good: string, bad: string): Promise<void> {
+  for (const source of [good, bad]) await node.deploy(name, source);
+  await node.ask(`${name}/a`, "Emma");
+  await node.kernel.releases.rollback({
+    namespace: "default",
+    name,
+    to: undefined,
+    restore: false,
+  });
+  await node.ask(`${name}/a`);
+}
+
+const refusal = (name: string, source: string): Promise<string> =>
+  node.deploy(name, source).then(
+    () => "deployed",
+    (error: unknown) => JSON.stringify((error as CaxtonError).findings),
+  );
+
+const tiers = (members: string): string =>
+  program(
+    `enum Tier { ${members} } const tiers = [];`,
+    "tiers.push(Tier.Gold)",
+    "tiers.map((one) => Tier[one])",
+  );
+const loans = (field?: string): string =>
+  program(
+    `class Loan { id = 1; ${field ? `${field} = 0;` : ""} } const loans = [];`,
+    `const loan = new Loan(); ${field ? `loan.${field} = 7;` : ""} loans.push(loan)`,
+    "loans",
+  );
+
+test.for([
+  ["variable", program(), list("holds"), list("wishes"), { holds: "wishes" }, ["Emma"]],
+  ["key", program(), list("holds"), list("holds", "title"), { "*.book": "*.title" }, ["Emma"]],
+  [
+    "field",
+    loans(),
+    loans("fee"),
+    loans("charge"),
+    { "Loan.fee": "Loan.charge" },
+    [{ id: 1, charge: 7 }],
+  ],
+] as const)(
+  "a fix that renames a %s needs the line",
+  async ([name, good, bad, fix, rename, data]) => {
+    await rolledBack(name, good, bad);
+    expect(await refusal(name, fix)).toContain(`has no new name for ${Object.keys(rename)[0]!}`);
+    await node.deploy(name, fix, { upgrade: { rename } });
+    expect(JSON.parse(await node.ask(`${name}/a`))).toEqual(data);
+  },
+);
+
+test("a fix does not renumber an enum, also after a hotfix and a restart", async () => {
+  await rolledBack("enum", program(), tiers("Basic, Gold"));
+  await node.deploy("enum", program("", "", "1"));
+  expect(await node.ask("enum/a")).toBe("1");
+  await node.restart();
+  expect(await refusal("enum", tiers("Basic, Silver, Gold"))).toMatch(
+    /rolled-back version .*Tier.Gold from 1 to 2/,
+  );
+  await node.deploy("enum", tiers("Basic, Gold, Silver"));
+  expect(await node.ask("enum/a")).toBe('["Gold"]');
+});
+
+test("`keep` leaves the data out of sight for a version with another variable", async () => {
+  await rolledBack("kept", program(), list("holds"));
+  expect(await refusal("kept", list("errors"))).toContain("keep: [holds]");
+  await node.deploy("kept", list("errors"), { upgrade: { keep: ["holds"] } });
+  expect(await node.ask("kept/a")).toBe("[]");
+  await node.deploy("kept", `${list("holds")} export const errors = [];`);
+  expect(await node.ask("kept/a")).toBe('["Emma"]');
+});
+
+test("an actor that the dry run has not seen stays on its version", async () => {
+  await rolledBack("unseen", program(), list("holds"));
+  const address = "default/unseen/a";
+  await node.kernel.releases.pin(address, undefined);
+  await node.deploy("unseen", list("wishes"));
+  await node.kernel.releases.unpin(address);
+  expect(await node.ask("unseen/a")).toBe("0");
+  expect(JSON.stringify(await node.kernel.actors.get(address))).toContain("holds has data");
+});
