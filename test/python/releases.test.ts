@@ -217,6 +217,10 @@ def handle(message, ctx):
   await ask("holds/a", "Emma");
   await caxton("agent", "rollback", "holds");
   await ask("holds/a");
+  expect(
+    (await deploy("holds", "LIMIT = 5\ndef handle(message, ctx): return str(LIMIT)")).code,
+  ).toBe(0);
+  expect(await ask("holds/a")).toBe("5");
   expect((await deploy("holds", version("holds", "title"))).stderr).toContain("*.book");
   expect((await deploy("holds", version("wishes"))).stderr).toContain("rename: { holds: wishes }");
   await deploy("holds", version("wishes"), "{ upgrade: { rename: { holds: wishes } } }");

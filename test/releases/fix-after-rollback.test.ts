@@ -103,3 +103,35 @@ test("an actor that the dry run has not seen stays on its version", async () => 
   expect(await node.ask("unseen/a")).toBe("0");
   expect(JSON.stringify(await node.kernel.actors.get(address))).toContain("holds has data");
 });
+
+test("data that the rolled-back version lacks does not stop the check, and a migration that does is reported", async () => {
+  const log = (migrations = "") =>
+    program(`const log = []; export const migrations = [${migrations}];`, "log.push(text)", "log");
+  await rolledBack("both", log(), tiers("Basic, Gold"));
+  await node.ask("both/a", "later");
+  const fix = (source: string) => `${source} export const migrations = [{ name: "a", run() {} }];`;
+  expect(await refusal("both", tiers("Gold, Basic"))).toContain("Tier.Gold from 1 to 0");
+  await node.deploy("both", log(`{ name: "a", run() {} }`));
+  await node.ask("both/a");
+  const deployed = await node.deploy("both", fix(tiers("Basic, Gold")), {
+    upgrade: { dropOnce: ["log"] },
+  });
+  expect(JSON.stringify(deployed)).toContain("can't be compared");
+});
+
+test("renames and rollbacks of other variables pass while data is out of sight", async () => {
+  await rolledBack("other", program(), list("holds"));
+  await node.deploy("other", list("errors"), { upgrade: { keep: ["holds"] } });
+  await node.ask("other/a", "oops");
+  await node.deploy("other", list("faults"), { upgrade: { rename: { errors: "faults" } } });
+  expect(await node.ask("other/a")).toBe('["oops"]');
+  await node.deploy("other", program(), { upgrade: { dropOnce: ["faults"] } });
+  expect(await node.ask("other/a")).toBe("0");
+  await node.kernel.releases.rollback({
+    namespace: "default",
+    name: "other",
+    to: undefined,
+    restore: false,
+  });
+  expect(await node.ask("other/a")).toBe("[]");
+});

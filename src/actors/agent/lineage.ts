@@ -41,7 +41,7 @@ export interface RollbackRecord {
   /** The checksums of the drops that the actor has had, and has gone back over. */
   readonly spentDrops?: readonly number[];
   /** The revisions that the actor was rolled back from, and may still have data of. */
-  readonly leftRevisions?: readonly number[];
+  readonly rolledBackFrom?: readonly number[];
 }
 
 /** Instructions for the runtime that imports an actor's variables. */
@@ -93,8 +93,8 @@ export function lineageAfter(
 
 /** The new name of a field such as `Cart.items` may lack its owner. Only the program tells it from the name of a variable. */
 function spellings(name: string, old: string): string[] {
-  const owner = /^(.*\.)[^.:]*$/.exec(old)?.[1];
-  return owner === undefined || /[.:]/.test(name) ? [name] : [name, owner + name];
+  const owner = ownerOf(old);
+  return owner === "" || /[.:]/.test(name) ? [name] : [name, owner + name];
 }
 
 /** Returns a name of a manifest without its file. */
@@ -102,23 +102,27 @@ export const nameIn = (key: string): string => key.slice(key.lastIndexOf(":") + 
 
 export const isField = (name: string): boolean => /\.[^.:]*$/.test(name);
 
-/** Whether the order of two lines can matter. The name of a field begins with that of its variable or class. */
+/** Returns `Cart.` for `Cart.items`, and "" for a variable. */
+export const ownerOf = (name: string): string => /^(.*\.)[^.:]*$/.exec(name)?.[1] ?? "";
+
+/** Returns the variable or class with which a name of a manifest begins. */
+export const variableIn = (name: string): string => /^(?:.*:)?([^.[]*)/.exec(name)![1]!;
+
+/** Whether the order of two lines can matter. */
 export function shareName(a: Rename, b: Rename): boolean {
-  const tops = ({ from, to }: Rename): string[] =>
-    [from, to].map((key) => nameIn(key).split(".", 1)[0]!);
-  return tops(a).some((name) => tops(b).includes(name));
+  return [a.from, a.to].some((name) => [b.from, b.to].map(variableIn).includes(variableIn(name)));
 }
 
 /** Leaves out the renames of variables that cancel out, as in a rollback to another branch that has the same line. */
 function withoutRoundTrips(renames: readonly Rename[]): Rename[] {
-  const left: Rename[] = [];
+  const remaining: Rename[] = [];
   for (const one of renames) {
-    const at = left.findLastIndex((earlier) => shareName(earlier, one));
-    const isInverse = left[at]?.from === one.to && left[at].to === one.from;
-    if (isInverse && ![one.from, one.to].some(isField)) left.splice(at, 1);
-    else left.push(one);
+    const at = remaining.findLastIndex((earlier) => shareName(earlier, one));
+    const isInverse = remaining[at]?.from === one.to && remaining[at].to === one.from;
+    if (isInverse && ![one.from, one.to].some(isField)) remaining.splice(at, 1);
+    else remaining.push(one);
   }
-  return left;
+  return remaining;
 }
 
 function only(one: Descendant, other: Descendant): LineageStep[] {
@@ -139,7 +143,9 @@ function undoneDrops(stable: Descendant, rolledBack: readonly Descendant[]): Map
       step.drop.map((name): [string, number] => [name, checksumOf(step, name)]),
     );
   const done = new Set(dropsOf(stable).map(([, checksum]) => checksum));
-  return new Map(rolledBack.flatMap(dropsOf).filter(([, checksum]) => !done.has(checksum)));
+  const undone = rolledBack.flatMap(dropsOf).filter(([, checksum]) => !done.has(checksum));
+  // The first drop of a name wins, because each actor that has had a later one has had it too.
+  return new Map(undone.toReversed());
 }
 
 /** Returns the names that `to` itself drops once, and those dropped after a migration that an actor of `from` has yet to run. */
@@ -178,8 +184,8 @@ export function changesBetween(
   const listed = isRollback ? [] : (to.manifest.upgrade.drop ?? []);
   const left = only(from, to).flatMap((step) => step.drop.map((name) => checksumOf(step, name)));
   const spentDrops = [...new Set([...(record.spentDrops ?? []), ...left])];
-  const leftRevisions = [
-    ...new Set([...(record.leftRevisions ?? []), ...(isRollback ? [from.id] : [])]),
+  const rolledBackFrom = [
+    ...new Set([...(record.rolledBackFrom ?? []), ...(isRollback ? [from.id] : [])]),
   ];
   const drop = new Set([
     ...steps.flatMap((step) =>
@@ -195,6 +201,6 @@ export function changesBetween(
     keep: [...new Set(kept)],
     isRollback,
     ...(spentDrops.length > 0 && { spentDrops }),
-    ...(leftRevisions.length > 0 && { leftRevisions }),
+    ...(rolledBackFrom.length > 0 && { rolledBackFrom }),
   };
 }

@@ -2,6 +2,7 @@
 import { nearest } from "../../base/config/nearest.ts";
 import { CaxtonError, type Finding } from "../../base/errors.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
+import { ownerOf } from "../agent/lineage.ts";
 import type { UpgradeSettings } from "../agent/upgrade-settings.ts";
 import type { LostData, UpgradePreview, VariablesReport } from "../contract/upgrades.ts";
 import { plainAddress } from "../message/address.ts";
@@ -164,13 +165,14 @@ function remedies(
       settings.dropOnce?.includes(name) === true ? "drop" : "dropOnce",
     ),
   ];
+  const hidden = missing.filter((name) =>
+    losses.some((one) => one.name === name && one.rolledBack),
+  );
   const keepable = [
     ...new Set(
       named("changed").map((name) => /^(globalThis\.[^.]*|.*:[^.]*|[^.]*)/.exec(name)![0]),
     ),
-    ...missing.filter(
-      (name) => name.startsWith("*.") || losses.some((one) => one.name === name && one.rolledBack),
-    ),
+    ...missing.filter((name) => name.startsWith("*.") && !hidden.includes(name)),
     ...losses
       .filter(({ reason, detail }) => reason === "package" && detail?.includes("the edit changes"))
       .map(({ name }) => name),
@@ -178,6 +180,7 @@ function remedies(
   const constants = [...new Set(losses.flatMap(({ constant }) => constant ?? []))];
   const lines: (readonly [keyof typeof PURPOSES, readonly string[], string?])[] = [
     ["keep", keepable],
+    ["keep", hidden, "To leave the data out of sight for a later version"],
     ...byKey(constants).map((line) => [...line, TO_FOLLOW] as const),
     ["caches", named("package")],
     ...byKey(droppable),
@@ -196,7 +199,6 @@ function remedies(
 
 /** A field such as `Cart.items` can only become another field of `Cart`. */
 function guessName(name: string, missing: readonly string[], added: readonly string[]): string {
-  const ownerOf = (one: string): string => /^(.*\.)[^.:]*$/.exec(one)?.[1] ?? "";
   const owner = ownerOf(name);
   const ofOwner = (names: readonly string[]): string[] =>
     names.filter((one) => ownerOf(one) === owner).map((one) => one.slice(owner.length));

@@ -13,7 +13,7 @@ import type { LoggedStep } from "./steps.ts";
 /** Number of times that one operation starts again because the history was trimmed while it ran. */
 export const RETRIES_MAX = 3;
 
-/** Opens the actor from the starts that are kept now. Rethrows `error` if no start was deleted, or it is of another kind. */
+/** Opens the actor from the starts that are kept now. Rethrows `error` unless that is HISTORY_UNAVAILABLE and a start was deleted. */
 export type Reopen = (error: unknown, point: PastMoment) => Promise<ActorPast>;
 
 export class ActorPast {
@@ -105,8 +105,6 @@ export class ActorPast {
     } catch (error) {
       if (triesLeft === 0 || this.#reopen === undefined) throw error;
       const other = await this.#reopen(error, { kind: "position", position: this.position });
-      // A gap in the log takes a cursor beyond the moment.
-      if (other.position !== this.position) throw error;
       await this.close();
       // An excerpt lacks the frames of other namespaces, and so their times.
       other.#cursor.timeMs = this.timeMs;

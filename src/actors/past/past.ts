@@ -79,7 +79,9 @@ export class Past {
       const kept = new Set((await source.starts(partition, namespace)).map(({ sha256 }) => sha256));
       if (starts.every(({ sha256 }) => kept.has(sha256))) throw error;
       const other = await this.open(address, at, tries);
-      // Frees the state of a long job's earlier cursors. The cursor itself may still be used.
+      // A gap in the log takes a cursor beyond the moment.
+      if (at.kind === "position" && other.position !== at.position) throw error;
+      // Frees the states of a long job's earlier cursors. The caller closes this one.
       this.#cursors.delete(cursor);
       return other;
     };

@@ -13,8 +13,8 @@ import type {
 import type { ActorMemories } from "./actor-memories.ts";
 import type { Carried } from "./carry/index.ts";
 import type { WasmInstance } from "./instance.ts";
-import { checkLeftVersions, type LeftVersions } from "./left-versions.ts";
 import type { LiveInstances } from "./live-instances.ts";
+import { checkRolledBack, type RolledBackFindings } from "./rolled-back-check.ts";
 import { describeLosses, memoryIn, refuseLosses, stateOfMemory } from "./upgrade-form.ts";
 import { type LastStep, lastStepOf, type UpgradedCopy } from "./upgrade-route.ts";
 import type { Upgrader } from "./upgrader.ts";
@@ -46,14 +46,14 @@ export class ActorUpgrades {
       this.memories.recall(actor);
     });
     const { source, request: last } = this.lastStep(actor, wanted);
-    const left = this.checkLeftVersions(source, last);
-    if ("kind" in left || left.lost.length > 0) {
+    const found = this.findingsOf(source, last);
+    if ("kind" in found || found.lost.length > 0) {
       this.liveInstances.drop(actor);
-      return "kind" in left
-        ? left
-        : { kind: "failed", code: "UPGRADE_FAILED", reason: describeLosses(left.lost) };
+      return "kind" in found
+        ? found
+        : { kind: "failed", code: "UPGRADE_FAILED", reason: describeLosses(found.lost) };
     }
-    const request = { ...last, leftRevisions: left.leftRevisions };
+    const request = { ...last, rolledBackFrom: found.rolledBackFrom };
     const isCarried = this.upgrader.carries(source, request);
     let state: Buffer | undefined;
     try {
@@ -85,21 +85,25 @@ export class ActorUpgrades {
     });
   }
 
-  private checkLeftVersions(actor: Actor, request: UpgradeRequest): LeftVersions | UpgradeFailure {
-    const { leftRevisions = [] } = this.upgrader.rollbacksOf(actor);
-    return checkLeftVersions(actor, leftRevisions, this.host.revision(request.revision), request, {
+  private findingsOf(actor: Actor, request: UpgradeRequest): RolledBackFindings | UpgradeFailure {
+    const { rolledBackFrom = [] } = this.upgrader.rollbacksOf(actor);
+    return checkRolledBack(actor, rolledBackFrom, this.host.revision(request.revision), request, {
       findRevision: (id) => this.host.findRevision?.(id),
       upgradeCopy: (source, step) => this.upgradeCopy(source, step),
     });
   }
 
-  /** Like `upgradeCopy`, with the losses that only the versions which the actor has left show. */
+  /** Like `upgradeCopy`, with the findings for the versions that the actor was rolled back from. */
   private checkedCopy(actor: Actor, request: UpgradeRequest): UpgradedCopy | UpgradeFailure {
-    const left = this.checkLeftVersions(actor, request);
-    if ("kind" in left) return left;
-    const copy = this.upgradeCopy(actor, { ...request, leftRevisions: left.leftRevisions });
+    const found = this.findingsOf(actor, request);
+    if ("kind" in found) return found;
+    const copy = this.upgradeCopy(actor, { ...request, rolledBackFrom: found.rolledBackFrom });
     if ("kind" in copy || copy.report === undefined) return copy;
-    return { ...copy, report: { ...copy.report, lost: [...copy.report.lost, ...left.lost] } };
+    const { lost, notes } = copy.report;
+    return {
+      ...copy,
+      report: { ...copy.report, lost: [...lost, ...found.lost], notes: [...notes, ...found.notes] },
+    };
   }
 
   /** The actor stays as it is, unless its code is `replayOnly`. */

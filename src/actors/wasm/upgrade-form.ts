@@ -122,7 +122,7 @@ export function describeLoss(loss: LostData): string {
 }
 
 export function ofRolledBack(version: string, problem: string): string {
-  return `compared with the rolled-back ${version}, whose data it has: ${problem}`;
+  return `compared with the rolled-back ${version}, which the actor has run: ${problem}`;
 }
 
 function problemOf({ name, reason, detail = "" }: LostData): string {

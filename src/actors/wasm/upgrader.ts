@@ -171,11 +171,11 @@ export class Upgrader {
   private settingsOf(actor: Actor, request: UpgradeRequest): Omit<CheckSettings, "way"> {
     const [from, to] = [actor.revision, this.ports.revision(request.revision)];
     const record = this.rollbacksOf(actor);
-    const { leftRevisions = record.leftRevisions ?? [] } = request;
-    const all = changesBetween(from, to, { ...record, leftRevisions });
+    const { rolledBackFrom = record.rolledBackFrom ?? [] } = request;
+    const all = changesBetween(from, to, { ...record, rolledBackFrom });
     // A copy has come to a waypoint with this code. An actor that was awake there has kept its whole memory.
     const drop = hasSameMemory(from, to) ? [] : all.drop;
-    const changes = { ...all, drop, isRollback: all.isRollback && request.isStrict !== true };
+    const changes = { ...all, drop, isRollback: request.isRollback ?? all.isRollback };
     // The earlier manifest may not know a package that the later code has begun to use.
     const listing = changes.isRollback ? [from, to] : [to];
     const caches = listing.flatMap(({ manifest }) => manifest.upgrade.caches ?? []);

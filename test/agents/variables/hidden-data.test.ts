@@ -147,3 +147,15 @@ test("a rollback does not take the name of a variable that an earlier one has pu
     }),
   ).rejects.toThrow("can't be undone");
 });
+
+test("an unwritten variable with an equal value does not stand in for a renamed one", async () => {
+  const actor = await changed(
+    agent("let active = true, on = false;", "active = false", "[active, on]"),
+  );
+  await expect(
+    upgrade(actor, agent("let on = true;", "", "on"), {
+      renames: [rename("active", "on")],
+      isRollback: true,
+    }),
+  ).rejects.toThrow("can't be undone");
+});

@@ -304,9 +304,9 @@ export interface UpgradeRequest extends Omit<ReplayImport, "state"> {
   /** Ids of the timers for which the upgrade waits if it can't carry them. It drops others. */
   readonly awaitedTimers?: readonly bigint[];
   /** Replaces the list of that name in the actor's `RollbackRecord`. */
-  readonly leftRevisions?: readonly number[];
-  /** True if a way back is judged like an upgrade, so that data which the older code lacks counts as lost. */
-  readonly isStrict?: boolean;
+  readonly rolledBackFrom?: readonly number[];
+  /** Whether variables that the other code lacks are kept out of sight. By default, if its revision is the older one. */
+  readonly isRollback?: boolean;
 }
 
 export interface UpgradeFailure {

@@ -120,9 +120,9 @@ async function memoryOf(past: Past, point: ActorPast, request: CopyRequest): Pro
   const same = revisions.find((each) => !each.replayOnly && hasSameMemory(each, actor.revision));
   const revision = same ?? revisions[0]!;
   await code.load(revision.id);
-  const { leftRevisions = [] } = executor.upgrader.rollbacksOf(actor);
+  const { rolledBackFrom = [] } = executor.upgrader.rollbacksOf(actor);
   for (const id of same === undefined
-    ? [...waypointsFrom(actor.revision.id, revision), ...leftRevisions]
+    ? [...waypointsFrom(actor.revision.id, revision), ...rolledBackFrom]
     : [])
     await code.load(id).catch((error: unknown) => {
       if (!hasCode(error, "HISTORY_UNAVAILABLE")) throw error;

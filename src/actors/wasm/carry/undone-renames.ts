@@ -8,7 +8,7 @@ import { nameIn, type Rename, shareName } from "../../agent/lineage.ts";
 export const idAs = (id: string, name: string): string =>
   name.includes(":") ? name : id.slice(0, id.lastIndexOf(":") + 1) + name;
 
-/** A variable that a line may confuse with others. The rollback is safe only if it has no data, or the same value as `equalTo`. */
+/** A variable that a line may confuse with others. The rollback is safe only if it has no data, or the same data as `equalTo`. */
 export interface Conflict {
   readonly line: Rename;
   readonly id: string;

@@ -251,6 +251,7 @@ export class Variables {
     const { actor, next } = this.#sides;
     const taken = new Set(this.all.map(({ successor }) => successor));
     const fitting = [...keys].filter(([one]) => {
+      if (one.name === MIGRATIONS) return false;
       const fresh = next.objects.cellValue(one.cell);
       if (taken.has(one) || isEmpty(fresh)) return !taken.has(one);
       if (typeof value !== "number" || typeof fresh !== "number")
@@ -293,11 +294,14 @@ export class Variables {
     const { names, writes, actor } = this.#sides;
     const find = (id?: string): OldVariable | undefined => this.all.find((one) => one.id === id);
     const shown = (held: Held): unknown => (typeof held === "number" ? held : actor.show(held));
+    const hasData = ({ number, isCode }: OldVariable): boolean =>
+      number === undefined ? !isCode : writes.dirty.has(number) || writes.assigned.has(number);
     for (const { line, id, equalTo } of names.undone(this.all)?.conflicts ?? []) {
-      const [{ value, number, isCode }, other] = [find(id)!, find(equalTo)];
-      const hasData =
-        number === undefined ? !isCode : writes.dirty.has(number) || writes.assigned.has(number);
-      if (hasData && (other === undefined || shown(other.value) !== shown(value)))
+      const [one, other] = [find(id)!, find(equalTo)];
+      // An unwritten variable would take the older code's first value.
+      const isCopy =
+        other !== undefined && hasData(other) && shown(other.value) === shown(one.value);
+      if (hasData(one) && !isCopy)
         failUndoing(line.from, line.to, `${id} has data, and another variable has or had its name`);
     }
   }

@@ -5,7 +5,7 @@
 import type { RollbackRecord } from "../../agent/lineage.ts";
 
 /** The offset and the length of each list. Older entries give way: only the few versions that an agent keeps can be returned to. */
-const LISTS = { spentDrops: [64, 64], leftRevisions: [320, 8] } as const;
+const LISTS = { spentDrops: [64, 64], rolledBackFrom: [320, 8] } as const;
 type List = keyof typeof LISTS;
 
 export function recordRollbacks(memory: Buffer, record: RollbackRecord): void {
@@ -21,5 +21,5 @@ export function recordedRollbacks(memory: Buffer): Required<RollbackRecord> {
       (one) => one !== 0,
     );
   };
-  return { spentDrops: read("spentDrops"), leftRevisions: read("leftRevisions") };
+  return { spentDrops: read("spentDrops"), rolledBackFrom: read("rolledBackFrom") };
 }

@@ -1,10 +1,7 @@
 /** Within one upgrade, drops act before migrations. So a migration could move a variable that is already empty. */
-import type { VariableChanges } from "../../agent/lineage.ts";
+import { type VariableChanges, variableIn } from "../../agent/lineage.ts";
 import type { VariablesReport } from "../../contract/upgrades.ts";
 import { trap } from "../host/turn-context.ts";
-
-/** Returns the `name` of `file.ts:name.field`. */
-const variableIn = (name: string): string => /^(?:.*:)?([^.[]*)/.exec(name)![1]!;
 
 /** `late` has the names from `dropsAfterMigrations`. */
 export function refuseEarlyDrops(

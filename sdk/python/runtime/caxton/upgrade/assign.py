@@ -25,7 +25,7 @@ from .retyped import misfit_of_global
 from .row_numbers import Row, RowEdits
 from .shapes import ABSENT, COMPOSITE, MAPPING, NAMED, is_immutable, items_of, shapes
 from .side_effects import Effects, refuse_overwritten
-from .successors import ANY_CLASS, ANY_FUNCTION, guess_new_field, guess_successor, may_have_successor
+from .successors import ANY_CLASS, ANY_FUNCTION, guess_new_field, guess_successor, has_only_new_constants, may_have_successor
 from .survey import Losses, Survey
 from .targets import Field, Targets, names_of
 from .variable import Variable, idle, package_in
@@ -277,7 +277,8 @@ class Assignment:
         else:
             old = self._values[key] if self._old[key].base is ABSENT else self._old[key].base
             field = guess_new_field(old, self._classes.old_paths) if self._old[key].is_idle and not dot else None
-            self._report.lose(key, "gone", "", guess_successor(key, old, names) or field)
+            no_name = "" if not dot and has_only_new_constants(key, old, names) else None
+            self._report.lose(key, "gone", "", guess_successor(key, old, names) or field or no_name)
 
     def _settle(self, merge: Merge, survey: Survey, effects: Effects) -> None:
         """Reports what is lost. The state of packages that can't be carried is left out: the check knows the caches."""

@@ -5,7 +5,7 @@ from collections import namedtuple
 from collections.abc import Callable, Container, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
-from typing import Any, cast, NoReturn
+from typing import Any, NoReturn, cast
 
 from . import initial
 from .arguments import Parameters

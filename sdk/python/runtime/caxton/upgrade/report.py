@@ -20,8 +20,8 @@ class Report:
     def lose(self, name: str, reason: str, detail: str = "", new_name: str | None = None, constant: str | None = None) -> None:
         """The reason "changed" says that `keep` with this name settles it, and so does a drop of `constant`.
 
-        `new_name` is a guess for `rename`."""
-        hints = {key: value for key, value in (("newName", new_name), ("constant", constant)) if value}
+        `new_name` is a guess for `rename`, or "" if no variable could take the data."""
+        hints = {key: value for key, value in (("newName", new_name), ("constant", constant or None)) if value is not None}
         self.lost.append({"name": name, "reason": reason, "detail": detail} | hints)
 
     def note(self, name: str, text: str) -> None:

@@ -30,6 +30,12 @@ def may_have_successor(name: str, old: Any, old_names: Container[str], old_paths
     return has_added or has_field or bool(_candidates(name, old, old_names))
 
 
+def has_only_new_constants(name: str, old: Any, old_names: Container[str]) -> bool:
+    """Whether the new variables are all named like constants, and none is of the old one's kind."""
+    added = [one.name for one in initial.variables if one.name not in old_names and shapes[type(one.initial)].kind != NAMED]
+    return bool(added) and all(map(str.isupper, added)) and not _candidates(name, old, old_names)
+
+
 def guess_new_field(old: Any, old_paths: Container[str]) -> str | None:
     """Looks only directly in the variables, because `rename` moves nothing deeper."""
     new = {path: value for path, value in first_fields().items() if path not in old_paths and path.count(".") == 1}

@@ -27,7 +27,7 @@ class UndoneRenames:
         return {f"{one.file}:{one.name}" for one in initial.variables if one.origin is None}
 
     def clear_way(self, old: str, new: str, olds: dict[str, Old], values: dict[str, Any], base: Base) -> str | None:
-        """Removes the variables without data that a line may confuse, and fails for others unless they equal the one that it means.
+        """Removes the variables that a line may confuse. Fails for one with data, unless the renamed variable has the same.
 
         Returns the name under which to find that variable, or None if the line has no effect."""
         keys = _keys_by_id(olds)
