@@ -82,3 +82,21 @@ test("a rollback renames the fields of a class whose old name is reused, and a r
   importer.upgrade(program("count"), { renames, isRollback: true });
   expect([actor.run("A.n, A.m"), importer.run("count")]).toEqual(["(5, 3)", "5"]);
 });
+
+test("a variable that comes back takes the edits of its unwritten parts, and keeps assigned ones", () => {
+  const version = (n: number) => `class Budget:
+    def __init__(self): self.spent, self.cap = 0, ${n}
+budget, history = Budget(), [${n}.5]
+policy = {"limit": ${n}, "chosen": ${n}, "inner": {"used": 0, "max": ${n}}}`;
+  const actor = actorAfter(
+    version(500),
+    `budget.spent += 1; history.append(1); policy["inner"]["used"] += 1; policy["chosen"] = int("500")`,
+  );
+  for (const program of ["", "x = 1"]) actor.upgrade(program, { isRollback: program === "" });
+  for (const n of [500, 600, 700]) {
+    expect(actor.upgrade(version(n)).lost).toEqual([]);
+    expect(actor.run("budget.cap, history, policy")).toBe(
+      `(${n}, [${n}.5, 1], {'limit': ${n}, 'chosen': 500, 'inner': {'used': 1, 'max': ${n}}})`,
+    );
+  }
+});

@@ -135,3 +135,18 @@ test("renames and rollbacks of other variables pass while data is out of sight",
   });
   expect(await node.ask("other/a")).toBe("[]");
 });
+
+test("an actor that has slept through the rollback takes a hotfix, and the fix after it", async () => {
+  for (const source of [program(), list("holds")]) await node.deploy("slept", source);
+  await node.ask("slept/a", "Emma");
+  await node.kernel.releases.rollback({
+    namespace: "default",
+    name: "slept",
+    to: undefined,
+    restore: false,
+  });
+  await node.deploy("slept", program("", "", "1"));
+  expect(await node.ask("slept/a")).toBe("1");
+  await node.deploy("slept", `${list("holds")} export const migrations = [];`);
+  expect(await node.ask("slept/a")).toBe('["Emma"]');
+});

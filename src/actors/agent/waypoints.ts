@@ -1,6 +1,7 @@
 /**
  * A migration, a drop or a rename is written for the data of the version that it is deployed over. That version becomes a waypoint:
- * an actor that has slept through it is upgraded to it first, and so ends like one that was awake.
+ * an actor that has slept through it is upgraded to it first, and so ends like one that was awake. So does a version that a rollback
+ * has led to.
  */
 import { maxOf } from "../../base/collections/long-lists.ts";
 import type { AgentRevision } from "./agent-revision.ts";
@@ -23,9 +24,11 @@ export function waypointsAfter(
   const endsKeep = manifest.upgrade.keep?.some(
     (name) => next.manifest.upgrade.keep?.includes(name) !== true,
   );
+  // An actor that has slept through a rollback makes it first, which puts aside the data that the new code lacks too.
+  const newestId = maxOf(rolledBack, id);
   const isWaypoint =
-    migrations !== undefined && (hasMore("lineage") || hasMore("migrations") || endsKeep === true);
-  return isWaypoint ? [...waypoints, [id, maxOf(rolledBack, id)]] : before.waypoints;
+    hasMore("lineage") || hasMore("migrations") || endsKeep === true || newestId > id;
+  return isWaypoint && migrations !== undefined ? [...waypoints, [id, newestId]] : before.waypoints;
 }
 
 /** Returns the ids of the revisions that an actor of the revision `from` passes, in their order. */

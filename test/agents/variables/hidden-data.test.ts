@@ -159,3 +159,42 @@ test("an unwritten variable with an equal value does not stand in for a renamed 
     }),
   ).rejects.toThrow("can't be undone");
 });
+
+test("a variable that comes back takes the edits of its unwritten parts, and keeps assigned ones", async () => {
+  const version = (n: number) =>
+    agent(
+      `const policy = { limit: ${n}, chosen: ${n}, fixed: { max: ${n} }, inner: { used: 0, max: ${n} }, picks: { one: ${n}, other: ${n} } };`,
+      "policy.chosen = policy.picks.one = 500; policy.inner.used++",
+      "policy",
+    );
+  let actor = await upgrade(await changed(version(500)), agent("", "", "0"), { isRollback: true });
+  actor = await upgrade(actor, agent("", "", "1"));
+  for (const n of [500, 600, 700]) {
+    actor = await upgrade(actor, version(n));
+    expect([actor.report!.lost, shown(actor)]).toEqual([
+      [],
+      {
+        limit: n,
+        chosen: 500,
+        fixed: { max: n },
+        inner: { used: 1, max: n },
+        picks: { one: 500, other: n },
+      },
+    ]);
+  }
+});
+
+test("an object that comes back stays the one that its closures have", async () => {
+  const makers = `export function make() { const own = { n: 0, add: () => own.n++ }; return own; }
+    export function wrap() { const inner = { n: 0 }; return { inner, add: () => inner.n++ }; }`;
+  const version = agent(
+    `${makers} const a = make(), b = wrap();`,
+    "a.add(); b.add()",
+    "[a.n, b.inner.n]",
+  );
+  const back = await upgrade(await changed(version), agent(makers, "", "[make, wrap]"), {
+    isRollback: true,
+  });
+  expect(back.report!.lost).toEqual([]);
+  expect(shown(await upgrade(back, version), "go")).toEqual([2, 2]);
+});

@@ -49,6 +49,7 @@ import { select, type Selection } from "./selection.ts";
 import type { Sides } from "./sides.ts";
 import { carryTimers, type TimerRequest } from "./timers.ts";
 import { carryTombstones } from "./tombstones.ts";
+import { unpark } from "./unparking.ts";
 import { rootsOf, Variables } from "./variables.ts";
 import { answerCalls } from "./workbench.ts";
 import { Writes } from "./writes.ts";
@@ -187,7 +188,7 @@ function build(
   refuseNewKeyMethods(sides, manifests);
   if (hasData()) refusePassedIds(sides, manifests, isMigrating);
   copier.finish();
-  variables.takeParked();
+  unpark(sides, parts, variables.returning);
   for (const ref of manifests.random) oldView.restore(writes.numberOf(ref)!, false);
   for (const { number, root } of variables.all)
     if (number !== undefined && names.isKept(root.key)) oldView.restore(number, false);

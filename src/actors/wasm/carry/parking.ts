@@ -2,6 +2,7 @@
  * Keeps the variables that the code of a rollback lacks, for a later version. They are in the map `parked` of the runtime, where
  * earlier releases have them too. A stand-in takes the place of a missing class or function, and is parked under its name.
  */
+import * as z from "zod";
 import { isField, type VariableChanges } from "../../agent/lineage.ts";
 import { AUTHOR } from "../heap/heap.ts";
 import { own, type Word } from "./builder.ts";
@@ -15,8 +16,33 @@ export interface Parked {
   readonly id: string;
   readonly name: string;
   readonly value: Held;
-  /** The number of first items, or the ids of the slots, that no handler had written. */
-  readonly unwritten: number | readonly string[];
+  readonly unwritten: Unwritten;
+}
+
+/** The parts of a first object that no handler had written. */
+export interface Unwritten {
+  /** The number of first items, or the ids of the slots. */
+  readonly parts: number | readonly string[];
+  /** The same for the first objects with data in its other slots, by the ids of these. */
+  readonly inner: readonly (readonly [id: string, Unwritten])[];
+}
+
+export const ALL_WRITTEN: Unwritten = { parts: 0, inner: [] };
+
+const unwrittenSchema: z.ZodType<Unwritten> = z.lazy(() =>
+  z.object({
+    parts: z.union([z.int().nonnegative(), z.array(z.string())]),
+    inner: z.array(z.tuple([z.string(), unwrittenSchema])),
+  }),
+);
+
+/** Earlier releases park no such text, and it comes from the actor's memory. */
+function parseUnwritten(text: string): Unwritten {
+  try {
+    return unwrittenSchema.parse(JSON.parse(text));
+  } catch {
+    return ALL_WRITTEN;
+  }
 }
 
 const PARKED = "variables/program.ts:parked";
@@ -35,7 +61,7 @@ export function parkedIn(actor: Objects): Parked[] {
       id: `${file}:${name}`,
       name,
       value,
-      unwritten: /^\d+$/.test(unwritten) ? Number(unwritten) : unwritten.split("\0"),
+      unwritten: parseUnwritten(unwritten),
     };
   });
 }
@@ -61,21 +87,16 @@ export class Parking {
     this.#made = made;
   }
 
-  park(
-    { id, name }: Pick<Parked, "id" | "name">,
-    value: Word,
-    unwritten: Parked["unwritten"] = 0,
-  ): void {
+  park({ id, name }: Pick<Parked, "id" | "name">, value: Word, unwritten = ALL_WRITTEN): void {
     const { builder, next } = this.#sides;
     const map = own(next.objects.cellValue(runtimeCell(next.objects, PARKED)!));
-    const parts = typeof unwritten === "number" ? String(unwritten) : unwritten.join("\0");
     const file = id.slice(0, -name.length - 1);
     builder.run(
       PARK,
       map,
       builder.string(file),
       builder.string(name),
-      builder.string(parts),
+      builder.string(JSON.stringify(unwritten)),
       value,
     );
   }

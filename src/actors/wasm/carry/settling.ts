@@ -159,7 +159,14 @@ export class Settling {
       const id = idOf(slot);
       return slot.name === "" || (slot.kind !== "field" && slot.kind !== "entry")
         ? own(slot.value)
-        : builder.hold(this.adopt(slot.value, before?.get(id)?.value, firsts.get(id)?.value, uses));
+        : builder.hold(
+            this.adopt(
+              slot.value,
+              was === first ? WHOLE : before?.get(id)?.value,
+              firsts.get(id)?.value,
+              uses,
+            ),
+          );
     });
     const hasHead = first.items.every((item, i) => this.#isEqual(now.items[i], item));
     const items = now.items.map((item, i) =>

@@ -1,19 +1,16 @@
 /** Lists the author's variables of an actor, and says what becomes of those that the new code lacks. */
 import { AUTHOR } from "../heap/heap.ts";
 import { CLASS, PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
-import { own } from "./builder.ts";
-import { type Held, idOf, isEmpty, type Item, type Ref, slotsById } from "./items.ts";
+import { type Held, isEmpty, type Item, type Ref, slotsById } from "./items.ts";
 import type { Binding, MigrationParts } from "./migrations.ts";
 import { failUndoing, isOwn, keysOf, type Names } from "./names.ts";
 import type { Objects } from "./objects.ts";
 import { type Parked, parkedIn } from "./parking.ts";
 import type { Place, Root } from "./places.ts";
 import type { TopVariable } from "./scopes.ts";
-import { Settling, WHOLE } from "./settling.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
-import { deletedIds } from "./tombstones.ts";
-import { HEAD } from "./writes.ts";
+import { unwrittenOf } from "./unparking.ts";
 
 export interface OldVariable {
   readonly id: string;
@@ -32,8 +29,6 @@ export interface OldVariable {
 
 /** The export with the migrations, which holds no data. */
 const MIGRATIONS = "migrations";
-/** Begins the id of a slot that a handler has removed, among those of `Parked.unwritten`. */
-const REMOVED = "-";
 
 /** Returns the actor's variables in groups. An object that several have belongs to the earliest group. */
 export function rootsOf(actor: Objects, names: Names): Root[][] {
@@ -100,68 +95,12 @@ export class Variables {
     }
   }
 
-  /** Gives the variables that are back from a rollback their values. What no handler had written takes the new code's. */
-  takeParked(): void {
-    const { next, builder, actor, report, names } = this.#sides;
-    const { copier, replacements } = this.#parts;
-    const back = this.all.filter(
+  /** The parked variables that the new code has again. */
+  get returning(): OldVariable[] {
+    const { names } = this.#sides;
+    return this.all.filter(
       (one) => one.parked && one.successor && !one.isCode && !names.isDropped(one.root.key),
     );
-    for (const { value, successor, parked, wholePlace, root } of back) {
-      const fresh = next.objects.cellValue(successor!.cell);
-      const { unwritten } = parked!;
-      if (
-        typeof value === "number" &&
-        typeof fresh === "number" &&
-        actor.formOf(value) === next.objects.formOf(fresh)
-      ) {
-        const first = next.objects.read(fresh);
-        const { items, slots } = first;
-        const present = slotsById(actor.read(value));
-        const skipped = typeof unwritten === "number" ? unwritten : 0;
-        const newer = slots.filter(
-          (slot) => typeof unwritten !== "number" && unwritten.includes(idOf(slot)),
-        );
-        const gained = slots.filter(
-          (slot) =>
-            typeof unwritten !== "number" &&
-            slot.name !== "" &&
-            !present.has(idOf(slot)) &&
-            !unwritten.includes(REMOVED + idOf(slot)),
-        );
-        const arrivals = {
-          first,
-          head: skipped > 0 ? items : [],
-          skipped,
-          gained,
-          fresh: new Map(newer.map((slot) => [idOf(slot), slot])),
-        };
-        replacements.arrivals.set(value, arrivals);
-      }
-      builder.store(builder.slotOfCell(own(successor!.cell)), copier.word(value, wholePlace));
-      report.kept.add(root.key);
-    }
-    copier.finish();
-    if (back.length === 0) return;
-    const inPlace = back.filter(({ parked }) => parked!.unwritten !== 0);
-    const tops = new Set(inPlace.map(({ value }) => copier.made.get(value as number)));
-    const settling = new Settling(this.#sides, copier, (ref) => tops.has(own(ref)));
-    const uses = settling.usesFrom(
-      next.objects.scopes
-        .variables()
-        .filter(isOwn)
-        .map(({ cell }) => cell),
-    );
-    for (const { successor } of back) {
-      const { cell } = successor!;
-      const value = settling.adopt(
-        settling.live.cellValue(cell),
-        WHOLE,
-        next.objects.cellValue(cell),
-        uses,
-      );
-      builder.store(builder.slotOfCell(own(cell)), value);
-    }
   }
 
   /** Reports the variables. Parks those with data that the new code lacks, or refuses. */
@@ -222,7 +161,7 @@ export class Variables {
             binding === undefined
               ? copier.word(old.value, old.wholePlace)
               : builder.load(builder.slotOfCell(binding.cell!));
-          copier.parking.park(old, value, parked?.unwritten ?? this.#unwrittenOf(old));
+          copier.parking.park(old, value, parked?.unwritten ?? unwrittenOf(this.#sides, old));
         }
       }
     }
@@ -263,30 +202,6 @@ export class Variables {
       );
     });
     return fitting.length > 1 ? undefined : (fitting[0]?.[1] ?? "");
-  }
-
-  #unwrittenOf({ value, number }: OldVariable): Parked["unwritten"] {
-    const { writes, actor } = this.#sides;
-    const inner =
-      typeof value === "number" && !writes.changes.has(number!) && !writes.assigned.has(number!)
-        ? writes.numberOf(value)
-        : undefined;
-    if (inner === undefined) return 0;
-    const change = writes.changes.get(inner);
-    const { was = actor.read(value as number), written = new Set(), hasHead = true } = change ?? {};
-    const isClean = (held: Held | undefined): boolean =>
-      typeof held !== "number" || !writes.dirty.has(writes.numberOf(held) ?? -1);
-    const [now, assigned] = [change?.now ?? was, new Set(writes.assigned.get(inner))];
-    if (was.items.length > 0)
-      return hasHead && !assigned.has(HEAD) && now.items.slice(0, was.items.length).every(isClean)
-        ? was.items.length
-        : 0;
-    const present = slotsById(now);
-    const removed = deletedIds(actor, was, now);
-    const unwritten = [...present].flatMap(([id, slot]) =>
-      written.has(id) || assigned.has(id) || slot.name === "" || !isClean(slot.value) ? [] : id,
-    );
-    return [...unwritten, ...removed.map((id) => REMOVED + id)];
   }
 
   /** Fails a rollback if an undone rename could give data to the wrong variable, or to none. */

@@ -246,7 +246,7 @@ class Assignment:
                 # The fix that follows a rollback has the newest name, with or without the line that renames it.
                 file, name = (old.first_file, old.first_name or key) if self._is_rollback else (old.file, key)
                 parked[key] = variable = Variable(file, name.rpartition(":")[2], {key: old.base}, key)
-                variable.remember({}, self._base.content)
+                variable.remember({}, self._base.content_to_keep)
                 initial.parked.append(variable)
             elif key in changed and self._values[key] is not ABSENT and old.has_data(self._values[key], self._base, merge.moved):
                 if self._values[key] is old.base and shapes[type(old.base)].is_definition:

@@ -66,6 +66,22 @@ class Base:
     def content(self, value: Any) -> list[Any]:
         return self._changed.get(id(value)) or self._copies.get(id(value)) or content_of(value)
 
+    def content_to_keep(self, value: Any) -> list[Any]:
+        """Like `content`, but each unwritten number is the object that the value has. The next export compares by identity."""
+        if not self.has_changed(value) or shapes[type(value)].kind < OBJECT:
+            return self.content(value)
+        (attributes, items), (now, now_items) = split(self.content(value)), split(content_of(value))
+
+        def kept(first: dict[Any, Any], present: dict[Any, Any]) -> list[Any]:
+            pairs = ((one, present.get(key, one)) for key, one in first.items())
+            return [held if self.is_unwritten(held, one) else one for one, held in pairs]
+
+        if shapes[type(value)].kind == MAPPING:
+            items = [*entries_of(items), *kept(entries_of(items), entries_of(now_items))]
+        elif shapes[type(value)].kind == SEQUENCE:
+            items = kept(dict(enumerate(items)), dict(enumerate(now_items[: len(items)])))
+        return [len(attributes), *attributes, *kept(attributes, now), *items]
+
     def replace(self, value: Any, content: list[Any]) -> None:
         self._changed[id(value)] = content
 
