@@ -11,6 +11,9 @@ import type { Sides } from "./sides.ts";
 import { type UnusedCell, UnusedCells } from "./unused-cells.ts";
 import { packageOf } from "../upgrade-check/known-caches.ts";
 
+/** The compiler adds this variable to a function that the top level calls. It may be undefined in a closure that is carried. */
+const TOP_LEVEL_FLAG = /^\u01c3t\d+$/;
+
 export class Closures {
   readonly unused: UnusedCells;
   readonly #sides: Sides;
@@ -51,7 +54,9 @@ export class Closures {
           pairs.code.renamedCell(item.bytecode, bytecode, code.identifiers[i]!));
       const slot = stored.find(({ name }) => name === old);
       const top = typeof captured === "string" ? undefined : this.#topCell(captured.id);
-      const cell = top === undefined ? slot && cellFor(slot) : own(top);
+      const found = top === undefined ? slot && cellFor(slot) : own(top);
+      const cell =
+        found ?? (TOP_LEVEL_FLAG.test(code.identifiers[i]!) ? builder.cell() : undefined);
       const name =
         typeof captured === "string" ? code.identifiers[i]! : withoutNumber(captured.identifier);
       if (cell === undefined)

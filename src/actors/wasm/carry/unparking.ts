@@ -9,7 +9,6 @@ import type { MigrationParts } from "./migrations.ts";
 import { isOwn } from "./names.ts";
 import type { Objects } from "./objects.ts";
 import { ALL_WRITTEN, type Unwritten } from "./parking.ts";
-import { upFrom } from "./places.ts";
 import { Settling, WHOLE } from "./settling.ts";
 import type { Sides } from "./sides.ts";
 import { deletedIds } from "./tombstones.ts";
@@ -22,15 +21,12 @@ const REMOVED = "-";
 const DEPTH_MAX = 16;
 
 /** Called when a rollback parks a variable. */
-export function unwrittenOf({ writes, actor }: Sides, { value, number }: OldVariable): Unwritten {
-  const withAssignments = new Set<Held>();
-  for (const one of writes.assigned.keys()) {
-    withAssignments.add(writes.refOf(one));
-    for (const { holder } of upFrom(writes.placeOf(one))) withAssignments.add(holder ?? 0);
-  }
-  const isClean = (held: Held): boolean =>
-    typeof held !== "number" ||
-    !(writes.dirty.has(writes.numberOf(held) ?? -1) || withAssignments.has(held));
+export function unwrittenOf(sides: Sides, { value, number }: OldVariable): Unwritten {
+  const { writes, actor } = sides;
+  if (typeof value !== "number" || writes.changes.has(number!) || writes.assigned.has(number!))
+    return ALL_WRITTEN;
+  const withData = leadingToData(sides, value);
+  const isClean = (held: Held): boolean => typeof held !== "number" || !withData.has(held);
   const seen = new Set<Held>();
   const of = (held: Held, depth: number): Unwritten => {
     if (typeof held !== "number" || seen.has(held) || depth > DEPTH_MAX) return ALL_WRITTEN;
@@ -59,7 +55,23 @@ export function unwrittenOf({ writes, actor }: Sides, { value, number }: OldVari
       ),
     };
   };
-  return writes.changes.has(number!) || writes.assigned.has(number!) ? ALL_WRITTEN : of(value, 0);
+  return of(value, 0);
+}
+
+/** Returns the first objects in a value from which a write can be reached. A closure counts, because a new one would lack the data. */
+function leadingToData({ actor, writes }: Sides, value: Ref): Set<Ref> {
+  const ofVariables = new Set(actor.scopes.variables().map(({ cell }) => cell));
+  const parents = new Map<Ref, Ref[]>([[value, []]]);
+  const found = new Set<Ref>();
+  for (const ref of parents.keys()) {
+    const number = writes.numberOf(ref);
+    if (number === undefined) continue;
+    if (writes.dirty.has(number) || writes.assigned.has(number)) found.add(ref);
+    for (const child of refsOf(actor.read(ref)))
+      if (!ofVariables.has(child)) parents.getOrInsert(child, []).push(ref);
+  }
+  for (const ref of found) for (const parent of parents.get(ref)!) found.add(parent);
+  return found;
 }
 
 const isPlain = (objects: Objects, held: Held): boolean =>
