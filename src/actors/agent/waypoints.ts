@@ -1,13 +1,15 @@
 /**
  * A migration, a drop or a rename is written for the data of the version that it is deployed over. That version becomes a waypoint:
- * an actor that has slept through it is upgraded to it first, and so ends like one that was awake. So does a version that a rollback
- * has led to.
+ * an actor that has slept through it is upgraded to it first, and so ends like one that was awake.
  */
 import { maxOf } from "../../base/collections/long-lists.ts";
 import type { AgentRevision } from "./agent-revision.ts";
 
-/** Actors of the revisions up to `newestId` pass the revision `id`. The two differ if a rollback has led to the waypoint. */
-export type Waypoint = readonly [id: number, newestId: number];
+/**
+ * Actors of the revisions up to `newestId` pass the revision `id`. The two differ if a rollback has led to the waypoint. One that
+ * exists only for that reason is a fallback: a sleeper takes it if the new code lacks its data, which the rollback then parks.
+ */
+export type Waypoint = readonly [id: number, newestId: number, isFallback?: true];
 
 type Next = Pick<AgentRevision, "manifest" | "lineage" | "migrations">;
 
@@ -24,16 +26,20 @@ export function waypointsAfter(
   const endsKeep = manifest.upgrade.keep?.some(
     (name) => next.manifest.upgrade.keep?.includes(name) !== true,
   );
-  // An actor that has slept through a rollback makes it first, which puts aside the data that the new code lacks too.
   const newestId = maxOf(rolledBack, id);
-  const isWaypoint =
-    hasMore("lineage") || hasMore("migrations") || endsKeep === true || newestId > id;
-  return isWaypoint && migrations !== undefined ? [...waypoints, [id, newestId]] : before.waypoints;
+  if (migrations === undefined) return before.waypoints;
+  if (hasMore("lineage") || hasMore("migrations") || endsKeep === true)
+    return [...waypoints, [id, newestId]];
+  return newestId > id ? [...waypoints, [id, newestId, true]] : before.waypoints;
 }
 
 /** Returns the ids of the revisions that an actor of the revision `from` passes, in their order. */
 export function waypointsFrom(from: number, to: AgentRevision): number[] {
-  return (to.waypoints ?? []).flatMap(([id, newestId]) =>
-    from <= newestId && from !== id ? id : [],
+  return (to.waypoints ?? []).flatMap(([id, newestId, isOptional]) =>
+    from <= newestId && (isOptional ? from > id : from !== id) ? id : [],
   );
+}
+
+export function isFallback(id: number, { waypoints = [] }: AgentRevision): boolean {
+  return waypoints.every((one) => one[0] !== id || one[2] === true);
 }

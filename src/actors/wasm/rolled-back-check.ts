@@ -18,7 +18,7 @@ export interface RolledBackFindings extends Pick<VariablesReport, "lost" | "note
 }
 
 const UNCHECKED =
-  "was rolled back, and the new code can't be compared with it, as after a migration. Make sure that the new code reads the data that it has written";
+  "was rolled back, and the new code can't be compared with it, as after a migration. Make sure that the new code can read the data of that version";
 
 /** `ids` has the actor's `rolledBackFrom`. */
 export function checkRolledBack(

@@ -11,7 +11,7 @@ import {
   passesTimers,
   wayBetween,
 } from "../agent/agent-revision.ts";
-import { waypointsFrom } from "../agent/waypoints.ts";
+import { isFallback, waypointsFrom } from "../agent/waypoints.ts";
 import type { VariablesReport } from "../contract/upgrades.ts";
 import type { Actor } from "../partition/state/actor.ts";
 import type { UpgradeFailure, UpgradeRequest } from "../partition/turns/turn-batch.ts";
@@ -52,6 +52,7 @@ export function lastStepOf(
   for (const id of waypointsFrom(actor.revision.id, to)) {
     const [{ source }, waypoint] = [step, ports.findRevision(id)];
     if (waypoint === undefined || !isBetween(source.revision, waypoint, to)) continue;
+    if (isFallback(id, to) && copyAt(source, to, step.request, ports) !== undefined) continue;
     const there = copyAt(source, waypoint, step.request, ports);
     const lostTimers =
       there?.copy.blockedTimers?.size ??

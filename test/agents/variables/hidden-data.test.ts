@@ -200,3 +200,67 @@ test("an object that comes back stays the one that its closures have", async () 
   expect([back.report!.lost, again.report!.lost]).toEqual([[], []]);
   expect(shown(again, "go")).toEqual([2, 2, 2]);
 });
+
+test.for([
+  ["const q = { m: N, u: 0 }, p = { q };", "q.u++", "[p.q === q, q]", [true, { m: 700, u: 1 }]],
+  [
+    "const p = { plans: { free: { m: 5 } }, m: N, cur: null };",
+    "p.cur = p.plans.free",
+    "[p.cur === p.plans.free, p.m]",
+    [true, 700],
+  ],
+  [
+    "class B { u = 0; m = N; } const p = { b: new B() };",
+    "p.b.u++",
+    "[p.b instanceof B, p.b]",
+    [true, { u: 1, m: 700 }],
+  ],
+  [
+    "class B { #u = 0; m = N; add() { return ++this.#u; } } const b = new B();",
+    "b.add()",
+    "[b.m, b.add() > 1]",
+    [700, true],
+  ],
+  [
+    "const p = { m: N, i: { m: 700, u: 0 } };",
+    "p.i.u++; held.push(hold(p.i))",
+    "[held[0]() === p.i, p.i]",
+    [true, { m: 700, u: 1 }],
+  ],
+  [
+    "const p = { i: { m: 5, u: 0 } };",
+    "p.i.u++; Object.freeze(p.i)",
+    "[Object.isFrozen(p.i), p.i.u]",
+    [true, 1],
+  ],
+  [
+    "const s = new Set([N, 1, 2]), k = {}, o = new Map([[k, 1]]);",
+    "s.add(3); s.delete(1); o.set(0, 2)",
+    "[s, o.size]",
+    [[700, 2, 3], 2],
+  ],
+  [
+    "const a = [N], b = [N], c = N > 500 ? [N] : [];",
+    "a.push(1); b[0] = 600; c.push(1)",
+    "[a, b, c]",
+    [[700, 1], [600], [700, 1]],
+  ],
+] as const)(
+  "a variable that comes back keeps its aliases and takes edits: %s",
+  async ([top, change, view, expected]) => {
+    const both = "export const held = []; export function hold(one) { return () => one; }";
+    const version = (n: number) => agent(both + top.replaceAll(/\bN\b/g, String(n)), change, view);
+    let actor = await upgrade(await changed(version(500)), agent(both, "", "[held, hold]"), {
+      isRollback: true,
+    });
+    for (const n of [600, 700]) {
+      actor = await upgrade(
+        actor,
+        version(n),
+        n === 700 && top.includes("b = [N]") ? { keep: ["b"] } : {},
+      );
+      expect(actor.report!.lost).toEqual([]);
+    }
+    expect(shown(actor)).toEqual(expected);
+  },
+);

@@ -277,7 +277,6 @@ export class Copier {
       skipped = 0,
       gained = [],
       removed = [],
-      fresh,
     } = this.#parts.arrivals.get(ref) ?? {};
     if (first === undefined) this.#noteFields(item, place);
     for (const [i, held] of head.entries()) builder.defineItem(shell, i, own(held));
@@ -288,15 +287,11 @@ export class Copier {
         this.word(item.items[i]!, placeIn(place, ref, i)),
       );
     const keyOf = this.instances.keysFor(ref, item, shell, place);
-    const replaced =
-      fresh && new Map([...fresh].map(([id, slot]) => [slotsById(item).get(id), slot]));
     for (const slot of item.slots) {
       if (removed.some((id) => slotsById(item).get(id) === slot)) continue;
       const inner = placeIn(place, ref, slot);
-      const newer = replaced?.get(slot);
       const key = slot.kind === "field" ? keyOf(slot, inner) : slot;
-      if (newer !== undefined) this.putFresh(shell, newer, first!);
-      else if (
+      if (
         key !== undefined &&
         !(slot.name === "length" && slot.flags === 0 && item.id === CLASS.array)
       )

@@ -49,7 +49,7 @@ import { select, type Selection } from "./selection.ts";
 import type { Sides } from "./sides.ts";
 import { carryTimers, type TimerRequest } from "./timers.ts";
 import { carryTombstones } from "./tombstones.ts";
-import { unpark } from "./unparking.ts";
+import { Unparking } from "./unparking.ts";
 import { rootsOf, Variables } from "./variables.ts";
 import { answerCalls } from "./workbench.ts";
 import { Writes } from "./writes.ts";
@@ -172,6 +172,7 @@ function build(
   const parts = partsOf(request, sides);
   const { placer, copier, oldView, manifests, losses } = parts;
   const variables = new Variables(sides, parts, roots);
+  const unparking = new Unparking(sides, copier, variables.returning);
   const migrations = new Migrations(sides, parts, variables.all);
   answerCalls(instance, (args) =>
     builder.boxed(migrations.answer(args.map((at) => builder.load(at)))),
@@ -188,7 +189,7 @@ function build(
   refuseNewKeyMethods(sides, manifests);
   if (hasData()) refusePassedIds(sides, manifests, isMigrating);
   copier.finish();
-  unpark(sides, parts, variables.returning);
+  unparking.run();
   for (const ref of manifests.random) oldView.restore(writes.numberOf(ref)!, false);
   for (const { number, root } of variables.all)
     if (number !== undefined && names.isKept(root.key)) oldView.restore(number, false);

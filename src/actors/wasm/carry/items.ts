@@ -7,6 +7,9 @@ export const IS_CELL = 1;
 export const IS_SYMBOL = 2;
 export const MARKS = 4;
 
+/** The classes of the objects whose content can be merged. */
+export const CONTAINERS: readonly number[] = [CLASS.object, CLASS.array, CLASS.map, CLASS.set];
+
 /** Stand in for the id of a class. A cell is a variable that closures have captured. */
 export const CELL = -1;
 export const SYMBOL = -2;

@@ -2,7 +2,6 @@
  * Keeps the variables that the code of a rollback lacks, for a later version. They are in the map `parked` of the runtime, where
  * earlier releases have them too. A stand-in takes the place of a missing class or function, and is parked under its name.
  */
-import * as z from "zod";
 import { isField, type VariableChanges } from "../../agent/lineage.ts";
 import { AUTHOR } from "../heap/heap.ts";
 import { own, type Word } from "./builder.ts";
@@ -10,39 +9,14 @@ import type { Held, Ref } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import type { TopVariable } from "./scopes.ts";
 import { runtimeCell, type Sides } from "./sides.ts";
+import { parseUnwritten, type Unwritten } from "./unwritten.ts";
 
 export interface Parked {
   /** Has the file and the name. */
   readonly id: string;
   readonly name: string;
   readonly value: Held;
-  readonly unwritten: Unwritten;
-}
-
-/** The parts of a first object that no handler had written. */
-export interface Unwritten {
-  /** The number of first items, or the ids of the slots. */
-  readonly parts: number | readonly string[];
-  /** The same for the first objects with data in its other slots, by the ids of these. */
-  readonly inner: readonly (readonly [id: string, Unwritten])[];
-}
-
-export const ALL_WRITTEN: Unwritten = { parts: 0, inner: [] };
-
-const unwrittenSchema: z.ZodType<Unwritten> = z.lazy(() =>
-  z.object({
-    parts: z.union([z.int().nonnegative(), z.array(z.string())]),
-    inner: z.array(z.tuple([z.string(), unwrittenSchema])),
-  }),
-);
-
-/** Earlier releases park no such text, and it comes from the actor's memory. */
-function parseUnwritten(text: string): Unwritten {
-  try {
-    return unwrittenSchema.parse(JSON.parse(text));
-  } catch {
-    return ALL_WRITTEN;
-  }
+  readonly unwritten: Unwritten | undefined;
 }
 
 const PARKED = "variables/program.ts:parked";
@@ -87,7 +61,7 @@ export class Parking {
     this.#made = made;
   }
 
-  park({ id, name }: Pick<Parked, "id" | "name">, value: Word, unwritten = ALL_WRITTEN): void {
+  park({ id, name }: Pick<Parked, "id" | "name">, value: Word, unwritten?: Unwritten): void {
     const { builder, next } = this.#sides;
     const map = own(next.objects.cellValue(runtimeCell(next.objects, PARKED)!));
     const file = id.slice(0, -name.length - 1);
@@ -96,7 +70,7 @@ export class Parking {
       map,
       builder.string(file),
       builder.string(name),
-      builder.string(JSON.stringify(unwritten)),
+      builder.string(JSON.stringify(unwritten ?? null)),
       value,
     );
   }

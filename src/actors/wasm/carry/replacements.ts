@@ -23,8 +23,6 @@ export interface Arrivals {
   readonly gained: readonly Slot[];
   /** The ids of the slots that still have a method of the old first value, which the new one lacks. */
   readonly removed?: readonly string[];
-  /** Replace the slots with these ids. */
-  readonly fresh?: ReadonlyMap<string, Slot>;
 }
 
 export class Replacements {

@@ -7,10 +7,10 @@ import { setMark } from "../heap/write-marks.ts";
 import { own, type Word } from "./builder.ts";
 import type { Copier } from "./copier.ts";
 import {
+  CONTAINERS,
   type Held,
   idOf,
   type Item,
-  type Plain,
   type Ref,
   refsOf,
   type Slot,
@@ -22,11 +22,6 @@ import { replaceHead, type Withheld } from "./old-view.ts";
 import type { Sides } from "./sides.ts";
 import { removeSlot, setItems } from "./slot-changes.ts";
 import { HEAD } from "./writes.ts";
-
-/** Stands for an old first value that had all fields of the new one, so that the value gains none. */
-export const WHOLE: Plain = { tag: 0, low: 0, at: 0 };
-
-const CONTAINERS: readonly number[] = [CLASS.object, CLASS.array, CLASS.map, CLASS.set];
 
 export class Settling {
   readonly #sides: Sides;
@@ -131,11 +126,7 @@ export class Settling {
     this.#fill(
       fresh,
       item,
-      was === WHOLE
-        ? first
-        : typeof was === "number"
-          ? this.#sides.first.objects.read(was)
-          : undefined,
+      typeof was === "number" ? this.#sides.first.objects.read(was) : undefined,
       first,
       uses,
       now === fresh,
@@ -159,14 +150,7 @@ export class Settling {
       const id = idOf(slot);
       return slot.name === "" || (slot.kind !== "field" && slot.kind !== "entry")
         ? own(slot.value)
-        : builder.hold(
-            this.adopt(
-              slot.value,
-              was === first ? WHOLE : before?.get(id)?.value,
-              firsts.get(id)?.value,
-              uses,
-            ),
-          );
+        : builder.hold(this.adopt(slot.value, before?.get(id)?.value, firsts.get(id)?.value, uses));
     });
     const hasHead = first.items.every((item, i) => this.#isEqual(now.items[i], item));
     const items = now.items.map((item, i) =>

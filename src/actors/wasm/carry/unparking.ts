@@ -1,176 +1,172 @@
 /**
- * Gives a variable that a rollback has parked to the code that has it again. The first values of the code that wrote it are gone by
- * then. So the rollback notes which parts no handler has written, and these take the new code's values.
+ * Gives the variables that a rollback has parked to the code that has them again. A parked object of the top level becomes the new
+ * first value in its place, which gets the written parts. So the other parts have the edits, and all references lead to one object.
  */
+import { CLASS, IS_EXTENSIBLE } from "../heap/quickjs-layout.ts";
 import { setMark } from "../heap/write-marks.ts";
 import { own } from "./builder.ts";
-import { type Held, idOf, type Ref, refsOf, slotsById } from "./items.ts";
-import type { MigrationParts } from "./migrations.ts";
-import { isOwn } from "./names.ts";
-import type { Objects } from "./objects.ts";
-import { ALL_WRITTEN, type Unwritten } from "./parking.ts";
-import { Settling, WHOLE } from "./settling.ts";
+import type { Copier } from "./copier.ts";
+import { type Held, type Ref, slotAddressOf, slotsById } from "./items.ts";
+import { Objects } from "./objects.ts";
+import { type Place, placeIn } from "./places.ts";
 import type { Sides } from "./sides.ts";
-import { deletedIds } from "./tombstones.ts";
+import { removeSlot, setItems } from "./slot-changes.ts";
+import { DEPTH_MAX, isMergeable, type Unwritten } from "./unwritten.ts";
 import type { OldVariable } from "./variables.ts";
-import { HEAD } from "./writes.ts";
 
-/** Begins the id of a slot that a handler has removed, among those of `Unwritten.parts`. */
-const REMOVED = "-";
-/** Deeper objects with data count as written as a whole. */
-const DEPTH_MAX = 16;
-
-/** Called when a rollback parks a variable. */
-export function unwrittenOf(sides: Sides, { value, number }: OldVariable): Unwritten {
-  const { writes, actor } = sides;
-  if (typeof value !== "number" || writes.changes.has(number!) || writes.assigned.has(number!))
-    return ALL_WRITTEN;
-  const withData = leadingToData(sides, value);
-  const isClean = (held: Held): boolean => typeof held !== "number" || !withData.has(held);
-  const seen = new Set<Held>();
-  const of = (held: Held, depth: number): Unwritten => {
-    if (typeof held !== "number" || seen.has(held) || depth > DEPTH_MAX) return ALL_WRITTEN;
-    const first = writes.numberOf(held);
-    if (first === undefined) return ALL_WRITTEN;
-    seen.add(held);
-    const change = writes.changes.get(first);
-    const { was = actor.read(held), written = new Set(), hasHead = true } = change ?? {};
-    const [now, assigned] = [change?.now ?? was, new Set(writes.assigned.get(first))];
-    const { length } = was.items;
-    if (length > 0) {
-      const isHeadClean =
-        hasHead && !assigned.has(HEAD) && now.items.slice(0, length).every(isClean);
-      return { parts: isHeadClean ? length : 0, inner: [] };
-    }
-    const untouched = [...slotsById(now)].filter(
-      ([id, { name }]) => !written.has(id) && !assigned.has(id) && name !== "",
-    );
-    const removed = deletedIds(actor, was, now).map((id) => REMOVED + id);
-    return {
-      parts: [...untouched.flatMap(([id, slot]) => (isClean(slot.value) ? id : [])), ...removed],
-      inner: untouched.flatMap(([id, slot]) =>
-        isClean(slot.value) || !isPlain(actor, slot.value)
-          ? []
-          : [[id, of(slot.value, depth + 1)] as const],
-      ),
-    };
-  };
-  return of(value, 0);
-}
-
-/** Returns the first objects in a value from which a write can be reached. A closure counts, because a new one would lack the data. */
-function leadingToData({ actor, writes }: Sides, value: Ref): Set<Ref> {
-  const ofVariables = new Set(actor.scopes.variables().map(({ cell }) => cell));
-  const parents = new Map<Ref, Ref[]>([[value, []]]);
-  const found = new Set<Ref>();
-  for (const ref of parents.keys()) {
-    const number = writes.numberOf(ref);
-    if (number === undefined) continue;
-    if (writes.dirty.has(number) || writes.assigned.has(number)) found.add(ref);
-    for (const child of refsOf(actor.read(ref)))
-      if (!ofVariables.has(child)) parents.getOrInsert(child, []).push(ref);
-  }
-  for (const ref of found) for (const parent of parents.get(ref)!) found.add(parent);
-  return found;
-}
-
-const isPlain = (objects: Objects, held: Held): boolean =>
-  typeof held === "number" && objects.originOf(held) === undefined;
-
-/** A parked object with the new first value in its place, and the ids of the slots that handlers have written. */
-interface Returning {
+/** A parked object with data, and the new first value that takes its place. */
+interface Merge {
   readonly ref: Ref;
   readonly fresh: Ref;
-  readonly written: readonly string[];
+  readonly place: Place;
+  readonly unwritten: Unwritten;
+  /** The ids of the slots that keep the new code's values. */
+  readonly skipped: Set<string>;
 }
 
-export function unpark(sides: Sides, parts: MigrationParts, back: readonly OldVariable[]): void {
-  const { next, builder, report } = sides;
-  const { copier } = parts;
-  const returning = back.flatMap(({ value, successor, parked }) =>
-    letEditsArrive(sides, parts, value, next.objects.cellValue(successor!.cell), parked!.unwritten),
-  );
-  for (const { value, successor, wholePlace, root } of back) {
-    builder.store(builder.slotOfCell(own(successor!.cell)), copier.word(value, wholePlace));
-    report.kept.add(root.key);
+export class Unparking {
+  readonly #sides: Sides;
+  readonly #copier: Copier;
+  readonly #variables: readonly OldVariable[];
+  readonly #merges: Merge[] = [];
+  /** The new first values that stand for an object of the actor. */
+  readonly #taken = new Set<Ref>();
+  readonly #tried = new Set<Ref>();
+
+  /** Called before anything is copied, because other variables may reference the parked objects. */
+  constructor(sides: Sides, copier: Copier, variables: readonly OldVariable[]) {
+    this.#sides = sides;
+    this.#copier = copier;
+    this.#variables = variables;
+    if (variables.length === 0) return;
+    const { first, next, pairs } = sides;
+    for (const number of first.index.refs.keys()) this.#taken.add(pairs.of(number));
+    for (const { value, successor, parked, wholePlace } of variables)
+      if (parked!.unwritten !== undefined)
+        this.#pair(value, next.objects.cellValue(successor!.cell), parked!.unwritten, wholePlace);
   }
-  copier.finish();
-  if (back.length === 0) return;
-  // The content moves into the new first values, so that later edits arrive too.
-  const captured = capturedIn(sides, back);
-  const movable = new Set(
-    returning.flatMap(({ ref }) => (captured.has(ref) ? [] : copier.made.get(ref))),
-  );
-  const settling = new Settling(sides, copier, (ref) => movable.has(own(ref)));
-  const cells = next.objects.scopes
-    .variables()
-    .filter(isOwn)
-    .map(({ cell }) => cell);
-  const uses = settling.usesFrom(cells);
-  for (const { successor } of back) {
-    const { cell } = successor!;
-    const value = settling.adopt(
-      settling.live.cellValue(cell),
-      WHOLE,
-      next.objects.cellValue(cell),
-      uses,
+
+  run(): void {
+    const { next, builder, report } = this.#sides;
+    for (const { value, successor, wholePlace, root } of this.#variables) {
+      const [slot, word] = [
+        builder.slotOfCell(own(successor!.cell)),
+        this.#copier.word(value, wholePlace),
+      ];
+      if (typeof value !== "number" || builder.load(slot) !== word) builder.store(slot, word);
+      report.kept.add(root.key);
+    }
+    for (const merge of this.#merges) this.#write(merge);
+    this.#copier.finish();
+    if (this.#merges.length === 0) return;
+    // A written value may equal the new first one.
+    const live = new Objects(builder.bytes, next.program);
+    for (const { ref, fresh, skipped, unwritten } of this.#merges) {
+      const [parked, now] = [slotsById(this.#sides.actor.read(ref)), live.read(fresh)];
+      for (const [id, { at }] of slotsById(now))
+        if (parked.has(id) && !skipped.has(id)) setMark(builder.bytes, at, false);
+      for (const item of unwritten.head === null ? now.items : [])
+        setMark(builder.bytes, slotAddressOf(item), false);
+    }
+  }
+
+  /** Whether a new first value can stand for a parked object. */
+  #fits(ref: Held | undefined, fresh: Held | undefined): boolean {
+    const { actor, next, writes, names } = this.#sides;
+    if (!isMergeable(actor, ref) || !isMergeable(next.objects, fresh)) return false;
+    const isFree =
+      writes.numberOf(ref) === undefined && !this.#copier.made.has(ref) && !this.#taken.has(fresh);
+    const name = actor.classOf(actor.prototypeOf(ref)).name;
+    return (
+      isFree &&
+      actor.classId(ref) === next.objects.classId(fresh) &&
+      [name, names.renamed(name)].includes(
+        next.objects.classOf(next.objects.prototypeOf(fresh)).name,
+      )
     );
-    builder.store(builder.slotOfCell(own(cell)), value);
   }
-  // A written value may equal the new first one.
-  for (const { fresh, written } of returning) {
-    const slots = slotsById(settling.live.read(fresh));
-    for (const id of written) if (slots.has(id)) setMark(builder.bytes, slots.get(id)!.at, false);
+
+  #take(ref: Ref, fresh: Ref): void {
+    this.#copier.made.set(ref, own(fresh));
+    this.#taken.add(fresh);
   }
-}
 
-function letEditsArrive(
-  sides: Sides,
-  parts: MigrationParts,
-  ref: Held | undefined,
-  fresh: Held | undefined,
-  { parts: unwritten, inner }: Unwritten,
-): Returning[] {
-  const { actor, next } = sides;
-  if (typeof ref !== "number" || typeof fresh !== "number") return [];
-  if (actor.formOf(ref) !== next.objects.formOf(fresh)) return [];
-  const first = next.objects.read(fresh);
-  const present = slotsById(actor.read(ref));
-  const [skipped, ids] =
-    typeof unwritten === "number" ? [unwritten, undefined] : [0, new Set(unwritten)];
-  const newer = first.slots.filter((slot) => ids?.has(idOf(slot)));
-  const gained = first.slots.filter(
-    (slot) =>
-      slot.name !== "" && !present.has(idOf(slot)) && ids?.has(REMOVED + idOf(slot)) === false,
-  );
-  parts.replacements.arrivals.set(ref, {
-    first,
-    head: skipped > 0 ? first.items : [],
-    skipped,
-    gained,
-    fresh: new Map(newer.map((slot) => [idOf(slot), slot])),
-  });
-  if (unwritten === 0) return [];
-  const nested = new Map(inner);
-  const written =
-    ids === undefined ? [] : [...present.keys()].filter((id) => !ids.has(id) && !nested.has(id));
-  return [
-    { ref, fresh, written },
-    ...inner.flatMap(([id, one]) =>
-      letEditsArrive(sides, parts, present.get(id)?.value, slotsById(first).get(id)?.value, one),
-    ),
-  ];
-}
+  /** Returns false if the object has to be copied. */
+  #pair(
+    held: Held | undefined,
+    freshHeld: Held | undefined,
+    unwritten: Unwritten,
+    place: Place,
+  ): boolean {
+    const { actor, next } = this.#sides;
+    if (!this.#fits(held, freshHeld)) return false;
+    const [ref, fresh] = [held as Ref, freshHeld as Ref];
+    const [item, first] = [actor.read(ref), next.objects.read(fresh)];
+    if ((item.bits & first.bits & IS_EXTENSIBLE) === 0) return false;
+    this.#take(ref, fresh);
+    const [slots, firsts, skipped] = [slotsById(item), slotsById(first), new Set(unwritten.slots)];
+    this.#merges.push({ ref, fresh, place, unwritten, skipped });
+    for (const [id, inner] of unwritten.inner) {
+      const slot = slots.get(id);
+      if (this.#pair(slot?.value, firsts.get(id)?.value, inner, placeIn(place, ref, slot)))
+        skipped.add(id);
+    }
+    for (const id of unwritten.slots) this.#pairEqual(slots.get(id)?.value, firsts.get(id)?.value);
+    for (const [i, one] of item.items.slice(0, unwritten.head ?? 0).entries())
+      this.#pairEqual(one, first.items[i]);
+    return true;
+  }
 
-/** Returns the parked objects that parked closures reach. These would keep the object whose content has moved. */
-function capturedIn({ actor, writes }: Sides, back: readonly OldVariable[]): Set<Ref> {
-  const reach = (refs: Iterable<Ref>): Set<Ref> => {
-    const all = new Set(refs);
-    for (const ref of all)
-      for (const child of refsOf(actor.read(ref)))
-        if (writes.numberOf(child) === undefined) all.add(child);
-    return all;
-  };
-  const parked = reach(back.flatMap(({ value }) => (typeof value === "number" ? value : [])));
-  return reach(parked.values().filter((ref) => actor.isCode(ref)));
+  /** Pairs the objects without data that the edit has not changed. A stored reference to another one gets a copy with the old values. */
+  #pairEqual(held: Held | undefined, freshHeld: Held | undefined, depth = 0): boolean {
+    const { actor, next } = this.#sides;
+    if (typeof held !== "number" || typeof freshHeld !== "number")
+      return (
+        typeof held === "object" &&
+        typeof freshHeld === "object" &&
+        actor.show(held) === next.objects.show(freshHeld)
+      );
+    if (
+      this.#copier.made.get(held) === own(freshHeld) ||
+      (actor.isCode(held) && next.objects.isCode(freshHeld))
+    )
+      return true;
+    if (depth > DEPTH_MAX || this.#tried.has(held) || !this.#fits(held, freshHeld)) return false;
+    this.#tried.add(held);
+    const [item, first] = [actor.read(held), next.objects.read(freshHeld)];
+    const results = [
+      item.slots.length === first.slots.length && item.items.length === first.items.length,
+      ...[...slotsById(item)].map(([id, { value }]) =>
+        this.#pairEqual(value, slotsById(first).get(id)?.value, depth + 1),
+      ),
+      ...item.items.map((one, i) => this.#pairEqual(one, first.items[i], depth + 1)),
+    ];
+    const isEqual = !results.includes(false);
+    if (isEqual) this.#take(held, freshHeld);
+    return isEqual;
+  }
+
+  #write({ ref, fresh, place, unwritten, skipped }: Merge): void {
+    const { actor, next, builder } = this.#sides;
+    const [item, first, target] = [actor.read(ref), next.objects.read(fresh), own(fresh)];
+    const deleted = new Set(unwritten.deleted);
+    // An entry whose key is an object has another id in each memory, so the parked one counts as written.
+    for (const [id, slot] of slotsById(first))
+      if (deleted.has(id) || (slot.kind === "entry" && typeof slot.key === "number"))
+        removeSlot(builder, target, slot);
+    if (item.id === CLASS.array) {
+      const from = unwritten.head ?? 0;
+      const items = item.items
+        .slice(from)
+        .map((one, i) => builder.hold(this.#copier.word(one, placeIn(place, ref, from + i))));
+      setItems(builder, target, first, unwritten.head === null ? 0 : first.items.length, items);
+    }
+    const keyOf = this.#copier.instances.keysFor(ref, item, target, place);
+    for (const [id, slot] of slotsById(item)) {
+      if (skipped.has(id) || (item.id === CLASS.array && slot.name === "length")) continue;
+      const inner = placeIn(place, ref, slot);
+      const key = slot.kind === "field" ? keyOf(slot, inner) : slot;
+      if (key !== undefined) this.#copier.put(target, item, key, inner);
+    }
+  }
 }

@@ -10,7 +10,7 @@ import type { Place, Root } from "./places.ts";
 import type { TopVariable } from "./scopes.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
-import { unwrittenOf } from "./unparking.ts";
+import { unwrittenOf } from "./unwritten.ts";
 
 export interface OldVariable {
   readonly id: string;
@@ -105,7 +105,7 @@ export class Variables {
 
   /** Reports the variables. Parks those with data that the new code lacks, or refuses. */
   settle(bindings: readonly Binding[]): void {
-    const { report, names, next, builder, writes } = this.#sides;
+    const { report, names, next, writes } = this.#sides;
     const { placer, copier } = this.#parts;
     const keys = keysOf(next.objects.scopes.variables().filter(isOwn));
     const used = new Map(
@@ -156,13 +156,7 @@ export class Variables {
             detail: "",
             newName: this.#newNameOf(old, keys),
           });
-        else {
-          const value =
-            binding === undefined
-              ? copier.word(old.value, old.wholePlace)
-              : builder.load(builder.slotOfCell(binding.cell!));
-          copier.parking.park(old, value, parked?.unwritten ?? unwrittenOf(this.#sides, old));
-        }
+        else this.#park(old, binding);
       }
     }
     copier.finish();
@@ -173,6 +167,19 @@ export class Variables {
     for (const variable of added)
       if (!bound.has(variable) && variable.name !== "exports")
         report.added.add(keys.get(variable)!);
+  }
+
+  #park(old: OldVariable, binding: Binding | undefined): void {
+    const { builder } = this.#sides;
+    const { copier } = this.#parts;
+    const { value, number, parked, wholePlace } = old;
+    // A migration may have changed any part.
+    if (binding !== undefined)
+      copier.parking.park(old, builder.load(builder.slotOfCell(binding.cell!)));
+    else {
+      const unwritten = parked ? parked.unwritten : unwrittenOf(this.#sides, value, number!);
+      copier.parking.park(old, copier.word(value, wholePlace), unwritten);
+    }
   }
 
   /** Whether the new code has a new variable that is no function, sets a field with the variable's name, or assigns a new field. */
