@@ -9,7 +9,7 @@ import type { AgentRevision } from "./agent-revision.ts";
  * Actors of the revisions up to `newestId` pass the revision `id`. The two differ if a rollback has led to the waypoint. One that
  * exists only for that reason is a fallback: a sleeper takes it if the new code lacks its data, which the rollback then parks.
  */
-export type Waypoint = readonly [id: number, newestId: number, isFallback?: true];
+export type Waypoint = readonly [id: number, newestId: number, fallback?: true];
 
 type Next = Pick<AgentRevision, "manifest" | "lineage" | "migrations">;
 
@@ -35,11 +35,12 @@ export function waypointsAfter(
 
 /** Returns the ids of the revisions that an actor of the revision `from` passes, in their order. */
 export function waypointsFrom(from: number, to: AgentRevision): number[] {
-  return (to.waypoints ?? []).flatMap(([id, newestId, isOptional]) =>
-    from <= newestId && (isOptional ? from > id : from !== id) ? id : [],
+  return (to.waypoints ?? []).flatMap(([id, newestId, fallback]) =>
+    from <= newestId && (fallback ? from > id : from !== id) ? id : [],
   );
 }
 
+/** Takes one of the ids from `waypointsFrom`. */
 export function isFallback(id: number, { waypoints = [] }: AgentRevision): boolean {
   return waypoints.every((one) => one[0] !== id || one[2] === true);
 }

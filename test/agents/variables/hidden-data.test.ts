@@ -240,6 +240,31 @@ test.for([
     [[700, 2, 3], 2],
   ],
   [
+    "const k = { x: 1 }, y = Symbol(), T = { a: { m: 5 }, b: N }, q = new Map(), p = { [y]: 0 };",
+    "q.set(k, 7); p[y] = T.a",
+    "[q.get(k), p[y] === T.a, T.b]",
+    [7, true, 700],
+  ],
+  [
+    "const s = new Set([1, 2]), p = { a: 1, b: N };",
+    "s.delete(1); s.add(1); delete p.a; p.a = 5",
+    "[s, Object.entries(p)]",
+    [
+      [2, 1],
+      [
+        ["b", 700],
+        ["a", 5],
+      ],
+    ],
+  ],
+  ["const p = { u: 0, id: Math.random() };", "p.u = p.id", "p.u === p.id", true],
+  [
+    "const p = { i: { u: 0 }, j: { x: 1 } }, get = hold(p.i);",
+    "p.i.u = 1; Object.seal(p); Object.freeze(p.j)",
+    "[get() === p.i, p.i.u, Object.isSealed(p), Object.isFrozen(p.j)]",
+    [true, 1, true, true],
+  ],
+  [
     "const a = [N], b = [N], c = N > 500 ? [N] : [];",
     "a.push(1); b[0] = 600; c.push(1)",
     "[a, b, c]",
@@ -264,3 +289,14 @@ test.for([
     expect(shown(actor)).toEqual(expected);
   },
 );
+
+test("the manifest renames and drops the parts of a variable that comes back", async () => {
+  const version = (b: string) =>
+    agent(`const p = { a: { u: 0 }, ${b} list: [] };`, "p.a.u = 5; p.list.push(1)", "p");
+  const back = await upgrade(await changed(version("")), agent("", "", "0"), { isRollback: true });
+  const fixed = await upgrade(back, version("b: { u: 0 },"), {
+    renames: [rename("p.a", "p.b")],
+    drop: ["p.list"],
+  });
+  expect(shown(fixed)).toEqual({ a: { u: 0 }, b: { u: 5 }, list: [] });
+});

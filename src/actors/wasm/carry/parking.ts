@@ -9,14 +9,14 @@ import type { Held, Ref } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import type { TopVariable } from "./scopes.ts";
 import { runtimeCell, type Sides } from "./sides.ts";
-import { parseUnwritten, type Unwritten } from "./unwritten.ts";
+import { type ParkedParts, parseUnwritten } from "./unwritten.ts";
 
 export interface Parked {
   /** Has the file and the name. */
   readonly id: string;
   readonly name: string;
   readonly value: Held;
-  readonly unwritten: Unwritten | undefined;
+  readonly unwritten: ParkedParts;
 }
 
 const PARKED = "variables/program.ts:parked";
@@ -61,7 +61,7 @@ export class Parking {
     this.#made = made;
   }
 
-  park({ id, name }: Pick<Parked, "id" | "name">, value: Word, unwritten?: Unwritten): void {
+  park({ id, name }: Pick<Parked, "id" | "name">, value: Word, unwritten?: ParkedParts): void {
     const { builder, next } = this.#sides;
     const map = own(next.objects.cellValue(runtimeCell(next.objects, PARKED)!));
     const file = id.slice(0, -name.length - 1);

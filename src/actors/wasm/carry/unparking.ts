@@ -1,17 +1,25 @@
 /**
- * Gives the variables that a rollback has parked to the code that has them again. A parked object of the top level becomes the new
- * first value in its place, which gets the written parts. So the other parts have the edits, and all references lead to one object.
+ * Gives the variables that a rollback has parked to the code that has them again. The new first value replaces a parked object of the
+ * top level, and receives its written parts. So the other parts have the edits, and all references lead to one object.
  */
 import { CLASS, IS_EXTENSIBLE } from "../heap/quickjs-layout.ts";
 import { setMark } from "../heap/write-marks.ts";
-import { own } from "./builder.ts";
+import { failUpgrade, own } from "./builder.ts";
 import type { Copier } from "./copier.ts";
-import { type Held, type Ref, slotAddressOf, slotsById } from "./items.ts";
+import {
+  hasObjectKey,
+  type Held,
+  isOrdered,
+  type Ref,
+  slotAddressOf,
+  slotsById,
+  SYMBOL,
+} from "./items.ts";
 import { Objects } from "./objects.ts";
-import { type Place, placeIn } from "./places.ts";
+import { pathOf, type Place, placeIn } from "./places.ts";
 import type { Sides } from "./sides.ts";
 import { removeSlot, setItems } from "./slot-changes.ts";
-import { DEPTH_MAX, isMergeable, type Unwritten } from "./unwritten.ts";
+import { CONSTANT, DEPTH_MAX, isMergeable, type Unwritten } from "./unwritten.ts";
 import type { OldVariable } from "./variables.ts";
 
 /** A parked object with data, and the new first value that takes its place. */
@@ -37,13 +45,18 @@ export class Unparking {
   constructor(sides: Sides, copier: Copier, variables: readonly OldVariable[]) {
     this.#sides = sides;
     this.#copier = copier;
-    this.#variables = variables;
+    this.#variables = variables.filter(({ parked }) => parked!.unwritten !== CONSTANT);
     if (variables.length === 0) return;
     const { first, next, pairs } = sides;
     for (const number of first.index.refs.keys()) this.#taken.add(pairs.of(number));
-    for (const { value, successor, parked, wholePlace } of variables)
-      if (parked!.unwritten !== undefined)
-        this.#pair(value, next.objects.cellValue(successor!.cell), parked!.unwritten, wholePlace);
+    const freshOf = ({ successor }: OldVariable): Held => next.objects.cellValue(successor!.cell);
+    for (const one of variables) {
+      const { unwritten } = one.parked!;
+      if (typeof unwritten === "object")
+        this.#pair(one.value, freshOf(one), unwritten, one.wholePlace);
+    }
+    for (const one of variables)
+      if (one.parked!.unwritten === CONSTANT) this.#pairEqual(one.value, freshOf(one));
   }
 
   run(): void {
@@ -59,7 +72,7 @@ export class Unparking {
     for (const merge of this.#merges) this.#write(merge);
     this.#copier.finish();
     if (this.#merges.length === 0) return;
-    // A written value may equal the new first one.
+    // Marks the written slots as assigned, because their values may equal the new first ones.
     const live = new Objects(builder.bytes, next.program);
     for (const { ref, fresh, skipped, unwritten } of this.#merges) {
       const [parked, now] = [slotsById(this.#sides.actor.read(ref)), live.read(fresh)];
@@ -72,17 +85,23 @@ export class Unparking {
 
   /** Whether a new first value can stand for a parked object. */
   #fits(ref: Held | undefined, fresh: Held | undefined): boolean {
-    const { actor, next, writes, names } = this.#sides;
+    const { actor, next, names } = this.#sides;
     if (!isMergeable(actor, ref) || !isMergeable(next.objects, fresh)) return false;
-    const isFree =
-      writes.numberOf(ref) === undefined && !this.#copier.made.has(ref) && !this.#taken.has(fresh);
     const name = actor.classOf(actor.prototypeOf(ref)).name;
     return (
-      isFree &&
+      this.#isFree(ref, fresh) &&
       actor.classId(ref) === next.objects.classId(fresh) &&
       [name, names.renamed(name)].includes(
         next.objects.classOf(next.objects.prototypeOf(fresh)).name,
       )
+    );
+  }
+
+  #isFree(ref: Ref, fresh: Ref): boolean {
+    return (
+      this.#sides.writes.numberOf(ref) === undefined &&
+      !this.#copier.made.has(ref) &&
+      !this.#taken.has(fresh)
     );
   }
 
@@ -91,30 +110,38 @@ export class Unparking {
     this.#taken.add(fresh);
   }
 
-  /** Returns false if the object has to be copied. */
+  /** Lets a new first value replace a parked object, and does the same for the objects in it. Returns false if the object has to be copied. */
   #pair(
     held: Held | undefined,
     freshHeld: Held | undefined,
     unwritten: Unwritten,
     place: Place,
   ): boolean {
-    const { actor, next } = this.#sides;
+    const { actor, next, names } = this.#sides;
     if (!this.#fits(held, freshHeld)) return false;
     const [ref, fresh] = [held as Ref, freshHeld as Ref];
     const [item, first] = [actor.read(ref), next.objects.read(fresh)];
-    if ((item.bits & first.bits & IS_EXTENSIBLE) === 0) return false;
-    this.#take(ref, fresh);
-    const [slots, firsts, skipped] = [slotsById(item), slotsById(first), new Set(unwritten.slots)];
-    this.#merges.push({ ref, fresh, place, unwritten, skipped });
+    const [slots, firsts, paired] = [slotsById(item), slotsById(first), [] as string[]];
+    const isMerged = (first.bits & IS_EXTENSIBLE) !== 0;
+    const skipped = new Set<string>();
+    if (isMerged) {
+      this.#take(ref, fresh);
+      this.#merges.push({ ref, fresh, place, unwritten, skipped });
+    }
     for (const [id, inner] of unwritten.inner) {
       const slot = slots.get(id);
-      if (this.#pair(slot?.value, firsts.get(id)?.value, inner, placeIn(place, ref, slot)))
-        skipped.add(id);
+      // The manifest may rename or drop the slot.
+      if (slot === undefined || names.mentions(slot.name)) continue;
+      if (this.#pair(slot.value, firsts.get(id)?.value, inner, placeIn(place, ref, slot)))
+        paired.push(id);
     }
+    // Freezing or sealing has changed each slot.
+    if ((item.bits & IS_EXTENSIBLE) !== 0)
+      for (const id of [...unwritten.slots, ...paired]) skipped.add(id);
     for (const id of unwritten.slots) this.#pairEqual(slots.get(id)?.value, firsts.get(id)?.value);
     for (const [i, one] of item.items.slice(0, unwritten.head ?? 0).entries())
       this.#pairEqual(one, first.items[i]);
-    return true;
+    return isMerged;
   }
 
   /** Pairs the objects without data that the edit has not changed. A stored reference to another one gets a copy with the old values. */
@@ -131,6 +158,10 @@ export class Unparking {
       (actor.isCode(held) && next.objects.isCode(freshHeld))
     )
       return true;
+    if (actor.classId(held) === SYMBOL && next.objects.classId(freshHeld) === SYMBOL) {
+      if (this.#isFree(held, freshHeld)) this.#take(held, freshHeld);
+      return true;
+    }
     if (depth > DEPTH_MAX || this.#tried.has(held) || !this.#fits(held, freshHeld)) return false;
     this.#tried.add(held);
     const [item, first] = [actor.read(held), next.objects.read(freshHeld)];
@@ -152,21 +183,32 @@ export class Unparking {
     const deleted = new Set(unwritten.deleted);
     // An entry whose key is an object has another id in each memory, so the parked one counts as written.
     for (const [id, slot] of slotsById(first))
-      if (deleted.has(id) || (slot.kind === "entry" && typeof slot.key === "number"))
-        removeSlot(builder, target, slot);
+      if (deleted.has(id) || hasObjectKey(slot)) removeSlot(builder, target, slot);
+    const refuse = (at: Place): never =>
+      failUpgrade(
+        `${pathOf(at)} has data, but is read-only in the new code. Convert it in a migration`,
+      );
     if (item.id === CLASS.array) {
       const from = unwritten.head ?? 0;
       const items = item.items
         .slice(from)
         .map((one, i) => builder.hold(this.#copier.word(one, placeIn(place, ref, from + i))));
-      setItems(builder, target, first, unwritten.head === null ? 0 : first.items.length, items);
+      if (
+        !setItems(builder, target, first, unwritten.head === null ? 0 : first.items.length, items)
+      )
+        refuse(place);
     }
     const keyOf = this.#copier.instances.keysFor(ref, item, target, place);
+    const inOrder = new Set(unwritten.inOrder);
     for (const [id, slot] of slotsById(item)) {
+      const [present, inner] = [slotsById(first).get(id), placeIn(place, ref, slot)];
+      const isMoved = isOrdered(item, slot) && !inOrder.has(id) && present !== undefined;
+      if (isMoved) removeSlot(builder, target, present);
+      if (skipped.has(id) && isMoved) this.#copier.putFresh(target, present, first);
       if (skipped.has(id) || (item.id === CLASS.array && slot.name === "length")) continue;
-      const inner = placeIn(place, ref, slot);
       const key = slot.kind === "field" ? keyOf(slot, inner) : slot;
-      if (key !== undefined) this.#copier.put(target, item, key, inner);
+      if (key !== undefined && !this.#copier.put(target, item, key, inner)) refuse(inner);
     }
+    if ((item.bits & IS_EXTENSIBLE) === 0) this.#copier.instances.lock(target, item);
   }
 }

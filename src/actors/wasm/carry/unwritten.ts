@@ -4,10 +4,21 @@
  */
 import * as z from "zod";
 import { AUTHOR } from "../heap/heap.ts";
-import { CONTAINERS, type Held, type Ref, refsOf, slotsById } from "./items.ts";
+import { outlineOf } from "../heap/program-outline.ts";
+import {
+  CONTAINERS,
+  hasObjectKey,
+  type Held,
+  isOrdered,
+  type Item,
+  type Ref,
+  refsOf,
+  slotsById,
+} from "./items.ts";
 import type { Objects } from "./objects.ts";
 import type { Sides } from "./sides.ts";
 import { deletedIds } from "./tombstones.ts";
+import type { OldVariable } from "./variables.ts";
 import { HEAD } from "./writes.ts";
 
 /** Deeper objects count as written. */
@@ -23,7 +34,13 @@ export interface Unwritten {
   readonly deleted: readonly string[];
   /** The number of first items. Null unless handlers have only appended. */
   readonly head: number | null;
+  /** The ids of the ordered slots that are still in their first order. Handlers have added or moved the others. */
+  readonly inOrder: readonly string[];
 }
+
+/** Marks a variable without data. It is parked only so that stored references find its objects again. */
+export const CONSTANT = "constant";
+export type ParkedParts = Unwritten | typeof CONSTANT | undefined;
 
 const schema: z.ZodType<Unwritten> = z.lazy(() =>
   z.object({
@@ -31,13 +48,14 @@ const schema: z.ZodType<Unwritten> = z.lazy(() =>
     inner: z.array(z.tuple([z.string(), schema])),
     deleted: z.array(z.string()),
     head: z.int().nonnegative().nullable(),
+    inOrder: z.array(z.string()),
   }),
 );
 
 /** Returns undefined for an invalid text, so that the whole variable counts as written. Earlier releases park none. */
-export function parseUnwritten(text: string): Unwritten | undefined {
+export function parseUnwritten(text: string): ParkedParts {
   try {
-    return schema.parse(JSON.parse(text));
+    return schema.or(z.literal(CONSTANT)).parse(JSON.parse(text));
   } catch {
     return undefined;
   }
@@ -52,10 +70,22 @@ export function isMergeable(objects: Objects, held: Held | undefined): held is R
   );
 }
 
-/** Takes the value of a variable and the number of its cell. Returns undefined if all of it counts as written. */
-export function unwrittenOf(sides: Sides, value: Held, cell: number): Unwritten | undefined {
-  const { writes, actor } = sides;
-  if (typeof value !== "number" || writes.changes.has(cell) || writes.assigned.has(cell))
+/** Takes a variable that is not parked yet. Returns undefined if all of it counts as written. */
+export function unwrittenOf(
+  sides: Sides,
+  { value, number: cell, root, name }: OldVariable,
+): Unwritten | undefined {
+  const { writes, actor, first } = sides;
+  // A later version would draw other random numbers.
+  const isRandom = outlineOf(first.program)
+    .chance.get(root.variable!.file.path)
+    ?.some(([of]) => of === name);
+  if (
+    typeof value !== "number" ||
+    isRandom ||
+    writes.changes.has(cell!) ||
+    writes.assigned.has(cell!)
+  )
     return undefined;
   const withData = leadingToData(sides, value);
   const isClean = (held: Held): boolean => typeof held !== "number" || !withData.has(held);
@@ -69,7 +99,9 @@ export function unwrittenOf(sides: Sides, value: Held, cell: number): Unwritten 
     const { was = actor.read(ref), written = new Set(), hasHead = true } = change ?? {};
     const [now, assigned] = [change?.now ?? was, new Set(writes.assigned.get(number))];
     const { length } = was.items;
-    const unwritten = [...slotsById(now)].filter(([id]) => !written.has(id) && !assigned.has(id));
+    const unwritten = [...slotsById(now)].filter(
+      ([id, slot]) => !written.has(id) && !assigned.has(id) && !hasObjectKey(slot),
+    );
     return {
       slots: unwritten.flatMap(([id, slot]) => (isClean(slot.value) ? id : [])),
       inner: unwritten.flatMap(([id, slot]) => {
@@ -79,9 +111,25 @@ export function unwrittenOf(sides: Sides, value: Held, cell: number): Unwritten 
       deleted: deletedIds(actor, was, now),
       head:
         hasHead && !assigned.has(HEAD) && now.items.slice(0, length).every(isClean) ? length : null,
+      inOrder: idsInOrder(was, now),
     };
   };
   return describe(value, 0);
+}
+
+/** An entry whose key is an object has another id in each memory, so it can't stay in its place. */
+function idsInOrder(was: Item, now: Item): string[] {
+  const positions = new Map([...slotsById(was).keys()].map((id, at) => [id, at]));
+  const ids: string[] = [];
+  let last = -1;
+  for (const [id, slot] of slotsById(now)) {
+    if (!isOrdered(now, slot)) continue;
+    const at = positions.get(id) ?? -1;
+    if (at <= last || hasObjectKey(slot)) break;
+    ids.push(id);
+    last = at;
+  }
+  return ids;
 }
 
 /** Returns the first objects in a value from which a write can be reached. A closure counts, because a new one would lack the data. */
@@ -92,7 +140,8 @@ function leadingToData({ actor, writes }: Sides, value: Ref): Set<Ref> {
   for (const ref of parents.keys()) {
     const number = writes.numberOf(ref);
     if (number === undefined) continue;
-    if (writes.dirty.has(number) || writes.assigned.has(number)) found.add(ref);
+    if ([writes.dirty, writes.assigned, writes.locked].some((one) => one.has(number)))
+      found.add(ref);
     for (const child of refsOf(actor.read(ref)))
       if (!ofVariables.has(child)) parents.getOrInsert(child, []).push(ref);
   }

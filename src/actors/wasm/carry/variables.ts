@@ -10,7 +10,7 @@ import type { Place, Root } from "./places.ts";
 import type { TopVariable } from "./scopes.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
-import { unwrittenOf } from "./unwritten.ts";
+import { CONSTANT, unwrittenOf } from "./unwritten.ts";
 
 export interface OldVariable {
   readonly id: string;
@@ -160,6 +160,7 @@ export class Variables {
       }
     }
     copier.finish();
+    if (names.changes.isRollback) this.#parkConstants();
     const bound = new Set(bindings.map(({ successor }) => successor));
     for (const { old, successor, isDeleted } of bindings)
       if (old === undefined && successor !== undefined && !isDeleted)
@@ -169,15 +170,37 @@ export class Variables {
         report.added.add(keys.get(variable)!);
   }
 
+  /** Parks the variables without data whose objects were copied for stored references, unless that fails. */
+  #parkConstants(): void {
+    const { writes, report, names } = this.#sides;
+    const { copier, losses } = this.#parts;
+    const copied = new Set(
+      copier.made.keys().flatMap((ref) => {
+        const number = writes.numberOf(ref);
+        return number === undefined ? [] : [writes.placeOf(number).root.key];
+      }),
+    );
+    for (const old of this.all) {
+      const { key } = old.root;
+      if (!copied.has(key) || !report.gone.has(key) || names.isDropped(key)) continue;
+      const [count, forget] = [losses.count, copier.mark()];
+      const value = copier.word(old.value, old.wholePlace);
+      copier.finish();
+      const hasConflict = report.conflicts.delete(key);
+      if (losses.withdraw(count) !== undefined || hasConflict) forget();
+      else copier.parking.park(old, value, CONSTANT);
+    }
+  }
+
   #park(old: OldVariable, binding: Binding | undefined): void {
     const { builder } = this.#sides;
     const { copier } = this.#parts;
-    const { value, number, parked, wholePlace } = old;
+    const { value, parked, wholePlace } = old;
     // A migration may have changed any part.
     if (binding !== undefined)
       copier.parking.park(old, builder.load(builder.slotOfCell(binding.cell!)));
     else {
-      const unwritten = parked ? parked.unwritten : unwrittenOf(this.#sides, value, number!);
+      const unwritten = parked ? parked.unwritten : unwrittenOf(this.#sides, old);
       copier.parking.park(old, copier.word(value, wholePlace), unwritten);
     }
   }
