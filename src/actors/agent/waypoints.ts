@@ -40,7 +40,7 @@ export function waypointsFrom(from: number, to: AgentRevision): number[] {
   );
 }
 
-/** Takes one of the ids from `waypointsFrom`. */
+/** Whether one of the waypoints from `waypointsFrom` is only a fallback. */
 export function isFallback(id: number, { waypoints = [] }: AgentRevision): boolean {
   return waypoints.every((one) => one[0] !== id || one[2] === true);
 }

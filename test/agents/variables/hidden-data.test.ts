@@ -257,7 +257,12 @@ test.for([
       ],
     ],
   ],
-  ["const p = { u: 0, id: Math.random() };", "p.u = p.id", "p.u === p.id", true],
+  [
+    "const p = { id: Math.random(), i: { u: 0 } }, get = hold(p.i);",
+    "p.i.u = p.id",
+    "[get() === p.i, p.i.u === p.id]",
+    [true, true],
+  ],
   [
     "const p = { i: { u: 0 }, j: { x: 1 } }, get = hold(p.i);",
     "p.i.u = 1; Object.seal(p); Object.freeze(p.j)",
@@ -292,11 +297,34 @@ test.for([
 
 test("the manifest renames and drops the parts of a variable that comes back", async () => {
   const version = (b: string) =>
-    agent(`const p = { a: { u: 0 }, ${b} list: [] };`, "p.a.u = 5; p.list.push(1)", "p");
+    agent(`const p = { a: { u: 0 }, ${b} list: [] };`, "p.a.u = 5; p.list.push(1); p.x = 1", "p");
   const back = await upgrade(await changed(version("")), agent("", "", "0"), { isRollback: true });
-  const fixed = await upgrade(back, version("b: { u: 0 },"), {
+  const fixed = await upgrade(back, version("b: { u: 0 }, x: 0,"), {
     renames: [rename("p.a", "p.b")],
-    drop: ["p.list"],
+    drop: ["p.list", "p.x"],
   });
-  expect(shown(fixed)).toEqual({ a: { u: 0 }, b: { u: 5 }, list: [] });
+  expect(shown(fixed)).toEqual({ a: { u: 0 }, b: { u: 5 }, x: 0, list: [] });
+});
+
+test("a parked constant blocks no later version", async () => {
+  const both = "export const held = []; export function count() { let c = 0; return () => ++c; }";
+  const bad = agent(
+    `${both} export function f() {} const T = { a: { x: 1 }, f }, U = { next: count() };`,
+    "held.push(T.a, U)",
+    "held[1].next()",
+  );
+  const back = await upgrade(
+    await changed(bad),
+    agent(`${both} export function f() {}`, "", "[f, count, held[1].next()]"),
+    { isRollback: true },
+  );
+  shown(back);
+  const later = [
+    await upgrade(back, agent(both, "", "[count, held[1].next()][1]")),
+    await upgrade(back, bad),
+  ];
+  expect(later.map((one) => [one.report!.lost, shown(one)])).toEqual([
+    [[], 3],
+    [[], 3],
+  ]);
 });

@@ -9,7 +9,7 @@ import type { Held, Ref } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import type { TopVariable } from "./scopes.ts";
 import { runtimeCell, type Sides } from "./sides.ts";
-import { type ParkedParts, parseUnwritten } from "./unwritten.ts";
+import { CONSTANT, type ParkedParts, parseUnwritten } from "./unwritten.ts";
 
 export interface Parked {
   /** Has the file and the name. */
@@ -45,7 +45,11 @@ export function withoutRenamesToParked(changes: VariableChanges, actor: Objects)
   const { renames, isRollback } = changes;
   if (isRollback || renames.length === 0) return changes;
   const leaving = new Set(renames.map(({ from }) => from));
-  const used = new Set(parkedIn(actor).flatMap(({ id, name }) => [id, name])).difference(leaving);
+  const used = new Set(
+    parkedIn(actor).flatMap(({ id, name, unwritten }) =>
+      unwritten === CONSTANT ? [] : [id, name],
+    ),
+  ).difference(leaving);
   return { ...changes, renames: renames.filter(({ from, to }) => isField(from) || !used.has(to)) };
 }
 

@@ -2,7 +2,7 @@
  * Gives the variables that a rollback has parked to the code that has them again. The new first value replaces a parked object of the
  * top level, and receives its written parts. So the other parts have the edits, and all references lead to one object.
  */
-import { CLASS, IS_EXTENSIBLE } from "../heap/quickjs-layout.ts";
+import { CLASS, IS_EXTENSIBLE, PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
 import { setMark } from "../heap/write-marks.ts";
 import { failUpgrade, own } from "./builder.ts";
 import type { Copier } from "./copier.ts";
@@ -10,7 +10,9 @@ import {
   hasObjectKey,
   type Held,
   isOrdered,
+  type Item,
   type Ref,
+  type Slot,
   slotAddressOf,
   slotsById,
   SYMBOL,
@@ -110,7 +112,7 @@ export class Unparking {
     this.#taken.add(fresh);
   }
 
-  /** Lets a new first value replace a parked object, and does the same for the objects in it. Returns false if the object has to be copied. */
+  /** Lets a new first value replace a parked object, and does the same for the objects in it. Returns false if the object itself has to be copied. */
   #pair(
     held: Held | undefined,
     freshHeld: Held | undefined,
@@ -122,7 +124,7 @@ export class Unparking {
     const [ref, fresh] = [held as Ref, freshHeld as Ref];
     const [item, first] = [actor.read(ref), next.objects.read(fresh)];
     const [slots, firsts, paired] = [slotsById(item), slotsById(first), [] as string[]];
-    const isMerged = (first.bits & IS_EXTENSIBLE) !== 0;
+    const isMerged = isChangeable(first);
     const skipped = new Set<string>();
     if (isMerged) {
       this.#take(ref, fresh);
@@ -153,11 +155,15 @@ export class Unparking {
         typeof freshHeld === "object" &&
         actor.show(held) === next.objects.show(freshHeld)
       );
-    if (
-      this.#copier.made.get(held) === own(freshHeld) ||
-      (actor.isCode(held) && next.objects.isCode(freshHeld))
-    )
-      return true;
+    if (this.#copier.made.get(held) === own(freshHeld)) return true;
+    // A closure may have changed its own variables since the rollback.
+    if (actor.isCode(held) && next.objects.isCode(freshHeld))
+      return actor
+        .read(held)
+        .slots.every(
+          ({ kind, value }) =>
+            kind !== "cell" || this.#sides.writes.numberOf(value as Ref) !== undefined,
+        );
     if (actor.classId(held) === SYMBOL && next.objects.classId(freshHeld) === SYMBOL) {
       if (this.#isFree(held, freshHeld)) this.#take(held, freshHeld);
       return true;
@@ -166,7 +172,7 @@ export class Unparking {
     this.#tried.add(held);
     const [item, first] = [actor.read(held), next.objects.read(freshHeld)];
     const results = [
-      item.slots.length === first.slots.length && item.items.length === first.items.length,
+      shapeOf(item) === shapeOf(first),
       ...[...slotsById(item)].map(([id, { value }]) =>
         this.#pairEqual(value, slotsById(first).get(id)?.value, depth + 1),
       ),
@@ -185,9 +191,7 @@ export class Unparking {
     for (const [id, slot] of slotsById(first))
       if (deleted.has(id) || hasObjectKey(slot)) removeSlot(builder, target, slot);
     const refuse = (at: Place): never =>
-      failUpgrade(
-        `${pathOf(at)} has data, but is read-only in the new code. Convert it in a migration`,
-      );
+      failUpgrade(`${pathOf(at)} has data, but is read-only in the new code`);
     if (item.id === CLASS.array) {
       const from = unwritten.head ?? 0;
       const items = item.items
@@ -202,13 +206,28 @@ export class Unparking {
     const inOrder = new Set(unwritten.inOrder);
     for (const [id, slot] of slotsById(item)) {
       const [present, inner] = [slotsById(first).get(id), placeIn(place, ref, slot)];
-      const isMoved = isOrdered(item, slot) && !inOrder.has(id) && present !== undefined;
+      if (item.id === CLASS.array && slot.name === "length") continue;
+      const key = slot.kind === "field" && !skipped.has(id) ? keyOf(slot, inner) : slot;
+      if (key === undefined) continue;
+      const isMoved = isOrdered(item, slot) && !inOrder.has(id) && key.name === present?.name;
       if (isMoved) removeSlot(builder, target, present);
-      if (skipped.has(id) && isMoved) this.#copier.putFresh(target, present, first);
-      if (skipped.has(id) || (item.id === CLASS.array && slot.name === "length")) continue;
-      const key = slot.kind === "field" ? keyOf(slot, inner) : slot;
-      if (key !== undefined && !this.#copier.put(target, item, key, inner)) refuse(inner);
+      if (!skipped.has(id)) {
+        if (!this.#copier.put(target, item, key, inner)) refuse(inner);
+      } else if (isMoved) this.#copier.putFresh(target, present, first);
     }
     if ((item.bits & IS_EXTENSIBLE) === 0) this.#copier.instances.lock(target, item);
   }
+}
+
+function isChangeable({ id, bits, slots }: Item): boolean {
+  const isFixed = ({ kind, name, flags }: Slot): boolean =>
+    kind === "field" &&
+    (flags & PROPERTY_FLAG.configurable) === 0 &&
+    !(id === CLASS.array && name === "length");
+  return (bits & IS_EXTENSIBLE) !== 0 && !slots.some(isFixed);
+}
+
+/** Returns a text that is equal for objects that differ only in their values. */
+function shapeOf(item: Item): string {
+  return JSON.stringify([item.bits & IS_EXTENSIBLE, item.items.length, ...slotsById(item).keys()]);
 }

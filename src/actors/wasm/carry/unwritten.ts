@@ -76,19 +76,15 @@ export function unwrittenOf(
   { value, number: cell, root, name }: OldVariable,
 ): Unwritten | undefined {
   const { writes, actor, first } = sides;
-  // A later version would draw other random numbers.
+  // A later version would draw other random numbers, so all values count as written.
   const isRandom = outlineOf(first.program)
     .chance.get(root.variable!.file.path)
     ?.some(([of]) => of === name);
-  if (
-    typeof value !== "number" ||
-    isRandom ||
-    writes.changes.has(cell!) ||
-    writes.assigned.has(cell!)
-  )
+  if (typeof value !== "number" || writes.changes.has(cell!) || writes.assigned.has(cell!))
     return undefined;
   const withData = leadingToData(sides, value);
-  const isClean = (held: Held): boolean => typeof held !== "number" || !withData.has(held);
+  const isClean = (held: Held): boolean =>
+    !isRandom && (typeof held !== "number" || !withData.has(held));
   const seen = new Set<Ref>();
   const describe = (ref: Held, depth: number): Unwritten | undefined => {
     if (!isMergeable(actor, ref) || seen.has(ref) || depth > DEPTH_MAX) return undefined;

@@ -48,6 +48,8 @@ export function rootsOf(actor: Objects, names: Names): Root[][] {
 
 export class Variables {
   readonly all: OldVariable[];
+  /** The parked variables without data, which `all` lacks. */
+  readonly #constants: OldVariable[] = [];
   readonly #sides: Sides;
   readonly #parts: MigrationParts;
 
@@ -83,7 +85,7 @@ export class Variables {
     for (const one of parked) {
       const [root, successor] = [{ key: keys.get(one)!, origin: AUTHOR }, successors.get(one)];
       const isCode = parts.copier.parking.takeStandIn(one, successor);
-      this.all.push({
+      (one.unwritten === CONSTANT ? this.#constants : this.all).push({
         ...one,
         root,
         wholePlace: placeOf(root),
@@ -98,7 +100,7 @@ export class Variables {
   /** The parked variables that the new code has again. */
   get returning(): OldVariable[] {
     const { names } = this.#sides;
-    return this.all.filter(
+    return [...this.all, ...this.#constants].filter(
       (one) => one.parked && one.successor && !one.isCode && !names.isDropped(one.root.key),
     );
   }
@@ -160,7 +162,7 @@ export class Variables {
       }
     }
     copier.finish();
-    if (names.changes.isRollback) this.#parkConstants();
+    this.#parkConstants();
     const bound = new Set(bindings.map(({ successor }) => successor));
     for (const { old, successor, isDeleted } of bindings)
       if (old === undefined && successor !== undefined && !isDeleted)
@@ -170,19 +172,21 @@ export class Variables {
         report.added.add(keys.get(variable)!);
   }
 
-  /** Parks the variables without data whose objects were copied for stored references, unless that fails. */
+  /** Parks the variables without data whose objects stored references lead to. Leaves out one with a value that can't be carried. */
   #parkConstants(): void {
     const { writes, report, names } = this.#sides;
     const { copier, losses } = this.#parts;
-    const copied = new Set(
-      copier.made.keys().flatMap((ref) => {
-        const number = writes.numberOf(ref);
-        return number === undefined ? [] : [writes.placeOf(number).root.key];
-      }),
-    );
-    for (const old of this.all) {
+    const numbers = names.changes.isRollback
+      ? [...copier.made.keys()].flatMap((ref) => writes.numberOf(ref) ?? [])
+      : [];
+    const copied = new Set(numbers.map((number) => writes.placeOf(number).root.key));
+    const gone = this.all.filter(({ root }) => copied.has(root.key) && report.gone.has(root.key));
+    for (const old of [
+      ...gone,
+      ...this.#constants.filter(({ successor }) => successor === undefined),
+    ]) {
       const { key } = old.root;
-      if (!copied.has(key) || !report.gone.has(key) || names.isDropped(key)) continue;
+      if (names.isDropped(key)) continue;
       const [count, forget] = [losses.count, copier.mark()];
       const value = copier.word(old.value, old.wholePlace);
       copier.finish();
