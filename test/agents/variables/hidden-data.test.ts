@@ -328,3 +328,20 @@ test("a parked constant blocks no later version", async () => {
     [[], 3],
   ]);
 });
+
+test("a field that a handler has given its first value keeps it over a rollback to code without it", async () => {
+  const version = (first?: boolean) => {
+    const [field, member] = first === undefined ? ["", ""] : [`on: ${first}`, `on = ${first};`];
+    return agent(
+      `const a = { n: 0, ${field} }, b = { inner: { n: 0, ${field} } }; class C { n = 0; ${member} } const c = new C();`,
+      first === undefined ? "" : "a.on = b.inner.on = c.on = false",
+      first === undefined ? "[a, b, c]" : "[a.on, b.inner.on, c.on]",
+    );
+  };
+  let actor = await upgrade(await changed(version(false)), version(), { isRollback: true });
+  for (const first of [undefined, false, true]) {
+    expect(actor.report!.lost).toEqual([]);
+    actor = await upgrade(actor, version(first));
+  }
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], [false, false, false]]);
+});
