@@ -3,7 +3,7 @@
  *
  * 1. The actor does not change, and only the last step is logged. So no replay needs a waypoint.
  * 2. A waypoint that the copy can't be upgraded to with all its data and timers is left out, as it would be by an actor that was awake.
- * 3. A fallback is left out if the direct way works, because parked data takes fewer edits.
+ * 3. A fallback is left out if the direct way works, because fewer edits are applied to parked data.
  */
 import { crc32 } from "node:zlib";
 import {

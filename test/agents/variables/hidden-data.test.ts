@@ -270,6 +270,12 @@ test.for([
     [true, 1, true, true],
   ],
   [
+    'const p = Object.defineProperty({ u: 0, m: N }, "id", { value: 1 }), get = hold(p);',
+    "p.u = 1",
+    "get()",
+    { u: 1, m: 700 },
+  ],
+  [
     "const a = [N], b = [N], c = N > 500 ? [N] : [];",
     "a.push(1); b[0] = 600; c.push(1)",
     "[a, b, c]",

@@ -124,7 +124,8 @@ export class Unparking {
     const [ref, fresh] = [held as Ref, freshHeld as Ref];
     const [item, first] = [actor.read(ref), next.objects.read(fresh)];
     const [slots, firsts, paired] = [slotsById(item), slotsById(first), [] as string[]];
-    const isMerged = isChangeable(first);
+    const isLocked = (item.bits & IS_EXTENSIBLE) === 0;
+    const isMerged = acceptsWrites(first, isLocked ? [] : unwritten.slots);
     const skipped = new Set<string>();
     if (isMerged) {
       this.#take(ref, fresh);
@@ -138,8 +139,7 @@ export class Unparking {
         paired.push(id);
     }
     // Freezing or sealing has changed each slot.
-    if ((item.bits & IS_EXTENSIBLE) !== 0)
-      for (const id of [...unwritten.slots, ...paired]) skipped.add(id);
+    if (!isLocked) for (const id of [...unwritten.slots, ...paired]) skipped.add(id);
     for (const id of unwritten.slots) this.#pairEqual(slots.get(id)?.value, firsts.get(id)?.value);
     for (const [i, one] of item.items.slice(0, unwritten.head ?? 0).entries())
       this.#pairEqual(one, first.items[i]);
@@ -191,7 +191,7 @@ export class Unparking {
     for (const [id, slot] of slotsById(first))
       if (deleted.has(id) || hasObjectKey(slot)) removeSlot(builder, target, slot);
     const refuse = (at: Place): never =>
-      failUpgrade(`${pathOf(at)} has data, but is read-only in the new code`);
+      failUpgrade(`${pathOf(at)} has data, but is read-only in the new code. Make it writable`);
     if (item.id === CLASS.array) {
       const from = unwritten.head ?? 0;
       const items = item.items
@@ -219,12 +219,14 @@ export class Unparking {
   }
 }
 
-function isChangeable({ id, bits, slots }: Item): boolean {
-  const isFixed = ({ kind, name, flags }: Slot): boolean =>
+/** Whether an object accepts new slots, and writes to all slots but these. */
+function acceptsWrites(item: Item, unwritten: readonly string[]): boolean {
+  const isFixed = ([id, { kind, name, flags }]: [string, Slot]): boolean =>
     kind === "field" &&
     (flags & PROPERTY_FLAG.configurable) === 0 &&
-    !(id === CLASS.array && name === "length");
-  return (bits & IS_EXTENSIBLE) !== 0 && !slots.some(isFixed);
+    !(item.id === CLASS.array && name === "length") &&
+    !unwritten.includes(id);
+  return (item.bits & IS_EXTENSIBLE) !== 0 && !slotsById(item).entries().some(isFixed);
 }
 
 /** Returns a text that is equal for objects that differ only in their values. */

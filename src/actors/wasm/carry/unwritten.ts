@@ -76,7 +76,7 @@ export function unwrittenOf(
   { value, number: cell, root, name }: OldVariable,
 ): Unwritten | undefined {
   const { writes, actor, first } = sides;
-  // A later version would draw other random numbers, so all values count as written.
+  // A later version would draw other random numbers, so no slot takes its value.
   const isRandom = outlineOf(first.program)
     .chance.get(root.variable!.file.path)
     ?.some(([of]) => of === name);

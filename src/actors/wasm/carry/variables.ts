@@ -116,7 +116,7 @@ export class Variables {
     const assigned = new Set(
       writes.assigned.keys().map((number) => writes.placeOf(number).root.key),
     );
-    const successors = new Set(this.all.map(({ successor }) => successor));
+    const successors = this.#successors();
     const added = [...keys.keys()].filter((one) => {
       const value = next.objects.cellValue(one.cell);
       return (
@@ -172,7 +172,11 @@ export class Variables {
         report.added.add(keys.get(variable)!);
   }
 
-  /** Parks the variables without data whose objects stored references lead to. Leaves out one with a value that can't be carried. */
+  #successors(): Set<TopVariable | undefined> {
+    return new Set([...this.all, ...this.#constants].map(({ successor }) => successor));
+  }
+
+  /** Parks the constants that stored references reach. Leaves out one with a value that can't be carried. */
   #parkConstants(): void {
     const { writes, report, names } = this.#sides;
     const { copier, losses } = this.#parts;
@@ -222,7 +226,7 @@ export class Variables {
   /** Returns the only new variable whose value has the same form. "" if there is none, and undefined if there are several. */
   #newNameOf({ value }: OldVariable, keys: ReadonlyMap<TopVariable, string>): string | undefined {
     const { actor, next } = this.#sides;
-    const taken = new Set(this.all.map(({ successor }) => successor));
+    const taken = this.#successors();
     const fitting = [...keys].filter(([one]) => {
       if (one.name === MIGRATIONS) return false;
       const fresh = next.objects.cellValue(one.cell);
