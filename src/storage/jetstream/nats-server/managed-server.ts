@@ -218,7 +218,8 @@ export class ManagedNatsServer implements DiskSpace {
     this.#process = process;
     this.#supervise();
     // Does not wait for the server to be ready, so that `stop` need not wait while the server reads its data.
-    void process.ready().then(() => this.#killIfHanging(process));
+    // A server that has let a client in may hang before `ready` has seen it.
+    void Promise.race([process.ready(), acceptsClients]).then(() => this.#killIfHanging(process));
     void acceptsClients.then(() => {
       this.#options.log.warn({ port: this.port }, "restarted the node's nats-server");
     });
