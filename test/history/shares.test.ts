@@ -263,6 +263,7 @@ test("a walk goes on in the excerpt that has replaced the history ahead of it", 
 });
 
 test("a turn runs again from the excerpt that has replaced the snapshot before it", async () => {
+  await server.kill("SIGTERM");
   client.close();
   await start();
   await say(C, "note overtaken");

@@ -187,18 +187,23 @@ test("a variable that comes back takes the edits of its unwritten parts, and kee
 test("an object that comes back stays the one that its closures have", async () => {
   const makers = `export function make() { const own = { n: 0, add: () => own.n++ }; return own; }
     export function wrap() { const inner = { n: 0 }; return { inner, add: () => inner.n++ }; }
+    export function pair() { let n = 0; return { add: () => n++, get: () => n }; }
     export class Counter { n = 0; add = () => this.n++; }`;
   const version = agent(
-    `${makers} const a = make(), b = wrap(), c = new Counter();`,
-    "a.add(); b.add(); c.add()",
-    "[a.n, b.inner.n, c.n]",
+    `${makers} const a = make(), b = wrap(), c = new Counter(), d = pair();`,
+    "a.add(); b.add(); c.add(); d.add()",
+    "[a.n, b.inner.n, c.n, d.get()]",
   );
-  const back = await upgrade(await changed(version), agent(makers, "", "[make, wrap, Counter]"), {
-    isRollback: true,
-  });
+  const back = await upgrade(
+    await changed(version),
+    agent(makers, "", "[make, wrap, Counter, pair]"),
+    {
+      isRollback: true,
+    },
+  );
   const again = await upgrade(back, version);
   expect([back.report!.lost, again.report!.lost]).toEqual([[], []]);
-  expect(shown(again, "go")).toEqual([2, 2, 2]);
+  expect(shown(again, "go")).toEqual([2, 2, 2, 2]);
 });
 
 test.for([
