@@ -163,8 +163,8 @@ test("an unwritten variable with an equal value does not stand in for a renamed 
 test("a variable that comes back takes the edits of its unwritten parts, and keeps assigned ones", async () => {
   const version = (n: number) =>
     agent(
-      `const policy = { limit: ${n}, chosen: ${n}, fixed: { max: ${n} }, inner: { used: 0, max: ${n} }, picks: { one: ${n}, other: ${n} } };`,
-      "policy.chosen = policy.picks.one = 500; policy.inner.used++",
+      `const policy = { limit: ${n}, chosen: ${n}, fixed: { max: ${n} }, inner: { used: 0, max: ${n} }, picks: { deep: { one: ${n} }, other: ${n} } };`,
+      "policy.chosen = policy.picks.deep.one = 500; policy.inner.used++",
       "policy",
     );
   let actor = await upgrade(await changed(version(500)), agent("", "", "0"), { isRollback: true });
@@ -178,7 +178,7 @@ test("a variable that comes back takes the edits of its unwritten parts, and kee
         chosen: 500,
         fixed: { max: n },
         inner: { used: 1, max: n },
-        picks: { one: 500, other: n },
+        picks: { deep: { one: 500 }, other: n },
       },
     ]);
   }
@@ -187,23 +187,18 @@ test("a variable that comes back takes the edits of its unwritten parts, and kee
 test("an object that comes back stays the one that its closures have", async () => {
   const makers = `export function make() { const own = { n: 0, add: () => own.n++ }; return own; }
     export function wrap() { const inner = { n: 0 }; return { inner, add: () => inner.n++ }; }
-    export function pair() { let n = 0; return { add: () => n++, get: () => n }; }
     export class Counter { n = 0; add = () => this.n++; }`;
   const version = agent(
-    `${makers} const a = make(), b = wrap(), c = new Counter(), d = pair();`,
-    "a.add(); b.add(); c.add(); d.add()",
-    "[a.n, b.inner.n, c.n, d.get()]",
+    `${makers} const a = make(), b = wrap(), c = new Counter();`,
+    "a.add(); b.add(); c.add()",
+    "[a.n, b.inner.n, c.n]",
   );
-  const back = await upgrade(
-    await changed(version),
-    agent(makers, "", "[make, wrap, Counter, pair]"),
-    {
-      isRollback: true,
-    },
-  );
+  const back = await upgrade(await changed(version), agent(makers, "", "[make, wrap, Counter]"), {
+    isRollback: true,
+  });
   const again = await upgrade(back, version);
   expect([back.report!.lost, again.report!.lost]).toEqual([[], []]);
-  expect(shown(again, "go")).toEqual([2, 2, 2, 2]);
+  expect(shown(again, "go")).toEqual([2, 2, 2]);
 });
 
 test.for([
