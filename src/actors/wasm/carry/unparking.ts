@@ -191,7 +191,7 @@ export class Unparking {
     for (const [id, slot] of slotsById(first))
       if (deleted.has(id) || hasObjectKey(slot)) removeSlot(builder, target, slot);
     const refuse = (at: Place): never =>
-      failUpgrade(`${pathOf(at)} has data, but is read-only in the new code. Make it writable`);
+      failUpgrade(`${pathOf(at)} has data, but is read-only in the new code. Make it configurable`);
     if (item.id === CLASS.array) {
       const from = unwritten.head ?? 0;
       const items = item.items
@@ -219,7 +219,7 @@ export class Unparking {
   }
 }
 
-/** Whether an object accepts new slots, and writes to all slots but these. */
+/** Whether an object is extensible, and all its fields except the unwritten ones are configurable. */
 function acceptsWrites(item: Item, unwritten: readonly string[]): boolean {
   const isFixed = ([id, { kind, name, flags }]: [string, Slot]): boolean =>
     kind === "field" &&

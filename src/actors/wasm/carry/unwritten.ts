@@ -76,7 +76,7 @@ export function unwrittenOf(
   { value, number: cell, root, name }: OldVariable,
 ): Unwritten | undefined {
   const { writes, actor, first } = sides;
-  // A later version would draw other random numbers, so no slot takes its value.
+  // A later version would draw other random numbers, so each slot keeps its parked value.
   const isRandom = outlineOf(first.program)
     .chance.get(root.variable!.file.path)
     ?.some(([of]) => of === name);

@@ -218,7 +218,7 @@ export class ManagedNatsServer implements DiskSpace {
     this.#process = process;
     this.#supervise();
     // Does not wait for the server to be ready, so that `stop` need not wait while the server reads its data.
-    // A server that has let a client in may hang before `ready` has seen it.
+    // A server may accept a client and then hang before `ready` resolves.
     void Promise.race([process.ready(), acceptsClients]).then(() => this.#killIfHanging(process));
     void acceptsClients.then(() => {
       this.#options.log.warn({ port: this.port }, "restarted the node's nats-server");
@@ -232,8 +232,8 @@ export class ManagedNatsServer implements DiskSpace {
   }
 
   /**
-   * Kills the server if it hangs. Called when the server is ready, because the server accepts no connections while it
-   * reads its data.
+   * Kills the server if it hangs. Called when the server is ready or has accepted a client, because it accepts no
+   * connections while it reads its data.
    */
   async #killIfHanging(process: NatsProcess): Promise<void> {
     const silentMs = this.#options.silentMsMax ?? SILENT_MS_MAX;
