@@ -205,12 +205,19 @@ export class Copier {
     return word;
   }
 
-  /** Returns a function that forgets the copies that were made since this call. */
-  mark(): () => void {
-    const count = this.#order.length;
-    return () => {
-      for (const ref of this.#order.splice(count)) this.made.delete(ref);
-    };
+  /** Copies a value at once. If it can't be carried, takes the losses back and returns the first as `problem`. */
+  tryCopy(held: Held, place: Place): { word: Word; problem: string | undefined } {
+    const { losses } = this.#parts;
+    const { conflicts } = this.#sides.report;
+    const [lossCount, copyCount] = [losses.count, this.#order.length];
+    const word = this.word(held, place);
+    this.finish();
+    const problem = losses.withdraw(lossCount) ?? conflicts.get(place.root.key)?.loss.detail;
+    conflicts.delete(place.root.key);
+    // A later copy may share the value that can't be carried.
+    if (problem !== undefined)
+      for (const ref of this.#order.splice(copyCount)) this.made.delete(ref);
+    return { word, problem };
   }
 
   #shell(ref: Ref, place: Place): Word {

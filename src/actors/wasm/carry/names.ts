@@ -82,10 +82,14 @@ export class Names {
 
   /** Returns the ids that the variables have after the renames. */
   newIds<T extends Named>(keys: ReadonlyMap<T, string>): Map<T, string> {
-    const [newKeys, undone] = [this.newKeys(keys), this.undone([...keys.keys()])];
+    const undone = this.undone([...keys.keys()]);
+    if (undone === undefined) {
+      const newKeys = this.newKeys(keys);
+      return new Map([...keys].map(([one, key]) => [one, idAs(one.id, newKeys.get(key)!)]));
+    }
     const ids = new Map<T, string>();
-    for (const [one, key] of keys) {
-      const id = undone === undefined ? idAs(one.id, newKeys.get(key)!) : undone.ids.get(one.id);
+    for (const one of keys.keys()) {
+      const id = undone.ids.get(one.id);
       if (id !== undefined) ids.set(one, id);
     }
     return ids;

@@ -81,8 +81,8 @@ export function carryTimers(
   parts: PlacerParts,
   request: TimerRequest,
 ): Map<bigint, string> {
-  const { actor, next, builder, report } = sides;
-  const { copier, losses } = parts;
+  const { actor, next, builder } = sides;
+  const { copier } = parts;
   const [last, newLast] = [actor, next.objects].map((one) =>
     runtimeCell(one, "handlers.ts:lastTimer")!,
   );
@@ -100,15 +100,9 @@ export function carryTimers(
   );
   const blocked = new Map<bigint, string>();
   const copy = (held: Held, { id }: Timer): Word => {
-    const [key, count, forget] = [`timer ${id.low}`, losses.count, copier.mark()];
-    const word = copier.word(held, { root: { key, origin: AUTHOR, isWhole: true, isTimer: true } });
-    copier.finish();
-    const problem = losses.withdraw(count) ?? report.conflicts.get(key)?.loss.detail;
-    report.conflicts.delete(key);
-    if (problem === undefined) return word;
-    blocked.set(BigInt(id.low), problem);
-    // Another timer may share the value that can't be carried.
-    forget();
+    const root = { key: `timer ${id.low}`, origin: AUTHOR, isWhole: true, isTimer: true };
+    const { word, problem } = copier.tryCopy(held, { root });
+    if (problem !== undefined) blocked.set(BigInt(id.low), problem);
     return word;
   };
   const hasImport = builder.get(agentModule(sides), "importTimers") !== UNDEFINED;

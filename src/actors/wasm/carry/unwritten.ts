@@ -51,11 +51,12 @@ const schema: z.ZodType<Unwritten> = z.lazy(() =>
     inOrder: z.array(z.string()),
   }),
 );
+const partsSchema = schema.or(z.literal(CONSTANT));
 
 /** Returns undefined for an invalid text, so that the whole variable counts as written. Earlier releases park none. */
 export function parseUnwritten(text: string): ParkedParts {
   try {
-    return schema.or(z.literal(CONSTANT)).parse(JSON.parse(text));
+    return partsSchema.parse(JSON.parse(text));
   } catch {
     return undefined;
   }
@@ -76,12 +77,12 @@ export function unwrittenOf(
   { value, number: cell, root, name }: OldVariable,
 ): Unwritten | undefined {
   const { writes, actor, first } = sides;
+  if (!isMergeable(actor, value) || writes.changes.has(cell!) || writes.assigned.has(cell!))
+    return undefined;
   // A later version would draw other random numbers, so each slot keeps its parked value.
   const isRandom = outlineOf(first.program)
     .chance.get(root.variable!.file.path)
     ?.some(([of]) => of === name);
-  if (typeof value !== "number" || writes.changes.has(cell!) || writes.assigned.has(cell!))
-    return undefined;
   const withData = leadingToData(sides, value);
   const isClean = (held: Held): boolean =>
     !isRandom && (typeof held !== "number" || !withData.has(held));

@@ -179,7 +179,7 @@ export class Variables {
   /** Parks the constants that stored references reach. Leaves out one with a value that can't be carried. */
   #parkConstants(): void {
     const { writes, report, names } = this.#sides;
-    const { copier, losses } = this.#parts;
+    const { copier } = this.#parts;
     const numbers = names.changes.isRollback
       ? [...copier.made.keys()].flatMap((ref) => writes.numberOf(ref) ?? [])
       : [];
@@ -189,14 +189,9 @@ export class Variables {
       ...gone,
       ...this.#constants.filter(({ successor }) => successor === undefined),
     ]) {
-      const { key } = old.root;
-      if (names.isDropped(key)) continue;
-      const [count, forget] = [losses.count, copier.mark()];
-      const value = copier.word(old.value, old.wholePlace);
-      copier.finish();
-      const hasConflict = report.conflicts.delete(key);
-      if (losses.withdraw(count) !== undefined || hasConflict) forget();
-      else copier.parking.park(old, value, CONSTANT);
+      if (names.isDropped(old.root.key)) continue;
+      const { word, problem } = copier.tryCopy(old.value, old.wholePlace);
+      if (problem === undefined) copier.parking.park(old, word, CONSTANT);
     }
   }
 
