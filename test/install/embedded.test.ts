@@ -18,7 +18,7 @@ function runProgram(name: string, body: string, status = 0): string {
 beforeAll(() => {
   sh(
     project,
-    'echo {} > package.json; npm install --prefer-offline --no-audit "$DIST/caxton-embedded-$VERSION.tgz"',
+    'echo {} > package.json; npm install --no-audit "$DIST/caxton-embedded-$VERSION.tgz"',
   );
   for (const { script } of stepsOf("docs/embedded.md")) sh(project, script);
 });

@@ -5,8 +5,8 @@ import { beforeAll, expect, test } from "vitest";
 import { scratchFolder, sh } from "./support/installed.ts";
 
 const scratch = scratchFolder();
+// No `prefer-offline`: without a lockfile, a stale list of versions in the cache may lack what a fresh one asks for.
 const NPM = {
-  npm_config_prefer_offline: "true",
   npm_config_audit: "false",
   npm_config_fund: "false",
 };
