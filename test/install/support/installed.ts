@@ -13,7 +13,9 @@ export const VERSION = readFileSync(join(DIST, "VERSION"), "utf8").trim();
 export const archiveFor = (platform: string): string =>
   join(DIST, `caxton-${VERSION}-${platform}.tar.xz`);
 
-const OF_THE_TEST_RUN = /^(CAXTON_|NODE_|npm_(?!config_registry)|INIT_CWD$|VITEST)/;
+// npm needs the registry of this machine, and its CA.
+const OF_THE_TEST_RUN =
+  /^(CAXTON_|NODE_(?!EXTRA_CA_CERTS)|npm_(?!config_registry)|INIT_CWD$|VITEST)/;
 const USER_ENV = {
   ...Object.fromEntries(
     Object.entries(process.env).filter(([name]) => !OF_THE_TEST_RUN.test(name)),
