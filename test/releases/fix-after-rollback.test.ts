@@ -33,8 +33,8 @@ async function rolledBack(name: string, good: string, bad: string): Promise<void
   await node.ask(`${name}/a`);
 }
 
-const refusal = (name: string, source: string): Promise<string> =>
-  node.deploy(name, source).then(
+const refusal = (name: string, source: string, upgrade = {}): Promise<string> =>
+  node.deploy(name, source, { upgrade }).then(
     () => "deployed",
     (error: unknown) => JSON.stringify((error as CaxtonError).findings),
   );
@@ -104,7 +104,7 @@ test("an actor that the dry run has not seen stays on its version", async () => 
   expect(JSON.stringify(await node.kernel.actors.get(address))).toContain("holds has data");
 });
 
-test("data that the rolled-back version lacks does not stop the check, and a migration that does is reported", async () => {
+test("data that the rolled-back version lacks does not stop the check, and after a migration `keep` replaces it", async () => {
   const log = (migrations = "") =>
     program(`const log = []; export const migrations = [${migrations}];`, "log.push(text)", "log");
   await rolledBack("both", log(), tiers("Basic, Gold"));
@@ -113,10 +113,83 @@ test("data that the rolled-back version lacks does not stop the check, and a mig
   expect(await refusal("both", tiers("Gold, Basic"))).toContain("Tier.Gold from 1 to 0");
   await node.deploy("both", log(`{ name: "a", run() {} }`));
   await node.ask("both/a");
-  const deployed = await node.deploy("both", fix(tiers("Basic, Gold")), {
-    upgrade: { dropOnce: ["log"] },
+  const upgrade = { dropOnce: ["log"] };
+  expect(await refusal("both", fix(list("ranks")), upgrade)).toContain("keep: [tiers]");
+  expect(await refusal("both", fix(tiers("Basic, Gold")), upgrade)).toMatch(
+    /keep: \[tiers\].*can't be compared/,
+  );
+  await node.deploy("both", fix(tiers("Basic, Gold")), {
+    upgrade: { ...upgrade, keep: ["tiers"] },
   });
-  expect(JSON.stringify(deployed)).toContain("can't be compared");
+  expect(await node.ask("both/a")).toBe('["Gold"]');
+});
+
+test("a fix that gives a variable another name and another form is refused", async () => {
+  await rolledBack("formed", program(), list("holds"));
+  const fix = program("const byBook = new Map();", "byBook.set(text, 1)", "byBook.size");
+  expect(await refusal("formed", fix)).toContain("holds has data");
+});
+
+test("the edits and the `keep` of a fix act as without the rollback", async () => {
+  const shop = (prompt: string, items: string) =>
+    program(
+      `let turns = [{ text: "${prompt}" }]; const items = [${items}].map((title, id) => ({ id, title })), cart = [];`,
+      "turns = [...turns, text]; cart.push(items.length - 1)",
+      "[turns, cart.map((i) => items[i].title)]",
+    );
+  await rolledBack("shop", program(), shop("old", '"jam", "tea"'));
+  const fix = shop("new", '"tea", "jam"');
+  expect(await refusal("shop", fix)).toContain("keep: [items]");
+  await node.deploy("shop", fix, { upgrade: { keep: ["items"] } });
+  const expected = [[{ text: "new" }, "Emma"], ["tea"]];
+  expect(JSON.parse(await node.ask("shop/a"))).toEqual(expected);
+  await node.restart();
+  expect(JSON.parse(await node.ask("shop/a"))).toEqual(expected);
+});
+
+test("an object that is made after the rollback gets no default of the bad version", async () => {
+  const version = (fee?: number, max = 1) =>
+    program(
+      `class Loan { id = 1; ${fee ? `fee = ${fee};` : ""} } const loans = []; ${fee ? `const day = { n: 0, max: ${max} };` : ""}`,
+      `loans.push(new Loan()); ${fee ? "day.n++" : ""}`,
+      fee ? "[loans.map((one) => one.fee), day]" : "0",
+    );
+  await rolledBack("fees", version(), version(999));
+  await node.ask("fees/a", "later");
+  expect(await refusal("fees", version(9, 2))).toContain("First deploy them as that version has");
+  for (const max of [1, 2]) {
+    await node.deploy("fees", version(9, max));
+    expect(JSON.parse(await node.ask("fees/a"))).toEqual([[999, 9], { n: 1, max }]);
+  }
+});
+
+test("an edit that would miss a part which the older code lacks is refused", async () => {
+  const version = (max: number, migrations = "") =>
+    program(`const s = { day: { n: 0, max: ${max} } }; ${migrations}`, "s.day.n++", "s");
+  await rolledBack("part", program("const s = {};", "", "s"), version(1));
+  expect(await refusal("part", version(2))).toContain("the edit of s.day.max");
+  const raise = `export const migrations = [{ name: "a", run(v) { v.s.day.max = 2; } }];`;
+  await node.deploy("part", version(2, raise));
+  expect(await node.ask("part/a")).toBe('{"day":{"n":1,"max":2}}');
+});
+
+test("a rollback to a version in between gets the variables with its own first values", async () => {
+  const version = (max: number) => program(`const day = { n: 0, max: ${max} };`, "day.n++", "day");
+  const versions = [];
+  for (const source of [program(), version(1), version(2)])
+    versions.push((await node.deploy("between", source)).agent.version);
+  await node.ask("between/a", "go");
+  const shown = [];
+  for (const to of versions.slice(0, 2)) {
+    await node.kernel.releases.rollback({
+      namespace: "default",
+      name: "between",
+      to,
+      restore: false,
+    });
+    shown.push(await node.ask("between/a"));
+  }
+  expect(shown).toEqual(["0", '{"n":1,"max":1}']);
 });
 
 test("renames and rollbacks of other variables pass while data is out of sight", async () => {

@@ -50,3 +50,44 @@ test("closures and a timer of the last release's actor get new code, and their o
   await command(LAUNCHER, ["agent", "rollback", "default/notes"], node);
   expect(await ask("?")).toBe("v1 tea,milk; v1 tea; v1 milk; m1; 2");
 });
+
+test("variables that either release has parked come back in the fix, also after a kill", async () => {
+  const [launcher, options] = [launcherOf(PREVIOUS), { directory: temporaryDirectory() }];
+  const folder = temporaryDirectory();
+  let node = await startNode({ ...options, launcher });
+  const ask = (name: string, text = ""): Promise<string> =>
+    node.wire.askText(`default/${name}/a`, text);
+  const deploy = (by: string, name: string, limit?: number, more = ""): Promise<string> => {
+    const file = join(folder, `${name}.ts`);
+    const feature = `const day = { used: [], limit: ${limit} }; ${more}
+      export function onMessage({ text }) { if (text) day.used.push(text); return JSON.stringify(day); }`;
+    writeFileSync(file, limit === undefined ? 'export const onMessage = () => "none";' : feature);
+    return command(by, ["agent", "deploy", file], node);
+  };
+  const tryFeature = async (by: string, name: string): Promise<void> => {
+    await deploy(by, name, 1);
+    await ask(name, "tea");
+    await command(by, ["agent", "rollback", `default/${name}`], node);
+    expect(await ask(name)).toBe("none");
+  };
+  for (const name of ["early", "late"]) await deploy(launcher, name);
+  await tryFeature(launcher, "early");
+  await node.server.kill("SIGTERM");
+
+  node = await startNode(options);
+  await tryFeature(LAUNCHER, "late");
+  await node.server.kill("SIGKILL");
+
+  node = await startNode(options);
+  await deploy(LAUNCHER, "late", 2);
+  // The memory of the earlier release does not tell which parts are unwritten.
+  await expect(deploy(LAUNCHER, "early", 2)).rejects.toThrow("keep: [day]");
+  await deploy(
+    LAUNCHER,
+    "early",
+    2,
+    'export const migrations = [{ name: "a", run(v) { v.day.limit = 2; } }];',
+  );
+  for (const name of ["early", "late"])
+    expect(await ask(name), name).toBe('{"used":["tea"],"limit":2}');
+});

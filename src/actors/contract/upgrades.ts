@@ -34,13 +34,22 @@ export interface VariablesReport {
   readonly migrations: readonly string[];
   /** Variables that these have used. Runtimes of earlier releases don't tell. */
   readonly migrated?: readonly string[] | undefined;
+  /** Variables that a rollback has parked, and that the new code has again. */
+  readonly returned?: readonly string[] | undefined;
+  /** Variables with data that are parked after the upgrade. */
+  readonly parked?: readonly string[] | undefined;
+  /** Whether anything is parked after the upgrade, such as a constant. */
+  readonly hasParked?: boolean | undefined;
   readonly lost: readonly LostData[];
   /** Remarks that don't prevent the upgrade. */
   readonly notes: readonly { readonly name: string; readonly text: string }[];
 }
 
 /** Result of upgrading copies of some actors before a deployment. */
-export interface UpgradePreview extends Omit<VariablesReport, "lost" | "migrated"> {
+export interface UpgradePreview extends Pick<
+  VariablesReport,
+  "kept" | "added" | "gone" | "migrations" | "notes"
+> {
   readonly actorsTried: number;
   /** True if the source is the same, so that actors keep their whole memory. */
   readonly keepsMemory: boolean;

@@ -14,9 +14,9 @@ import type { ActorMemories } from "./actor-memories.ts";
 import type { Carried } from "./carry/index.ts";
 import type { WasmInstance } from "./instance.ts";
 import type { LiveInstances } from "./live-instances.ts";
-import { checkRolledBack, type RolledBackFindings } from "./rolled-back-check.ts";
+import { type CheckedStep, checkRolledBack } from "./rolled-back-check.ts";
 import { describeLosses, memoryIn, refuseLosses, stateOfMemory } from "./upgrade-form.ts";
-import { type LastStep, lastStepOf, type UpgradedCopy } from "./upgrade-route.ts";
+import { type LastStep, lastStepOf, type Step, type UpgradedCopy } from "./upgrade-route.ts";
 import type { Upgrader } from "./upgrader.ts";
 
 interface UpgradeHost {
@@ -45,15 +45,14 @@ export class ActorUpgrades {
       this.host.leaving(actor);
       this.memories.recall(actor);
     });
-    const { source, request: last } = this.lastStep(actor, wanted);
-    const found = this.findingsOf(source, last);
+    const found = this.checked(this.lastStep(actor, wanted));
     if ("kind" in found || found.lost.length > 0) {
       this.liveInstances.drop(actor);
       return "kind" in found
         ? found
         : { kind: "failed", code: "UPGRADE_FAILED", reason: describeLosses(found.lost) };
     }
-    const request = { ...last, rolledBackFrom: found.rolledBackFrom };
+    const { source, request } = found;
     const isCarried = this.upgrader.carries(source, request);
     let state: Buffer | undefined;
     try {
@@ -85,19 +84,20 @@ export class ActorUpgrades {
     });
   }
 
-  private findingsOf(actor: Actor, request: UpgradeRequest): RolledBackFindings | UpgradeFailure {
-    const { rolledBackFrom = [] } = this.upgrader.rollbacksOf(actor);
-    return checkRolledBack(actor, rolledBackFrom, this.host.revision(request.revision), request, {
+  private checked({ source, request }: Step): CheckedStep | UpgradeFailure {
+    const { rolledBackFrom = [] } = this.upgrader.rollbacksOf(source);
+    const to = this.host.revision(request.revision);
+    return checkRolledBack({ source, request }, rolledBackFrom, to, {
       findRevision: (id) => this.host.findRevision?.(id),
-      upgradeCopy: (source, step) => this.upgradeCopy(source, step),
+      upgradeCopy: (actor, step) => this.upgradeCopy(actor, step),
     });
   }
 
   /** Like `upgradeCopy`, with the findings for the versions that the actor was rolled back from. */
   private checkedCopy(actor: Actor, request: UpgradeRequest): UpgradedCopy | UpgradeFailure {
-    const found = this.findingsOf(actor, request);
+    const found = this.checked({ source: actor, request });
     if ("kind" in found) return found;
-    const copy = this.upgradeCopy(actor, { ...request, rolledBackFrom: found.rolledBackFrom });
+    const copy = this.upgradeCopy(found.source, found.request);
     if ("kind" in copy || copy.report === undefined) return copy;
     const { lost, notes } = copy.report;
     return {

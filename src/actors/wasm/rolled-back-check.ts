@@ -1,73 +1,212 @@
 /**
  * Checks an upgrade against the versions that an actor was rolled back from. The actor may still have data that only their code
- * describes. So a copy returns to such a version, and is upgraded from there. The copy's losses refuse the upgrade, except those that
- * it also has on its way to the actor's present code. The actor itself never takes this way.
+ * describes, and parked variables take edits only from that code. So a copy returns to such a version, and is upgraded from there.
+ *
+ * 1. The copy's losses refuse the upgrade, except those that it also has on its way to the actor's present code.
+ * 2. The actor takes this detour only if the direct way gives that version's variables other values. Otherwise its newer objects would
+ *    get the defaults of the bad code for no reason. If the detour changes other variables too, the upgrade is refused.
+ * 3. Parked variables that no detour has checked need a line in `keep`.
  */
 import { versionsText } from "../../base/versions-text.ts";
 import { type AgentRevision, hasSameMemory, wayBetween } from "../agent/agent-revision.ts";
-import { changesBetween, nameIn, ownerOf } from "../agent/lineage.ts";
+import { changesBetween, nameIn, ownerOf, variableIn } from "../agent/lineage.ts";
 import type { LostData, VariablesReport } from "../contract/upgrades.ts";
-import type { Actor } from "../partition/state/actor.ts";
-import type { UpgradeFailure, UpgradeRequest } from "../partition/turns/turn-batch.ts";
+import type { UpgradeFailure } from "../partition/turns/turn-batch.ts";
+import { compareUpgrades } from "./upgrade-check/index.ts";
 import { ofRolledBack } from "./upgrade-form.ts";
-import { copyAt, type RoutePorts, type UpgradedCopy } from "./upgrade-route.ts";
+import {
+  copyAt,
+  losesTimers,
+  type RoutePorts,
+  type Step,
+  type UpgradedCopy,
+} from "./upgrade-route.ts";
 
-export interface RolledBackFindings extends Pick<VariablesReport, "lost" | "notes"> {
-  /** The revisions with data that the new code lacks too, so that the next upgrade must check them again. */
-  readonly rolledBackFrom: readonly number[];
-}
+/** The last step of the upgrade, with the findings. Its request has the actor's next `rolledBackFrom`. */
+export type CheckedStep = Step & Pick<VariablesReport, "lost" | "notes">;
 
+const IN_TWO_STEPS =
+  "can't take their edit together with the other changes. First deploy them as that version has them, and then the edit";
 const UNCHECKED =
-  "was rolled back, and the new code can't be compared with it, as after a migration. Make sure that the new code can read the data of that version";
+  "comes back from a rolled-back version that the new code can't be compared with. Make sure that the new code can read it";
+
+const CONSTANT_NAME = /^[A-Z][A-Z\d_]*$/;
+/** Both languages say this of an edit that does not arrive. */
+const MISSED_EDIT = /only (in )?new actors/;
 
 /** `ids` has the actor's `rolledBackFrom`. */
 export function checkRolledBack(
-  actor: Actor,
+  step: Step,
   ids: readonly number[],
   to: AgentRevision,
-  request: UpgradeRequest,
   ports: RoutePorts,
-): RolledBackFindings | UpgradeFailure {
-  const from = actor.revision;
-  const rolledBackFrom: number[] = [];
-  const lost: LostData[] = [];
-  const notes: VariablesReport["notes"][number][] = [];
+): CheckedStep | UpgradeFailure {
+  const { source, request } = step;
+  const isChecked =
+    ids.length > 0 && request.mayBeMemory && wayBetween(source.revision, to) === "variables";
+  const direct = isChecked ? ports.upgradeCopy(source, request) : undefined;
+  if (direct === undefined) return { ...step, lost: [], notes: [] };
+  const check = new RolledBackCheck(step, to, direct, ports);
   for (const id of ids) {
-    const bad = ports.findRevision(id);
-    if (bad?.agent !== to.agent || hasSameMemory(bad, to)) continue;
-    const version = versionsText([bad.version]);
-    const isChecked =
-      to.id > Math.max(id, from.id) &&
-      request.mayBeMemory &&
-      [from, to].every((one) => wayBetween(one, bad) === "variables");
-    // As in a rollback, the variables that this version lacks wait for the next one.
-    const there = isChecked
-      ? copyAt(actor, bad, { ...request, isRollback: true }, ports)
-      : undefined;
-    if (there === undefined) {
-      if (isChecked) notes.push({ name: version, text: UNCHECKED });
-      rolledBackFrom.push(id);
-      continue;
-    }
-    const upgradedTo = ({ id: revision }: AgentRevision): UpgradedCopy | UpgradeFailure =>
-      ports.upgradeCopy(there.source, { ...there.request, revision, isRollback: false });
-    const next = upgradedTo(to);
-    if (!("kind" in next) && next.report?.lost.length === 0) continue;
-    rolledBackFrom.push(id);
-    // A migration is written for the data of the present code, and may fail for this copy alone.
-    if ("kind" in next && to.migrations!.length > from.migrations!.length) continue;
-    const present = upgradedTo(from);
-    if (!("kind" in next)) {
-      const known = "kind" in present ? undefined : present.report;
-      for (const loss of newLosses(next.report!, known, from, to))
-        lost.push({ ...loss, rolledBack: version });
-    } else if (!("kind" in present) || present.reason !== next.reason)
-      return { ...next, isInExport: false, reason: ofRolledBack(version, next.reason) };
+    const failure = check.compareWith(id);
+    if (failure !== undefined) return failure;
   }
-  return { rolledBackFrom, lost, notes };
+  return check.result();
 }
 
-/** Data that both programs lack stays out of sight, unless the new one seems to have it under another name. */
+class RolledBackCheck {
+  readonly #step: Step;
+  readonly #from: AgentRevision;
+  readonly #to: AgentRevision;
+  readonly #ports: RoutePorts;
+  /** The result of the direct way. Undefined if that fails or loses data, which the upgrade itself reports. */
+  readonly #direct: UpgradedCopy | undefined;
+  /** The revisions with data that the new code lacks too, so that the next upgrade must check them again. */
+  readonly #remaining = new Set<number>();
+  /** The variables that come back, and that no detour has checked so far. */
+  readonly #unchecked: Set<string>;
+  readonly #lost: LostData[] = [];
+  readonly #notes: VariablesReport["notes"][number][] = [];
+  #detour: Step | undefined;
+  /** Names a version that the upgrade could not be compared with. */
+  #skipped: string | undefined;
+
+  constructor(
+    step: Step,
+    to: AgentRevision,
+    direct: UpgradedCopy | UpgradeFailure,
+    ports: RoutePorts,
+  ) {
+    this.#step = step;
+    this.#from = step.source.revision;
+    this.#to = to;
+    this.#ports = ports;
+    this.#direct = "kind" in direct || direct.report!.lost.length > 0 ? undefined : direct;
+    this.#unchecked = new Set(this.#direct?.report?.returned);
+  }
+
+  compareWith(id: number): UpgradeFailure | undefined {
+    const [from, to, { source, request }] = [this.#from, this.#to, this.#step];
+    const found = this.#ports.findRevision(id);
+    const bad = found?.agent === to.agent ? found : undefined;
+    const isSame = bad !== undefined && hasSameMemory(bad, to);
+    const isRollback = to.id < Math.max(id, from.id);
+    if (isSame) this.#unchecked.clear();
+    if (this.#direct?.report?.hasParked === true || (isRollback && !isSame))
+      this.#remaining.add(id);
+    if (isSame || (isRollback && this.#unchecked.size === 0)) return undefined;
+    const isOpen = bad && [from, to].every((one) => wayBetween(one, bad) === "variables");
+    // As in a rollback, the variables that this version lacks wait for the next one.
+    const there = isOpen && copyAt(source, bad, { ...request, isRollback: true }, this.#ports);
+    if (!there) {
+      this.#skip(bad);
+      return undefined;
+    }
+    const detour = { source: there.source, request: { ...there.request, isRollback } };
+    return this.#tryDetour(bad, detour, !losesTimers(this.#step, there.copy, to));
+  }
+
+  /** Takes a version that the upgrade can't be compared with. Undefined if the agent no longer keeps it. */
+  #skip(bad: AgentRevision | undefined): void {
+    if (bad !== undefined) this.#remaining.add(bad.id);
+    this.#skipped = bad === undefined ? "version" : versionsText([bad.version]);
+  }
+
+  #tryDetour(bad: AgentRevision, detour: Step, hasTimers: boolean): UpgradeFailure | undefined {
+    const [from, to, version] = [this.#from, this.#to, versionsText([bad.version])];
+    const upgradedTo = ({ id: revision }: AgentRevision): UpgradedCopy | UpgradeFailure =>
+      this.#ports.upgradeCopy(detour.source, { ...detour.request, revision });
+    const next = upgradedTo(to);
+    if ("kind" in next) {
+      // A migration is written for the data of the present code, and may fail for this copy alone.
+      const present = this.#isMigrating ? next : upgradedTo(from);
+      if (!("kind" in present) || present.reason !== next.reason)
+        return { ...next, isInExport: false, reason: ofRolledBack(version, next.reason) };
+      this.#skip(bad);
+      return undefined;
+    }
+    const isWhole = next.report!.lost.length === 0;
+    if (!isWhole) {
+      this.#remaining.add(bad.id);
+      const present = upgradedTo(from);
+      const known = "kind" in present ? undefined : present.report;
+      for (const loss of newLosses(next.report!, known, from, to))
+        this.#lost.push({ ...loss, rolledBack: version });
+    }
+    if (this.#direct === undefined || this.#lost.length > 0) return undefined;
+    const own = this.#ownVariables(next.report!);
+    this.#takeNotes(next.report!, own, version);
+    const ignored = new Set(next.report!.added.map(variableIn));
+    const { names, haveOthers } = compareUpgrades(
+      this.#direct.instance,
+      next.instance,
+      own,
+      ignored,
+    );
+    if (names.length === 0) return undefined;
+    const isUsable = isWhole && hasTimers && (next.blockedTimers?.size ?? 0) === 0;
+    if (isUsable && !haveOthers && this.#detour === undefined) {
+      this.#detour = detour;
+      return undefined;
+    }
+    const reason = `the variables that come back (${names.join(", ")}) ${IN_TWO_STEPS}`;
+    return { kind: "failed", code: "UPGRADE_FAILED", reason: ofRolledBack(version, reason) };
+  }
+
+  get #isMigrating(): boolean {
+    return this.#to.migrations!.length > this.#from.migrations!.length;
+  }
+
+  #isKept(name: string): boolean {
+    const { keep = [] } = this.#to.manifest.upgrade;
+    return keep.includes(name) || keep.includes(variableIn(name));
+  }
+
+  /** Takes the report of a detour. Returns the variables that its version and the new code have, and the present code lacks. */
+  #ownVariables(detour: VariablesReport): Set<string> {
+    const arriving = ({ added, returned = [] }: VariablesReport): Set<string> =>
+      new Set([...added, ...returned]);
+    const own = arriving(this.#direct!.report!).difference(arriving(detour));
+    for (const name of own) this.#unchecked.delete(name);
+    return new Set(own.values().map(variableIn));
+  }
+
+  /**
+   * A rollback leaves an object with data in its place if the older code lacks only that part of a variable. All of it counts as written
+   * from then on. The detour shows an edit that misses it, as a note that the direct way lacks.
+   */
+  #takeNotes({ notes }: VariablesReport, own: ReadonlySet<string>, rolledBack: string): void {
+    const known = new Set(this.#direct!.report!.notes.map(({ name }) => name));
+    for (const { name, text } of notes.filter((one) => !known.has(one.name))) {
+      if (own.has(variableIn(name)) || this.#isKept(name) || this.#isMigrating)
+        this.#notes.push({ name, text });
+      else if (MISSED_EDIT.test(text))
+        this.#lost.push({
+          name: variableIn(name),
+          reason: "changed",
+          detail: `${name} ${text}`,
+          rolledBack,
+        });
+    }
+  }
+
+  result(): CheckedStep {
+    const { source, request } = this.#detour ?? this.#step;
+    const { added = [], parked = [] } = this.#direct?.report ?? {};
+    const isFix = this.#to.id > this.#from.id;
+    const lost = [...this.#lost];
+    for (const name of lost.length > 0 ? [] : this.#unchecked)
+      if (!this.#isKept(name))
+        lost.push({ name, reason: "changed", detail: `${name} ${UNCHECKED}` });
+    // A new variable may be a parked one under another name.
+    for (const name of isFix && this.#skipped !== undefined && added.length > 0 ? parked : [])
+      if (!this.#isKept(name)) lost.push({ name, reason: "gone", rolledBack: this.#skipped });
+    const rolledBackFrom = [...this.#remaining, ...(isFix ? [] : [this.#from.id])];
+    return { source, request: { ...request, rolledBackFrom }, lost, notes: this.#notes };
+  }
+}
+
+/** Data that both programs lack stays out of sight, unless the new one may have it under another name. */
 function newLosses(
   next: VariablesReport,
   present: VariablesReport | undefined,
@@ -82,9 +221,11 @@ function newLosses(
     if (isGone && to.manifest.upgrade.keep?.includes(name)) return false;
     const known = present?.lost.find((one) => one.name === name && one.reason === reason);
     if (known === undefined) return true;
-    if (!isGone || newName === "") return false;
-    return newName === undefined
-      ? next.added.some((one) => isNew(one) && ownerOf(one) === ownerOf(name))
-      : newName !== known.newName && isNew(newName);
+    if (!isGone) return false;
+    if (newName !== undefined && newName !== "") return newName !== known.newName && isNew(newName);
+    // With "", no new name has the same form. The form may have changed too, unless the name is that of a constant.
+    const mayHaveIt = (one: string): boolean =>
+      newName === undefined || (reason === "gone" && !CONSTANT_NAME.test(nameIn(one)));
+    return next.added.some((one) => isNew(one) && ownerOf(one) === ownerOf(name) && mayHaveIt(one));
   });
 }

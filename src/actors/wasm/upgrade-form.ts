@@ -84,6 +84,9 @@ const reportSchema = z.object({
   gone: listOf(text),
   migrations: listOf(text),
   migrated: z.array(text).optional(),
+  returned: z.array(text).optional(),
+  parked: z.array(text).optional(),
+  hasParked: z.boolean().optional(),
   lost: listOf(
     z.object({
       name: text,

@@ -27,11 +27,14 @@ export interface UpgradedCopy {
   readonly blockedTimers: ReadonlyMap<bigint, string> | undefined;
 }
 
-/** The part of an upgrade that remains after the waypoints. */
-export interface LastStep {
-  /** The actor, or its copy at a waypoint. */
+export interface Step {
+  /** The actor, or its copy at another revision. */
   readonly source: Actor;
   readonly request: UpgradeRequest;
+}
+
+/** The part of an upgrade that remains after the waypoints. */
+export interface LastStep extends Step {
   /** The migrations that have run on the way. */
   readonly migrations: readonly string[];
 }
@@ -55,10 +58,7 @@ export function lastStepOf(
     if (waypoint === undefined || !isBetween(source.revision, waypoint, to)) continue;
     if (isFallback(id, to) && copyAt(source, to, step.request, ports) !== undefined) continue;
     const there = copyAt(source, waypoint, step.request, ports);
-    const lostTimers =
-      there?.copy.blockedTimers?.size ??
-      (passesTimers(source.revision, to) ? request.wantedTimers?.length : 0);
-    if (there === undefined || (lostTimers ?? 0) > 0) continue;
+    if (there === undefined || losesTimers(step, there.copy, to)) continue;
     step = { ...there, migrations: [...step.migrations, ...(there.copy.report?.migrations ?? [])] };
   }
   return step;
@@ -70,7 +70,7 @@ export function copyAt(
   revision: AgentRevision,
   request: UpgradeRequest,
   ports: RoutePorts,
-): (Omit<LastStep, "migrations"> & { readonly copy: UpgradedCopy }) | undefined {
+): (Step & { readonly copy: UpgradedCopy }) | undefined {
   // With one seed, the migrations of two steps would draw the same ids.
   const seed = crc32(String(revision.id), request.seed);
   const copy = ports.upgradeCopy(actor, { ...request, revision: revision.id, seed });
@@ -81,6 +81,16 @@ export function copyAt(
     // The copy has the times now, and the timers of its top level have other ids.
     request: { ...request, timersDueMs: undefined },
   };
+}
+
+/** Whether a copy lacks timers that the direct way to the revision `to` may carry. */
+export function losesTimers(
+  { source, request }: Step,
+  { blockedTimers }: UpgradedCopy,
+  to: AgentRevision,
+): boolean {
+  if (blockedTimers !== undefined) return blockedTimers.size > 0;
+  return passesTimers(source.revision, to) && (request.wantedTimers?.length ?? 0) > 0;
 }
 
 /** Whether both steps carry all that the direct way would. */

@@ -348,7 +348,8 @@ test("a variable that a rollback has put aside comes back with what was assigned
   const back = await upgrade(await changed(version("a: 1, b: 1, c: 1")), agent("", "", "0"), {
     isRollback: true,
   });
-  const again = await upgrade(back, version("a: 2, b: 2, c: 2, d: 2"));
+  const same = await upgrade(back, version("a: 1, b: 1, c: 1"));
+  const again = await upgrade(same, version("a: 2, b: 2, c: 2, d: 2"));
   expect([again.report!.lost, shown(again)]).toEqual([[], { a: 1, c: 2, d: 2 }]);
 });
 
@@ -368,7 +369,7 @@ test("variables that a rollback has put aside keep assignments of their first va
   const version = (first: number): Files =>
     agent(`let a = ${first}; const s = { b: ${first}, c: ${first} };`, "a = 1; s.b = 1", "[a, s]");
   const back = await upgrade(await changed(version(1)), agent("", "", "0"), { isRollback: true });
-  const again = await upgrade(back, version(2));
+  const again = await upgrade(await upgrade(back, version(1)), version(2));
   expect([again.report!.lost, shown(again)]).toEqual([[], [1, { b: 1, c: 2 }]]);
 });
 

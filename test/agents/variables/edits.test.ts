@@ -360,7 +360,7 @@ describe("variables", () => {
     const back = (await changed(b(1))).upgrade(a, { isRollback: true });
     const later = back.upgrade(a);
     expect([back.report!.lost, later.report!.lost, shown(later)]).toEqual([[], [], 1]);
-    const again = await upgrade(later, b(2));
+    const again = await upgrade(await upgrade(later, b(1)), b(2));
     expect([again.report!.lost, shown(again)]).toEqual([[], ["first 2", "n", 2, true]]);
   });
 

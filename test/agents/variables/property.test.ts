@@ -57,8 +57,12 @@ const builds = new Map<string, Promise<LoadedModule>>();
 const built = (version: Version): Promise<LoadedModule> =>
   builds.getOrInsertComputed(JSON.stringify(version), () => build(filesOf(version)));
 
-/** Yields each upgrade of an actor, up to its first refusal. */
-async function* trials(round: number, kind: "host" | "variables"): AsyncGenerator<Trial> {
+/** Yields each upgrade of an actor, up to its first refusal. With rollbacks, one actor's variables are parked and return before each. */
+async function* trials(
+  round: number,
+  kind: "host" | "variables",
+  withRollbacks = false,
+): AsyncGenerator<Trial> {
   const random = new SeededRandom(round);
   const message = (): string =>
     JSON.stringify(
@@ -84,6 +88,14 @@ async function* trials(round: number, kind: "host" | "variables"): AsyncGenerato
     }));
     const [code, plain] = [await built(version), await plainRun(version)];
     const messages = Array.from({ length: ACTORS }, message);
+    const [parking] = withRollbacks ? actors : [];
+    // The first variable has a closure with data, which a rollback can't park.
+    const older = { ...before, variables: before.variables.slice(0, 1) };
+    if (parking !== undefined)
+      for (const other of [await built(older), parking.running.code]) {
+        parking.running = parking.running.upgrade(other, { isRollback: true });
+        expect(parking.running.report!.lost, `round ${round}`).toEqual([]);
+      }
     for (const actor of actors) {
       actor.running = actor.running.upgrade(code, { renames, kind });
       actor.messages.push(messages.pop()!);
@@ -108,7 +120,7 @@ test.for(["host", "variables"] as const)(
   { timeout },
   async (kind) => {
     for (let round = seed; round < seed + rounds; round++) {
-      for await (const { where, lost, shown, expected } of trials(round, kind))
+      for await (const { where, lost, shown, expected } of trials(round, kind, kind === "host"))
         expect([lost, shown], where).toEqual([[], expected]);
       if (round > 2) builds.clear();
     }

@@ -147,7 +147,9 @@ function presentValues(): Map<Variable, unknown> {
     for (const [i, value] of read().entries())
       if (!migrationParts.has(variables[i]!.initial)) values.set(variables[i]!, value);
   }
-  for (const [variable, value] of parked) values.set(variable, value);
+  // The import would take a parked constant for data.
+  for (const [variable, value] of parked)
+    if (variable.unwritten !== '"constant"') values.set(variable, value);
   return values;
 }
 

@@ -32,6 +32,8 @@ export interface Variable {
   initial: unknown;
   /** True if its first value is too large to be remembered. */
   isLarge?: boolean;
+  /** JSON that the host notes about a variable that it parks. */
+  readonly unwritten?: string;
 }
 
 export interface LoadedFile {

@@ -18,9 +18,14 @@ export function takeEqualAssignments(
 ): void {
   for (const [number, ids] of writes.assigned) {
     const home = writes.placeOf(number);
-    if (home.root.origin !== AUTHOR || pairs.of(number) === 0 || manifests.isDropped(home))
-      continue;
+    if (home.root.origin !== AUTHOR || manifests.isDropped(home)) continue;
     for (const id of owners.of(placeIn(home, writes.refOf(number), 0)) === undefined ? ids : []) {
+      if (pairs.of(number) === 0) {
+        // A later version may have the object again. A whole variable is parked with its marks.
+        if (names.changes.isRollback && pairs.successors.has(home.root.variable?.id ?? ""))
+          writes.force(number, id);
+        continue;
+      }
       const { was, fresh, slots, edited, isListEdited } = edits.of(number);
       const slot = slots.get(id);
       // A field that the edit removes is no longer of use, unless a rollback removes it. An entry is data, and so is a key that the code

@@ -4,7 +4,7 @@
  * The new top level runs with the actor's old seed and time, so that what it computes from such a value fits it. If an edit has shifted
  * the numbers, it gets a new seed instead, because a new value would repeat a kept one.
  */
-import { outlineOf } from "../heap/program-outline.ts";
+import { type Chance, outlineOf } from "../heap/program-outline.ts";
 import type { Version } from "./code-matches.ts";
 import { type Held, idOf, slotsById } from "./items.ts";
 import type { Manifests } from "./manifests.ts";
@@ -22,10 +22,23 @@ interface RandomPart {
   readonly isEdited: boolean;
 }
 
+export function chanceOf({ program }: Version, { file, name }: TopVariable): Chance[] {
+  return (outlineOf(program).chance.get(file.path) ?? []).filter(([of]) => of === name);
+}
+
+function firstValueAt(
+  { objects }: Version,
+  { cell }: TopVariable,
+  path: readonly string[],
+): Held | undefined {
+  return path.reduce<Held | undefined>(
+    (held, name) => objects.field(held, name),
+    objects.cellValue(cell),
+  );
+}
+
 function randomParts(first: Version, next: Version, names: Names): RandomPart[] {
   const ownOf = ({ objects }: Version): TopVariable[] => objects.scopes.variables().filter(isOwn);
-  const chanceOf = ({ program }: Version, { file, name }: TopVariable) =>
-    (outlineOf(program).chance.get(file.path) ?? []).filter(([of]) => of === name);
   const keys = keysOf(ownOf(first));
   return [...names.successors(keys, ownOf(next))].flatMap(([variable, successor]) => {
     const others = chanceOf(next, successor).map((one) => String(one.slice(1)));
@@ -41,15 +54,8 @@ function randomParts(first: Version, next: Version, names: Names): RandomPart[] 
 
 /** Takes two first states from the same seed. */
 export function needsNewSeed(first: Version, next: Version, names: Names): boolean {
-  const contentAt = (
-    { objects }: Version,
-    { cell }: TopVariable,
-    path: readonly string[],
-  ): string => {
-    const value = path.reduce<Held | undefined>(
-      (held, name) => objects.field(held, name),
-      objects.cellValue(cell),
-    );
+  const contentAt = (version: Version, variable: TopVariable, path: readonly string[]): string => {
+    const [{ objects }, value] = [version, firstValueAt(version, variable, path)];
     return typeof value === "number"
       ? contentOf(objects, value)
       : value === undefined
@@ -68,7 +74,11 @@ export function keepChance(
   { first, next, writes, actor, names, report }: Sides,
   manifests: Manifests,
 ): void {
-  for (const { variable, path, isDropped, isEdited } of randomParts(first, next, names)) {
+  for (const { variable, successor, path, isDropped, isEdited } of randomParts(
+    first,
+    next,
+    names,
+  )) {
     let holder = first.index.numbers.get(variable.cell);
     let id = idOf({ kind: "inner", name: "value", key: undefined });
     const valueNow = (): Held | undefined =>
@@ -81,7 +91,9 @@ export function keepChance(
       id = idOf({ kind: "field", name, key: undefined });
     }
     const value = isDropped ? undefined : valueNow();
-    if (isEdited) {
+    const fresh = firstValueAt(next, successor, path);
+    // A rollback keeps a field that its code lacks, because a later version may have it again.
+    if (isEdited && !(names.changes.isRollback && fresh === undefined)) {
       const isUnwritten =
         typeof value === "object" && writes.changes.get(holder!)?.written.has(id) !== true;
       if (isUnwritten && !names.isKept(variable.name!))
@@ -89,8 +101,11 @@ export function keepChance(
           variable.name!,
           "comes from random numbers or the time, and the edit computes it again. To prevent that, list it in spec.upgrade.keep",
         );
-    } else if (typeof value === "object") writes.force(holder!, id);
-    else if (value !== undefined && writes.numberOf(value) !== undefined)
+    } else if (typeof value === "object") {
+      // An equal value stays unwritten, so that a later edit of its code arrives.
+      if (typeof fresh !== "object" || actor.show(value) !== next.objects.show(fresh))
+        writes.force(holder!, id);
+    } else if (value !== undefined && writes.numberOf(value) !== undefined)
       manifests.random.add(value);
   }
 }

@@ -205,7 +205,10 @@ export class Copier {
     return word;
   }
 
-  /** Copies a value at once. If it can't be carried, takes the losses back and returns the first as `problem`. */
+  /**
+   * Copies and fills a value that may be left out, such as that of a timer. Removes the copy's losses and its root's conflict from the
+   * report, and returns the first as `problem`. `word` may then contain placeholders.
+   */
   tryCopy(held: Held, place: Place): { word: Word; problem: string | undefined } {
     const { losses } = this.#parts;
     const { conflicts } = this.#sides.report;
@@ -214,7 +217,7 @@ export class Copier {
     this.finish();
     const problem = losses.withdraw(lossCount) ?? conflicts.get(place.root.key)?.loss.detail;
     conflicts.delete(place.root.key);
-    // A later copy may share the value that can't be carried.
+    // Forgets these copies, so that a later copy of a shared value finds the problem too.
     if (problem !== undefined)
       for (const ref of this.#order.splice(copyCount)) this.made.delete(ref);
     return { word, problem };

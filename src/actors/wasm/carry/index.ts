@@ -9,7 +9,7 @@ import type { VariablesReport } from "../../contract/upgrades.ts";
 import { UnreadableMemory } from "../heap/bounded-memory.ts";
 import { AUTHOR } from "../heap/heap.ts";
 import { recordRollbacks } from "../heap/rollback-record.ts";
-import { recordedStart, type StartInputs } from "../heap/start-record.ts";
+import { recordedStart, recordStart, type StartInputs } from "../heap/start-record.ts";
 import type { WasmInstance } from "../instance.ts";
 import { refuseSplitAliases } from "./aliases.ts";
 import { takeEqualAssignments } from "./assignments.ts";
@@ -155,7 +155,10 @@ function firstStatesOf(
   const unloaded = new Set([...waiting].map(({ path }) => path));
   const isWanted = ({ id, file }: TopVariable): boolean =>
     ids.has(id) || (files.has(file) && !unloaded.has(file.path));
-  const next = firstStateOf(to, recorded ?? request, isWanted);
+  // Code without random values has a record only for its parked variables. A new value would repeat one of these.
+  const parked = new Set(parkedIn(actor).map(({ name }) => names.renamed(name)));
+  const hasOldSeed = first.isPerActor || filesWith(to.loaded.program!, parked).size > 0;
+  const next = firstStateOf(to, (hasOldSeed && recorded) || request, isWanted);
   const isShifted = recorded !== undefined && next.isPerActor && needsNewSeed(first, next, names);
   return [first, isShifted ? firstStateOf(to, request, isWanted) : next];
 }
@@ -217,6 +220,9 @@ function build(
   losses.settle(isMigrating);
   builder.release();
   recordRollbacks(builder.bytes, request.changes);
+  const start = recordedStart(request.bytes);
+  if (report.hasParked && start !== undefined && !sides.next.isPerActor)
+    recordStart(builder.bytes, start);
   return blocked;
 }
 

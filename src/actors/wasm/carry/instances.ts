@@ -236,7 +236,9 @@ export class Instances {
     if (counterpart === 0 || (origin === undefined && parked === undefined)) return undefined;
     const old = layoutOf(first, parked === undefined ? first.index.refs[number!]! : 0);
     const fresh = layoutOf(next, counterpart);
-    const added = [...fresh.fields.keys()].filter((field) => !old.fields.has(field));
+    // On the way back to the code of a parked class, only a handler can have deleted a field.
+    const isReturn = parked !== undefined && names.changes.isRollback;
+    const added = isReturn ? [] : [...fresh.fields.keys()].filter((one) => !old.fields.has(one));
     const foreign = [...fresh.fields].filter(([, { isOwn }]) => !isOwn).map(([field]) => field);
     const isUpdated =
       foreign.some((field) => MINIFIED.test(field)) && old.packageText() !== fresh.packageText();

@@ -4,8 +4,9 @@
  */
 import { isField, type VariableChanges } from "../../agent/lineage.ts";
 import { AUTHOR } from "../heap/heap.ts";
+import { PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
 import { own, type Word } from "./builder.ts";
-import type { Held, Ref } from "./items.ts";
+import { type Held, type Item, type Ref, type Slot, slotsById } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import type { TopVariable } from "./scopes.ts";
 import { runtimeCell, type Sides } from "./sides.ts";
@@ -21,7 +22,10 @@ export interface Parked {
 
 const PARKED = "variables/program.ts:parked";
 /** An `initial` that equals no value lets the runtime's own export take the variable as changed. */
-const PARK = `(parked, file, name, unwritten, value) => parked.set({ file, name, unwritten, initial: typeof value === "function" ? value : Symbol() }, value)`;
+const PARK = `(parked, file, name, unwritten, value) => {
+  for (const key of parked.keys()) if (key.file === file && key.name === name && parked.get(key) === value) parked.delete(key);
+  parked.set({ file, name, unwritten, initial: typeof value === "function" ? value : Symbol() }, value);
+}`;
 const STAND_IN = `(name) => ({ [name]: function () { throw new Error(name + " belongs to another version of the agent"); } })[name]`;
 
 export function parkedIn(actor: Objects): Parked[] {
@@ -53,6 +57,13 @@ export function withoutRenamesToParked(changes: VariableChanges, actor: Objects)
   return { ...changes, renames: renames.filter(({ from, to }) => isField(from) || !used.has(to)) };
 }
 
+/** Returns the public fields of a class or function, by their ids. */
+export function staticsOf(code: Item): Map<string, Slot> {
+  const isStatic = ([, { kind, key, flags }]: [string, Slot]): boolean =>
+    kind === "field" && key === undefined && (flags & PROPERTY_FLAG.enumerable) !== 0;
+  return new Map(slotsById(code).entries().filter(isStatic));
+}
+
 export class Parking {
   /** For the prototypes of stand-ins: those of the classes that are back, in the new first state. */
   readonly returned = new Map<Ref, Ref>();
@@ -65,25 +76,23 @@ export class Parking {
     this.#made = made;
   }
 
+  /** Replaces the entry that a stand-in got when it was made. */
   park({ id, name }: Pick<Parked, "id" | "name">, value: Word, unwritten?: ParkedParts): void {
-    const { builder, next } = this.#sides;
+    const { builder, next, report } = this.#sides;
+    report.hasParked = true;
     const map = own(next.objects.cellValue(runtimeCell(next.objects, PARKED)!));
-    const file = id.slice(0, -name.length - 1);
-    builder.run(
-      PARK,
-      map,
-      builder.string(file),
-      builder.string(name),
-      builder.string(JSON.stringify(unwritten ?? null)),
-      value,
-    );
+    const texts = [id.slice(0, -name.length - 1), name, JSON.stringify(unwritten ?? null)];
+    builder.run(PARK, map, ...texts.map((text) => builder.string(text)), value);
   }
 
   /** Returns undefined unless the function is the value of one of the author's variables, in a rollback. */
   functionFor(code: Ref): Word | undefined {
-    const { actor, names } = this.#sides;
+    const { actor, names, writes } = this.#sides;
     const isHolder = ({ origin, name, cell }: TopVariable): boolean =>
-      origin === AUTHOR && name !== undefined && actor.cellValue(cell) === code;
+      origin === AUTHOR &&
+      name !== undefined &&
+      actor.cellValue(cell) === code &&
+      !writes.changes.has(writes.numberOf(cell)!);
     const variable = names.changes.isRollback ? actor.scopes.variables().find(isHolder) : undefined;
     return variable && this.#standIn(code, { id: variable.id, name: variable.name! });
   }
@@ -122,6 +131,10 @@ export class Parking {
       actor.values.lineOf(actor.bytecodeOf(value)) > 1
     )
       return false;
+    // A handler may have assigned the function to another variable.
+    const isOwner = ({ name, value: other }: Parked): boolean =>
+      other === value && name === actor.nameOf(value);
+    if (!isOwner(parked) && parkedIn(actor).some(isOwner)) return false;
     const fresh = successor && next.objects.cellValue(successor.cell);
     const isBack = typeof fresh === "number" && next.objects.isCode(fresh);
     const code = isBack ? this.#made.getOrInsert(value, own(fresh)) : this.#standIn(value, parked);

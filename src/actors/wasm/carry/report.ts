@@ -28,6 +28,9 @@ export class Report {
   readonly kept = new Set<string>();
   readonly added = new Set<string>();
   readonly gone = new Set<string>();
+  readonly returned = new Set<string>();
+  readonly parked = new Set<string>();
+  hasParked = false;
   readonly migrations: string[] = [];
   /** The variables that migrations have used. */
   readonly migrated = new Set<string>();
@@ -65,6 +68,9 @@ export class Report {
       gone: list(this.gone),
       migrations: this.migrations,
       migrated: [...this.migrated],
+      returned: [...this.returned],
+      parked: [...this.parked],
+      hasParked: this.hasParked,
       lost: list(this.#lost.values()),
       notes: list(this.#notes)
         .filter(([name, text]) => !(this.migrated.has(name) && text.endsWith(UNLESS_MIGRATED)))

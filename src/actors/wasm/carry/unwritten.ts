@@ -4,7 +4,6 @@
  */
 import * as z from "zod";
 import { AUTHOR } from "../heap/heap.ts";
-import { outlineOf } from "../heap/program-outline.ts";
 import {
   CONTAINERS,
   hasObjectKey,
@@ -22,13 +21,13 @@ import type { OldVariable } from "./variables.ts";
 import { HEAD } from "./writes.ts";
 
 /** Deeper objects count as written. */
-export const DEPTH_MAX = 32;
+const DEPTH_MAX = 32;
 
 /** Describes an object of the top level. All that it does not list counts as written. */
 export interface Unwritten {
   /** The ids of the slots without data. */
   readonly slots: readonly string[];
-  /** The unwritten slots whose objects have data. */
+  /** The slots and first items whose objects have both data and unwritten parts. The id of an item is its index. */
   readonly inner: readonly (readonly [id: string, Unwritten])[];
   /** The ids of the first slots that handlers have deleted. */
   readonly deleted: readonly string[];
@@ -36,27 +35,30 @@ export interface Unwritten {
   readonly head: number | null;
   /** The ids of the ordered slots that are still in their first order. Handlers have added or moved the others. */
   readonly inOrder: readonly string[];
+  /** Set if a handler has made the object itself. */
+  readonly isCopy?: true | undefined;
 }
 
-/** Marks a variable without data. It is parked only so that stored references find its objects again. */
+/** Marks a variable without data. It is parked so that stored references find its objects again, or because it is random. */
 export const CONSTANT = "constant";
 export type ParkedParts = Unwritten | typeof CONSTANT | undefined;
 
-const schema: z.ZodType<Unwritten> = z.lazy(() =>
+const unwrittenSchema: z.ZodType<Unwritten> = z.lazy(() =>
   z.object({
     slots: z.array(z.string()),
-    inner: z.array(z.tuple([z.string(), schema])),
+    inner: z.array(z.tuple([z.string(), unwrittenSchema])),
     deleted: z.array(z.string()),
     head: z.int().nonnegative().nullable(),
     inOrder: z.array(z.string()),
+    isCopy: z.literal(true).optional(),
   }),
 );
-const partsSchema = schema.or(z.literal(CONSTANT));
+const parkedPartsSchema = unwrittenSchema.or(z.literal(CONSTANT));
 
 /** Returns undefined for an invalid text, so that the whole variable counts as written. Earlier releases park none. */
 export function parseUnwritten(text: string): ParkedParts {
   try {
-    return partsSchema.parse(JSON.parse(text));
+    return parkedPartsSchema.parse(JSON.parse(text));
   } catch {
     return undefined;
   }
@@ -74,44 +76,73 @@ export function isMergeable(objects: Objects, held: Held | undefined): held is R
 /** Takes a variable that is not parked yet. Returns undefined if all of it counts as written. */
 export function unwrittenOf(
   sides: Sides,
-  { value, number: cell, root, name }: OldVariable,
+  { value, number: cell }: OldVariable,
 ): Unwritten | undefined {
   const { writes, actor, first } = sides;
-  if (!isMergeable(actor, value) || writes.changes.has(cell!) || writes.assigned.has(cell!))
-    return undefined;
-  // A later version would draw other random numbers, so each slot keeps its parked value.
-  const isRandom = outlineOf(first.program)
-    .chance.get(root.variable!.file.path)
-    ?.some(([of]) => of === name);
+  if (typeof value !== "number" || cell === undefined) return undefined;
   const withData = leadingToData(sides, value);
-  const isClean = (held: Held): boolean =>
-    !isRandom && (typeof held !== "number" || !withData.has(held));
   const seen = new Set<Ref>();
-  const describe = (ref: Held, depth: number): Unwritten | undefined => {
-    if (!isMergeable(actor, ref) || seen.has(ref) || depth > DEPTH_MAX) return undefined;
+
+  /** `was` is the value that the place had at first, if a handler has assigned it. */
+  const describe = (ref: Held, depth: number, was?: Held): Unwritten | undefined => {
+    if (typeof ref !== "number" || seen.has(ref) || depth > DEPTH_MAX) return undefined;
+    if (!isMergeable(actor, ref) && !(depth === 0 && actor.isCode(ref))) return undefined;
     const number = writes.numberOf(ref);
-    if (number === undefined) return undefined;
+    if (number !== undefined && was !== undefined) return undefined;
     seen.add(ref);
+    if (number !== undefined) return ofFirstObject(ref, number, depth);
+    const isCopy = typeof was === "number" && writes.hasAddresses && writes.isAlike(was, ref);
+    return isCopy ? ofCopy(first.objects.read(was), actor.read(ref), depth) : undefined;
+  };
+
+  const ofFirstObject = (ref: Ref, number: number, depth: number): Unwritten => {
     const change = writes.changes.get(number);
     const { was = actor.read(ref), written = new Set(), hasHead = true } = change ?? {};
     const [now, assigned] = [change?.now ?? was, new Set(writes.assigned.get(number))];
-    const { length } = was.items;
-    const unwritten = [...slotsById(now)].filter(
-      ([id, slot]) => !written.has(id) && !assigned.has(id) && !hasObjectKey(slot),
-    );
+    const [slots, inner] = [[] as string[], [] as [string, Unwritten][]];
+    /** Returns false if the value counts as written. */
+    const note = (id: string, held: Held, before?: Held): boolean => {
+      if (before === undefined && (typeof held !== "number" || !withData.has(held))) return true;
+      const parts = describe(held, depth + 1, before);
+      if (parts !== undefined) inner.push([id, parts]);
+      return false;
+    };
+    for (const [id, slot] of slotsById(now)) {
+      const before = written.has(id) ? slotsById(was).get(id)?.value : undefined;
+      if (hasObjectKey(slot) || assigned.has(id) || (written.has(id) && before === undefined))
+        continue;
+      if (note(id, slot.value, before)) slots.push(id);
+    }
+    const head = hasHead && !assigned.has(HEAD) ? was.items.length : null;
+    for (const [i, row] of now.items.slice(0, head ?? 0).entries()) note(String(i), row);
     return {
-      slots: unwritten.flatMap(([id, slot]) => (isClean(slot.value) ? id : [])),
-      inner: unwritten.flatMap(([id, slot]) => {
-        const inner = isClean(slot.value) ? undefined : describe(slot.value, depth + 1);
-        return inner === undefined ? [] : [[id, inner] as const];
-      }),
+      slots,
+      inner,
       deleted: deletedIds(actor, was, now),
-      head:
-        hasHead && !assigned.has(HEAD) && now.items.slice(0, length).every(isClean) ? length : null,
+      head,
       inOrder: idsInOrder(was, now),
     };
   };
-  return describe(value, 0);
+
+  /** A copy such as `[...history, turn]` still has objects of the first value. */
+  const ofCopy = (was: Item, now: Item, depth: number): Unwritten => {
+    const [slots, inner] = [[] as string[], [] as [string, Unwritten][]];
+    for (const [id, { value: held }] of slotsById(now)) {
+      const before = slotsById(was).get(id)?.value;
+      const parts = held === before ? undefined : before && describe(held, depth + 1, before);
+      if (held === before) slots.push(id);
+      else if (parts) inner.push([id, parts]);
+    }
+    const head = was.items.every((row, i) => row === now.items[i]) ? was.items.length : null;
+    return { slots, inner, deleted: [], head, inOrder: [], isCopy: true };
+  };
+
+  const isAssigned = writes.changes.has(cell) || writes.assigned.has(cell);
+  return describe(
+    value,
+    0,
+    isAssigned ? first.objects.cellValue(first.index.refs[cell]!) : undefined,
+  );
 }
 
 /** An entry whose key is an object has another id in each memory, so it can't stay in its place. */

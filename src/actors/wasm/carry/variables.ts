@@ -1,16 +1,19 @@
 /** Lists the author's variables of an actor, and says what becomes of those that the new code lacks. */
 import { AUTHOR } from "../heap/heap.ts";
 import { CLASS, PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
+import type { Word } from "./builder.ts";
+import { chanceOf } from "./chance.ts";
 import { type Held, isEmpty, type Item, type Ref, slotsById } from "./items.ts";
 import type { Binding, MigrationParts } from "./migrations.ts";
 import { failUndoing, isOwn, keysOf, type Names } from "./names.ts";
 import type { Objects } from "./objects.ts";
-import { type Parked, parkedIn } from "./parking.ts";
-import type { Place, Root } from "./places.ts";
+import { type Parked, parkedIn, staticsOf } from "./parking.ts";
+import { type Place, placeIn, type Root } from "./places.ts";
 import type { TopVariable } from "./scopes.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
-import { CONSTANT, unwrittenOf } from "./unwritten.ts";
+import { hasTombstones } from "./tombstones.ts";
+import { CONSTANT, type Unwritten, unwrittenOf } from "./unwritten.ts";
 
 export interface OldVariable {
   readonly id: string;
@@ -84,7 +87,8 @@ export class Variables {
     const successors = names.successors(keys, free);
     for (const one of parked) {
       const [root, successor] = [{ key: keys.get(one)!, origin: AUTHOR }, successors.get(one)];
-      const isCode = parts.copier.parking.takeStandIn(one, successor);
+      const isStandIn = parts.copier.parking.takeStandIn(one, successor);
+      const isCode = isStandIn && typeof one.unwritten !== "object";
       (one.unwritten === CONSTANT ? this.#constants : this.all).push({
         ...one,
         root,
@@ -107,15 +111,14 @@ export class Variables {
 
   /** Reports the variables. Parks those with data that the new code lacks, or refuses. */
   settle(bindings: readonly Binding[]): void {
-    const { report, names, next, writes } = this.#sides;
+    const { report, names, next } = this.#sides;
     const { placer, copier } = this.#parts;
     const keys = keysOf(next.objects.scopes.variables().filter(isOwn));
     const used = new Map(
       bindings.filter(({ cell }) => cell !== undefined).map((one) => [one.old, one]),
     );
-    const assigned = new Set(
-      writes.assigned.keys().map((number) => writes.placeOf(number).root.key),
-    );
+    const assigned = this.#withChoices();
+    for (const { successor } of this.returning) report.returned.add(keys.get(successor!)!);
     const successors = this.#successors();
     const added = [...keys.keys()].filter((one) => {
       const value = next.objects.cellValue(one.cell);
@@ -172,19 +175,36 @@ export class Variables {
         report.added.add(keys.get(variable)!);
   }
 
+  /** Returns the names of the variables in which handlers have assigned a first value. In a rollback, freezing and earlier deletions count too. */
+  #withChoices(): Set<string> {
+    const { writes, names } = this.#sides;
+    const numbers = [...writes.assigned.keys()];
+    if (names.changes.isRollback) {
+      const deleting = [...writes.changes].filter(([, { now }]) => now.slots.some(hasTombstones));
+      numbers.push(...writes.locked.keys(), ...deleting.map(([number]) => number));
+    }
+    return new Set(numbers.map((number) => writes.placeOf(number).root.key));
+  }
+
   #successors(): Set<TopVariable | undefined> {
     return new Set([...this.all, ...this.#constants].map(({ successor }) => successor));
   }
 
-  /** Parks the constants that stored references reach. Leaves out one with a value that can't be carried. */
+  /** Parks the constants that are random, or lead to objects which stored references reach. Leaves out one with a value that can't be carried. */
   #parkConstants(): void {
-    const { writes, report, names } = this.#sides;
+    const { writes, report, names, first } = this.#sides;
     const { copier } = this.#parts;
-    const numbers = names.changes.isRollback
-      ? [...copier.made.keys()].flatMap((ref) => writes.numberOf(ref) ?? [])
-      : [];
-    const copied = new Set(numbers.map((number) => writes.placeOf(number).root.key));
-    const gone = this.all.filter(({ root }) => copied.has(root.key) && report.gone.has(root.key));
+    const copied = names.changes.isRollback ? [...copier.made.keys()] : [];
+    const leading = new Set(copied.flatMap((ref) => writes.numberOf(ref) ?? []));
+    for (const number of leading)
+      for (const holder of first.index.holdersOf(number))
+        if (!first.objects.isCode(first.index.refs[holder]!)) leading.add(holder);
+    const isNeeded = ({ root, number }: OldVariable): boolean =>
+      leading.has(number!) ||
+      (names.changes.isRollback && chanceOf(first, root.variable!).length > 0);
+    const gone = this.all.filter(
+      (one) => !one.parked && report.gone.has(one.root.key) && isNeeded(one),
+    );
     for (const old of [
       ...gone,
       ...this.#constants.filter(({ successor }) => successor === undefined),
@@ -196,16 +216,36 @@ export class Variables {
   }
 
   #park(old: OldVariable, binding: Binding | undefined): void {
-    const { builder } = this.#sides;
+    const { builder, report } = this.#sides;
     const { copier } = this.#parts;
-    const { value, parked, wholePlace } = old;
+    const { value, parked, wholePlace, root } = old;
+    report.parked.add(root.key);
     // A migration may have changed any part.
-    if (binding !== undefined)
+    if (binding !== undefined) {
       copier.parking.park(old, builder.load(builder.slotOfCell(binding.cell!)));
-    else {
-      const unwritten = parked ? parked.unwritten : unwrittenOf(this.#sides, old);
-      copier.parking.park(old, copier.word(value, wholePlace), unwritten);
+      return;
     }
+    const unwritten = parked ? parked.unwritten : unwrittenOf(this.#sides, old);
+    const word = copier.word(value, wholePlace);
+    if (typeof unwritten === "object" && this.#sides.actor.isCode(value as Ref))
+      this.#parkStatics(old, word, unwritten);
+    copier.parking.park(old, word, unwritten);
+  }
+
+  /** Gives a stand-in the fields of its class or function that have data. */
+  #parkStatics(
+    { value, wholePlace, root }: OldVariable,
+    standIn: Word,
+    { slots }: Unwritten,
+  ): void {
+    const { actor, report, writes } = this.#sides;
+    const item = actor.read(value as Ref);
+    for (const [id, slot] of staticsOf(item))
+      if (!slots.includes(id))
+        this.#parts.copier.put(standIn, item, slot, placeIn(wholePlace, value as Ref, slot));
+    const prototype = actor.field(value, "prototype");
+    if (typeof prototype === "number" && writes.dirty.has(writes.numberOf(prototype) ?? -1))
+      report.lose({ name: root.key, reason: "class", detail: "the data in its prototype" });
   }
 
   /** Whether the new code has a new variable that is no function, sets a field with the variable's name, or assigns a new field. */

@@ -12,7 +12,9 @@ import type { Heap } from "../heap/heap.ts";
 import { PythonHeap } from "../heap/python-heap.ts";
 import { QuickJsHeap } from "../heap/quickjs-heap.ts";
 import { recordedStart, type StartInputs } from "../heap/start-record.ts";
+import type { WasmInstance } from "../instance.ts";
 import { type LoadedModule, templateImage } from "../loaded-module.ts";
+import { differingVariables } from "./differing-variables.ts";
 import { FirstIndex } from "./first-index.ts";
 import { FirstState } from "./first-state.ts";
 import { LostNames, NO_LOST_NAMES } from "./lost-names.ts";
@@ -65,7 +67,7 @@ export function checkUpgrade(
   settings: CheckSettings,
   report = EMPTY_REPORT,
 ): VariablesReport {
-  const { kept, added, gone, migrations } = report;
+  const { kept, added, gone, migrations, returned = [], parked = [], hasParked } = report;
   const notes = report.notes.filter((note) => !isGuessedLoss(note));
   // After a loss that the runtime has found itself, the new memory is incomplete.
   const lost = report.lost.length > 0 ? report.lost : findLosses(old, next, settings, report);
@@ -83,9 +85,40 @@ export function checkUpgrade(
     added: [...added, ...fields],
     gone,
     migrations,
+    ...(returned.length > 0 && { returned }),
+    ...(hasParked === true && { parked, hasParked }),
     lost: lost.map(named),
     notes: notes.map(named),
   };
+}
+
+/**
+ * Takes the results of two ways to upgrade an actor. Returns those of the variables `own` that differ, and whether others do. The
+ * variables `ignored` are left out. All differ if a memory can't be read.
+ */
+export function compareUpgrades(
+  a: WasmInstance,
+  b: WasmInstance,
+  own: ReadonlySet<string>,
+  ignored: ReadonlySet<string>,
+): { names: string[]; haveOthers: boolean } {
+  const open = (instance: WasmInstance): Heap => {
+    instance.refresh();
+    return heapOf(instance.loaded, instance.bytes);
+  };
+  if (own.size === 0) return { names: [], haveOthers: false };
+  try {
+    const all = open(a)
+      .variables()
+      .map(({ name }) => name);
+    const others = [...new Set(all).difference(own).difference(ignored)];
+    const names = [...differingVariables(open(a), open(b), [...own, ...others]).intersection(own)];
+    const haveOthers = names.length > 0 && differingVariables(open(a), open(b), others).size > 0;
+    return { names, haveOthers };
+  } catch (error) {
+    if (!(error instanceof UnreadableMemory)) throw error;
+    return { names: [...own], haveOthers: true };
+  }
 }
 
 /** Names are shown to callers who may not read contents. A key of the global object that the program's text lacks is content. */
