@@ -34,6 +34,8 @@ from .variable import Variable
 Problem = tuple[str, str, str]
 # In a name such as `*.cents`, stands for all dicts and all classes of the author.
 ANY = "*"
+# Among the fields in the recipe of a class, says that the hash of an object depends on its contents.
+HASHED = "__hash__"
 
 
 class Missing:
@@ -43,6 +45,8 @@ class Missing:
 
     def __init__(self, recipe: list[Any], what: str, name: str = "", is_class: bool = False) -> None:
         self.recipe = recipe
+        # The state, items and pairs that follow the recipe.
+        self.rest: list[Any] = []
         self.what = what
         self.name = name
         self.is_class = is_class
@@ -179,6 +183,9 @@ class Classes:
         if base is tuple and fields:
             base = cast(Any, namedtuple)("Old", fields, rename=True)
         values = {"_caxton_class": recipe, "__module__": module, "__qualname__": name}
+        if HASHED in fields:
+            # The next export must fill such an object before a set or dict gets it, as the real class needs.
+            values["__hash__"] = lambda self: id(self)
         cls = type(name.rpartition(".")[2], (base if isinstance(base, type) else object,), values)
         self.doubtful.add(cls)
         return cls

@@ -70,7 +70,9 @@ class Reader:
             found = {name: value for part in (state if type(state) is tuple else [state]) for name, value in (part or {}).items()}
             self._classes.fill(node, tuple(found), [*found.values()])
             state = None
-        if type(node) is not Missing:
+        if type(node) is Missing:
+            node.rest = [state, *rest]
+        else:
             restore(node, state, *rest)
 
     def _take(self, length: int) -> bytes:

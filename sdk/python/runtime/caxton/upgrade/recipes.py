@@ -15,12 +15,13 @@ from typing import Any
 
 from ..context import Context, State
 from . import initial
+from .classes import HASHED, Missing
 from .closures import IDENTITY_MARK, Closure, Codes
 from .exceptions import chain_of, native_fields
 from .fields import plain_defaults
 from .files import files, is_own
 from .packages import is_cache
-from .shapes import ABSENT, COMPOSITE, FUNCTIONS, LOCKS, NAMED, OBJECT, attributes_of, follow, items_of, shapes
+from .shapes import ABSENT, COMPOSITE, FUNCTIONS, LOCKS, NAMED, OBJECT, attributes_of, follow, is_hashed, items_of, shapes
 from .variable import cells
 
 # The name of a maker, and its arguments.
@@ -61,6 +62,8 @@ class Recipes:
             recipe = self._special(value)
             if recipe and recipe[0] == "function":
                 return recipe, [dict(attributes_of(value)), None, None]
+            if recipe and type(value) is Missing:
+                return recipe, value.rest
             return (recipe, []) if recipe else self._reduced(value)
         except MemoryError:
             raise
@@ -166,7 +169,8 @@ class Recipes:
                 module, name = "types", self._globals_of("types")[id(value)]
         path = path if path in files else ""
         if isinstance(value, type) and shapes[value].base is not value:
-            return ["class", path, module, name, shapes[value].base, plain_defaults(value)]
+            marks = {HASHED: None} if shapes[value].kind >= OBJECT and is_hashed(value) else {}
+            return ["class", path, module, name, shapes[value].base, plain_defaults(value) | marks]
         return ["name", path, module, name]
 
     def _function(self, function: Any) -> Recipe:
