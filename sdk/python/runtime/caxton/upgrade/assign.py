@@ -20,6 +20,7 @@ from .merge import ADVANCED, LEFT_TO_CHECK, Merge
 from .mutations import changed_names, may_be_changed, names_in
 from .packages import is_known
 from .pairs import Pair, Place, Slots
+from .parking import follow_moves, parked_variable
 from .report import Report
 from .retyped import misfit_of_global
 from .row_numbers import Row, RowEdits
@@ -42,6 +43,12 @@ class Old:
         self.file = self.first_file = file
         self.is_imported = is_imported
         self.is_parked = is_parked
+        # True if it is parked only because data refers to its objects.
+        self.is_parked_constant = False
+        # The `initial.checksum` of the last version that had it. Earlier releases export none.
+        self.checksum: int | None = None
+        # True if the actor has a part in it, or data refers to its objects.
+        self.is_needed = False
         self.is_by_chance = False
         # Says what in it depends on addresses, which differ in the new version.
         self.addresses = ""
@@ -77,6 +84,10 @@ class Assignment:
         self._places: dict[str, Place] = {}
         # The dropped variables that still held their first objects.
         self._dropped: list[str] = []
+        # The parked variables that return to their own version. What differs there is no edit for them.
+        self._restored = {
+            key for key, one in old.items() if self._is_rollback and one.is_parked and one.checksum == initial.checksum
+        }
 
     def run(
         self, replaced: Container[int], stale: Container[str], forms: FormChanges, members: EditedMembers, effects: Effects
@@ -95,7 +106,7 @@ class Assignment:
         changed = {key for key in values if old[key].has_data(values[key], self._base)}
         targets = self._find_targets(changed)
         for key in targets:
-            if key in changed and not package_in(key):
+            if key in changed and not package_in(key) and key not in self._restored:
                 self._judge_stored(key, forms, members)
         merge = self._merge(targets, replaced, stale)
         refuse_overwritten(effects, [targets[key] for key in self._written(changed)], merge.pairs.values())
@@ -103,8 +114,7 @@ class Assignment:
         self._refuse_hidden_data(targets, changed, merge)
         survey = Survey(merge, self._classes, self._drop, self._is_rollback)
         self._settle(merge, survey, effects)
-        for key in parked:
-            survey.of_value(values[key], Place(key))
+        variables = self._park(parked, changed, merge, survey)
         for key in [key for key in self._places if key in changed and targets[key] in caches and targets[key].name in stale]:
             self._check_results(key, merge)
         for key in self._places:
@@ -118,11 +128,13 @@ class Assignment:
         for variable in effects:
             variable.put(survey.final(variable.get()))
         self._put(targets, merge, survey)
-        for key, variable in parked.items():
-            variable.put(survey.final(values[key]))
+        for variable in variables:
+            variable.put(survey.final(variable.get()))
+            follow_moves(variable, merge)
         for (reason, name), detail in survey.compute_fields().items():
             self._report.lose(name, reason, detail)
         self._list_added({*targets.values()})
+        self._list_returned(targets)
         # The check does not follow a variable into an object.
         self._report.migrated += [old[key].first_name for key, target in targets.items() if type(target) is Field]
 
@@ -149,7 +161,8 @@ class Assignment:
 
     def _refuse_hidden_data(self, targets: dict[str, Variable], changed: set[str], merge: Merge) -> None:
         """Data may arrive whole, but under an id, in a variable or with a class by which the new code does not find it."""
-        rows = {key: one.rows for key, one in self._old.items() if one.rows is not None}
+        judged = {key: one for key, one in self._old.items() if key in targets or not one.is_parked_constant}
+        rows = {key: one.rows for key, one in judged.items() if one.rows is not None}
         edits = RowEdits(rows or None, merge, self._report, self._is_rollback)
         edits.refuse_taken_ids()
         edits.refuse_passed_ids(targets, partial(self._is_named, names=self._keep), partial(self._is_named, names=self._drop))
@@ -172,8 +185,13 @@ class Assignment:
         targets, old = Targets(), self._old
         places = {key: (key.rpartition(":")[0] or one.file, key.rpartition(":")[2]) for key, one in old.items()}
         found = {key: targets.of_wrapper(key, one.label) for key, one in old.items() if not one.first_name}
-        found = {key: found.get(key) or targets.exact(key, *places[key], one.is_imported) for key, one in old.items()}
-        for key in sorted(old, key=lambda key: key not in changed):
+        # A parked constant gets only a variable that no other needs.
+        constants = {key for key, one in old.items() if one.is_parked_constant}
+        for key in (key for key in old if key not in constants):
+            found[key] = found.get(key) or targets.exact(key, *places[key], old[key].is_imported)
+        for key in sorted(old, key=lambda key: (key in constants, key not in changed)):
+            if key in constants:
+                found[key] = targets.exact(key, *places[key], old[key].is_imported)
             found[key] = found[key] or targets.moved(key, *places[key], places[key][1] in self._classes.old_names)
             # An object that a handler has replaced would not get the value.
             owner = key.rpartition(".")[0]
@@ -191,6 +209,7 @@ class Assignment:
                 place = self._places[key] = Place(key, self._is_named(key, self._keep), is_filled, old.is_by_chance)
                 if value is not ABSENT:
                     merge.variable(self._slots, value, old.base, target.get(), place)
+        merge.restored = self._restored
         self._follow_dropped(targets, merge)
         merge.finish()
         merge.conflicts = [one for one in merge.conflicts if one[1].name not in self._dropped]
@@ -234,20 +253,16 @@ class Assignment:
             if key in targets and id(first) in merge.dropped and self._base.same(first, first, of_others):
                 merge.variable(Slots(), first, first, targets[key].get(), Place(key))
 
-    def _account(self, targets: dict[str, Variable], changed: set[str], merge: Merge) -> dict[str, Variable]:
+    def _account(self, targets: dict[str, Variable], changed: set[str], merge: Merge) -> list[str]:
         """Lists the variables that are kept, gone or lost. Returns those that wait for a later version."""
-        report, parked = self._report, {}
+        report, parked = self._report, []
         for key, old in self._old.items():
             if package_in(key):
                 continue
             if key in targets:
                 report.kept += [key] * (key in changed)
             elif key in changed and (self._is_rollback or old.is_parked or self._is_only_removed(key)):
-                # The fix that follows a rollback has the newest name, with or without the line that renames it.
-                file, name = (old.first_file, old.first_name or key) if self._is_rollback else (old.file, key)
-                parked[key] = variable = Variable(file, name.rpartition(":")[2], {key: old.base}, key)
-                variable.remember({}, self._base.content_to_keep)
-                initial.parked.append(variable)
+                parked.append(key)
             elif key in changed and self._values[key] is not ABSENT and old.has_data(self._values[key], self._base, merge.moved):
                 if self._values[key] is old.base and shapes[type(old.base)].is_definition:
                     # A tool that was used has caches.
@@ -255,9 +270,37 @@ class Assignment:
                     report.gone.append(key)
                 elif id(self._values[key]) not in merge.moved:
                     self._lose_variable(key)
-            elif key not in report.gone and not old.is_parked and not old.is_imported:
-                report.gone.append(key)
+            else:
+                if key in self._values and old.is_needed and (self._is_rollback or old.is_parked):
+                    # Stored references find the objects of a later version only through this variable.
+                    parked.append(key)
+                if key not in report.gone and not old.is_parked and not old.is_imported:
+                    report.gone.append(key)
         return parked
+
+    def _park(self, keys: list[str], changed: set[str], merge: Merge, survey: Survey) -> list[Variable]:
+        variables = []
+        self._report.hasParked = bool(keys)
+        with_data = {
+            key for key in keys if key in changed and self._old[key].has_data(self._values[key], self._base, merge.moved)
+        }
+        # The survey visits a shared object once, and reports no loss for a constant.
+        for key in sorted(keys, key=lambda key: key not in with_data):
+            old, value = self._old[key], self._values[key]
+            # The fix that follows a rollback has the newest name, with or without the line that renames it.
+            file, name = (old.first_file, old.first_name or key) if self._is_rollback else (old.file, key)
+            variables.append(variable := parked_variable(file, name.rpartition(":")[2], value, old.base, self._base))
+            variable.origin = ABSENT if old.is_imported else None
+            initial.parked[variable] = old.checksum
+            if old.is_by_chance:
+                initial.by_chance.add(variable)
+            if old.is_idle:
+                idle[variable] = value
+            elif key in with_data and value is not ABSENT:
+                self._report.parked.append(name)
+            for (reason, field), path in survey.of_parked(value, Place(key), key in with_data).items():
+                self._report.lose(field, reason, path)
+        return variables
 
     def _is_only_removed(self, key: str) -> bool:
         """A reset such as `dark = False` must not block the removal of its variable, but a rename must take it along.
@@ -396,15 +439,24 @@ class Assignment:
             if variable not in used and variable.origin in used:
                 variable.put(variable.origin.get())
 
+    def _list_returned(self, targets: dict[str, Variable]) -> None:
+        returned = [target for key, target in targets.items() if self._old[key].is_parked and key in self._values]
+        named = [*dict.fromkeys(returned + _data_variables())] if returned else []
+        self._report.returned = names_of([(one.file, one.name, one.origin is not None) for one in named])[: len(returned)]
+
     def _list_added(self, used: set[Variable]) -> None:
         report = self._report
-        data = [one for one in initial.variables if one.origin is None and shapes[type(one.initial)].kind != NAMED]
+        data = _data_variables()
         names = names_of([(one.file, one.name, False) for one in data])
         report.added += [name for name, one in zip(names, data, strict=True) if one not in used and "." not in one.name]
         report.gone = [key for key in report.gone if "." not in key.rpartition(":")[2] or key in self._drop]
         for listed in (report.added, report.gone):
             # An empty list of migrations can't be told from a variable.
             listed[:] = [name for name in listed if name != "migrations"]
+
+
+def _data_variables() -> list[Variable]:
+    return [one for one in initial.variables if one.origin is None and shapes[type(one.initial)].kind != NAMED]
 
 
 def _is_about_code(pair: Pair) -> bool:

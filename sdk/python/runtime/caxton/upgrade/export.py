@@ -41,11 +41,12 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
     paths = [*first_fields()] if idle else []
     for variable in initial.variables:
         add_to_first_contents(variable)
-    everything = [one for one in initial.variables_to_export() if _is_data(one)]
+    everything = [one for one in initial.variables_to_export() if _is_data(one) or one in initial.parked]
     uses = read_uses()
     with_ids = replace_ids([one for one in everything if not one.is_of_package], uses.by_id)
     changes = {one: found for one in everything if (found := [*one.changed_objects()])}
     changed = {one for one in everything if one in changes or one.get() is not one.initial or one in initial.by_chance}
+    constants = initial.parked.keys() - changed
     changed.update(initial.parked)
     initial.by_chance.update(initial.drawn & changed)
     # Packages have many variables. Only those that lead to a change or are reached from one are listed.
@@ -57,6 +58,9 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
     header = {
         "migrations": migrations,
         "files": {path: file.module.__name__ for path, file in files.items()},
+        "parked_files": initial.parked_files,
+        "checksum": initial.checksum,
+        "parked": [(numbers[one], checksum, one in constants) for one, checksum in initial.parked.items()],
         "names": [one.name for one in initial.variables],
         "assigned": sorted(assigned),
         "types": dict(_declared_types()),
@@ -74,7 +78,9 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "cached": cached,
         "opened": opened,
         "ids": [numbers[one] for one in with_ids],
-        "hashes": [numbers[one] for one in with_stored_hashes([one for one in everything if one in changed])],
+        "hashes": [
+            numbers[one] for one in with_stored_hashes([one for one in everything if one in changed and one not in constants])
+        ],
         "packages": [name for name in initial.late_modules if name.partition(".")[0] in packages],
         "drawn": [numbers[one] for one in everything if one in initial.by_chance],
         "variables": [(one.file, one.name, one.origin is not None, one in initial.parked) for one in everything],

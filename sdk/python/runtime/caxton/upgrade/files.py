@@ -6,6 +6,7 @@ import os
 import random
 import sys
 import time
+from binascii import crc32
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, nullcontext
 from types import CodeType, FrameType, ModuleType
@@ -25,6 +26,7 @@ class File:
     def __init__(self, path: str, module: ModuleType) -> None:
         self.path = path
         self.module = module
+        self.checksum = 0
         # Names that the top level assigns, in the order of their last assignments.
         self.declared: dict[str, None] = {}
         # The original name of each name in `from … import …`.
@@ -78,7 +80,7 @@ def install(after_file: Callable[[File], None], around_other: Callable[[str], Ab
         del program.modules[module.__name__]
         if path not in OWN:
             return
-        file.names = code.co_names
+        file.names, file.checksum = code.co_names, crc32(marshalled)
         _read_names(file, code)
         _follow_chance(file, code)
         files[path] = file

@@ -29,8 +29,12 @@ from .variable import PACKAGE_CONTENTS_MAX, Variable
 variables: list[Variable] = []
 # The variables of the packages that the top level has imported, except those that are known to have only caches.
 of_packages: list[Variable] = []
-# Variables of other versions, which a rollback keeps for later.
-parked: list[Variable] = []
+# Variables of other versions, which a rollback keeps for later, each with the `checksum` of its version.
+parked: dict[Variable, int | None] = {}
+# The modules of the files that a rollback has left out, by path. A version that has such a file again imports it.
+parked_files: dict[str, str] = {}
+# Identifies the code that the top level has run.
+checksum = 0
 # Variables whose initial values come from random numbers or the clock, so that they count as changed.
 by_chance: set[Variable] = set()
 # Objects of packages that were made with random numbers. They count as such once the actor has changed them.
@@ -45,8 +49,9 @@ is_started = False
 
 def start(migrations: Any) -> None:
     """Takes the list of migrations, which is code and no variable, or ABSENT."""
-    global is_started
+    global is_started, checksum
     is_started = True
+    checksum = hash(tuple(file.checksum for file in files.values()))
     ignored.append(migrations)
     homes = _record(files.values())
     _record_packages([*sys.modules], homes)

@@ -92,6 +92,8 @@ class Merge:
         self.dropped: set[int] = set()
         # Ids of the first objects that `keep` leaves without their edits in all places, because a copy would miss later changes.
         self.pinned: Container[int] = ()
+        # The variables that return to the version that has parked them. Their references get back what they had.
+        self.restored: Container[str] = ()
         self._claimed: set[int] = set()
         # Ids of the objects whose references need no further comparison.
         self._judged: set[int] = set()
@@ -128,8 +130,10 @@ class Merge:
         if is_edited and (is_kept or shapes[type(value)].kind == COMPOSITE):
             del self.moved[id(value)]
             return False
-        if is_edited:
-            found = place()
+        if is_edited and (found := place()).name in self.restored:
+            # Another variable may have stored its reference after the rollback.
+            self._judged.remove(id(value))
+        elif is_edited:
             self.edited_references.setdefault(found.name, (found, value))
         return True
 
@@ -149,6 +153,10 @@ class Merge:
 
     def is_free(self, ours: Any, theirs: Any) -> bool:
         return id(ours) not in self.moved and id(theirs) not in self._claimed
+
+    def is_claimed(self, theirs: Any) -> bool:
+        """Whether an object of the new code is paired with one of the actor."""
+        return id(theirs) in self._claimed
 
     def later(self, step: Callable[[], None]) -> None:
         """Runs a step when all objects in unwritten slots are paired."""

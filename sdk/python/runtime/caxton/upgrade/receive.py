@@ -73,7 +73,7 @@ class Import:
         check_order(header["migrations"], [*self._migrations], self._is_rollback)
         # Restores the environment before the imports, which may read it, and after them, because they may overwrite it.
         environment.restore(header.get("environment", {}))
-        self._import_late_files(header["files"])
+        self._import_late_files(header["files"], header.get("parked_files", {}))
         for module in header.get("packages", ()):
             # The new code may no longer have the package.
             with suppress(ImportError):
@@ -127,16 +127,26 @@ class Import:
         )
         return {id(value): value for value in chain(of_variables, base.replacements())}
 
-    def _import_late_files(self, old_files: dict[str, str]) -> None:
-        """A handler of the old code has imported these."""
-        for path, module in old_files.items():
+    def _import_late_files(self, old_files: dict[str, str], parked: dict[str, str]) -> None:
+        """A handler of the old code, or of a version that was rolled back, has imported these."""
+        for path, module in (old_files | parked).items():
             if path in OWN and module not in sys.modules:
                 importlib.import_module(module)
+            elif path not in OWN and (self._is_rollback or path in parked):
+                initial.parked_files[path] = module
 
     def _read(self, reader: Reader, header: dict[str, Any]) -> Base:
         listed = header["variables"]
-        names = names_of([entry[:3] for entry in listed])
+        constants = {at for at, _, is_constant in header.get("parked", ()) if is_constant}
+        # Like an imported name, a parked constant must not put a file in front of another variable's name.
+        names = names_of(
+            [(file, name, is_imported or at in constants) for at, (file, name, is_imported, *_) in enumerate(listed)]
+        )
         self._old = {name: Old(file, *flags) for name, (file, _, *flags) in zip(names, listed, strict=True)}
+        checksums = {at: checksum for at, checksum, _ in header.get("parked", ())}
+        for at, one in enumerate(self._old.values()):
+            one.checksum = checksums.get(at) if one.is_parked else header.get("checksum")
+            one.is_parked_constant = at in constants
         for key, text in _ADDRESSES.items():
             for at in header.get(key, ()):
                 self._old[names[at]].addresses = text
@@ -150,9 +160,10 @@ class Import:
             self._old[names[at]].is_by_chance = True
         changed: dict[int, list[Any]] = {}
         has_migrations = len(header["migrations"]) < len(self._migrations)
-        for _ in range(2 if has_migrations or self._keep else 1):
+        for part in range(2 if has_migrations or self._keep else 1):
             while entry := reader.read():
                 name = names[entry[0]]
+                self._old[name].is_needed = part == 0
                 self._collided += [name] * reader.has_collision
                 self._values[name], self._old[name].base = entry[1:3]
                 if "drawn" not in header and entry[2] is ABSENT:
@@ -225,6 +236,7 @@ class Import:
     def _rename(self, rename: dict[str, Any], base: Base) -> None:
         """The variables of a class or function follow it."""
         old, new = rename["from"], rename["to"]
+        self._free_name(base, old, new)
         self._take_out(base, old, new)
         if not self._move_key(base, old, new):
             self._classes.refuse_reused_name(old, new)
@@ -245,6 +257,16 @@ class Import:
                 elif self._is_rollback and not is_one_value(self._values.get(key), self._values.get(name)):
                     if self._has_data(base, key) or self._has_data(base, name):
                         self._classes.refuse_reused_name(old, new)
+
+    def _free_name(self, base: Base, old: str, new: str) -> None:
+        """Discards a parked variable without data if a rename gives its name to one that is in use."""
+        parked = self._old.get(new)
+        if not parked or not parked.is_parked or (not parked.is_parked_constant and self._has_data(base, new)):
+            return
+        in_use = {without_file(key) for key, one in self._old.items() if not one.is_parked}
+        if without_file(old).partition(".")[0] in in_use:
+            del self._old[new]
+            self._values.pop(new, None)
 
     def _take_out(self, base: Base, old: str, new: str) -> None:
         """Makes a variable of a field, as the rollback of `rename: {items: state.items}` does."""

@@ -11,6 +11,12 @@ class Report:
         self.kept: list[str] = []
         self.added: list[str] = []
         self.gone: list[str] = []
+        # The parked variables that the new code has again, by its names for them.
+        self.returned: list[str] = []
+        # The variables with data that are parked after this upgrade.
+        self.parked: list[str] = []
+        # Whether any variable is parked after it, such as a constant.
+        self.hasParked = False
         self.migrations: list[str] = []
         # The variables that migrations have used.
         self.migrated: list[str] = []

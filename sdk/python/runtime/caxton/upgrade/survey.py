@@ -60,6 +60,7 @@ class Survey:
         self._classes = classes
         self._drop = drop
         self._is_rollback = is_rollback
+        self._is_parked = False
         self._fields: Callable[[type], Iterable[str]] = cache(fields_of)
         self._seen: set[int] = set()
         self._holders: dict[int, Any] = {}
@@ -85,6 +86,14 @@ class Survey:
             self.notes.append((place.path, LEFT_TO_CHECK))
             self._losses()
         return self._losses()
+
+    def of_parked(self, value: Any, place: Place, has_data: bool) -> Losses:
+        """Call it after the other walks. No code uses a parked value, so only a field that an object can't hold is a loss."""
+        self._is_parked, count = True, len(self._to_compute)
+        self._walk([], [value], place)
+        if not has_data:
+            del self._to_compute[count:]
+        return {loss: path for loss, path in self._losses().items() if has_data and loss[0] == "gone"}
 
     def of_pair(self, pair: Pair) -> Losses:
         """Takes a first object, and goes through its written slots."""
@@ -113,7 +122,7 @@ class Survey:
                 if key in moved and merge.follows(value, partial(_place_of, place, path, value), place.is_kept):
                     self._hold(path, key)
                 elif shapes[type(value)].kind > REMADE and key not in merge.taken and key not in self._seen:
-                    if sys.getrefcount(value) > _REFERENCES_OF_ONE_HOLDER and type(value) is not Missing:
+                    if sys.getrefcount(value) > _REFERENCES_OF_ONE_HOLDER and (type(value) is not Missing or self._is_parked):
                         self._seen.add(key)
                     path.append(value)
                     if type(value) is Closure and class_of(value) is CACHED:
@@ -161,6 +170,9 @@ class Survey:
         self._hold(path, id(value))
 
     def _rebuild(self, path: list[Any], place: Place) -> None:
+        if self._is_parked:
+            # This version's code for the function may lack some of its variables.
+            return
         closure = path[-1]
         for part in vars(closure).values():
             # The function needs its cells at once, so this can't wait for the walk.
@@ -213,7 +225,7 @@ class Survey:
         cached = cached_properties(value)
         names = attributes_of(value) if written is None and cached else written or ()
         self._check_cached(path, place, [name for name in names if cached.get(name, "") in self._merge.stale])
-        return type(value) is not Missing
+        return type(value) is not Missing or self._is_parked
 
     def _check_cached(self, path: list[Any], place: Place, attributes: Iterable[str]) -> None:
         for attribute in attributes:
