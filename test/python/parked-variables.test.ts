@@ -1,0 +1,273 @@
+/** An actor that is rolled back to code without its variables gets them back exactly when its version returns. */
+import { describe, expect, test } from "vitest";
+import { actorAfter, type Program, type PythonActor, rename } from "./guest.ts";
+
+const BACK = { isRollback: true };
+
+/** Takes an actor through a rollback and a hotfix, and back to its version. */
+function roundTrip(actor: PythonActor, version: Program, earlier = ""): void {
+  expect(actor.upgrade(earlier, BACK).lost).toEqual([]);
+  expect(actor.upgrade(`${earlier}\nHOTFIX = 1`).lost).toEqual([]);
+  expect(actor.upgrade(version, BACK).lost).toEqual([]);
+}
+
+/** The fix changes `EDIT` from 'old' to 'new'. */
+const edited = (program: Program, word: string): Program =>
+  JSON.parse(JSON.stringify(program).replaceAll("EDIT", `'${word}'`)) as Program;
+
+interface Case {
+  readonly name: string;
+  readonly program: Program;
+  readonly earlier?: string;
+  readonly write: string;
+  readonly read: string;
+  readonly expected: string;
+}
+
+const CASES: readonly Case[] = [
+  {
+    name: "a reference to a constant",
+    program: "FREE = {'price': 0}\nuser = {'note': EDIT}",
+    write: "user['plan'] = FREE",
+    read: "user['plan'] is FREE, user['note']",
+    expected: "(True, 'new')",
+  },
+  {
+    name: "a reference to a row, in a tuple",
+    program: "CATALOG = {'a': {'price': 1}, 'b': {'text': EDIT}}\ncart = []",
+    write: "cart.append((CATALOG['a'], 2))",
+    read: "cart[0][0] is CATALOG['a'], CATALOG['b']",
+    expected: "(True, {'text': 'new'})",
+  },
+  {
+    name: "a reference in a variable that both versions have",
+    program: "PLANS = [{'name': EDIT}, {'name': 'pro'}]\nheld = []",
+    earlier: "held = []",
+    write: "held.append(PLANS[1])",
+    read: "held[0] is PLANS[1], PLANS[0]",
+    expected: "(True, {'name': 'new'})",
+  },
+  {
+    name: "a reference to a constant that the earlier code defines differently",
+    program: "PLAN = {'price': 20}\ncart = [EDIT]",
+    earlier: "PLAN = {'price': 10}",
+    write: "cart.append(PLAN)",
+    read: "cart, cart[1] is PLAN",
+    expected: "(['new', {'price': 20}], True)",
+  },
+  {
+    name: "a member that the earlier code defines differently",
+    program: "import enum\nclass Plan(enum.Enum): PRO = ('pro', 20)\ncart = [EDIT]",
+    earlier: "import enum\nclass Plan(enum.Enum): PRO = ('pro', 10)",
+    write: "cart.append(Plan.PRO)",
+    read: "cart[0], cart[1].value",
+    expected: "('new', ('pro', 20))",
+  },
+  {
+    name: "a first value with an object that both versions have",
+    program: "both = []\ntables = [both, EDIT]",
+    earlier: "both = []",
+    write: "both.append(1); tables.append(2)",
+    read: "tables, tables[0] is both",
+    expected: "([[1], 'new', 2], True)",
+  },
+  {
+    name: "an alias of an empty object",
+    program: "a, b = [], []",
+    write: "global a; a = b",
+    read: "a is b",
+    expected: "True",
+  },
+  {
+    name: "an attribute of an enum's member",
+    program:
+      "import enum\nclass Plan(enum.Enum):\n PRO = 1\n def __init__(self, _): self.seen = []; self.text = EDIT",
+    write: "Plan.PRO.seen.append(1)",
+    read: "Plan.PRO.seen, Plan.PRO.text",
+    expected: "([1], 'new')",
+  },
+  {
+    name: "an imported name that no longer has the value of its source",
+    program: { "agent.py": "import state\nfrom state import count", "state.py": "count = 1000" },
+    write: "state.count = 1",
+    read: "state.count, count",
+    expected: "(1, 1000)",
+  },
+  {
+    name: "an object with a built-in base",
+    program:
+      "class Failure(Exception): pass\nclass Name(str): pass\nPLAN = {'price': 1}\nrows = [EDIT]",
+    earlier: "PLAN = {'price': 1}",
+    write:
+      "a, b = Failure('a'), Name('b'); a.plan, a.same, b.n = PLAN, a, 2; rows.extend([a, b]); PLAN['n'] = 3",
+    read: "rows, rows[1].plan is PLAN, rows[1].same is rows[1], rows[2].n",
+    expected: "(['new', Failure('a'), 'b'], True, True, 2)",
+  },
+  {
+    name: "objects with a hash of their own, in a cycle",
+    program:
+      "class Person:\n def __init__(self, name): self.name, self.friends = name, set()\n def __hash__(self): return hash(self.name)\npeople = []",
+    write: "a, b = Person('a'), Person('b'); a.friends.add(b); b.friends.add(a); people.append(a)",
+    read: "people[0] in [*people[0].friends][0].friends",
+    expected: "True",
+  },
+  {
+    name: "attributes of a class and of a function",
+    program: "class Cart:\n made = 0\n text = EDIT\ndef add(): pass\nadd.calls = []",
+    write: "Cart.made += 1; add.calls.append(Cart())",
+    read: "Cart.made, add.calls[0].text",
+    expected: "(1, 'new')",
+  },
+  {
+    name: "a function whose earlier code lacks one of its variables",
+    program: "def make(a, b):\n def f(): return a, b, EDIT\n return f\njobs = []",
+    earlier: "def make(a):\n def f(): return a\n return f",
+    write: "jobs.append(make(1, 2))",
+    read: "jobs[0]()",
+    expected: "(1, 2, 'new')",
+  },
+  {
+    name: "an assigned first value",
+    program: "mode = EDIT\nui = {'mode': EDIT, 'other': EDIT}",
+    write: "global mode; mode = mode; ui['mode'] = ui['mode']",
+    read: "mode, ui",
+    expected: "('old', {'mode': 'old', 'other': 'new'})",
+  },
+];
+
+describe("a rollback and its return keep", () => {
+  test.each(CASES.map((one) => [one.name, one] as const))("%s", (_, one) => {
+    const version = edited(one.program, "old");
+    const actor = actorAfter(version, one.write);
+    roundTrip(actor, version, one.earlier);
+    expect(actor.upgrade(edited(one.program, "new")).lost).toEqual([]);
+    expect(actor.run(one.read)).toBe(one.expected);
+  });
+
+  test("first values from random numbers and the time", () => {
+    const version =
+      "import random, time\nSTART = time.time()\ndeck = [random.random()]\ndraw = deck.copy";
+    const actor = actorAfter(version);
+    const before = actor.run("START, deck, draw()");
+    roundTrip(actor, version);
+    expect(actor.upgrade(`${version}\nMORE = 1`).lost).toEqual([]);
+    expect(actor.run("START, deck, draw()")).toBe(before);
+  });
+
+  test("the variables of a file that a handler has imported", () => {
+    const version = { "agent.py": "", "other.py": "seen = []" };
+    // All programs of these tests have the same files, so this one hides one from the runtime.
+    const without = "from caxton.upgrade.own import OWN\nOWN.remove('other.py')";
+    const actor = actorAfter(version, "import other; other.seen.append(1)");
+    expect(actor.upgrade(without, BACK)).toMatchObject({ lost: [], parked: ["seen"] });
+    expect(actor.upgrade(without)).toMatchObject({ lost: [], parked: ["seen"] });
+    expect(actor.upgrade(version, BACK)).toMatchObject({ lost: [], returned: ["seen"] });
+    expect(actor.run("import other", "other.seen")).toBe("[1]");
+  });
+
+  test("what the earlier code writes through a reference to a parked constant", () => {
+    const version = "PLANS = [{'used': 0}]\nheld = []";
+    const actor = actorAfter(version, "held.append(PLANS[0])");
+    actor.upgrade("held = []", BACK);
+    actor.run("held[0]['used'] += 1", "0");
+    expect(actor.upgrade("held = []").parked).toEqual(["PLANS"]);
+    actor.upgrade(version, BACK);
+    expect(actor.run("PLANS, held[0] is PLANS[0]")).toBe("([{'used': 1}], True)");
+  });
+});
+
+describe("a rollback is refused", () => {
+  test("if a parked object would lose a field", () => {
+    const point = (more: string) =>
+      `import typing\nclass Point(typing.NamedTuple):\n x: int\n${more}`;
+    const actor = actorAfter(point(" y: int = 0\npoints = []"), "points.append(Point(1, 2))");
+    expect(actor.upgrade(point(""), BACK).lost).toMatchObject([{ name: "Point.y" }]);
+  });
+
+  test("if a third version would change a constant that parked data refers to", () => {
+    const actor = actorAfter("PLAN = {'price': 20}\ncart = []", "cart.append(PLAN)");
+    actor.upgrade("PLAN = {'price': 10}", BACK);
+    const { lost } = actor.upgrade("PLAN = {'price': 15}\ncart = []", BACK);
+    expect(lost).toMatchObject([{ name: "cart", reason: "changed" }]);
+  });
+});
+
+describe("a parked constant", () => {
+  const version = (price: number) =>
+    `PLANS = [{'id': 'a', 'price': ${price}}]\nheld = []\nrows = []`;
+  const EARLIER = "held = []\nrows = []";
+  const parked = (): PythonActor => {
+    const actor = actorAfter(version(1), "held.append(PLANS[0]); rows.append(2)");
+    expect(actor.upgrade(EARLIER, BACK).lost).toEqual([]);
+    return actor;
+  };
+
+  test("stops an edit of what data refers to", () => {
+    expect(parked().upgrade(version(5)).lost).toMatchObject([{ name: "held", reason: "changed" }]);
+  });
+
+  test("has its old value in a version that keeps it", () => {
+    const actor = parked();
+    expect(actor.upgrade(version(5), { keep: ["PLANS"] }).lost).toEqual([]);
+    expect(actor.run("PLANS, held[0] is PLANS[0]")).toBe("([{'id': 'a', 'price': 1}], True)");
+  });
+
+  test("leaves its name to a rename", () => {
+    const actor = parked();
+    expect(actor.upgrade("held = []\nPLANS = []", rename("rows", "PLANS")).lost).toEqual([]);
+    expect(actor.run("PLANS, held")).toBe("([2], [{'id': 'a', 'price': 1}])");
+  });
+
+  test("does not stop the rename or the move of a namesake", () => {
+    const files = (agent: string, state: string) => ({
+      "agent.py": `import state\nheld = []\n${agent}`,
+      "state.py": state,
+    });
+    const withNamesake = (): PythonActor => {
+      const later = files("rows = [{}]", "rows = []");
+      const actor = actorAfter(later, "held.append(rows[0]); state.rows.append(2)");
+      expect(actor.upgrade(files("", "rows = []"), BACK).lost).toEqual([]);
+      return actor;
+    };
+    const [renamed, moved] = [withNamesake(), withNamesake()];
+    expect(renamed.upgrade(files("", "lines = []"), rename("rows", "lines")).lost).toEqual([]);
+    expect(moved.upgrade(files("rows = []", "")).lost).toEqual([]);
+    expect([renamed.run("state.lines"), moved.run("rows")]).toEqual(["[2]", "[2]"]);
+  });
+
+  test("may have values that can't be carried", () => {
+    const later = "TOOLS = [{'name': 'a'}, (x for x in 'ab'), lambda: 7]\nheld = []";
+    const actor = actorAfter(later, "held.append(TOOLS[0])");
+    roundTrip(actor, later, "held = []");
+    expect(actor.run("held[0] is TOOLS[0], [*TOOLS[1]], TOOLS[2]()")).toBe("(True, ['a', 'b'], 7)");
+  });
+});
+
+test("a parked variable has its old value in a version that keeps it", () => {
+  const version = (text: string) => `state = {'text': '${text}', 'n': 0}`;
+  const actor = actorAfter(version("old"), "state['n'] += 1");
+  actor.upgrade("", BACK);
+  expect(actor.upgrade(version("new"), { keep: ["state"] }).lost).toEqual([]);
+  expect(actor.run("state")).toBe("{'text': 'old', 'n': 1}");
+});
+
+test("a parked first value from random numbers gets the new keys of a later version", () => {
+  const version = (more: string) => `import random\ngame = {'roll': random.random()${more}}`;
+  const actor = actorAfter(version(""));
+  const roll = actor.run("game['roll']");
+  actor.upgrade("", BACK);
+  expect(actor.upgrade(version(", 'score': 0")).lost).toEqual([]);
+  expect(actor.run("game['roll'], game.get('score')")).toBe(`(${roll}, 0)`);
+});
+
+test("the report lists the parked variables with data, and all that return", () => {
+  const version = "FREE, UNUSED, user, rows, dark, old = {}, {}, {}, [], False, 1";
+  const write = "global dark, old; user['plan'] = FREE; rows.append(1); dark = False; del old";
+  const actor = actorAfter(version, write);
+  expect(actor.upgrade("", BACK).parked).toEqual(["user", "rows"]);
+  expect(actor.upgrade("HOTFIX = 1").parked).toEqual(["user", "rows"]);
+  const fix = version.replace("user", "account");
+  const report = actor.upgrade(fix, { ...rename("user", "account"), drop: ["rows"] });
+  expect(report.returned?.toSorted()).toEqual(["FREE", "account", "dark", "old"]);
+  expect(report.parked ?? []).toEqual([]);
+});
