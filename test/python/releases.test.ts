@@ -226,3 +226,27 @@ def handle(message, ctx):
   await deploy("holds", version("wishes"), "{ upgrade: { rename: { holds: wishes } } }");
   expect(await ask("holds/a")).toBe("Emma");
 });
+
+test("the fix after a rollback gives its edits and its `keep` to the variables that come back", async () => {
+  const version = (max: number, items: string, inner = 1) => `day = {"n": 0, "max": ${max}}
+items = [{"id": at, "title": title} for at, title in enumerate(${items})]
+cart, state = [], {"quota": {"used": 0, "max": ${inner}}}
+def handle(message, ctx):
+    if message.text:
+        day["n"] += 1
+        state["quota"]["used"] += 1
+        cart.append(len(items) - 1)
+    return repr((day, [items[at]["title"] for at in cart]))`;
+  await deploy("shop", "state = {}\ndef handle(message, ctx): return ''");
+  await deploy("shop", version(1, "['jam', 'tea']"));
+  await ask("shop/a", "go");
+  await caxton("agent", "rollback", "shop");
+  await ask("shop/a");
+  expect((await deploy("shop", version(1, "['jam', 'tea']", 2))).stderr).toContain("keep: [state]");
+  const fix = version(2, "['tea', 'jam']");
+  expect((await deploy("shop", fix)).stderr).toContain("keep: [items]");
+  expect((await deploy("shop", fix, "{ upgrade: { keep: [items] } }")).stderr).not.toContain(
+    "rror",
+  );
+  expect(await ask("shop/a")).toBe("({'n': 1, 'max': 2}, ['tea'])");
+});

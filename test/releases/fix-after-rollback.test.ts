@@ -20,16 +20,14 @@ const list = (name: string, key = "book"): string =>
     `${name}.map((row) => row.${key})`,
   );
 
+const rollBack = (name: string, to?: string): Promise<unknown> =>
+  node.kernel.releases.rollback({ namespace: "default", name, to, restore: false });
+
 /** The actor `a` writes in the bad version, and returns to the good one. */
 async function rolledBack(name: string, good: string, bad: string): Promise<void> {
   for (const source of [good, bad]) await node.deploy(name, source);
   await node.ask(`${name}/a`, "Emma");
-  await node.kernel.releases.rollback({
-    namespace: "default",
-    name,
-    to: undefined,
-    restore: false,
-  });
+  await rollBack(name);
   await node.ask(`${name}/a`);
 }
 
@@ -150,17 +148,90 @@ test("the edits and the `keep` of a fix act as without the rollback", async () =
 test("an object that is made after the rollback gets no default of the bad version", async () => {
   const version = (fee?: number, max = 1) =>
     program(
-      `class Loan { id = 1; ${fee ? `fee = ${fee};` : ""} } const loans = []; ${fee ? `const day = { n: 0, max: ${max} };` : ""}`,
+      `class Loan { id = 1; ${fee ? `fee = ${fee};` : ""} } const loans = []; ${fee ? `const day = { n: 0, max: ${max}, loans };` : ""}`,
       `loans.push(new Loan()); ${fee ? "day.n++" : ""}`,
       fee ? "[loans.map((one) => one.fee), day]" : "0",
     );
   await rolledBack("fees", version(), version(999));
   await node.ask("fees/a", "later");
-  expect(await refusal("fees", version(9, 2))).toContain("First deploy them as that version has");
-  for (const max of [1, 2]) {
-    await node.deploy("fees", version(9, max));
-    expect(JSON.parse(await node.ask("fees/a"))).toEqual([[999, 9], { n: 1, max }]);
+  expect(await refusal("fees", version(9, 2))).toMatch(/edit of day .*also change loans/);
+  // The actor sleeps through the first step.
+  for (const max of [1, 2]) await node.deploy("fees", version(9, max));
+  expect(JSON.parse(await node.ask("fees/a"))).toEqual([
+    [999, 9],
+    {
+      n: 1,
+      max: 2,
+      loans: [
+        { id: 1, fee: 999 },
+        { id: 1, fee: 9 },
+      ],
+    },
+  ]);
+});
+
+const day = (max: number, more = "", change = "", view = "day"): string =>
+  program(`const day = { n: 0, max: ${max} }; ${more}`, `day.n++; ${change}`, view);
+
+test("the bad version's `drop` does not act again in the fix", async () => {
+  await node.deploy("dropped", list("log"));
+  await node.deploy("dropped", day(1), { upgrade: { drop: ["log"] } });
+  await node.ask("dropped/a", "go");
+  await rollBack("dropped");
+  await node.ask("dropped/a", "after");
+  await node.deploy("dropped", day(2, "const log = [];", "", "[day.max, log]"));
+  expect(await node.ask("dropped/a")).toBe('[2,[{"book":"after"}]]');
+});
+
+test("the `keep` that has left a variable out of sight does not hold back its edits", async () => {
+  await rolledBack("hidden", program(), day(1));
+  await node.deploy("hidden", list("errors"), { upgrade: { keep: ["day"] } });
+  await node.ask("hidden/a");
+  await node.deploy("hidden", day(2));
+  expect(await node.ask("hidden/a")).toBe('{"n":1,"max":2}');
+});
+
+test("a fix is refused if its edit would give a timer's object a default of the bad version", async () => {
+  const loan = (field: string) => `class Loan { ${field} } let seen;`;
+  const later = "const one = new Loan(); setTimeout(() => (seen = one.fee), 86_400_000)";
+  await rolledBack(
+    "timed",
+    program(loan(""), later, "seen ?? 0"),
+    day(1, loan("fee = 999;"), later),
+  );
+  await node.ask("timed/a", "later");
+  expect(await refusal("timed", day(2, loan("fee = 9;"), later))).toContain("also change timers");
+  await node.deploy("timed", day(2, loan("fee = 999;"), later));
+  expect(await node.ask("timed/a")).toBe('{"n":1,"max":2}');
+});
+
+test("a fix is refused if its edit would let the parts of a hotfix count as written", async () => {
+  const hot = "const s = { hot: { n: 0, max: 1 } };";
+  await rolledBack("hot", program("const s = {};", "", "s"), day(1, "const s = {};", "", "s"));
+  await node.deploy("hot", program(hot, "s.hot.n++", "s"));
+  await node.ask("hot/a", "go");
+  expect(await refusal("hot", day(2, hot, "", "s"))).toContain("also change s");
+});
+
+test("an actor that has gone back over two versions takes the edit of a fix", async () => {
+  const versions = [];
+  for (const source of [program(), day(1), day(1, "export const other = 1;")])
+    versions.push((await node.deploy("twice", source)).agent.version);
+  await node.ask("twice/a", "go");
+  for (const to of versions.slice(0, 2).toReversed()) {
+    await rollBack("twice", to);
+    await node.ask("twice/a");
   }
+  await node.deploy("twice", day(2));
+  expect(await node.ask("twice/a")).toBe('{"n":1,"max":2}');
+});
+
+test("an actor with parked data sleeps through more versions than the agent keeps", async () => {
+  await rolledBack("long", program(), day(1));
+  await node.restart();
+  for (let max = 2; max <= 9; max++) await node.deploy("long", day(max));
+  await node.restart();
+  expect(await node.ask("long/a")).toBe('{"n":1,"max":9}');
 });
 
 test("an edit that would miss a part which the older code lacks is refused", async () => {
@@ -181,12 +252,7 @@ test("a rollback to a version in between gets the variables with its own first v
   await node.ask("between/a", "go");
   const shown = [];
   for (const to of versions.slice(0, 2)) {
-    await node.kernel.releases.rollback({
-      namespace: "default",
-      name: "between",
-      to,
-      restore: false,
-    });
+    await rollBack("between", to);
     shown.push(await node.ask("between/a"));
   }
   expect(shown).toEqual(["0", '{"n":1,"max":1}']);
@@ -200,24 +266,14 @@ test("renames and rollbacks of other variables pass while data is out of sight",
   expect(await node.ask("other/a")).toBe('["oops"]');
   await node.deploy("other", program(), { upgrade: { dropOnce: ["faults"] } });
   expect(await node.ask("other/a")).toBe("0");
-  await node.kernel.releases.rollback({
-    namespace: "default",
-    name: "other",
-    to: undefined,
-    restore: false,
-  });
+  await rollBack("other");
   expect(await node.ask("other/a")).toBe("[]");
 });
 
 test("an actor that has slept through the rollback takes a hotfix, and the fix after it", async () => {
   for (const source of [program(), list("holds")]) await node.deploy("slept", source);
   await node.ask("slept/a", "Emma");
-  await node.kernel.releases.rollback({
-    namespace: "default",
-    name: "slept",
-    to: undefined,
-    restore: false,
-  });
+  await rollBack("slept");
   await node.deploy("slept", program("", "", "1"));
   expect(await node.ask("slept/a")).toBe("1");
   await node.deploy("slept", `${list("holds")} export const migrations = [];`);

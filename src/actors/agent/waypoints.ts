@@ -6,8 +6,8 @@ import { maxOf } from "../../base/collections/long-lists.ts";
 import type { AgentRevision } from "./agent-revision.ts";
 
 /**
- * Actors of the revisions up to `newestId` pass the revision `id`. The two differ if a rollback has led to the waypoint. One that
- * exists only for that reason is a fallback: a sleeper takes it if the new code lacks its data, which the rollback then parks.
+ * Actors of the revisions up to `newestId` pass the revision `id`. The two differ if a rollback has led to the waypoint. A fallback
+ * exists only because of a rollback, and a sleeper takes it if the direct way fails. There its data is parked, or comes back.
  */
 export type Waypoint = readonly [id: number, newestId: number, fallback?: true];
 
@@ -30,14 +30,22 @@ export function waypointsAfter(
   if (migrations === undefined) return before.waypoints;
   if (hasMore("lineage") || hasMore("migrations") || endsKeep === true)
     return [...waypoints, [id, newestId]];
-  return newestId > id ? [...waypoints, [id, newestId, true]] : before.waypoints;
+  return rolledBack.length > 0 ? [...waypoints, [id, newestId, true]] : before.waypoints;
 }
 
 /** Returns the ids of the revisions that an actor of the revision `from` passes, in their order. */
 export function waypointsFrom(from: number, to: AgentRevision): number[] {
   return (to.waypoints ?? []).flatMap(([id, newestId, fallback]) =>
-    from <= newestId && (fallback ? from > id : from !== id) ? id : [],
+    from <= newestId && (fallback && newestId > id ? from > id : from !== id) ? id : [],
   );
+}
+
+/** Returns the ids of the revisions that an actor of the revision `from` may need: its waypoints, and those that were rolled back. */
+export function revisionsOnTheWay(from: number, to: AgentRevision): number[] {
+  const { waypoints = [] } = to;
+  if (waypoints.every(([, newestId]) => from > newestId)) return [];
+  const rolledBack = waypoints.flatMap(([id, newestId]) => (newestId > id ? newestId : []));
+  return [...waypointsFrom(from, to), ...rolledBack];
 }
 
 /** Whether one of the waypoints from `waypointsFrom` is only a fallback. */

@@ -13,7 +13,7 @@ import { CaxtonError, hasCode } from "../../base/errors.ts";
 import { hasAgentsOutside } from "../../base/reserved-share.ts";
 import type { Storage } from "../../storage/index.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
-import { waypointsFrom } from "../agent/waypoints.ts";
+import { revisionsOnTheWay } from "../agent/waypoints.ts";
 import { referencesOfHistory } from "../log/kept-starts.ts";
 import type { Control } from "../partition/control.ts";
 import { isSuperseded } from "./agent-entries.ts";
@@ -225,7 +225,7 @@ export class AgentRegistry {
     return unused.length > 0;
   }
 
-  /** Returns the waypoints that actors of these revisions would pass on their way to a version that their agent lists. */
+  /** Returns the revisions that actors of these ones would need on their way to a version that their agent lists. */
   private waypointsFor(ids: readonly number[]): number[] {
     const byAgent = Map.groupBy(
       ids,
@@ -233,7 +233,7 @@ export class AgentRegistry {
     );
     return this.all().flatMap((record) => {
       const oldest = minOf(byAgent.get(fullName(record)) ?? []);
-      return revisionsOf(record).flatMap((id) => waypointsFrom(oldest, this.revision(id)));
+      return revisionsOf(record).flatMap((id) => revisionsOnTheWay(oldest, this.revision(id)));
     });
   }
 

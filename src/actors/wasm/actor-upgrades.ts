@@ -48,9 +48,11 @@ export class ActorUpgrades {
     const found = this.checked(this.lastStep(actor, wanted));
     if ("kind" in found || found.lost.length > 0) {
       this.liveInstances.drop(actor);
-      return "kind" in found
-        ? found
-        : { kind: "failed", code: "UPGRADE_FAILED", reason: describeLosses(found.lost) };
+      const failure: UpgradeFailure =
+        "kind" in found
+          ? found
+          : { kind: "failed", code: "UPGRADE_FAILED", reason: describeLosses(found.lost) };
+      return withWayBack(failure, actor, wanted);
     }
     const { source, request } = found;
     const isCarried = this.upgrader.carries(source, request);
@@ -73,7 +75,7 @@ export class ActorUpgrades {
     } catch (thrown) {
       this.liveInstances.drop(actor);
       const failure = this.upgrader.failure(thrown, state === undefined && !isCarried);
-      return request.revision < actor.revision.id ? withWayBack(failure) : failure;
+      return withWayBack(failure, actor, request);
     }
   }
 
@@ -172,9 +174,13 @@ export class ActorUpgrades {
 }
 
 /** No dry run precedes a rollback, so only this text can name a way on. */
-function withWayBack(failure: UpgradeFailure): UpgradeFailure {
+function withWayBack(
+  failure: UpgradeFailure,
+  actor: Actor,
+  request: UpgradeRequest,
+): UpgradeFailure {
   const { reason } = failure;
-  if (reason.includes("--restore")) return failure;
+  if (request.revision >= actor.revision.id || reason.includes("--restore")) return failure;
   return {
     ...failure,
     reason: `${reason}. Deploy a fix, which keeps the data, or roll back with --restore`,

@@ -12,6 +12,7 @@ import { type AgentRevision, hasSameMemory, wayBetween } from "../agent/agent-re
 import { changesBetween, nameIn, ownerOf, variableIn } from "../agent/lineage.ts";
 import type { LostData, VariablesReport } from "../contract/upgrades.ts";
 import type { UpgradeFailure } from "../partition/turns/turn-batch.ts";
+import { carriedTimersOf } from "./carry/index.ts";
 import { compareUpgrades } from "./upgrade-check/index.ts";
 import { ofRolledBack } from "./upgrade-form.ts";
 import {
@@ -25,8 +26,6 @@ import {
 /** The last step of the upgrade, with the findings. Its request has the actor's next `rolledBackFrom`. */
 export type CheckedStep = Step & Pick<VariablesReport, "lost" | "notes">;
 
-const IN_TWO_STEPS =
-  "can't take their edit together with the other changes. First deploy them as that version has them, and then the edit";
 const UNCHECKED =
   "comes back from a rolled-back version that the new code can't be compared with. Make sure that the new code can read it";
 
@@ -47,7 +46,8 @@ export function checkRolledBack(
   const direct = isChecked ? ports.upgradeCopy(source, request) : undefined;
   if (direct === undefined) return { ...step, lost: [], notes: [] };
   const check = new RolledBackCheck(step, to, direct, ports);
-  for (const id of ids) {
+  // A variable that several of them have was parked by the last one.
+  for (const id of ids.toReversed()) {
     const failure = check.compareWith(id);
     if (failure !== undefined) return failure;
   }
@@ -59,12 +59,12 @@ class RolledBackCheck {
   readonly #from: AgentRevision;
   readonly #to: AgentRevision;
   readonly #ports: RoutePorts;
-  /** The result of the direct way. Undefined if that fails or loses data, which the upgrade itself reports. */
+  /** The result of the direct way. Undefined if that fails, which the upgrade itself reports. */
   readonly #direct: UpgradedCopy | undefined;
   /** The revisions with data that the new code lacks too, so that the next upgrade must check them again. */
   readonly #remaining = new Set<number>();
-  /** The variables that come back, and that no detour has checked so far. */
-  readonly #unchecked: Set<string>;
+  /** The variables that a detour has checked. */
+  readonly #checked = new Set<string>();
   readonly #lost: LostData[] = [];
   readonly #notes: VariablesReport["notes"][number][] = [];
   #detour: Step | undefined;
@@ -81,29 +81,32 @@ class RolledBackCheck {
     this.#from = step.source.revision;
     this.#to = to;
     this.#ports = ports;
-    this.#direct = "kind" in direct || direct.report!.lost.length > 0 ? undefined : direct;
-    this.#unchecked = new Set(this.#direct?.report?.returned);
+    this.#direct = "kind" in direct ? undefined : direct;
   }
 
   compareWith(id: number): UpgradeFailure | undefined {
     const [from, to, { source, request }] = [this.#from, this.#to, this.#step];
+    const { returned = [], hasParked } = this.#direct?.report ?? {};
     const found = this.#ports.findRevision(id);
     const bad = found?.agent === to.agent ? found : undefined;
     const isSame = bad !== undefined && hasSameMemory(bad, to);
     const isRollback = to.id < Math.max(id, from.id);
-    if (isSame) this.#unchecked.clear();
-    if (this.#direct?.report?.hasParked === true || (isRollback && !isSame))
-      this.#remaining.add(id);
-    if (isSame || (isRollback && this.#unchecked.size === 0)) return undefined;
-    const isOpen = bad && [from, to].every((one) => wayBetween(one, bad) === "variables");
-    // As in a rollback, the variables that this version lacks wait for the next one.
-    const there = isOpen && copyAt(source, bad, { ...request, isRollback: true }, this.#ports);
-    if (!there) {
-      this.#skip(bad);
-      return undefined;
+    for (const name of isSame ? returned : []) this.#checked.add(name);
+    if (hasParked === true || (isRollback && !isSame)) this.#remaining.add(id);
+    if (isSame || (isRollback && returned.length === 0)) return undefined;
+    if (bad !== undefined && [from, to].every((one) => wayBetween(one, bad) === "variables")) {
+      // A `keep` that has only left a variable out of sight must not hold back its edits.
+      const keep = changesBetween(from, bad).keep!.filter((name) => !returned.includes(name));
+      const there = copyAt(source, bad, { ...request, isRollback: true, keep }, this.#ports);
+      const last = { isRollback, keep: changesBetween(from, to).keep! };
+      if (there !== undefined)
+        return this.#tryDetour(bad, there.copy, {
+          source: there.source,
+          request: { ...there.request, ...last },
+        });
     }
-    const detour = { source: there.source, request: { ...there.request, isRollback } };
-    return this.#tryDetour(bad, detour, !losesTimers(this.#step, there.copy, to));
+    this.#skip(bad);
+    return undefined;
   }
 
   /** Takes a version that the upgrade can't be compared with. Undefined if the agent no longer keeps it. */
@@ -112,7 +115,8 @@ class RolledBackCheck {
     this.#skipped = bad === undefined ? "version" : versionsText([bad.version]);
   }
 
-  #tryDetour(bad: AgentRevision, detour: Step, hasTimers: boolean): UpgradeFailure | undefined {
+  /** `there` is the copy at the rolled-back version, and `detour` the step from there. */
+  #tryDetour(bad: AgentRevision, there: UpgradedCopy, detour: Step): UpgradeFailure | undefined {
     const [from, to, version] = [this.#from, this.#to, versionsText([bad.version])];
     const upgradedTo = ({ id: revision }: AgentRevision): UpgradedCopy | UpgradeFailure =>
       this.#ports.upgradeCopy(detour.source, { ...detour.request, revision });
@@ -125,8 +129,7 @@ class RolledBackCheck {
       this.#skip(bad);
       return undefined;
     }
-    const isWhole = next.report!.lost.length === 0;
-    if (!isWhole) {
+    if (next.report!.lost.length > 0) {
       this.#remaining.add(bad.id);
       const present = upgradedTo(from);
       const known = "kind" in present ? undefined : present.report;
@@ -134,23 +137,56 @@ class RolledBackCheck {
         this.#lost.push({ ...loss, rolledBack: version });
     }
     if (this.#direct === undefined || this.#lost.length > 0) return undefined;
+    const problem = this.#choose(detour, there, next, version);
+    return problem === undefined
+      ? undefined
+      : { kind: "failed", code: "UPGRADE_FAILED", reason: ofRolledBack(version, problem) };
+  }
+
+  /** Chooses the detour if only it gives the right result. Returns the problem if neither way does. */
+  #choose(
+    detour: Step,
+    there: UpgradedCopy,
+    next: UpgradedCopy,
+    version: string,
+  ): string | undefined {
+    const { instance, report } = this.#direct!;
+    const { kept, lost, returned = [] } = report!;
     const own = this.#ownVariables(next.report!);
     this.#takeNotes(next.report!, own, version);
-    const ignored = new Set(next.report!.added.map(variableIn));
-    const { names, haveOthers } = compareUpgrades(
-      this.#direct.instance,
-      next.instance,
-      own,
-      ignored,
+    const ignored = new Set(
+      next.report!.added.filter((name) => !kept.includes(name)).map(variableIn),
     );
-    if (names.length === 0) return undefined;
-    const isUsable = isWhole && hasTimers && (next.blockedTimers?.size ?? 0) === 0;
-    if (isUsable && !haveOthers && this.#detour === undefined) {
+    const differences = compareUpgrades([instance, next.instance], own, ignored);
+    const differing = differences.own();
+    const isNeeded =
+      lost.length > 0 ? lost.every(({ name }) => own.has(variableIn(name))) : differing.length > 0;
+    if (!isNeeded) return undefined;
+    const timers = carriedTimersOf(next.instance);
+    const more = carriedTimersOf(instance).map((one, i) => ["timers", [one, timers[i]]] as const);
+    const others = [
+      ...differences.others(more),
+      ...this.#newNotes(there.report!).map(({ name }) => name),
+    ];
+    if (losesTimers(this.#step, there, this.#to) || (next.blockedTimers?.size ?? 0) > 0)
+      others.push("timers");
+    if (others.length + next.report!.lost.length === 0 && this.#detour === undefined) {
       this.#detour = detour;
       return undefined;
     }
-    const reason = `the variables that come back (${names.join(", ")}) ${IN_TWO_STEPS}`;
-    return { kind: "failed", code: "UPGRADE_FAILED", reason: ofRolledBack(version, reason) };
+    // The direct way gives a parked variable its old value, which is what `keep` asks for.
+    const edited = differing.filter((name) => !returned.includes(name) || !this.#isKept(name));
+    if (lost.length > 0 || edited.length === 0) return undefined;
+    const because =
+      others.length > 0
+        ? `, because that would also change ${[...new Set(others)].join(", ")}`
+        : "";
+    return `the edit of ${edited.join(", ")} can't arrive in this deployment${because}. First deploy your code with the first value of the rolled-back version, and then the edit`;
+  }
+
+  #newNotes({ notes }: VariablesReport): VariablesReport["notes"] {
+    const known = new Set(this.#direct!.report!.notes.map(({ name }) => name));
+    return notes.filter(({ name }) => !known.has(name));
   }
 
   get #isMigrating(): boolean {
@@ -166,8 +202,10 @@ class RolledBackCheck {
   #ownVariables(detour: VariablesReport): Set<string> {
     const arriving = ({ added, returned = [] }: VariablesReport): Set<string> =>
       new Set([...added, ...returned]);
-    const own = arriving(this.#direct!.report!).difference(arriving(detour));
-    for (const name of own) this.#unchecked.delete(name);
+    const own = arriving(this.#direct!.report!)
+      .difference(arriving(detour))
+      .difference(this.#checked);
+    for (const name of own) this.#checked.add(name);
     return new Set(own.values().map(variableIn));
   }
 
@@ -175,10 +213,14 @@ class RolledBackCheck {
    * A rollback leaves an object with data in its place if the older code lacks only that part of a variable. All of it counts as written
    * from then on. The detour shows an edit that misses it, as a note that the direct way lacks.
    */
-  #takeNotes({ notes }: VariablesReport, own: ReadonlySet<string>, rolledBack: string): void {
-    const known = new Set(this.#direct!.report!.notes.map(({ name }) => name));
-    for (const { name, text } of notes.filter((one) => !known.has(one.name))) {
-      if (own.has(variableIn(name)) || this.#isKept(name) || this.#isMigrating)
+  #takeNotes(detour: VariablesReport, own: ReadonlySet<string>, rolledBack: string): void {
+    for (const { name, text } of this.#newNotes(detour)) {
+      if (
+        own.has(variableIn(name)) ||
+        this.#checked.has(name) ||
+        this.#isKept(name) ||
+        this.#isMigrating
+      )
         this.#notes.push({ name, text });
       else if (MISSED_EDIT.test(text))
         this.#lost.push({
@@ -192,16 +234,20 @@ class RolledBackCheck {
 
   result(): CheckedStep {
     const { source, request } = this.#detour ?? this.#step;
-    const { added = [], parked = [] } = this.#direct?.report ?? {};
+    const direct = this.#direct?.report;
+    // The direct way's own losses come first.
+    const isRefused = this.#detour === undefined && direct !== undefined && direct.lost.length > 0;
+    const { added = [], parked = [], returned = [] } = (isRefused ? undefined : direct) ?? {};
     const isFix = this.#to.id > this.#from.id;
     const lost = [...this.#lost];
-    for (const name of lost.length > 0 ? [] : this.#unchecked)
-      if (!this.#isKept(name))
+    for (const name of lost.length > 0 ? [] : returned)
+      if (!this.#checked.has(name) && !this.#isKept(name))
         lost.push({ name, reason: "changed", detail: `${name} ${UNCHECKED}` });
     // A new variable may be a parked one under another name.
     for (const name of isFix && this.#skipped !== undefined && added.length > 0 ? parked : [])
       if (!this.#isKept(name)) lost.push({ name, reason: "gone", rolledBack: this.#skipped });
-    const rolledBackFrom = [...this.#remaining, ...(isFix ? [] : [this.#from.id])];
+    const earlier = [...this.#remaining].toReversed().filter((id) => id !== this.#from.id);
+    const rolledBackFrom = isFix ? earlier : [...earlier, this.#from.id];
     return { source, request: { ...request, rolledBackFrom }, lost, notes: this.#notes };
   }
 }

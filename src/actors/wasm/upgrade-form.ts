@@ -125,7 +125,7 @@ export function describeLoss(loss: LostData): string {
 }
 
 export function ofRolledBack(version: string, problem: string): string {
-  return `compared with the rolled-back ${version}, which the actor has run: ${problem}`;
+  return `for the data of the rolled-back ${version}: ${problem}`;
 }
 
 function problemOf({ name, reason, detail = "" }: LostData): string {

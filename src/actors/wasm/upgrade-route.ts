@@ -3,7 +3,7 @@
  *
  * 1. The actor does not change, and only the last step is logged. So no replay needs a waypoint.
  * 2. A waypoint that the copy can't be upgraded to with all its data and timers is left out, as it would be by an actor that was awake.
- * 3. A fallback is left out if the direct way works, because fewer edits are applied to parked data.
+ * 3. A fallback is left out if the direct way works.
  */
 import { crc32 } from "node:zlib";
 import {
@@ -53,10 +53,15 @@ export function lastStepOf(
 ): LastStep {
   let step: LastStep = { source: actor, request, migrations: [] };
   if (!request.mayBeMemory || wayBetween(actor.revision, to) !== "variables") return step;
+  /** The last source from which the direct way has worked. */
+  let tried: Actor | undefined;
   for (const id of waypointsFrom(actor.revision.id, to)) {
     const [{ source }, waypoint] = [step, ports.findRevision(id)];
     if (waypoint === undefined || !isBetween(source.revision, waypoint, to)) continue;
-    if (isFallback(id, to) && copyAt(source, to, step.request, ports) !== undefined) continue;
+    if (isFallback(id, to) && (tried === source || copyAt(source, to, step.request, ports))) {
+      tried = source;
+      continue;
+    }
     const there = copyAt(source, waypoint, step.request, ports);
     if (there === undefined || losesTimers(step, there.copy, to)) continue;
     step = { ...there, migrations: [...step.migrations, ...(there.copy.report?.migrations ?? [])] };

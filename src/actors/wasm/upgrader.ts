@@ -173,9 +173,10 @@ export class Upgrader {
     const record = this.rollbacksOf(actor);
     const { rolledBackFrom = record.rolledBackFrom ?? [] } = request;
     const all = changesBetween(from, to, { ...record, rolledBackFrom });
+    const { isRollback = all.isRollback, keep = all.keep! } = request;
     // A copy has come to a waypoint with this code. An actor that was awake there has kept its whole memory.
-    const drop = hasSameMemory(from, to) ? [] : all.drop;
-    const changes = { ...all, drop, isRollback: request.isRollback ?? all.isRollback };
+    const drop = hasSameMemory(from, to) || isRollback !== all.isRollback ? [] : all.drop;
+    const changes = { ...all, drop, keep, isRollback };
     // The earlier manifest may not know a package that the later code has begun to use.
     const listing = changes.isRollback ? [from, to] : [to];
     const caches = listing.flatMap(({ manifest }) => manifest.upgrade.caches ?? []);
@@ -258,7 +259,7 @@ export class Upgrader {
     const extraFuel = FUEL_PER_MEMORY_BYTE * instance.memoryBytes;
     const [from, to] = [actor.revision, this.ports.revision(request.revision)];
     const hasMigration = (to.migrations?.length ?? 0) > (from.migrations?.length ?? 0);
-    const readsAll = hasMigration || (changesBetween(from, to).keep?.length ?? 0) > 0;
+    const readsAll = hasMigration || (request.keep ?? changesBetween(from, to).keep!).length > 0;
     const asked = readsAll && from.guestKind === "python" ? EXPORT_ALL_VARIABLES : EXPORT_VARIABLES;
     const exported = this.call(
       instance,

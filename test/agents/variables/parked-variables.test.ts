@@ -206,6 +206,13 @@ const RETURNING: Record<string, readonly [...Program, unknown]> = {
     "{ ...Order }",
     { next: 2, step: 2, all: { open: [1], limit: 2 } },
   ],
+  "the private, the assigned and the referenced fields of a class": [
+    `class Ids { static #n = 0; static next() { return ++Ids.#n; } static twice = () => 2 * Ids.next(); }
+     class Flags { static on = «false|true»; } class State { static OPEN = new State(); static SHUT = new State(); } const all = [];`,
+    "Ids.next(); Flags.on = false; all.push(State.OPEN)",
+    "[m.text || Ids.twice(), Flags.on, all[0] === State.OPEN]",
+    [4, false, true],
+  ],
   "a function that a handler has chosen": [
     "let plan = cheap; function cheap() { return 1; } function dear() { return «2|3»; }",
     "plan = dear",
@@ -307,10 +314,19 @@ test("a new random value does not repeat a parked one", async () => {
   expect(shown(hotfix)).not.toEqual(shown(actor));
   const both = [shown(actor), shown(hotfix)].flat();
   expect(shown(await upgrade(hotfix, random("a", "b")))).toEqual(both);
+  const back = await upgrade(actor, random(), { isRollback: true });
+  expect(new Set(shown(await upgrade(back, random("c", "a"))) as number[]).size).toBe(2);
 });
 
 test("a rollback is refused if it would lose the data in a prototype", async () => {
   const actor = await changed(agent("class A {}", "A.prototype.n = 1", "new A().n"));
   const back = await upgrade(actor, agent("", "", "0"), { isRollback: true });
   expect(back.report!.lost).toMatchObject([{ name: "A" }]);
+});
+
+test("a function that the older code stores in a parked object is kept", async () => {
+  const both = "export const held = [], a = () => () => 1, b = () => () => 2;";
+  const bad = agent(`${both} const p = { i: { run: a() } };`, "held.push(p.i)", "p.i.run()");
+  const good = agent(both, "held[0].run = b()", "0");
+  expect(shown(await roundTrip(await changed(bad), good))).toBe(2);
 });

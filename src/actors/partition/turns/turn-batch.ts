@@ -305,8 +305,10 @@ export interface UpgradeRequest extends Omit<ReplayImport, "state"> {
   readonly awaitedTimers?: readonly bigint[];
   /** Replaces the list of that name in the actor's `RollbackRecord`. */
   readonly rolledBackFrom?: readonly number[];
-  /** Whether variables that the other code lacks are kept out of sight. By default, if its revision is the older one. */
+  /** Whether variables that the other code lacks are parked, and none is dropped. By default, if its revision is the older one. */
   readonly isRollback?: boolean;
+  /** Replaces the `keep` lines of the versions in between. */
+  readonly keep?: readonly string[];
 }
 
 export interface UpgradeFailure {

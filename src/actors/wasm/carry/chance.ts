@@ -69,6 +69,13 @@ export function needsNewSeed(first: Version, next: Version, names: Names): boole
   );
 }
 
+/** Whether a version has a random variable besides the known ones. From the same seed, it could repeat the value of a parked one. */
+export function drawsMore(next: Version, known: ReadonlySet<string>): boolean {
+  return next.objects.scopes
+    .variables()
+    .some((one) => isOwn(one) && !known.has(one.name!) && chanceOf(next, one).length > 0);
+}
+
 /** Lets the parts count as the actor's. */
 export function keepChance(
   { first, next, writes, actor, names, report }: Sides,

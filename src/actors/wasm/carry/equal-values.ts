@@ -18,6 +18,8 @@ export class EqualValues {
   readonly #made: Map<Ref, Word>;
   /** The new first values that stand for a parked object. */
   readonly #taken = new Set<Ref>();
+  /** The first value from which each parked object differs, so that a shared object is compared once. */
+  readonly #differing = new Map<Ref, Ref>();
 
   /** `made` has the new values of the actor's objects. */
   constructor(sides: Sides, made: Map<Ref, Word>) {
@@ -33,7 +35,12 @@ export class EqualValues {
     if (pairs.hasPredecessor(fresh) || this.#taken.has(fresh)) return false;
     const id = actor.classId(ref);
     if (id !== objects.classId(fresh)) return false;
-    if (id < 0 || actor.isCode(ref)) return true;
+    if (id < 0) return true;
+    const bytecode = actor.bytecodeOf(ref);
+    if (bytecode !== 0)
+      return (
+        !actor.values.isOfProgram(bytecode) || pairs.code.of(bytecode) === objects.bytecodeOf(fresh)
+      );
     const { name } = actor.classOf(actor.prototypeOf(ref));
     return [name, names.renamed(name)].includes(objects.classOf(objects.prototypeOf(fresh)).name);
   }
@@ -57,20 +64,25 @@ export class EqualValues {
       }
       const known = candidates.get(ref);
       if (known?.fresh === fresh) known.holders.push(holder);
-      else if (known !== undefined || !this.fits(ref, fresh)) {
+      else if (
+        known !== undefined ||
+        this.#differing.get(ref) === fresh ||
+        !this.fits(ref, fresh)
+      ) {
         if (!this.#standsFor(ref, fresh)) unequal.add(holder);
       } else {
         candidates.set(ref, { fresh, holders: [holder] });
         if (actor.classId(ref) >= 0 && holdsNoData(actor.originOf(ref) ?? "")) continue;
         const [item, first] = [actor.read(ref), next.objects.read(fresh)];
         if (((item.bits ^ first.bits) & IS_EXTENSIBLE) !== 0) unequal.add(ref);
-        for (const pair of partsOf(item, first)) due.push([ref, ...pair]);
+        for (const pair of matchingParts(item, first)) due.push([ref, ...pair]);
       }
     }
     for (const ref of unequal)
       for (const holder of candidates.get(ref)?.holders ?? []) unequal.add(holder);
     for (const [ref, { fresh }] of candidates)
-      if (!unequal.has(ref) && !this.#taken.has(fresh)) this.take(ref, fresh);
+      if (unequal.has(ref)) this.#differing.set(ref, fresh);
+      else if (!this.#taken.has(fresh)) this.take(ref, fresh);
     return !unequal.has(0);
   }
 
@@ -94,7 +106,7 @@ export class EqualValues {
 }
 
 /** Returns the parts that must be equal. A part that only one object has is paired with undefined. */
-function partsOf(item: Item, first: Item): Pair[] {
+function matchingParts(item: Item, first: Item): Pair[] {
   const isEntry = ({ kind }: Slot): boolean => kind === "entry";
   const entriesOf = ({ slots, items }: Item): Held[] => [
     ...items,

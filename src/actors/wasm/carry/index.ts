@@ -15,7 +15,7 @@ import { refuseSplitAliases } from "./aliases.ts";
 import { takeEqualAssignments } from "./assignments.ts";
 import { Builder, failUpgrade, type Word } from "./builder.ts";
 import { CacheWrites } from "./cache-writes.ts";
-import { keepChance, needsNewSeed } from "./chance.ts";
+import { drawsMore, keepChance, needsNewSeed } from "./chance.ts";
 import { Copier } from "./copier.ts";
 import { Edits } from "./edits.ts";
 import { requireSameEnums } from "./enums.ts";
@@ -47,7 +47,7 @@ import { refusePassedIds } from "./row-numbers.ts";
 import type { TopVariable } from "./scopes.ts";
 import { select, type Selection } from "./selection.ts";
 import type { Sides } from "./sides.ts";
-import { carryTimers, type TimerRequest } from "./timers.ts";
+import { carryTimers, partsOfWaitingTimers, type TimerRequest } from "./timers.ts";
 import { carryTombstones } from "./tombstones.ts";
 import { Unparking } from "./unparking.ts";
 import { rootsOf, Variables } from "./variables.ts";
@@ -130,6 +130,11 @@ export function carry(request: CarryRequest): Carried {
   }
 }
 
+/** Returns the addresses of the functions and arguments of the timers that an upgrade has carried. Empty for other languages. */
+export function carriedTimersOf({ loaded, bytes }: WasmInstance): number[] {
+  return loaded.guestKind === "quickjs" ? partsOfWaitingTimers(objectsOf(loaded, bytes)) : [];
+}
+
 function firstStatesOf(
   request: CarryRequest,
   actor: Objects,
@@ -155,11 +160,12 @@ function firstStatesOf(
   const unloaded = new Set([...waiting].map(({ path }) => path));
   const isWanted = ({ id, file }: TopVariable): boolean =>
     ids.has(id) || (files.has(file) && !unloaded.has(file.path));
-  // Code without random values has a record only for its parked variables. A new value would repeat one of these.
-  const parked = new Set(parkedIn(actor).map(({ name }) => names.renamed(name)));
-  const hasOldSeed = first.isPerActor || filesWith(to.loaded.program!, parked).size > 0;
-  const next = firstStateOf(to, (hasOldSeed && recorded) || request, isWanted);
-  const isShifted = recorded !== undefined && next.isPerActor && needsNewSeed(first, next, names);
+  const next = firstStateOf(to, recorded ?? request, isWanted);
+  const known = new Set(own.map(({ name }) => names.renamed(name!)));
+  const isShifted =
+    recorded !== undefined &&
+    next.isPerActor &&
+    (needsNewSeed(first, next, names) || (parkedIn(actor).length > 0 && drawsMore(next, known)));
   return [first, isShifted ? firstStateOf(to, request, isWanted) : next];
 }
 

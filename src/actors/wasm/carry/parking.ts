@@ -6,7 +6,7 @@ import { isField, type VariableChanges } from "../../agent/lineage.ts";
 import { AUTHOR } from "../heap/heap.ts";
 import { PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
 import { own, type Word } from "./builder.ts";
-import { type Held, type Item, type Ref, type Slot, slotsById } from "./items.ts";
+import { type Held, isBrand, type Item, type Ref, type Slot, slotsById } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import type { TopVariable } from "./scopes.ts";
 import { runtimeCell, type Sides } from "./sides.ts";
@@ -57,11 +57,13 @@ export function withoutRenamesToParked(changes: VariableChanges, actor: Objects)
   return { ...changes, renames: renames.filter(({ from, to }) => isField(from) || !used.has(to)) };
 }
 
-/** Returns the public fields of a class or function, by their ids. */
+/** Returns the fields of a class or function, by their ids. A stand-in has a private one as a plain field of the same name. */
 export function staticsOf(code: Item): Map<string, Slot> {
-  const isStatic = ([, { kind, key, flags }]: [string, Slot]): boolean =>
-    kind === "field" && key === undefined && (flags & PROPERTY_FLAG.enumerable) !== 0;
-  return new Map(slotsById(code).entries().filter(isStatic));
+  const statics = new Map<string, Slot>();
+  for (const [id, slot] of slotsById(code))
+    if (slot.kind === "field" && (slot.flags & PROPERTY_FLAG.enumerable) !== 0 && !isBrand(slot))
+      statics.set(id.replace("field.#", "field:#"), slot);
+  return statics;
 }
 
 export class Parking {
@@ -81,8 +83,15 @@ export class Parking {
     const { builder, next, report } = this.#sides;
     report.hasParked = true;
     const map = own(next.objects.cellValue(runtimeCell(next.objects, PARKED)!));
-    const texts = [id.slice(0, -name.length - 1), name, JSON.stringify(unwritten ?? null)];
-    builder.run(PARK, map, ...texts.map((text) => builder.string(text)), value);
+    const [file, parts] = [id.slice(0, -name.length - 1), JSON.stringify(unwritten ?? null)];
+    builder.run(
+      PARK,
+      map,
+      builder.string(file),
+      builder.string(name),
+      builder.string(parts),
+      value,
+    );
   }
 
   /** Returns undefined unless the function is the value of one of the author's variables, in a rollback. */

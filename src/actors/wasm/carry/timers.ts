@@ -27,6 +27,12 @@ const SET_DUE = "(set, dueMs) => { set.sinceMs = dueMs - set.delayMs; }";
 const IMPORT = `(exports, sets, hasArgs) => exports.importTimers(sets.map(({ name, args, everyMs, delayMs, sinceMs }) =>
   ({ name, args: hasArgs ? args : [], everyMs, dueMs: sinceMs + delayMs })))`;
 
+export function partsOfWaitingTimers(objects: Objects): Ref[] {
+  return timersIn(objects, "waiting")
+    .flatMap((timer) => [callbackOf(objects, timer), objects.field(timer.set, "args")])
+    .filter((held) => typeof held === "number");
+}
+
 function timersIn(objects: Objects, name: "timers" | "waiting"): Timer[] {
   const map = objects.cellValue(runtimeCell(objects, `handlers.ts:${name}`)!);
   return (typeof map === "number" ? objects.read(map).slots : []).flatMap(({ key, value }) => {

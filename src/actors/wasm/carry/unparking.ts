@@ -24,7 +24,7 @@ import { Objects } from "./objects.ts";
 import { staticsOf } from "./parking.ts";
 import { pathOf, type Place, placeIn } from "./places.ts";
 import type { Sides } from "./sides.ts";
-import { removeSlot, setItems } from "./slot-changes.ts";
+import { newKeyOf, removeSlot, setItems } from "./slot-changes.ts";
 import { CONSTANT, isMergeable, type Unwritten } from "./unwritten.ts";
 import type { OldVariable } from "./variables.ts";
 
@@ -105,7 +105,7 @@ export class Unparking {
     if (slots.length + items.length > 0)
       report.conflict(
         wholePlace,
-        "was put aside by the rollback of an earlier release, so edits of its first value can't arrive",
+        "was kept out of sight by a rollback below cluster version 8, so edits of its first value can't arrive",
       );
   }
 
@@ -176,7 +176,7 @@ export class Unparking {
       if ((deleted.has(id) && !isPrivate(slot)) || hasObjectKey(slot))
         removeSlot(builder, target, slot);
     const refuse = (at: Place): never =>
-      failUpgrade(`${pathOf(at)} has data, and the new code freezes its object`);
+      failUpgrade(`${pathOf(at)} has data, and the new code freezes its object. Leave it writable`);
     if (item.id === CLASS.array) {
       const from = hasHead ? first.items.length : 0;
       const items = item.items
@@ -189,8 +189,9 @@ export class Unparking {
     for (const [id, slot] of this.#slotsOf(ref)) {
       const [present, inner] = [slotsById(first).get(id), placeIn(place, ref, slot)];
       if (item.id === CLASS.array && slot.name === "length") continue;
-      const key = slot.kind === "field" && !skipped.has(id) ? keyOf(slot, inner) : slot;
+      let key = slot.kind === "field" && !skipped.has(id) ? keyOf(slot, inner) : slot;
       if (key === undefined) continue;
+      if (item.bytecode !== 0 && present?.key !== undefined) key = newKeyOf(present, slot);
       const isMoved = isOrdered(item, slot) && !inOrder.has(id) && key.name === present?.name;
       if (isMoved) removeSlot(builder, target, present);
       if (!skipped.has(id)) {
@@ -201,7 +202,7 @@ export class Unparking {
   }
 }
 
-/** Such a field has another id while its class is missing. */
+/** A private field has another id while its class is missing. */
 function isPrivate({ kind, key }: Slot): boolean {
   return kind === "field" && key !== undefined;
 }

@@ -1,19 +1,18 @@
 /** Lists the author's variables of an actor, and says what becomes of those that the new code lacks. */
 import { AUTHOR } from "../heap/heap.ts";
 import { CLASS, PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
-import type { Word } from "./builder.ts";
-import { chanceOf } from "./chance.ts";
 import { type Held, isEmpty, type Item, type Ref, slotsById } from "./items.ts";
 import type { Binding, MigrationParts } from "./migrations.ts";
 import { failUndoing, isOwn, keysOf, type Names } from "./names.ts";
 import type { Objects } from "./objects.ts";
-import { type Parked, parkedIn, staticsOf } from "./parking.ts";
-import { type Place, placeIn, type Root } from "./places.ts";
+import { parkConstants } from "./parked-constants.ts";
+import { type Parked, parkedIn } from "./parking.ts";
+import type { Place, Root } from "./places.ts";
 import type { TopVariable } from "./scopes.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
 import { hasTombstones } from "./tombstones.ts";
-import { CONSTANT, type Unwritten, unwrittenOf } from "./unwritten.ts";
+import { CONSTANT, unwrittenOf } from "./unwritten.ts";
 
 export interface OldVariable {
   readonly id: string;
@@ -117,7 +116,7 @@ export class Variables {
     const used = new Map(
       bindings.filter(({ cell }) => cell !== undefined).map((one) => [one.old, one]),
     );
-    const assigned = this.#withChoices();
+    const assigned = this.#withTracelessWrites();
     for (const { successor } of this.returning) report.returned.add(keys.get(successor!)!);
     const successors = this.#successors();
     const added = [...keys.keys()].filter((one) => {
@@ -165,7 +164,10 @@ export class Variables {
       }
     }
     copier.finish();
-    this.#parkConstants();
+    const left = [...this.all, ...this.#constants].filter(
+      ({ successor, root }) => successor === undefined && !names.isDropped(root.key),
+    );
+    parkConstants(this.#sides, copier, left);
     const bound = new Set(bindings.map(({ successor }) => successor));
     for (const { old, successor, isDeleted } of bindings)
       if (old === undefined && successor !== undefined && !isDeleted)
@@ -176,43 +178,16 @@ export class Variables {
   }
 
   /** Returns the names of the variables in which handlers have assigned a first value. In a rollback, freezing and earlier deletions count too. */
-  #withChoices(): Set<string> {
+  #withTracelessWrites(): Set<string> {
     const { writes, names } = this.#sides;
-    const numbers = [...writes.assigned.keys()];
-    if (names.changes.isRollback) {
-      const deleting = [...writes.changes].filter(([, { now }]) => now.slots.some(hasTombstones));
-      numbers.push(...writes.locked.keys(), ...deleting.map(([number]) => number));
-    }
+    const deleting = [...writes.changes].filter(([, { now }]) => now.slots.some(hasTombstones));
+    const ofRollback = [...writes.locked.keys(), ...deleting.map(([number]) => number)];
+    const numbers = [...writes.assigned.keys(), ...(names.changes.isRollback ? ofRollback : [])];
     return new Set(numbers.map((number) => writes.placeOf(number).root.key));
   }
 
   #successors(): Set<TopVariable | undefined> {
     return new Set([...this.all, ...this.#constants].map(({ successor }) => successor));
-  }
-
-  /** Parks the constants that are random, or lead to objects which stored references reach. Leaves out one with a value that can't be carried. */
-  #parkConstants(): void {
-    const { writes, report, names, first } = this.#sides;
-    const { copier } = this.#parts;
-    const copied = names.changes.isRollback ? [...copier.made.keys()] : [];
-    const leading = new Set(copied.flatMap((ref) => writes.numberOf(ref) ?? []));
-    for (const number of leading)
-      for (const holder of first.index.holdersOf(number))
-        if (!first.objects.isCode(first.index.refs[holder]!)) leading.add(holder);
-    const isNeeded = ({ root, number }: OldVariable): boolean =>
-      leading.has(number!) ||
-      (names.changes.isRollback && chanceOf(first, root.variable!).length > 0);
-    const gone = this.all.filter(
-      (one) => !one.parked && report.gone.has(one.root.key) && isNeeded(one),
-    );
-    for (const old of [
-      ...gone,
-      ...this.#constants.filter(({ successor }) => successor === undefined),
-    ]) {
-      if (names.isDropped(old.root.key)) continue;
-      const { word, problem } = copier.tryCopy(old.value, old.wholePlace);
-      if (problem === undefined) copier.parking.park(old, word, CONSTANT);
-    }
   }
 
   #park(old: OldVariable, binding: Binding | undefined): void {
@@ -226,26 +201,7 @@ export class Variables {
       return;
     }
     const unwritten = parked ? parked.unwritten : unwrittenOf(this.#sides, old);
-    const word = copier.word(value, wholePlace);
-    if (typeof unwritten === "object" && this.#sides.actor.isCode(value as Ref))
-      this.#parkStatics(old, word, unwritten);
-    copier.parking.park(old, word, unwritten);
-  }
-
-  /** Gives a stand-in the fields of its class or function that have data. */
-  #parkStatics(
-    { value, wholePlace, root }: OldVariable,
-    standIn: Word,
-    { slots }: Unwritten,
-  ): void {
-    const { actor, report, writes } = this.#sides;
-    const item = actor.read(value as Ref);
-    for (const [id, slot] of staticsOf(item))
-      if (!slots.includes(id))
-        this.#parts.copier.put(standIn, item, slot, placeIn(wholePlace, value as Ref, slot));
-    const prototype = actor.field(value, "prototype");
-    if (typeof prototype === "number" && writes.dirty.has(writes.numberOf(prototype) ?? -1))
-      report.lose({ name: root.key, reason: "class", detail: "the data in its prototype" });
+    copier.parking.park(old, copier.word(value, wholePlace), unwritten);
   }
 
   /** Whether the new code has a new variable that is no function, sets a field with the variable's name, or assigns a new field. */

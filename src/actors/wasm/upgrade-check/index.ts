@@ -14,7 +14,7 @@ import { QuickJsHeap } from "../heap/quickjs-heap.ts";
 import { recordedStart, type StartInputs } from "../heap/start-record.ts";
 import type { WasmInstance } from "../instance.ts";
 import { type LoadedModule, templateImage } from "../loaded-module.ts";
-import { differingVariables } from "./differing-variables.ts";
+import { DifferingVariables } from "./differing-variables.ts";
 import { FirstIndex } from "./first-index.ts";
 import { FirstState } from "./first-state.ts";
 import { LostNames, NO_LOST_NAMES } from "./lost-names.ts";
@@ -92,33 +92,17 @@ export function checkUpgrade(
   };
 }
 
-/**
- * Takes the results of two ways to upgrade an actor. Returns those of the variables `own` that differ, and whether others do. The
- * variables `ignored` are left out. All differ if a memory can't be read.
- */
+/** Takes the results of two ways to upgrade an actor. */
 export function compareUpgrades(
-  a: WasmInstance,
-  b: WasmInstance,
+  instances: readonly [WasmInstance, WasmInstance],
   own: ReadonlySet<string>,
   ignored: ReadonlySet<string>,
-): { names: string[]; haveOthers: boolean } {
+): DifferingVariables {
   const open = (instance: WasmInstance): Heap => {
     instance.refresh();
     return heapOf(instance.loaded, instance.bytes);
   };
-  if (own.size === 0) return { names: [], haveOthers: false };
-  try {
-    const all = open(a)
-      .variables()
-      .map(({ name }) => name);
-    const others = [...new Set(all).difference(own).difference(ignored)];
-    const names = [...differingVariables(open(a), open(b), [...own, ...others]).intersection(own)];
-    const haveOthers = names.length > 0 && differingVariables(open(a), open(b), others).size > 0;
-    return { names, haveOthers };
-  } catch (error) {
-    if (!(error instanceof UnreadableMemory)) throw error;
-    return { names: [...own], haveOthers: true };
-  }
+  return new DifferingVariables(() => [open(instances[0]), open(instances[1])], own, ignored);
 }
 
 /** Names are shown to callers who may not read contents. A key of the global object that the program's text lacks is content. */
