@@ -142,6 +142,8 @@ export class PythonActor {
   readonly drewRandom: boolean;
   private readonly module: LoadedModule;
   solo: Solo;
+  /** The fuel that the import of the last upgrade has used. */
+  importFuel = 0;
   private version: LoadedModule;
 
   /** With `commit`, the first version has the runtime of that release. */
@@ -196,10 +198,9 @@ export class PythonActor {
     const next = start(version);
     const adapter = control(next);
     next["turn"].carried = carried;
-    const report = checked(this.solo, next, parseReport(adapter.importCarried!(request)), {
-      ...changes,
-      kind,
-    });
+    const imported = parseReport(adapter.importCarried!(request));
+    this.importFuel = Number(FUEL) - next["instance"].fuelLeft();
+    const report = checked(this.solo, next, imported, { ...changes, kind });
     if (report.lost.length === 0) [this.solo, this.version] = [next, version];
     return report;
   }

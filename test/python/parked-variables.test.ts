@@ -3,6 +3,8 @@ import { describe, expect, test } from "vitest";
 import { actorAfter, type Program, type PythonActor, rename } from "./guest.ts";
 
 const BACK = { isRollback: true };
+/** All programs of these tests have the same files, so this one hides one from the runtime. */
+const WITHOUT_OTHER = "from caxton.upgrade.own import OWN\nOWN.remove('other.py')";
 
 /** Takes an actor through a rollback and a hotfix, and back to its version. */
 function roundTrip(actor: PythonActor, version: Program, earlier = ""): void {
@@ -156,13 +158,21 @@ describe("a rollback and its return keep", () => {
 
   test("the variables of a file that a handler has imported", () => {
     const version = { "agent.py": "", "other.py": "seen = []" };
-    // All programs of these tests have the same files, so this one hides one from the runtime.
-    const without = "from caxton.upgrade.own import OWN\nOWN.remove('other.py')";
     const actor = actorAfter(version, "import other; other.seen.append(1)");
-    expect(actor.upgrade(without, BACK)).toMatchObject({ lost: [], parked: ["seen"] });
-    expect(actor.upgrade(without)).toMatchObject({ lost: [], parked: ["seen"] });
+    expect(actor.upgrade(WITHOUT_OTHER, BACK)).toMatchObject({ lost: [], parked: ["seen"] });
+    expect(actor.upgrade(WITHOUT_OTHER)).toMatchObject({ lost: [], parked: ["seen"] });
     expect(actor.upgrade(version, BACK)).toMatchObject({ lost: [], returned: ["seen"] });
     expect(actor.run("import other", "other.seen")).toBe("[1]");
+  });
+
+  test.each([
+    ["an object", "class Item:\n def __call__(self): return 7"],
+    ["a function", "def Item(): return lambda: 7"],
+  ])("%s from a file that a handler has imported", (_, other) => {
+    const version = { "agent.py": "rows = []", "other.py": other };
+    const actor = actorAfter(version, "import other; rows.append(other.Item())");
+    roundTrip(actor, version, WITHOUT_OTHER);
+    expect(actor.run("rows[0]()")).toBe("7");
   });
 
   test("what the earlier code writes through a reference to a parked constant", () => {
@@ -184,11 +194,109 @@ describe("a rollback is refused", () => {
     expect(actor.upgrade(point(""), BACK).lost).toMatchObject([{ name: "Point.y" }]);
   });
 
+  const plan = (field: string, more: string) =>
+    `import typing\nclass Plan(typing.NamedTuple):\n name: str\n${field}\n${more}`;
+
+  test.each([
+    ["a parked variable", "PRO = Plan('pro')", "Plan.price"],
+    ["a parked variable, from a parked constant", "", "Plan.price"],
+    ["a variable that both versions have", "PRO = Plan('pro')\ncart = []", "cart"],
+    ["a variable that both versions have, from a parked constant", "cart = []", "cart"],
+  ])("if a first tuple would lose a field in %s", (_, earlier, name) => {
+    const version = plan(" price: int = 0", "PRO = Plan('pro', 20)\ncart = []");
+    const actor = actorAfter(version, "cart.append(PRO)");
+    expect(actor.upgrade(plan("", earlier), BACK).lost).toMatchObject([{ name }]);
+  });
+
+  test("only for a field that the return can't restore", () => {
+    const tables = "FREE = Plan('free')\nROWS = [{'plan': Plan('a', 1)}]\ncart = [Plan('b', 2)]";
+    const version = plan(" price: int = 0", tables);
+    const actor = actorAfter(version, "cart.extend([FREE, ROWS[0]])");
+    roundTrip(actor, version, plan("", "FREE = Plan('free')"));
+    expect(actor.run("cart[0].price, cart[1].price, cart[2]['plan'].price")).toBe("(2, 0, 1)");
+  });
+
   test("if a third version would change a constant that parked data refers to", () => {
     const actor = actorAfter("PLAN = {'price': 20}\ncart = []", "cart.append(PLAN)");
     actor.upgrade("PLAN = {'price': 10}", BACK);
     const { lost } = actor.upgrade("PLAN = {'price': 15}\ncart = []", BACK);
-    expect(lost).toMatchObject([{ name: "cart", reason: "changed" }]);
+    expect(lost).toMatchObject([{ name: "cart", reason: "changed", constant: "PLAN" }]);
+  });
+});
+
+describe("a parked reference to a constant that the earlier code defines differently", () => {
+  const VERSION = "PLANS = {'pro': {'price': 20}}\ncart = []";
+  const EARLIER = "PLANS = {'pro': {'price': 10}}";
+  const parked = (earlier = EARLIER, write = "cart.append(PLANS['pro'])"): PythonActor => {
+    const actor = actorAfter(VERSION, write);
+    expect(actor.upgrade(earlier, BACK).lost).toEqual([]);
+    return actor;
+  };
+
+  test.each([
+    ["removes the constant", EARLIER, ""],
+    ["renames the constant", EARLIER, EARLIER.replace("PLANS", "TIERS")],
+    ["removes the row", EARLIER, "PLANS = {}"],
+    ["removes a constant with more keys", "PLANS = {'pro': {'price': 20, 'old': 1}}", ""],
+  ])("keeps its value if a hotfix %s", (_, earlier, hotfix) => {
+    const actor = parked(earlier);
+    expect(actor.upgrade(hotfix).lost).toEqual([]);
+    expect(actor.upgrade(VERSION, BACK).lost).toEqual([]);
+    expect(actor.run("cart")).toBe("[{'price': 20}]");
+  });
+
+  test("is shared again in a fix, with the writes of both versions", () => {
+    const actor = parked(EARLIER, "cart.append(PLANS['pro']); cart[0]['a'] = cart[0]['b'] = 1");
+    actor.run("PLANS['pro']['b'] = 2", "0");
+    expect(actor.upgrade(EARLIER.replace("10", "12")).lost).toEqual([]);
+    expect(actor.upgrade(`${VERSION}\nFIX = 1`).lost).toEqual([]);
+    expect(actor.run("cart, cart[0] is PLANS['pro']")).toBe(
+      "([{'price': 20, 'a': 1, 'b': 2}], True)",
+    );
+  });
+
+  test("keeps its value in a fix that keeps the earlier constant", () => {
+    const actor = actorAfter("PLAN = {'price': 20}\ncart = []", "cart.append(PLAN)");
+    actor.upgrade("PLAN = {'price': 10}", BACK);
+    expect(actor.upgrade("PLAN = {'price': 20}\ncart = []", { keep: ["PLAN"] }).lost).toEqual([]);
+    expect(actor.run("PLAN, cart")).toBe("({'price': 10}, [{'price': 20}])");
+  });
+
+  test("follows the edit of a fix that drops the constant", () => {
+    const actor = parked();
+    expect(actor.upgrade(VERSION.replace("20", "25"), { drop: ["PLANS"] }).lost).toEqual([]);
+    expect(actor.run("cart")).toBe("[{'price': 25}]");
+  });
+
+  test("keeps what a migration writes through it", () => {
+    const actor = parked();
+    const migration = "def tax(old): old['cart'][0]['tax'] = 2\nmigrations = [tax]";
+    expect(actor.upgrade(`${VERSION}\n${migration}`).lost).toEqual([]);
+    expect(actor.run("cart")).toBe("[{'price': 20, 'tax': 2}]");
+  });
+
+  test("returns in linear time", () => {
+    const fuelFor = (count: number): number => {
+      const actor = parked(EARLIER, `cart.extend({'plan': PLANS['pro']} for _ in range(${count}))`);
+      expect(actor.upgrade(VERSION, BACK).lost).toEqual([]);
+      return actor.importFuel;
+    };
+    expect(fuelFor(4000)).toBeLessThan(5 * fuelFor(1000));
+  });
+});
+
+describe("a parked function follows the rename of its maker in a hotfix", () => {
+  const maker = (name: string) => `def ${name}(a):\n def f(): return a\n return f\n`;
+
+  test.each([
+    ["to the fix", "build", {}],
+    ["and back to its version", "make", { ...BACK, ...rename("build", "make") }],
+  ])("%s", (_, name, changes) => {
+    const actor = actorAfter(`${maker("make")}jobs = []`, "jobs.append(make(1))");
+    expect(actor.upgrade(maker("make"), BACK).lost).toEqual([]);
+    expect(actor.upgrade(maker("build"), rename("make", "build")).lost).toEqual([]);
+    expect(actor.upgrade(`${maker(name)}jobs = []`, changes).lost).toEqual([]);
+    expect(actor.run("jobs[0]()")).toBe("1");
   });
 });
 
@@ -235,6 +343,48 @@ describe("a parked constant", () => {
     expect([renamed.run("state.lines"), moved.run("rows")]).toEqual(["[2]", "[2]"]);
   });
 
+  test.each([
+    ["alone", ""],
+    ["beside a third namesake", "rows = [3]"],
+  ])("stays apart from a variable that has moved to its file, %s", (_, other) => {
+    const files = (agent: string, state: string) => ({
+      "agent.py": `import state, other\nheld = []\n${agent}`,
+      "state.py": state,
+      "other.py": other,
+    });
+    const later = files("rows = [{}]\ncart = []", "rows = []");
+    const actor = actorAfter(later, "held.append(rows[0]); state.rows.append(2); cart.append(4)");
+    expect(actor.upgrade(files("", "rows = []"), BACK).lost).toEqual([]);
+    expect(actor.upgrade(files("rows = []", "")).lost).toEqual([]);
+    actor.run("held[0]['n'] = 1", "0");
+    expect(actor.upgrade(files("rows = []\nMORE = 1", "")).lost).toEqual([]);
+    expect(actor.run("rows, held")).toBe("([2], [{'n': 1}])");
+    // The check takes the two for one variable, so the other must first move back.
+    expect(actor.upgrade(later, BACK).lost).toMatchObject([{ reason: "changed" }]);
+    expect(actor.upgrade(files("", "rows = []"), BACK).lost).toEqual([]);
+    expect(actor.upgrade(later, BACK).lost).toEqual([]);
+    expect(actor.run("rows, held[0] is rows[0], state.rows, cart")).toBe(
+      "([{'n': 1}], True, [2], [4])",
+    );
+  });
+
+  test("does not count as stored values of an enum", () => {
+    const level = (low: number, high: number) =>
+      `import enum\nclass Level(enum.IntEnum):\n LOW = ${low}\n HIGH = ${high}\nheld = []\n`;
+    const actor = actorAfter(`${level(2, 1)}T = [{'t': 'x'}, {'limit': 50}]`, "held.append(T[0])");
+    expect(actor.upgrade(level(1, 2), BACK).lost).toEqual([]);
+  });
+
+  test.each([
+    ["an edit", ""],
+    ["a migration", "def nothing(old): pass\nmigrations = [nothing]"],
+  ])("is released by %s when no data refers to it", (_, more) => {
+    const [hotfixed, fixed] = [parked(), parked()];
+    for (const actor of [hotfixed, fixed]) actor.run("held.clear()", "0");
+    expect(hotfixed.upgrade(`${EARLIER}\n${more}`).hasParked).toBeFalsy();
+    expect(fixed.upgrade(`${version(5)}\n${more}`).returned ?? []).toEqual([]);
+  });
+
   test("may have values that can't be carried", () => {
     const later = "TOOLS = [{'name': 'a'}, (x for x in 'ab'), lambda: 7]\nheld = []";
     const actor = actorAfter(later, "held.append(TOOLS[0])");
@@ -270,4 +420,28 @@ test("the report lists the parked variables with data, and all that return", () 
   const report = actor.upgrade(fix, { ...rename("user", "account"), drop: ["rows"] });
   expect(report.returned?.toSorted()).toEqual(["FREE", "account", "dark", "old"]);
   expect(report.parked ?? []).toEqual([]);
+});
+
+test("the report leaves out the idle and deleted variables that an ordinary upgrade parks", () => {
+  const version = "dark, old = False, 1";
+  const actor = actorAfter(version, "global dark, old; dark = False; del old");
+  for (const changes of [{}, {}, BACK]) {
+    const { lost, hasParked = false } = actor.upgrade("", changes);
+    expect([lost, hasParked]).toEqual([[], false]);
+  }
+  expect(actor.upgrade(version.replace("False", "True")).returned ?? []).toEqual([]);
+  expect(actor.run("dark, 'old' in globals()")).toBe("(False, False)");
+});
+
+test("a file is remembered only while parked data comes from it", () => {
+  const version = { "agent.py": "", "other.py": "seen = []" };
+  const files = "[*__import__('sys').modules['caxton.upgrade.initial'].parked_files]";
+  const unused = actorAfter(version, "import other");
+  unused.upgrade(WITHOUT_OTHER, BACK);
+  expect(unused.run(files)).toBe("[]");
+  const used = actorAfter(version, "import other; other.seen.append(1)");
+  used.upgrade(WITHOUT_OTHER, BACK);
+  expect(used.run(files)).toBe("['other.py']");
+  used.upgrade(WITHOUT_OTHER, { drop: ["seen"] });
+  expect(used.run(files)).toBe("[]");
 });

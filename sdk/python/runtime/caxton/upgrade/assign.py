@@ -18,12 +18,13 @@ from .keys import name_of
 from .memos import AGAIN, ORDER, STALE
 from .merge import ADVANCED, LEFT_TO_CHECK, Merge
 from .mutations import changed_names, may_be_changed, names_in
+from .old import Old
 from .packages import is_known
 from .pairs import Pair, Place, Slots
-from .parking import follow_moves, parked_variable
+from .parking import Parking
 from .report import Report
 from .retyped import misfit_of_global
-from .row_numbers import Row, RowEdits
+from .row_numbers import RowEdits
 from .shapes import ABSENT, COMPOSITE, MAPPING, NAMED, is_immutable, items_of, shapes
 from .side_effects import Effects, refuse_overwritten
 from .successors import ANY_CLASS, ANY_FUNCTION, guess_new_field, guess_successor, has_only_new_constants, may_have_successor
@@ -34,36 +35,6 @@ from .written import Slot, find_written, names_for
 
 # An edit of a large table would have a note for each row.
 _NOTES_MAX = 20
-
-
-class Old:
-    """A variable of the old code, or one that a migration has made."""
-
-    def __init__(self, file: str = "", is_imported: bool = False, is_parked: bool = False) -> None:
-        self.file = self.first_file = file
-        self.is_imported = is_imported
-        self.is_parked = is_parked
-        # True if it is parked only because data refers to its objects.
-        self.is_parked_constant = False
-        # The `initial.checksum` of the last version that had it. Earlier releases export none.
-        self.checksum: int | None = None
-        # True if the actor has a part in it, or data refers to its objects.
-        self.is_needed = False
-        self.is_by_chance = False
-        # Says what in it depends on addresses, which differ in the new version.
-        self.addresses = ""
-        # True if handlers have only assigned it its first value.
-        self.is_idle = False
-        # Its name in the old code, if `rename` has changed that.
-        self.first_name = ""
-        # Its entry in `inner.wrapper_labels`, if it has one.
-        self.label = ""
-        # The result of `row_numbers.numbered_rows`, if the old code has exported it.
-        self.rows: list[Row] | None = None
-        self.base = ABSENT
-
-    def has_data(self, value: Any, base: Base, ignored: Container[int] = ()) -> bool:
-        return self.base is ABSENT or not base.same(value, self.base, ignored)
 
 
 class Assignment:
@@ -84,10 +55,7 @@ class Assignment:
         self._places: dict[str, Place] = {}
         # The dropped variables that still held their first objects.
         self._dropped: list[str] = []
-        # The parked variables that return to their own version. What differs there is no edit for them.
-        self._restored = {
-            key for key, one in old.items() if self._is_rollback and one.is_parked and one.checksum == initial.checksum
-        }
+        self._parking = Parking(self._old, values, base, report, self._is_rollback)
 
     def run(
         self, replaced: Container[int], stale: Container[str], forms: FormChanges, members: EditedMembers, effects: Effects
@@ -106,7 +74,7 @@ class Assignment:
         changed = {key for key in values if old[key].has_data(values[key], self._base)}
         targets = self._find_targets(changed)
         for key in targets:
-            if key in changed and not package_in(key) and key not in self._restored:
+            if key in changed and not package_in(key) and key not in self._parking.restored:
                 self._judge_stored(key, forms, members)
         merge = self._merge(targets, replaced, stale)
         refuse_overwritten(effects, [targets[key] for key in self._written(changed)], merge.pairs.values())
@@ -114,7 +82,8 @@ class Assignment:
         self._refuse_hidden_data(targets, changed, merge)
         survey = Survey(merge, self._classes, self._drop, self._is_rollback)
         self._settle(merge, survey, effects)
-        variables = self._park(parked, changed, merge, survey)
+        self._parking.refuse_trimmed(parked, merge, self._classes.trimmed)
+        self._parking.park(parked, changed, merge, survey)
         for key in [key for key in self._places if key in changed and targets[key] in caches and targets[key].name in stale]:
             self._check_results(key, merge)
         for key in self._places:
@@ -128,9 +97,7 @@ class Assignment:
         for variable in effects:
             variable.put(survey.final(variable.get()))
         self._put(targets, merge, survey)
-        for variable in variables:
-            variable.put(survey.final(variable.get()))
-            follow_moves(variable, merge)
+        self._parking.finish(merge, survey)
         for (reason, name), detail in survey.compute_fields().items():
             self._report.lose(name, reason, detail)
         self._list_added({*targets.values()})
@@ -185,14 +152,17 @@ class Assignment:
         targets, old = Targets(), self._old
         places = {key: (key.rpartition(":")[0] or one.file, key.rpartition(":")[2]) for key, one in old.items()}
         found = {key: targets.of_wrapper(key, one.label) for key, one in old.items() if not one.first_name}
-        # A parked constant gets only a variable that no other needs.
-        constants = {key for key, one in old.items() if one.is_parked_constant}
-        for key in (key for key in old if key not in constants):
+        # A parked constant or a shadowed variable gets only a variable that no other needs, unless its own version returns.
+        last = {key for key, one in old.items() if one.is_parked_constant or one.is_shadowed}
+        for key in (key for key in old if key in last and key in self._parking.restored):
+            found[key] = found.get(key) or targets.exact(key, old[key].file, places[key][1], old[key].is_imported)
+        for key in (key for key in old if key not in last):
             found[key] = found.get(key) or targets.exact(key, *places[key], old[key].is_imported)
-        for key in sorted(old, key=lambda key: (key in constants, key not in changed)):
-            if key in constants:
-                found[key] = targets.exact(key, *places[key], old[key].is_imported)
-            found[key] = found[key] or targets.moved(key, *places[key], places[key][1] in self._classes.old_names)
+        for key in sorted(old, key=lambda key: (key in last, key not in changed)):
+            if key in last:
+                found[key] = found.get(key) or targets.exact(key, old[key].file, places[key][1], old[key].is_imported)
+            if not old[key].is_shadowed:
+                found[key] = found[key] or targets.moved(key, *places[key], places[key][1] in self._classes.old_names)
             # An object that a handler has replaced would not get the value.
             owner = key.rpartition(".")[0]
             if old[key].first_name and (owner not in self._values or self._values[owner] is old[owner].base):
@@ -209,7 +179,7 @@ class Assignment:
                 place = self._places[key] = Place(key, self._is_named(key, self._keep), is_filled, old.is_by_chance)
                 if value is not ABSENT:
                     merge.variable(self._slots, value, old.base, target.get(), place)
-        merge.restored = self._restored
+        merge.restored = self._parking.restored
         self._follow_dropped(targets, merge)
         merge.finish()
         merge.conflicts = [one for one in merge.conflicts if one[1].name not in self._dropped]
@@ -277,30 +247,6 @@ class Assignment:
                 if key not in report.gone and not old.is_parked and not old.is_imported:
                     report.gone.append(key)
         return parked
-
-    def _park(self, keys: list[str], changed: set[str], merge: Merge, survey: Survey) -> list[Variable]:
-        variables = []
-        self._report.hasParked = bool(keys)
-        with_data = {
-            key for key in keys if key in changed and self._old[key].has_data(self._values[key], self._base, merge.moved)
-        }
-        # The survey visits a shared object once, and reports no loss for a constant.
-        for key in sorted(keys, key=lambda key: key not in with_data):
-            old, value = self._old[key], self._values[key]
-            # The fix that follows a rollback has the newest name, with or without the line that renames it.
-            file, name = (old.first_file, old.first_name or key) if self._is_rollback else (old.file, key)
-            variables.append(variable := parked_variable(file, name.rpartition(":")[2], value, old.base, self._base))
-            variable.origin = ABSENT if old.is_imported else None
-            initial.parked[variable] = old.checksum
-            if old.is_by_chance:
-                initial.by_chance.add(variable)
-            if old.is_idle:
-                idle[variable] = value
-            elif key in with_data and value is not ABSENT:
-                self._report.parked.append(name)
-            for (reason, field), path in survey.of_parked(value, Place(key), key in with_data).items():
-                self._report.lose(field, reason, path)
-        return variables
 
     def _is_only_removed(self, key: str) -> bool:
         """A reset such as `dark = False` must not block the removal of its variable, but a rename must take it along.
@@ -387,12 +333,13 @@ class Assignment:
 
     def _name_constants(self, merge: Merge) -> dict[str, str]:
         """Adds a conflict for each reference to an edited object. Returns the variables to drop, by the details of these."""
-        wanted = {id(value) for _, value in merge.edited_references.values()}
+        originals = {id(copy): original for copy, original in self._base.detached}
+        wanted = {id(originals.get(id(value), value)) for _, value in merge.edited_references.values()}
         homes = {id(value): (key, path) for value, key, path in (self._first_objects() if wanted else ()) if id(value) in wanted}
         constants = {}
         for place, value in merge.edited_references.values():
             text = " refers to a first value that the new code has edited"
-            key, path = homes.get(id(value), ("", ""))
+            key, path = homes.get(id(originals.get(id(value), value)), ("", ""))
             if key and not package_in(key):
                 text += f": {path}{edited_step(self._base, value, merge.moved[id(value)][1])}"
                 constants[place.path + text] = key
@@ -440,7 +387,7 @@ class Assignment:
                 variable.put(variable.origin.get())
 
     def _list_returned(self, targets: dict[str, Variable]) -> None:
-        returned = [target for key, target in targets.items() if self._old[key].is_parked and key in self._values]
+        returned = [target for key, target in targets.items() if self._old[key].is_parked and self._parking.is_of_rollback(key)]
         named = [*dict.fromkeys(returned + _data_variables())] if returned else []
         self._report.returned = names_of([(one.file, one.name, one.origin is not None) for one in named])[: len(returned)]
 

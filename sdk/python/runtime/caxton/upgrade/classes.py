@@ -117,6 +117,8 @@ class Classes:
         # By the id of an object: the object, and its values in fields that its class no longer has. A space in front of a
         # name marks a value that is no loss.
         self.removed: dict[int, tuple[Any, dict[str, Any]]] = {}
+        # By the id of an initial object: such a field whose unwritten value was not the default, as in `Plan.price`.
+        self.trimmed: dict[int, str] = {}
         # By the id of an initial object that the actor has changed: the initial values of these fields.
         self._removed_initial: dict[int, dict[str, Any]] = {}
         # By the id of an object: `present` of its plan.
@@ -127,6 +129,8 @@ class Classes:
         self._needed: dict[type, dict[str, str]] = {}
         # The classes whose objects can have a problem.
         self.doubtful: set[type] = {Missing}
+        # The files of the old code whose classes and functions were looked up.
+        self.used_files: set[str] = set()
         self.retyped = Retyped()
         self.codes = Codes(self._renamed)
 
@@ -154,6 +158,7 @@ class Classes:
         return found[0] if len(found) == 1 else None
 
     def _renamed(self, file: str, name: str) -> tuple[str, str]:
+        self.used_files.add(file)
         for old, new in self._renames:
             old = old.removeprefix(f"{file}:")
             if (name == old or name.startswith(f"{old}.")) and new not in self.old_names:
@@ -184,7 +189,7 @@ class Classes:
             base = cast(Any, namedtuple)("Old", fields, rename=True)
         values = {"_caxton_class": recipe, "__module__": module, "__qualname__": name}
         if HASHED in fields:
-            # The next export must fill such an object before a set or dict gets it, as the real class needs.
+            # The real class computes its hash from the fields, so the next export must fill the object before a set gets it.
             values["__hash__"] = lambda self: id(self)
         cls = type(name.rpartition(".")[2], (base if isinstance(base, type) else object,), values)
         self.doubtful.add(cls)
@@ -262,11 +267,12 @@ class Classes:
         for key, (target, found) in self.removed.items():
             for name, value in [*found.items()]:
                 default = self._removed_defaults[type(target), name]
+                is_plain = type(value) in (*ATOMS, list, dict, set, tuple)
+                is_data = is_set = not is_plain or (bool(value) if default is None else value != default)
                 if key in initial:
                     is_data = not same(value, self._removed_initial.get(key, found).get(name, ABSENT))
-                else:
-                    is_plain = type(value) in (*ATOMS, list, dict, set, tuple)
-                    is_data = not is_plain or (bool(value) if default is None else value != default)
+                    if is_set and not is_data and not self._is_dropped(type(target), name):
+                        self.trimmed[key] = f"{type(target).__qualname__}.{name}"
                 if not is_data or self._is_dropped(type(target), name):
                     found[f" {name}"] = found.pop(name)
                 elif key in initial:

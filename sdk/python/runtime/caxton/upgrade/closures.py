@@ -81,7 +81,7 @@ class Codes:
 
     def __init__(self, renamed: Callable[[str, str], tuple[str, str]] = lambda file, name: (file, name)) -> None:
         """`renamed` gives the new file and name for the old ones."""
-        self._renamed = renamed
+        self.renamed = renamed
         self._index = cache(CodeIndex)
         self._fingerprints: dict[int, tuple[int, CodeType]] = {}
         self._identities: dict[CodeType, Identity] = {}
@@ -118,7 +118,7 @@ class Codes:
     def _search(self, old: Identity) -> tuple[CodeType, str] | str:
         if not old.twins:
             return "whose code is in no file"
-        file, name = self._renamed(old.file, old.name) if old.file else ("", old.name)
+        file, name = self.renamed(old.file, old.name) if old.file else ("", old.name)
         homes = [old.module] if not file else [files[file].module.__name__] if file in files else []
         found = [(code, module) for module in homes for code in self._index(module).named(name)]
         # A lambda of the top level has nothing by which to recognise it in another file.
@@ -163,6 +163,14 @@ def _default_literals(outer: CodeType, steps: list[tuple[int, str, int]], at: in
             if operation == "LOAD_CONST" and flag in _DEFAULTS and type(outer.co_consts[argument]) is not CodeType:
                 literals.append(constant_text(outer.co_consts[argument]))
     return literals
+
+
+def follow_renames(closure: Closure) -> None:
+    """Takes a function that stays parked. The renames of the next upgrade start from this version's names."""
+    identity, labels, codes = closure._caxton_parts
+    if identity.file:
+        file, name = codes.renamed(identity.file, identity.name)
+        closure._caxton_parts = identity._replace(file=file, name=name), labels, codes
 
 
 def has_edited_defaults(closure: Closure) -> bool:

@@ -52,6 +52,8 @@ class Base:
         self.migrated: set[int] = set()
         # Ids of the first lists that handlers have changed other than by appending. Known only if migrations run.
         self.rewritten: set[int] = set()
+        # The `Merge.detached` of the last upgrade.
+        self.detached: list[tuple[Any, Any]] = []
         self.objects: dict[int, Any] = {}
         todo = [*values]
         while todo:

@@ -236,7 +236,8 @@ def _has_number(stored: str) -> bool:
 
 def _stored_leaves(kept: list[str]) -> Iterator[Any]:
     names = {key.rpartition(":")[2] for key in kept}
-    todo = [one.get() for one in initial.all_variables() if one.name in names or one in initial.parked]
+    parked = {one for one in initial.parked if one.get() is not one.initial or any(one.changed_objects())}
+    todo = [one.get() for one in initial.all_variables() if one.name in names or one in parked]
     seen: dict[int, Any] = {}
     while todo:
         one = todo.pop()

@@ -30,7 +30,7 @@ _CONSTANT_TEXT_MAX = 1 << 16
 
 
 def export_variables(migrations: list[str], is_complete: bool) -> bytes:
-    """Writes a header, the variables that the actor has a part in, and then those that only migrations and `keep` need.
+    """Writes a header, the variables that handlers have changed or refer to, and then those that only migrations and `keep` need.
 
     Large ones of these are left out, unless `is_complete`."""
     gc.disable()
@@ -46,8 +46,9 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
     with_ids = replace_ids([one for one in everything if not one.is_of_package], uses.by_id)
     changes = {one: found for one in everything if (found := [*one.changed_objects()])}
     changed = {one for one in everything if one in changes or one.get() is not one.initial or one in initial.by_chance}
-    constants = initial.parked.keys() - changed
-    changed.update(initial.parked)
+    parked_constants = initial.parked.keys() - changed
+    # An imported name is parked because it differs from its source. Other constants are needed only if data reaches them.
+    changed.update(one for one in parked_constants if one.origin is not None)
     initial.by_chance.update(initial.drawn & changed)
     # Packages have many variables. Only those that lead to a change or are reached from one are listed.
     linked = {link for one in changed for link in one.links}
@@ -60,7 +61,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "files": {path: file.module.__name__ for path, file in files.items()},
         "parked_files": initial.parked_files,
         "checksum": initial.checksum,
-        "parked": [(numbers[one], checksum, one in constants) for one, checksum in initial.parked.items()],
+        "parked": [(numbers[one], checksum, one in parked_constants) for one, checksum in initial.parked.items()],
         "names": [one.name for one in initial.variables],
         "assigned": sorted(assigned),
         "types": dict(_declared_types()),
@@ -79,7 +80,8 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "opened": opened,
         "ids": [numbers[one] for one in with_ids],
         "hashes": [
-            numbers[one] for one in with_stored_hashes([one for one in everything if one in changed and one not in constants])
+            numbers[one]
+            for one in with_stored_hashes([one for one in everything if one in changed and one not in parked_constants])
         ],
         "packages": [name for name in initial.late_modules if name.partition(".")[0] in packages],
         "drawn": [numbers[one] for one in everything if one in initial.by_chance],

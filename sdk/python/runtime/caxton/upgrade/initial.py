@@ -29,9 +29,10 @@ from .variable import PACKAGE_CONTENTS_MAX, Variable
 variables: list[Variable] = []
 # The variables of the packages that the top level has imported, except those that are known to have only caches.
 of_packages: list[Variable] = []
-# Variables of other versions, which a rollback keeps for later, each with the `checksum` of its version.
+# Variables that this version lacks and a later one may have. Those from a rollback have the `checksum` of their version.
+# An ordinary upgrade adds only idle and deleted ones, with None.
 parked: dict[Variable, int | None] = {}
-# The modules of the files that a rollback has left out, by path. A version that has such a file again imports it.
+# The modules of the files that this version lacks and parked data comes from, by path. A version that has one imports it.
 parked_files: dict[str, str] = {}
 # Identifies the code that the top level has run.
 checksum = 0

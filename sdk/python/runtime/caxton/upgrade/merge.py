@@ -16,6 +16,7 @@ from typing import Any
 from .classes import Missing
 from .closures import Closure
 from .compare import Base, has_parts, is_equal, is_equal_leaf, is_iterator
+from .constants import first_objects
 from .files import is_own
 from .forms import fits, give_state, has_other_form, is_code, mixes_bool, takes_state
 from .keys import last_name
@@ -92,14 +93,16 @@ class Merge:
         self.dropped: set[int] = set()
         # Ids of the first objects that `keep` leaves without their edits in all places, because a copy would miss later changes.
         self.pinned: Container[int] = ()
-        # The variables that return to the version that has parked them. Their references get back what they had.
+        # The parked variables that return to the version they come from. Their references follow its first objects unchecked.
         self.restored: Container[str] = ()
+        # The edited first objects that parked data keeps as copies, each with the new code's object that it stands for.
+        self.detached: list[tuple[Any, Any]] = []
         self._claimed: set[int] = set()
         # Ids of the objects whose references need no further comparison.
         self._judged: set[int] = set()
         self._replacements = Replacements(self)
         self._owners: dict[int, Pair] = {}
-        self._queues: tuple[deque[Callable[[], None]], ...] = (deque(), deque(), deque(), deque())
+        self._queues: tuple[deque[Callable[[], None]], ...] = (deque(), deque(), deque(), deque([self._rejoin]))
         self.edits: list[Callable[[], None]] = []
 
     def variable(self, slots: Slots, ours: Any, base: Any, theirs: Any, place: Place) -> None:
@@ -118,23 +121,33 @@ class Merge:
             if self.base.is_edited_beside(owner.base, owner.theirs, editable_attribute(type(owner.base))):
                 self._refuse_whole(owner)
 
-    def follows(self, value: Any, place: Callable[[], Place], is_kept: bool) -> bool:
-        """Takes an object in `moved` that the actor has stored. Returns False if the reference keeps it as a copy."""
+    def _rejoin(self) -> None:
+        """Moves each copy in parked data with the object that it stands for. `follows` then judges the references to it."""
+        migrated = self.base.migrated
+        for copy, original in self.base.detached:
+            # With `keep`, the new code's object gets the contents of the original, which differ from those of the copy.
+            if id(original) not in self.moved or id(original) in self._judged:
+                continue
+            if not migrated or all(id(one) not in migrated for one, _, _ in first_objects(self.base, {"": copy})):
+                self.moved.setdefault(id(copy), (copy, self.moved[id(original)][1]))
+                self.dropped.update([id(copy)] if id(original) in self.dropped else ())
+
+    def follows(self, value: Any, start: Place, place: Callable[[], Place], is_parked: bool = False) -> bool:
+        """Takes an object in `moved` that is stored under `start`. Returns False if the reference keeps it as a copy."""
         theirs = self.moved[id(value)][1]
         if id(value) not in self.base.objects or id(theirs) not in self._claimed or id(value) in self._judged:
             return True
-        if id(value) in self.dropped and not is_kept:
+        if (id(value) in self.dropped and not start.is_kept) or start.name in self.restored:
             return True
         self._judged.add(id(value))
+        is_kept = start.is_kept or is_parked
         is_edited = self.base.would_change(value, theirs, may_gain=not is_kept)
         if is_edited and (is_kept or shapes[type(value)].kind == COMPOSITE):
             del self.moved[id(value)]
+            self.detached += [(value, theirs)] if is_parked else []
             return False
-        if is_edited and (found := place()).name in self.restored:
-            # Another variable may have stored its reference after the rollback.
-            self._judged.remove(id(value))
-        elif is_edited:
-            self.edited_references.setdefault(found.name, (found, value))
+        if is_edited and start.name not in self.edited_references:
+            self.edited_references[start.name] = (place(), value)
         return True
 
     def is_edited(self, pair: Pair) -> bool:

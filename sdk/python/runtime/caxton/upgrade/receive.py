@@ -10,7 +10,7 @@ from itertools import chain
 from typing import Any
 
 from . import environment, initial
-from .assign import Assignment, Old
+from .assign import Assignment
 from .assignments import unwatched
 from .classes import ANY, Classes
 from .compare import Base
@@ -19,7 +19,9 @@ from .form_changes import FormChanges
 from .keys import is_one_value, last_name, move_everywhere, move_key
 from .memos import stale_names
 from .migrations import Migration, check_order, run
+from .old import Old
 from .own import OWN
+from .parking import DETACHED
 from .reader import Reader
 from .report import Report
 from .results import forget_computed
@@ -56,7 +58,7 @@ class Import:
         self._classes = Classes(lines, self._drop, self._is_rollback, self._keep)
         self._undone = UndoneRenames(lines)
         self._old: dict[str, Old] = {}
-        # The values by name. A variable that the actor has no part in is here only for migrations and `keep`.
+        # The values by name. A variable that handlers neither change nor refer to is here only for migrations and `keep`.
         self._values: dict[str, Any] = {}
         # The variables from which `rename` or a migration has taken a field.
         self._emptied: list[str] = []
@@ -73,7 +75,7 @@ class Import:
         check_order(header["migrations"], [*self._migrations], self._is_rollback)
         # Restores the environment before the imports, which may read it, and after them, because they may overwrite it.
         environment.restore(header.get("environment", {}))
-        self._import_late_files(header["files"], header.get("parked_files", {}))
+        left_out = self._import_late_files(header["files"], header.get("parked_files", {}))
         for module in header.get("packages", ()):
             # The new code may no longer have the package.
             with suppress(ImportError):
@@ -109,6 +111,8 @@ class Import:
         with unwatched():
             assignment = Assignment(self._request, self._old, self._values, base, self._classes, self._report)
             assignment.run(replaced, stale, forms, members, effects.changed)
+        used = self._classes.used_files | {one.file for one in initial.parked}
+        initial.parked_files.update({path: module for path, module in left_out.items() if path in used})
         for name, old in self._old.items():
             if old.addresses and name in self._values and name not in self._report.migrated:
                 self._report.lose(name, "value", f"{name} {old.addresses}")
@@ -127,26 +131,37 @@ class Import:
         )
         return {id(value): value for value in chain(of_variables, base.replacements())}
 
-    def _import_late_files(self, old_files: dict[str, str], parked: dict[str, str]) -> None:
-        """A handler of the old code, or of a version that was rolled back, has imported these."""
+    def _import_late_files(self, old_files: dict[str, str], parked: dict[str, str]) -> dict[str, str]:
+        """A handler of the old code, or of a version that was rolled back, has imported these.
+
+        Returns those that this version lacks and that parked data may come from."""
         for path, module in (old_files | parked).items():
             if path in OWN and module not in sys.modules:
                 importlib.import_module(module)
-            elif path not in OWN and (self._is_rollback or path in parked):
-                initial.parked_files[path] = module
+        return {path: module for path, module in ((old_files if self._is_rollback else {}) | parked).items() if path not in OWN}
+
+    def _list_old(self, header: dict[str, Any]) -> list[str]:
+        """Returns the keys of the variables, in the order of the header."""
+        listed = header["variables"]
+        olds = [Old(file, *flags) for file, _, *flags in listed]
+        # Parked variables follow the others.
+        homes: dict[tuple[str, str], Old] = {}
+        for one, (file, name, *_) in zip(olds, listed, strict=True):
+            one.is_shadowed = homes.setdefault((file, name), one) is not one and one.is_parked
+            one.checksum = None if one.is_parked else header.get("checksum")
+        for at, checksum, is_constant in header.get("parked", ()):
+            olds[at].checksum, olds[at].is_parked_constant = checksum, is_constant
+        # Like an imported name, these must not put a file in front of another variable's name.
+        yields = [one.is_imported or one.is_parked_constant or one.is_shadowed for one in olds]
+        names = names_of([(file, name, flag) for (file, name, *_), flag in zip(listed, yields, strict=True)])
+        for at, one in enumerate(olds):
+            if one.is_shadowed and names[at] in self._old:
+                names[at] = f"{at}:{names[at]}"
+            self._old[names[at]] = one
+        return names
 
     def _read(self, reader: Reader, header: dict[str, Any]) -> Base:
-        listed = header["variables"]
-        constants = {at for at, _, is_constant in header.get("parked", ()) if is_constant}
-        # Like an imported name, a parked constant must not put a file in front of another variable's name.
-        names = names_of(
-            [(file, name, is_imported or at in constants) for at, (file, name, is_imported, *_) in enumerate(listed)]
-        )
-        self._old = {name: Old(file, *flags) for name, (file, _, *flags) in zip(names, listed, strict=True)}
-        checksums = {at: checksum for at, checksum, _ in header.get("parked", ())}
-        for at, one in enumerate(self._old.values()):
-            one.checksum = checksums.get(at) if one.is_parked else header.get("checksum")
-            one.is_parked_constant = at in constants
+        names = self._list_old(header)
         for key, text in _ADDRESSES.items():
             for at in header.get(key, ()):
                 self._old[names[at]].addresses = text
@@ -170,9 +185,14 @@ class Import:
                     self._old[name].is_by_chance = True
                 for value, content in zip(entry[3::2], entry[4::2], strict=True):
                     changed.setdefault(id(value), self._adapted(value, content))
+        for name in [name for name, one in self._old.items() if one.is_parked_constant and not one.is_needed]:
+            del self._old[name]
+            self._values.pop(name, None)
         # Earlier releases write no such key.
         has_copies = bool(header["migrations"]) and "drawn" not in header
         base = Base([old.base for old in self._old.values()], changed, has_migrations, has_copies)
+        if DETACHED in self._values:
+            base.detached = [*zip(self._old.pop(DETACHED).base, self._values.pop(DETACHED), strict=True)]
         base.tested = {*header.get("tested", ())}
         for old, new in self._renamed_names:
             base.tested.update([new] if old in base.tested else ())

@@ -11,7 +11,7 @@ from typing import Any
 
 from .arguments import moved_parameter
 from .classes import Classes, Missing, is_stand_in, lacks_field
-from .closures import Closure, class_of, complete, has_edited_defaults, rebuilt
+from .closures import Closure, class_of, complete, follow_renames, has_edited_defaults, rebuilt
 from .fields import fields_of, is_model
 from .files import is_own, mentioned
 from .formulas import compute
@@ -60,7 +60,7 @@ class Survey:
         self._classes = classes
         self._drop = drop
         self._is_rollback = is_rollback
-        self._is_parked = False
+        self._walks_parked = False
         self._fields: Callable[[type], Iterable[str]] = cache(fields_of)
         self._seen: set[int] = set()
         self._holders: dict[int, Any] = {}
@@ -89,7 +89,7 @@ class Survey:
 
     def of_parked(self, value: Any, place: Place, has_data: bool) -> Losses:
         """Call it after the other walks. No code uses a parked value, so only a field that an object can't hold is a loss."""
-        self._is_parked, count = True, len(self._to_compute)
+        self._walks_parked, count = True, len(self._to_compute)
         self._walk([], [value], place)
         if not has_data:
             del self._to_compute[count:]
@@ -119,10 +119,10 @@ class Survey:
         while iterators:
             for value in iterators[-1]:
                 key = id(value)
-                if key in moved and merge.follows(value, partial(_place_of, place, path, value), place.is_kept):
+                if key in moved and merge.follows(value, place, partial(_place_of, place, path, value), self._walks_parked):
                     self._hold(path, key)
                 elif shapes[type(value)].kind > REMADE and key not in merge.taken and key not in self._seen:
-                    if sys.getrefcount(value) > _REFERENCES_OF_ONE_HOLDER and (type(value) is not Missing or self._is_parked):
+                    if sys.getrefcount(value) > _REFERENCES_OF_ONE_HOLDER and (type(value) is not Missing or self._walks_parked):
                         self._seen.add(key)
                     path.append(value)
                     if type(value) is Closure and class_of(value) is CACHED:
@@ -170,14 +170,15 @@ class Survey:
         self._hold(path, id(value))
 
     def _rebuild(self, path: list[Any], place: Place) -> None:
-        if self._is_parked:
+        if self._walks_parked:
             # This version's code for the function may lack some of its variables.
+            follow_renames(path[-1])
             return
         closure = path[-1]
         for part in vars(closure).values():
             # The function needs its cells at once, so this can't wait for the walk.
             if id(part) in self._merge.moved:
-                self._merge.follows(part, partial(_place_of, place, path, part), place.is_kept)
+                self._merge.follows(part, place, partial(_place_of, place, path, part))
         function = rebuilt(closure, self.final)
         if isinstance(function, str):
             self._lose("value", "", path, place, f" is {function}")
@@ -225,7 +226,7 @@ class Survey:
         cached = cached_properties(value)
         names = attributes_of(value) if written is None and cached else written or ()
         self._check_cached(path, place, [name for name in names if cached.get(name, "") in self._merge.stale])
-        return type(value) is not Missing or self._is_parked
+        return type(value) is not Missing or self._walks_parked
 
     def _check_cached(self, path: list[Any], place: Place, attributes: Iterable[str]) -> None:
         for attribute in attributes:

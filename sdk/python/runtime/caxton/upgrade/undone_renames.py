@@ -7,10 +7,10 @@ from functools import cached_property
 from typing import Any
 
 from . import initial
-from .assign import Old
 from .classes import fail_undoing
 from .compare import Base
 from .keys import is_one_value, last_name
+from .old import Old
 
 
 class UndoneRenames:
