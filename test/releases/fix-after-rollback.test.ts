@@ -31,7 +31,11 @@ async function rolledBack(name: string, good: string, bad: string): Promise<void
   await node.ask(`${name}/a`);
 }
 
-const refusal = (name: string, source: string, upgrade = {}): Promise<string> =>
+const refusal = (
+  name: string,
+  source: string | Record<string, string>,
+  upgrade = {},
+): Promise<string> =>
   node.deploy(name, source, { upgrade }).then(
     () => "deployed",
     (error: unknown) => JSON.stringify((error as CaxtonError).findings),
@@ -148,7 +152,7 @@ test("the edits and the `keep` of a fix act as without the rollback", async () =
 test("an object that is made after the rollback gets no default of the bad version", async () => {
   const version = (fee?: number, max = 1) =>
     program(
-      `class Loan { id = 1; ${fee ? `fee = ${fee};` : ""} } const loans = []; ${fee ? `const day = { n: 0, max: ${max}, loans };` : ""}`,
+      `class Loan { id = 1; ${fee ? `fee = ${fee};` : ""} } const loans = []; ${fee ? `const day = { n: 0, max: ${max} };` : ""}`,
       `loans.push(new Loan()); ${fee ? "day.n++" : ""}`,
       fee ? "[loans.map((one) => one.fee), day]" : "0",
     );
@@ -162,10 +166,6 @@ test("an object that is made after the rollback gets no default of the bad versi
     {
       n: 1,
       max: 2,
-      loans: [
-        { id: 1, fee: 999 },
-        { id: 1, fee: 9 },
-      ],
     },
   ]);
 });
@@ -213,6 +213,24 @@ test("a fix is refused if its edit would let the parts of a hotfix count as writ
   expect(await refusal("hot", day(2, hot, "", "s"))).toContain("also change s");
 });
 
+test("an edit does not miss a variable that another one refers to", async () => {
+  const version = (max: number) => day(max, "let current = day;", "", "current");
+  await rolledBack("current", program("let current = null;", "", "current"), version(1));
+  expect(await refusal("current", version(2))).toContain("the edit of day");
+  for (const max of [1, 2])
+    await node.deploy("current", `${version(max)} export function fixed() {}`);
+  expect(await node.ask("current/a")).toBe('{"n":1,"max":2}');
+});
+
+test("a hotfix's `keep` is not needed again", async () => {
+  const settings = (max: number) => `const s = { max: ${max} };`;
+  await rolledBack("again", program(settings(1), "", "s"), day(1, settings(1), "", "s"));
+  await node.deploy("again", program(settings(5), "", "s"), { upgrade: { keep: ["s"] } });
+  await node.ask("again/a");
+  await node.deploy("again", day(1, settings(5), "", "[s.max, day.n]"));
+  expect(await node.ask("again/a")).toBe("[1,1]");
+});
+
 test("an actor that has gone back over two versions takes the edit of a fix", async () => {
   const versions = [];
   for (const source of [program(), day(1), day(1, "export const other = 1;")])
@@ -224,14 +242,6 @@ test("an actor that has gone back over two versions takes the edit of a fix", as
   }
   await node.deploy("twice", day(2));
   expect(await node.ask("twice/a")).toBe('{"n":1,"max":2}');
-});
-
-test("an actor with parked data sleeps through more versions than the agent keeps", async () => {
-  await rolledBack("long", program(), day(1));
-  await node.restart();
-  for (let max = 2; max <= 9; max++) await node.deploy("long", day(max));
-  await node.restart();
-  expect(await node.ask("long/a")).toBe('{"n":1,"max":9}');
 });
 
 test("an edit that would miss a part which the older code lacks is refused", async () => {
@@ -278,4 +288,18 @@ test("an actor that has slept through the rollback takes a hotfix, and the fix a
   expect(await node.ask("slept/a")).toBe("1");
   await node.deploy("slept", `${list("holds")} export const migrations = [];`);
   expect(await node.ask("slept/a")).toBe('["Emma"]');
+});
+
+test("an edit does not cost the data of a package that the bad version lacks", async () => {
+  const files = (source: string) => ({
+    "index.ts": `import { rows } from "store"; ${source}`,
+    "node_modules/store/index.js": "export const rows = [];",
+  });
+  await rolledBack("stock", program(), day(1));
+  await node.deploy("stock", files(program("", "rows.push(text)", "rows")));
+  await node.ask("stock/a", "tea");
+  const fix = (max: number) => files(day(max, "", "", "[day.max, rows]"));
+  expect(await refusal("stock", fix(2))).toContain("also change store");
+  for (const max of [1, 2]) await node.deploy("stock", fix(max));
+  expect(await node.ask("stock/a")).toBe('[2,["tea"]]');
 });

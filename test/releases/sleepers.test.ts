@@ -164,3 +164,26 @@ test("a version that can't take a timer is left out", async () => {
   await node.ask("tick/a");
   expect(await node.kernel.actors.get("default/tick/a")).toMatchObject({ timers: 1 });
 });
+
+test("parked data takes its edits after the rolled-back versions have left the list", async () => {
+  const day = (max: number) => program(`const day = { n: 0, max: ${max} };`, "day.n++", "day");
+  const revisions = async () =>
+    (await node.storage.records.list("environments/")).map(({ key }) => Number(key.split("/")[1]));
+  await node.deploy("long", program("", "", "0"));
+  for (const max of [1, 2]) {
+    await node.deploy("long", day(max));
+    if (max === 1) await node.ask("long/a", "go");
+    await node.kernel.releases.rollback({
+      namespace: "default",
+      name: "long",
+      to: undefined,
+      restore: false,
+    });
+    if (max === 1) await node.ask("long/a");
+  }
+  for (let max = 3; max <= 15; max++) await node.deploy("long", day(max));
+  // This version is neither listed nor a waypoint.
+  const unused = (await revisions()).reduce((a, b) => Math.max(a, b)) - 6;
+  await until(async () => !(await revisions()).includes(unused));
+  expect(await node.ask("long/a")).toBe('{"n":1,"max":15}');
+});

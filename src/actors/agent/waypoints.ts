@@ -40,12 +40,24 @@ export function waypointsFrom(from: number, to: AgentRevision): number[] {
   );
 }
 
-/** Returns the ids of the revisions that an actor of the revision `from` may need: its waypoints, and those that were rolled back. */
-export function revisionsOnTheWay(from: number, to: AgentRevision): number[] {
+/** An actor's memory records no more rolled-back revisions. */
+export const ROLLED_BACK_MAX = 8;
+
+/** Returns the ids that an actor of the revision `from` may need: its waypoints, and the newest of the agent's revisions `all` that were rolled back. */
+export function revisionsOnTheWay(
+  from: number,
+  to: AgentRevision,
+  all: readonly number[],
+): number[] {
   const { waypoints = [] } = to;
   if (waypoints.every(([, newestId]) => from > newestId)) return [];
-  const rolledBack = waypoints.flatMap(([id, newestId]) => (newestId > id ? newestId : []));
-  return [...waypointsFrom(from, to), ...rolledBack];
+  const rolledBack = all.filter((one) =>
+    waypoints.some(([id, newest]) => one > id && one <= newest),
+  );
+  return [
+    ...waypointsFrom(from, to),
+    ...rolledBack.toSorted((a, b) => a - b).slice(-ROLLED_BACK_MAX),
+  ];
 }
 
 /** Whether one of the waypoints from `waypointsFrom` is only a fallback. */

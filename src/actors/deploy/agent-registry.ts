@@ -231,9 +231,11 @@ export class AgentRegistry {
       ids,
       (id) => this.revisions.get(id)?.agent ?? this.retired.agentOf(id),
     );
+    const ofAgents = Map.groupBy(this.revisions.values(), ({ agent }) => agent);
     return this.all().flatMap((record) => {
       const oldest = minOf(byAgent.get(fullName(record)) ?? []);
-      return revisionsOf(record).flatMap((id) => revisionsOnTheWay(oldest, this.revision(id)));
+      const all = (ofAgents.get(fullName(record)) ?? []).map(({ id }) => id);
+      return revisionsOf(record).flatMap((id) => revisionsOnTheWay(oldest, this.revision(id), all));
     });
   }
 

@@ -98,7 +98,7 @@ class RolledBackCheck {
       // A `keep` that has only left a variable out of sight must not hold back its edits.
       const keep = changesBetween(from, bad).keep!.filter((name) => !returned.includes(name));
       const there = copyAt(source, bad, { ...request, isRollback: true, keep }, this.#ports);
-      const last = { isRollback, keep: changesBetween(from, to).keep! };
+      const last = { isRollback, keep: [...keep, ...changesBetween(from, to).keep!] };
       if (there !== undefined)
         return this.#tryDetour(bad, there.copy, {
           source: there.source,
@@ -157,7 +157,7 @@ class RolledBackCheck {
     const ignored = new Set(
       next.report!.added.filter((name) => !kept.includes(name)).map(variableIn),
     );
-    const differences = compareUpgrades([instance, next.instance], own, ignored);
+    const differences = compareUpgrades([instance, next.instance, there.instance], own, ignored);
     const differing = differences.own();
     const isNeeded =
       lost.length > 0 ? lost.every(({ name }) => own.has(variableIn(name))) : differing.length > 0;
@@ -181,7 +181,7 @@ class RolledBackCheck {
       others.length > 0
         ? `, because that would also change ${[...new Set(others)].join(", ")}`
         : "";
-    return `the edit of ${edited.join(", ")} can't arrive in this deployment${because}. First deploy your code with the first value of the rolled-back version, and then the edit`;
+    return `the edit of ${edited.join(", ")} can't arrive in this deployment${because}. Deploy your code with the definition that the rolled-back version has, and then the edit. To do without the edit, list the variable in spec.upgrade.keep`;
   }
 
   #newNotes({ notes }: VariablesReport): VariablesReport["notes"] {

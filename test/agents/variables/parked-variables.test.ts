@@ -316,6 +316,11 @@ test("a new random value does not repeat a parked one", async () => {
   expect(shown(await upgrade(hotfix, random("a", "b")))).toEqual(both);
   const back = await upgrade(actor, random(), { isRollback: true });
   expect(new Set(shown(await upgrade(back, random("c", "a"))) as number[]).size).toBe(2);
+  const field = (id: string, more = "") =>
+    agent(`const s = { ${id} }; ${more}`, "", more ? "[a]" : "[s.id]");
+  const bad = await changed(field("", "const a = Math.random();"));
+  const parked = await upgrade(bad, field(""), { isRollback: true });
+  expect(shown(await upgrade(parked, field("id: Math.random()")))).not.toEqual(shown(bad));
 });
 
 test("a rollback is refused if it would lose the data in a prototype", async () => {

@@ -69,11 +69,14 @@ export function needsNewSeed(first: Version, next: Version, names: Names): boole
   );
 }
 
-/** Whether a version has a random variable besides the known ones. From the same seed, it could repeat the value of a parked one. */
-export function drawsMore(next: Version, known: ReadonlySet<string>): boolean {
-  return next.objects.scopes
-    .variables()
-    .some((one) => isOwn(one) && !known.has(one.name!) && chanceOf(next, one).length > 0);
+/** Whether a version has a random part that is neither the actor's nor in a parked variable. From the same seed, it could repeat a parked one. */
+export function drawsMore(first: Version, next: Version, parked: ReadonlySet<string>): boolean {
+  const partsOf = ({ program }: Version): Chance[] =>
+    [...outlineOf(program).chance.values()].flat();
+  const known = new Set(partsOf(first).map(([name, path]) => String([name, path])));
+  return partsOf(next).some(
+    ([name, path]) => !parked.has(name) && !known.has(String([name, path])),
+  );
 }
 
 /** Lets the parts count as the actor's. */

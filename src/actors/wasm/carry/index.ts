@@ -161,11 +161,11 @@ function firstStatesOf(
   const isWanted = ({ id, file }: TopVariable): boolean =>
     ids.has(id) || (files.has(file) && !unloaded.has(file.path));
   const next = firstStateOf(to, recorded ?? request, isWanted);
-  const known = new Set(own.map(({ name }) => names.renamed(name!)));
+  const parked = new Set(parkedIn(actor).map(({ name }) => names.renamed(name)));
   const isShifted =
     recorded !== undefined &&
     next.isPerActor &&
-    (needsNewSeed(first, next, names) || (parkedIn(actor).length > 0 && drawsMore(next, known)));
+    (needsNewSeed(first, next, names) || (parked.size > 0 && drawsMore(first, next, parked)));
   return [first, isShifted ? firstStateOf(to, request, isWanted) : next];
 }
 

@@ -3,9 +3,10 @@
  * that fits the restored data. docs/storage-format.md describes the bytes.
  */
 import type { RollbackRecord } from "../../agent/lineage.ts";
+import { ROLLED_BACK_MAX } from "../../agent/waypoints.ts";
 
 /** The offset and the length of each list. Older entries give way: only the few versions that an agent keeps can be returned to. */
-const LISTS = { spentDrops: [64, 64], rolledBackFrom: [320, 8] } as const;
+const LISTS = { spentDrops: [64, 64], rolledBackFrom: [320, ROLLED_BACK_MAX] } as const;
 type List = keyof typeof LISTS;
 
 export function recordRollbacks(memory: Buffer, record: RollbackRecord): void {

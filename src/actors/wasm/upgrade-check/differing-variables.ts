@@ -1,10 +1,20 @@
 /** Compares two memories of one program, which two ways of upgrading have made from the same actor. */
 import { UnreadableMemory } from "../heap/bounded-memory.ts";
-import { AUTHOR, type Content, type Heap, LAZY, type Value } from "../heap/heap.ts";
+import {
+  AUTHOR,
+  type Content,
+  type Heap,
+  LAZY,
+  RUNTIME,
+  type Value,
+  type Variable,
+} from "../heap/heap.ts";
 import { indexOfKeys, variableId } from "./contents.ts";
+import { packageOf } from "./known-caches.ts";
 
 /** A value of each memory. */
-export type Pair = readonly [Value | undefined, Value | undefined];
+type Pair = readonly [Value | undefined, Value | undefined];
+type Heaps = readonly [Heap, Heap];
 type Roots = readonly (readonly [name: string, pair: Pair])[];
 
 interface Visit {
@@ -14,13 +24,13 @@ interface Visit {
 }
 
 export class DifferingVariables {
-  readonly #open: () => readonly [Heap, Heap];
+  readonly #open: (index: number) => Heap;
   readonly #own: ReadonlySet<string>;
   readonly #ignored: ReadonlySet<string>;
 
-  /** `open` returns new readers, because the work of each is bounded. The author's variables are `own`, `ignored`, or others. */
+  /** `open` returns a new reader, because the work of each is bounded. 0 and 1 are the results, and 2 is the memory on the second way. The author's variables are `own`, `ignored`, or others. */
   constructor(
-    open: () => readonly [Heap, Heap],
+    open: (index: number) => Heap,
     own: ReadonlySet<string>,
     ignored: ReadonlySet<string>,
   ) {
@@ -32,37 +42,42 @@ export class DifferingVariables {
   /** An own variable also differs if another one references its object in only one memory. */
   own(): string[] {
     if (this.#own.size === 0) return [];
-    const found = this.#compare((heaps, own, others) => {
-      const stops = new Map(others.map(([, pair]) => pair));
-      const walk = new Walk(heaps, false);
-      walk.run(own, stops);
-      return walk.run(others);
-    });
+    const found = this.#compare((heaps, own, others) =>
+      new Walk(heaps, false).run([...own, ...others]),
+    );
     return [...(found ?? this.#own)].filter((name) => this.#own.has(name));
   }
 
-  /** Here it is a difference too if a value counts as unwritten in only one memory. `more` has values that no variable leads to. */
+  /**
+   * Here it is a difference too if a value counts as unwritten in only one memory. `more` has values that no variable leads to. The
+   * packages that the third memory lacks are compared too, because the way through it has deleted their variables.
+   */
   others(more: Roots): string[] {
-    const found = this.#compare((heaps, _, others) =>
-      new Walk(heaps, true).run([...others, ...more]),
-    );
-    return [...(found ?? ["the memory"])];
+    const found = this.#compare((heaps, _, others) => {
+      const present = new Set(
+        this.#open(2)
+          .variables()
+          .map(({ origin }) => packageOf(origin)),
+      );
+      const ofPackages = rootsOf(
+        heaps,
+        ({ origin }) => origin !== AUTHOR && origin !== RUNTIME && !present.has(packageOf(origin)),
+      );
+      return new Walk(heaps, true).run([...others, ...more, ...ofPackages]);
+    });
+    return [...(found ?? ["data that can't be read"])];
   }
 
   /** Returns undefined if a memory can't be read. */
   #compare(
-    work: (heaps: readonly [Heap, Heap], own: Roots, others: Roots) => Set<string>,
+    work: (heaps: Heaps, own: Roots, others: Roots) => Set<string>,
   ): Set<string> | undefined {
     try {
-      const [a, b] = this.#open();
-      const ofB = new Map(b.variables().map((one) => [variableId(one), one.value]));
-      const all: Roots = a
-        .variables()
-        .filter(({ origin }) => origin === AUTHOR)
-        .map((one) => [one.name, [one.value, ofB.get(variableId(one))]]);
+      const heaps = [this.#open(0), this.#open(1)] as const;
+      const all = rootsOf(heaps, ({ origin }) => origin === AUTHOR);
       const own = all.filter(([name]) => this.#own.has(name));
       const others = all.filter(([name]) => !this.#own.has(name) && !this.#ignored.has(name));
-      return work([a, b], own, others);
+      return work(heaps, own, others);
     } catch (error) {
       if (error instanceof UnreadableMemory) return undefined;
       throw error;
@@ -70,26 +85,38 @@ export class DifferingVariables {
   }
 }
 
+/** A package's variables have its name. */
+function rootsOf([a, b]: Heaps, isWanted: (variable: Variable) => boolean): Roots {
+  const ofB = new Map(b.variables().map((one) => [variableId(one), one.value]));
+  return a
+    .variables()
+    .filter(isWanted)
+    .map((one) => [
+      one.origin === AUTHOR ? one.name : packageOf(one.origin),
+      [one.value, ofB.get(variableId(one))],
+    ]);
+}
+
 /** An object that several variables share counts for the first one. */
 class Walk {
-  readonly #heaps: readonly [Heap, Heap];
+  readonly #heaps: Heaps;
   readonly #withMarks: boolean;
   readonly #seen = [new Map<number, Visit>(), new Map<number, Visit>()] as const;
   readonly #differing = new Set<string>();
 
-  constructor(heaps: readonly [Heap, Heap], withMarks: boolean) {
+  constructor(heaps: Heaps, withMarks: boolean) {
     this.#heaps = heaps;
     this.#withMarks = withMarks;
   }
 
-  /** Returns the variables that differ so far. Leaves out the pairs in `stops`. */
-  run(roots: Roots, stops: ReadonlyMap<Pair[0], Pair[1]> = new Map()): Set<string> {
+  /** Returns the variables that differ. */
+  run(roots: Roots): Set<string> {
     for (const [name, root] of roots) {
       const due = [root];
       for (const [x, y] of due) {
         if (typeof x !== "number" || typeof y !== "number") {
           if (!areEqualScalars([x, y], this.#withMarks)) this.#differing.add(name);
-        } else if (stops.get(x) !== y) for (const pair of this.#visit(x, y, name)) due.push(pair);
+        } else for (const pair of this.#visit(x, y, name)) due.push(pair);
       }
     }
     return this.#differing;

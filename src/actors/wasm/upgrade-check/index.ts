@@ -94,15 +94,16 @@ export function checkUpgrade(
 
 /** Takes the results of two ways to upgrade an actor. */
 export function compareUpgrades(
-  instances: readonly [WasmInstance, WasmInstance],
+  instances: readonly [direct: WasmInstance, detour: WasmInstance, between: WasmInstance],
   own: ReadonlySet<string>,
   ignored: ReadonlySet<string>,
 ): DifferingVariables {
-  const open = (instance: WasmInstance): Heap => {
+  const open = (index: number): Heap => {
+    const instance = instances[index]!;
     instance.refresh();
     return heapOf(instance.loaded, instance.bytes);
   };
-  return new DifferingVariables(() => [open(instances[0]), open(instances[1])], own, ignored);
+  return new DifferingVariables(open, own, ignored);
 }
 
 /** Names are shown to callers who may not read contents. A key of the global object that the program's text lacks is content. */
