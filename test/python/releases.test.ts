@@ -250,3 +250,18 @@ def handle(message, ctx):
   );
   expect(await ask("shop/a")).toBe("({'n': 1, 'max': 2}, ['tea'])");
 });
+
+test("a hotfix may edit a row that parked data refers to", async () => {
+  const table = (price: number) => `T = {'a': {'price': ${price}}}\ndef handle(message, ctx):\n`;
+  const picking = (price: number) =>
+    `picked = []\n${table(price)}    if message.text: picked.append(T['a'])\n    return repr((T, picked))`;
+  await deploy("picks", `${table(3)}    return ''`);
+  await deploy("picks", picking(3));
+  await ask("picks/a", "go");
+  await caxton("agent", "rollback", "picks");
+  await ask("picks/a");
+  await deploy("picks", `${table(4)}    return repr(T)`);
+  expect(await ask("picks/a")).toBe("{'a': {'price': 4}}");
+  await deploy("picks", picking(4), "{ upgrade: { keep: [picked] } }");
+  expect(await ask("picks/a")).toBe("({'a': {'price': 4}}, [{'price': 3}])");
+});

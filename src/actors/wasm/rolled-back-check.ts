@@ -133,8 +133,11 @@ class RolledBackCheck {
       this.#remaining.add(bad.id);
       const present = upgradedTo(from);
       const known = "kind" in present ? undefined : present.report;
+      // A conflict in a variable that stays parked is judged when the variable comes back.
+      const parked = this.#direct?.report?.parked ?? [];
       for (const loss of newLosses(next.report!, known, from, to))
-        this.#lost.push({ ...loss, rolledBack: version });
+        if (loss.reason !== "changed" || !parked.includes(loss.name))
+          this.#lost.push({ ...loss, rolledBack: version });
     }
     if (this.#direct === undefined || this.#lost.length > 0) return undefined;
     const problem = this.#choose(detour, there, next, version);

@@ -335,3 +335,30 @@ test("a function that the older code stores in a parked object is kept", async (
   const good = agent(both, "held[0].run = b()", "0");
   expect(shown(await roundTrip(await changed(bad), good))).toBe(2);
 });
+
+test("a rollback over the removal of an assigned variable or field brings the assignment back", async () => {
+  const version = (on: boolean) =>
+    agent(
+      `let share = ${on}; const prefs = { sms: ${on}, mail: ${on} }, s = { n: 0, push: ${on} };`,
+      "share = prefs.sms = s.push = false",
+      "[share, prefs, s.push]",
+    );
+  const [actor, without] = [
+    await changed(version(false)),
+    await build(agent("const s = { n: 0 };", "", "s")),
+  ];
+  const bad = actor.upgrade(without).upgrade(without);
+  const fixed = await upgrade(bad.upgrade(actor.code, { isRollback: true }), version(true));
+  expect([bad.report!.lost, shown(bad), fixed.report!.lost]).toEqual([[], { n: 0 }, []]);
+  expect(shown(fixed)).toEqual([false, { sms: false, mail: true }, false]);
+  // A later variable or field of that name is a new one.
+  expect(shown(await upgrade(bad, version(true)))).toEqual([true, { sms: true, mail: true }, true]);
+});
+
+test("an assigned field stays if only its first value is removed", async () => {
+  const version = (field: string) =>
+    agent(`const prefs = { ${field} };`, "prefs.sms = true", "prefs");
+  expect(shown(await upgrade(await changed(version("sms: true")), version("")))).toEqual({
+    sms: true,
+  });
+});

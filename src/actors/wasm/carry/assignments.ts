@@ -13,7 +13,7 @@ import { HEAD } from "./writes.ts";
  * left out, because they are never merged.
  */
 export function takeEqualAssignments(
-  { first, writes, pairs, builder, names }: Sides,
+  { first, next, writes, pairs, builder, names }: Sides,
   { edits, owners, manifests }: PlacerParts,
 ): void {
   for (const [number, ids] of writes.assigned) {
@@ -28,11 +28,13 @@ export function takeEqualAssignments(
       }
       const { was, fresh, slots, edited, isListEdited } = edits.of(number);
       const slot = slots.get(id);
-      // A field that the edit removes is no longer of use, unless a rollback removes it. An entry is data, and so is a key that the code
-      // has only computed.
+      // A field that the edit removes is no longer of use, unless a rollback removes it or the new code still assigns it. An entry is
+      // data, and so is a key that the code has only computed.
       const old = slotsById(was).get(id);
       const isKey = (): boolean =>
-        old?.kind === "field" && !sourcesOf(first.program).members.has(old.name);
+        old?.kind === "field" &&
+        (!sourcesOf(first.program).members.has(old.name) ||
+          sourcesOf(next.program).assignedMembers.has(old.name));
       const isUsed =
         slot !== undefined || old?.kind === "entry" || names.changes.isRollback || isKey();
       if (id === HEAD ? isListEdited : isUsed && edited.has(id)) writes.force(number, id);

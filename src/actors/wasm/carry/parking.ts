@@ -10,7 +10,7 @@ import { type Held, isBrand, type Item, type Ref, type Slot, slotsById } from ".
 import type { Objects } from "./objects.ts";
 import type { TopVariable } from "./scopes.ts";
 import { runtimeCell, type Sides } from "./sides.ts";
-import { CONSTANT, type ParkedParts, parseUnwritten } from "./unwritten.ts";
+import { isIdle, isWithoutData, type ParkedParts, parseUnwritten } from "./unwritten.ts";
 
 export interface Parked {
   /** Has the file and the name. */
@@ -51,7 +51,7 @@ export function withoutRenamesToParked(changes: VariableChanges, actor: Objects)
   const leaving = new Set(renames.map(({ from }) => from));
   const used = new Set(
     parkedIn(actor).flatMap(({ id, name, unwritten }) =>
-      unwritten === CONSTANT ? [] : [id, name],
+      isWithoutData(unwritten) ? [] : [id, name],
     ),
   ).difference(leaving);
   return { ...changes, renames: renames.filter(({ from, to }) => isField(from) || !used.has(to)) };
@@ -81,7 +81,7 @@ export class Parking {
   /** Replaces the entry that a stand-in got when it was made. */
   park({ id, name }: Pick<Parked, "id" | "name">, value: Word, unwritten?: ParkedParts): void {
     const { builder, next, report } = this.#sides;
-    report.hasParked = true;
+    report.hasParked ||= !isIdle(unwritten);
     const map = own(next.objects.cellValue(runtimeCell(next.objects, PARKED)!));
     const [file, parts] = [id.slice(0, -name.length - 1), JSON.stringify(unwritten ?? null)];
     builder.run(
