@@ -40,7 +40,7 @@ export function waypointsFrom(from: number, to: AgentRevision): number[] {
   );
 }
 
-/** An actor's memory records no more rolled-back revisions. */
+/** An actor's memory records at most this many rolled-back revisions. */
 export const ROLLED_BACK_MAX = 8;
 
 /** Returns the ids that an actor of the revision `from` may need: its waypoints, and the newest of the agent's revisions `all` that were rolled back. */

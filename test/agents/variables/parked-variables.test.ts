@@ -351,6 +351,8 @@ test("a rollback over the removal of an assigned variable or field brings the as
   const fixed = await upgrade(bad.upgrade(actor.code, { isRollback: true }), version(true));
   expect([bad.report!.lost, shown(bad), fixed.report!.lost]).toEqual([[], { n: 0 }, []]);
   expect(shown(fixed)).toEqual([false, { sms: false, mail: true }, false]);
+  // The actor has slept through this version.
+  expect(shown(await upgrade(bad, version(true), { isRollback: true }))).toEqual(shown(fixed));
   // A later variable or field of that name is a new one.
   expect(shown(await upgrade(bad, version(true)))).toEqual([true, { sms: true, mail: true }, true]);
 });
@@ -361,4 +363,14 @@ test("an assigned field stays if only its first value is removed", async () => {
   expect(shown(await upgrade(await changed(version("sms: true")), version("")))).toEqual({
     sms: true,
   });
+});
+
+test("an assignment to another object's field does not keep a removed one", async () => {
+  const version = (field: string, change = "") =>
+    agent(`const s = { ${field} }, job = {};`, `job.error = 1; ${change}`, "s");
+  const actor = await upgrade(
+    await changed(version("error: null", "s.error = null")),
+    version("max: 1"),
+  );
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], { max: 1 }]);
 });

@@ -147,10 +147,9 @@ function presentValues(): Map<Variable, unknown> {
     for (const [i, value] of read().entries())
       if (!migrationParts.has(variables[i]!.initial)) values.set(variables[i]!, value);
   }
-  // The import would take these for data.
+  // The import would take a parked constant for data.
   for (const [variable, value] of parked)
-    if (!/^"constant"$|"isIdle":true\}$/.test(variable.unwritten ?? ""))
-      values.set(variable, value);
+    if (variable.unwritten !== '"constant"') values.set(variable, value);
   return values;
 }
 

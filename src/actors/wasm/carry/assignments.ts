@@ -1,46 +1,61 @@
 /** Takes the slots that handlers have assigned the value that they had. Only the marks in the memory show them. */
 import { AUTHOR } from "../heap/heap.ts";
 import { setMark } from "../heap/write-marks.ts";
-import { slotAddressOf, slotsById } from "./items.ts";
+import { type Slot, slotAddressOf, slotsById } from "./items.ts";
 import type { PlacerParts } from "./placer.ts";
-import { placeIn } from "./places.ts";
+import { type Place, placeIn, placeName } from "./places.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
 import { HEAD } from "./writes.ts";
 
 /**
  * Such a slot counts as written if the edit changes it. Otherwise it only keeps its mark, for later edits. The objects of packages are
- * left out, because they are never merged.
+ * left out, because they are never merged. Returns the places that the edit removes.
  */
 export function takeEqualAssignments(
-  { first, next, writes, pairs, builder, names }: Sides,
+  sides: Sides,
   { edits, owners, manifests }: PlacerParts,
-): void {
+): Place[] {
+  const { writes, pairs, builder, names, actor } = sides;
+  const { isRollback } = names.changes;
+  const removed: Place[] = [];
   for (const [number, ids] of writes.assigned) {
-    const home = writes.placeOf(number);
+    const [home, ref] = [writes.placeOf(number), writes.refOf(number)];
     if (home.root.origin !== AUTHOR || manifests.isDropped(home)) continue;
-    for (const id of owners.of(placeIn(home, writes.refOf(number), 0)) === undefined ? ids : []) {
+    if (owners.of(placeIn(home, ref, 0)) !== undefined) continue;
+    const slots = slotsById(actor.read(ref));
+    const remove = (id: string): void => {
+      const place = placeIn(home, ref, slots.get(id));
+      if (!isRollback && id !== HEAD && !manifests.isDroppedField(place)) removed.push(place);
+    };
+    for (const id of ids) {
       if (pairs.of(number) === 0) {
         // A later version may have the object again. A whole variable is parked with its marks.
-        if (names.changes.isRollback && pairs.successors.has(home.root.variable?.id ?? ""))
+        if (isRollback && pairs.successors.has(home.root.variable?.id ?? ""))
           writes.force(number, id);
+        remove(id);
         continue;
       }
-      const { was, fresh, slots, edited, isListEdited } = edits.of(number);
-      const slot = slots.get(id);
-      // A field that the edit removes is no longer of use, unless a rollback removes it or the new code still assigns it. An entry is
-      // data, and so is a key that the code has only computed.
-      const old = slotsById(was).get(id);
-      const isKey = (): boolean =>
-        old?.kind === "field" &&
-        (!sourcesOf(first.program).members.has(old.name) ||
-          sourcesOf(next.program).assignedMembers.has(old.name));
-      const isUsed =
-        slot !== undefined || old?.kind === "entry" || names.changes.isRollback || isKey();
-      if (id === HEAD ? isListEdited : isUsed && edited.has(id)) writes.force(number, id);
+      const edit = edits.of(number);
+      const slot = edit.slots.get(id);
+      if (id === HEAD) {
+        if (edit.isListEdited) writes.force(number, id);
+        else
+          for (const item of edit.fresh.items) setMark(builder.bytes, slotAddressOf(item), false);
+      } else if (slot === undefined && !isRollback && !staysInUse(sides, home, slots.get(id)))
+        remove(id);
+      else if (edit.edited.has(id)) writes.force(number, id);
       else if (slot !== undefined) setMark(builder.bytes, slot.at, false);
-      else if (id === HEAD)
-        for (const item of fresh.items) setMark(builder.bytes, slotAddressOf(item), false);
     }
   }
+  return removed;
+}
+
+/** Takes a slot that the new first value lacks. An entry is data, and so is a key that the old code has only computed, or the new one still assigns. */
+function staysInUse({ first, next }: Sides, home: Place, slot: Slot | undefined): boolean {
+  if (slot?.kind !== "field") return slot?.kind === "entry";
+  return (
+    !sourcesOf(first.program).members.has(slot.name) ||
+    sourcesOf(next.program).assignedPaths.has(`${placeName(home)}.${slot.name}`)
+  );
 }

@@ -213,10 +213,14 @@ export class Copier {
     const { losses } = this.#parts;
     const { conflicts } = this.#sides.report;
     const [lossCount, copyCount] = [losses.count, this.#order.length];
+    // A parked constant may have the name of a variable with a conflict.
+    const earlier = conflicts.get(place.root.key);
+    conflicts.delete(place.root.key);
     const word = this.word(held, place);
     this.finish();
     const problem = losses.withdraw(lossCount) ?? conflicts.get(place.root.key)?.loss.detail;
-    conflicts.delete(place.root.key);
+    if (earlier === undefined) conflicts.delete(place.root.key);
+    else conflicts.set(place.root.key, earlier);
     // Forgets these copies, so that a later copy of a shared value finds the problem too.
     if (problem !== undefined)
       for (const ref of this.#order.splice(copyCount)) this.made.delete(ref);

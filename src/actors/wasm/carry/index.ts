@@ -41,6 +41,7 @@ import { Owners } from "./owners.ts";
 import { parkedIn, withoutRenamesToParked } from "./parking.ts";
 import { Placer } from "./placer.ts";
 import type { Root } from "./places.ts";
+import { carryRemovedAssignments } from "./removed-assignments.ts";
 import { Replacements } from "./replacements.ts";
 import { Report } from "./report.ts";
 import { refusePassedIds } from "./row-numbers.ts";
@@ -190,7 +191,9 @@ function build(
   const hasData = (): boolean => report.kept.size > 0 || request.hasState === true;
   if (isMigrating || variables.all.some(({ parked }) => parked)) migrations.holdFirstValues();
   keepChance(sides, manifests);
-  takeEqualAssignments(sides, parts);
+  const removed = takeEqualAssignments(sides, parts);
+  // No rollback leads back over a migration.
+  if (!isMigrating) carryRemovedAssignments(sides, copier, removed);
   carryTombstones(sides, parts);
   placer.run();
   refuseSplitAliases(sides, parts);

@@ -7,45 +7,27 @@ import { type Held, type Ref, type Slot, slotsById } from "./items.ts";
 import { staticsOf } from "./parking.ts";
 import { placeIn } from "./places.ts";
 import type { Sides } from "./sides.ts";
-import {
-  ALL_WRITTEN,
-  CONSTANT,
-  isWithoutData,
-  type ParkedParts,
-  unwrittenOf,
-} from "./unwritten.ts";
+import { CONSTANT, unwrittenOf } from "./unwritten.ts";
 import type { OldVariable } from "./variables.ts";
 
 /**
- * Takes the variables that the new code lacks, after all data is copied. A rollback parks a constant if it is random, or leads to an object
- * that a stored reference reaches. Other upgrades park the variables in `assigned`. One that can't be carried is left out.
+ * Takes the variables that the new code lacks, after all data is copied. A constant is parked if it is random, or leads to an object that
+ * a stored reference reaches. One that can't be carried is left out.
  */
-export function parkConstants(
-  sides: Sides,
-  copier: Copier,
-  left: readonly OldVariable[],
-  assigned: ReadonlySet<string>,
-): void {
+export function parkConstants(sides: Sides, copier: Copier, left: readonly OldVariable[]): void {
   const { actor, first, writes, names, report } = sides;
   const { isRollback } = names.changes;
   const referenced = isRollback ? leadingToCopies(sides, copier) : new Set<number>();
-  const partsToPark = (old: OldVariable): ParkedParts => {
-    const { root, number, parked } = old;
-    if (parked !== undefined) return isWithoutData(parked.unwritten) ? parked.unwritten : undefined;
-    if (!report.gone.has(root.key)) return undefined;
-    if (isRollback)
-      return referenced.has(number!) || chanceOf(first, root.variable!).length > 0
-        ? CONSTANT
-        : undefined;
-    return assigned.has(root.key)
-      ? { ...(unwrittenOf(sides, old) ?? ALL_WRITTEN), isIdle: true }
-      : undefined;
+  const isNeeded = ({ root, number, parked }: OldVariable): boolean => {
+    if (parked !== undefined) return parked.unwritten === CONSTANT;
+    const isRandom = isRollback && chanceOf(first, root.variable!).length > 0;
+    return report.gone.has(root.key) && (isRandom || referenced.has(number!));
   };
   for (const old of left) {
-    const [{ value, number, parked }, parts] = [old, partsToPark(old)];
-    if (parts !== undefined) {
+    const { value, number, parked } = old;
+    if (isNeeded(old)) {
       const { word, problem } = copier.tryCopy(value, old.wholePlace);
-      if (problem === undefined) copier.parking.park(old, word, parts);
+      if (problem === undefined) copier.parking.park(old, word, CONSTANT);
     } else if (typeof value !== "number" || !actor.isCode(value)) continue;
     else if (parked !== undefined) passStatics(sides, copier, old);
     else if (isRollback && !writes.changes.has(number!))

@@ -10,7 +10,7 @@ import { type Held, isBrand, type Item, type Ref, type Slot, slotsById } from ".
 import type { Objects } from "./objects.ts";
 import type { TopVariable } from "./scopes.ts";
 import { runtimeCell, type Sides } from "./sides.ts";
-import { isIdle, isWithoutData, type ParkedParts, parseUnwritten } from "./unwritten.ts";
+import { CONSTANT, type ParkedParts, parseUnwritten } from "./unwritten.ts";
 
 export interface Parked {
   /** Has the file and the name. */
@@ -28,20 +28,28 @@ const PARK = `(parked, file, name, unwritten, value) => {
 }`;
 const STAND_IN = `(name) => ({ [name]: function () { throw new Error(name + " belongs to another version of the agent"); } })[name]`;
 
+export function parkedMapOf(objects: Objects): Ref | undefined {
+  const cell = runtimeCell(objects, PARKED);
+  const map = cell === undefined ? undefined : objects.cellValue(cell);
+  return typeof map === "number" ? map : undefined;
+}
+
 export function parkedIn(actor: Objects): Parked[] {
-  const cell = runtimeCell(actor, PARKED);
-  const map = cell === undefined ? undefined : actor.cellValue(cell);
-  return (typeof map === "number" ? actor.read(map).slots : []).map(({ key, value }) => {
-    const [file = "", name = "", unwritten = ""] = ["file", "name", "unwritten"].map((one) =>
-      actor.text(actor.field(key, one)),
-    );
-    return {
-      id: `${file}:${name}`,
-      name,
-      value,
-      unwritten: parseUnwritten(unwritten),
-    };
-  });
+  const map = parkedMapOf(actor);
+  const slots = map === undefined ? [] : actor.read(map).slots;
+  return slots
+    .filter(({ kind }) => kind === "entry")
+    .map(({ key, value }) => {
+      const [file = "", name = "", unwritten = ""] = ["file", "name", "unwritten"].map((one) =>
+        actor.text(actor.field(key, one)),
+      );
+      return {
+        id: `${file}:${name}`,
+        name,
+        value,
+        unwritten: parseUnwritten(unwritten),
+      };
+    });
 }
 
 /** A rename to a name that is in use has no effect. That includes the name of a parked variable, which would otherwise never come back. */
@@ -51,7 +59,7 @@ export function withoutRenamesToParked(changes: VariableChanges, actor: Objects)
   const leaving = new Set(renames.map(({ from }) => from));
   const used = new Set(
     parkedIn(actor).flatMap(({ id, name, unwritten }) =>
-      isWithoutData(unwritten) ? [] : [id, name],
+      unwritten === CONSTANT ? [] : [id, name],
     ),
   ).difference(leaving);
   return { ...changes, renames: renames.filter(({ from, to }) => isField(from) || !used.has(to)) };
@@ -81,8 +89,8 @@ export class Parking {
   /** Replaces the entry that a stand-in got when it was made. */
   park({ id, name }: Pick<Parked, "id" | "name">, value: Word, unwritten?: ParkedParts): void {
     const { builder, next, report } = this.#sides;
-    report.hasParked ||= !isIdle(unwritten);
-    const map = own(next.objects.cellValue(runtimeCell(next.objects, PARKED)!));
+    report.hasParked = true;
+    const map = own(parkedMapOf(next.objects)!);
     const [file, parts] = [id.slice(0, -name.length - 1), JSON.stringify(unwritten ?? null)];
     builder.run(
       PARK,

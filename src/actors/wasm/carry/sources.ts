@@ -1,8 +1,14 @@
 /** Finds the functions and classes in a program's text, with the labels by which another version finds them. */
-import type { AnyNode, Class } from "acorn";
+import type { AnyNode, Class, MemberExpression } from "acorn";
 import { fullAncestor } from "acorn-walk";
 import { AUTHOR } from "../heap/heap.ts";
-import { bundleOf, outlineOf, parseProgram, runtimeOutlineOf } from "../heap/program-outline.ts";
+import {
+  bundleOf,
+  outlineOf,
+  parseProgram,
+  runtimeOutlineOf,
+  withoutNumber,
+} from "../heap/program-outline.ts";
 import { type NumberedObject, numberedObjectIn } from "./enum-objects.ts";
 import { FirstUses } from "./first-uses.ts";
 import { keyName, nameOf } from "./node-names.ts";
@@ -64,6 +70,8 @@ export class Sources {
   readonly namesRead = new Set<string>();
   /** The members that are on the left of an assignment operator. */
   readonly assignedMembers = new Set<string>();
+  /** The same with the name before each, such as `prefs.sms`. */
+  readonly assignedPaths = new Set<string>();
   /** The assigned members, and the fields of object literals and classes. */
   readonly setFields = new Set<string>();
   readonly storedForms: StoredForms;
@@ -94,8 +102,12 @@ export class Sources {
       if (numbered !== undefined) this.numberedObjects.push(numbered);
       const inBundle = way.slice(WRAPPER_DEPTH);
       this.storedForms.add(inBundle);
-      if (node.type === "AssignmentExpression" && isNamedMember(node.left))
+      if (node.type === "AssignmentExpression" && isNamedMember(node.left)) {
         this.assignedMembers.add(nameOf(node.left));
+        this.assignedPaths.add(
+          `${nameOf((node.left as MemberExpression).object)}.${nameOf(node.left)}`,
+        );
+      }
       if (node.type === "MemberExpression" && nameOf(node) === "name")
         this.namesRead.add(
           node.object.type === "ThisExpression" && way.some((one) => "static" in one && one.static)

@@ -1,11 +1,9 @@
 /**
  * Keeps a first key deleted over versions that lack it. While a version has the key, its absence shows the deletion. Otherwise the object
- * has the id of the slot in a private field, which no program can see. That field also notes the removed fields that handlers had only
- * assigned their first values, so that a rollback can bring the assignments back.
+ * has the id of the slot in a private field, which no program can see.
  */
 import { AUTHOR } from "../heap/heap.ts";
 import { PROPERTY_FLAG, TOMBSTONES } from "../heap/quickjs-layout.ts";
-import { setMark } from "../heap/write-marks.ts";
 import { own } from "./builder.ts";
 import { type Item, type Slot, slotsById } from "./items.ts";
 import type { Objects } from "./objects.ts";
@@ -14,10 +12,6 @@ import { placeIn } from "./places.ts";
 import { IN_MIGRATION } from "./report.ts";
 import type { Sides } from "./sides.ts";
 import { removeSlot } from "./slot-changes.ts";
-import { HEAD } from "./writes.ts";
-
-/** Begins the id of such an assigned field. */
-const ASSIGNED = "=";
 
 export function hasTombstones({ key, name }: Slot): boolean {
   return key !== undefined && name === TOMBSTONES;
@@ -33,28 +27,19 @@ export function deletedIds(actor: Objects, was: Item, now: Item): string[] {
 
 /** Call it before the written slots are placed, because a rename may give one of them the name of a deleted one. */
 export function carryTombstones(
-  { actor, writes, pairs, builder, report, names }: Sides,
+  { actor, writes, pairs, builder, report }: Sides,
   { edits, manifests, owners }: PlacerParts,
 ): void {
-  for (const number of new Set([...writes.changes.keys(), ...writes.assigned.keys()])) {
-    const [home, change] = [writes.placeOf(number), writes.changes.get(number)];
-    const ids = change === undefined ? [] : deletedIds(actor, change.was, change.now);
-    const assigned = writes.assigned.get(number) ?? [];
-    if (ids.length + assigned.length === 0) continue;
-    if (home.root.origin !== AUTHOR || pairs.of(number) === 0) continue;
+  for (const [number, { was, now }] of writes.changes) {
+    const [home, ids] = [writes.placeOf(number), deletedIds(actor, was, now)];
+    if (ids.length === 0 || home.root.origin !== AUTHOR || pairs.of(number) === 0) continue;
     if (manifests.isDropped(home) || owners.of(placeIn(home, writes.refOf(number), 0))) continue;
     const [{ slots, gained, fresh }, target] = [edits.of(number), own(pairs.of(number))];
-    const arriving = new Set(gained);
-    const absent = assigned
-      .filter((id) => id !== HEAD && !slots.has(id) && change?.written.has(id) !== true)
-      .map((id) => ASSIGNED + id);
+    const [absent, arriving] = [[] as string[], new Set(gained)];
     for (const id of ids.filter((one) => !slots.has(one))) {
-      const isAssigned = id.startsWith(ASSIGNED);
-      const slot = slotsById(fresh).get(isAssigned ? id.slice(ASSIGNED.length) : id);
+      const slot = slotsById(fresh).get(id);
       if (slot === undefined) absent.push(id);
-      else if (isAssigned) {
-        if (names.changes.isRollback) setMark(builder.bytes, slot.at, false);
-      } else if (arriving.has(slot)) {
+      else if (arriving.has(slot)) {
         const place = placeIn(home, writes.refOf(number), slot);
         if (manifests.isDroppedField(place)) continue;
         removeSlot(builder, target, slot);

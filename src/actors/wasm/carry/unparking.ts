@@ -77,8 +77,8 @@ export class Unparking {
         this.#copier.word(value, wholePlace),
       ];
       // Storing marks the variable as assigned.
-      const isFirst = typeof parked!.unwritten === "object" && parked!.unwritten.isCopy !== true;
-      if (!isFirst || builder.load(slot) !== word) builder.store(slot, word);
+      if (typeof parked!.unwritten !== "object" || builder.load(slot) !== word)
+        builder.store(slot, word);
       report.kept.add(root.key);
     }
     for (const merge of this.#merges) this.#write(merge);

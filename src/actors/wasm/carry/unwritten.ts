@@ -37,28 +37,11 @@ export interface Unwritten {
   readonly inOrder: readonly string[];
   /** Set if a handler has made the object itself. */
   readonly isCopy?: true | undefined;
-  /** Set if an ordinary upgrade has removed a variable in which handlers had only assigned first values. Only a rollback brings it back. */
-  readonly isIdle?: true | undefined;
 }
 
 /** Marks a variable without data. It is parked so that stored references find its objects again, or because it is random. */
 export const CONSTANT = "constant";
 export type ParkedParts = Unwritten | typeof CONSTANT | undefined;
-
-export const ALL_WRITTEN: Unwritten = {
-  slots: [],
-  inner: [],
-  deleted: [],
-  head: null,
-  inOrder: [],
-  isCopy: true,
-};
-
-export const isIdle = (parts: ParkedParts): boolean =>
-  typeof parts === "object" && parts.isIdle === true;
-
-/** Whether a parked variable has no data, so that it must not stand in the way of any other. */
-export const isWithoutData = (parts: ParkedParts): boolean => parts === CONSTANT || isIdle(parts);
 
 const unwrittenSchema: z.ZodType<Unwritten> = z.lazy(() =>
   z.object({
@@ -68,7 +51,6 @@ const unwrittenSchema: z.ZodType<Unwritten> = z.lazy(() =>
     head: z.int().nonnegative().nullable(),
     inOrder: z.array(z.string()),
     isCopy: z.literal(true).optional(),
-    isIdle: z.literal(true).optional(),
   }),
 );
 const parkedPartsSchema = unwrittenSchema.or(z.literal(CONSTANT));

@@ -12,7 +12,7 @@ import type { TopVariable } from "./scopes.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
 import { hasTombstones } from "./tombstones.ts";
-import { isIdle, isWithoutData, unwrittenOf } from "./unwritten.ts";
+import { CONSTANT, unwrittenOf } from "./unwritten.ts";
 
 export interface OldVariable {
   readonly id: string;
@@ -88,7 +88,7 @@ export class Variables {
       const [root, successor] = [{ key: keys.get(one)!, origin: AUTHOR }, successors.get(one)];
       const isStandIn = parts.copier.parking.takeStandIn(one, successor);
       const isCode = isStandIn && typeof one.unwritten !== "object";
-      (isWithoutData(one.unwritten) ? this.#constants : this.all).push({
+      (one.unwritten === CONSTANT ? this.#constants : this.all).push({
         ...one,
         root,
         wholePlace: placeOf(root),
@@ -104,12 +104,7 @@ export class Variables {
   get returning(): OldVariable[] {
     const { names } = this.#sides;
     return [...this.all, ...this.#constants].filter(
-      ({ parked, successor, isCode, root }) =>
-        parked &&
-        successor &&
-        !isCode &&
-        !names.isDropped(root.key) &&
-        (names.changes.isRollback || !isIdle(parked.unwritten)),
+      (one) => one.parked && one.successor && !one.isCode && !names.isDropped(one.root.key),
     );
   }
 
@@ -122,8 +117,7 @@ export class Variables {
       bindings.filter(({ cell }) => cell !== undefined).map((one) => [one.old, one]),
     );
     const assigned = this.#withTracelessWrites();
-    for (const { successor, parked } of this.returning)
-      if (!isIdle(parked!.unwritten)) report.returned.add(keys.get(successor!)!);
+    for (const { successor } of this.returning) report.returned.add(keys.get(successor!)!);
     const successors = this.#successors();
     const added = [...keys.keys()].filter((one) => {
       const value = next.objects.cellValue(one.cell);
@@ -173,7 +167,7 @@ export class Variables {
     const left = [...this.all, ...this.#constants].filter(
       ({ successor, root }) => successor === undefined && !names.isDropped(root.key),
     );
-    parkConstants(this.#sides, copier, left, assigned);
+    parkConstants(this.#sides, copier, left);
     const bound = new Set(bindings.map(({ successor }) => successor));
     for (const { old, successor, isDeleted } of bindings)
       if (old === undefined && successor !== undefined && !isDeleted)
@@ -193,8 +187,7 @@ export class Variables {
   }
 
   #successors(): Set<TopVariable | undefined> {
-    const constants = this.#constants.filter(({ parked }) => !isIdle(parked!.unwritten));
-    return new Set([...this.all, ...constants].map(({ successor }) => successor));
+    return new Set([...this.all, ...this.#constants].map(({ successor }) => successor));
   }
 
   #park(old: OldVariable, binding: Binding | undefined): void {

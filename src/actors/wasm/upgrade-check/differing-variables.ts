@@ -28,7 +28,7 @@ export class DifferingVariables {
   readonly #own: ReadonlySet<string>;
   readonly #ignored: ReadonlySet<string>;
 
-  /** `open` returns a new reader, because the work of each is bounded. 0 and 1 are the results, and 2 is the memory on the second way. The author's variables are `own`, `ignored`, or others. */
+  /** `open` returns a new reader, because the work of each is bounded. 0 and 1 are the results, and 2 is the copy at the rolled-back version. The author's variables are `own`, `ignored`, or others. */
   constructor(
     open: (index: number) => Heap,
     own: ReadonlySet<string>,
@@ -50,7 +50,7 @@ export class DifferingVariables {
 
   /**
    * Here it is a difference too if a value counts as unwritten in only one memory. `more` has values that no variable leads to. The
-   * packages that the third memory lacks are compared too, because the way through it has deleted their variables.
+   * packages that the rolled-back version lacks are compared too, because the way through it has deleted their variables.
    */
   others(more: Roots): string[] {
     const found = this.#compare((heaps, _, others) => {

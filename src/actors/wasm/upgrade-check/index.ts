@@ -94,7 +94,7 @@ export function checkUpgrade(
 
 /** Takes the results of two ways to upgrade an actor. */
 export function compareUpgrades(
-  instances: readonly [direct: WasmInstance, detour: WasmInstance, between: WasmInstance],
+  instances: readonly [direct: WasmInstance, detour: WasmInstance, rolledBack: WasmInstance],
   own: ReadonlySet<string>,
   ignored: ReadonlySet<string>,
 ): DifferingVariables {
