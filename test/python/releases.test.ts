@@ -265,3 +265,15 @@ test("a hotfix may edit a row that parked data refers to", async () => {
   await deploy("picks", picking(4), "{ upgrade: { keep: [picked] } }");
   expect(await ask("picks/a")).toBe("({'a': {'price': 4}}, [{'price': 3}])");
 });
+
+test("a hotfix does not renumber the rows of data that is out of sight", async () => {
+  const rows = (titles: string, body: string) =>
+    `R = [{'id': at, 'title': one} for at, one in enumerate([${titles}])]\ndef handle(message, ctx): ${body}`;
+  await deploy("rows", rows("'tea', 'jam'", "return ''"));
+  await deploy("rows", `cart = []\n${rows("'tea', 'jam'", "return repr(cart.append(0))")}`);
+  await ask("rows/a");
+  await caxton("agent", "rollback", "rows");
+  await ask("rows/a");
+  const { stderr } = await deploy("rows", rows("'ale', 'tea', 'jam'", "return ''"));
+  expect(stderr).toContain("keep: [R]");
+});

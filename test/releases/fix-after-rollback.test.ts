@@ -303,3 +303,19 @@ test("an edit does not cost the data of a package that the bad version lacks", a
   for (const max of [1, 2]) await node.deploy("stock", fix(max));
   expect(await node.ask("stock/a")).toBe('[2,["tea"]]');
 });
+
+test("a hotfix does not renumber the enum of data that is out of sight", async () => {
+  const members = (names: string) => program(`enum Tier { ${names} }`, "", "Tier[1]");
+  await rolledBack("plans", members("Basic, Gold"), tiers("Basic, Gold"));
+  expect(await refusal("plans", members("Basic, Trial, Gold"))).toContain("Tier.Gold from 1 to 2");
+});
+
+test("a migration that uses a variable stands in for the comparison", async () => {
+  const withMigrations = (source: string, ...bodies: string[]) =>
+    `${source} export const migrations = [${bodies.map((body, i) => `{ name: "m${i}", run(v) { ${body} } }`).join()}];`;
+  await rolledBack("moved", program(), day(1));
+  await node.deploy("moved", withMigrations(program(), ""));
+  await node.ask("moved/a");
+  await node.deploy("moved", withMigrations(day(2), "", "v.day.max = 2;"));
+  expect(await node.ask("moved/a")).toBe('{"n":1,"max":2}');
+});

@@ -5,7 +5,7 @@
  * 1. The copy's losses refuse the upgrade, except those that it also has on its way to the actor's present code.
  * 2. The actor takes this detour only if the direct way gives that version's variables other values. Otherwise its newer objects would
  *    get the defaults of the bad code for no reason. If the detour changes other variables too, the upgrade is refused.
- * 3. Parked variables that no detour has checked need a line in `keep`.
+ * 3. Parked variables that no detour has checked need a line in `keep`, or a migration that uses them.
  */
 import { versionsText } from "../../base/versions-text.ts";
 import { type AgentRevision, hasSameMemory, wayBetween } from "../agent/agent-revision.ts";
@@ -27,7 +27,7 @@ import {
 export type CheckedStep = Step & Pick<VariablesReport, "lost" | "notes">;
 
 const UNCHECKED =
-  "comes back from a rolled-back version that the new code can't be compared with. Make sure that the new code can read it";
+  "comes back from a rolled-back version that the new code can't be compared with. Make sure that the new code can read it, and that its enums and the ids of its tables have the same numbers as in that version";
 
 const CONSTANT_NAME = /^[A-Z][A-Z\d_]*$/;
 /** Both languages say this of an edit that does not arrive. */
@@ -240,11 +240,16 @@ class RolledBackCheck {
     const direct = this.#direct?.report;
     // The direct way's own losses come first.
     const isRefused = this.#detour === undefined && direct !== undefined && direct.lost.length > 0;
-    const { added = [], parked = [], returned = [] } = (isRefused ? undefined : direct) ?? {};
+    const {
+      added = [],
+      parked = [],
+      returned = [],
+      migrated = [],
+    } = (isRefused ? undefined : direct) ?? {};
     const isFix = this.#to.id > this.#from.id;
     const lost = [...this.#lost];
     for (const name of lost.length > 0 ? [] : returned)
-      if (!this.#checked.has(name) && !this.#isKept(name))
+      if (!this.#checked.has(name) && !this.#isKept(name) && !migrated.includes(name))
         lost.push({ name, reason: "changed", detail: `${name} ${UNCHECKED}` });
     // A new variable may be a parked one under another name.
     for (const name of isFix && this.#skipped !== undefined && added.length > 0 ? parked : [])

@@ -1,7 +1,7 @@
 /** An upgrade passes on the timers that an actor has, and no others. */
 import { expect, test } from "vitest";
 import { filesOf, upgraded } from "./edited-programs.ts";
-import { changed, type Running, upgrade } from "./versions.ts";
+import { agent, build, changed, type Running, upgrade } from "./versions.ts";
 
 /** Returns the delays of the timers that the next turn sets. */
 function delaysOf({ solo }: Running): number[] {
@@ -56,4 +56,24 @@ test.each([
     await upgraded([top, `setTimeout(remind, 9000, "a", true)`, "0"]),
   ];
   expect([bound.report!.lost.length, timed.blockedTimers!.size]).toEqual([count, count]);
+});
+
+test("a timer of the top level that has ended is set again neither by a rollback nor by its fix", async () => {
+  const timers = (ms: number) =>
+    agent(
+      `function bonus() {} const a = setTimeout(bonus, ${ms}), b = setInterval(() => 1, ${ms + 1}); setTimeout(() => 2, 700);`,
+      "clearTimeout(a); clearInterval(b)",
+      "0",
+    );
+  const [actor, without] = [await changed(timers(100)), await build(agent("", "", "0"))];
+  const [rolledBack, removed] = [
+    actor.upgrade(without, { isRollback: true }),
+    actor.upgrade(without),
+  ];
+  const results = [
+    await upgrade(rolledBack.upgrade(without), timers(200)),
+    removed.upgrade(actor.code, { isRollback: true }),
+    await upgrade(removed, timers(200)),
+  ];
+  expect(results.map(delaysOf)).toEqual([[700], [700], [200, 201, 700]]);
 });

@@ -48,7 +48,8 @@ import { refusePassedIds } from "./row-numbers.ts";
 import type { TopVariable } from "./scopes.ts";
 import { select, type Selection } from "./selection.ts";
 import type { Sides } from "./sides.ts";
-import { carryTimers, partsOfWaitingTimers, type TimerRequest } from "./timers.ts";
+import { partsOfWaitingTimers } from "./timer-records.ts";
+import { carryTimers, type TimerRequest } from "./timers.ts";
 import { carryTombstones } from "./tombstones.ts";
 import { Unparking } from "./unparking.ts";
 import { rootsOf, Variables } from "./variables.ts";
@@ -188,7 +189,8 @@ function build(
     builder.boxed(migrations.answer(args.map((at) => builder.load(at)))),
   );
   const isMigrating = to.migrations.length > from.migrations.length;
-  const hasData = (): boolean => report.kept.size > 0 || request.hasState === true;
+  const hasData = (): boolean =>
+    report.kept.size + placer.gone.size > 0 || request.hasState === true;
   if (isMigrating || variables.all.some(({ parked }) => parked)) migrations.holdFirstValues();
   keepChance(sides, manifests);
   const removed = takeEqualAssignments(sides, parts);

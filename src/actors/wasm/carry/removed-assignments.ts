@@ -1,17 +1,16 @@
 /**
  * An edit may remove a variable or field to which handlers have only assigned its first value, such as an opt-out that equals the
  * default. The path and the value are noted, so that a rollback can bring the assignment back. A later version with that path starts
- * from scratch. The notes are a Map in a private field of the runtime's map `parked`.
+ * from scratch.
  */
 import { PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
-import { own } from "./builder.ts";
 import type { Copier } from "./copier.ts";
 import { type Held, idOf, type Plain, type Slot, slotsById } from "./items.ts";
-import { parkedMapOf } from "./parking.ts";
+import { noteIn, setNote } from "./parking.ts";
 import { type Place, upFrom } from "./places.ts";
 import type { Sides } from "./sides.ts";
 
-const FIELD = "<assigned>";
+const NOTE = "<assigned>";
 /** Separates the id of a variable and those of the slots in it. */
 const SEPARATOR = "\0";
 
@@ -21,9 +20,9 @@ export function carryRemovedAssignments(
   copier: Copier,
   removed: readonly Place[],
 ): void {
-  const { actor, next, builder, names } = sides;
+  const { actor, builder, names } = sides;
   const notes = new Map<string, Plain>();
-  const earlier = actor.field(parkedMapOf(actor), FIELD);
+  const earlier = noteIn(actor, NOTE);
   for (const { key, value } of typeof earlier === "number" ? actor.read(earlier).slots : []) {
     const path = actor.text(key);
     if (path === undefined || typeof value === "number") continue;
@@ -40,8 +39,7 @@ export function carryRemovedAssignments(
   const map = builder.run("() => new Map()");
   for (const [path, value] of notes)
     builder.change(map, "put", builder.string(path), copier.plain(value));
-  const key = builder.symbol(FIELD, "private");
-  builder.define(own(parkedMapOf(next.objects)!), key, map, PROPERTY_FLAG.configurable);
+  setNote(sides, NOTE, map);
 }
 
 /** Undefined if the path has an index or an object as a key, which may mean another row in another version. */

@@ -2,13 +2,7 @@
 import type { AnyNode, Class, MemberExpression } from "acorn";
 import { fullAncestor } from "acorn-walk";
 import { AUTHOR } from "../heap/heap.ts";
-import {
-  bundleOf,
-  outlineOf,
-  parseProgram,
-  runtimeOutlineOf,
-  withoutNumber,
-} from "../heap/program-outline.ts";
+import { bundleOf, outlineOf, parseProgram, runtimeOutlineOf } from "../heap/program-outline.ts";
 import { type NumberedObject, numberedObjectIn } from "./enum-objects.ts";
 import { FirstUses } from "./first-uses.ts";
 import { keyName, nameOf } from "./node-names.ts";

@@ -10,65 +10,16 @@ import { TOP_LEVEL_TIMERS } from "../../message/envelope-codes.ts";
 import { AUTHOR } from "../heap/heap.ts";
 import { PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
 import { own, UNDEFINED, type Word } from "./builder.ts";
-import { type Held, isEmpty, type Plain, type Ref } from "./items.ts";
-import type { Objects } from "./objects.ts";
+import { endedAmong } from "./ended-timers.ts";
+import type { Held, Plain, Ref } from "./items.ts";
 import type { PlacerParts } from "./placer.ts";
 import { agentModule, runtimeCell, type Sides } from "./sides.ts";
 import { movedArgument } from "./stored-arguments.ts";
-
-/** A timer of `setTimeout` or `setInterval`, as sdk/agent/runtime/handlers.ts has it. */
-interface Timer {
-  readonly id: Plain;
-  readonly ref: Ref;
-  readonly set: Ref;
-}
+import { callbackOf, scheduleOf, type Timer, timersIn } from "./timer-records.ts";
 
 const SET_DUE = "(set, dueMs) => { set.sinceMs = dueMs - set.delayMs; }";
 const IMPORT = `(exports, sets, hasArgs) => exports.importTimers(sets.map(({ name, args, everyMs, delayMs, sinceMs }) =>
   ({ name, args: hasArgs ? args : [], everyMs, dueMs: sinceMs + delayMs })))`;
-
-export function partsOfWaitingTimers(objects: Objects): Ref[] {
-  return timersIn(objects, "waiting")
-    .flatMap((timer) => [callbackOf(objects, timer), objects.field(timer.set, "args")])
-    .filter((held) => typeof held === "number");
-}
-
-function timersIn(objects: Objects, name: "timers" | "waiting"): Timer[] {
-  const map = objects.cellValue(runtimeCell(objects, `handlers.ts:${name}`)!);
-  return (typeof map === "number" ? objects.read(map).slots : []).flatMap(({ key, value }) => {
-    const set = objects.field(value, "set");
-    return typeof set === "number" ? { id: key as Plain, ref: value as Ref, set } : [];
-  });
-}
-
-function repeats(objects: Objects, { set }: Timer): boolean {
-  return !isEmpty(objects.field(set, "everyMs"));
-}
-
-function callbackOf(objects: Objects, { ref }: Timer): Held | undefined {
-  const fire = objects.field(ref, "fire");
-  const cell =
-    typeof fire === "number"
-      ? objects.read(fire).slots.find(({ name }) => name === "callback")
-      : undefined;
-  return cell && objects.cellValue(cell.value as Ref);
-}
-
-function isWrapper(objects: Objects, code: Ref): boolean {
-  const captured = objects
-    .read(code)
-    .slots.flatMap(({ kind, value }) => (kind === "cell" ? objects.cellValue(value as Ref) : []));
-  return captured.some((one) => typeof one === "number" && objects.isCode(one));
-}
-
-/** Returns the bytecode of a timer's callback, or 0, and its delays. */
-function scheduleOf(objects: Objects, timer: Timer): [number, string] {
-  const [callback, { set }] = [callbackOf(objects, timer), timer];
-  const delays = ["delayMs", "everyMs"].map((name) =>
-    objects.show(objects.field(set, name) as Plain),
-  );
-  return [typeof callback === "number" ? objects.bytecodeOf(callback) : 0, delays.join()];
-}
 
 export interface TimerRequest {
   /** Ids of the timers that the node still has. By default, all. */
@@ -115,11 +66,12 @@ export function carryTimers(
   const fresh = new Set(request.carriesTimers ? timersIn(next.objects, "waiting") : []);
   const waiting = (): Word =>
     own(next.objects.cellValue(runtimeCell(next.objects, "handlers.ts:waiting")!));
+  const ended = endedAmong(sides, fresh);
   // With `importTimers`, a program may count on its top level to begin a chain of timers again.
   if (!hasImport || timers.every(({ id }) => id.low <= TOP_LEVEL_TIMERS))
-    for (const ended of endedAmong(sides, fresh)) {
-      builder.change(waiting(), "delete", own(ended.id));
-      fresh.delete(ended);
+    for (const timer of ended) {
+      builder.change(waiting(), "delete", own(timer.id));
+      fresh.delete(timer);
     }
   if (hasImport) {
     const sets = builder.list(timers.map((timer) => copy(timer.set, timer)));
@@ -141,40 +93,6 @@ export function carryTimers(
   }
   copier.instances.finish();
   return blocked;
-}
-
-/** Returns the timers of the new top level that stand for ones that have ended in the actor. */
-function endedAmong({ first, actor, next, pairs }: Sides, fresh: ReadonlySet<Timer>): Timer[] {
-  if (fresh.size === 0) return [];
-  const ids = new Set(
-    [...timersIn(actor, "timers"), ...timersIn(actor, "waiting")].map(({ id }) => id.low),
-  );
-  // A file that a handler has loaded has set its timers as that handler's, which are carried.
-  const goesOn = ({ id }: Timer): boolean => id.low <= TOP_LEVEL_TIMERS && ids.has(id.low);
-  const olds = new Set(
-    timersIn(first.objects, "waiting").toSorted((a, b) => Number(goesOn(b)) - Number(goesOn(a))),
-  );
-  const [left, ended] = [new Set(fresh), [] as Timer[]];
-  for (const mayHaveOtherDelay of [false, true])
-    for (const old of olds) {
-      const [bytecode, delays] = scheduleOf(first.objects, old);
-      const hasOwnCode =
-        bytecode !== 0 && !isWrapper(first.objects, callbackOf(first.objects, old) as Ref);
-      const found = left.values().find((one) => {
-        const [code, others] = scheduleOf(next.objects, one);
-        // Only its delay tells what the wrapper of another function stands for.
-        const isAlike =
-          mayHaveOtherDelay &&
-          hasOwnCode &&
-          repeats(first.objects, old) === repeats(next.objects, one);
-        return code === (bytecode && pairs.code.of(bytecode)) && (isAlike || others === delays);
-      });
-      if (found === undefined) continue;
-      olds.delete(old);
-      left.delete(found);
-      if (!goesOn(old)) ended.push(found);
-    }
-  return ended;
 }
 
 /** Returns the `set` of the same timer of the new top level, if it has one. */

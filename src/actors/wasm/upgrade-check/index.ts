@@ -85,7 +85,7 @@ export function checkUpgrade(
     added: [...added, ...fields],
     gone,
     migrations,
-    ...(returned.length > 0 && { returned }),
+    ...(returned.length > 0 && { returned, migrated: report.migrated }),
     ...(hasParked === true && { parked, hasParked }),
     lost: lost.map(named),
     notes: notes.map(named),

@@ -119,7 +119,7 @@ class RowEdits:
     def refuse_passed_ids(self, successors: Container[str], is_kept: _Test, is_dropped: _Test) -> None:
         """Any migration settles this for a table without data."""
         report, passed = self._report, dict(self._passed())
-        for key, text in passed.items() if passed and (report.kept or uses_state()) else ():
+        for key, text in passed.items() if passed and (report.kept or report.lost or uses_state()) else ():
             if is_dropped(key) or key in report.migrated or (report.migrations and key not in report.kept):
                 continue
             if key not in successors:

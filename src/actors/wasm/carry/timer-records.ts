@@ -1,0 +1,54 @@
+/** Reads the timers that the runtime keeps in an actor's memory. */
+import { type Held, isEmpty, type Plain, type Ref } from "./items.ts";
+import type { Objects } from "./objects.ts";
+import { runtimeCell } from "./sides.ts";
+
+/** A timer of `setTimeout` or `setInterval`, as sdk/agent/runtime/handlers.ts has it. */
+export interface Timer {
+  readonly id: Plain;
+  readonly ref: Ref;
+  readonly set: Ref;
+}
+
+export function partsOfWaitingTimers(objects: Objects): Ref[] {
+  return timersIn(objects, "waiting")
+    .flatMap((timer) => [callbackOf(objects, timer), objects.field(timer.set, "args")])
+    .filter((held) => typeof held === "number");
+}
+
+export function timersIn(objects: Objects, name: "timers" | "waiting"): Timer[] {
+  const map = objects.cellValue(runtimeCell(objects, `handlers.ts:${name}`)!);
+  return (typeof map === "number" ? objects.read(map).slots : []).flatMap(({ key, value }) => {
+    const set = objects.field(value, "set");
+    return typeof set === "number" ? { id: key as Plain, ref: value as Ref, set } : [];
+  });
+}
+
+export function repeats(objects: Objects, { set }: Timer): boolean {
+  return !isEmpty(objects.field(set, "everyMs"));
+}
+
+export function callbackOf(objects: Objects, { ref }: Timer): Held | undefined {
+  const fire = objects.field(ref, "fire");
+  const cell =
+    typeof fire === "number"
+      ? objects.read(fire).slots.find(({ name }) => name === "callback")
+      : undefined;
+  return cell && objects.cellValue(cell.value as Ref);
+}
+
+export function isWrapper(objects: Objects, code: Ref): boolean {
+  const captured = objects
+    .read(code)
+    .slots.flatMap(({ kind, value }) => (kind === "cell" ? objects.cellValue(value as Ref) : []));
+  return captured.some((one) => typeof one === "number" && objects.isCode(one));
+}
+
+/** Returns the bytecode of a timer's callback, or 0, and its delays. */
+export function scheduleOf(objects: Objects, timer: Timer): [number, string] {
+  const [callback, { set }] = [callbackOf(objects, timer), timer];
+  const delays = ["delayMs", "everyMs"].map((name) =>
+    objects.show(objects.field(set, name) as Plain),
+  );
+  return [typeof callback === "number" ? objects.bytecodeOf(callback) : 0, delays.join()];
+}
