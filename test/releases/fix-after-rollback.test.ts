@@ -316,6 +316,7 @@ test("a migration that uses a variable stands in for the comparison", async () =
   await rolledBack("moved", program(), day(1));
   await node.deploy("moved", withMigrations(program(), ""));
   await node.ask("moved/a");
+  expect(await refusal("moved", withMigrations(day(2), "", ""))).toContain("keep: [day]");
   await node.deploy("moved", withMigrations(day(2), "", "v.day.max = 2;"));
   expect(await node.ask("moved/a")).toBe('{"n":1,"max":2}');
 });

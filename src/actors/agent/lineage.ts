@@ -51,6 +51,8 @@ export interface VariableChanges extends RollbackRecord {
   /** Absent in the instructions that earlier releases have logged. */
   readonly keep?: readonly string[];
   readonly isRollback: boolean;
+  /** Set if a copy only passes a rolled-back version, on its way to the fix. */
+  readonly isDetour?: true;
 }
 
 /** A name that moves there from `drop` has had its deployment. */

@@ -374,3 +374,13 @@ test("an assignment to another object's field does not keep a removed one", asyn
   );
   expect([actor.report!.lost, shown(actor)]).toEqual([[], { max: 1 }]);
 });
+
+test("the removed assignments of a large table do not block later upgrades", async () => {
+  const seats = (field: string) =>
+    `const seats = Object.fromEntries(Array.from({ length: 5000 }, (_, i) => ["s" + i, { n: 1, ${field} }]));`;
+  const actor = await changed(
+    agent(seats("held: false"), "for (const one of Object.values(seats)) one.held = false", "0"),
+  );
+  const without = await upgrade(actor, agent(seats(""), "", "seats.s1"));
+  expect(shown(without.upgrade(without.code))).toEqual({ n: 1 });
+});

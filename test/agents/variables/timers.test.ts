@@ -77,3 +77,17 @@ test("a timer of the top level that has ended is set again neither by a rollback
   ];
   expect(results.map(delaysOf)).toEqual([[700], [700], [200, 201, 700]]);
 });
+
+test.for([
+  ["function tick() { setTimeout(tick, 9); } const a = setTimeout(tick, 50);", "tick()", "", [50]],
+  ["const a = setInterval(() => 1, 60);", "", "setInterval(() => m(), 60); function m() {}", [60]],
+  ["function f() {} setTimeout(f, 70); const a = setTimeout(f, 10);", "", "", [70]],
+] as const)(
+  "the fix after a rollback sets the timers that are needed: %s",
+  async ([top, change, other, delays]) => {
+    const actor = await changed(agent(top, `clearTimeout(a); ${change}`, "0"));
+    const back = await upgrade(actor, agent("", "", "0"), { isRollback: true });
+    const fixed = await upgrade(back, agent(other || top, "", "0"));
+    expect(delaysOf(fixed).filter((ms) => ms > 9)).toEqual(delays);
+  },
+);

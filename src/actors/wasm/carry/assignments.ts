@@ -51,7 +51,7 @@ export function takeEqualAssignments(
   return removed;
 }
 
-/** Takes a slot that the new first value lacks. An entry is data, and so is a key that the old code has only computed, or the new one still assigns. */
+/** Takes a slot that the new first value lacks. It stays if it is an entry, if the old code has computed its name, or if the new code still assigns it. */
 function staysInUse({ first, next }: Sides, home: Place, slot: Slot | undefined): boolean {
   if (slot?.kind !== "field") return slot?.kind === "entry";
   return (

@@ -1,16 +1,15 @@
 /**
  * Finds the timers of the top level that must not be set again, because they have fired or were cleared. If a version lacks such a
- * timer, a note stands for it. The note counts in a rollback, and in the fix after the rollback that has removed the timer.
+ * timer, a record stands for it. The record counts in a rollback, and in the fix after the rollback that has removed the timer.
  */
 import { crc32 } from "node:zlib";
 import * as z from "zod";
 import { TOP_LEVEL_TIMERS } from "../../message/envelope-codes.ts";
-import { withoutNumber } from "../heap/program-outline.ts";
+import { own } from "./builder.ts";
 import { sourceOf, type Version } from "./code-matches.ts";
+import { parseRecord, setHiddenField } from "./hidden-fields.ts";
 import type { Ref } from "./items.ts";
-import { noteIn, setNote } from "./parking.ts";
-import type { Sides } from "./sides.ts";
-import { sourcesOf } from "./sources.ts";
+import { parkedMapOf } from "./parking.ts";
 import {
   callbackOf,
   isWrapper,
@@ -18,17 +17,24 @@ import {
   scheduleOf,
   type Timer,
   timersIn,
-} from "./timer-records.ts";
+} from "./runtime-timers.ts";
+import type { Sides } from "./sides.ts";
+import { sourcesOf } from "./sources.ts";
 
-const NOTE = "<ended timers>";
-/** Older notes give way. */
-const NOTES_MAX = 1000;
-const notesSchema = z
-  .array(z.object({ labels: z.array(z.string()), isOfRollback: z.boolean() }))
-  .catch([]);
+const FIELD = "<ended timers>";
+/** Older records give way. */
+const RECORDS_MAX = 1000;
+const recordsSchema = z.array(
+  z.object({
+    /** The result of `keysOf`. */
+    keys: z.array(z.string()),
+    /** Whether a rollback has removed the timer. */
+    isOfRollback: z.boolean(),
+  }),
+);
 
 /** Returns the timers of the new top level that stand for ones that have ended in the actor. */
-export function endedAmong(sides: Sides, fresh: ReadonlySet<Timer>): Timer[] {
+export function endedAmong(sides: Sides, fresh: ReadonlySet<Timer>, hasImport: boolean): Timer[] {
   const { first, actor, next, pairs } = sides;
   const ids = new Set(
     [...timersIn(actor, "timers"), ...timersIn(actor, "waiting")].map(({ id }) => id.low),
@@ -58,40 +64,61 @@ export function endedAmong(sides: Sides, fresh: ReadonlySet<Timer>): Timer[] {
       left.delete(found);
       if (!goesOn(old)) ended.push(found);
     }
-  const removed = [...olds].filter((one) => !goesOn(one));
-  return [...ended, ...endedEarlier(sides, left, removed)];
+  const removed = mayBeNeededAgain(sides, hasImport) ? [] : [...olds].filter((one) => !goesOn(one));
+  return [...ended, ...carryRecords(sides, left, removed)];
 }
 
-/** Returns those of the new timers `unmatched` that a note stands for, and notes the `removed` ones. */
-function endedEarlier(
+/** A timer that has fired may have begun a chain of timers that ends with this upgrade, or have filled a variable that is dropped. */
+function mayBeNeededAgain({ actor, pairs, names }: Sides, hasImport: boolean): boolean {
+  const ends = (timer: Timer): boolean =>
+    timer.id.low > TOP_LEVEL_TIMERS &&
+    (hasImport || pairs.code.of(scheduleOf(actor, timer)[0]) === undefined);
+  const live = [...timersIn(actor, "timers"), ...timersIn(actor, "waiting")];
+  return names.changes.drop.length > 0 || live.some(ends);
+}
+
+/** Records the `removed` timers. Returns those of the new timers `unmatched` that an earlier record stands for. */
+function carryRecords(
   sides: Sides,
   unmatched: ReadonlySet<Timer>,
   removed: readonly Timer[],
 ): Timer[] {
   const { first, next, actor, builder, names } = sides;
   const { isRollback } = names.changes;
-  const notes = notesSchema.parse(JSON.parse(actor.text(noteIn(actor, NOTE)) ?? "[]"));
-  const ended = [...unmatched].filter((timer) => {
-    const labels = notes.length === 0 ? [] : labelsOf(next, timer);
-    const at = notes.findIndex((one) => one.labels.some((label) => labels.includes(label)));
-    return at >= 0 && (notes.splice(at, 1)[0]!.isOfRollback || isRollback);
-  });
+  const text = actor.text(actor.field(parkedMapOf(actor), FIELD));
+  const records = new Set(parseRecord(recordsSchema, text));
+  const left = new Map(
+    records.size === 0 ? [] : [...unmatched].map((one) => [one, keysOf(next, one)]),
+  );
+  const ended: Timer[] = [];
+  for (const pass of [0, 1])
+    for (const record of records) {
+      const key = record.keys[pass];
+      const found = [...left].flatMap(([timer, keys]) =>
+        key !== undefined && keys[pass] === key ? [timer] : [],
+      );
+      if (found.length === 0 || (pass > 0 && found.length > 1)) continue;
+      left.delete(found[0]!);
+      records.delete(record);
+      if (record.isOfRollback || isRollback) ended.push(found[0]!);
+    }
   for (const timer of removed)
-    notes.push({ labels: labelsOf(first, timer), isOfRollback: isRollback });
-  if (notes.length > 0)
-    setNote(sides, NOTE, builder.string(JSON.stringify(notes.slice(-NOTES_MAX))));
+    records.add({ keys: keysOf(first, timer), isOfRollback: isRollback });
+  if (records.size > 0) {
+    const json = builder.string(JSON.stringify([...records].slice(-RECORDS_MAX)));
+    setHiddenField(builder, own(parkedMapOf(next.objects)!), FIELD, json);
+  }
   return ended;
 }
 
-/** A timer is known by the name of its callback. Without one, by its delay or by its code. */
-function labelsOf(version: Version, timer: Timer): string[] {
+/** Returns what a timer is known by: its callback's name or else its code, with its delay and then without. A wrapper needs the delay. */
+function keysOf(version: Version, timer: Timer): string[] {
   const { objects, program } = version;
-  const kind = repeats(objects, timer) ? "interval" : "timeout";
-  const name = withoutNumber(objects.text(objects.field(timer.set, "name")) ?? "");
-  if (name !== "") return [`${kind} name ${name}`];
   const [bytecode, delays] = scheduleOf(objects, timer);
+  const source = bytecode === 0 ? undefined : sourceOf(version, bytecode);
+  const name = objects.text(objects.field(timer.set, "name")) ?? "";
+  const code = source === undefined ? "" : crc32(sourcesOf(program).stemsOf(source));
+  const key = `${repeats(objects, timer) ? "interval" : "timeout"} ${name || code}`;
   const hasOwnCode = bytecode !== 0 && !isWrapper(objects, callbackOf(objects, timer) as Ref);
-  const source = hasOwnCode ? sourceOf(version, bytecode) : undefined;
-  const code = source && `${kind} code ${crc32(sourcesOf(program).stemsOf(source))}`;
-  return [`${kind} delay ${delays}`, ...(code === undefined ? [] : [code])];
+  return [`${key} ${delays}`, ...(hasOwnCode ? [key] : [])];
 }

@@ -48,7 +48,7 @@ import { refusePassedIds } from "./row-numbers.ts";
 import type { TopVariable } from "./scopes.ts";
 import { select, type Selection } from "./selection.ts";
 import type { Sides } from "./sides.ts";
-import { partsOfWaitingTimers } from "./timer-records.ts";
+import { partsOfWaitingTimers } from "./runtime-timers.ts";
 import { carryTimers, type TimerRequest } from "./timers.ts";
 import { carryTombstones } from "./tombstones.ts";
 import { Unparking } from "./unparking.ts";
@@ -194,8 +194,7 @@ function build(
   if (isMigrating || variables.all.some(({ parked }) => parked)) migrations.holdFirstValues();
   keepChance(sides, manifests);
   const removed = takeEqualAssignments(sides, parts);
-  // No rollback leads back over a migration.
-  if (!isMigrating) carryRemovedAssignments(sides, copier, removed);
+  carryRemovedAssignments(sides, copier, removed, isMigrating);
   carryTombstones(sides, parts);
   placer.run();
   refuseSplitAliases(sides, parts);

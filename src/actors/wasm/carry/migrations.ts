@@ -138,7 +138,13 @@ export class Migrations {
       // Without its argument, it can only have changed the variables directly.
       const changed = new Set(direct.filter((_, i) => !this.#isUsed || before[i] !== after[i]));
       for (const { old, successor } of this.bindings)
-        if (old !== undefined && changed.has(successor!)) report.migrated.add(old.root.key);
+        // For a parked variable, the entry stands in for a check, so it needs a real use.
+        if (
+          old !== undefined &&
+          changed.has(successor!) &&
+          (this.#isUsed || old.parked === undefined)
+        )
+          report.migrated.add(old.root.key);
       report.migrations.push(name);
     }
     builder.call(builder.get(made, "1"), UNDEFINED, []);

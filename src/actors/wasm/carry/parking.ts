@@ -28,20 +28,11 @@ const PARK = `(parked, file, name, unwritten, value) => {
 }`;
 const STAND_IN = `(name) => ({ [name]: function () { throw new Error(name + " belongs to another version of the agent"); } })[name]`;
 
-function parkedMapOf(objects: Objects): Ref | undefined {
+/** The map also has the host's records for the whole actor, in hidden fields. */
+export function parkedMapOf(objects: Objects): Ref | undefined {
   const cell = runtimeCell(objects, PARKED);
   const map = cell === undefined ? undefined : objects.cellValue(cell);
   return typeof map === "number" ? map : undefined;
-}
-
-/** Returns a note of the host for later upgrades. It is a private field of the map, which no program can see. */
-export function noteIn(actor: Objects, name: string): Held | undefined {
-  return actor.field(parkedMapOf(actor), name);
-}
-
-export function setNote({ builder, next }: Sides, name: string, value: Word): void {
-  const [map, key] = [own(parkedMapOf(next.objects)!), builder.symbol(name, "private")];
-  builder.define(map, key, value, PROPERTY_FLAG.configurable);
 }
 
 export function parkedIn(actor: Objects): Parked[] {

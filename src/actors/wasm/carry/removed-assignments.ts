@@ -1,49 +1,69 @@
 /**
  * An edit may remove a variable or field to which handlers have only assigned its first value, such as an opt-out that equals the
- * default. The path and the value are noted, so that a rollback can bring the assignment back. A later version with that path starts
+ * default. Its place and its value are recorded, so that a rollback can bring the assignment back. A later version with that place starts
  * from scratch.
  */
 import { PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
+import { own } from "./builder.ts";
 import type { Copier } from "./copier.ts";
-import { type Held, idOf, type Plain, type Slot, slotsById } from "./items.ts";
-import { noteIn, setNote } from "./parking.ts";
+import { formOf } from "./form-changes.ts";
+import { setHiddenField } from "./hidden-fields.ts";
+import {
+  type Held,
+  idOf,
+  type Plain,
+  type Ref,
+  type Slot,
+  slotsById,
+  type SlotsById,
+} from "./items.ts";
+import type { Objects } from "./objects.ts";
+import { parkedMapOf } from "./parking.ts";
 import { type Place, upFrom } from "./places.ts";
 import type { Sides } from "./sides.ts";
 
-const NOTE = "<assigned>";
+const FIELD = "<assigned>";
 /** Separates the id of a variable and those of the slots in it. */
 const SEPARATOR = "\0";
 
-/** Takes the places of the assignments that this edit removes. Call it before any object of the new memory changes. */
+/**
+ * Takes the places of the assignments that this edit removes. No rollback leads back over a migration, so that discards the earlier
+ * records. Call it before any object of the new memory changes.
+ */
 export function carryRemovedAssignments(
   sides: Sides,
   copier: Copier,
   removed: readonly Place[],
+  isMigrating: boolean,
 ): void {
-  const { actor, builder, names } = sides;
-  const notes = new Map<string, Plain>();
-  const earlier = noteIn(actor, NOTE);
-  for (const { key, value } of typeof earlier === "number" ? actor.read(earlier).slots : []) {
-    const path = actor.text(key);
-    if (path === undefined || typeof value === "number") continue;
-    const slot = slotAt(sides, path);
-    if (slot === undefined) notes.set(path, value);
-    else if (names.changes.isRollback && isAssignable(slot))
-      builder.store(slot.at, copier.plain(value));
+  const { actor, next, builder, names } = sides;
+  const { isRollback, isDetour } = names.changes;
+  const records = new Map<string, Plain>();
+  const earlier = isMigrating ? undefined : actor.field(parkedMapOf(actor), FIELD);
+  const slotAt = slotFinder(next.objects);
+  for (const { key: held, value } of typeof earlier === "number" ? actor.read(earlier).slots : []) {
+    const key = actor.text(held);
+    if (key === undefined || typeof value === "number") continue;
+    const slot = isDetour === true ? undefined : slotAt(key);
+    if (slot === undefined) records.set(key, value);
+    else if (isRollback && isAssignable(slot)) {
+      const forms = new Set([formOf(actor, value), formOf(next.objects, slot.value)]);
+      if (forms.size === 1 || forms.has(undefined)) builder.store(slot.at, copier.plain(value));
+    }
   }
   for (const place of removed) {
-    const [path, { value }] = [pathTo(place), place.step as Slot];
-    if (path !== undefined && typeof value !== "number") notes.set(path, value);
+    const [key, { value }] = [keyOf(place), place.step as Slot];
+    if (key !== undefined && typeof value !== "number") records.set(key, value);
   }
-  if (notes.size === 0) return;
+  if (records.size === 0) return;
   const map = builder.run("() => new Map()");
-  for (const [path, value] of notes)
-    builder.change(map, "put", builder.string(path), copier.plain(value));
-  setNote(sides, NOTE, map);
+  for (const [key, value] of records)
+    builder.change(map, "put", builder.string(key), copier.plain(value));
+  setHiddenField(builder, own(parkedMapOf(next.objects)!), FIELD, map);
 }
 
-/** Undefined if the path has an index or an object as a key, which may mean another row in another version. */
-function pathTo(place: Place): string | undefined {
+/** Undefined if the way has an index or an object as a key, which may mean another row in another version. */
+function keyOf(place: Place): string | undefined {
   const steps = [...upFrom(place)].slice(0, -1).map(({ step }) => step);
   const isNamed = (step: Place["step"]): step is Slot =>
     typeof step === "object" && step.name !== "";
@@ -51,15 +71,21 @@ function pathTo(place: Place): string | undefined {
   return [place.root.variable.id, ...steps.toReversed().map(idOf)].join(SEPARATOR);
 }
 
-function slotAt({ next: { objects } }: Sides, path: string): Slot | undefined {
-  const [variable, ...ids] = path.split(SEPARATOR);
-  let holder: Held | undefined = objects.scopes.variables().find(({ id }) => id === variable)?.cell;
-  let slot: Slot | undefined;
-  for (const id of ids) {
-    slot = typeof holder === "number" ? slotsById(objects.read(holder)).get(id) : undefined;
-    holder = slot?.value;
-  }
-  return slot;
+/** Each object is read once, because a large table may have a record for each row. */
+function slotFinder(objects: Objects): (key: string) => Slot | undefined {
+  let cells: Map<string, Ref> | undefined;
+  const known = new Map<Ref, SlotsById>();
+  return (key) => {
+    const [variable = "", ...ids] = key.split(SEPARATOR);
+    cells ??= new Map(objects.scopes.variables().map(({ id, cell }) => [id, cell]));
+    let [holder, slot]: [Held | undefined, Slot | undefined] = [cells.get(variable), undefined];
+    for (const id of ids) {
+      if (typeof holder !== "number") return undefined;
+      slot = known.getOrInsertComputed(holder, (ref) => slotsById(objects.read(ref))).get(id);
+      holder = slot?.value;
+    }
+    return slot;
+  };
 }
 
 function isAssignable({ kind, flags, value, at }: Slot): boolean {

@@ -15,7 +15,7 @@ import type { Held, Plain, Ref } from "./items.ts";
 import type { PlacerParts } from "./placer.ts";
 import { agentModule, runtimeCell, type Sides } from "./sides.ts";
 import { movedArgument } from "./stored-arguments.ts";
-import { callbackOf, scheduleOf, type Timer, timersIn } from "./timer-records.ts";
+import { callbackOf, scheduleOf, type Timer, timersIn } from "./runtime-timers.ts";
 
 const SET_DUE = "(set, dueMs) => { set.sinceMs = dueMs - set.delayMs; }";
 const IMPORT = `(exports, sets, hasArgs) => exports.importTimers(sets.map(({ name, args, everyMs, delayMs, sinceMs }) =>
@@ -66,7 +66,7 @@ export function carryTimers(
   const fresh = new Set(request.carriesTimers ? timersIn(next.objects, "waiting") : []);
   const waiting = (): Word =>
     own(next.objects.cellValue(runtimeCell(next.objects, "handlers.ts:waiting")!));
-  const ended = endedAmong(sides, fresh);
+  const ended = endedAmong(sides, fresh, hasImport);
   // With `importTimers`, a program may count on its top level to begin a chain of timers again.
   if (!hasImport || timers.every(({ id }) => id.low <= TOP_LEVEL_TIMERS))
     for (const timer of ended) {

@@ -2,9 +2,11 @@
  * Keeps a first key deleted over versions that lack it. While a version has the key, its absence shows the deletion. Otherwise the object
  * has the id of the slot in a private field, which no program can see.
  */
+import * as z from "zod";
 import { AUTHOR } from "../heap/heap.ts";
-import { PROPERTY_FLAG, TOMBSTONES } from "../heap/quickjs-layout.ts";
+import { TOMBSTONES } from "../heap/quickjs-layout.ts";
 import { own } from "./builder.ts";
+import { parseRecord, setHiddenField } from "./hidden-fields.ts";
 import { type Item, type Slot, slotsById } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import type { PlacerParts } from "./placer.ts";
@@ -13,15 +15,17 @@ import { IN_MIGRATION } from "./report.ts";
 import type { Sides } from "./sides.ts";
 import { removeSlot } from "./slot-changes.ts";
 
+const idsSchema = z.array(z.string());
+
 export function hasTombstones({ key, name }: Slot): boolean {
   return key !== undefined && name === TOMBSTONES;
 }
 
 /** Returns the ids of the first slots that handlers have deleted, in this version or in earlier ones. */
 export function deletedIds(actor: Objects, was: Item, now: Item): string[] {
-  const earlier = actor.text(now.slots.find(hasTombstones)?.value) ?? "[]";
+  const earlier = parseRecord(idsSchema, actor.text(now.slots.find(hasTombstones)?.value)) ?? [];
   const first = [...slotsById(was)].flatMap(([id, { key }]) => (typeof key === "number" ? [] : id));
-  const all = new Set([...(JSON.parse(earlier) as string[]), ...first]);
+  const all = new Set([...earlier, ...first]);
   return [...all].filter((id) => !slotsById(now).has(id));
 }
 
@@ -51,7 +55,6 @@ export function carryTombstones(
       }
     }
     if (absent.length === 0) continue;
-    const [key, text] = [builder.symbol(TOMBSTONES, "private"), JSON.stringify(absent)];
-    builder.define(target, key, builder.string(text), PROPERTY_FLAG.configurable);
+    setHiddenField(builder, target, TOMBSTONES, builder.string(JSON.stringify(absent)));
   }
 }

@@ -4,6 +4,7 @@
  */
 import * as z from "zod";
 import { AUTHOR } from "../heap/heap.ts";
+import { parseRecord } from "./hidden-fields.ts";
 import {
   CONTAINERS,
   hasObjectKey,
@@ -57,11 +58,7 @@ const parkedPartsSchema = unwrittenSchema.or(z.literal(CONSTANT));
 
 /** Returns undefined for an invalid text, so that the whole variable counts as written. Earlier releases park none. */
 export function parseUnwritten(text: string): ParkedParts {
-  try {
-    return parkedPartsSchema.parse(JSON.parse(text));
-  } catch {
-    return undefined;
-  }
+  return parseRecord(parkedPartsSchema, text);
 }
 
 /** Whether a value is a collection or an object of the author. Nothing is merged inside a package's object. */
