@@ -320,3 +320,30 @@ test("a migration that uses a variable stands in for the comparison", async () =
   await node.deploy("moved", withMigrations(day(2), "", "v.day.max = 2;"));
   expect(await node.ask("moved/a")).toBe('{"n":1,"max":2}');
 });
+
+test("a `keep` line does not let a rollback keep the unwritten values of the bad version", async () => {
+  const version = (max: number, price: number) =>
+    day(max, `const T = [{ price: ${price} }], paid = [];`, "paid.push(T[0])", "[day, paid]");
+  await node.deploy("undone", version(1, 1), { upgrade: { keep: ["T"] } });
+  await node.deploy("undone", version(999, 2), { upgrade: { keep: ["day", "paid"] } });
+  for (const key of ["awake", "sleeper"]) await node.ask(`undone/${key}`, "go");
+  await rollBack("undone");
+  expect(await node.ask("undone/awake")).toBe('[{"n":1,"max":1},[{"price":2}]]');
+  await node.deploy("undone", version(2, 1));
+  for (const key of ["awake", "sleeper"])
+    expect(await node.ask(`undone/${key}`), key).toBe('[{"n":1,"max":2},[{"price":2}]]');
+});
+
+test("a sleeper for which the rollback would fail does not block a hotfix", async () => {
+  const tools = (rows: string, view = "TOOLS") =>
+    `const TOOLS = [{ id: "a", n: 0 }, ${rows}]; ${program("", "TOOLS.at(-1).n++", view)}`;
+  const bad = tools('{ id: "b", n: 0 }');
+  for (const source of [tools(""), bad]) await node.deploy("stuck", source);
+  await node.ask("stuck/a", "go");
+  await rollBack("stuck");
+  expect(JSON.stringify(await node.deploy("stuck", tools("", "[TOOLS]")))).toContain(
+    "will stay on its version",
+  );
+  await node.deploy("stuck", tools('{ id: "b", n: 0 }', "TOOLS[1]"));
+  expect(await node.ask("stuck/a")).toBe('{"id":"b","n":1}');
+});

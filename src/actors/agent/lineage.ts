@@ -162,6 +162,12 @@ export function dropsAfterMigrations(
   });
 }
 
+/** Returns the `keep` lines that shield values from the edits of `to`. A rollback has none. */
+export function shieldingKeeps(from: Descendant, to: Descendant): string[] {
+  const lines = to.id < from.id ? [] : [...only(to, from), to.manifest.upgrade];
+  return lines.flatMap(({ keep = [] }) => keep);
+}
+
 /** Undoes the steps that only `from` has, and then takes those that only `to` has. `record` is that of the actor. */
 export function changesBetween(
   from: Descendant,

@@ -45,7 +45,9 @@ export function judgeRehearsal(
   const added = names((report) => report.added);
   // No new code can mend an export. And one actor that is stuck already must not block all later deployments.
   const stays = ({ outcome, hasFailedBefore }: RehearsedActor): boolean =>
-    hasFailedBefore || (outcome.kind === "failed" && outcome.isInExport === true);
+    hasFailedBefore ||
+    outcome.isStranded === true ||
+    (outcome.kind === "failed" && outcome.isInExport === true);
   const deciding = actors.filter((actor) => !stays(actor));
   refuseFailures(deciding, next);
   refuseLosses(deciding, added, next);

@@ -150,7 +150,8 @@ export class ActorUpgrades {
     try {
       const step = this.lastStep(actor, request);
       const copy = this.checkedCopy(step.source, step.request);
-      return "kind" in copy ? copy : rehearsalOf(step, copy);
+      const outcome = "kind" in copy ? copy : rehearsalOf(step, copy);
+      return step.isStranded === true ? { ...outcome, isStranded: true } : outcome;
     } finally {
       // Memory that can't be copied was exported in place.
       if (actor.revision.replayOnly) this.liveInstances.drop(actor);

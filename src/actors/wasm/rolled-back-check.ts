@@ -98,7 +98,10 @@ class RolledBackCheck {
       // A `keep` that has only left a variable out of sight must not hold back its edits.
       const keep = changesBetween(from, bad).keep!.filter((name) => !returned.includes(name));
       const there = copyAt(source, bad, { ...request, isRollback: true, keep }, this.#ports);
-      const last = { isRollback, keep: [...keep, ...changesBetween(from, to).keep!] };
+      const last = {
+        isRollback,
+        keep: [...keep, ...(request.keep ?? changesBetween(from, to).keep!)],
+      };
       if (there !== undefined)
         return this.#tryDetour(bad, there.copy, {
           source: there.source,

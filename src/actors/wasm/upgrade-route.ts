@@ -4,6 +4,8 @@
  * 1. The actor does not change, and only the last step is logged. So no replay needs a waypoint.
  * 2. A waypoint that the copy can't be upgraded to with all its data and timers is left out, as it would be by an actor that was awake.
  * 3. A fallback is left out if the direct way works.
+ * 4. In a rollback, `keep` only settles conflicts, and so does a rolled-back version's `keep` in the fix. Otherwise the actor would keep
+ *    the unwritten values of the bad version.
  */
 import { crc32 } from "node:zlib";
 import {
@@ -12,8 +14,9 @@ import {
   passesTimers,
   wayBetween,
 } from "../agent/agent-revision.ts";
+import { changesBetween, shieldingKeeps, variableIn } from "../agent/lineage.ts";
 import { isFallback, waypointsFrom } from "../agent/waypoints.ts";
-import type { VariablesReport } from "../contract/upgrades.ts";
+import type { LostData, VariablesReport } from "../contract/upgrades.ts";
 import type { Actor } from "../partition/state/actor.ts";
 import type { UpgradeFailure, UpgradeRequest } from "../partition/turns/turn-batch.ts";
 import type { WasmInstance } from "./instance.ts";
@@ -37,6 +40,8 @@ export interface Step {
 export interface LastStep extends Step {
   /** The migrations that have run on the way. */
   readonly migrations: readonly string[];
+  /** Set if the actor has slept through a rollback that would have failed for it. */
+  readonly isStranded?: boolean;
 }
 
 export interface RoutePorts {
@@ -62,11 +67,40 @@ export function lastStepOf(
       tried = source;
       continue;
     }
-    const there = copyAt(source, waypoint, step.request, ports);
+    const keep = keepFor(step, waypoint, ports);
+    const there = copyAt(source, waypoint, { ...step.request, ...keep }, ports);
+    if (there === undefined && id < source.revision.id) step = { ...step, isStranded: true };
     if (there === undefined || losesTimers(step, there.copy, to)) continue;
-    step = { ...there, migrations: [...step.migrations, ...(there.copy.report?.migrations ?? [])] };
+    step = {
+      source: there.source,
+      request: { ...step.request, timersDueMs: undefined },
+      migrations: [...step.migrations, ...(there.copy.report?.migrations ?? [])],
+    };
   }
-  return step;
+  return { ...step, request: { ...step.request, ...keepFor(step, to, ports) } };
+}
+
+/** Leaves out the `keep` lines that only settle conflicts, if they have none. Empty if all lines apply. */
+function keepFor(
+  { source, request }: Step,
+  to: AgentRevision,
+  ports: RoutePorts,
+): Pick<UpgradeRequest, "keep"> {
+  const shielding = shieldingKeeps(source.revision, to);
+  const optional = changesBetween(source.revision, to).keep!.filter(
+    (name) => !shielding.includes(name),
+  );
+  if (optional.length === 0) return {};
+  const lossesWith = (keep: readonly string[]): readonly LostData[] | undefined => {
+    const copy = ports.upgradeCopy(source, { ...request, revision: to.id, keep });
+    return "kind" in copy ? undefined : (copy.report?.lost ?? []);
+  };
+  const lost = lossesWith(shielding);
+  if (lost === undefined) return {};
+  const isNeeded = (name: string): boolean =>
+    lost.some((one) => variableIn(one.name) === variableIn(name));
+  const keep = [...shielding, ...optional.filter(isNeeded)];
+  return lost.length === 0 || lossesWith(keep)?.length === 0 ? { keep } : {};
 }
 
 /** Upgrades a copy to a revision, and returns it with the request for the next step. Undefined if that fails, or would lose data. */

@@ -330,8 +330,13 @@ export type UpgradeOutcome =
 /** Compiled code gives no report. */
 export type RehearsalOutcome =
   /** With `waits`, the actor has timers that can't be carried. */
-  | { readonly kind: "done"; readonly report: VariablesReport | undefined; readonly waits?: true }
-  | UpgradeFailure;
+  (
+    | { readonly kind: "done"; readonly report: VariablesReport | undefined; readonly waits?: true }
+    | UpgradeFailure
+  ) & {
+    /** Set if the actor has slept through a rollback that would have failed for it. */
+    readonly isStranded?: true;
+  };
 
 export type ReplayResult =
   | {

@@ -70,9 +70,10 @@ export function endedAmong(sides: Sides, fresh: ReadonlySet<Timer>, hasImport: b
 
 /** A timer that has fired may have begun a chain of timers that ends with this upgrade, or have filled a variable that is dropped. */
 function mayBeNeededAgain({ actor, pairs, names }: Sides, hasImport: boolean): boolean {
+  const hasNewCode = (bytecode: number): boolean =>
+    bytecode !== 0 && actor.values.isOfProgram(bytecode) && pairs.code.of(bytecode) !== undefined;
   const ends = (timer: Timer): boolean =>
-    timer.id.low > TOP_LEVEL_TIMERS &&
-    (hasImport || pairs.code.of(scheduleOf(actor, timer)[0]) === undefined);
+    timer.id.low > TOP_LEVEL_TIMERS && (hasImport || !hasNewCode(scheduleOf(actor, timer)[0]));
   const live = [...timersIn(actor, "timers"), ...timersIn(actor, "waiting")];
   return names.changes.drop.length > 0 || live.some(ends);
 }

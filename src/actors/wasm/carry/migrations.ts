@@ -135,15 +135,12 @@ export class Migrations {
         throw new HostTrap(error.code, `the migration "${name}" failed: ${error.message}`);
       }
       const after = valuesOf();
+      const isUsed = this.#isUsed as boolean;
       // Without its argument, it can only have changed the variables directly.
-      const changed = new Set(direct.filter((_, i) => !this.#isUsed || before[i] !== after[i]));
+      const changed = new Set(direct.filter((_, i) => !isUsed || before[i] !== after[i]));
       for (const { old, successor } of this.bindings)
         // For a parked variable, the entry stands in for a check, so it needs a real use.
-        if (
-          old !== undefined &&
-          changed.has(successor!) &&
-          (this.#isUsed || old.parked === undefined)
-        )
+        if (old !== undefined && changed.has(successor!) && (isUsed || old.parked === undefined))
           report.migrated.add(old.root.key);
       report.migrations.push(name);
     }
