@@ -347,3 +347,27 @@ test("a sleeper for which the rollback would fail does not block a hotfix", asyn
   await node.deploy("stuck", tools('{ id: "b", n: 0 }', "TOOLS[1]"));
   expect(await node.ask("stuck/a")).toBe('{"id":"b","n":1}');
 });
+
+test("a rollback applies the `keep` that protects a random value or a timer, and no other", async () => {
+  const version = (max: number) =>
+    day(
+      max,
+      `const token = crypto.randomUUID().slice(0, 8 + ${max}), quota = { n: 0, max: ${max} }; function reset() {}`,
+      "quota.n++; setTimeout(reset, 86_400_000, quota)",
+      "[token, quota.max, day.max]",
+    );
+  await node.deploy("guarded", version(1));
+  await node.deploy("guarded", version(2), { upgrade: { keep: ["day", "quota", "token"] } });
+  const [token] = JSON.parse(await node.ask("guarded/a", "go")) as string[];
+  await rollBack("guarded");
+  expect(JSON.parse(await node.ask("guarded/a"))).toEqual([token, 2, 1]);
+});
+
+test("a sleeper that has run the bad version's migration still refuses a broken fix", async () => {
+  const migrated = (name: string) =>
+    `${list(name)} export const migrations = [{ name: "a", run() {} }];`;
+  for (const source of [program(), migrated("notes")]) await node.deploy("ran", source);
+  await node.ask("ran/a", "Emma");
+  await rollBack("ran");
+  expect(await refusal("ran", migrated("memos"))).toContain("rename: { notes: memos }");
+});

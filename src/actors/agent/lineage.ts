@@ -162,7 +162,7 @@ export function dropsAfterMigrations(
   });
 }
 
-/** Returns the `keep` lines that shield values from the edits of `to`. A rollback has none. */
+/** Returns the `keep` lines that shield values from the edits of `to`. Returns none for a rollback. */
 export function shieldingKeeps(from: Descendant, to: Descendant): string[] {
   const lines = to.id < from.id ? [] : [...only(to, from), to.manifest.upgrade];
   return lines.flatMap(({ keep = [] }) => keep);

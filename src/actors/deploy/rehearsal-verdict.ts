@@ -43,10 +43,10 @@ export function judgeRehearsal(
     ...new Set(reports.flatMap(list)),
   ];
   const added = names((report) => report.added);
-  // No new code can mend an export. And one actor that is stuck already must not block all later deployments.
+  // No new code can fix an export. And one actor that is stuck already must not block all later deployments.
   const stays = ({ outcome, hasFailedBefore }: RehearsedActor): boolean =>
     hasFailedBefore ||
-    outcome.isStranded === true ||
+    outcome.failsLikeRollback === true ||
     (outcome.kind === "failed" && outcome.isInExport === true);
   const deciding = actors.filter((actor) => !stays(actor));
   refuseFailures(deciding, next);

@@ -16,7 +16,13 @@ import type { WasmInstance } from "./instance.ts";
 import type { LiveInstances } from "./live-instances.ts";
 import { type CheckedStep, checkRolledBack } from "./rolled-back-check.ts";
 import { describeLosses, memoryIn, refuseLosses, stateOfMemory } from "./upgrade-form.ts";
-import { type LastStep, lastStepOf, type Step, type UpgradedCopy } from "./upgrade-route.ts";
+import {
+  type LastStep,
+  lastStepOf,
+  problemsOf,
+  type Step,
+  type UpgradedCopy,
+} from "./upgrade-route.ts";
 import type { Upgrader } from "./upgrader.ts";
 
 interface UpgradeHost {
@@ -151,7 +157,8 @@ export class ActorUpgrades {
       const step = this.lastStep(actor, request);
       const copy = this.checkedCopy(step.source, step.request);
       const outcome = "kind" in copy ? copy : rehearsalOf(step, copy);
-      return step.isStranded === true ? { ...outcome, isStranded: true } : outcome;
+      const isKnown = problemsOf(copy).some((one) => step.rollbackProblems?.includes(one));
+      return isKnown ? { ...outcome, failsLikeRollback: true } : outcome;
     } finally {
       // Memory that can't be copied was exported in place.
       if (actor.revision.replayOnly) this.liveInstances.drop(actor);

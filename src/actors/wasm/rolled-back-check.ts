@@ -97,7 +97,12 @@ class RolledBackCheck {
     if (bad !== undefined && [from, to].every((one) => wayBetween(one, bad) === "variables")) {
       // A `keep` that has only left a variable out of sight must not hold back its edits.
       const keep = changesBetween(from, bad).keep!.filter((name) => !returned.includes(name));
-      const there = copyAt(source, bad, { ...request, isRollback: true, keep }, this.#ports);
+      const there = copyAt(
+        source,
+        bad,
+        { ...request, isRollback: true, isDetour: true, keep },
+        this.#ports,
+      );
       const last = {
         isRollback,
         keep: [...keep, ...(request.keep ?? changesBetween(from, to).keep!)],
@@ -105,7 +110,7 @@ class RolledBackCheck {
       if (there !== undefined)
         return this.#tryDetour(bad, there.copy, {
           source: there.source,
-          request: { ...there.request, ...last },
+          request: { ...there.request, ...last, isDetour: false },
         });
     }
     this.#skip(bad);

@@ -16,7 +16,7 @@ import {
 } from "../agent/agent-revision.ts";
 import { changesBetween, shieldingKeeps, variableIn } from "../agent/lineage.ts";
 import { isFallback, waypointsFrom } from "../agent/waypoints.ts";
-import type { LostData, VariablesReport } from "../contract/upgrades.ts";
+import type { VariablesReport } from "../contract/upgrades.ts";
 import type { Actor } from "../partition/state/actor.ts";
 import type { UpgradeFailure, UpgradeRequest } from "../partition/turns/turn-batch.ts";
 import type { WasmInstance } from "./instance.ts";
@@ -40,8 +40,8 @@ export interface Step {
 export interface LastStep extends Step {
   /** The migrations that have run on the way. */
   readonly migrations: readonly string[];
-  /** Set if the actor has slept through a rollback that would have failed for it. */
-  readonly isStranded?: boolean;
+  /** The result of `problemsOf` for a rollback that the actor has slept through, and that would have failed. */
+  readonly rollbackProblems?: readonly string[];
 }
 
 export interface RoutePorts {
@@ -63,13 +63,18 @@ export function lastStepOf(
   for (const id of waypointsFrom(actor.revision.id, to)) {
     const [{ source }, waypoint] = [step, ports.findRevision(id)];
     if (waypoint === undefined || !isBetween(source.revision, waypoint, to)) continue;
-    if (isFallback(id, to) && (tried === source || copyAt(source, to, step.request, ports))) {
+    const isRollback = id < source.revision.id;
+    // On the direct way, a `keep` would shield the values of the bad version.
+    const mayBeLeftOut =
+      isFallback(id, to) && !(isRollback && shieldingKeeps(waypoint, to).length > 0);
+    if (mayBeLeftOut && (tried === source || copyAt(source, to, step.request, ports))) {
       tried = source;
       continue;
     }
-    const keep = keepFor(step, waypoint, ports);
-    const there = copyAt(source, waypoint, { ...step.request, ...keep }, ports);
-    if (there === undefined && id < source.revision.id) step = { ...step, isStranded: true };
+    const next = { ...step.request, ...keepFor(step, waypoint, ports), revision: id };
+    const there = copyAt(source, waypoint, next, ports);
+    if (there === undefined && isRollback)
+      step = { ...step, rollbackProblems: problemsOf(ports.upgradeCopy(source, next)) };
     if (there === undefined || losesTimers(step, there.copy, to)) continue;
     step = {
       source: there.source,
@@ -80,27 +85,39 @@ export function lastStepOf(
   return { ...step, request: { ...step.request, ...keepFor(step, to, ports) } };
 }
 
-/** Leaves out the `keep` lines that only settle conflicts, if they have none. Empty if all lines apply. */
+/** Returns the `keep` lines to apply, without those that rule 4 leaves out. Undefined if there are no such lines. */
 function keepFor(
   { source, request }: Step,
   to: AgentRevision,
   ports: RoutePorts,
-): Pick<UpgradeRequest, "keep"> {
-  const shielding = shieldingKeeps(source.revision, to);
-  const optional = changesBetween(source.revision, to).keep!.filter(
-    (name) => !shielding.includes(name),
-  );
-  if (optional.length === 0) return {};
-  const lossesWith = (keep: readonly string[]): readonly LostData[] | undefined => {
+): { keep: readonly string[] } | undefined {
+  const [shielding, all] = [
+    shieldingKeeps(source.revision, to),
+    changesBetween(source.revision, to).keep!,
+  ];
+  const optional = all.filter((name) => !shielding.includes(name));
+  if (optional.length === 0) return undefined;
+  const countProblems = (keep: readonly string[]): number => {
     const copy = ports.upgradeCopy(source, { ...request, revision: to.id, keep });
-    return "kind" in copy ? undefined : (copy.report?.lost ?? []);
+    if ("kind" in copy) return Infinity;
+    const { lost = [], notes = [] } = copy.report ?? {};
+    const recomputed = notes.filter(({ text }) => text.includes("the edit computes it again"));
+    return lost.length + recomputed.length + (copy.blockedTimers?.size ?? 0);
   };
-  const lost = lossesWith(shielding);
-  if (lost === undefined) return {};
-  const isNeeded = (name: string): boolean =>
-    lost.some((one) => variableIn(one.name) === variableIn(name));
-  const keep = [...shielding, ...optional.filter(isNeeded)];
-  return lost.length === 0 || lossesWith(keep)?.length === 0 ? { keep } : {};
+  if (countProblems(shielding) === 0) return { keep: shielding };
+  let keep = all;
+  const fewest = countProblems(all);
+  for (const name of fewest === Infinity ? [] : optional) {
+    const fewer = keep.filter((one) => one !== name);
+    if (countProblems(fewer) <= fewest) keep = fewer;
+  }
+  return { keep };
+}
+
+/** Returns texts that are equal for two upgrades that fail for the same cause. */
+export function problemsOf(copy: UpgradedCopy | UpgradeFailure): string[] {
+  if ("kind" in copy) return copy.reason.split(". ", 1);
+  return (copy.report?.lost ?? []).map(({ name, reason }) => `${reason} ${name}`);
 }
 
 /** Upgrades a copy to a revision, and returns it with the request for the next step. Undefined if that fails, or would lose data. */

@@ -174,9 +174,9 @@ export class Upgrader {
     const { rolledBackFrom = record.rolledBackFrom ?? [] } = request;
     const all = changesBetween(from, to, { ...record, rolledBackFrom });
     const { isRollback = all.isRollback, keep = all.keep! } = request;
-    const isDetour = isRollback !== all.isRollback;
+    const isDetour = request.isDetour === true;
     // A copy has come to a waypoint with this code. An actor that was awake there has kept its whole memory.
-    const drop = hasSameMemory(from, to) || isDetour ? [] : all.drop;
+    const drop = hasSameMemory(from, to) || isRollback !== all.isRollback ? [] : all.drop;
     const changes = { ...all, drop, keep, isRollback, ...(isDetour && { isDetour }) };
     // The earlier manifest may not know a package that the later code has begun to use.
     const listing = changes.isRollback ? [from, to] : [to];

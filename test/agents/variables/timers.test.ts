@@ -82,6 +82,12 @@ test.for([
   ["function tick() { setTimeout(tick, 9); } const a = setTimeout(tick, 50);", "tick()", "", [50]],
   ["const a = setInterval(() => 1, 60);", "", "setInterval(() => m(), 60); function m() {}", [60]],
   ["function f() {} setTimeout(f, 70); const a = setTimeout(f, 10);", "", "", [70]],
+  [
+    "function f() {} setTimeout(f, 80); const a = setTimeout(f, 10);",
+    "",
+    "function f() {} setTimeout(f, 80);",
+    [80],
+  ],
 ] as const)(
   "the fix after a rollback sets the timers that are needed: %s",
   async ([top, change, other, delays]) => {

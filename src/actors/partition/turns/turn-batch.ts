@@ -307,6 +307,8 @@ export interface UpgradeRequest extends Omit<ReplayImport, "state"> {
   readonly rolledBackFrom?: readonly number[];
   /** Whether variables that the other code lacks are parked, and none is dropped. By default, if its revision is the older one. */
   readonly isRollback?: boolean;
+  /** See `VariableChanges`. */
+  readonly isDetour?: boolean;
   /** Replaces the `keep` lines of the versions in between. */
   readonly keep?: readonly string[];
 }
@@ -334,8 +336,8 @@ export type RehearsalOutcome =
     | { readonly kind: "done"; readonly report: VariablesReport | undefined; readonly waits?: true }
     | UpgradeFailure
   ) & {
-    /** Set if the actor has slept through a rollback that would have failed for it. */
-    readonly isStranded?: true;
+    /** Set if the actor has slept through a rollback that would have failed for the same cause. */
+    readonly failsLikeRollback?: true;
   };
 
 export type ReplayResult =

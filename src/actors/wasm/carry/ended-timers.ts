@@ -22,7 +22,7 @@ import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
 
 const FIELD = "<ended timers>";
-/** Older records give way. */
+/** The oldest records are deleted. */
 const RECORDS_MAX = 1000;
 const recordsSchema = z.array(
   z.object({
@@ -64,27 +64,38 @@ export function endedAmong(sides: Sides, fresh: ReadonlySet<Timer>, hasImport: b
       left.delete(found);
       if (!goesOn(old)) ended.push(found);
     }
-  const removed = mayBeNeededAgain(sides, hasImport) ? [] : [...olds].filter((one) => !goesOn(one));
+  // A key that a running timer has too could suppress that one.
+  const running = new Set([...olds].filter(goesOn).flatMap((one) => keysOf(first, one)));
+  const removed = [...olds]
+    .filter((one) => !goesOn(one) && !mayBeNeededAgain(sides, one, hasImport))
+    .map((one) => keysOf(first, one).filter((key, i) => i === 0 || !running.has(key)));
   return [...ended, ...carryRecords(sides, left, removed)];
 }
 
-/** A timer that has fired may have begun a chain of timers that ends with this upgrade, or have filled a variable that is dropped. */
-function mayBeNeededAgain({ actor, pairs, names }: Sides, hasImport: boolean): boolean {
-  const hasNewCode = (bytecode: number): boolean =>
-    bytecode !== 0 && actor.values.isOfProgram(bytecode) && pairs.code.of(bytecode) !== undefined;
-  const ends = (timer: Timer): boolean =>
-    timer.id.low > TOP_LEVEL_TIMERS && (hasImport || !hasNewCode(scheduleOf(actor, timer)[0]));
+/** A timer that has fired may have begun a chain of timers that does not outlive this version, or have filled a variable that is dropped. */
+function mayBeNeededAgain(
+  { first, actor, pairs, names }: Sides,
+  old: Timer,
+  hasImport: boolean,
+): boolean {
+  const [callback] = scheduleOf(first.objects, old);
+  const mayBeOfChain = (timer: Timer): boolean => {
+    const [bytecode] = scheduleOf(actor, timer);
+    const isRemoved =
+      bytecode !== 0 && actor.values.isOfProgram(bytecode) && pairs.code.of(bytecode) === undefined;
+    return timer.id.low > TOP_LEVEL_TIMERS && (hasImport || isRemoved || bytecode === callback);
+  };
   const live = [...timersIn(actor, "timers"), ...timersIn(actor, "waiting")];
-  return names.changes.drop.length > 0 || live.some(ends);
+  return names.changes.drop.length > 0 || live.some(mayBeOfChain);
 }
 
-/** Records the `removed` timers. Returns those of the new timers `unmatched` that an earlier record stands for. */
+/** Records the keys of the `removed` timers. Returns those of the new timers `unmatched` that an earlier record stands for. */
 function carryRecords(
   sides: Sides,
   unmatched: ReadonlySet<Timer>,
-  removed: readonly Timer[],
+  removed: readonly string[][],
 ): Timer[] {
-  const { first, next, actor, builder, names } = sides;
+  const { next, actor, builder, names } = sides;
   const { isRollback } = names.changes;
   const text = actor.text(actor.field(parkedMapOf(actor), FIELD));
   const records = new Set(parseRecord(recordsSchema, text));
@@ -103,8 +114,7 @@ function carryRecords(
       records.delete(record);
       if (record.isOfRollback || isRollback) ended.push(found[0]!);
     }
-  for (const timer of removed)
-    records.add({ keys: keysOf(first, timer), isOfRollback: isRollback });
+  for (const keys of removed) records.add({ keys, isOfRollback: isRollback });
   if (records.size > 0) {
     const json = builder.string(JSON.stringify([...records].slice(-RECORDS_MAX)));
     setHiddenField(builder, own(parkedMapOf(next.objects)!), FIELD, json);

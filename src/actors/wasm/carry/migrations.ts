@@ -139,7 +139,7 @@ export class Migrations {
       // Without its argument, it can only have changed the variables directly.
       const changed = new Set(direct.filter((_, i) => !isUsed || before[i] !== after[i]));
       for (const { old, successor } of this.bindings)
-        // For a parked variable, the entry stands in for a check, so it needs a real use.
+        // A parked variable in `migrated` needs no comparison with its version, so the migration must have used its argument.
         if (old !== undefined && changed.has(successor!) && (isUsed || old.parked === undefined))
           report.migrated.add(old.root.key);
       report.migrations.push(name);

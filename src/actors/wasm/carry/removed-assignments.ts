@@ -27,7 +27,7 @@ const FIELD = "<assigned>";
 const SEPARATOR = "\0";
 
 /**
- * Takes the places of the assignments that this edit removes. No rollback leads back over a migration, so that discards the earlier
+ * Takes the places of the assignments that this edit removes. No rollback leads back over a migration, so one discards the earlier
  * records. Call it before any object of the new memory changes.
  */
 export function carryRemovedAssignments(
@@ -62,7 +62,7 @@ export function carryRemovedAssignments(
   setHiddenField(builder, own(parkedMapOf(next.objects)!), FIELD, map);
 }
 
-/** Undefined if the way has an index or an object as a key, which may mean another row in another version. */
+/** Undefined if the path has an index or an object as a key, which may mean another row in another version. */
 function keyOf(place: Place): string | undefined {
   const steps = [...upFrom(place)].slice(0, -1).map(({ step }) => step);
   const isNamed = (step: Place["step"]): step is Slot =>
