@@ -371,3 +371,24 @@ test("a sleeper that has run the bad version's migration still refuses a broken 
   await rollBack("ran");
   expect(await refusal("ran", migrated("memos"))).toContain("rename: { notes: memos }");
 });
+
+test("an edit of a row that only the bad version had is refused, also in a Map and after a hotfix", async () => {
+  const rooms = (price?: number, view = "[...rooms]") =>
+    program(
+      `const rooms = new Map([["a", { n: 0 }], ${price ? `["b", { n: 0, price: ${price} }]` : ""}]);`,
+      "[...rooms.values()].at(-1).n++",
+      view,
+    );
+  await rolledBack("rooms", rooms(), rooms(700));
+  await node.deploy("rooms", rooms(undefined, "[[...rooms]]"));
+  await node.ask("rooms/a");
+  expect(await refusal("rooms", rooms(7))).toContain("set the value in a migration");
+});
+
+test("a hotfix is not refused for a value that a handler has assigned in the bad version", async () => {
+  const limit = (first: number, view = "limit") =>
+    program(`let limit = ${first};`, "limit = 9", view);
+  await rolledBack("limit", limit(3), limit(9));
+  await node.deploy("limit", limit(3, "[limit]"));
+  expect(await node.ask("limit/a")).toBe("[9]");
+});

@@ -38,7 +38,7 @@ export interface VariablesReport {
   readonly returned?: readonly string[] | undefined;
   /** Variables with data that are parked after the upgrade. */
   readonly parked?: readonly string[] | undefined;
-  /** Whether anything is parked after the upgrade, such as a constant. */
+  /** Whether the actor has anything that the new code lacks, such as a parked constant or a written row of a table. */
   readonly hasParked?: boolean | undefined;
   readonly lost: readonly LostData[];
   /** Remarks that don't prevent the upgrade. */

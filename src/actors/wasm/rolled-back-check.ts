@@ -137,10 +137,11 @@ class RolledBackCheck {
       this.#skip(bad);
       return undefined;
     }
-    if (next.report!.lost.length > 0) {
-      this.#remaining.add(bad.id);
-      const present = upgradedTo(from);
-      const known = "kind" in present ? undefined : present.report;
+    const { lost, notes, hasParked } = next.report!;
+    if (lost.length > 0 || hasParked === true) this.#remaining.add(bad.id);
+    const present = lost.length + notes.length > 0 ? upgradedTo(from) : undefined;
+    const known = present === undefined || "kind" in present ? undefined : present.report;
+    if (lost.length > 0) {
       // A conflict in a variable that stays parked is judged when the variable comes back.
       const parked = this.#direct?.report?.parked ?? [];
       for (const loss of newLosses(next.report!, known, from, to))
@@ -148,7 +149,9 @@ class RolledBackCheck {
           this.#lost.push({ ...loss, rolledBack: version });
     }
     if (this.#direct === undefined || this.#lost.length > 0) return undefined;
-    const problem = this.#choose(detour, there, next, version);
+    const own = this.#ownVariables(next.report!);
+    this.#takeNotes(next.report!, known, own, version);
+    const problem = this.#choose(detour, there, next, own);
     return problem === undefined
       ? undefined
       : { kind: "failed", code: "UPGRADE_FAILED", reason: ofRolledBack(version, problem) };
@@ -159,12 +162,10 @@ class RolledBackCheck {
     detour: Step,
     there: UpgradedCopy,
     next: UpgradedCopy,
-    version: string,
+    own: ReadonlySet<string>,
   ): string | undefined {
     const { instance, report } = this.#direct!;
     const { kept, lost, returned = [] } = report!;
-    const own = this.#ownVariables(next.report!);
-    this.#takeNotes(next.report!, own, version);
     const ignored = new Set(
       next.report!.added.filter((name) => !kept.includes(name)).map(variableIn),
     );
@@ -222,10 +223,17 @@ class RolledBackCheck {
 
   /**
    * A rollback leaves an object with data in its place if the older code lacks only that part of a variable. All of it counts as written
-   * from then on. The detour shows an edit that misses it, as a note that the direct way lacks.
+   * from then on. The detour shows an edit that misses it, as a note that neither the direct way has, nor the way to the `present` code.
    */
-  #takeNotes(detour: VariablesReport, own: ReadonlySet<string>, rolledBack: string): void {
-    for (const { name, text } of this.#newNotes(detour)) {
+  #takeNotes(
+    detour: VariablesReport,
+    present: VariablesReport | undefined,
+    own: ReadonlySet<string>,
+    rolledBack: string,
+  ): void {
+    const known = [...this.#direct!.report!.notes, ...(present?.notes ?? [])];
+    for (const { name, text } of detour.notes) {
+      if (known.some((one) => one.name === name && one.text === text)) continue;
       if (
         own.has(variableIn(name)) ||
         this.#checked.has(name) ||
@@ -237,7 +245,7 @@ class RolledBackCheck {
         this.#lost.push({
           name: variableIn(name),
           reason: "changed",
-          detail: `${name} ${text}`,
+          detail: `${name} ${text}. A part with data that only the rolled-back version had counts as written, so set the value in a migration`,
           rolledBack,
         });
     }

@@ -354,6 +354,7 @@ class Assignment:
                 lost["gone", name_of(place.path)] = place.path
                 self._report.added += map(name_of, gained)
             else:
+                self._report.hasParked = True
                 merge.notes.append((place, "is kept, but the new initial value no longer has it"))
 
     def _check_results(self, key: str, merge: Merge) -> None:

@@ -61,7 +61,7 @@ class Parking:
 
     def park(self, keys: list[str], changed: set[str], merge: Merge, survey: Survey) -> None:
         """Call it after the other walks of the survey, and before the merge changes any object."""
-        self._report.hasParked = any(map(self.is_of_rollback, keys))
+        self._report.hasParked |= any(map(self.is_of_rollback, keys))
         with_data = {
             key for key in keys if key in changed and self._old[key].has_data(self._values[key], self._base, merge.moved)
         }

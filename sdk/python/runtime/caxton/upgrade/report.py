@@ -15,7 +15,7 @@ class Report:
         self.returned: list[str] = []
         # The variables with data that are parked after this upgrade.
         self.parked: list[str] = []
-        # Whether any variable is parked after it, such as a constant.
+        # Whether the actor has anything that the new code lacks, such as a parked constant or a written row of a table.
         self.hasParked = False
         self.migrations: list[str] = []
         # The variables that migrations have used.
