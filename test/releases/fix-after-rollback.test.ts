@@ -382,7 +382,7 @@ test("an edit of a row that only the bad version had is refused, also in a Map a
   await rolledBack("rooms", rooms(), rooms(700));
   await node.deploy("rooms", rooms(undefined, "[[...rooms]]"));
   await node.ask("rooms/a");
-  expect(await refusal("rooms", rooms(7))).toContain("set the value in a migration");
+  expect(await refusal("rooms", rooms(7))).toContain("Set the value in a migration");
 });
 
 test("a hotfix is not refused for a value that a handler has assigned in the bad version", async () => {
@@ -391,4 +391,21 @@ test("a hotfix is not refused for a value that a handler has assigned in the bad
   await rolledBack("limit", limit(3), limit(9));
   await node.deploy("limit", limit(3, "[limit]"));
   expect(await node.ask("limit/a")).toBe("[9]");
+});
+
+test("the missed edits of one variable are told apart", async () => {
+  const replaced = (model: string, heat: number) =>
+    program(`let s = { model: "${model}", heat: ${heat} };`, "s = { ...s }", "s");
+  await node.deploy("copied", replaced("a", 1));
+  await node.ask("copied/a", "go");
+  await rolledBack("copied", replaced("a", 1), replaced("b", 1));
+  expect(await refusal("copied", replaced("c", 2))).toBe("deployed");
+  const nested = (limit: number, max: number) =>
+    program(
+      `const s = { limit: ${limit}, day: { n: 0, max: ${max} } };`,
+      "s.limit = 9; s.day.n++",
+      "s",
+    );
+  await rolledBack("nested", program("const s = { limit: 3 };", "", "s"), nested(9, 700));
+  expect(await refusal("nested", nested(3, 7))).toContain("the edit of s.day.max");
 });

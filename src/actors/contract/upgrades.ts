@@ -40,6 +40,8 @@ export interface VariablesReport {
   readonly parked?: readonly string[] | undefined;
   /** Whether the actor has anything that the new code lacks, such as a parked constant or a written row of a table. */
   readonly hasParked?: boolean | undefined;
+  /** The paths of written values whose first values the edit changes. Python has a note for each instead. */
+  readonly missedEdits?: readonly string[] | undefined;
   readonly lost: readonly LostData[];
   /** Remarks that don't prevent the upgrade. */
   readonly notes: readonly { readonly name: string; readonly text: string }[];

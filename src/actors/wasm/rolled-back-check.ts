@@ -30,8 +30,8 @@ const UNCHECKED =
   "comes back from a rolled-back version that the new code can't be compared with. Make sure that the new code can read it, and that its enums and the ids of its tables have the same numbers as in that version";
 
 const CONSTANT_NAME = /^[A-Z][A-Z\d_]*$/;
-/** Both languages say this of an edit that does not arrive. */
-const MISSED_EDIT = /only (in )?new actors/;
+/** Ends Python's note on an edit that does not arrive. */
+const MISSED_EDIT = "the edit of its first value reaches only new actors";
 
 /** `ids` has the actor's `rolledBackFrom`. */
 export function checkRolledBack(
@@ -223,7 +223,7 @@ class RolledBackCheck {
 
   /**
    * A rollback leaves an object with data in its place if the older code lacks only that part of a variable. All of it counts as written
-   * from then on. The detour shows an edit that misses it, as a note that neither the direct way has, nor the way to the `present` code.
+   * from then on. An edit that misses it shows in the detour, but neither in the direct way nor in the way to the `present` code.
    */
   #takeNotes(
     detour: VariablesReport,
@@ -231,23 +231,14 @@ class RolledBackCheck {
     own: ReadonlySet<string>,
     rolledBack: string,
   ): void {
-    const known = [...this.#direct!.report!.notes, ...(present?.notes ?? [])];
-    for (const { name, text } of detour.notes) {
-      if (known.some((one) => one.name === name && one.text === text)) continue;
-      if (
-        own.has(variableIn(name)) ||
-        this.#checked.has(name) ||
-        this.#isKept(name) ||
-        this.#isMigrating
-      )
-        this.#notes.push({ name, text });
-      else if (MISSED_EDIT.test(text))
-        this.#lost.push({
-          name: variableIn(name),
-          reason: "changed",
-          detail: `${name} ${text}. A part with data that only the rolled-back version had counts as written, so set the value in a migration`,
-          rolledBack,
-        });
+    for (const note of this.#newNotes(detour)) this.#notes.push(note);
+    const known = new Set([...missedEditsIn(this.#direct!.report), ...missedEditsIn(present)]);
+    for (const path of this.#isMigrating ? [] : missedEditsIn(detour)) {
+      const name = variableIn(path);
+      if (known.has(path) || own.has(name) || this.#checked.has(name) || this.#isKept(name))
+        continue;
+      const detail = `the edit of ${path} can't arrive, because all of an object with data counts as written after a rollback to code without it. Set the value in a migration`;
+      this.#lost.push({ name, reason: "changed", detail, rolledBack });
     }
   }
 
@@ -274,6 +265,13 @@ class RolledBackCheck {
     const rolledBackFrom = isFix ? earlier : [...earlier, this.#from.id];
     return { source, request: { ...request, rolledBackFrom }, lost, notes: this.#notes };
   }
+}
+
+function missedEditsIn({ missedEdits = [], notes = [] }: Partial<VariablesReport> = {}): string[] {
+  return [
+    ...missedEdits,
+    ...notes.flatMap(({ name, text }) => (text.endsWith(MISSED_EDIT) ? name : [])),
+  ];
 }
 
 /** Data that both programs lack stays out of sight, unless the new one may have it under another name. */

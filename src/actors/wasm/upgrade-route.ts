@@ -19,6 +19,7 @@ import { isFallback, waypointsFrom } from "../agent/waypoints.ts";
 import type { VariablesReport } from "../contract/upgrades.ts";
 import type { Actor } from "../partition/state/actor.ts";
 import type { UpgradeFailure, UpgradeRequest } from "../partition/turns/turn-batch.ts";
+import { RECOMPUTED } from "./carry/index.ts";
 import type { WasmInstance } from "./instance.ts";
 import { standIn } from "./stand-in.ts";
 
@@ -64,10 +65,7 @@ export function lastStepOf(
     const [{ source }, waypoint] = [step, ports.findRevision(id)];
     if (waypoint === undefined || !isBetween(source.revision, waypoint, to)) continue;
     const isRollback = id < source.revision.id;
-    // On the direct way, a `keep` would shield the values of the bad version.
-    const mayBeLeftOut =
-      isFallback(id, to) && !(isRollback && shieldingKeeps(waypoint, to).length > 0);
-    if (mayBeLeftOut && (tried === source || copyAt(source, to, step.request, ports))) {
+    if (isFallback(id, to) && (tried === source || copyAt(source, to, step.request, ports))) {
       tried = source;
       continue;
     }
@@ -85,7 +83,7 @@ export function lastStepOf(
   return { ...step, request: { ...step.request, ...keepFor(step, to, ports) } };
 }
 
-/** Returns the `keep` lines to apply, without those that rule 4 leaves out. Undefined if there are no such lines. */
+/** Returns the `keep` lines to apply, without those that rule 4 leaves out. Undefined if the rule applies to no line. */
 function keepFor(
   { source, request }: Step,
   to: AgentRevision,
@@ -101,7 +99,7 @@ function keepFor(
     const copy = ports.upgradeCopy(source, { ...request, revision: to.id, keep });
     if ("kind" in copy) return Infinity;
     const { lost = [], notes = [] } = copy.report ?? {};
-    const recomputed = notes.filter(({ text }) => text.includes("the edit computes it again"));
+    const recomputed = notes.filter(({ text }) => text === RECOMPUTED);
     return lost.length + recomputed.length + (copy.blockedTimers?.size ?? 0);
   };
   if (countProblems(shielding) === 0) return { keep: shielding };
@@ -117,7 +115,7 @@ function keepFor(
 /** Returns texts that are equal for two upgrades that fail for the same cause. */
 export function problemsOf(copy: UpgradedCopy | UpgradeFailure): string[] {
   if ("kind" in copy) return copy.reason.split(". ", 1);
-  return (copy.report?.lost ?? []).map(({ name, reason }) => `${reason} ${name}`);
+  return (copy.report?.lost ?? []).map(({ name }) => variableIn(name));
 }
 
 /** Upgrades a copy to a revision, and returns it with the request for the next step. Undefined if that fails, or would lose data. */

@@ -97,3 +97,19 @@ test.for([
     expect(delaysOf(fixed).filter((ms) => ms > 9)).toEqual(delays);
   },
 );
+
+test("a rollback starts a chain of timers again only if it has stopped", async () => {
+  const tick = "function tick() { if (on) setTimeout(tick, 9000); } let on = true, next;";
+  const actor = await changed(
+    agent(
+      `${tick} const a = setTimeout(tick, 50);`,
+      "clearTimeout(a); next = setTimeout(tick, 9000)",
+      "0",
+    ),
+  );
+  const bad = await upgrade(actor, agent(tick, "clearTimeout(next)", "tick.length"));
+  const running = bad.upgrade(actor.code, { isRollback: true });
+  bad.ask("go");
+  const stopped = bad.upgrade(actor.code, { isRollback: true });
+  expect([running, stopped].map((one) => delaysOf(one).includes(50))).toEqual([false, true]);
+});

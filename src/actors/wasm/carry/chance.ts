@@ -13,6 +13,9 @@ import { contentOf } from "./rows.ts";
 import type { TopVariable } from "./scopes.ts";
 import type { Sides } from "./sides.ts";
 
+export const RECOMPUTED =
+  "comes from random numbers or the time, and the edit computes it again. To prevent that, list it in spec.upgrade.keep";
+
 interface RandomPart {
   readonly variable: TopVariable;
   readonly successor: TopVariable;
@@ -106,11 +109,7 @@ export function keepChance(
     if (isEdited && !(names.changes.isRollback && fresh === undefined)) {
       const isUnwritten =
         typeof value === "object" && writes.changes.get(holder!)?.written.has(id) !== true;
-      if (isUnwritten && !names.isKept(variable.name!))
-        report.note(
-          variable.name!,
-          "comes from random numbers or the time, and the edit computes it again. To prevent that, list it in spec.upgrade.keep",
-        );
+      if (isUnwritten && !names.isKept(variable.name!)) report.note(variable.name!, RECOMPUTED);
     } else if (typeof value === "object") {
       // An equal value stays unwritten, so that a later edit of its code arrives.
       if (typeof fresh !== "object" || actor.show(value) !== next.objects.show(fresh))

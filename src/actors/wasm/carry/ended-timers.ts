@@ -9,6 +9,7 @@ import { own } from "./builder.ts";
 import { sourceOf, type Version } from "./code-matches.ts";
 import { parseRecord, setHiddenField } from "./hidden-fields.ts";
 import type { Ref } from "./items.ts";
+import type { Objects } from "./objects.ts";
 import { parkedMapOf } from "./parking.ts";
 import {
   callbackOf,
@@ -30,6 +31,8 @@ const recordsSchema = z.array(
     keys: z.array(z.string()),
     /** Whether a rollback has removed the timer. */
     isOfRollback: z.boolean(),
+    /** Whether a handler had set a timer with the same callback. The record then counts only while such a timer runs. */
+    isOfChain: z.boolean(),
   }),
 );
 
@@ -64,38 +67,47 @@ export function endedAmong(sides: Sides, fresh: ReadonlySet<Timer>, hasImport: b
       left.delete(found);
       if (!goesOn(old)) ended.push(found);
     }
-  // A key that a running timer has too could suppress that one.
+  // Omits the key without the delay if a running timer shares it.
   const running = new Set([...olds].filter(goesOn).flatMap((one) => keysOf(first, one)));
-  const removed = [...olds]
-    .filter((one) => !goesOn(one) && !mayBeNeededAgain(sides, one, hasImport))
-    .map((one) => keysOf(first, one).filter((key, i) => i === 0 || !running.has(key)));
+  const callbacks = callbacksOfHandlers(actor);
+  const removed = [...(mayBeNeededAgain(sides, hasImport) ? [] : olds)]
+    .filter((one) => !goesOn(one))
+    .map((one) => ({
+      keys: keysOf(first, one).filter((key, i) => i === 0 || !running.has(key)),
+      isOfRollback: sides.names.changes.isRollback,
+      isOfChain: callbacks.includes(scheduleOf(first.objects, one)[0]),
+    }));
   return [...ended, ...carryRecords(sides, left, removed)];
 }
 
-/** A timer that has fired may have begun a chain of timers that does not outlive this version, or have filled a variable that is dropped. */
-function mayBeNeededAgain(
-  { first, actor, pairs, names }: Sides,
-  old: Timer,
-  hasImport: boolean,
-): boolean {
-  const [callback] = scheduleOf(first.objects, old);
-  const mayBeOfChain = (timer: Timer): boolean => {
-    const [bytecode] = scheduleOf(actor, timer);
-    const isRemoved =
-      bytecode !== 0 && actor.values.isOfProgram(bytecode) && pairs.code.of(bytecode) === undefined;
-    return timer.id.low > TOP_LEVEL_TIMERS && (hasImport || isRemoved || bytecode === callback);
-  };
-  const live = [...timersIn(actor, "timers"), ...timersIn(actor, "waiting")];
-  return names.changes.drop.length > 0 || live.some(mayBeOfChain);
+function timersOfHandlers(actor: Objects): Timer[] {
+  const all = [...timersIn(actor, "timers"), ...timersIn(actor, "waiting")];
+  return all.filter(({ id }) => id.low > TOP_LEVEL_TIMERS);
 }
 
-/** Records the keys of the `removed` timers. Returns those of the new timers `unmatched` that an earlier record stands for. */
+/** Returns the bytecodes of those callbacks that are in the program. */
+function callbacksOfHandlers(actor: Objects): number[] {
+  return timersOfHandlers(actor)
+    .map((timer) => scheduleOf(actor, timer)[0])
+    .filter((bytecode) => bytecode !== 0 && actor.values.isOfProgram(bytecode));
+}
+
+/** A timer that has fired may have begun a chain of timers that ends with this upgrade, or have filled a variable that is dropped. */
+function mayBeNeededAgain({ actor, pairs, names }: Sides, hasImport: boolean): boolean {
+  return (
+    names.changes.drop.length > 0 ||
+    (hasImport && timersOfHandlers(actor).length > 0) ||
+    callbacksOfHandlers(actor).some((bytecode) => pairs.code.of(bytecode) === undefined)
+  );
+}
+
+/** Adds the records of the `removed` timers. Returns those of the new timers `unmatched` that an earlier record stands for. */
 function carryRecords(
   sides: Sides,
   unmatched: ReadonlySet<Timer>,
-  removed: readonly string[][],
+  removed: z.infer<typeof recordsSchema>,
 ): Timer[] {
-  const { next, actor, builder, names } = sides;
+  const { next, actor, builder, names, pairs } = sides;
   const { isRollback } = names.changes;
   const text = actor.text(actor.field(parkedMapOf(actor), FIELD));
   const records = new Set(parseRecord(recordsSchema, text));
@@ -112,9 +124,13 @@ function carryRecords(
       if (found.length === 0 || (pass > 0 && found.length > 1)) continue;
       left.delete(found[0]!);
       records.delete(record);
-      if (record.isOfRollback || isRollback) ended.push(found[0]!);
+      const [callback] = scheduleOf(next.objects, found[0]!);
+      const goesOn = (): boolean =>
+        callbacksOfHandlers(actor).some((one) => pairs.code.of(one) === callback);
+      if ((record.isOfRollback || isRollback) && (!record.isOfChain || goesOn()))
+        ended.push(found[0]!);
     }
-  for (const keys of removed) records.add({ keys, isOfRollback: isRollback });
+  for (const record of removed) records.add(record);
   if (records.size > 0) {
     const json = builder.string(JSON.stringify([...records].slice(-RECORDS_MAX)));
     setHiddenField(builder, own(parkedMapOf(next.objects)!), FIELD, json);

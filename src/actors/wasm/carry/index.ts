@@ -56,6 +56,7 @@ import { rootsOf, Variables } from "./variables.ts";
 import { answerCalls } from "./workbench.ts";
 import { Writes } from "./writes.ts";
 
+export { RECOMPUTED } from "./chance.ts";
 export type { CarryCode } from "./first-states.ts";
 export { workbenchOf } from "./workbench.ts";
 
@@ -231,7 +232,7 @@ function build(
   builder.release();
   recordRollbacks(builder.bytes, request.changes);
   const start = recordedStart(request.bytes);
-  if (report.hasParked && start !== undefined && !sides.next.isPerActor)
+  if (copier.parking.isUsed && start !== undefined && !sides.next.isPerActor)
     recordStart(builder.bytes, start);
   return blocked;
 }

@@ -78,6 +78,8 @@ export function staticsOf(code: Item): Map<string, Slot> {
 export class Parking {
   /** For the prototypes of stand-ins: those of the classes that are back, in the new first state. */
   readonly returned = new Map<Ref, Ref>();
+  /** Whether anything is parked in the new memory. */
+  isUsed = false;
   readonly #sides: Sides;
   readonly #made: Map<Ref, Word>;
 
@@ -90,7 +92,7 @@ export class Parking {
   /** Replaces the entry that a stand-in got when it was made. */
   park({ id, name }: Pick<Parked, "id" | "name">, value: Word, unwritten?: ParkedParts): void {
     const { builder, next, report } = this.#sides;
-    report.hasParked = true;
+    report.hasParked = this.isUsed = true;
     const map = own(parkedMapOf(next.objects)!);
     const [file, parts] = [id.slice(0, -name.length - 1), JSON.stringify(unwritten ?? null)];
     builder.run(

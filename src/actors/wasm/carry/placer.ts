@@ -263,7 +263,7 @@ export class Placer {
     }
     const added = was === undefined && !hasObjectKey(slot) && slotsById(edit.fresh).get(id);
     if (added) judgeTakenKey(this.#sides, place, added.value, now.id === CLASS.map);
-    report.hasParked ||= was !== undefined && fresh === undefined;
+    report.hasParked ||= was !== undefined && !edit.slots.has(id);
     if (was !== undefined && fresh === undefined && slot.kind !== "entry")
       this.#leaveField(edit, place, target);
     const key = fresh === undefined ? this.#keyWithout(place, now) : newKeyOf(fresh, slot);

@@ -27,7 +27,7 @@ const FIELD = "<assigned>";
 const SEPARATOR = "\0";
 
 /**
- * Takes the places of the assignments that this edit removes. No rollback leads back over a migration, so one discards the earlier
+ * Takes the places of the assignments that this edit removes. No rollback leads back over a migration, so a migration discards the earlier
  * records. Call it before any object of the new memory changes.
  */
 export function carryRemovedAssignments(

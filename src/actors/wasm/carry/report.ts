@@ -31,6 +31,7 @@ export class Report {
   readonly returned = new Set<string>();
   readonly parked = new Set<string>();
   hasParked = false;
+  readonly missedEdits = new Set<string>();
   readonly migrations: string[] = [];
   /** The variables that migrations have used. */
   readonly migrated = new Set<string>();
@@ -71,6 +72,7 @@ export class Report {
       returned: [...this.returned],
       parked: [...this.parked],
       hasParked: this.hasParked,
+      missedEdits: list(this.missedEdits),
       lost: list(this.#lost.values()),
       notes: list(this.#notes)
         .filter(([name, text]) => !(this.migrated.has(name) && text.endsWith(UNLESS_MIGRATED)))

@@ -5,7 +5,7 @@
 import type { RollbackRecord } from "../../agent/lineage.ts";
 import { ROLLED_BACK_MAX } from "../../agent/waypoints.ts";
 
-/** The offset and the length of each list. Older entries give way: only the few versions that an agent keeps can be returned to. */
+/** The offset and the length of each list. The oldest entries are deleted: only the few versions that an agent keeps can be returned to. */
 const LISTS = { spentDrops: [64, 64], rolledBackFrom: [320, ROLLED_BACK_MAX] } as const;
 type List = keyof typeof LISTS;
 

@@ -67,7 +67,16 @@ export function checkUpgrade(
   settings: CheckSettings,
   report = EMPTY_REPORT,
 ): VariablesReport {
-  const { kept, added, gone, migrations, returned = [], parked = [], hasParked } = report;
+  const {
+    kept,
+    added,
+    gone,
+    migrations,
+    returned = [],
+    parked = [],
+    hasParked,
+    missedEdits = [],
+  } = report;
   const notes = report.notes.filter((note) => !isGuessedLoss(note));
   // After a loss that the runtime has found itself, the new memory is incomplete.
   const lost = report.lost.length > 0 ? report.lost : findLosses(old, next, settings, report);
@@ -87,6 +96,7 @@ export function checkUpgrade(
     migrations,
     ...(returned.length > 0 && { returned, migrated: report.migrated }),
     ...(hasParked === true && { parked, hasParked }),
+    ...(missedEdits.length > 0 && { missedEdits }),
     lost: lost.map(named),
     notes: notes.map(named),
   };
