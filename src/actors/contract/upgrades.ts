@@ -22,6 +22,13 @@ export interface LostData {
   readonly rolledBack?: string | undefined;
 }
 
+/** A written value whose first value an edit changes. */
+export interface MissedEdit {
+  /** Name of the variable. */
+  readonly name: string;
+  readonly path: string;
+}
+
 /** Says what happens to the variables of actors. All lists have names. */
 export interface VariablesReport {
   /** Variables with data that actors have changed. */
@@ -40,8 +47,8 @@ export interface VariablesReport {
   readonly parked?: readonly string[] | undefined;
   /** Whether the actor has anything that the new code lacks, such as a parked constant or a written row of a table. */
   readonly hasParked?: boolean | undefined;
-  /** The paths of written values whose first values the edit changes. Python has a note for each instead. */
-  readonly missedEdits?: readonly string[] | undefined;
+  /** Python has a note for each instead. */
+  readonly missedEdits?: readonly MissedEdit[] | undefined;
   readonly lost: readonly LostData[];
   /** Remarks that don't prevent the upgrade. */
   readonly notes: readonly { readonly name: string; readonly text: string }[];

@@ -10,7 +10,7 @@
 import { versionsText } from "../../base/versions-text.ts";
 import { type AgentRevision, hasSameMemory, wayBetween } from "../agent/agent-revision.ts";
 import { changesBetween, nameIn, ownerOf, variableIn } from "../agent/lineage.ts";
-import type { LostData, VariablesReport } from "../contract/upgrades.ts";
+import type { LostData, MissedEdit, VariablesReport } from "../contract/upgrades.ts";
 import type { UpgradeFailure } from "../partition/turns/turn-batch.ts";
 import { carriedTimersOf } from "./carry/index.ts";
 import { compareUpgrades } from "./upgrade-check/index.ts";
@@ -231,13 +231,21 @@ class RolledBackCheck {
     own: ReadonlySet<string>,
     rolledBack: string,
   ): void {
-    for (const note of this.#newNotes(detour)) this.#notes.push(note);
-    const known = new Set([...missedEditsIn(this.#direct!.report), ...missedEditsIn(present)]);
-    for (const path of this.#isMigrating ? [] : missedEditsIn(detour)) {
-      const name = variableIn(path);
-      if (known.has(path) || own.has(name) || this.#checked.has(name) || this.#isKept(name))
+    const others = [this.#direct!.report!, ...(present === undefined ? [] : [present])];
+    const notes = others.flatMap((report) => report.notes);
+    for (const note of detour.notes)
+      if (!notes.some(({ name, text }) => name === note.name && text === note.text))
+        this.#notes.push(note);
+    const known = new Set(others.flatMap(missedEditsIn).map(({ path }) => path));
+    for (const { name, path } of this.#isMigrating ? [] : missedEditsIn(detour)) {
+      if (
+        known.has(path) ||
+        own.has(variableIn(name)) ||
+        this.#checked.has(name) ||
+        this.#isKept(name)
+      )
         continue;
-      const detail = `the edit of ${path} can't arrive, because all of an object with data counts as written after a rollback to code without it. Set the value in a migration`;
+      const detail = `the edit of ${path} can't arrive. The older code lacks its object, so the whole object counts as written since the rollback. Set the value in a migration`;
       this.#lost.push({ name, reason: "changed", detail, rolledBack });
     }
   }
@@ -267,11 +275,9 @@ class RolledBackCheck {
   }
 }
 
-function missedEditsIn({ missedEdits = [], notes = [] }: Partial<VariablesReport> = {}): string[] {
-  return [
-    ...missedEdits,
-    ...notes.flatMap(({ name, text }) => (text.endsWith(MISSED_EDIT) ? name : [])),
-  ];
+function missedEditsIn({ missedEdits = [], notes }: VariablesReport): MissedEdit[] {
+  const paths = notes.filter(({ text }) => text.endsWith(MISSED_EDIT)).map(({ name }) => name);
+  return [...missedEdits, ...paths.map((path) => ({ name: /^[^[]*/.exec(path)![0], path }))];
 }
 
 /** Data that both programs lack stays out of sight, unless the new one may have it under another name. */

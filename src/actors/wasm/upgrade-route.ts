@@ -4,7 +4,7 @@
  * 1. The actor does not change, and only the last step is logged. So no replay needs a waypoint.
  * 2. A waypoint that the copy can't be upgraded to with all its data and timers is left out, as it would be by an actor that was awake.
  * 3. A fallback is left out if the direct way works.
- * 4. In a rollback, `keep` only settles conflicts, and so does a rolled-back version's `keep` in the fix. Otherwise the actor would keep
+ * 4. In a rollback, `keep` acts only against a loss, and so does a rolled-back version's `keep` in the fix. Otherwise the actor would keep
  *    the unwritten values of the bad version.
  */
 import { crc32 } from "node:zlib";
@@ -14,7 +14,7 @@ import {
   passesTimers,
   wayBetween,
 } from "../agent/agent-revision.ts";
-import { changesBetween, shieldingKeeps, variableIn } from "../agent/lineage.ts";
+import { changesBetween, shieldingKeeps } from "../agent/lineage.ts";
 import { isFallback, waypointsFrom } from "../agent/waypoints.ts";
 import type { VariablesReport } from "../contract/upgrades.ts";
 import type { Actor } from "../partition/state/actor.ts";
@@ -115,7 +115,11 @@ function keepFor(
 /** Returns texts that are equal for two upgrades that fail for the same cause. */
 export function problemsOf(copy: UpgradedCopy | UpgradeFailure): string[] {
   if ("kind" in copy) return copy.reason.split(". ", 1);
-  return (copy.report?.lost ?? []).map(({ name }) => variableIn(name));
+  // A variable that a rollback can't park has the reason `value`, and `gone` in a hotfix.
+  const lost = copy.report?.lost ?? [];
+  return lost.map(({ name, reason, detail }) =>
+    reason === "changed" ? `${name} ${detail!}` : name,
+  );
 }
 
 /** Upgrades a copy to a revision, and returns it with the request for the next step. Undefined if that fails, or would lose data. */

@@ -31,13 +31,18 @@ const recordsSchema = z.array(
     keys: z.array(z.string()),
     /** Whether a rollback has removed the timer. */
     isOfRollback: z.boolean(),
-    /** Whether a handler had set a timer with the same callback. The record then counts only while such a timer runs. */
+    /** Whether a handler had set a timer with the same callback. The record then suppresses the timer only if such a timer is still set. */
     isOfChain: z.boolean(),
   }),
 );
 
-/** Returns the timers of the new top level that stand for ones that have ended in the actor. */
-export function endedAmong(sides: Sides, fresh: ReadonlySet<Timer>, hasImport: boolean): Timer[] {
+/** Returns the timers of the new top level that stand for ones that have ended in the actor. `carried` has the actor's timers that go on. */
+export function endedAmong(
+  sides: Sides,
+  fresh: ReadonlySet<Timer>,
+  carried: readonly Timer[],
+  hasImport: boolean,
+): Timer[] {
   const { first, actor, next, pairs } = sides;
   const ids = new Set(
     [...timersIn(actor, "timers"), ...timersIn(actor, "waiting")].map(({ id }) => id.low),
@@ -77,7 +82,7 @@ export function endedAmong(sides: Sides, fresh: ReadonlySet<Timer>, hasImport: b
       isOfRollback: sides.names.changes.isRollback,
       isOfChain: callbacks.includes(scheduleOf(first.objects, one)[0]),
     }));
-  return [...ended, ...carryRecords(sides, left, removed)];
+  return [...ended, ...carryRecords(sides, left, removed, carried)];
 }
 
 function timersOfHandlers(actor: Objects): Timer[] {
@@ -85,9 +90,13 @@ function timersOfHandlers(actor: Objects): Timer[] {
   return all.filter(({ id }) => id.low > TOP_LEVEL_TIMERS);
 }
 
-/** Returns the bytecodes of those callbacks that are in the program. */
-function callbacksOfHandlers(actor: Objects): number[] {
-  return timersOfHandlers(actor)
+/** Returns the bytecodes of the callbacks of handlers' timers, if they are in the program. */
+function callbacksOfHandlers(
+  actor: Objects,
+  timers: readonly Timer[] = timersOfHandlers(actor),
+): number[] {
+  return timers
+    .filter(({ id }) => id.low > TOP_LEVEL_TIMERS)
     .map((timer) => scheduleOf(actor, timer)[0])
     .filter((bytecode) => bytecode !== 0 && actor.values.isOfProgram(bytecode));
 }
@@ -106,6 +115,7 @@ function carryRecords(
   sides: Sides,
   unmatched: ReadonlySet<Timer>,
   removed: z.infer<typeof recordsSchema>,
+  carried: readonly Timer[],
 ): Timer[] {
   const { next, actor, builder, names, pairs } = sides;
   const { isRollback } = names.changes;
@@ -125,9 +135,9 @@ function carryRecords(
       left.delete(found[0]!);
       records.delete(record);
       const [callback] = scheduleOf(next.objects, found[0]!);
-      const goesOn = (): boolean =>
-        callbacksOfHandlers(actor).some((one) => pairs.code.of(one) === callback);
-      if ((record.isOfRollback || isRollback) && (!record.isOfChain || goesOn()))
+      const isChainRunning = (): boolean =>
+        callbacksOfHandlers(actor, carried).some((one) => pairs.code.of(one) === callback);
+      if ((record.isOfRollback || isRollback) && (!record.isOfChain || isChainRunning()))
         ended.push(found[0]!);
     }
   for (const record of removed) records.add(record);

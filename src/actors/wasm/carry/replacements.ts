@@ -102,7 +102,7 @@ export class Replacements {
   #note(place: Place): void {
     const text = `has been assigned by a handler, so the edit of ${pathOf(place)} arrives only in new actors`;
     this.#sides.report.note(variableOf(place), text);
-    this.#sides.report.missedEdits.add(pathOf(place));
+    this.#sides.report.missedEdits.push({ name: variableOf(place), path: pathOf(place) });
   }
 
   /** Whether an item is the very object that the top level has made, and no handler has changed it. A plain value may be a handler's choice. */

@@ -1,5 +1,5 @@
 /** Collects what becomes of an actor's variables. */
-import type { LostData, VariablesReport } from "../../contract/upgrades.ts";
+import type { LostData, MissedEdit, VariablesReport } from "../../contract/upgrades.ts";
 import { packageOf } from "../upgrade-check/known-caches.ts";
 import { AUTHOR } from "../heap/heap.ts";
 import { type Place, pathOf, type Root, stepName, upFrom } from "./places.ts";
@@ -31,7 +31,7 @@ export class Report {
   readonly returned = new Set<string>();
   readonly parked = new Set<string>();
   hasParked = false;
-  readonly missedEdits = new Set<string>();
+  readonly missedEdits: MissedEdit[] = [];
   readonly migrations: string[] = [];
   /** The variables that migrations have used. */
   readonly migrated = new Set<string>();
@@ -72,7 +72,7 @@ export class Report {
       returned: [...this.returned],
       parked: [...this.parked],
       hasParked: this.hasParked,
-      missedEdits: list(this.missedEdits),
+      missedEdits: this.missedEdits,
       lost: list(this.#lost.values()),
       notes: list(this.#notes)
         .filter(([name, text]) => !(this.migrated.has(name) && text.endsWith(UNLESS_MIGRATED)))

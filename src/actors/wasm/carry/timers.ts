@@ -66,7 +66,7 @@ export function carryTimers(
   const fresh = new Set(request.carriesTimers ? timersIn(next.objects, "waiting") : []);
   const waiting = (): Word =>
     own(next.objects.cellValue(runtimeCell(next.objects, "handlers.ts:waiting")!));
-  const ended = endedAmong(sides, fresh, hasImport);
+  const ended = endedAmong(sides, fresh, timers, hasImport);
   // With `importTimers`, a program may count on its top level to begin a chain of timers again.
   if (!hasImport || timers.every(({ id }) => id.low <= TOP_LEVEL_TIMERS))
     for (const timer of ended) {

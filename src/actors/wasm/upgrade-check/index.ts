@@ -96,7 +96,7 @@ export function checkUpgrade(
     migrations,
     ...(returned.length > 0 && { returned, migrated: report.migrated }),
     ...(hasParked === true && { parked, hasParked }),
-    ...(missedEdits.length > 0 && { missedEdits }),
+    ...(missedEdits.length > 0 && { missedEdits: missedEdits.map(named) }),
     lost: lost.map(named),
     notes: notes.map(named),
   };
