@@ -47,7 +47,7 @@ export interface VariablesReport {
   readonly parked?: readonly string[] | undefined;
   /** Whether the actor has anything that the new code lacks, such as a parked constant or a written row of a table. */
   readonly hasParked?: boolean | undefined;
-  /** Python has a note for each instead. */
+  /** Empty in Python, which has a note for each missed edit instead. */
   readonly missedEdits?: readonly MissedEdit[] | undefined;
   readonly lost: readonly LostData[];
   /** Remarks that don't prevent the upgrade. */

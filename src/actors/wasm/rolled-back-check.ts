@@ -178,7 +178,7 @@ class RolledBackCheck {
     const more = carriedTimersOf(instance).map((one, i) => ["timers", [one, timers[i]]] as const);
     const others = [
       ...differences.others(more),
-      ...this.#newNotes(there.report!).map(({ name }) => name),
+      ...newNotes(there.report!, [report!]).map(({ name }) => name),
     ];
     if (losesTimers(this.#step, there, this.#to) || (next.blockedTimers?.size ?? 0) > 0)
       others.push("timers");
@@ -194,11 +194,6 @@ class RolledBackCheck {
         ? `, because that would also change ${[...new Set(others)].join(", ")}`
         : "";
     return `the edit of ${edited.join(", ")} can't arrive in this deployment${because}. Deploy your code with the definition that the rolled-back version has, and then the edit. To do without the edit, list the variable in spec.upgrade.keep`;
-  }
-
-  #newNotes({ notes }: VariablesReport): VariablesReport["notes"] {
-    const known = new Set(this.#direct!.report!.notes.map(({ name }) => name));
-    return notes.filter(({ name }) => !known.has(name));
   }
 
   get #isMigrating(): boolean {
@@ -232,10 +227,7 @@ class RolledBackCheck {
     rolledBack: string,
   ): void {
     const others = [this.#direct!.report!, ...(present === undefined ? [] : [present])];
-    const notes = others.flatMap((report) => report.notes);
-    for (const note of detour.notes)
-      if (!notes.some(({ name, text }) => name === note.name && text === note.text))
-        this.#notes.push(note);
+    for (const note of newNotes(detour, others)) this.#notes.push(note);
     const known = new Set(others.flatMap(missedEditsIn).map(({ path }) => path));
     for (const { name, path } of this.#isMigrating ? [] : missedEditsIn(detour)) {
       if (
@@ -245,7 +237,8 @@ class RolledBackCheck {
         this.#isKept(name)
       )
         continue;
-      const detail = `the edit of ${path} can't arrive. The older code lacks its object, so the whole object counts as written since the rollback. Set the value in a migration`;
+      if (this.#lost.some((one) => one.name === name)) continue;
+      const detail = `the edit of ${path} can't arrive. The older code lacks the object that contains it, so the whole object counts as written since the rollback. Set the value in a migration`;
       this.#lost.push({ name, reason: "changed", detail, rolledBack });
     }
   }
@@ -275,9 +268,20 @@ class RolledBackCheck {
   }
 }
 
+function newNotes(
+  { notes }: VariablesReport,
+  others: readonly VariablesReport[],
+): VariablesReport["notes"] {
+  const known = new Set(others.flatMap((report) => report.notes).map(({ name }) => name));
+  return notes.filter(({ name }) => !known.has(name));
+}
+
 function missedEditsIn({ missedEdits = [], notes }: VariablesReport): MissedEdit[] {
   const paths = notes.filter(({ text }) => text.endsWith(MISSED_EDIT)).map(({ name }) => name);
-  return [...missedEdits, ...paths.map((path) => ({ name: /^[^[]*/.exec(path)![0], path }))];
+  return [
+    ...missedEdits,
+    ...paths.map((path) => ({ name: /^(?:[^[]*:)?[^.[]*/.exec(path)![0], path })),
+  ];
 }
 
 /** Data that both programs lack stays out of sight, unless the new one may have it under another name. */

@@ -4,7 +4,7 @@
  * 1. The actor does not change, and only the last step is logged. So no replay needs a waypoint.
  * 2. A waypoint that the copy can't be upgraded to with all its data and timers is left out, as it would be by an actor that was awake.
  * 3. A fallback is left out if the direct way works.
- * 4. In a rollback, `keep` acts only against a loss, and so does a rolled-back version's `keep` in the fix. Otherwise the actor would keep
+ * 4. In a rollback, `keep` acts only where data, a timer or a random value would be lost, and so does a rolled-back version's `keep` in the fix. Otherwise the actor would keep
  *    the unwritten values of the bad version.
  */
 import { crc32 } from "node:zlib";
@@ -115,10 +115,10 @@ function keepFor(
 /** Returns texts that are equal for two upgrades that fail for the same cause. */
 export function problemsOf(copy: UpgradedCopy | UpgradeFailure): string[] {
   if ("kind" in copy) return copy.reason.split(". ", 1);
-  // A variable that a rollback can't park has the reason `value`, and `gone` in a hotfix.
+  // Only conflicts are told apart by their text. A variable that a rollback can't park has another reason in a hotfix.
   const lost = copy.report?.lost ?? [];
   return lost.map(({ name, reason, detail }) =>
-    reason === "changed" ? `${name} ${detail!}` : name,
+    reason === "changed" ? `${name} ${detail!.split(". ", 1)[0]!}` : name,
   );
 }
 
