@@ -171,7 +171,7 @@ test.for(["'fixed'", "Math.random()"])(
     node = await startNode(options);
     const refused = await caxton(node, "agent", "deploy", agent("USD"));
     expect(refused.stderr).toMatch(
-      /1 of 2 actors[^]*buyer: .*paid\[0\]\.unit would get another value/,
+      /1 of 2 actors[^]*buyer: .*paid\[0\] refers to TEA, and the edit changes TEA\.unit/,
     );
     await succeed(node, "actor", "pin", "default/prices/buyer");
     await succeed(node, "agent", "deploy", agent("USD"));
