@@ -44,9 +44,8 @@ export function endedAmong(
   hasImport: boolean,
 ): Timer[] {
   const { first, actor, next, pairs } = sides;
-  const ids = new Set(
-    [...timersIn(actor, "timers"), ...timersIn(actor, "waiting")].map(({ id }) => id.low),
-  );
+  const all = [...timersIn(actor, "timers"), ...timersIn(actor, "waiting")];
+  const ids = new Set(all.map(({ id }) => id.low));
   // A file that a handler has loaded has set its timers as that handler's, which are carried.
   const goesOn = ({ id }: Timer): boolean => id.low <= TOP_LEVEL_TIMERS && ids.has(id.low);
   const olds = new Set(
@@ -56,14 +55,13 @@ export function endedAmong(
   for (const mayHaveOtherDelay of [false, true])
     for (const old of olds) {
       const [bytecode, delays] = scheduleOf(first.objects, old);
-      const hasOwnCode =
-        bytecode !== 0 && !isWrapper(first.objects, callbackOf(first.objects, old) as Ref);
+      const isOwnCode = hasOwnCode(first.objects, old, bytecode);
       const found = left.values().find((one) => {
         const [code, others] = scheduleOf(next.objects, one);
         // Only its delay tells what the wrapper of another function stands for.
         const isAlike =
           mayHaveOtherDelay &&
-          hasOwnCode &&
+          isOwnCode &&
           repeats(first.objects, old) === repeats(next.objects, one);
         return code === (bytecode && pairs.code.of(bytecode)) && (isAlike || others === delays);
       });
@@ -72,41 +70,45 @@ export function endedAmong(
       left.delete(found);
       if (!goesOn(old)) ended.push(found);
     }
+  const gone = [...olds].filter((one) => !goesOn(one));
+  if (gone.length === 0 || mayBeNeededAgain(sides, all, hasImport))
+    return [...ended, ...carryRecords(sides, left, [], carried)];
   // Omits the key without the delay if a running timer shares it.
   const running = new Set([...olds].filter(goesOn).flatMap((one) => keysOf(first, one)));
-  const callbacks = callbacksOfHandlers(actor);
-  const removed = [...(mayBeNeededAgain(sides, hasImport) ? [] : olds)]
-    .filter((one) => !goesOn(one))
-    .map((one) => ({
-      keys: keysOf(first, one).filter((key, i) => i === 0 || !running.has(key)),
-      isOfRollback: sides.names.changes.isRollback,
-      isOfChain: callbacks.includes(scheduleOf(first.objects, one)[0]),
-    }));
+  const callbacks = callbacksOfHandlers(actor, all);
+  const removed = gone.map((one) => ({
+    keys: keysOf(first, one).filter((key, i) => i === 0 || !running.has(key)),
+    isOfRollback: sides.names.changes.isRollback,
+    isOfChain: callbacks.includes(scheduleOf(first.objects, one)[0]),
+  }));
   return [...ended, ...carryRecords(sides, left, removed, carried)];
 }
 
-function timersOfHandlers(actor: Objects): Timer[] {
-  const all = [...timersIn(actor, "timers"), ...timersIn(actor, "waiting")];
-  return all.filter(({ id }) => id.low > TOP_LEVEL_TIMERS);
+const isOfHandler = ({ id }: Timer): boolean => id.low > TOP_LEVEL_TIMERS;
+
+/** Takes the bytecode of the timer's callback. False for a wrapper of another function. */
+function hasOwnCode(objects: Objects, timer: Timer, bytecode: number): boolean {
+  return bytecode !== 0 && !isWrapper(objects, callbackOf(objects, timer) as Ref);
 }
 
 /** Returns the bytecodes of the callbacks of handlers' timers, if they are in the program. */
-function callbacksOfHandlers(
-  actor: Objects,
-  timers: readonly Timer[] = timersOfHandlers(actor),
-): number[] {
+function callbacksOfHandlers(actor: Objects, timers: readonly Timer[]): number[] {
   return timers
-    .filter(({ id }) => id.low > TOP_LEVEL_TIMERS)
+    .filter(isOfHandler)
     .map((timer) => scheduleOf(actor, timer)[0])
     .filter((bytecode) => bytecode !== 0 && actor.values.isOfProgram(bytecode));
 }
 
 /** A timer that has fired may have begun a chain of timers that ends with this upgrade, or have filled a variable that is dropped. */
-function mayBeNeededAgain({ actor, pairs, names }: Sides, hasImport: boolean): boolean {
+function mayBeNeededAgain(
+  { actor, pairs, names }: Sides,
+  timers: readonly Timer[],
+  hasImport: boolean,
+): boolean {
   return (
     names.changes.drop.length > 0 ||
-    (hasImport && timersOfHandlers(actor).length > 0) ||
-    callbacksOfHandlers(actor).some((bytecode) => pairs.code.of(bytecode) === undefined)
+    (hasImport && timers.some(isOfHandler)) ||
+    callbacksOfHandlers(actor, timers).some((bytecode) => pairs.code.of(bytecode) === undefined)
   );
 }
 
@@ -156,6 +158,5 @@ function keysOf(version: Version, timer: Timer): string[] {
   const name = objects.text(objects.field(timer.set, "name")) ?? "";
   const code = source === undefined ? "" : crc32(sourcesOf(program).stemsOf(source));
   const key = `${repeats(objects, timer) ? "interval" : "timeout"} ${name || code}`;
-  const hasOwnCode = bytecode !== 0 && !isWrapper(objects, callbackOf(objects, timer) as Ref);
-  return [`${key} ${delays}`, ...(hasOwnCode ? [key] : [])];
+  return [`${key} ${delays}`, ...(hasOwnCode(objects, timer, bytecode) ? [key] : [])];
 }

@@ -149,9 +149,10 @@ function firstStatesOf(
   const ids = new Set(ran.map(({ id }) => id));
   const first = firstStateOf(from, recorded ?? request, ({ id }) => ids.has(id));
   const waiting = new Set(loadersOf(actor, false).map(({ file }) => file));
+  const parkedVariables = parkedIn(actor);
   const own = [
     ...actor.scopes.variables().filter((one) => isOwn(one) && !waiting.has(one.file)),
-    ...parkedIn(actor),
+    ...parkedVariables,
   ];
   const files = filesWith(
     to.loaded.program!,
@@ -164,7 +165,7 @@ function firstStatesOf(
   const isWanted = ({ id, file }: TopVariable): boolean =>
     ids.has(id) || (files.has(file) && !unloaded.has(file.path));
   const next = firstStateOf(to, recorded ?? request, isWanted);
-  const parked = new Set(parkedIn(actor).map(({ name }) => names.renamed(name)));
+  const parked = new Set(parkedVariables.map(({ name }) => names.renamed(name)));
   const isShifted =
     recorded !== undefined &&
     next.isPerActor &&

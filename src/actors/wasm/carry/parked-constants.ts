@@ -17,7 +17,8 @@ import type { OldVariable } from "./variables.ts";
 export function parkConstants(sides: Sides, copier: Copier, left: readonly OldVariable[]): void {
   const { actor, first, writes, names, report } = sides;
   const { isRollback } = names.changes;
-  const referenced = isRollback ? leadingToCopies(sides, copier) : new Set<number>();
+  const referenced =
+    isRollback && left.length > 0 ? leadingToCopies(sides, copier) : new Set<number>();
   const isNeeded = ({ root, number, parked }: OldVariable): boolean => {
     if (parked !== undefined) return parked.unwritten === CONSTANT;
     const isRandom = isRollback && chanceOf(first, root.variable!).length > 0;
@@ -100,11 +101,12 @@ function standInWith(
   fields: Iterable<Slot>,
 ): Word {
   const [code, standIn] = [value as Ref, copier.word(value, wholePlace)];
+  const item = actor.read(code);
   for (const slot of fields) {
     const key = slot.name.startsWith("#")
       ? { ...slot, key: undefined, flags: PROPERTY_FLAG.all }
       : slot;
-    copier.put(standIn, actor.read(code), key, placeIn(wholePlace, code, slot));
+    copier.put(standIn, item, key, placeIn(wholePlace, code, slot));
   }
   return standIn;
 }
