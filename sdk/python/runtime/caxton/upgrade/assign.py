@@ -16,7 +16,7 @@ from .hidden_data import shadowed, with_new_key_methods
 from .inner import caches
 from .keys import name_of
 from .memos import AGAIN, ORDER, STALE
-from .merge import ADVANCED, LEFT_TO_CHECK, Merge
+from .merge import ADVANCED, LEFT_TO_CHECK, MISSED, Merge
 from .mutations import changed_names, may_be_changed, names_in
 from .old import Old
 from .packages import is_known
@@ -327,6 +327,9 @@ class Assignment:
                 report.lose(name, "class" if like else reason, detail, new_name, constants.get(detail))
                 report.added += self._classes.new_fields(name) if reason == "gone" else []
         notes = [(place.path, text) for place, text in merge.notes if not package_in(place.name)]
+        # Not limited like the notes: the host refuses a fix for any of these.
+        missed = {place.path: place.name for place, text in merge.notes if text == MISSED and not package_in(place.name)}
+        report.missedEdits = [{"name": name, "path": path} for path, name in missed.items()]
         for at, (name, text) in enumerate(survey.notes + notes):
             if at < _NOTES_MAX or text == LEFT_TO_CHECK:
                 report.note(name, text)

@@ -52,6 +52,7 @@ from .tombstones import remember_deleted
 _OWN, _FOREIGN, _WRITTEN, _LAST = range(4)
 # The host drops a note with these words, and its check decides whether the object held more than a cache.
 LEFT_TO_CHECK = "is an object of a package and starts anew"
+MISSED = "keeps what a handler has written, so the edit of its first value reaches only new actors"
 _BUILT = "was built by a handler and has data, so only its functions get edits. Create its checkpointer or store at the top level"
 _REWRITTEN = "is a list that handlers have changed other than by appending, and the new code has edited its first items"
 _REPEATED = "was empty and handlers have filled it, perhaps with their own version of the first item that the new code adds"
@@ -501,7 +502,7 @@ class Merge:
                 self._follow(ours, theirs, place.released(), lambda: None)
 
     def note_edit(self, place: Place) -> None:
-        self.notes.append((place, "keeps what a handler has written, so the edit of its first value reaches only new actors"))
+        self.notes.append((place, MISSED))
 
     def refuse_form(self, ours: Any, theirs: Any, place: Place) -> None:
         text = f" has the type {type(ours).__name__}, but the new code has {type(theirs).__name__} there"

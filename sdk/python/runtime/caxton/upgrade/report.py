@@ -22,6 +22,10 @@ class Report:
         self.migrated: list[str] = []
         self.lost: list[dict[str, str]] = []
         self.notes: list[dict[str, str]] = []
+        # The edits that do not arrive, each with its path and with its variable's name as `keep` takes it.
+        self.missedEdits: list[dict[str, str]] = []
+        # The edits that do not arrive, each with its path and with its variable's name as `keep` takes it.
+        self.missedEdits: list[dict[str, str]] = []
 
     def lose(self, name: str, reason: str, detail: str = "", new_name: str | None = None, constant: str | None = None) -> None:
         """The reason "changed" says that `keep` with this name settles it, and so does a drop of `constant`.

@@ -1,0 +1,55 @@
+/** A node compares a fix with the rolled-back version. It relies on the report of Python's runtime for that. */
+import { afterAll, beforeAll, expect, test } from "vitest";
+import type { CaxtonError } from "../../src/base/errors.ts";
+import { AgentKernel } from "../support/agent-kernel.ts";
+import { manifest } from "../support/wire.ts";
+
+let node: AgentKernel;
+
+beforeAll(async () => {
+  node = await AgentKernel.start();
+});
+
+afterAll(() => node.stop());
+
+const program = (top: string, change = "pass", view = "0"): string =>
+  `${top}\ndef handle(message, ctx):\n if message.text: ${change}\n return repr(${view})`;
+
+/** Resolves with "deployed", or with the findings. */
+function deploy(name: string, code: string, upgrade = {}): Promise<string> {
+  const files = new Map([["agent.py", code]]);
+  const source = { kind: "source", language: "python", files } as const;
+  return node.kernel.agents
+    .deploy({ manifest: manifest(name, JSON.stringify({ upgrade })), source, resetMemory: false })
+    .then(
+      () => "deployed",
+      (error: unknown) => JSON.stringify((error as CaxtonError).findings),
+    );
+}
+
+/** The actor `a` writes in the bad version, and returns to the good one. */
+async function rolledBack(name: string, good: string, bad: string): Promise<void> {
+  for (const code of [good, bad]) expect(await deploy(name, code)).toBe("deployed");
+  await node.ask(`${name}/a`, "go");
+  await node.kernel.releases.rollback({
+    namespace: "default",
+    name,
+    to: undefined,
+    restore: false,
+  });
+  expect(await node.ask(`${name}/a`)).toBe("0");
+}
+
+test("an edit that would miss a part of a class attribute is refused, unless that is kept", async () => {
+  const version = (max: number) =>
+    program(
+      `class Cart:\n items = {'day': {'n': 0, 'max': ${max}}}`,
+      "Cart.items['day']['n'] += 1",
+      "Cart.items",
+    );
+  await rolledBack("cart", program("class Cart:\n items = {}"), version(1));
+  const refusal = await deploy("cart", version(2));
+  expect(refusal).toContain("the edit of Cart.items['day']['max'] can't arrive");
+  expect(await deploy("cart", version(2), { keep: ["Cart.items"] })).toBe("deployed");
+  expect(await node.ask("cart/a")).toBe("{'day': {'n': 1, 'max': 1}}");
+}, 120_000);
