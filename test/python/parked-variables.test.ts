@@ -445,3 +445,86 @@ test("a file is remembered only while parked data comes from it", () => {
   used.upgrade(WITHOUT_OTHER, { drop: ["seen"] });
   expect(used.run(files)).toBe("[]");
 });
+
+describe("a stored row that the earlier table lacks", () => {
+  const plans = (table: string) => `PLANS = ${table}\nbought = []`;
+  const GOLD = plans("{'free': {'price': 0}, 'gold': {'price': 9}}");
+  const EARLIER = plans("{'free': {'price': 0}}");
+  const rolledBack = (): PythonActor => {
+    const actor = actorAfter(GOLD, "bought.append(PLANS['gold'])");
+    expect(actor.upgrade(EARLIER, BACK).lost).toEqual([]);
+    return actor;
+  };
+
+  test.each([
+    ["a dict", "{'a': [1], 'b': [2]}", "{'a': [1]}", "PLANS['b']"],
+    ["a list", "[{'id': 'a'}, {'id': 'b'}]", "[{'id': 'a'}]", "PLANS[1]"],
+    ["a list without labels", "[['x', 1], ['x', 2]]", "[['x', 1]]", "PLANS[1]"],
+    ["a removed row", "{'b': {'limits': [2]}}", "{}", "PLANS['b']['limits']"],
+    ["a table that was None", "{'b': [2]}", "None", "PLANS['b']"],
+  ])("is one object again in %s", (_, table, earlier, row) => {
+    for (const held of ["\nbought = []", ""]) {
+      const actor = actorAfter(plans(table), `bought.append(${row})`);
+      expect(actor.upgrade(`PLANS = ${earlier}${held}`, BACK).lost).toEqual([]);
+      expect(actor.upgrade(`PLANS = ${earlier}${held}\nHOTFIX = 1`).lost).toEqual([]);
+      expect(actor.run(`PLANS == ${earlier}`)).toBe("True");
+      expect(actor.upgrade(`${plans(table)}\nFIX = 1`).lost).toEqual([]);
+      expect(actor.run(`bought[0] is ${row}, PLANS == ${table}`)).toBe("(True, True)");
+    }
+  });
+
+  test("is found at another position", () => {
+    const actor = actorAfter(plans("[{'id': 'a'}, {'id': 'b'}]"), "bought.append(PLANS[1])");
+    actor.upgrade(plans("[{'id': 'a'}]"), BACK);
+    expect(actor.upgrade(plans("[{'id': 'b'}, {'id': 'a'}]")).lost).toEqual([]);
+    expect(actor.run("bought[0] is PLANS[0]")).toBe("True");
+  });
+
+  test("keeps what the earlier code writes to it, and follows a rename of its table", () => {
+    const actor = rolledBack();
+    actor.run("bought[0]['used'] = 1", "0");
+    for (const version of [EARLIER, GOLD]) {
+      const changes = version === EARLIER ? rename("PLANS", "TIERS") : {};
+      expect(actor.upgrade(version.replace("PLANS", "TIERS"), changes).lost).toEqual([]);
+    }
+    expect(actor.run("bought[0] is TIERS['gold'], bought")).toBe(
+      "(True, [{'price': 9, 'used': 1}])",
+    );
+  });
+
+  test("stops an edit of it, unless the reference is kept", () => {
+    const [actor, fix] = [rolledBack(), GOLD.replace("9", "12")];
+    expect(actor.upgrade(fix).lost).toMatchObject([{ name: "bought", reason: "changed" }]);
+    expect(actor.upgrade(fix, { keep: ["bought"] }).lost).toEqual([]);
+    expect(actor.run("bought, PLANS['gold']")).toBe("([{'price': 9}], {'price': 12})");
+  });
+
+  test("is released when no data refers to it", () => {
+    const actor = rolledBack();
+    actor.run("bought.clear()", "0");
+    expect(actor.upgrade(EARLIER).lost).toEqual([]);
+    expect(actor.run("__import__('sys').modules['caxton.upgrade.initial'].parked")).toBe("{}");
+  });
+});
+
+test.each([
+  ["a rollback", BACK],
+  ["a deployment", {}],
+])("the context of an exception outlasts %s without its class", (_, changes) => {
+  const earlier = "PLAN = {'price': 1}\nerrors = []";
+  const version = `class Low(Exception): pass\n${earlier}`;
+  const actor = actorAfter(
+    version,
+    "low = Low('a'); errors.append(KeyError()); errors[0].__context__ = low",
+    "low.plan, low.outer, low.same, low.__context__ = PLAN, errors[0], low, Low('b')",
+  );
+  expect(actor.upgrade(earlier, changes).lost).toEqual([]);
+  expect(actor.upgrade(`${earlier}\nHOTFIX = 1`).lost).toEqual([]);
+  expect(actor.upgrade(version).lost).toEqual([]);
+  expect(
+    actor.run(
+      "low = errors[0].__context__",
+      "low, low.__context__, low.plan is PLAN, low.outer is errors[0], low.same is low",
+    ),
+  ).toBe("(Low('a'), Low('b'), True, True, True)");
+});

@@ -13,7 +13,7 @@ from .enums import EditedMembers
 from .files import is_own
 from .form_changes import FormChanges
 from .hidden_data import shadowed, with_new_key_methods
-from .inner import caches
+from .inner import caches, namespaces
 from .keys import name_of
 from .memos import AGAIN, ORDER, STALE
 from .merge import ADVANCED, LEFT_TO_CHECK, MISSED, Merge
@@ -22,6 +22,7 @@ from .old import Old
 from .packages import is_known
 from .pairs import Pair, Place, Slots
 from .parking import Parking
+from .removed_rows import find_removed, rejoin
 from .report import Report
 from .retyped import misfit_of_global
 from .row_numbers import RowEdits
@@ -30,7 +31,7 @@ from .side_effects import Effects, refuse_overwritten
 from .successors import ANY_CLASS, ANY_FUNCTION, guess_new_field, guess_successor, has_only_new_constants, may_have_successor
 from .survey import Losses, Survey
 from .targets import Field, Targets, names_of
-from .variable import Variable, idle, package_in
+from .variable import Variable, idle, package_in, plain_name
 from .written import Slot, find_written, names_for
 
 # An edit of a large table would have a note for each row.
@@ -77,13 +78,14 @@ class Assignment:
             if key in changed and not package_in(key) and key not in self._parking.restored:
                 self._judge_stored(key, forms, members)
         merge = self._merge(targets, replaced, stale)
+        rows = self._removed_rows(targets, merge)
         refuse_overwritten(effects, [targets[key] for key in self._written(changed)], merge.pairs.values())
         parked = self._account(targets, changed, merge)
         self._refuse_hidden_data(targets, changed, merge)
         survey = Survey(merge, self._classes, self._drop, self._is_rollback)
         self._settle(merge, survey, effects)
         self._parking.refuse_trimmed(parked, merge, self._classes.trimmed)
-        self._parking.park(parked, changed, merge, survey)
+        self._parking.park(parked, changed, rows, merge, survey)
         for key in [key for key in self._places if key in changed and targets[key] in caches and targets[key].name in stale]:
             self._check_results(key, merge)
         for key in self._places:
@@ -181,9 +183,35 @@ class Assignment:
                     merge.variable(self._slots, value, old.base, target.get(), place)
         merge.restored = self._parking.restored
         self._follow_dropped(targets, merge)
+        self._follow_removed_rows(targets, merge)
         merge.finish()
         merge.conflicts = [one for one in merge.conflicts if one[1].name not in self._dropped]
         return merge
+
+    def _follow_removed_rows(self, targets: dict[str, Variable], merge: Merge) -> None:
+        """Pairs the rows that a rollback has taken out of their tables, if the new code has them again."""
+        # A table may have been renamed or moved, or have been missing for some versions.
+        homes = {(one.file, one.name): (one.name, one) for one in initial.variables if self._base.removed_rows}
+        for key, target in targets.items():
+            old = self._old[key]
+            homes[old.first_file, (old.first_name or key).rpartition(":")[2]] = key, target
+        tables: dict[tuple[str, Variable], list[tuple[str, Any]]] = {}
+        for row in self._base.removed_rows:
+            if home := homes.get((row[0], row[1])):
+                row[:2] = home[1].file, home[1].name
+                tables.setdefault(home, []).append((row[2], row[3]))
+        for (key, target), rows in tables.items():
+            # A kept table does not get the rows.
+            if key not in self._places or not self._places[key].is_kept:
+                merge.later(partial(rejoin, merge, target, rows, Place(key)))
+
+    def _removed_rows(self, targets: dict[str, Variable], merge: Merge) -> list[list[Any]]:
+        """Returns the rows that stay out of their tables. Call it before the survey moves further objects."""
+        rows = [[*row] for row in self._base.removed_rows if id(row[3]) not in merge.moved]
+        for key in self._places if self._is_rollback else ():
+            if merge.removed and not package_in(key):
+                rows += find_removed(merge, targets[key], self._old[key].base)
+        return rows
 
     def _pinned(self) -> set[int]:
         """Returns the ids of the first objects that kept variables refer to, and that handlers may change through them.
@@ -226,10 +254,17 @@ class Assignment:
     def _account(self, targets: dict[str, Variable], changed: set[str], merge: Merge) -> list[str]:
         """Lists the variables that are kept, gone or lost. Returns those that wait for a later version."""
         report, parked = self._report, []
+        packages = {package_in(start) for _, start, _ in namespaces}
         for key, old in self._old.items():
-            if package_in(key):
-                continue
-            if key in targets:
+            if package := package_in(key):
+                if key not in self._values or (key not in changed and self._base.is_unwritten(self._values[key], old.base)):
+                    continue
+                if package not in packages:
+                    parked.append(key)
+                elif old.is_parked and (key not in targets or (targets[key].initial is ABSENT and old.base is not ABSENT)):
+                    # The check does not see a parked variable.
+                    report.lose(package, "package", f"{plain_name(key)} is not in this version of the package")
+            elif key in targets:
                 report.kept += [key] * (key in changed)
             elif key in changed and (self._is_rollback or old.is_parked or self._is_only_removed(key)):
                 parked.append(key)
@@ -305,8 +340,11 @@ class Assignment:
         constants = self._name_constants(merge)
         failed = (failed | {package_in(place.name) for _, place, _ in merge.conflicts}) - {""}
         # The check has no first state of these.
-        for package in sorted(failed & {name.partition(".")[0] for name in initial.late_modules}):
+        late = {name.partition(".")[0] for name in initial.late_modules}
+        for package in sorted(failed & late):
             report.lose(package, "package", "a handler has imported it, and it has variables that can't be carried")
+        for package in sorted(failed & {package_in(key) for key, old in self._old.items() if old.is_parked} - late):
+            report.lose(package, "package", "it has variables from an earlier version that can't be carried")
         merge.leave_out(lambda pair: package_in(pair.place.name) in failed)
         self._places = {key: place for key, place in self._places.items() if package_in(key) not in failed}
         for reason, place, text in merge.conflicts:

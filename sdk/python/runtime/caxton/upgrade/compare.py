@@ -54,6 +54,8 @@ class Base:
         self.rewritten: set[int] = set()
         # The `Merge.detached` of the last upgrade.
         self.detached: list[tuple[Any, Any]] = []
+        # The results of `removed_rows.find_removed` in earlier rollbacks, if data refers to any of these rows.
+        self.removed_rows: list[list[Any]] = []
         self.objects: dict[int, Any] = {}
         todo = [*values]
         while todo:

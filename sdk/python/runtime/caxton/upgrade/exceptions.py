@@ -10,9 +10,19 @@ from .shapes import shapes
 _CAUSE, _CONTEXT, _SUPPRESS = "__cause__", "__context__", "__suppress_context__"
 
 
+class MissingContext(Exception):
+    """Stands for a context that this version can't make, until a later one can. Python takes only an exception there."""
+
+    def __init__(self, missing: Missing) -> None:
+        super().__init__(f"the context is {missing.what}")
+        self.missing = missing
+
+
 def chain_of(error: BaseException) -> dict[str, Any]:
     """Returns what `__reduce__` leaves out."""
     found = {name: value for name in (_CAUSE, _CONTEXT) if (value := getattr(error, name)) is not None}
+    if type(found.get(_CONTEXT)) is MissingContext:
+        found[_CONTEXT] = found[_CONTEXT].missing
     # Last, because an assignment of the cause sets it.
     return found | {_SUPPRESS: error.__suppress_context__} if error.__suppress_context__ or _CAUSE in found else found
 
@@ -34,5 +44,7 @@ def take_native_state(error: BaseException, state: dict[str, Any]) -> None:
         if type(value) is not Missing or name not in (_CAUSE, _CONTEXT):
             getattr(shapes[type(error)].base, name).__set__(error, value)
         elif name == _CAUSE:
-            # A missing cause becomes an attribute, so the survey refuses it. A missing context is dropped, like the traceback.
+            # A missing cause becomes an attribute, so the survey refuses it.
             vars(error)[name] = value
+        else:
+            error.__context__ = MissingContext(value)

@@ -52,7 +52,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
     initial.by_chance.update(initial.drawn & changed)
     # Packages have many variables. Only those that lead to a change or are reached from one are listed.
     linked = {link for one in changed for link in one.links}
-    everything = [one for one in everything if not one.is_of_package or one in changed or one in linked]
+    everything = [one for one in everything if not one.is_of_package or one in changed or one in linked or one in initial.parked]
     packages = {one.package for one in everything}
     numbers = {one: at for at, one in enumerate(everything)}
     writer = Writer(bytes((FORMAT,)), {id(value) for one in changed if one.is_of_package for value in one.objects})
@@ -84,6 +84,11 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
             for one in with_stored_hashes([one for one in everything if one in changed and one not in parked_constants])
         ],
         "packages": [name for name in initial.late_modules if name.partition(".")[0] in packages],
+        "too_large": [
+            one.name
+            for one, first in initial.too_large.items()
+            if one.package in packages and (first is None or first != initial.digest(one.initial))
+        ],
         "drawn": [numbers[one] for one in everything if one in initial.by_chance],
         "variables": [(one.file, one.name, one.origin is not None, one in initial.parked) for one in everything],
         "wrappers": [(numbers[one], label) for one, label in wrapper_labels().items() if one in numbers],

@@ -1,6 +1,7 @@
 """Remembers what the variables held after the top level, so that an upgrade can tell what the actor has changed."""
 
 import gc
+import marshal
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -29,8 +30,10 @@ from .variable import PACKAGE_CONTENTS_MAX, Variable
 variables: list[Variable] = []
 # The variables of the packages that the top level has imported, except those that are known to have only caches.
 of_packages: list[Variable] = []
+# Those of them that are too large to record, each with its `digest` after the top level.
+too_large: dict[Variable, int | None] = {}
 # Variables that this version lacks and a later one may have. Those from a rollback have the `checksum` of their version.
-# An ordinary upgrade adds only idle and deleted ones, with None.
+# An ordinary upgrade adds only idle and deleted ones and those of packages, with None.
 parked: dict[Variable, int | None] = {}
 # The modules of the files that this version lacks and parked data comes from, by path. A version that has one imports it.
 parked_files: dict[str, str] = {}
@@ -133,9 +136,18 @@ def _record_packages(names: list[str], homes: dict[int, Variable]) -> None:
             is_constant = type(variable.initial) is tuple and not gc.is_tracked(variable.initial)
             if not is_constant and not _is_decorated(variable.initial):
                 variable.remember(homes, _package_content)
+        except MemoryError:
+            too_large[variable] = digest(variable.initial)
         except Exception:
             variable.objects = ()
         of_packages.append(variable)
+
+
+def digest(table: Any) -> int | None:
+    """Returns None unless the table has only plain data. Version 2 of the format does not depend on the counts of references."""
+    with suppress(ValueError, MemoryError):
+        return hash(marshal.dumps(table, 2))
+    return None
 
 
 def _is_decorated(value: Any) -> bool:

@@ -98,6 +98,8 @@ class Merge:
         self.restored: Container[str] = ()
         # The edited first objects that parked data keeps as copies, each with the new code's object that it stands for.
         self.detached: list[tuple[Any, Any]] = []
+        # Ids of the first objects without data that the new code does not have in their slots.
+        self.removed: set[int] = set()
         self._claimed: set[int] = set()
         # Ids of the objects whose references need no further comparison.
         self._judged: set[int] = set()
@@ -252,7 +254,7 @@ class Merge:
             if fits(ours, theirs) and id(theirs) not in self._claimed and not self.base.same(ours, ours):
                 self.conflicts.append(("changed", place, " has data, and the new code no longer shares it with another place"))
         elif self.base.same(ours, ours, self.moved):
-            return
+            self.removed.add(id(ours))
         elif (
             shapes[type(ours)].is_definition
             or place.is_in_definition

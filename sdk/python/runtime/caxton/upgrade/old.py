@@ -34,6 +34,8 @@ class Old:
         self.label = ""
         # The result of `row_numbers.numbered_rows`, if the old code has exported it.
         self.rows: list[Row] | None = None
+        # Another variable of its package that handlers may have changed, and that is too large to export.
+        self.too_large = ""
         self.base = ABSENT
 
     def has_data(self, value: Any, base: Base, ignored: Container[int] = ()) -> bool:

@@ -14,12 +14,14 @@ from .report import Report
 from .results import CACHED
 from .shapes import ABSENT, COMPOSITE, shapes
 from .survey import Survey
-from .variable import Variable, idle
+from .variable import Variable, idle, package_in, plain_name
 from .written import Slot, find_written
 
 # The parked variable that carries `Merge.detached`: its first value lists the copies, and its value the objects they stand for.
 # Earlier releases take it for a variable of a package that is gone.
 DETACHED = "<parked>.detached"
+# The parked constant that carries `Base.removed_rows`. Like any other, it is released when no data refers to its objects.
+REMOVED = "<parked>.removed"
 
 
 class Parking:
@@ -35,7 +37,7 @@ class Parking:
 
     def is_of_rollback(self, key: str) -> bool:
         """Takes a parked variable. An ordinary upgrade parks only idle and deleted ones, which the host need not check."""
-        if key not in self._values:
+        if key not in self._values or package_in(key):
             return False
         return self._checksum(key) is not None or not (self._old[key].is_idle or self._values[key] is ABSENT)
 
@@ -59,7 +61,7 @@ class Parking:
             for field in {trimmed[id(one)]: None for one, _, _ in first_objects(self._base, stored) if id(one) in trimmed}:
                 self._report.lose(field, "gone", key)
 
-    def park(self, keys: list[str], changed: set[str], merge: Merge, survey: Survey) -> None:
+    def park(self, keys: list[str], changed: set[str], rows: list[list[Any]], merge: Merge, survey: Survey) -> None:
         """Call it after the other walks of the survey, and before the merge changes any object."""
         self._report.hasParked |= any(map(self.is_of_rollback, keys))
         with_data = {
@@ -76,19 +78,28 @@ class Parking:
                 initial.by_chance.add(variable)
             if old.is_idle:
                 idle[variable] = value
-            elif key in with_data and value is not ABSENT:
+            elif key in with_data and value is not ABSENT and not package_in(key):
                 self._report.parked.append(name)
             for (reason, field), path in survey.of_parked(value, Place(key), key in with_data).items():
                 self._report.lose(field, reason, path)
+        for package, old in {package_in(key): self._old[key] for key in keys if package_in(key)}.items():
+            self._report.parkedPackages.append(package)
+            if old.too_large:
+                self._report.lose(package, "package", f"{plain_name(old.too_large)} is too large to keep without the package")
+        if rows:
+            self._add("", REMOVED, rows, rows, None)
+        for value in (rows, *survey.contexts):
+            survey.of_parked(value, Place(""), False)
         if merge.detached:
             copies, originals = map(list, zip(*merge.detached, strict=True))
-            # It gets its name last, because the size of a package's variable is limited.
-            self._add("", "", originals, copies, None).name = DETACHED
+            self._add("", DETACHED, originals, copies, None)
 
     def _add(self, file: str, name: str, value: Any, first: Any, checksum: int | None) -> Variable:
         # An equal number that is another object would count as assigned.
-        variable = Variable(file, name, {name: value if self._base.is_unwritten(value, first) else first}, name)
+        variable = Variable(file, "", {name: value if self._base.is_unwritten(value, first) else first}, name)
         variable.remember({}, self._base.content_to_keep)
+        # It gets its name last, because `remember` limits the size of a package's variable.
+        variable.name = name
         variable.put(value)
         initial.parked[variable] = checksum
         self._variables.append(variable)

@@ -21,7 +21,7 @@ from .memos import stale_names
 from .migrations import Migration, check_order, run
 from .old import Old
 from .own import OWN
-from .parking import DETACHED
+from .parking import DETACHED, REMOVED
 from .reader import Reader
 from .report import Report
 from .results import forget_computed
@@ -29,7 +29,7 @@ from .shapes import ABSENT, COMPOSITE, MAPPING, OPAQUE, SEQUENCE, entries_of, sh
 from .side_effects import SideEffects, without_file
 from .targets import field_in, names_of
 from .undone_renames import UndoneRenames, member_in
-from .variable import is_assigned
+from .variable import is_assigned, package_in
 
 _ADDRESSES = {
     "ids": "has id() of objects as keys: give it other keys in a migration",
@@ -76,7 +76,10 @@ class Import:
         # Restores the environment before the imports, which may read it, and after them, because they may overwrite it.
         environment.restore(header.get("environment", {}))
         left_out = self._import_late_files(header["files"], header.get("parked_files", {}))
-        for module in header.get("packages", ()):
+        # Only a handler of the new code may import a package that has variables here.
+        skipped = {"", package_in(DETACHED), *self._request.get("caches", ())}
+        modules = [name[1:].partition(">")[0] for _, name, *_ in header["variables"] if package_in(name) not in skipped]
+        for module in (*header.get("packages", ()), *modules):
             # The new code may no longer have the package.
             with suppress(ImportError):
                 importlib.import_module(module)
@@ -169,6 +172,9 @@ class Import:
             self._old[names[at]].label = label
         for name, rows in zip(names, header.get("rows", ()), strict=False):
             self._old[name].rows = rows
+        too_large = {package_in(name): name for name in header.get("too_large", ())}
+        for name in names:
+            self._old[name].too_large = too_large.get(package_in(name), "")
         for at in header.get("idle", ()):
             self._old[names[at]].is_idle = True
         for at in header.get("drawn", ()):
@@ -193,6 +199,9 @@ class Import:
         base = Base([old.base for old in self._old.values()], changed, has_migrations, has_copies)
         if DETACHED in self._values:
             base.detached = [*zip(self._old.pop(DETACHED).base, self._values.pop(DETACHED), strict=True)]
+        if REMOVED in self._values:
+            del self._old[REMOVED]
+            base.removed_rows = self._values.pop(REMOVED)
         base.tested = {*header.get("tested", ())}
         for old, new in self._renamed_names:
             base.tested.update([new] if old in base.tested else ())

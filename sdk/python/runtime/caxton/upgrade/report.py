@@ -15,6 +15,8 @@ class Report:
         self.returned: list[str] = []
         # The variables with data that are parked after this upgrade.
         self.parked: list[str] = []
+        # The packages that have parked variables after this upgrade. No other list has these variables.
+        self.parkedPackages: list[str] = []
         # Whether the actor has anything that the new code lacks, such as a parked constant or a written row of a table.
         self.hasParked = False
         self.migrations: list[str] = []
@@ -22,8 +24,6 @@ class Report:
         self.migrated: list[str] = []
         self.lost: list[dict[str, str]] = []
         self.notes: list[dict[str, str]] = []
-        # The edits that do not arrive, each with its path and with its variable's name as `keep` takes it.
-        self.missedEdits: list[dict[str, str]] = []
         # The edits that do not arrive, each with its path and with its variable's name as `keep` takes it.
         self.missedEdits: list[dict[str, str]] = []
 

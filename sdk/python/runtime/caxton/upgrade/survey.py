@@ -12,6 +12,7 @@ from typing import Any
 from .arguments import moved_parameter
 from .classes import Classes, Missing, is_stand_in, lacks_field
 from .closures import Closure, class_of, complete, follow_renames, has_edited_defaults, rebuilt
+from .exceptions import MissingContext
 from .fields import fields_of, is_model
 from .files import is_own, mentioned
 from .formulas import compute
@@ -38,6 +39,7 @@ from .shapes import (
     shapes,
 )
 from .unused_cells import UnusedCells, used_parts
+from .variable import package_in, plain_name
 
 # References to an object with one holder, while `Survey._walk` looks at it.
 _REFERENCES_OF_ONE_HOLDER = 4
@@ -73,6 +75,8 @@ class Survey:
         # Objects that lack a new field, each with that field, its variable and its path.
         self._to_compute: list[tuple[Any, str, str, str]] = []
         self.notes: list[tuple[str, str]] = []
+        # The exceptions of missing classes that are only the context of another. No code needs them, so they are parked.
+        self.contexts: list[Missing] = []
         self._reported: set[str] = set()
         for cls in classes.carried():
             if any(name in merge.stale for name in cached_properties_of_class(cls).values()):
@@ -88,12 +92,12 @@ class Survey:
         return self._losses()
 
     def of_parked(self, value: Any, place: Place, has_data: bool) -> Losses:
-        """Call it after the other walks. No code uses a parked value, so only a field that an object can't hold is a loss."""
+        """Call it after the other walks. No code uses a parked value, so only what can't be exported again is a loss."""
         self._walks_parked, count = True, len(self._to_compute)
         self._walk([], [value], place)
         if not has_data:
             del self._to_compute[count:]
-        return {loss: path for loss, path in self._losses().items() if has_data and loss[0] == "gone"}
+        return {loss: path for loss, path in self._losses().items() if has_data and loss[0] in ("gone", "package")}
 
     def of_pair(self, pair: Pair) -> Losses:
         """Takes a first object, and goes through its written slots."""
@@ -144,6 +148,9 @@ class Survey:
     def _parts(self, value: Any) -> Iterable[Any]:
         if type(value) is Closure:
             return self._tracked(used_parts(value, self.final(value)))
+        if type(value) is MissingContext and not self._walks_parked:
+            self.contexts.append(value.missing)
+            return ()
         is_plain = _is_small(value) and shapes[type(value)].base is not weakref.ref
         return self._tracked(gc.get_referents(value) if is_plain else chain(attributes_of(value).values(), items_of(value)))
 
@@ -210,6 +217,8 @@ class Survey:
 
         A first object takes all but its `written` attributes from the new code."""
         value = path[-1]
+        if self._walks_parked and type(value) is Missing and value.recipe[0] == "missing" and package_in(place.name):
+            self._lost.setdefault(("package", package_in(place.name)), f"{plain_name(_path_text(place, path))} is {value.what}")
         for reason, name, text in self._classes.problems_of(value):
             if reason == "class" and name in self._drop:
                 self._merge.moved[id(value)] = (value, ABSENT)

@@ -194,6 +194,11 @@ def package_in(name: str) -> str:
     return name[1:].partition(">")[0].partition(".")[0] if name.startswith("<") else ""
 
 
+def plain_name(path: str) -> str:
+    """Takes a path that begins with the variable of a package. Returns it as the author would write it."""
+    return path[1:].replace(">", "", 1)
+
+
 def has_name(function: Any) -> bool:
     """Whether a name leads to the function, and not only a place in some value."""
     module = sys.modules.get(getattr(function, "__module__", ""))
