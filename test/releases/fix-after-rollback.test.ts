@@ -298,9 +298,7 @@ test("an edit does not cost the data of a package that the bad version lacks", a
   await rolledBack("stock", program(), day(1));
   await node.deploy("stock", files(program("", "rows.push(text)", "rows")));
   await node.ask("stock/a", "tea");
-  const fix = (max: number) => files(day(max, "", "", "[day.max, rows]"));
-  expect(await refusal("stock", fix(2))).toContain("also change store");
-  for (const max of [1, 2]) await node.deploy("stock", fix(max));
+  await node.deploy("stock", files(day(2, "", "", "[day.max, rows]")));
   expect(await node.ask("stock/a")).toBe('[2,["tea"]]');
 });
 
@@ -408,4 +406,31 @@ test("the missed edits of one variable are told apart", async () => {
     );
   await rolledBack("nested", program("const s = { limit: 3 };", "", "s"), nested(9, 700));
   expect(await refusal("nested", nested(3, 7))).toContain("the edit of s.day.max");
+});
+
+test("a `keep` line in all versions gives a sleeper the values of an actor that was awake", async () => {
+  const upgrade = { keep: ["day"] };
+  await node.deploy("standing", day(1), { upgrade });
+  await node.deploy("standing", day(999), { upgrade });
+  for (const key of ["awake", "sleeper"]) await node.ask(`standing/${key}`, "go");
+  await rollBack("standing");
+  await node.ask("standing/awake");
+  await node.deploy("standing", day(2), { upgrade });
+  for (const key of ["awake", "sleeper"])
+    expect(await node.ask(`standing/${key}`)).toBe('{"n":1,"max":1}');
+});
+
+test("the variables of a package outlive a rollback to code without it", async () => {
+  const files = (view: string) => ({
+    "index.ts": `import { rows } from "store"; ${program("", "rows.push(text)", view)}`,
+    "node_modules/store/index.js": "export const rows = [];",
+  });
+  await node.deploy("added", program());
+  await node.deploy("added", files("0"));
+  await node.ask("added/a", "tea");
+  await rollBack("added");
+  await node.ask("added/a");
+  await node.restart();
+  await node.deploy("added", files("rows"));
+  expect(await node.ask("added/a")).toBe('["tea"]');
 });

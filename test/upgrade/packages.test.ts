@@ -143,3 +143,24 @@ test.each(Object.entries({ ...STATEFUL, ...WITH_DATA }))(
     expect(back.ask("d")).toBe(actor.ask("d"));
   },
 );
+
+test.each(["ajv", "immutable", "nanostores", "yjs"])(
+  "the caches of %s don't stop a rollback to code without it",
+  async (name) => {
+    const [top, write, read] = STATEFUL[name]!;
+    const [, imports, rest] = /^(import [^;]*;)([^]*)/.exec(top)!;
+    const actor = new Running(
+      await built(
+        `${imports!} export function onMessage({ text }) { ${rest!} ${write}; return JSON.stringify(${read}); }`,
+      ),
+    );
+    actor.ask("a");
+    const back = actor.upgrade(await built("export function onMessage() {}"), { isRollback: true });
+    const fixed = back.upgrade(actor.code);
+    expect([back.report!.lost, fixed.report!.lost, fixed.ask("b")]).toEqual([
+      [],
+      [],
+      actor.ask("b"),
+    ]);
+  },
+);

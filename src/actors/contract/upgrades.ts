@@ -45,9 +45,10 @@ export interface VariablesReport {
   readonly returned?: readonly string[] | undefined;
   /** Variables with data that are parked after the upgrade. */
   readonly parked?: readonly string[] | undefined;
+  /** Packages that the new code lacks, and whose changed variables are parked. */
+  readonly parkedPackages?: readonly string[] | undefined;
   /** Whether the actor has anything that the new code lacks, such as a parked constant or a written row of a table. */
   readonly hasParked?: boolean | undefined;
-  /** Empty in Python, which has a note for each missed edit instead. */
   readonly missedEdits?: readonly MissedEdit[] | undefined;
   readonly lost: readonly LostData[];
   /** Remarks that don't prevent the upgrade. */

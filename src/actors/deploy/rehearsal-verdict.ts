@@ -62,7 +62,7 @@ export function judgeRehearsal(
   });
   const notes = distinct(
     reports.flatMap((report) => report.notes),
-    ({ name }) => name,
+    ({ name, text }) => `${name} ${text}`,
   );
   const kept = names((report) => report.kept);
   return {

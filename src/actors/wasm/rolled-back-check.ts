@@ -7,10 +7,11 @@
  *    get the defaults of the bad code for no reason. If the detour changes other variables too, the upgrade is refused.
  * 3. Parked variables that no detour has checked need a line in `keep`, or a migration that uses them.
  */
+import { isDeepStrictEqual } from "node:util";
 import { versionsText } from "../../base/versions-text.ts";
 import { type AgentRevision, hasSameMemory, wayBetween } from "../agent/agent-revision.ts";
 import { changesBetween, nameIn, ownerOf, variableIn } from "../agent/lineage.ts";
-import type { LostData, MissedEdit, VariablesReport } from "../contract/upgrades.ts";
+import type { LostData, VariablesReport } from "../contract/upgrades.ts";
 import type { UpgradeFailure } from "../partition/turns/turn-batch.ts";
 import { carriedTimersOf } from "./carry/index.ts";
 import { compareUpgrades } from "./upgrade-check/index.ts";
@@ -30,8 +31,6 @@ const UNCHECKED =
   "comes back from a rolled-back version that the new code can't be compared with. Make sure that the new code can read it, and that its enums and the ids of its tables have the same numbers as in that version";
 
 const CONSTANT_NAME = /^[A-Z][A-Z\d_]*$/;
-/** Ends Python's note on an edit that does not arrive. */
-const MISSED_EDIT = "the edit of its first value reaches only new actors";
 
 /** `ids` has the actor's `rolledBackFrom`. */
 export function checkRolledBack(
@@ -107,7 +106,7 @@ class RolledBackCheck {
         isRollback,
         keep: [...keep, ...(request.keep ?? changesBetween(from, to).keep!)],
       };
-      if (there !== undefined)
+      if ("copy" in there)
         return this.#tryDetour(bad, there.copy, {
           source: there.source,
           request: { ...there.request, ...last, isDetour: false },
@@ -228,8 +227,10 @@ class RolledBackCheck {
   ): void {
     const others = [this.#direct!.report!, ...(present === undefined ? [] : [present])];
     for (const note of newNotes(detour, others)) this.#notes.push(note);
-    const known = new Set(others.flatMap(missedEditsIn).map(({ path }) => path));
-    for (const { name, path } of this.#isMigrating ? [] : missedEditsIn(detour)) {
+    const known = new Set(
+      others.flatMap(({ missedEdits = [] }) => missedEdits).map(({ path }) => path),
+    );
+    for (const { name, path } of this.#isMigrating ? [] : (detour.missedEdits ?? [])) {
       if (
         known.has(path) ||
         own.has(variableIn(name)) ||
@@ -272,16 +273,8 @@ function newNotes(
   { notes }: VariablesReport,
   others: readonly VariablesReport[],
 ): VariablesReport["notes"] {
-  const known = new Set(others.flatMap((report) => report.notes).map(({ name }) => name));
-  return notes.filter(({ name }) => !known.has(name));
-}
-
-function missedEditsIn({ missedEdits = [], notes }: VariablesReport): MissedEdit[] {
-  const paths = notes.filter(({ text }) => text.endsWith(MISSED_EDIT)).map(({ name }) => name);
-  return [
-    ...missedEdits,
-    ...paths.map((path) => ({ name: /^(?:[^[]*:)?[^.[]*/.exec(path)![0], path })),
-  ];
+  const known = others.flatMap((report) => report.notes);
+  return notes.filter((note) => !known.some((one) => isDeepStrictEqual(one, note)));
 }
 
 /** Data that both programs lack stays out of sight, unless the new one may have it under another name. */

@@ -86,7 +86,9 @@ const reportSchema = z.object({
   migrated: z.array(text).optional(),
   returned: z.array(text).optional(),
   parked: z.array(text).optional(),
+  parkedPackages: z.array(text).optional(),
   hasParked: z.boolean().optional(),
+  missedEdits: z.array(z.object({ name: text, path: text })).optional(),
   lost: listOf(
     z.object({
       name: text,

@@ -3,7 +3,7 @@
  *
  * 1. The actor does not change, and only the last step is logged. So no replay needs a waypoint.
  * 2. A waypoint that the copy can't be upgraded to with all its data and timers is left out, as it would be by an actor that was awake.
- * 3. A fallback is left out if the direct way works.
+ * 3. A fallback is left out if the direct way works, unless a `keep` line would then hold on to values of the rolled-back version.
  * 4. In a rollback, `keep` acts only where data, a timer or a random value would be lost, and so does a rolled-back version's `keep` in the fix. Otherwise the actor would keep
  *    the unwritten values of the bad version.
  */
@@ -65,15 +65,16 @@ export function lastStepOf(
     const [{ source }, waypoint] = [step, ports.findRevision(id)];
     if (waypoint === undefined || !isBetween(source.revision, waypoint, to)) continue;
     const isRollback = id < source.revision.id;
-    if (isFallback(id, to) && (tried === source || copyAt(source, to, step.request, ports))) {
+    const isOptional =
+      isFallback(id, to) && !(isRollback && shieldingKeeps(waypoint, to).length > 0);
+    if (isOptional && (tried === source || "copy" in copyAt(source, to, step.request, ports))) {
       tried = source;
       continue;
     }
     const next = { ...step.request, ...keepFor(step, waypoint, ports), revision: id };
     const there = copyAt(source, waypoint, next, ports);
-    if (there === undefined && isRollback)
-      step = { ...step, rollbackProblems: problemsOf(ports.upgradeCopy(source, next)) };
-    if (there === undefined || losesTimers(step, there.copy, to)) continue;
+    if ("problems" in there && isRollback) step = { ...step, rollbackProblems: there.problems };
+    if ("problems" in there || losesTimers(step, there.copy, to)) continue;
     step = {
       source: there.source,
       request: { ...step.request, timersDueMs: undefined },
@@ -114,25 +115,30 @@ function keepFor(
 
 /** Returns texts that are equal for two upgrades that fail for the same cause. */
 export function problemsOf(copy: UpgradedCopy | UpgradeFailure): string[] {
-  if ("kind" in copy) return copy.reason.split(". ", 1);
+  if ("kind" in copy) return [withoutHints(copy.reason)];
   // Only conflicts are told apart by their text. A variable that a rollback can't park has another reason in a hotfix.
   const lost = copy.report?.lost ?? [];
   return lost.map(({ name, reason, detail }) =>
-    reason === "changed" ? `${name} ${detail!.split(". ", 1)[0]!}` : name,
+    reason === "changed" ? `${name} ${withoutHints(detail!)}` : name,
   );
 }
 
-/** Upgrades a copy to a revision, and returns it with the request for the next step. Undefined if that fails, or would lose data. */
+/** Returns the first sentence. A full stop in a quoted key of a path ends none. */
+function withoutHints(text: string): string {
+  return text.split(/\. (?![^]*["'][\])])/, 1)[0]!;
+}
+
+/** Upgrades a copy to a revision, and returns it with the request for the next step. Returns the problems if that fails, or would lose data. */
 export function copyAt(
   actor: Actor,
   revision: AgentRevision,
   request: UpgradeRequest,
   ports: RoutePorts,
-): (Step & { readonly copy: UpgradedCopy }) | undefined {
+): (Step & { readonly copy: UpgradedCopy }) | { readonly problems: string[] } {
   // With one seed, the migrations of two steps would draw the same ids.
   const seed = crc32(String(revision.id), request.seed);
   const copy = ports.upgradeCopy(actor, { ...request, revision: revision.id, seed });
-  if ("kind" in copy || (copy.report?.lost.length ?? 0) > 0) return undefined;
+  if ("kind" in copy || (copy.report?.lost.length ?? 0) > 0) return { problems: problemsOf(copy) };
   return {
     copy,
     source: Object.assign(standIn(actor.address, revision, actor.state), { live: copy.instance }),

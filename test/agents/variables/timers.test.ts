@@ -81,6 +81,13 @@ test("a timer of the top level that has ended is set again neither by a rollback
 test.for([
   ["function tick() { setTimeout(tick, 9); } const a = setTimeout(tick, 50);", "tick()", "", [50]],
   ["const a = setInterval(() => 1, 60);", "", "setInterval(() => m(), 60); function m() {}", [60]],
+  ["const a = setTimeout(() => 1, 65);", "", "const a = setTimeout(() => 2, 66);", []],
+  [
+    "let a; a = setTimeout(() => 1, 67); a = [a, (a = setTimeout(() => 3, 68))][0];",
+    "",
+    "let a; a = setTimeout(() => 2, 67); a = [a, (a = setTimeout(() => 3, 68))][0];",
+    [68],
+  ],
   ["function f() {} setTimeout(f, 70); const a = setTimeout(f, 10);", "", "", [70]],
   [
     "function f() {} setTimeout(f, 80); const a = setTimeout(f, 10);",
@@ -98,18 +105,32 @@ test.for([
   },
 );
 
-test("a rollback starts a chain of timers again only if it has stopped", async () => {
-  const tick = "function tick() { if (on) setTimeout(tick, 9000); } let on = true, next;";
-  const actor = await changed(
-    agent(
-      `${tick} const a = setTimeout(tick, 50);`,
-      "clearTimeout(a); next = setTimeout(tick, 9000)",
-      "0",
-    ),
-  );
-  const bad = await upgrade(actor, agent(tick, "clearTimeout(next)", "tick.length"));
-  const running = bad.upgrade(actor.code, { isRollback: true });
-  bad.ask("go");
-  const stopped = bad.upgrade(actor.code, { isRollback: true });
-  expect([running, stopped].map((one) => delaysOf(one).includes(50))).toEqual([false, true]);
-});
+test.for(["tick", "() => tick()"])(
+  "a rollback starts a chain of timers again only if it has stopped: %s",
+  async (callback) => {
+    const tick = `function tick() { next = setTimeout(${callback}, 9000); } let next;`;
+    const actor = await changed(
+      agent(`${tick} const a = setTimeout(${callback}, 50);`, "clearTimeout(a); tick()", "0"),
+    );
+    const bad = await upgrade(actor, agent(tick, "clearTimeout(next)", "tick.length"));
+    const running = bad.upgrade(actor.code, { isRollback: true });
+    bad.ask("go");
+    const stopped = bad.upgrade(actor.code, { isRollback: true });
+    expect([running, stopped].map((one) => delaysOf(one).includes(50))).toEqual([false, true]);
+  },
+);
+
+test.for([
+  ["filled", [50]],
+  ["other", []],
+] as const)(
+  "a rollback repeats an ended timer only if its variable was dropped: %s",
+  async ([dropped, delays]) => {
+    const top = "let filled, other; function fill() { filled = 1; }";
+    const actor = await changed(
+      agent(`${top} const a = setTimeout(() => fill(), 50);`, "clearTimeout(a)", "other"),
+    );
+    const bad = await upgrade(actor, agent(top, "fill()", "other"), { drop: [dropped] });
+    expect(delaysOf(bad.upgrade(actor.code, { isRollback: true }))).toEqual(delays);
+  },
+);

@@ -36,6 +36,7 @@ import {
 import type { Losses } from "./losses.ts";
 import type { Manifests } from "./manifests.ts";
 import { fieldNoter } from "./missed-edits.ts";
+import { ParkedPackages } from "./parked-packages.ts";
 import { Parking } from "./parking.ts";
 import { type Place, pathOf, placeIn, upFrom } from "./places.ts";
 import type { Arrivals } from "./replacements.ts";
@@ -61,6 +62,7 @@ export class Copier {
   readonly made = new Map<Ref, Word>();
   readonly instances: Instances;
   readonly parking: Parking;
+  readonly packages: ParkedPackages;
   readonly #sides: Sides;
   readonly #parts: CopierParts;
   readonly #closures: Closures;
@@ -77,6 +79,7 @@ export class Copier {
     this.#forms = new FormChanges(sides);
     this.#noteFields = fieldNoter(sides);
     this.parking = new Parking(sides, this.made);
+    this.packages = new ParkedPackages(sides, this);
     this.instances = new Instances(sides, { ...parts, parking: this.parking });
     this.#closures = new Closures(sides, (bytecode) => parts.saveBytecode(bytecode));
   }
@@ -165,20 +168,26 @@ export class Copier {
   #missing(ref: Ref, number: number, place: Place): Word | undefined {
     const { actor, writes, names } = this.#sides;
     const { losses } = this.#parts;
+    const home = writes.placeOf(number);
+    const { parent, root } = home;
+    if ([place.root, root].every(({ origin }) => this.packages.isMissing(origin)))
+      return (
+        this.packages.standInFor(number) ??
+        losses.ofValue(place, `${pathOf(home)}, which the new code lacks`)
+      );
     const { maker, name } = actor.classOf(actor.classId(ref) === CLASS.object ? ref : 0);
     if (
       maker !== undefined &&
       actor.field(maker, "prototype") === ref &&
       writes.numberOf(maker) !== undefined
     ) {
-      const parent = this.#prototype(actor.prototypeOf(ref), place);
-      if (names.isDropped(name)) return parent;
+      const base = this.#prototype(actor.prototypeOf(ref), place);
+      if (names.isDropped(name)) return base;
       return (
-        this.parking.classFor(ref, parent) ??
+        this.parking.classFor(ref, base) ??
         this.#note(ref, losses.ofClass(name, actor.originOf(maker), place))
       );
     }
-    const { parent, root } = writes.placeOf(number);
     if (!actor.isCode(ref) || parent?.parent !== undefined || root.origin !== AUTHOR)
       return undefined;
     return (

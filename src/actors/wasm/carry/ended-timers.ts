@@ -4,23 +4,26 @@
  */
 import { crc32 } from "node:zlib";
 import * as z from "zod";
+import { variableIn } from "../../agent/lineage.ts";
 import { TOP_LEVEL_TIMERS } from "../../message/envelope-codes.ts";
 import { own } from "./builder.ts";
 import { sourceOf, type Version } from "./code-matches.ts";
 import { parseRecord, setHiddenField } from "./hidden-fields.ts";
 import type { Ref } from "./items.ts";
+import { isOwn } from "./names.ts";
 import type { Objects } from "./objects.ts";
 import { parkedMapOf } from "./parking.ts";
 import {
   callbackOf,
   isWrapper,
+  reachOf,
   repeats,
   scheduleOf,
   type Timer,
   timersIn,
 } from "./runtime-timers.ts";
 import type { Sides } from "./sides.ts";
-import { sourcesOf } from "./sources.ts";
+import { type Source, sourcesOf } from "./sources.ts";
 
 const FIELD = "<ended timers>";
 /** The oldest records are deleted. */
@@ -31,7 +34,7 @@ const recordsSchema = z.array(
     keys: z.array(z.string()),
     /** Whether a rollback has removed the timer. */
     isOfRollback: z.boolean(),
-    /** Whether a handler had set a timer with the same callback. The record then suppresses the timer only if such a timer is still set. */
+    /** Whether it may have begun a chain of timers. The record then suppresses the timer only while the chain runs. */
     isOfChain: z.boolean(),
   }),
 );
@@ -71,16 +74,18 @@ export function endedAmong(
       if (!goesOn(old)) ended.push(found);
     }
   const gone = [...olds].filter((one) => !goesOn(one));
-  if (gone.length === 0 || mayBeNeededAgain(sides, all, hasImport))
+  if (gone.length === 0 || endsChains(sides, all, hasImport))
     return [...ended, ...carryRecords(sides, left, [], carried)];
-  // Omits the key without the delay if a running timer shares it.
+  // Only the exact key tells a timer from a running one that shares another key.
   const running = new Set([...olds].filter(goesOn).flatMap((one) => keysOf(first, one)));
   const callbacks = callbacksOfHandlers(actor, all);
-  const removed = gone.map((one) => ({
-    keys: keysOf(first, one).filter((key, i) => i === 0 || !running.has(key)),
-    isOfRollback: sides.names.changes.isRollback,
-    isOfChain: callbacks.includes(scheduleOf(first.objects, one)[0]),
-  }));
+  const removed = gone
+    .filter((one) => !mayHaveFilledDropped(sides, one))
+    .map((one) => ({
+      keys: keysOf(first, one).map((key, i) => (i === 0 || !running.has(key) ? key : "")),
+      isOfRollback: sides.names.changes.isRollback,
+      isOfChain: mayHaveSet(first, one, callbacks),
+    }));
   return [...ended, ...carryRecords(sides, left, removed, carried)];
 }
 
@@ -99,14 +104,35 @@ function callbacksOfHandlers(actor: Objects, timers: readonly Timer[]): number[]
     .filter((bytecode) => bytecode !== 0 && actor.values.isOfProgram(bytecode));
 }
 
-/** A timer that has fired may have begun a chain of timers that ends with this upgrade, or have filled a variable that is dropped. */
-function mayBeNeededAgain(
-  { actor, pairs, names }: Sides,
+/** A drop that names no variable, such as that of a field of all objects, may concern any timer. */
+function mayHaveFilledDropped({ first: { objects }, names }: Sides, timer: Timer): boolean {
+  const reached = reachOf(objects, timer);
+  return names.changes.drop.map(variableIn).some((name) => {
+    const variables = objects.scopes.variables().filter((one) => isOwn(one) && one.name === name);
+    return variables.length === 0 || variables.some(({ cell }) => reached.has(cell));
+  });
+}
+
+/** Whether one of these callbacks is a function that the timer may call, or is written in one. */
+function mayHaveSet(version: Version, timer: Timer, callbacks: readonly number[]): boolean {
+  const { objects } = version;
+  const called = new Set(
+    reachOf(objects, timer)
+      .values()
+      .map((ref) => sourceOf(version, objects.bytecodeOf(ref))),
+  );
+  const isCalled = (source: Source | undefined): boolean =>
+    source !== undefined && (called.has(source) || isCalled(source.parent));
+  return callbacks.some((bytecode) => isCalled(sourceOf(version, bytecode)));
+}
+
+/** A timer that has fired may have begun a chain of timers that ends with this upgrade. */
+function endsChains(
+  { actor, pairs }: Sides,
   timers: readonly Timer[],
   hasImport: boolean,
 ): boolean {
   return (
-    names.changes.drop.length > 0 ||
     (hasImport && timers.some(isOfHandler)) ||
     callbacksOfHandlers(actor, timers).some((bytecode) => pairs.code.of(bytecode) === undefined)
   );
@@ -127,18 +153,23 @@ function carryRecords(
     records.size === 0 ? [] : [...unmatched].map((one) => [one, keysOf(next, one)]),
   );
   const ended: Timer[] = [];
-  for (const pass of [0, 1])
+  for (const pass of [0, 1, 2, 3])
     for (const record of records) {
       const key = record.keys[pass];
       const found = [...left].flatMap(([timer, keys]) =>
-        key !== undefined && keys[pass] === key ? [timer] : [],
+        key && keys[pass] === key ? [timer] : [],
       );
       if (found.length === 0 || (pass > 0 && found.length > 1)) continue;
       left.delete(found[0]!);
       records.delete(record);
-      const [callback] = scheduleOf(next.objects, found[0]!);
-      const isChainRunning = (): boolean =>
-        callbacksOfHandlers(actor, carried).some((one) => pairs.code.of(one) === callback);
+      const isChainRunning = (): boolean => {
+        const callbacks = callbacksOfHandlers(actor, carried);
+        return mayHaveSet(
+          next,
+          found[0]!,
+          callbacks.flatMap((one) => pairs.code.of(one) ?? []),
+        );
+      };
       if ((record.isOfRollback || isRollback) && (!record.isOfChain || isChainRunning()))
         ended.push(found[0]!);
     }
@@ -150,13 +181,20 @@ function carryRecords(
   return ended;
 }
 
-/** Returns what a timer is known by: its callback's name or else its code, with its delay and then without. A wrapper needs the delay. */
+/**
+ * Returns what a timer is known by, the most exact first: its callback's name or else its code, and then the names around an anonymous
+ * callback. Each comes with the delay and then without. A wrapper needs the delay, so it has "" for the others.
+ */
 function keysOf(version: Version, timer: Timer): string[] {
   const { objects, program } = version;
   const [bytecode, delays] = scheduleOf(objects, timer);
   const source = bytecode === 0 ? undefined : sourceOf(version, bytecode);
   const name = objects.text(objects.field(timer.set, "name")) ?? "";
   const code = source === undefined ? "" : crc32(sourcesOf(program).stemsOf(source));
-  const key = `${repeats(objects, timer) ? "interval" : "timeout"} ${name || code}`;
-  return [`${key} ${delays}`, ...(hasOwnCode(objects, timer, bytecode) ? [key] : [])];
+  const kind = repeats(objects, timer) ? "interval" : "timeout";
+  const isOwnCode = hasOwnCode(objects, timer, bytecode);
+  return [name || code, ...(name === "" && source ? [`in ${source.label}`] : [])].flatMap((key) => [
+    `${kind} ${key} ${delays}`,
+    isOwnCode ? `${kind} ${key}` : "",
+  ]);
 }

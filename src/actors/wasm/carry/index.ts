@@ -10,6 +10,7 @@ import { UnreadableMemory } from "../heap/bounded-memory.ts";
 import { AUTHOR } from "../heap/heap.ts";
 import { recordRollbacks } from "../heap/rollback-record.ts";
 import { recordedStart, recordStart, type StartInputs } from "../heap/start-record.ts";
+import { packageOf } from "../upgrade-check/known-caches.ts";
 import type { WasmInstance } from "../instance.ts";
 import { refuseSplitAliases } from "./aliases.ts";
 import { takeEqualAssignments } from "./assignments.ts";
@@ -38,6 +39,7 @@ import { isOwn, keysOf, Names } from "./names.ts";
 import type { Objects } from "./objects.ts";
 import { OldView } from "./old-view.ts";
 import { Owners } from "./owners.ts";
+import { parkedPackagesIn } from "./parked-packages.ts";
 import { parkedIn, withoutRenamesToParked } from "./parking.ts";
 import { Placer } from "./placer.ts";
 import type { Root } from "./places.ts";
@@ -98,9 +100,10 @@ export function carry(request: CarryRequest): Carried {
   try {
     const actor = objectsOf(from.loaded, bytes);
     const names = new Names(withoutRenamesToParked(changes, actor), to.loaded.program!);
-    const [first, next] = firstStatesOf(request, actor, names);
+    const start = recordedStart(bytes);
+    const [first, next] = firstStatesOf(request, start, actor, names);
     const roots = rootsOf(actor, names);
-    const hasAddresses = !first.isPerActor || recordedStart(bytes) !== undefined;
+    const hasAddresses = !first.isPerActor || start !== undefined;
     const writes = new Writes(first, hasAddresses, actor, roots);
     const [pairs, report, instance] = [
       first.pairsWith(next, names),
@@ -140,11 +143,11 @@ export function carriedTimersOf({ loaded, bytes }: WasmInstance): number[] {
 
 function firstStatesOf(
   request: CarryRequest,
+  recorded: StartInputs | undefined,
   actor: Objects,
   names: Names,
 ): [FirstState, FirstState] {
-  const { from, to, bytes } = request;
-  const recorded = recordedStart(bytes);
+  const { from, to } = request;
   const ran = loadersOf(actor, true);
   const ids = new Set(ran.map(({ id }) => id));
   const first = firstStateOf(from, recorded ?? request, ({ id }) => ids.has(id));
@@ -162,8 +165,11 @@ function firstStatesOf(
     ]),
   );
   const unloaded = new Set([...waiting].map(({ path }) => path));
+  const packages = parkedPackagesIn(actor);
   const isWanted = ({ id, file }: TopVariable): boolean =>
-    ids.has(id) || (files.has(file) && !unloaded.has(file.path));
+    ids.has(id) ||
+    packages.has(packageOf(file.origin)) ||
+    (files.has(file) && !unloaded.has(file.path));
   const next = firstStateOf(to, recorded ?? request, isWanted);
   const parked = new Set(parkedVariables.map(({ name }) => names.renamed(name)));
   const isShifted =
@@ -194,6 +200,7 @@ function build(
   const hasData = (): boolean =>
     report.kept.size + placer.gone.size > 0 || request.hasState === true;
   if (isMigrating || variables.all.some(({ parked }) => parked)) migrations.holdFirstValues();
+  copier.packages.takeParked();
   keepChance(sides, manifests);
   const removed = takeEqualAssignments(sides, parts);
   carryRemovedAssignments(sides, copier, removed, isMigrating);
@@ -229,6 +236,7 @@ function build(
   copier.instances.finish();
   const blocked = carryTimers(sides, parts, request);
   builder.runJobs();
+  copier.packages.finish();
   losses.settle(isMigrating);
   builder.release();
   recordRollbacks(builder.bytes, request.changes);

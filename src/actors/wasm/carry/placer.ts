@@ -59,6 +59,7 @@ export class Placer {
 
   run(): void {
     const { writes, pairs, names } = this.#sides;
+    const { packages } = this.#parts.copier;
     if (names.changes.isRollback && names.changes.renames.length > 0)
       for (const number of writes.dirty) this.#refuseReusedNames(number);
     for (const [number, change] of writes.changes) {
@@ -81,11 +82,11 @@ export class Placer {
       if (place.root.origin === AUTHOR)
         this.#sides.report.kept.add(variableOf(this.#slotPlace(number, change, ids[0])));
       this.#checkOwner(this.#slotPlace(number, change, ids[0]));
-      if (pairs.of(number) === 0) this.#takeOrphan(number);
-      else {
+      if (pairs.of(number) !== 0) {
         if (hasItems) this.#writeItems(number, change);
         this.#writeSlots(number, change, new Set(ids));
-      }
+      } else if (packages.isMissing(place.root.origin)) packages.park(number, change, ids);
+      else this.#takeOrphan(number);
     }
     for (const number of this.#parts.edits.formulas.keys())
       this.#refuseIfWritten(number, "has a stored result, and its formula is edited");

@@ -30,6 +30,7 @@ export class Report {
   readonly gone = new Set<string>();
   readonly returned = new Set<string>();
   readonly parked = new Set<string>();
+  readonly parkedPackages = new Set<string>();
   hasParked = false;
   readonly missedEdits: MissedEdit[] = [];
   readonly migrations: string[] = [];
@@ -71,6 +72,7 @@ export class Report {
       migrated: [...this.migrated],
       returned: [...this.returned],
       parked: [...this.parked],
+      parkedPackages: [...this.parkedPackages],
       hasParked: this.hasParked,
       missedEdits: this.missedEdits,
       lost: list(this.#lost.values()),

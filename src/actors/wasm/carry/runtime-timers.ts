@@ -1,5 +1,6 @@
 /** Reads the timers that the runtime keeps in an actor's memory. */
-import { type Held, isEmpty, type Plain, type Ref } from "./items.ts";
+import { AUTHOR } from "../heap/heap.ts";
+import { type Held, isEmpty, type Plain, type Ref, refsOf } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import { runtimeCell } from "./sides.ts";
 
@@ -42,6 +43,21 @@ export function isWrapper(objects: Objects, code: Ref): boolean {
     .read(code)
     .slots.flatMap(({ kind, value }) => (kind === "cell" ? objects.cellValue(value as Ref) : []));
   return captured.some((one) => typeof one === "number" && objects.isCode(one));
+}
+
+/** Returns the objects, functions and cells that a timer's callback and arguments lead to through the author's code. */
+export function reachOf(objects: Objects, timer: Timer): Set<Ref> {
+  const cells = new Map(objects.scopes.variables().map(({ id, cell }) => [id, cell]));
+  const starts = [callbackOf(objects, timer), objects.field(timer.set, "args")];
+  const reached = new Set(starts.filter((held) => typeof held === "number"));
+  for (const ref of reached) {
+    if ((objects.originOf(ref) ?? AUTHOR) !== AUTHOR) continue;
+    const item = objects.read(ref);
+    const captured = item.bytecode === 0 ? [] : objects.scopes.codeOf(item.bytecode).captured;
+    for (const one of captured) if (typeof one !== "string") reached.add(cells.get(one.id) ?? ref);
+    for (const child of [...refsOf(item), item.prototype || ref]) reached.add(child);
+  }
+  return reached;
 }
 
 /** Returns the bytecode of a timer's callback, or 0, and its delays. */

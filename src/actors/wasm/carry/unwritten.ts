@@ -143,7 +143,7 @@ export function unwrittenOf(
 }
 
 /** An entry whose key is an object has another id in each memory, so it can't stay in its place. */
-function idsInOrder(was: Item, now: Item): string[] {
+export function idsInOrder(was: Item, now: Item): string[] {
   const positions = new Map([...slotsById(was).keys()].map((id, at) => [id, at]));
   const ids: string[] = [];
   let last = -1;

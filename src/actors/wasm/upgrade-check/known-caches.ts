@@ -2,6 +2,7 @@
  * The packages whose state is known to be a cache. Each is tested with its real code. A path is that of a file below `node_modules`, or the
  * name of a module in Python with slashes. docs/releases.md has the list for authors.
  */
+import { AUTHOR } from "../heap/heap.ts";
 
 /** The variables of these packages hold nothing that an actor needs later. */
 const WITH_CACHES = new Set(
@@ -40,6 +41,7 @@ const WORKING_FIELDS = new Map([
   ["fuse.js", ["_lastQuery", "_lastSearcher"]],
   ["handlebars", ["compiled", "Parser", "yy", "options.blockParams", "options.knownHelpers"]],
   ["i18next", ["pluralRulesCache", "nonEmptyBundles"]],
+  ["lib0", ["_strBuffer"]],
   ["p-queue", ["#idAssigner"]],
   ["proxy-compare", ["objectsToTrack"]],
   ["valtio", ["snapCache"]],
@@ -67,6 +69,8 @@ export function isPublicCache(key: string): boolean {
 }
 
 export function isWorkingField(origin: string, name: string): boolean {
+  // This helper of Babel replaces itself in its first call.
+  if (name === "_typeof") return origin !== AUTHOR;
   return WORKING_FIELDS.get(packageOf(origin))?.includes(name) === true;
 }
 

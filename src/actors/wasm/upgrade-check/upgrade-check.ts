@@ -72,12 +72,13 @@ export class UpgradeCheck implements Findings {
 
   /** Returns at most one loss for each variable, package and lost name. Throws UnreadableMemory. */
   run(): LostData[] {
-    const { first, old, next } = this.#upgrade;
-    const packages = new Set(next.variables().map(({ origin }) => packageOf(origin)));
-    // A package that only a handler has loaded has no first state to compare with. One that the new code lacks needs no state.
+    const { first, old, next, report } = this.#upgrade;
+    const present = new Set(next.variables().map(({ origin }) => packageOf(origin)));
+    const parked = new Set(report.parkedPackages).difference(present);
+    // A package that only a handler has loaded has no first state to compare with.
     const changes = first.changes().filter(({ place: { variable } }) => {
       const { origin } = variable;
-      return origin === AUTHOR || (first.hadRun(variable) && packages.has(packageOf(origin)));
+      return origin === AUTHOR || (first.hadRun(variable) && !parked.has(packageOf(origin)));
     });
     new Comparison(
       { first, old, next, declared: this.#declared },
