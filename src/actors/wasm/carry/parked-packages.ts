@@ -96,7 +96,10 @@ export class ParkedPackages {
     const place = { root: { key: path.text, origin: path.origin, isWhole: true } };
     const copies = (): Word[] =>
       values.map((held, i) => this.#copier.word(held, placeIn(place, ref, i)));
-    if (this.isMissing(path.origin)) return this.#add(record, copies());
+    if (this.isMissing(path.origin)) {
+      this.#add(record, copies());
+      return;
+    }
     const fresh = objectAt(this.#sides.next.objects, path);
     if (fresh === undefined || (writes !== undefined && !this.#write(fresh, writes, copies())))
       this.#lose(path.origin, `its data needs ${path.text}, which the new code lacks`);
