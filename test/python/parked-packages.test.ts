@@ -1,5 +1,6 @@
 /** The changed variables of a package wait for a version that has the package again. */
 import { describe, expect, test } from "vitest";
+import { PREVIOUS } from "../upgrade/versions.ts";
 import { actorAfter, type PythonActor } from "./guest.ts";
 
 const BACK = { isRollback: true };
@@ -14,6 +15,15 @@ def adder(n): return lambda: n + 1
 def double(n): return 2 * n
 rows, level, settings, store, patterns = [], 0, {"mode": "old", "n": 0}, Store(), {}
 def find(text): return patterns.setdefault(text, re.compile(text))`;
+const DECORATED = `
+def counted(function, n=0):
+    @functools.wraps(function)
+    def wrapper():
+        nonlocal n
+        n += 1
+    return wrapper
+@counted
+def tick(): pass`;
 const version = (lib = LIB, top = "import lib") => ({ "agent.py": top, "lib.py": lib });
 const WRITE = "import lib; lib.rows.append(1); lib.level = lib.more = lib.settings['n'] = 2";
 const READ = ["import lib", "lib.rows, lib.level, lib.more, lib.settings"];
@@ -67,6 +77,35 @@ describe("the variables of a package that the new code lacks", () => {
     expect(actor.run("[*lib.patterns], len(lib.rows)")).toBe("(['a+'], 9000)");
   });
 
+  test("do not stop a rollback if they have other names, are in functions, or are beside a large table", () => {
+    const lib = `${LIB}
+jobs, table = store.rows, [Store() for _ in range(3000)]
+def counter(n=0):
+    def following():
+        nonlocal n
+        n += 1
+        return n
+    return following
+next_id = counter()
+class Log:
+    @classmethod
+    def add(cls, seen=[]): return seen.append(1) or seen`;
+    const use = "lib.jobs.append(1) or lib.store.rows, lib.next_id(), lib.Log.add()";
+    const actor = actorAfter(version(lib), use);
+    expect(actor.upgrade("", BACK).lost).toEqual([]);
+    expect(actor.upgrade(version(lib)).lost).toEqual([]);
+    expect(actor.run(use)).toBe("([1, 1], 2, [1, 1])");
+  });
+
+  test("keep the actor from code that an earlier release has built", () => {
+    const actor = parked();
+    expect(() => actor.upgrade("", { ...BACK, commit: PREVIOUS })).toThrow(
+      "from a later release of Caxton. Deploy this version again",
+    );
+    expect(actor.upgrade("", { caches: ["lib"] }).lost).toEqual([]);
+    expect(actor.upgrade("", { ...BACK, commit: PREVIOUS }).lost).toEqual([]);
+  });
+
   test("are deleted if the package is listed in caches", () => {
     const [direct, later] = [actorAfter(version(), WRITE), parked()];
     for (const actor of [direct, later]) {
@@ -77,14 +116,17 @@ describe("the variables of a package that the new code lacks", () => {
   });
 
   test.each([
-    ["a generator", "lib.rows.append(x for x in [])", "lib.rows[0] is a generator"],
-    ["a changed large table", "lib.table[7] = 0", "lib.table is too large"],
-  ])("are refused with %s", (_, write, detail) => {
-    const actor = actorAfter(version(`${LIB}\ntable = [*range(6000)]`), WRITE);
+    ["a generator", "import lib", "lib.rows.append(x for x in [])", "lib.rows[0] is a generator"],
+    ["a changed large table", "import lib", "lib.table[7] = 0", "lib.table"],
+    ["a large table that a handler has imported and changed", "", "lib.table[7] = 0", "too large"],
+    ["data in the closure of a decorator", "import lib", "lib.tick()", "lib.tick.n"],
+    ["a replaced function", "import lib", "lib.find = lib.adder", "lib.find"],
+  ])("are refused with %s", (_, top, write, detail) => {
+    const actor = actorAfter(version(`${LIB}\ntable = [*range(6000)]${DECORATED}`, top), WRITE);
     const other = actor.sibling();
     other.run(WRITE, "0");
     expect(other.upgrade("", BACK).lost).toEqual([]);
-    actor.run("lib.rows.clear()", write, "0");
+    actor.run("import lib; lib.rows.clear()", write, "0");
     expect(actor.upgrade("", BACK).lost).toEqual([
       { name: "lib", reason: "package", detail: expect.stringContaining(detail) as string },
     ]);
@@ -111,5 +153,40 @@ last, box = Failure("a"), [Packed(0)]`;
     for (const program of ["", "# hotfix", version(lib)])
       expect(actor.upgrade(program).lost).toEqual([]);
     expect(actor.run("lib.last.n, lib.box[0].n")).toBe("(1, 1)");
+  });
+});
+
+describe.each([
+  ["directly", "import lib", []],
+  ["after a handler has imported it", "", []],
+  ["after versions without it", "import lib", ["", "# hotfix"]],
+])("a package that is updated %s", (_, top, between) => {
+  const lib = (first: string, name = "count") =>
+    `${first}\ndef put(n):\n    global ${name}\n    ${name} = n`;
+
+  function used(code: string, write = "lib.put(2)"): PythonActor {
+    const actor = actorAfter(version(code, top), `import lib; ${write}`);
+    for (const program of between) expect(actor.upgrade(program).lost).toEqual([]);
+    return actor;
+  }
+
+  test.each([
+    ["variable", lib("count = 0"), lib("total = 0", "total"), "lib.put(2)"],
+    ["global without a first value", lib(""), lib("", "total"), "lib.put(2)"],
+    ["class", "class A: count = 0", "class B: count = 0", "lib.A.count = 2"],
+    ["attribute of a class", "class A: count = 0", "class A: total = 0", "lib.A.count = 2"],
+  ])("is refused with a renamed %s", (_, before, after, write) => {
+    const actor = used(before, write);
+    expect(actor.upgrade(version(after, top)).lost).toMatchObject([
+      { name: "lib", reason: "package" },
+    ]);
+    expect(actor.upgrade(version(after, top), { caches: ["lib"] }).lost).toEqual([]);
+  });
+
+  test("keeps a global that its functions make on demand", () => {
+    const actor = used(lib("count = unused = 0"));
+    for (const first of ["", "# edited"])
+      expect(actor.upgrade(version(lib(first), top)).lost).toEqual([]);
+    expect(actor.run("import lib", "lib.count")).toBe("2");
   });
 });

@@ -58,6 +58,8 @@ export class UpgradeCheck implements Findings {
   #exported: ReadonlySet<string> | undefined;
   /** The variables in which the runtime may not have carried an object. */
   readonly #doubted: readonly string[];
+  /** The parked state of the packages that the new code lacks: whole packages, or variables such as `<lib.db>.rows` in Python. */
+  readonly #parked: ReadonlySet<string>;
 
   constructor(upgrade: CheckedUpgrade) {
     const { first, old, next, changes, caches, source, beforeImport } = upgrade;
@@ -68,17 +70,19 @@ export class UpgradeCheck implements Findings {
     this.#imported = beforeImport && new ImportedPlaces(beforeImport, next, successors);
     const doubts = upgrade.report.notes.filter(isGuessedLoss);
     this.#doubted = doubts.map(({ name }) => name.replace(STEPS_IN_VARIABLE, ""));
+    const present = new Set(next.variables().map(({ origin }) => packageOf(origin)));
+    this.#parked = new Set(
+      upgrade.report.parkedPackages?.filter((name) => !present.has(packageIn(name))),
+    );
   }
 
   /** Returns at most one loss for each variable, package and lost name. Throws UnreadableMemory. */
   run(): LostData[] {
-    const { first, old, next, report } = this.#upgrade;
-    const present = new Set(next.variables().map(({ origin }) => packageOf(origin)));
-    const parked = new Set(report.parkedPackages).difference(present);
+    const { first, old, next } = this.#upgrade;
     // A package that only a handler has loaded has no first state to compare with.
     const changes = first.changes().filter(({ place: { variable } }) => {
       const { origin } = variable;
-      return origin === AUTHOR || (first.hadRun(variable) && !parked.has(packageOf(origin)));
+      return origin === AUTHOR || (first.hadRun(variable) && !this.#parked.has(packageOf(origin)));
     });
     new Comparison(
       { first, old, next, declared: this.#declared },
@@ -97,6 +101,7 @@ export class UpgradeCheck implements Findings {
     const { place } = difference;
     if (this.isSettled(place) || this.#isAccepted(difference)) return;
     this.#upgrade.old.memory.spend(place.depth);
+    if (this.#isInParkedVariable(place)) return;
     const isAllowed =
       !place.isOfPackage && (this.#isImported(difference) || this.#isLeftToRuntime(difference));
     // `importTimers` writes the new id, and `exportState` has no reason to keep the old one.
@@ -109,6 +114,18 @@ export class UpgradeCheck implements Findings {
     // Further fields of the variable may need a line of their own.
     if (difference.problem !== "unnamed") this.#settled.add(place.variable);
     this.#losses.getOrInsert(loss.name, loss);
+  }
+
+  /** Python's runtime does not see all state of a package, so only the variables that it names are parked. */
+  #isInParkedVariable(place: Place): boolean {
+    if (!place.isOfPackage || this.#parked.size === 0) return false;
+    let name = `<${place.variable.origin.replaceAll("/", ".")}>`;
+    return wayTo(place).some(({ step }) => {
+      const part = nameOfKey(String(step));
+      // The runtime has no names for the step into a class method and for that into a cell.
+      if (part !== "" && part !== "__func__") name += `.${part}`;
+      return this.#parked.has(name);
+    });
   }
 
   /** Whether the data has arrived, and `keep` accepts what the new code makes of it. */
@@ -222,6 +239,11 @@ function isIdleAssignment({ place, problem, was, now }: Difference): boolean {
   const isEqual =
     was.type === now.type && Object.is(was.value, now.value) && was.address === now.address;
   return isEqual && (problem === "missing" || place.origin !== AUTHOR);
+}
+
+/** Takes an entry of `parkedPackages`. */
+function packageIn(name: string): string {
+  return /^<([^.>]*)/.exec(name)?.[1] ?? name;
 }
 
 function isPackage(origin: string | undefined): boolean {

@@ -30,7 +30,7 @@ from .shapes import ABSENT, COMPOSITE, MAPPING, NAMED, is_immutable, items_of, s
 from .side_effects import Effects, refuse_overwritten
 from .successors import ANY_CLASS, ANY_FUNCTION, guess_new_field, guess_successor, has_only_new_constants, may_have_successor
 from .survey import Losses, Survey
-from .targets import Field, Targets, names_of
+from .targets import Field, Targets, is_made_on_demand, names_of
 from .variable import Variable, idle, package_in, plain_name
 from .written import Slot, find_written, names_for
 
@@ -261,8 +261,7 @@ class Assignment:
                     continue
                 if package not in packages:
                     parked.append(key)
-                elif old.is_parked and (key not in targets or (targets[key].initial is ABSENT and old.base is not ABSENT)):
-                    # The check does not see a parked variable.
+                elif self._is_missing_in_package(key, targets.get(key)):
                     report.lose(package, "package", f"{plain_name(key)} is not in this version of the package")
             elif key in targets:
                 report.kept += [key] * (key in changed)
@@ -282,6 +281,15 @@ class Assignment:
                 if key not in report.gone and not old.is_parked and not old.is_imported:
                     report.gone.append(key)
         return parked
+
+    def _is_missing_in_package(self, key: str, target: Variable | None) -> bool:
+        """Takes a changed variable of a package that the new code has. Returns True for a loss that the check can't find."""
+        old = self._old[key]
+        if target is None:
+            # The check sees neither a parked variable nor one of a package that a handler has imported.
+            return old.is_parked or old.is_late
+        # The value would arrive, as an attribute that no code reads.
+        return old.is_declared and target.initial is ABSENT and not is_made_on_demand(key)
 
     def _is_only_removed(self, key: str) -> bool:
         """A reset such as `dark = False` must not block the removal of its variable, but a rename must take it along.

@@ -15,11 +15,13 @@ from .hidden_data import imported_variables
 from .inner import wrapper_labels
 from .memos import fingerprints
 from .overlap import tested_names
-from .records import FORMAT
+from .parking import DETACHED, REMOVED
+from .records import FORMAT, FORMAT_WITH_PARKED_PACKAGES
 from .row_numbers import numbered_rows
 from .shapes import ABSENT, LEAF, MAPPING, NAMED, OBJECT, SEQUENCE, attributes_of, is_immutable, items_of, shapes
 from .stored_forms import read_uses
 from .successors import first_fields
+from .targets import is_made_on_demand
 from .tombstones import add_to_first_contents
 from .variable import Variable, as_assigned, idle
 from .writer import Writer
@@ -55,7 +57,9 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
     everything = [one for one in everything if not one.is_of_package or one in changed or one in linked or one in initial.parked]
     packages = {one.package for one in everything}
     numbers = {one: at for at, one in enumerate(everything)}
-    writer = Writer(bytes((FORMAT,)), {id(value) for one in changed if one.is_of_package for value in one.objects})
+    has_parked_packages = any(one.is_of_package and one.name not in (DETACHED, REMOVED) for one in initial.parked)
+    start = bytes((FORMAT_WITH_PARKED_PACKAGES if has_parked_packages else FORMAT,))
+    writer = Writer(start, {id(value) for one in changed if one.is_of_package for value in one.objects})
     header = {
         "migrations": migrations,
         "files": {path: file.module.__name__ for path, file in files.items()},
@@ -89,6 +93,8 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
             for one, first in initial.too_large.items()
             if one.package in packages and (first is None or first != initial.digest(one.initial))
         ],
+        "aliases": _aliases(changed),
+        "declared": [numbers[one] for one in _declared(everything)],
         "drawn": [numbers[one] for one in everything if one in initial.by_chance],
         "variables": [(one.file, one.name, one.origin is not None, one in initial.parked) for one in everything],
         "wrappers": [(numbers[one], label) for one, label in wrapper_labels().items() if one in numbers],
@@ -119,6 +125,21 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
             _write(writer, at, variable, [])
     writer.write([])
     return writer.output.getvalue()
+
+
+def _aliases(changed: set[Variable]) -> list[str]:
+    """Returns the unchanged variables of packages that lead to changed ones. The check may find a change through these."""
+    leading = {*changed}
+    for one in initial.of_packages:
+        if not leading.isdisjoint(one.links):
+            leading.add(one)
+    return sorted(one.name for one in leading - changed)
+
+
+def _declared(variables: list[Variable]) -> list[Variable]:
+    """Returns those that the code of their package has. Any other was set from outside, or by a computed name."""
+    recorded = {*initial.of_packages, *initial.parked_declared}
+    return [one for one in variables if one in recorded or (one.is_of_package and is_made_on_demand(one.name))]
 
 
 def _declared_types() -> Iterator[tuple[str, dict[str, list[str]]]]:

@@ -30,11 +30,13 @@ from .variable import PACKAGE_CONTENTS_MAX, Variable
 variables: list[Variable] = []
 # The variables of the packages that the top level has imported, except those that are known to have only caches.
 of_packages: list[Variable] = []
-# Those of them that are too large to record, each with its `digest` after the top level.
+# Those that are too large to record, each with its first `digest`, if the check has no first state of their package.
 too_large: dict[Variable, int | None] = {}
 # Variables that this version lacks and a later one may have. Those from a rollback have the `checksum` of their version.
 # An ordinary upgrade adds only idle and deleted ones and those of packages, with None.
 parked: dict[Variable, int | None] = {}
+# The parked variables of packages with `Old.is_declared`.
+parked_declared: list[Variable] = []
 # The modules of the files that this version lacks and parked data comes from, by path. A version that has one imports it.
 parked_files: dict[str, str] = {}
 # Identifies the code that the top level has run.
@@ -137,7 +139,8 @@ def _record_packages(names: list[str], homes: dict[int, Variable]) -> None:
             if not is_constant and not _is_decorated(variable.initial):
                 variable.remember(homes, _package_content)
         except MemoryError:
-            too_large[variable] = digest(variable.initial)
+            if late_modules:
+                too_large[variable] = digest(variable.initial)
         except Exception:
             variable.objects = ()
         of_packages.append(variable)

@@ -36,6 +36,10 @@ class Old:
         self.rows: list[Row] | None = None
         # Another variable of its package that handlers may have changed, and that is too large to export.
         self.too_large = ""
+        # True if the code of its package has it, with a first value or through `global`.
+        self.is_declared = False
+        # True if a handler has imported its module, which is that of a package.
+        self.is_late = False
         self.base = ABSENT
 
     def has_data(self, value: Any, base: Base, ignored: Container[int] = ()) -> bool:

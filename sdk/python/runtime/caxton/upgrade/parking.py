@@ -76,14 +76,16 @@ class Parking:
             variable.origin = ABSENT if old.is_imported else None
             if old.is_by_chance:
                 initial.by_chance.add(variable)
+            if old.is_declared:
+                initial.parked_declared.append(variable)
             if old.is_idle:
                 idle[variable] = value
             elif key in with_data and value is not ABSENT and not package_in(key):
                 self._report.parked.append(name)
             for (reason, field), path in survey.of_parked(value, Place(key), key in with_data).items():
                 self._report.lose(field, reason, path)
+        self._report.parkedPackages += filter(package_in, keys)
         for package, old in {package_in(key): self._old[key] for key in keys if package_in(key)}.items():
-            self._report.parkedPackages.append(package)
             if old.too_large:
                 self._report.lose(package, "package", f"{plain_name(old.too_large)} is too large to keep without the package")
         if rows:

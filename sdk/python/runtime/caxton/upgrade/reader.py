@@ -12,7 +12,7 @@ from .collisions import load
 from .exceptions import take_native_state
 from .files import is_own
 from .makers import has_plain_state, make, restore
-from .records import EMPTY, FILL, FORMAT, HEAD, ITEMS, LEAVES, LONG, MAKE, PICKLED, RESULT, STATE
+from .records import EMPTY, FILL, FORMAT, FORMAT_WITH_PARKED_PACKAGES, HEAD, ITEMS, LEAVES, LONG, MAKE, PICKLED, RESULT, STATE
 from .shapes import MAPPING, SEQUENCE, add_items, shapes
 
 # Opcodes of pickle that put the next of `buffers` into the memo. It may be any object.
@@ -30,7 +30,7 @@ class Reader:
         self.has_collision = False
         # By their ids: the author's objects with a built-in base, such as exceptions, that have not got their attributes yet.
         self._unfilled: dict[int, Any] = {}
-        if self._take(1)[0] != FORMAT:
+        if self._take(1)[0] not in (FORMAT, FORMAT_WITH_PARKED_PACKAGES):
             raise ValueError("the variables are from a later release of Caxton. Deploy this version again.")
 
     def read(self) -> list[Any]:

@@ -114,6 +114,8 @@ class Import:
         with unwatched():
             assignment = Assignment(self._request, self._old, self._values, base, self._classes, self._report)
             assignment.run(replaced, stale, forms, members, effects.changed)
+        parked = {*map(package_in, self._report.parkedPackages)}
+        self._report.parkedPackages += [name for name in header.get("aliases", ()) if package_in(name) in parked]
         used = self._classes.used_files | {one.file for one in initial.parked}
         initial.parked_files.update({path: module for path, module in left_out.items() if path in used})
         for name, old in self._old.items():
@@ -173,8 +175,12 @@ class Import:
         for name, rows in zip(names, header.get("rows", ()), strict=False):
             self._old[name].rows = rows
         too_large = {package_in(name): name for name in header.get("too_large", ())}
+        late = {f"<{module}>" for module in header.get("packages", ())}
         for name in names:
             self._old[name].too_large = too_large.get(package_in(name), "")
+            self._old[name].is_late = name[: name.find(">") + 1] in late
+        for at in header.get("declared", ()):
+            self._old[names[at]].is_declared = True
         for at in header.get("idle", ()):
             self._old[names[at]].is_idle = True
         for at in header.get("drawn", ()):

@@ -3,6 +3,8 @@
 import struct
 
 FORMAT = 1
+# The same format, with parked variables of packages. Earlier releases would lose these, and refuse this number.
+FORMAT_WITH_PARKED_PACKAGES = 2
 # Operation, number of nodes that the record refers to, and length of its data.
 HEAD = struct.Struct("<BII")
 # RESULT is a list for the caller. LEAVES, EMPTY, MAKE and LONG make nodes: texts and values, empty containers and objects, one

@@ -15,7 +15,7 @@ class Report:
         self.returned: list[str] = []
         # The variables with data that are parked after this upgrade.
         self.parked: list[str] = []
-        # The packages that have parked variables after this upgrade. No other list has these variables.
+        # The parked variables of packages, and those that lead to their objects. The check refuses any other change there.
         self.parkedPackages: list[str] = []
         # Whether the actor has anything that the new code lacks, such as a parked constant or a written row of a table.
         self.hasParked = False

@@ -4,7 +4,7 @@ from collections import Counter
 from typing import Any
 
 from . import initial
-from .files import assigned, files
+from .files import assigned, code_lists, files, rebound_by
 from .inner import is_of_member, namespaces, wrapper_labels
 from .shapes import ABSENT, MAPPING, OBJECT, attributes_of, set_attribute, shapes
 from .variable import Variable
@@ -26,6 +26,12 @@ def field_in(holder: Any, name: str) -> Any:
     if shape.package or shape.is_definition or shape.kind not in (MAPPING, OBJECT):
         return ABSENT
     return dict.get(holder if shape.kind == MAPPING else attributes_of(holder), name, ABSENT)
+
+
+def is_made_on_demand(name: str) -> bool:
+    """Takes the variable of a package. Returns whether a function of its module assigns it with `global`."""
+    module, _, key = name[1:].partition(">.")
+    return any(key in rebound_by(code) for code in code_lists.get(module, ()) if key in code.co_names)
 
 
 class Field(Variable):
