@@ -125,7 +125,7 @@ export function problemsOf(copy: UpgradedCopy | UpgradeFailure): string[] {
 
 /** Returns the first sentence. A full stop in a quoted key of a path ends none. */
 function withoutHints(text: string): string {
-  return text.split(/\. (?![^]*["'][\])])/, 1)[0]!;
+  return /^(?:[[(](["'])(?:\\.|(?!\1)[^\\])*\1|(?!\. )[^])*/.exec(text)![0];
 }
 
 /** Upgrades a copy to a revision, and returns it with the request for the next step. Returns the problems if that fails, or would lose data. */

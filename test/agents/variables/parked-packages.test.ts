@@ -35,6 +35,30 @@ test.for([
     "[a, b, a[0] === a.at(-1)]",
   ],
   [
+    "a private field",
+    "const o = new (class { #n = 0; add(n) { return (this.#n += n); } })();",
+    "o.add(1)",
+    "o.add(0)",
+  ],
+  [
+    "an object of the runtime",
+    "let encoder;",
+    "encoder ??= new TextEncoder()",
+    'encoder.encode("é").length',
+  ],
+  [
+    "a constant that the author has stored",
+    "const MODES = { a: { n: 1 }, b: { n: 2 } }; let mode;",
+    "own.mode = mode = MODES.b",
+    "[mode === MODES.b, own.mode === mode]",
+  ],
+  [
+    "many rows",
+    "const rows = new Map(Array.from({ length: 3000 }, (_, i) => [i, { n: 0 }]));",
+    "for (const row of rows.values()) row.n++",
+    "rows.get(2999)",
+  ],
+  [
     "objects of its class",
     "class Row { n = 1; twice() { return 2 * this.n++; } } const rows = new Set();",
     "rows.add(new Row())",
@@ -92,3 +116,19 @@ test("the check refuses a carrier that does not park the variables of a package"
   const actor = await changed(using(COUNTER));
   expect(lostOf(await upgrade(actor, WITHOUT, { kind: "variables" }))).toEqual([["p", "package"]]);
 });
+
+test.for([
+  ["const t = [«|{ id: 'z', n: 0 }, »{ id: 'a', n: 0 }];", "t.at(-1).n++", "t"],
+  ["const all = [«() => 1, () => 2|() => 2, () => 1»]; let f;", "f = all[0]", "f()"],
+  ["let s = «0|[]»;", "s++", "s"],
+  ["const s = { «n|count»: 0 };", "s.«n|count»++", "s"],
+  ["class Row { «n|count» = 0; } const rows = [];", "rows.push(new Row())", "rows"],
+] as const)(
+  "a package that comes back in another form is refused: %s",
+  async ([top, write, read]) => {
+    const version = (part: string) =>
+      using(packageOf(top, write, read).replaceAll(/«(.*?)\|(.*?)»/g, part));
+    const removed = await upgrade(await changed(version("$1")), WITHOUT);
+    expect(lostOf(await upgrade(removed, version("$2")))).toEqual([["p", "package"]]);
+  },
+);

@@ -134,3 +134,11 @@ test.for([
     expect(delaysOf(bad.upgrade(actor.code, { isRollback: true }))).toEqual(delays);
   },
 );
+
+test("the record of an ended timer does not suppress an unrelated one of a later version", async () => {
+  const timer = (code: string) => agent(`const a = setTimeout(${code});`, "clearTimeout(a)", "0");
+  const back = await upgrade(await changed(timer("() => 1, 50")), agent("", "", "0"), {
+    isRollback: true,
+  });
+  expect(delaysOf(await upgrade(back.upgrade(back.code), timer("() => 2, 9000")))).toEqual([9000]);
+});

@@ -6,7 +6,7 @@
  * 2. A reference to an object of the top level leads to its counterpart, unless an edit would change the data that it refers to.
  */
 import { UnreadableMemory } from "../heap/bounded-memory.ts";
-import { AUTHOR } from "../heap/heap.ts";
+import { AUTHOR, RUNTIME } from "../heap/heap.ts";
 import {
   CLASS,
   IS_CONSTRUCTOR,
@@ -170,12 +170,15 @@ export class Copier {
     const { losses } = this.#parts;
     const home = writes.placeOf(number);
     const { parent, root } = home;
-    if ([place.root, root].every(({ origin }) => this.packages.isMissing(origin)))
+    const { maker, name } = actor.classOf(actor.classId(ref) === CLASS.object ? ref : 0);
+    // The runtime's classes are fields of the global object, which counts as the author's.
+    const isForeign = root.origin !== AUTHOR || (maker && actor.originOf(maker)) === RUNTIME;
+    if (isForeign && this.packages.isMissing(place.root.origin))
       return (
-        this.packages.standInFor(number) ??
+        this.packages.standInFor(number, place.root.origin) ??
         losses.ofValue(place, `${pathOf(home)}, which the new code lacks`)
       );
-    const { maker, name } = actor.classOf(actor.classId(ref) === CLASS.object ? ref : 0);
+    if (this.packages.isMissing(root.origin)) this.packages.copied.add(number);
     if (
       maker !== undefined &&
       actor.field(maker, "prototype") === ref &&

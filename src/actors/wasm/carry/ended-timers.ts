@@ -34,7 +34,7 @@ const recordsSchema = z.array(
     keys: z.array(z.string()),
     /** Whether a rollback has removed the timer. */
     isOfRollback: z.boolean(),
-    /** Whether it may have begun a chain of timers. The record then suppresses the timer only while the chain runs. */
+    /** Whether the timer may have begun a chain of timers. The record then suppresses the timer only while the chain runs. */
     isOfChain: z.boolean(),
   }),
 );
@@ -173,9 +173,10 @@ function carryRecords(
       if ((record.isOfRollback || isRollback) && (!record.isOfChain || isChainRunning()))
         ended.push(found[0]!);
     }
-  for (const record of removed) records.add(record);
-  if (records.size > 0) {
-    const json = builder.string(JSON.stringify([...records].slice(-RECORDS_MAX)));
+  // After the next version, the names around a callback need the delay: they also fit unrelated timers that are added later.
+  const older = [...records].map((one) => ({ ...one, keys: one.keys.slice(0, 3) }));
+  if (older.length + removed.length > 0) {
+    const json = builder.string(JSON.stringify([...older, ...removed].slice(-RECORDS_MAX)));
     setHiddenField(builder, own(parkedMapOf(next.objects)!), FIELD, json);
   }
   return ended;

@@ -39,7 +39,7 @@ import { isOwn, keysOf, Names } from "./names.ts";
 import type { Objects } from "./objects.ts";
 import { OldView } from "./old-view.ts";
 import { Owners } from "./owners.ts";
-import { parkedPackagesIn } from "./parked-packages.ts";
+import { packageEntriesIn } from "./package-records.ts";
 import { parkedIn, withoutRenamesToParked } from "./parking.ts";
 import { Placer } from "./placer.ts";
 import type { Root } from "./places.ts";
@@ -165,7 +165,7 @@ function firstStatesOf(
     ]),
   );
   const unloaded = new Set([...waiting].map(({ path }) => path));
-  const packages = parkedPackagesIn(actor);
+  const packages = new Set(packageEntriesIn(actor).map(({ record }) => packageOf(record.origin)));
   const isWanted = ({ id, file }: TopVariable): boolean =>
     ids.has(id) ||
     packages.has(packageOf(file.origin)) ||
@@ -236,7 +236,7 @@ function build(
   copier.instances.finish();
   const blocked = carryTimers(sides, parts, request);
   builder.runJobs();
-  copier.packages.finish();
+  copier.packages.finish(isMigrating);
   losses.settle(isMigrating);
   builder.release();
   recordRollbacks(builder.bytes, request.changes);

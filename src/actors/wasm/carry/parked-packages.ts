@@ -3,17 +3,23 @@
  *
  * 1. The package's own objects can't be kept, so each write is parked with the path of its object.
  * 2. Where a written value references such an object, as an instance does its class, a stand-in with that path takes its place.
+ * 3. Where the author's data does, it gets a copy, which the package's object replaces again if they are still equal.
  */
-import * as z from "zod";
 import { packageOf } from "../upgrade-check/known-caches.ts";
 import { own, UNDEFINED, type Word } from "./builder.ts";
 import type { Copier } from "./copier.ts";
-import { parseRecord, setHiddenField } from "./hidden-fields.ts";
+import { EqualValues } from "./equal-values.ts";
+import type { FirstState } from "./first-states.ts";
 import { hasObjectKey, type Held, isOrdered, type Ref, type Slot, slotsById } from "./items.ts";
-import type { Objects } from "./objects.ts";
 import { isPackage } from "./owners.ts";
-import { objectAt, packagePathOf, packagePathSchema } from "./package-paths.ts";
-import { parkedMapOf } from "./parking.ts";
+import { type PackagePath, PackagePaths } from "./package-paths.ts";
+import {
+  type PackageEntry,
+  packageEntriesIn,
+  type PackageRecord,
+  type ParkedWrites,
+  storePackageEntries,
+} from "./package-records.ts";
 import { pathOf, type Place, placeIn } from "./places.ts";
 import { setInner } from "./shells.ts";
 import type { Sides } from "./sides.ts";
@@ -21,93 +27,72 @@ import { removeSlot, setItems } from "./slot-changes.ts";
 import { idsInOrder } from "./unwritten.ts";
 import { type Change, GLOBAL } from "./writes.ts";
 
-/** Has a list of entries. Each is a list of a record in JSON and its values. */
-const FIELD = "<packages>";
-
-/** The values are the key and the value of each slot, and then the items. */
-const writesSchema = z.object({
-  /** The ids of the first slots that handlers have deleted or moved. */
-  removed: z.array(z.string()),
-  slots: z.array(
-    z.object({ kind: z.enum(["field", "entry", "inner"]), name: z.string(), flags: z.int() }),
-  ),
-  /** Otherwise the items follow the first ones. */
-  replacesItems: z.boolean(),
-});
-/** A record without writes has a stand-in as its value. */
-const recordSchema = z.object({ path: packagePathSchema, writes: writesSchema.optional() });
-type ParkedRecord = z.infer<typeof recordSchema>;
-
-interface Entry {
-  readonly record: ParkedRecord;
-  readonly ref: Ref;
-  readonly values: readonly Held[];
-}
-
-function entriesIn(actor: Objects): Entry[] {
-  const list = actor.field(parkedMapOf(actor), FIELD);
-  return (typeof list === "number" ? actor.read(list).items : []).flatMap((ref) => {
-    const [json, ...values] = typeof ref === "number" ? actor.read(ref).items : [];
-    const record = parseRecord(recordSchema, actor.text(json));
-    return record === undefined ? [] : { record, ref: ref as Ref, values };
-  });
-}
-
-/** Returns the names of the packages with parked writes. */
-export function parkedPackagesIn(actor: Objects): Set<string> {
-  return new Set(entriesIn(actor).map(({ record }) => packageOf(record.path.origin)));
-}
+const packagesOf = new WeakMap<FirstState, ReadonlySet<string>>();
 
 export class ParkedPackages {
   readonly #sides: Sides;
   readonly #copier: Copier;
-  readonly #entries: Word[] = [];
-  /** By the numbers of the objects that they stand for. */
-  readonly #standIns = new Map<number, Word>();
-  /** The numbers of the objects whose writes this upgrade parks. */
-  readonly #changed: number[] = [];
-  #present: ReadonlySet<string> | undefined;
+  readonly #paths: { readonly first: PackagePaths; readonly next: PackagePaths };
+  readonly #entries: (readonly [PackageRecord, readonly Word[]])[] = [];
+  /** By the package whose writes reference it, and the number of the object that it stands for. */
+  readonly #standIns = new Map<string, Word>();
+  /** The numbers of the objects of missing packages that the author's data references. */
+  readonly copied = new Set<number>();
 
   constructor(sides: Sides, copier: Copier) {
     this.#sides = sides;
     this.#copier = copier;
+    this.#paths = { first: new PackagePaths(sides.first), next: new PackagePaths(sides.next) };
   }
 
   isMissing(origin: string): boolean {
-    if (!isPackage(origin)) return false;
-    const { scopes } = this.#sides.next.objects;
-    this.#present ??= new Set(scopes.variables().map((one) => packageOf(one.origin)));
-    return !this.#present.has(packageOf(origin));
+    const present = packagesOf.getOrInsertComputed(
+      this.#sides.next,
+      ({ objects }) => new Set(objects.scopes.variables().map((one) => packageOf(one.origin))),
+    );
+    return isPackage(origin) && !present.has(packageOf(origin));
   }
 
   /** Makes the parked writes in the packages that are back, and parks the others again. Call it before other data is copied. */
   takeParked(): void {
     const { actor, caches } = this.#sides;
-    const entries = entriesIn(actor).filter(
-      ({ record }) => !caches.includes(packageOf(record.path.origin)),
+    const entries = packageEntriesIn(actor).filter(
+      ({ record }) => !caches.includes(packageOf(record.origin)),
     );
-    // The writes may reference the stand-ins.
-    for (const entry of entries) if (entry.record.writes === undefined) this.#take(entry);
-    for (const entry of entries) if (entry.record.writes !== undefined) this.#take(entry);
+    const equal = new EqualValues(this.#sides, this.#copier.made);
+    const { missing = [], back = [] } = Object.groupBy(entries, ({ record }) =>
+      this.isMissing(record.origin) ? "missing" : "back",
+    );
+    const found = back.map((entry) => [entry, this.#paths.next.find(entry.record.path)] as const);
+    for (const [{ record, values }, fresh] of found) {
+      if (record.kind === "copy") equal.pair(values[0], fresh);
+      else if (fresh === undefined) this.#refuseReturn(record);
+      else if (record.kind === "standIn") this.#copier.made.set(values[0] as Ref, own(fresh));
+    }
+    for (const [entry, fresh] of found) {
+      const { record } = entry;
+      if (record.kind === "writes" && fresh && !this.#write(fresh, record, this.#copiesOf(entry)))
+        this.#refuseReturn(record);
+    }
+    for (const entry of missing) this.#entries.push([entry.record, this.#copiesOf(entry)]);
   }
 
-  #take({ record, ref, values }: Entry): void {
-    const { path, writes } = record;
-    const place = { root: { key: path.text, origin: path.origin, isWhole: true } };
-    const copies = (): Word[] =>
-      values.map((held, i) => this.#copier.word(held, placeIn(place, ref, i)));
-    if (this.isMissing(path.origin)) {
-      this.#add(record, copies());
-      return;
-    }
-    const fresh = objectAt(this.#sides.next.objects, path);
-    if (fresh === undefined || (writes !== undefined && !this.#write(fresh, writes, copies())))
-      this.#lose(path.origin, `its data needs ${path.text}, which the new code lacks`);
-    else if (writes === undefined) this.#copier.made.set(values[0] as Ref, own(fresh));
+  #copiesOf({ record: { origin, path }, ref, values }: PackageEntry): Word[] {
+    const place = { root: { key: path.text, origin, isWhole: true } };
+    return values.map((held, i) => this.#copier.word(held, placeIn(place, ref, i)));
+  }
+
+  #refuseReturn({ origin, path }: PackageRecord): void {
+    const hint =
+      "Import the package as the version with that data did, and update it in a later deployment";
+    this.#lose(
+      origin,
+      `its data needs ${path.text}, which the new code lacks or has in another form. ${hint}`,
+    );
   }
 
   /** Returns false if the object is frozen. */
-  #write(fresh: Ref, writes: z.infer<typeof writesSchema>, words: readonly Word[]): boolean {
+  #write(fresh: Ref, writes: ParkedWrites, words: readonly Word[]): boolean {
     const { builder, next } = this.#sides;
     const { removed, slots, replacesItems } = writes;
     const [first, target] = [next.objects.read(fresh), own(fresh)];
@@ -116,11 +101,13 @@ export class ParkedPackages {
     const from = replacesItems ? 0 : first.items.length;
     return (
       setItems(builder, target, first, from, words.slice(2 * slots.length)) &&
-      slots.every(({ kind, name, flags }, i) => {
-        const [key, value] = [words[2 * i]!, words[2 * i + 1]!];
-        if (kind === "field") return builder.define(target, name, value, flags);
+      slots.every(({ id, kind, name, flags }, i) => {
+        const [key = UNDEFINED, value = UNDEFINED] = words.slice(2 * i, 2 * i + 2);
+        const present = slotsById(first).get(id);
+        if (kind === "field")
+          return builder.define(target, present?.key ? own(present.key) : name, value, flags);
         if (kind === "entry") builder.change(target, "put", key, value);
-        else setInner(builder, target, first, name, () => value);
+        else if (present?.kind === "inner") setInner(builder, target, first, "value", () => value);
         return true;
       })
     );
@@ -129,6 +116,7 @@ export class ParkedPackages {
   /** Takes a changed object of a missing package. `ids` has its written slots, without caches. */
   park(number: number, { was, now, hasHead }: Change, ids: readonly string[]): void {
     const [home, ref] = [this.#sides.writes.placeOf(number), this.#sides.writes.refOf(number)];
+    const { origin } = home.root;
     const [before, after] = [slotsById(was), slotsById(now)];
     const inOrder = new Set(idsInOrder(was, now));
     const moved = [...after].flatMap(([id, slot]) =>
@@ -136,64 +124,81 @@ export class ParkedPackages {
     );
     const removed = [...ids.filter((id) => !after.has(id)), ...moved];
     const written = new Set([...ids, ...moved]);
-    const slots = [...after].flatMap(([id, slot]) => (written.has(id) ? slot : []));
-    const path = packagePathOf(this.#sides, number);
-    const hasNames = slots.every(hasName) && !removed.some((id) => hasObjectKey(before.get(id)!));
-    if (path === undefined || !hasNames) {
-      this.#lose(home.root.origin, `${pathOf(home)} can't be kept without the package`);
+    const slots = [...after].flatMap(([id, slot]) => (written.has(id) ? { ...slot, id } : []));
+    const path = this.#pathOf(number);
+    if (
+      path === undefined ||
+      !slots.every((slot) => canWriteAgain(slot, before.has(slot.id))) ||
+      removed.some((id) => hasObjectKey(before.get(id)!))
+    ) {
+      this.#lose(origin, `${pathOf(home)} can't be kept without the package`);
       return;
     }
     const place = { ...home, root: { ...home.root, isWhole: true } };
-    const copy = (held: Held | undefined, step: Place["step"]): Word =>
-      held === undefined ? UNDEFINED : this.#copier.word(held, placeIn(place, ref, step));
+    const copy = (held: Held, step: Place["step"]): Word =>
+      this.#copier.word(held, placeIn(place, ref, step));
     const from = hasHead ? was.items.length : 0;
-    this.#changed.push(number);
-    this.#add({ path, writes: writesSchema.parse({ removed, slots, replacesItems: !hasHead }) }, [
-      ...slots.flatMap((slot) => [copy(slot.key, slot), copy(slot.value, slot)]),
+    const values = [
+      ...slots.flatMap((slot) => [
+        slot.kind === "entry" ? copy(slot.key!, slot) : UNDEFINED,
+        copy(slot.value, slot),
+      ]),
       ...now.items.slice(from).map((item, i) => copy(item, from + i)),
-    ]);
+    ];
+    const named = slots.map(({ id, kind, name, flags }) => ({ id, kind, name, flags }));
+    const writes = { removed, slots: named, replacesItems: !hasHead };
+    this.#entries.push([{ kind: "writes", origin, path, ...writes }, values]);
   }
 
-  /** Takes an object of a missing package that a parked write references. Returns undefined if it can't be found again. */
-  standInFor(number: number): Word | undefined {
-    const known = this.#standIns.get(number);
-    const path = known === undefined ? packagePathOf(this.#sides, number) : undefined;
-    if (path === undefined || path.classId < 0) return known;
+  /** Takes a missing object that a write in the package `origin` references. Returns undefined if it can't be found again. */
+  standInFor(number: number, origin: string): Word | undefined {
+    const { actor, writes, builder } = this.#sides;
+    const [key, ref] = [`${packageOf(origin)} ${number}`, writes.refOf(number)];
+    const known = this.#standIns.get(key);
+    const path = known === undefined && actor.classId(ref) >= 0 && this.#pathOf(number);
+    if (!path) return known;
     // A function can also be bound, or be the target of a proxy.
-    const isCode = this.#sides.actor.isCode(this.#sides.writes.refOf(number));
-    const standIn = this.#sides.builder.run(isCode ? "() => function () {}" : "() => ({})");
-    this.#add({ path }, [standIn]);
-    this.#standIns.set(number, standIn);
+    const standIn = builder.run(actor.isCode(ref) ? "() => function () {}" : "() => ({})");
+    this.#entries.push([{ kind: "standIn", origin, path }, [standIn]]);
+    this.#standIns.set(key, standIn);
     return standIn;
   }
 
-  #add(record: ParkedRecord, values: readonly Word[]): void {
-    const { builder, report } = this.#sides;
-    report.parkedPackages.add(packageOf(record.path.origin));
-    this.#entries.push(builder.list([builder.string(JSON.stringify(record)), ...values]));
+  #pathOf(number: number): PackagePath | undefined {
+    const { first, writes } = this.#sides;
+    return this.#paths.first.pathOf(first.index.refs[number]!, writes.placeOf(number));
   }
 
-  /** Call it after all data is copied. */
-  finish(): void {
-    const { actor, writes, builder, next, report } = this.#sides;
-    // A copy would be apart from the object that gets the writes on the package's return.
-    for (const number of this.#changed.filter((one) => this.#copier.made.has(writes.refOf(one)))) {
-      const home = writes.placeOf(number);
-      this.#lose(home.root.origin, `${pathOf(home)} has data, and a handler has stored it`);
+  /** Call it after all data is copied. A migration may have removed a copy that can't be carried, which no record may keep then. */
+  finish(hasMigrated: boolean): void {
+    const { writes, report, caches } = this.#sides;
+    for (const number of this.copied) {
+      const [home, path] = [writes.placeOf(number), this.#pathOf(number)];
+      const [{ origin }, copy] = [home.root, this.#copier.made.get(writes.refOf(number))];
+      if (copy === undefined || caches.includes(packageOf(origin))) continue;
+      // The copy has the writes too, so it would not equal the package's object on its return.
+      if (writes.dirty.has(number))
+        this.#lose(origin, `${pathOf(home)} has data, and a handler has stored it`);
+      else if (path !== undefined && !hasMigrated)
+        this.#entries.push([{ kind: "copy", origin, path }, [copy]]);
     }
-    // An object that a package shares through the global object is carried as a part of that.
+    for (const [{ kind, origin }] of this.#entries)
+      if (kind === "writes") report.parkedPackages.add(packageOf(origin));
+    this.#reportGlobals();
+    storePackageEntries(this.#sides, this.#entries);
+  }
+
+  /** An object that a package shares through the global object is carried as a part of that. */
+  #reportGlobals(): void {
+    const { actor, writes, report } = this.#sides;
+    const isGlobal = (number: number): boolean => writes.placeOf(number).root === GLOBAL;
+    if (!writes.changes.keys().some(isGlobal)) return;
     for (const { origin, cell } of actor.scopes.variables()) {
       const value = this.isMissing(origin) ? actor.cellValue(cell) : undefined;
       const number = typeof value === "number" ? writes.numberOf(value) : undefined;
-      if (
-        number !== undefined &&
-        writes.dirty.has(number) &&
-        writes.placeOf(number).root === GLOBAL
-      )
+      if (number !== undefined && writes.dirty.has(number) && isGlobal(number))
         report.parkedPackages.add(packageOf(origin));
     }
-    if (this.#entries.length > 0)
-      setHiddenField(builder, own(parkedMapOf(next.objects)!), FIELD, builder.list(this.#entries));
   }
 
   #lose(origin: string, detail: string): void {
@@ -201,8 +206,8 @@ export class ParkedPackages {
   }
 }
 
-/** Whether the record and the key's copy are enough to write the slot again. */
-function hasName({ kind, name, key }: Slot): boolean {
-  if (kind === "field") return key === undefined;
+/** The key of a private field, or one that is a symbol, is known only if the first object has that field too. */
+function canWriteAgain({ kind, name, key }: Slot, isFirst: boolean): boolean {
+  if (kind === "field") return key === undefined || isFirst;
   return kind === "entry" || (kind === "inner" && name === "value");
 }

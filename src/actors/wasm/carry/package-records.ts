@@ -1,0 +1,55 @@
+/** Reads and writes what an actor has parked of removed packages. The memory has a list with a record's JSON and its values for each. */
+import * as z from "zod";
+import { own, type Word } from "./builder.ts";
+import { parseRecord, setHiddenField } from "./hidden-fields.ts";
+import type { Held, Ref } from "./items.ts";
+import type { Objects } from "./objects.ts";
+import { packagePathSchema } from "./package-paths.ts";
+import { parkedMapOf } from "./parking.ts";
+import type { Sides } from "./sides.ts";
+
+const FIELD = "<packages>";
+
+/** `origin` is a file of the package whose return brings the record back. */
+const baseSchema = z.object({ origin: z.string(), path: packagePathSchema });
+/** The values of this record are the key and the value of each slot, and then the items. */
+const writesSchema = baseSchema.extend({
+  kind: z.literal("writes"),
+  /** The ids of the first slots that handlers have deleted or moved. */
+  removed: z.array(z.string()),
+  slots: z.array(z.object({ id: z.string(), kind: z.string(), name: z.string(), flags: z.int() })),
+  /** False if handlers have only appended items. */
+  replacesItems: z.boolean(),
+});
+/** The value of the other records is the stand-in or the copy. */
+const recordSchema = writesSchema.or(baseSchema.extend({ kind: z.enum(["standIn", "copy"]) }));
+
+export type ParkedWrites = z.infer<typeof writesSchema>;
+export type PackageRecord = z.infer<typeof recordSchema>;
+
+export interface PackageEntry {
+  readonly record: PackageRecord;
+  /** The list that has the record and its values. */
+  readonly ref: Ref;
+  readonly values: readonly Held[];
+}
+
+export function packageEntriesIn(actor: Objects): PackageEntry[] {
+  const list = actor.field(parkedMapOf(actor), FIELD);
+  return (typeof list === "number" ? actor.read(list).items : []).flatMap((ref) => {
+    const [json, ...values] = typeof ref === "number" ? actor.read(ref).items : [];
+    const record = parseRecord(recordSchema, actor.text(json));
+    return record === undefined ? [] : { record, ref: ref as Ref, values };
+  });
+}
+
+export function storePackageEntries(
+  { builder, next }: Sides,
+  entries: readonly (readonly [PackageRecord, readonly Word[]])[],
+): void {
+  if (entries.length === 0) return;
+  const lists = entries.map(([record, values]) =>
+    builder.list([builder.string(JSON.stringify(record)), ...values]),
+  );
+  setHiddenField(builder, own(parkedMapOf(next.objects)!), FIELD, builder.list(lists));
+}
