@@ -53,3 +53,23 @@ test("an edit that would miss a part of a class attribute is refused, unless tha
   expect(await deploy("cart", version(2), { keep: ["Cart.items"] })).toBe("deployed");
   expect(await node.ask("cart/a")).toBe("{'day': {'n': 1, 'max': 1}}");
 }, 120_000);
+
+test("an edit of a stored row that only the rolled-back version had is refused, as without the rollback", async () => {
+  const version = (more: string) =>
+    program(
+      `PLANS = [{'id': 'free', 'price': 0}${more}]\nbought = []`,
+      "bought.append(PLANS[1])",
+      more ? "bought" : "0",
+    );
+  const [bad, fix] = [9, 12].map((price) => version(`, {'id': 'gold', 'price': ${price}}`));
+  expect(await deploy("direct", bad!)).toBe("deployed");
+  await node.ask("direct/a", "go");
+  await rolledBack("plans", version(""), bad!);
+  for (const name of ["direct", "plans"]) {
+    expect(await deploy(name, fix!)).toContain(
+      "bought[0] refers to a first value that the new code has edited",
+    );
+    expect(await deploy(name, fix!, { keep: ["bought"] })).toBe("deployed");
+    expect(await node.ask(`${name}/a`)).toBe("[{'id': 'gold', 'price': 9}]");
+  }
+}, 120_000);

@@ -190,3 +190,14 @@ describe.each([
     expect(actor.run("import lib", "lib.count")).toBe("2");
   });
 });
+
+test("a large table of objects that a handler has imported stops an upgrade only if it has changed", () => {
+  const program = version(`${LIB}\ntable = [Store() for _ in range(2000)]`, "");
+  const [reader, writer] = [WRITE, "import lib; lib.table[7].rows.append(1)"].map((line) =>
+    actorAfter(program, line),
+  );
+  for (const next of [program, ""]) {
+    expect(reader!.upgrade(next).lost).toEqual([]);
+    expect(writer!.upgrade(next).lost).toMatchObject([{ name: "lib", reason: "package" }]);
+  }
+});

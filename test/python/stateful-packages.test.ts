@@ -103,3 +103,32 @@ test("all actors have the last version", async () => {
   const { stdout } = await runCommand(inspect, { CAXTON_ENDPOINT: server.endpoint });
   expect(JSON.parse(stdout)).toMatchObject({ outdatedActors: [] });
 });
+
+test("a rollback to code without the packages passes their caches, and the fix has their data", async () => {
+  const without = join(folder, "returning");
+  mkdirSync(without);
+  symlinkSync(join(home, ".venv"), join(without, ".venv"));
+  writeFileSync(join(without, "agent.yaml"), manifest("returning", "{}"));
+  const good = "def handle(message, ctx): return 'good'";
+  const bad = `import jinja2, schedule
+def handle(message, ctx):
+    import networkx
+    schedule.every().day.do(print)
+    graph = networkx.DiGraph()
+    graph.add_edge(1, 2)
+    networkx.shortest_path(graph, 1, 2)
+    return jinja2.Environment().from_string("{{ n }} jobs").render(n=len(schedule.jobs))`;
+
+  async function answerAfter(code: string | undefined): Promise<string> {
+    if (code !== undefined) writeFileSync(join(without, "agent.py"), code);
+    const args = code === undefined ? ["rollback", "returning"] : ["deploy", without];
+    const outcome = await runCommand(["agent", ...args], { CAXTON_ENDPOINT: server.endpoint });
+    expect(outcome.code, outcome.stderr).toBe(0);
+    return (await client.ask("default/returning/a", "", { timeoutMs: 120_000 })).text;
+  }
+
+  expect(await answerAfter(good)).toBe("good");
+  expect(await answerAfter(bad)).toBe("1 jobs");
+  expect(await answerAfter(undefined)).toBe("good");
+  expect(await answerAfter(`${bad}\n# fix`)).toBe("2 jobs");
+}, 300_000);

@@ -88,11 +88,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
             for one in with_stored_hashes([one for one in everything if one in changed and one not in parked_constants])
         ],
         "packages": [name for name in initial.late_modules if name.partition(".")[0] in packages],
-        "too_large": [
-            one.name
-            for one, first in initial.too_large.items()
-            if one.package in packages and (first is None or first != initial.digest(one.initial))
-        ],
+        "too_large": [one.name for one, first in initial.too_large.items() if not first or first != initial.digest(one.initial)],
         "aliases": _aliases(changed),
         "declared": [numbers[one] for one in _declared(everything)],
         "drawn": [numbers[one] for one in everything if one in initial.by_chance],

@@ -139,6 +139,7 @@ def _record_packages(names: list[str], homes: dict[int, Variable]) -> None:
             if not is_constant and not _is_decorated(variable.initial):
                 variable.remember(homes, _package_content)
         except MemoryError:
+            # The check compares the tables that the top level has imported.
             if late_modules:
                 too_large[variable] = digest(variable.initial)
         except Exception:
@@ -147,9 +148,21 @@ def _record_packages(names: list[str], homes: dict[int, Variable]) -> None:
 
 
 def digest(table: Any) -> int | None:
-    """Returns None unless the table has only plain data. Version 2 of the format does not depend on the counts of references."""
+    """Returns a number that changes with the contents of a table, or None if these can't be read."""
     with suppress(ValueError, MemoryError):
+        # The fast way for plain data. Version 2 of the format does not depend on the counts of references.
         return hash(marshal.dumps(table, 2))
+    with suppress(Exception):
+        result, seen, todo = 0, {}, [table]
+        while todo:
+            value = todo.pop()
+            kind = shapes[type(value)].kind
+            result = hash((result, repr(value) if kind == LEAF else id(value if kind <= REMADE else type(value))))
+            if kind > REMADE and id(value) not in seen:
+                seen[id(value)] = value
+                parts = content_of(value)
+                todo += (*parts, len(parts))
+        return result
     return None
 
 

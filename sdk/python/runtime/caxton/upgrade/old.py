@@ -34,8 +34,6 @@ class Old:
         self.label = ""
         # The result of `row_numbers.numbered_rows`, if the old code has exported it.
         self.rows: list[Row] | None = None
-        # Another variable of its package that handlers may have changed, and that is too large to export.
-        self.too_large = ""
         # True if the code of its package has it, with a first value or through `global`.
         self.is_declared = False
         # True if a handler has imported its module, which is that of a package.

@@ -14,7 +14,7 @@ from .report import Report
 from .results import CACHED
 from .shapes import ABSENT, COMPOSITE, shapes
 from .survey import Survey
-from .variable import Variable, idle, package_in, plain_name
+from .variable import Variable, idle, package_in
 from .written import Slot, find_written
 
 # The parked variable that carries `Merge.detached`: its first value lists the copies, and its value the objects they stand for.
@@ -85,9 +85,6 @@ class Parking:
             for (reason, field), path in survey.of_parked(value, Place(key), key in with_data).items():
                 self._report.lose(field, reason, path)
         self._report.parkedPackages += filter(package_in, keys)
-        for package, old in {package_in(key): self._old[key] for key in keys if package_in(key)}.items():
-            if old.too_large:
-                self._report.lose(package, "package", f"{plain_name(old.too_large)} is too large to keep without the package")
         if rows:
             self._add("", REMOVED, rows, rows, None)
         for value in (rows, *survey.contexts):

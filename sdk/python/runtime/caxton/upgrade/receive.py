@@ -29,7 +29,7 @@ from .shapes import ABSENT, COMPOSITE, MAPPING, OPAQUE, SEQUENCE, entries_of, sh
 from .side_effects import SideEffects, without_file
 from .targets import field_in, names_of
 from .undone_renames import UndoneRenames, member_in
-from .variable import is_assigned, package_in
+from .variable import is_assigned, package_in, plain_name
 
 _ADDRESSES = {
     "ids": "has id() of objects as keys: give it other keys in a migration",
@@ -114,14 +114,17 @@ class Import:
         with unwatched():
             assignment = Assignment(self._request, self._old, self._values, base, self._classes, self._report)
             assignment.run(replaced, stale, forms, members, effects.changed)
-        parked = {*map(package_in, self._report.parkedPackages)}
-        self._report.parkedPackages += [name for name in header.get("aliases", ()) if package_in(name) in parked]
         used = self._classes.used_files | {one.file for one in initial.parked}
         initial.parked_files.update({path: module for path, module in left_out.items() if path in used})
         for name, old in self._old.items():
             if old.addresses and name in self._values and name not in self._report.migrated:
                 self._report.lose(name, "value", f"{name} {old.addresses}")
         refuse_changed_values(header.get("members", []), self._classes, self._report, self._is_rollback, members.followed)
+        for name in header.get("too_large", ()):
+            if package_in(name) not in skipped:
+                self._report.lose(package_in(name), "package", f"{plain_name(name)} is too large to carry")
+        parked = {*map(package_in, self._report.parkedPackages)}
+        self._report.parkedPackages += [name for name in header.get("aliases", ()) if package_in(name) in parked]
         # The check does not follow a field out of its object.
         self._report.migrated += self._emptied
         for name, text in header["notes"]:
@@ -174,10 +177,8 @@ class Import:
             self._old[names[at]].label = label
         for name, rows in zip(names, header.get("rows", ()), strict=False):
             self._old[name].rows = rows
-        too_large = {package_in(name): name for name in header.get("too_large", ())}
         late = {f"<{module}>" for module in header.get("packages", ())}
         for name in names:
-            self._old[name].too_large = too_large.get(package_in(name), "")
             self._old[name].is_late = name[: name.find(">") + 1] in late
         for at in header.get("declared", ()):
             self._old[names[at]].is_declared = True
