@@ -45,7 +45,7 @@ export interface VariablesReport {
   readonly returned?: readonly string[] | undefined;
   /** Variables with data that are parked after the upgrade. */
   readonly parked?: readonly string[] | undefined;
-  /** Packages that the new code lacks, and whose changed variables are parked. */
+  /** The parked state of packages that the new code lacks: whole packages, or in Python variables such as `<lib.db>.rows`. */
   readonly parkedPackages?: readonly string[] | undefined;
   /** Whether the actor has anything that the new code lacks, such as a parked constant or a written row of a table. */
   readonly hasParked?: boolean | undefined;
