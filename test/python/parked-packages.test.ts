@@ -121,6 +121,8 @@ class Log:
     ["a large table that a handler has imported and changed", "", "lib.table[7] = 0", "too large"],
     ["data in the closure of a decorator", "import lib", "lib.tick()", "lib.tick.n"],
     ["a replaced function", "import lib", "lib.find = lib.adder", "lib.find"],
+    ["data in a decorator that a handler has imported", "", "lib.tick()", "lib.tick"],
+    ["a replaced function that a handler has imported", "", "lib.find = lib.adder", "lib.find"],
   ])("are refused with %s", (_, top, write, detail) => {
     const actor = actorAfter(version(`${LIB}\ntable = [*range(6000)]${DECORATED}`, top), WRITE);
     const other = actor.sibling();
@@ -200,4 +202,10 @@ test("a large table of objects that a handler has imported stops an upgrade only
     expect(reader!.upgrade(next).lost).toEqual([]);
     expect(writer!.upgrade(next).lost).toMatchObject([{ name: "lib", reason: "package" }]);
   }
+});
+
+test("a handler can import a package whose large table has cycles", () => {
+  const lib = "root = {'kids': []}; root['kids'] += [{'parent': root} for _ in range(3000)]";
+  const actor = actorAfter(version(lib, ""), "import lib");
+  expect(actor.upgrade(version(lib, "# edited")).lost).toEqual([]);
 });

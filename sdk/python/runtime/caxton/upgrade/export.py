@@ -23,6 +23,7 @@ from .stored_forms import read_uses
 from .successors import first_fields
 from .targets import is_made_on_demand
 from .tombstones import add_to_first_contents
+from .unrecorded import changed_names
 from .variable import Variable, as_assigned, idle
 from .writer import Writer
 
@@ -88,7 +89,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
             for one in with_stored_hashes([one for one in everything if one in changed and one not in parked_constants])
         ],
         "packages": [name for name in initial.late_modules if name.partition(".")[0] in packages],
-        "too_large": [one.name for one, first in initial.too_large.items() if not first or first != initial.digest(one.initial)],
+        "unrecorded": changed_names(),
         "aliases": _aliases(changed),
         "declared": [numbers[one] for one in _declared(everything)],
         "drawn": [numbers[one] for one in everything if one in initial.by_chance],

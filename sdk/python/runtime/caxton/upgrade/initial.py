@@ -1,7 +1,6 @@
 """Remembers what the variables held after the top level, so that an upgrade can tell what the actor has changed."""
 
 import gc
-import marshal
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -30,8 +29,6 @@ from .variable import PACKAGE_CONTENTS_MAX, Variable
 variables: list[Variable] = []
 # The variables of the packages that the top level has imported, except those that are known to have only caches.
 of_packages: list[Variable] = []
-# Those that are too large to record, each with its first `digest`, if the check has no first state of their package.
-too_large: dict[Variable, int | None] = {}
 # Variables that this version lacks and a later one may have. Those from a rollback have the `checksum` of their version.
 # An ordinary upgrade adds only idle and deleted ones and those of packages, with None.
 parked: dict[Variable, int | None] = {}
@@ -88,7 +85,10 @@ def importing(name: str) -> Iterator[None]:
             names = [one for one in _importing if one in sys.modules]
             _importing.clear()
             late_modules.extend(names)
-            _record_packages(names, {})
+            # Most actors never need this module in their memory.
+            from .unrecorded import watch_unrecorded
+
+            watch_unrecorded(names, _record_packages(names, {}))
 
 
 def _record(new_files: Iterable[File]) -> dict[int, Variable]:
@@ -114,9 +114,10 @@ def _record(new_files: Iterable[File]) -> dict[int, Variable]:
     return homes
 
 
-def _record_packages(names: list[str], homes: dict[int, Variable]) -> None:
-    """Leaves out what it can't record. The check of an upgrade reports a change of that."""
+def _record_packages(names: list[str], homes: dict[int, Variable]) -> list[Variable]:
+    """Returns the variables that are too large to record. The check of an upgrade reports a change of what is left out."""
     found: list[Variable] = []
+    too_large: list[Variable] = []
     for name in names:
         module = sys.modules.get(name)
         if type(module) is not ModuleType or not is_unknown_package(name) or vars(module).get("__file__") in OWN:
@@ -139,31 +140,11 @@ def _record_packages(names: list[str], homes: dict[int, Variable]) -> None:
             if not is_constant and not _is_decorated(variable.initial):
                 variable.remember(homes, _package_content)
         except MemoryError:
-            # The check compares the tables that the top level has imported.
-            if late_modules:
-                too_large[variable] = digest(variable.initial)
+            too_large.append(variable)
         except Exception:
             variable.objects = ()
         of_packages.append(variable)
-
-
-def digest(table: Any) -> int | None:
-    """Returns a number that changes with the contents of a table, or None if these can't be read."""
-    with suppress(ValueError, MemoryError):
-        # The fast way for plain data. Version 2 of the format does not depend on the counts of references.
-        return hash(marshal.dumps(table, 2))
-    with suppress(Exception):
-        result, seen, todo = 0, {}, [table]
-        while todo:
-            value = todo.pop()
-            kind = shapes[type(value)].kind
-            result = hash((result, repr(value) if kind == LEAF else id(value if kind <= REMADE else type(value))))
-            if kind > REMADE and id(value) not in seen:
-                seen[id(value)] = value
-                parts = content_of(value)
-                todo += (*parts, len(parts))
-        return result
-    return None
+    return too_large
 
 
 def _is_decorated(value: Any) -> bool:

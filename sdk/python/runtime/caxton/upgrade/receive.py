@@ -120,9 +120,9 @@ class Import:
             if old.addresses and name in self._values and name not in self._report.migrated:
                 self._report.lose(name, "value", f"{name} {old.addresses}")
         refuse_changed_values(header.get("members", []), self._classes, self._report, self._is_rollback, members.followed)
-        for name in header.get("too_large", ()):
+        for name in header.get("unrecorded", ()):
             if package_in(name) not in skipped:
-                self._report.lose(package_in(name), "package", f"{plain_name(name)} is too large to carry")
+                self._report.lose(package_in(name), "package", f"{plain_name(name)} is too large to carry, or holds code")
         parked = {*map(package_in, self._report.parkedPackages)}
         self._report.parkedPackages += [name for name in header.get("aliases", ()) if package_in(name) in parked]
         # The check does not follow a field out of its object.
