@@ -185,7 +185,7 @@ function runtimeFiles(library: LibraryFiles | undefined): [string, string][] {
   const paths = globSync("**/*.py", { cwd: RUNTIME }).sort();
   return paths.flatMap((path): [string, string][] => {
     const text = readFileSync(RUNTIME + path, "utf8");
-    if (path.startsWith("caxton/upgrade/")) return [[path, minified(text)]];
+    if (path.startsWith("caxton/upgrade/")) return [[path, slimmed(text)]];
     if (path !== LIBRARY_READER) return [[path, text]];
     if (library === undefined) return [];
     // The version of an agent is a hash of its program, and must change with its packages.
@@ -193,15 +193,14 @@ function runtimeFiles(library: LibraryFiles | undefined): [string, string][] {
   });
 }
 
-/** Each actor would have the docstrings, comments and indentation in its memory. The lines keep their numbers. */
-function minified(text: string): string {
+/** Each actor would have the docstrings and the evaluated annotations in its memory. The lines keep their numbers. */
+function slimmed(text: string): string {
   return text
     .replaceAll(
       /(?<=^|:\n *)"""[^]*?"""/g,
       (docstring) => `""${docstring.replaceAll(/[^\n]/g, "")}`,
     )
-    .replaceAll(/^ *#.*/gm, "")
-    .replaceAll(/^( {4})+/gm, ({ length }) => " ".repeat(length / 4));
+    .replace(/^""/, "from __future__ import annotations");
 }
 
 function readInterpreter(): Uint8Array | undefined {
