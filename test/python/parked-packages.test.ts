@@ -209,3 +209,25 @@ test("a handler can import a package whose large table has cycles", () => {
   const actor = actorAfter(version(lib, ""), "import lib");
   expect(actor.upgrade(version(lib, "# edited")).lost).toEqual([]);
 });
+
+test.each([
+  ["a collection", "seen['a'] += 1", ["lib"]],
+  ["an attribute", "wrapper.calls += 1", ["lib"]],
+  ["a variable of the package", "stats['n'] = 1", []],
+])("the decorator of a package that a handler has imported writes %s", (_, write, lost) => {
+  const lib = `
+import collections, functools
+def counted(stats):
+    def decorate(function):
+        seen = collections.Counter()
+        @functools.wraps(function)
+        def wrapper(): ${write}
+        wrapper.calls = 0
+        return wrapper
+    return decorate
+all_stats, table = {}, [(i, str(i)) for i in range(2000)]
+@counted(all_stats)
+def tick(): pass`;
+  const actor = actorAfter(version(lib, ""), "import gc, lib; lib.tick(); gc.collect()");
+  expect(actor.upgrade(version(lib, "# edited")).lost.map(({ name }) => name)).toEqual(lost);
+});

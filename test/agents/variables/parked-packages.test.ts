@@ -53,6 +53,18 @@ test.for([
     "[mode === MODES.b, own.mode === mode]",
   ],
   [
+    "a registered symbol",
+    'const o = { [Symbol.for("k")]: 0 };',
+    'o[Symbol.for("k")]++',
+    'o[Symbol.for("k")]',
+  ],
+  [
+    "a row with random values",
+    "const all = [{ at: Date.now(), id: Math.random(), n: 0 }];",
+    "all[0].n++",
+    "all[0].n",
+  ],
+  [
     "many rows",
     "const rows = new Map(Array.from({ length: 3000 }, (_, i) => [i, { n: 0 }]));",
     "for (const row of rows.values()) row.n++",
@@ -132,3 +144,10 @@ test.for([
     expect(lostOf(await upgrade(removed, version("$2")))).toEqual([["p", "package"]]);
   },
 );
+
+test("a fix can register more with a package that comes back", async () => {
+  const text = packageOf("export const all = { a: 0 };", "all.a++", "all");
+  const removed = await upgrade(await changed(using(text)), WITHOUT);
+  const fixed = await upgrade(removed, using(text, 'import * as p from "p"; p.all.b = 0;'));
+  expect([lostOf(fixed), shown(fixed)]).toEqual([[], { a: 1, b: 0 }]);
+});

@@ -201,3 +201,14 @@ describe("a migration", () => {
     ]);
   });
 });
+
+test("registered symbols are keys and values of first objects that handlers change", async () => {
+  const version = (more: string) =>
+    agent(
+      `const [a, b] = [Symbol.for("a"), Symbol.for("b")], o = { [a]: 0, [b]: 0 }, map = new Map([[a, b], [b, a]]); let copy = { n: 0${more} };`,
+      "o[a]++; delete o[b]; map.delete(a); map.set(a, a); copy = { n: 1 }",
+      "[o[a], b in o, [...map].flat().map(Symbol.keyFor), copy[a] === b]",
+    );
+  const next = await upgrade(await changed(version("")), version(", [a]: b"));
+  expect([next.report!.lost, shown(next)]).toEqual([[], [1, false, ["b", "a", "a", "a"], true]]);
+});

@@ -95,7 +95,7 @@ export class Copier {
 
   plain(held: Plain): Word {
     const { actor, builder } = this.#sides;
-    if (held.tag === TAG.symbol && held.low === 0) return builder.symbol(held.text!, "registered");
+    if (held.isRegistered === true) return builder.symbol(held.text!, "registered");
     if (held.tag === TAG.bigInt)
       return builder.bigInt((actor.values.value(held.at) as { value: string }).value);
     if (held.tag !== TAG.string && held.tag !== TAG.rope) return own(held);

@@ -173,7 +173,7 @@ function carryRecords(
       if ((record.isOfRollback || isRollback) && (!record.isOfChain || isChainRunning()))
         ended.push(found[0]!);
     }
-  // After the next version, the names around a callback need the delay: they also fit unrelated timers that are added later.
+  // An older record drops its least exact key, which also fits unrelated timers.
   const older = [...records].map((one) => ({ ...one, keys: one.keys.slice(0, 3) }));
   if (older.length + removed.length > 0) {
     const json = builder.string(JSON.stringify([...older, ...removed].slice(-RECORDS_MAX)));

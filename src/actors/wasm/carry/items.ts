@@ -22,6 +22,8 @@ export interface Plain {
   readonly at: number;
   /** The content of a string or symbol that has no `at`. */
   readonly text?: string;
+  /** True for a symbol of `Symbol.for`, which has another address in each memory. */
+  readonly isRegistered?: boolean;
 }
 
 export type Held = Ref | Plain;

@@ -51,7 +51,7 @@ export class Objects {
     const kind = this.values.kindOfText(low);
     if (kind !== "builtIn" && kind !== "registered") return low + IS_SYMBOL;
     const text = this.values.string(low);
-    return { tag: TAG.symbol, low: kind === "builtIn" ? low : 0, at: 0, text };
+    return { tag: TAG.symbol, low, at: 0, text, isRegistered: kind === "registered" };
   }
 
   /** Returns a text that is the same for equal values of any memory. */

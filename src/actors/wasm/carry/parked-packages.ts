@@ -125,7 +125,8 @@ export class ParkedPackages {
     const removed = [...ids.filter((id) => !after.has(id)), ...moved];
     const written = new Set([...ids, ...moved]);
     const slots = [...after].flatMap(([id, slot]) => (written.has(id) ? { ...slot, id } : []));
-    const path = this.#pathOf(number);
+    const fields = ids.filter((id) => before.has(id) && before.get(id)!.kind !== "entry");
+    const path = this.#pathOf(number, fields);
     if (
       path === undefined ||
       !slots.every((slot) => canWriteAgain(slot, before.has(slot.id))) ||
@@ -164,9 +165,9 @@ export class ParkedPackages {
     return standIn;
   }
 
-  #pathOf(number: number): PackagePath | undefined {
+  #pathOf(number: number, fields: string[] = []): PackagePath | undefined {
     const { first, writes } = this.#sides;
-    return this.#paths.first.pathOf(first.index.refs[number]!, writes.placeOf(number));
+    return this.#paths.first.pathOf(first.index.refs[number]!, writes.placeOf(number), fields);
   }
 
   /** Call it after all data is copied. A migration may have removed a copy that can't be carried, which no record may keep then. */

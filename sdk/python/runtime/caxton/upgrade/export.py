@@ -4,7 +4,7 @@ import gc
 from collections.abc import Iterator
 from typing import Any
 
-from . import environment, initial
+from . import environment, initial, unrecorded
 from .addresses import replace_ids, with_stored_hashes
 from .annotations import annotations_of, texts_of, types_of
 from .arguments import own_parameters
@@ -23,7 +23,6 @@ from .stored_forms import read_uses
 from .successors import first_fields
 from .targets import is_made_on_demand
 from .tombstones import add_to_first_contents
-from .unrecorded import changed_names
 from .variable import Variable, as_assigned, idle
 from .writer import Writer
 
@@ -89,7 +88,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
             for one in with_stored_hashes([one for one in everything if one in changed and one not in parked_constants])
         ],
         "packages": [name for name in initial.late_modules if name.partition(".")[0] in packages],
-        "unrecorded": changed_names(),
+        "unrecorded": unrecorded.changes(),
         "aliases": _aliases(changed),
         "declared": [numbers[one] for one in _declared(everything)],
         "drawn": [numbers[one] for one in everything if one in initial.by_chance],

@@ -88,7 +88,8 @@ def importing(name: str) -> Iterator[None]:
             # Most actors never need this module in their memory.
             from .unrecorded import watch_unrecorded
 
-            watch_unrecorded(names, _record_packages(names, {}))
+            homes: dict[int, Variable] = {}
+            watch_unrecorded(names, _record_packages(names, homes), homes, _package_content)
 
 
 def _record(new_files: Iterable[File]) -> dict[int, Variable]:

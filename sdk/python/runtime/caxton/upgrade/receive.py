@@ -29,7 +29,7 @@ from .shapes import ABSENT, COMPOSITE, MAPPING, OPAQUE, SEQUENCE, entries_of, sh
 from .side_effects import SideEffects, without_file
 from .targets import field_in, names_of
 from .undone_renames import UndoneRenames, member_in
-from .variable import is_assigned, package_in, plain_name
+from .variable import is_assigned, package_in
 
 _ADDRESSES = {
     "ids": "has id() of objects as keys: give it other keys in a migration",
@@ -120,9 +120,9 @@ class Import:
             if old.addresses and name in self._values and name not in self._report.migrated:
                 self._report.lose(name, "value", f"{name} {old.addresses}")
         refuse_changed_values(header.get("members", []), self._classes, self._report, self._is_rollback, members.followed)
-        for name in header.get("unrecorded", ()):
+        for name, text in header.get("unrecorded", ()):
             if package_in(name) not in skipped:
-                self._report.lose(package_in(name), "package", f"{plain_name(name)} is too large to carry, or holds code")
+                self._report.lose(package_in(name), "package", text)
         parked = {*map(package_in, self._report.parkedPackages)}
         self._report.parkedPackages += [name for name in header.get("aliases", ()) if package_in(name) in parked]
         # The check does not follow a field out of its object.
