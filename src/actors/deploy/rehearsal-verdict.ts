@@ -23,7 +23,7 @@ const TO_FOLLOW =
 const HINTS: Partial<Record<LostData["reason"], string>> = {
   gone: "If it has moved into another object, or has another form, move it in a migration: see docs/releases.md.",
   class:
-    "If its static fields or its objects have moved, move them in a migration, which in TypeScript can read them with `select`, and dropOnce the class: see docs/releases.md.",
+    "In TypeScript, export a class that the code declares but no longer uses: the bundler leaves it out. If its static fields or its objects have moved, move them in a migration, which in TypeScript can read them with `select`, and dropOnce the class: see docs/releases.md.",
   changed:
     "To combine the data with the edit, convert it in a migration that uses this variable. In TypeScript, read the data of a package's object with `select`: see docs/releases.md.",
   value:

@@ -1,6 +1,7 @@
 /** What an actor has changed is kept, and the rest follows the edited code. */
 import { describe, expect, test } from "vitest";
 import { mapTrace } from "../../../src/actors/wasm/quickjs/stack-trace.ts";
+import { filesOf, upgraded } from "./edited-programs.ts";
 import {
   agent,
   build,
@@ -459,4 +460,30 @@ describe("the export of the runtime names as lost the variables", () => {
       expect(lost("next", changes)).toEqual([]);
     expect(lost("next", { isRollback: true })).toEqual(["next"]);
   });
+});
+
+test.for([
+  ["const l = [«'c'|»];", "l.pop()", "l", []],
+  ["const l = [{ id: 'a' }«, { id: 'b' }|»];", "l.pop()", "l", [{ id: "a" }]],
+  ["const l = new Uint8Array([«1|2»]);", "l[0] = 2", "[...l]", [2]],
+] as const)(
+  "a kept value stays written through versions in which it is the first one: %s",
+  async ([top, change, view, data]) => {
+    const program = [top, change, view] as const;
+    const kept = await upgraded(program, { keep: ["l"] });
+    const [between, first] = [kept.upgrade(kept.code), await build(filesOf(program, 0))];
+    expect(between.report!.lost).toEqual([]);
+    expect(between.upgrade(first).report!.lost).toMatchObject([{ name: "l", reason: "changed" }]);
+    expect(shown(between.upgrade(first, { keep: ["l"] }))).toEqual(data);
+  },
+);
+
+test("a replaced list does not get a removed first item back after a rollback to an empty one", async () => {
+  const bad = await changed(agent("let l = [{ id: 'gift' }];", "l = l.slice(1)", "l"));
+  const back = await upgrade(bad, agent("let l = [];", "l = [...l, { id: 'own' }]", "l"), {
+    isRollback: true,
+  });
+  back.ask("go");
+  const fixed = back.upgrade(back.code).upgrade(bad.code);
+  expect([fixed.report!.lost, shown(fixed)]).toEqual([[], [{ id: "own" }]]);
 });

@@ -206,6 +206,7 @@ function build(
   carryRemovedAssignments(sides, copier, removed, isMigrating);
   carryTombstones(sides, parts);
   placer.run();
+  parts.replacements.record();
   refuseSplitAliases(sides, parts);
   refuseShadowed(sides);
   refuseNewKeyMethods(sides, manifests);

@@ -94,6 +94,9 @@ export function takeIdsOf(other: Item, item: Item): void {
   indexes.set(item, new Map(pairs));
 }
 
+/** The id of the slot with the content of a buffer. */
+export const BYTES = "inner.bytes";
+
 export function hasObjectKey(slot: Slot): slot is Slot & { readonly key: Ref } {
   return slot.kind === "entry" && typeof slot.key === "number";
 }

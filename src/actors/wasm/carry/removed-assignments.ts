@@ -62,8 +62,8 @@ export function carryRemovedAssignments(
   setHiddenField(builder, own(parkedMapOf(next.objects)!), FIELD, map);
 }
 
-/** Undefined if the path has an index or an object as a key, which may mean another row in another version. */
-function keyOf(place: Place): string | undefined {
+/** Names a place for a record. Undefined if the path has an index or an object as a key, which may mean another row in another version. */
+export function keyOf(place: Place): string | undefined {
   const steps = [...upFrom(place)].slice(0, -1).map(({ step }) => step);
   const isNamed = (step: Place["step"]): step is Slot =>
     typeof step === "object" && step.name !== "";

@@ -1,16 +1,26 @@
 /**
  * Finds what arrives from the new code in values that handlers have put in the place of first values. Such a value counts as written
  * in all its parts. It only gets the fields that the first value has gained, and the new head of a list that was only appended to.
+ *
+ * Each list begins with an empty first one. So while the first list is empty, a record names the places whose lists have lost first items.
  */
+import * as z from "zod";
 import { CLASS } from "../heap/quickjs-layout.ts";
+import { own } from "./builder.ts";
 import type { Edits } from "./edits.ts";
+import { parseRecord, setHiddenField } from "./hidden-fields.ts";
 import { type Held, type Item, type Ref, type Slot, slotsById } from "./items.ts";
 import { twinRowsIn } from "./new-rows.ts";
+import { parkedMapOf } from "./parking.ts";
 import { type Place, pathOf, placeIn, placeName } from "./places.ts";
+import { keyOf } from "./removed-assignments.ts";
 import { variableOf } from "./report.ts";
 import { refuseTakenIds } from "./row-numbers.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
+
+const FIELD = "<without head>";
+const keysSchema = z.array(z.string());
 
 /** Values of the new first state, for the copy of an object. */
 export interface Arrivals {
@@ -29,10 +39,29 @@ export class Replacements {
   readonly arrivals = new Map<Ref, Arrivals>();
   readonly #sides: Sides;
   readonly #edits: Edits;
+  /** The results of `keyOf` in the actor's record, and those for the next one. */
+  readonly #recorded: ReadonlySet<string | undefined>;
+  readonly #withoutHead = new Set<string | undefined>();
 
   constructor(sides: Sides, edits: Edits) {
     this.#sides = sides;
     this.#edits = edits;
+    const { actor } = sides;
+    const text = actor.text(actor.field(parkedMapOf(actor), FIELD));
+    this.#recorded = new Set(parseRecord(keysSchema, text));
+  }
+
+  /** Call it after the last `add`. */
+  record(): void {
+    const { builder, next } = this.#sides;
+    const keys = [...this.#withoutHead].filter((key) => key !== undefined);
+    if (keys.length === 0) return;
+    setHiddenField(
+      builder,
+      own(parkedMapOf(next.objects)!),
+      FIELD,
+      builder.string(JSON.stringify(keys)),
+    );
   }
 
   /** Takes the values of a written slot in the old first state, in the actor, and in the new first state. */
@@ -62,10 +91,16 @@ export class Replacements {
       if (item.id < 0 || this.#edits.isDefinition(number) || !writes.isAlike(was, now)) continue;
       const edit = this.#edits.of(number);
       // A copy of an empty list has no trace of it, so only the code tells that handlers have appended.
+      const isRecorded = this.#recorded.size > 0 && this.#recorded.has(keyOf(place));
       const hasHead =
         edit.was.items.length > 0
           ? edit.was.items.every((one, i) => this.#isUntouched(one, item.items[i]))
-          : place === start && item.items.length > 0 && onlyGrows.get(placeName(place)) === true;
+          : place === start &&
+            item.items.length > 0 &&
+            !isRecorded &&
+            onlyGrows.get(placeName(place)) === true;
+      if (!hasHead && (isRecorded || edit.was.items.length > 0) && edit.fresh.items.length === 0)
+        this.#withoutHead.add(keyOf(place));
       const isPlain = item.id === CLASS.object && actor.originOf(now) === undefined;
       const twins = hasHead && edit.isListEdited && twinRowsIn(this.#sides, edit, item);
       if (twins) this.#sides.report.conflict(place, twins);

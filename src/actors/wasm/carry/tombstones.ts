@@ -1,13 +1,13 @@
 /**
  * Keeps a first key deleted over versions that lack it. While a version has the key, its absence shows the deletion. Otherwise the object
- * has the id of the slot in a private field, which no program can see.
+ * has the id of the slot in a private field, which no program can see. The same field marks items and bytes that `keep` has shielded.
  */
 import * as z from "zod";
 import { AUTHOR } from "../heap/heap.ts";
 import { TOMBSTONES } from "../heap/quickjs-layout.ts";
 import { own } from "./builder.ts";
 import { parseRecord, setHiddenField } from "./hidden-fields.ts";
-import { type Item, type Slot, slotsById } from "./items.ts";
+import { BYTES, type Item, type Slot, slotsById } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import type { PlacerParts } from "./placer.ts";
 import { placeIn } from "./places.ts";
@@ -16,16 +16,26 @@ import type { Sides } from "./sides.ts";
 import { removeSlot } from "./slot-changes.ts";
 
 const idsSchema = z.array(z.string());
+/** No slot has this id. */
+const WHOLE = "whole";
 
 export function hasTombstones({ key, name }: Slot): boolean {
   return key !== undefined && name === TOMBSTONES;
 }
 
+/** Whether the items or bytes of an object stay written, although the first ones of this version may have become the same. */
+export function isKeptWhole(actor: Objects, now: Item): boolean {
+  return recordedIds(actor, now).includes(WHOLE);
+}
+
+function recordedIds(actor: Objects, { slots }: Item): string[] {
+  return parseRecord(idsSchema, actor.text(slots.find(hasTombstones)?.value)) ?? [];
+}
+
 /** Returns the ids of the first slots that handlers have deleted, in this version or in earlier ones. */
 export function deletedIds(actor: Objects, was: Item, now: Item): string[] {
-  const earlier = parseRecord(idsSchema, actor.text(now.slots.find(hasTombstones)?.value)) ?? [];
   const first = [...slotsById(was)].flatMap(([id, { key }]) => (typeof key === "number" ? [] : id));
-  const all = new Set([...earlier, ...first]);
+  const all = new Set([...recordedIds(actor, now), ...first]);
   return [...all].filter((id) => !slotsById(now).has(id));
 }
 
@@ -34,9 +44,14 @@ export function carryTombstones(
   { actor, writes, pairs, builder, report }: Sides,
   { edits, manifests, owners }: PlacerParts,
 ): void {
-  for (const [number, { was, now }] of writes.changes) {
+  for (const [number, { was, now, hasHead, written }] of writes.changes) {
     const [home, ids] = [writes.placeOf(number), deletedIds(actor, was, now)];
-    if (ids.length === 0 || home.root.origin !== AUTHOR || pairs.of(number) === 0) continue;
+    if (home.root.origin !== AUTHOR || pairs.of(number) === 0) continue;
+    const isShielded = written.has(BYTES)
+      ? edits.of(number).edited.has(BYTES)
+      : !hasHead && edits.of(number).isListEdited;
+    if (isShielded && !ids.includes(WHOLE)) ids.push(WHOLE);
+    if (ids.length === 0) continue;
     if (manifests.isDropped(home) || owners.of(placeIn(home, writes.refOf(number), 0))) continue;
     const [{ slots, gained, fresh }, target] = [edits.of(number), own(pairs.of(number))];
     const [absent, arriving] = [[] as string[], new Set(gained)];

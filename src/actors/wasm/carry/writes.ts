@@ -11,6 +11,7 @@ import { hasMarks, isMarkedUnwritten } from "../heap/write-marks.ts";
 import { builtInsOf, isBookkeeping } from "./first-objects.ts";
 import type { FirstState } from "./first-states.ts";
 import {
+  BYTES,
   type Held,
   isOrdered,
   type Item,
@@ -23,6 +24,7 @@ import {
 } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import { type Place, placeIn, type Root } from "./places.ts";
+import { isKeptWhole } from "./tombstones.ts";
 
 /** The difference between an object of the top level and its first state. */
 export interface Change {
@@ -239,13 +241,10 @@ export class Writes {
     const hasHead = was.items.every((item, i) => this.#isSame(number, item, now.items[i]));
     if (hasHead)
       for (const [i, item] of was.items.entries()) this.#keeps(number, item, now.items[i]);
-    if (
-      hasHead &&
-      was.items.some((item, i) =>
-        this.#isAssigned(slotAddressOf(item), slotAddressOf(now.items[i]!)),
-      )
-    )
-      this.assigned.getOrInsert(number, []).push(HEAD);
+    const isAssigned = (item: Held, i: number): boolean =>
+      this.#isAssigned(slotAddressOf(item), slotAddressOf(now.items[i]!));
+    if (hasHead && (isKeptWhole(this.#actor, now) || was.items.some(isAssigned)))
+      this.assigned.getOrInsert(number, []).push(after.has(BYTES) ? BYTES : HEAD);
     const ids = [...before.keys()];
     const isReordered = [...after].some(([id, slot], i) => isOrdered(now, slot) && id !== ids[i]);
     if ((was.bits & ~now.bits & IS_EXTENSIBLE) !== 0) this.locked.set(number, now);
