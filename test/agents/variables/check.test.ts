@@ -221,6 +221,7 @@ describe("state that no variable shows", () => {
     expect(names(exported(actor, code, { caches: ["store"] }))).toEqual([]);
     const without = await upgrade(actor, agent("const all = { n: 0, store: null };", "", "all.n"), {
       drop: ["all.store"],
+      caches: ["store"],
     });
     expect(without.report!.lost).toEqual([]);
   });

@@ -487,3 +487,33 @@ test("a replaced list does not get a removed first item back after a rollback to
   const fixed = back.upgrade(back.code).upgrade(bad.code);
   expect([fixed.report!.lost, shown(fixed)]).toEqual([[], [{ id: "own" }]]);
 });
+
+test.for([
+  ["const v = new Float64Array([«8|9»]);", "v[0] = 7; v[0] = 8", "[...v]", [8]],
+  ["const v = { b: new Uint8Array(«1|2») };", "v.b.fill(0)", "[...v.b]", [0]],
+  [
+    'import { Index } from "index"; const v = new Index({ fields: ["«a|b»", "c"] });',
+    "v.numbers.a = 5; v.numbers.a = 0",
+    "v.numbers",
+    { a: 0, c: 1 },
+  ],
+  ["const BASE = { rate: «1|9» }, v = [];", "v.push(Object.create(BASE))", "v[0].rate", 1],
+  ["const v = ['ann'«|, 'cy'»];", "v.push('cy')", "v", ["ann", "cy"]],
+] as const)(
+  "an edit that would change a write is refused until it is kept: %s",
+  async ([top, change, view, data]) => {
+    const program = [top, change, view] as const;
+    expect((await upgraded(program)).report!.lost).toMatchObject([
+      { name: "v", reason: "changed" },
+    ]);
+    const kept = await upgraded(program, { keep: ["v"] });
+    expect([kept.report!.lost, shown(kept)]).toEqual([[], data]);
+  },
+);
+
+test("a table of bytes that only the top level fills, and the methods of a plain prototype, take edits", async () => {
+  const top =
+    "const t = new Uint8Array(1); t[0] = «1|2»; const base = { get() { return «1|2»; } }, all = [];";
+  const actor = await upgraded([top, "all.push(Object.create(base))", "[t[0], all[0]?.get()]"]);
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], [2, 2]]);
+});

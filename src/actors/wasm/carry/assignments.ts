@@ -1,6 +1,7 @@
 /** Takes the slots that handlers have assigned the value that they had. Only the marks in the memory show them. */
 import { AUTHOR } from "../heap/heap.ts";
 import { setMark } from "../heap/write-marks.ts";
+import { holdsNoData } from "../upgrade-check/known-caches.ts";
 import { type Slot, slotAddressOf, slotsById } from "./items.ts";
 import type { PlacerParts } from "./placer.ts";
 import { type Place, placeIn, placeName } from "./places.ts";
@@ -9,8 +10,8 @@ import { sourcesOf } from "./sources.ts";
 import { HEAD } from "./writes.ts";
 
 /**
- * Such a slot counts as written if the edit changes it. Otherwise it only keeps its mark, for later edits. The objects of packages are
- * left out, because they are never merged. Returns the places that the edit removes.
+ * Such a slot counts as written if the edit changes it. Otherwise it only keeps its mark, for later edits. In the object of a package, it
+ * then conflicts with the edit. Returns the places that the edit removes.
  */
 export function takeEqualAssignments(
   sides: Sides,
@@ -22,7 +23,8 @@ export function takeEqualAssignments(
   for (const [number, ids] of writes.assigned) {
     const [home, ref] = [writes.placeOf(number), writes.refOf(number)];
     if (home.root.origin !== AUTHOR || manifests.isDropped(home)) continue;
-    if (owners.of(placeIn(home, ref, 0)) !== undefined) continue;
+    const owner = owners.of(placeIn(home, ref, 0));
+    if (owner !== undefined && (holdsNoData(owner.origin) || pairs.of(number) === 0)) continue;
     const slots = slotsById(actor.read(ref));
     const remove = (id: string): void => {
       const place = placeIn(home, ref, slots.get(id));
@@ -42,7 +44,12 @@ export function takeEqualAssignments(
         if (edit.isListEdited) writes.force(number, id);
         else
           for (const item of edit.fresh.items) setMark(builder.bytes, slotAddressOf(item), false);
-      } else if (slot === undefined && !isRollback && !staysInUse(sides, home, slots.get(id)))
+      } else if (
+        slot === undefined &&
+        !isRollback &&
+        owner === undefined &&
+        !staysInUse(sides, home, slots.get(id))
+      )
         remove(id);
       else if (edit.edited.has(id)) writes.force(number, id);
       else if (slot !== undefined) setMark(builder.bytes, slot.at, false);

@@ -113,13 +113,14 @@ export class Copier {
     const formula = (place.step as Slot | undefined)?.key === ref && edits.formulas.get(number);
     if (formula) report.conflict(place, `has a result of ${formula}, whose formula is edited`);
     const isPrototype = place.step === undefined && place.parent !== undefined;
-    if (pairs.of(number) === 0 || isPrototype) return counterpart;
+    if (pairs.of(number) === 0 || (isPrototype && !this.#isPlainBase(ref, number)))
+      return counterpart;
     const home = writes.placeOf(number);
     // A cell is a variable, and takes edits like one.
     const isCode = actor.classId(ref) < 0 || edits.isDefinition(number);
     if (home.root.variable !== undefined && this.#isApart(number, place, isCode)) return undefined;
     if (isCode) return counterpart;
-    const edit = place.step === undefined ? undefined : edits.within(number, "stored");
+    const edit = place.parent === undefined ? undefined : edits.within(number, "stored");
     if (edit === undefined) return counterpart;
     const isAround = upFrom(place).some(({ holder }) => holder === ref);
     if (
@@ -139,6 +140,14 @@ export class Copier {
         home.root,
       );
     return isCopied ? undefined : counterpart;
+  }
+
+  /** Whether a prototype is a plain object of the author, as in `Object.create(DEFAULTS)`. Inheriting from that is a stored reference. */
+  #isPlainBase(ref: Ref, number: number): boolean {
+    const { actor, writes } = this.#sides;
+    const isPlain =
+      actor.originOf(ref) === undefined && actor.field(ref, "constructor") === undefined;
+    return isPlain && writes.placeOf(number).root.variable?.origin === AUTHOR;
   }
 
   /** The counterpart of a dropped object lacks what handlers have written, which a stored reference still needs. */

@@ -56,6 +56,7 @@ import { carryTombstones } from "./tombstones.ts";
 import { Unparking } from "./unparking.ts";
 import { rootsOf, Variables } from "./variables.ts";
 import { answerCalls } from "./workbench.ts";
+import { takeWrittenBuffers } from "./written-buffers.ts";
 import { Writes } from "./writes.ts";
 
 export { RECOMPUTED } from "./chance.ts";
@@ -202,6 +203,7 @@ function build(
   if (isMigrating || variables.all.some(({ parked }) => parked)) migrations.holdFirstValues();
   copier.packages.takeParked();
   keepChance(sides, manifests);
+  takeWrittenBuffers(sides);
   const removed = takeEqualAssignments(sides, parts);
   carryRemovedAssignments(sides, copier, removed, isMigrating);
   carryTombstones(sides, parts);

@@ -21,6 +21,9 @@ export function twinRowsIn(
   const head = was.items.length === 0 ? labelOf(next.objects, fresh.items[0]) : undefined;
   if (head !== undefined && head === labelOf(actor, appended[0]))
     return "begins with an item that a handler has added, and the edit would add it a second time";
+  const texts = textsOf(next.objects, fresh.items).difference(textsOf(first.objects, was.items));
+  if (texts.size > 0 && !texts.isDisjointFrom(textsOf(actor, appended)))
+    return "has a string that a handler has added, and the edit would add it a second time";
   const added = idsOf(next.objects, fresh.items).difference(idsOf(first.objects, was.items));
   return added.size === 0 || added.isDisjointFrom(idsOf(actor, appended))
     ? undefined
@@ -35,6 +38,10 @@ function labelOf(objects: Objects, item: Held | undefined): string | undefined {
   const { name } = objects.classOf(prototype);
   const role = objects.text(objects.field(item, "role") ?? items[0]) ?? name;
   return PROMPT_ROLE.test(role) ? "prompt" : name + contentOf(objects, item);
+}
+
+function textsOf(objects: Objects, items: readonly Held[]): Set<string> {
+  return new Set(items.flatMap((item) => objects.text(item) ?? []));
 }
 
 function idsOf(objects: Objects, rows: readonly Held[]): Set<string> {
