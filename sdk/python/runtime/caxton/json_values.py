@@ -1,6 +1,5 @@
 """Turns the objects in the content of a message or request into JSON values."""
 
-import dataclasses
 import json
 import sys
 from enum import Enum
@@ -17,8 +16,8 @@ def json_value(value: Any) -> Any:
     if hasattr(cls, "__fields_set__"):
         # A model of pydantic 1.
         return json.loads(value.json(by_alias=True), object_pairs_hook=unique_keys)
-    if dataclasses.is_dataclass(cls):
-        return {field.name: getattr(value, field.name) for field in dataclasses.fields(cls)}
+    if hasattr(cls, "__dataclass_fields__"):
+        return {field.name: getattr(value, field.name) for field in dataclass_fields(cls)}
     if isinstance(value, Enum):
         return value.value
     if isinstance(value, (set, frozenset)):
@@ -33,3 +32,12 @@ def json_value(value: Any) -> Any:
 def _is_a(value: Any, module: str, name: str) -> bool:
     """Imports nothing, because that would take memory in each actor."""
     return module in sys.modules and isinstance(value, getattr(sys.modules[module], name))
+
+
+def dataclass_fields(cls: type) -> tuple[Any, ...]:
+    """Returns none for another class. Only an agent with a dataclass has `dataclasses` in its memory."""
+    if not hasattr(cls, "__dataclass_fields__"):
+        return ()
+    import dataclasses
+
+    return dataclasses.fields(cls)

@@ -1,12 +1,12 @@
 """Finds the fields of models and dataclasses whose declared types have changed, and the values that no longer fit them."""
 
-import dataclasses
 import sys
 from collections.abc import Callable, Iterable
 from enum import Enum
 from types import NoneType, SimpleNamespace, UnionType
 from typing import Annotated, Any, ForwardRef, Literal, NewType, TypeAliasType, Union, get_args, get_origin
 
+from ..json_values import dataclass_fields
 from .fields import is_model
 from .files import files, is_own, is_standard
 from .shapes import ABSENT, MAPPING, SEQUENCE, SET, shapes
@@ -26,7 +26,7 @@ def types_of(cls: Any) -> dict[str, list[Option]]:
     if is_model(cls):
         declared = {name: field.annotation for name, field in cls.__pydantic_fields__.items()}
     else:
-        declared = {field.name: field.type for field in (dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else ())}
+        declared = {field.name: field.type for field in dataclass_fields(cls)}
     return {name: _options(one, cls, 0) for name, one in declared.items()}
 
 

@@ -1,11 +1,11 @@
 """Finds the fields that the objects of a class have, and their defaults."""
 
-import dataclasses
 from collections.abc import Callable, Iterator
 from functools import cache, partial
 from types import CodeType
 from typing import Any
 
+from ..json_values import dataclass_fields
 from .branches import conditional_offsets
 from .files import instructions, is_own, locals_of
 from .shapes import ATOMS, attributes_of, defaults_of, shapes
@@ -40,12 +40,14 @@ def fields_of(cls: Any) -> dict[str, Default | str]:
             fields.setdefault(private_prefix(one.__name__) + name[2:] if is_private else name, OPTIONAL)
         for method in INITIALIZERS:
             fields.update(_assigned_by(vars(one).get(method)))
-    for field in dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else ():
+    for field in dataclass_fields(cls):
+        from dataclasses import MISSING
+
         if field.name in getattr(cls, "__pydantic_fields__", ()) and field.init:
             fields[field.name] = _model_default(cls.__pydantic_fields__[field.name])
-        elif field.default is not dataclasses.MISSING:
+        elif field.default is not MISSING:
             fields[field.name] = _constant(field.default)
-        elif field.default_factory is not dataclasses.MISSING:
+        elif field.default_factory is not MISSING:
             fields[field.name] = partial(_call, field.default_factory)
         elif field.init or field.name not in fields:
             fields[field.name] = REQUIRED if field.init else OPTIONAL
