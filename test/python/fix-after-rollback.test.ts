@@ -73,3 +73,15 @@ test("an edit of a stored row that only the rolled-back version had is refused, 
     expect(await node.ask(`${name}/a`)).toBe("[{'id': 'gold', 'price': 9}]");
   }
 }, 120_000);
+
+test("the fix does not bring back a first item that a handler has removed", async () => {
+  const version = (items: string, view: string) =>
+    program(
+      `popped, assigned, rows = [${items}], [${items}], [{'id': one} for one in [${items}]]`,
+      "global assigned; popped.pop(); assigned = []; rows.clear()",
+      view,
+    );
+  await rolledBack("coupon", version("", "0"), version("'coupon'", "0"));
+  expect(await deploy("coupon", version("'coupon'", "popped + assigned + rows"))).toBe("deployed");
+  expect(await node.ask("coupon/a")).toBe("[]");
+}, 120_000);

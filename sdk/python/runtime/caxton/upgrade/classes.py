@@ -285,6 +285,9 @@ class Classes:
         """Returns the new classes of the objects that have been read."""
         return self._before
 
+    def old_name(self, cls: type) -> str:
+        return self._before[cls][0]
+
     def new_fields(self, lost: str) -> list[str]:
         """Returns the names that a field such as `Cart.items` may have got."""
         owner = lost.rpartition(".")[0]

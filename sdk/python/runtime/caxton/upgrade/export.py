@@ -9,6 +9,7 @@ from .addresses import replace_ids, with_stored_hashes
 from .annotations import annotations_of, texts_of, types_of
 from .arguments import own_parameters
 from .assignments import forget_assigned
+from .copies import copied_fields
 from .enums import members_with_values, structured_members
 from .files import assigned, files
 from .hidden_data import imported_variables
@@ -72,6 +73,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "annotations": {path: {name: str(one) for name, one in annotations_of(path).items()} for path in files},
         "idle": [numbers[one] for one in everything if one in idle and one.get() is idle[one] and is_immutable(idle[one])],
         "paths": paths,
+        "copied": copied_fields(),
         "tested": sorted(tested_names()),
         "rows": [numbered_rows(one, changes.get(one, ())) for one in everything],
         "parameters": own_parameters(),

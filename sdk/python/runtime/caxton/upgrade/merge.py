@@ -45,7 +45,7 @@ from .shapes import (
     shapes,
     split,
 )
-from .tombstones import remember_deleted
+from .tombstones import remember_deleted, remember_items
 
 # The queues of steps. An object is paired where the top level has put it first. So packages and functions wait, which may hold
 # the author's objects. Then come the values that handlers have written, and last the steps that need to know all pairs.
@@ -103,6 +103,10 @@ class Merge:
         self._claimed: set[int] = set()
         # Ids of the objects whose references need no further comparison.
         self._judged: set[int] = set()
+        # The `choices` for the new code's objects that have no `Pair`.
+        self._marks: dict[int, set[Any]] = {}
+        # By the id of a list that a handler has put in a slot: the plan of that slot, and its key.
+        self._list_slots: dict[int, tuple[Slots, Any]] = {}
         self._replacements = Replacements(self)
         self._owners: dict[int, Pair] = {}
         self._queues: tuple[deque[Callable[[], None]], ...] = (deque(), deque(), deque(), deque([self._rejoin]))
@@ -194,8 +198,11 @@ class Merge:
                 self.notes.append((place, _BUILT if type(ours).__module__.startswith("langgraph.") else _ON_DEMAND))
         elif ours is theirs:
             slots.chosen.add(key)
-        elif theirs is not ABSENT and not place.is_whole:
+        elif place.is_whole:
+            self._queues[_LAST].append(partial(self._find_lists, ours, base, theirs, place))
+        elif theirs is not ABSENT:
             if base is ABSENT and not place.is_filled and has_parts(ours):
+                self._queues[_LAST].append(partial(self._find_lists, ours, base, theirs, place))
                 self._queues[_LAST].append(partial(self._note_choice, slots, key, ours, theirs))
             is_plain_choice = base is ABSENT and type(ours) in ATOMS and not place.is_filled
             has_changed_form = (type(ours) is type(base) or is_plain_choice) and has_other_form(ours, theirs)
@@ -205,6 +212,8 @@ class Merge:
                 self.missed_edits += [] if self._is_from_migration(ours, place) else [(place, ADVANCED)]
             elif has_parts(ours) and base is not ABSENT:
                 self.later(partial(self._replacements.extend, ours, base, theirs, place))
+        if not is_unwritten and shapes[type(theirs)].kind == SEQUENCE:
+            self._list_slots[id(ours)] = slots, key
 
     def note_counter(self, ours: Any, base: Any, theirs: Any, place: Place) -> None:
         if type(ours) is type(base) is type(theirs) is int and -1 <= base < min(ours, theirs) and not place.is_kept:
@@ -215,9 +224,54 @@ class Merge:
         if id(ours) in self.moved and self.moved[id(ours)][1] is theirs:
             slots.chosen.add(key)
 
+    def has_first_items(self, ours: Any, base: Any) -> bool:
+        items = split(self.base.content(base))[1] if shapes[type(ours)].kind == shapes[type(base)].kind == SEQUENCE else []
+        return not items or self.has_head([*islice(items_of(ours), len(items))], items)
+
+    def _find_lists(self, ours: Any, base: Any, theirs: Any, place: Place) -> None:
+        """Takes a value that is kept whole without a merge. Calls `stay_written` for its lists."""
+        seen: set[int] = set()
+        todo = [(ours, base, theirs)]
+        for one, first, new in todo:
+            shape = shapes[type(one)]
+            if id(one) in self.moved or id(one) in seen or shape.kind < OBJECT or shape.package or not fits(one, new):
+                continue
+            seen.add(id(one))
+            if shape.kind == SEQUENCE:
+                if self._may_be_edited(first, new) or not self.has_first_items(one, first):
+                    self.stay_written(one, first, new, place)
+            elif has_parts(one):
+                attributes, items = split(self.base.content(first) if type(first) is type(one) else [0])
+                levels = [(attributes_of(one), attributes, attributes_of(new))]
+                levels += [(one, entries_of(items), new)] if shape.kind == MAPPING else []
+                for now, before, after in levels:
+                    todo += [(dict.get(now, key), before.get(key, ABSENT), part) for key, part in dict.items(after)]
+
+    def stay_written(self, ours: Any, base: Any, theirs: Any, place: Place) -> None:
+        """Takes a list that is kept whole. The next version must not take its start for its first items."""
+        if place.owner is None and not self._is_from_migration(ours, place):
+            self._queues[_LAST].append(partial(self._mark_list, ours, base, theirs))
+
+    def _mark_list(self, ours: Any, base: Any, theirs: Any) -> None:
+        items = [*items_of(theirs)]
+        start = [self.moved.get(id(item), (None, item))[1] for item in islice(items_of(ours), len(items))]
+        if not is_equal(start, items):
+            return
+        is_shared = self.is_claimed(theirs) and self.moved.get(id(ours), (None, None))[1] is not theirs
+        if is_shared or (base is ABSENT and id(ours) in self._list_slots):
+            # Marks the slot instead. Another one may have this first list, as after `rows = DEFAULTS`, and must take its edits.
+            if items and id(ours) in self._list_slots:
+                slots, key = self._list_slots[id(ours)]
+                slots.chosen.add(key)
+        elif items:
+            self._marks[id(theirs)] = {0}
+        elif shapes[type(base)].kind == SEQUENCE:
+            remember_items(theirs, self.base.first_items.get(id(base)) or split(self.base.content(base))[1])
+
     def choices(self) -> dict[int, set[Any]]:
         """Returns the slots in which the actor has written what is now the first value, by the id of the new code's object."""
-        return {id(pair.theirs): keys for pair in self.pairs.values() if (keys := pair.attributes.chosen | pair.entries.chosen)}
+        found = {id(pair.theirs): keys for pair in self.pairs.values() if (keys := pair.attributes.chosen | pair.entries.chosen)}
+        return found | self._marks
 
     def _leave_in_slot(self, slots: Slots, key: Any, holder: Pair | None) -> None:
         slots.unwritten.discard(key)
@@ -318,6 +372,8 @@ class Merge:
         if kind == OPAQUE:
             if is_changed:
                 self.edits.append(partial(give_state, ours, theirs))
+                # The state may equal the new first one, whose digest is the only item of the object.
+                self._marks[id(theirs)] = {*content_of(theirs)[1:]}
                 self._note_written(place)
         elif is_changed or not ATOMS.issuperset(map(type, content_of(ours))):
             waits = (
@@ -428,6 +484,8 @@ class Merge:
             if theirs:
                 # The next version must not take the start of the list for its first items.
                 pair.entries.chosen.add(0)
+            else:
+                self.stay_written(pair.ours, pair.base, pair.theirs, place)
         limit = pair.theirs.maxlen if isinstance(pair.theirs, deque) else None
         if limit is not None and pair.length() > limit:
             self.conflicts.append(("changed", place, f" would have more items than the {limit} that the new code allows"))
@@ -470,6 +528,9 @@ class Merge:
     def write_list(self, ours: Any, base: list[Any], theirs: list[Any], place: Place, has_base: bool) -> None:
         for at, other in match_rows(self.base, base, theirs).items():
             self.later(partial(self.reunite, base[at], theirs[other], place.at(f"[{at}]")))
+        if not theirs and all(item is ABSENT for item in base):
+            # No first item is left that the edit could remove.
+            return
         first = self.base.first_items.get(id(ours), base)
         if first is not base:
             # A first object that a handler has put there is a stored reference, which the survey judges.

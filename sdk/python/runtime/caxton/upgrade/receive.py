@@ -114,6 +114,11 @@ class Import:
         with unwatched():
             assignment = Assignment(self._request, self._old, self._values, base, self._classes, self._report)
             assignment.run(replaced, stale, forms, members, effects.changed)
+        if any(self._is_rollback or left for _, left in header.get("copied", {}).values()):
+            # Few actors need this module, so it is not in the initial memory.
+            from .copies import pass_on
+
+            pass_on(self._classes, header["copied"], self._is_rollback)
         used = self._classes.used_files | {one.file for one in initial.parked}
         initial.parked_files.update({path: module for path, module in left_out.items() if path in used})
         for name, old in self._old.items():

@@ -22,7 +22,6 @@ from .shapes import (
     attributes_of,
     content_of,
     entries_of,
-    items_of,
     set_attribute,
     shapes,
     split,
@@ -76,18 +75,16 @@ class Replacements:
             for key in first:
                 if key not in new and not dict.__contains__(ours, key):
                     remember_deleted(theirs, key)
-        elif kind == SEQUENCE and id(base) in merge.base.rewritten:
-            merge.write_list(ours, items, their_items, place, True)
-        elif kind == SEQUENCE and items and merge.has_head([*islice(items_of(ours), len(items))], items):
-            if not merge.takes_head(ours, items, their_items, place):
-                merge.write_list(ours, items, their_items, place, False)
-                return
-            merge.pair_rows(items, their_items, place)
-            merge.taken.update(map(id, their_items))
-            # The survey must not take the first items for stored references.
-            _replace_start(ours, len(items), their_items)
         elif kind == SEQUENCE:
-            merge.write_list(ours, items, their_items, place, True)
+            is_appended = bool(items) and id(base) not in merge.base.rewritten and merge.has_first_items(ours, base)
+            if is_appended and merge.takes_head(ours, items, their_items, place):
+                merge.pair_rows(items, their_items, place)
+                merge.taken.update(map(id, their_items))
+                # The survey must not take the first items for stored references.
+                _replace_start(ours, len(items), their_items)
+            else:
+                merge.write_list(ours, items, their_items, place, not is_appended)
+                merge.stay_written(ours, base, theirs, place)
 
     def _fields(
         self,

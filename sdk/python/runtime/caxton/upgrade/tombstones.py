@@ -1,12 +1,12 @@
-"""Remembers deleted first keys and attributes while the actor runs a version without them. A later one may have them again."""
+"""Remembers deleted first keys, attributes and items while the actor runs a version without them. A later one may have them."""
 
 from typing import Any
 
 from .classes import Missing
-from .shapes import MAPPING, NAMED, attributes_of, is_hashed, shapes, split
-from .variable import Variable
+from .shapes import ATOMS, MAPPING, NAMED, SEQUENCE, attributes_of, is_hashed, shapes, split
+from .variable import Variable, as_assigned
 
-# The keys or members, by the id of a first dict or set.
+# The keys, members or items, by the id of a first dict, set or list.
 _deleted: dict[int, list[Any]] = {}
 # The names of attributes, by the id of a first object.
 _deleted_attributes: dict[int, list[Any]] = {}
@@ -20,6 +20,12 @@ def remember_deleted(first: Any, key: Any, is_attribute: bool = False) -> None:
         _deleted.setdefault(id(first), []).append(key)
 
 
+def remember_items(first: Any, items: list[Any]) -> None:
+    """Takes an empty first list, which has no item to mark as written, and the first items of the version before."""
+    # An object would bring its class along, which a later version may lack.
+    _deleted[id(first)] = [as_assigned(item if type(item) in ATOMS else None) for item in items]
+
+
 def add_to_first_contents(variable: Variable) -> None:
     """Call it before an export. Each key that is still absent then counts as a first key that a handler has deleted."""
     if (_deleted.keys() | _deleted_attributes.keys()).isdisjoint(map(id, variable.objects)):
@@ -31,8 +37,9 @@ def add_to_first_contents(variable: Variable) -> None:
             attributes, items = split(content)
             attributes |= dict.fromkeys(names)
             content = [len(attributes), *attributes, *attributes.values(), *items]
-        keys = [key for key in _deleted.get(id(value), ()) if not shapes[type(value)].base.__contains__(value, key)]
-        if keys and shapes[type(value)].kind == MAPPING:
+        shape = shapes[type(value)]
+        keys = [key for key in _deleted.get(id(value), ()) if shape.kind == SEQUENCE or not shape.base.__contains__(value, key)]
+        if keys and shape.kind == MAPPING:
             values_at = (1 + 2 * content[0] + len(content)) // 2
             content = [*content[:values_at], *keys, *content[values_at:], *(None for _ in keys)]
         else:

@@ -1,0 +1,96 @@
+/** A written value stays written through a version whose first value it equals, or begins with. */
+import { describe, expect, test } from "vitest";
+import { actorAfter } from "./guest.ts";
+
+const ROLLBACK = { isRollback: true };
+
+describe("a first item that a handler has removed", () => {
+  const version = (items: string) => `import collections, types
+def first(): return [${items}]
+popped, cleared, sliced, assigned, twice, refilled = (first() for _ in range(6))
+queue, box, table = collections.deque(first()), types.SimpleNamespace(rows=first()), {"rows": first()}
+outer = {"rows": first()}
+DEFAULTS = first()
+shared = DEFAULTS`;
+  const names = "popped cleared sliced assigned twice refilled queue box table outer shared";
+  const lists =
+    "popped, cleared, sliced, assigned, twice, refilled[:-1], [*queue], box.rows, table['rows'], outer['rows'], shared";
+  const writes = [
+    "global assigned, outer, shared",
+    "rest = popped[:-1]; popped.pop(); twice.pop(); queue.pop(); box.rows.pop(); table['rows'].pop()",
+    "rest = cleared[:-1]; cleared.clear(); cleared.extend(rest); sliced[:] = sliced[:-1]",
+    "assigned = assigned[:-1]; outer = {'rows': outer['rows'][:-1]}; shared = shared[:-1]",
+    "refilled.pop(); refilled.append('own')",
+  ];
+
+  test.each([
+    ["", "'coupon'", "[]"],
+    ["", "{'id': 2}", "[]"],
+    ["'a',", "'coupon'", "['a']"],
+    ["{'id': 1},", "{'id': 2}", "[{'id': 1}]"],
+  ])("stays removed after versions with [%s] in place of %s", (rest, item, left) => {
+    for (const between of [ROLLBACK, {}, { keep: names.split(" ") }]) {
+      const actor = actorAfter(version(rest + item), ...writes);
+      expect(actor.upgrade(version(rest), between).lost).toEqual([]);
+      actor.run("global twice; twice = [*twice]", "0");
+      expect(actor.upgrade(`${version(rest)}\n`)).toMatchObject({ lost: [], notes: [] });
+      const keep = actor.upgrade(version(rest + item)).lost.map(({ name }) => name);
+      if (rest === "") expect(keep).toEqual([]);
+      if (keep.length > 0) expect(actor.upgrade(version(rest + item), { keep }).lost).toEqual([]);
+      expect(actor.run(lists)).toBe(`(${Array(11).fill(left).join(", ")})`);
+      expect(actor.run("DEFAULTS == first()")).toBe("True");
+    }
+  });
+});
+
+test("a list that handlers have only appended to gets first items after a version without any", () => {
+  const actor = actorAfter("rows = ['a']", "rows.append('own')");
+  for (const items of ["", "'b'"]) expect(actor.upgrade(`rows = [${items}]`).lost).toEqual([]);
+  expect(actor.run("rows")).toBe("['b', 'own']");
+});
+
+test("a list that a handler has added stays its own after a version that has the same one", () => {
+  const actor = actorAfter("table = {}", "table.update(rows=['a'], inner={'rows': ['a']})");
+  for (const items of ["'a'", "'a',", "'b'"]) {
+    const next = `table = {'rows': [${items}], 'inner': {'rows': [${items}]}}`;
+    expect(actor.upgrade(next).lost).toEqual([]);
+  }
+  expect(actor.run("table")).toBe("{'rows': ['a'], 'inner': {'rows': ['a']}}");
+});
+
+test("a changed buffer stays written after a version that begins with its content", () => {
+  const version = (text: string) => `import array, io
+raw, unwritten, rows = bytearray(b"${text}"), bytearray(b"${text}"), [bytearray(b"${text}")]
+numbers, data, text = array.array("B", b"${text}"), io.BytesIO(b"${text}"), io.StringIO("${text}")`;
+  const actor = actorAfter(
+    version("a"),
+    "raw[0] = rows[0][0] = numbers[0] = 98; data.write(b'b'); data.seek(0); text.write('b'); text.seek(0)",
+  );
+  // A stream is an iterator, so its edit is refused.
+  const keep = ["data", "text"];
+  for (const text of ["b", "b", "c"])
+    expect(actor.upgrade(version(text), { keep }).lost).toEqual([]);
+  expect(
+    actor.run("b''.join([raw, *rows, numbers, data.read(), text.read().encode(), unwritten])"),
+  ).toBe("b'bbbbbc'");
+});
+
+test("replace passes on a field of a dataclass that a rollback has left", () => {
+  const version = (field: string) => `import copy
+from dataclasses import dataclass, replace
+@dataclass(frozen=True)
+class User:
+    n: int = 0
+    ${field}
+users = {"first": User()}`;
+  const [old, next] = [version(""), version("lang: str = 'en'")];
+  const actor = actorAfter(next, "users.update(first=User(0, 'de'), made=User(0, 'fr'))");
+  expect(actor.upgrade(old, ROLLBACK).lost).toEqual([]);
+  actor.run("users.update(first=replace(users['first'], n=1), new=replace(User(), n=3))", "0");
+  expect(actor.upgrade(`${old}\n`).lost).toEqual([]);
+  actor.run("users['made'] = copy.replace(users['made'], n=2)", "0");
+  expect(actor.upgrade(next).lost).toEqual([]);
+  expect(actor.run("[(one.n, one.lang) for one in users.values()]")).toBe(
+    "[(1, 'de'), (2, 'fr'), (3, 'en')]",
+  );
+});
