@@ -498,6 +498,12 @@ test.for([
     { a: 0, c: 1 },
   ],
   ["const BASE = { rate: «1|9» }, v = [];", "v.push(Object.create(BASE))", "v[0].rate", 1],
+  [
+    "const R = { a: { n: «1|2» } }, v = new WeakMap();",
+    "v.set(R.a, 3)",
+    "[v.get(R.a), R.a.n]",
+    [3, 1],
+  ],
   ["const v = ['ann'«|, 'cy'»];", "v.push('cy')", "v", ["ann", "cy"]],
 ] as const)(
   "an edit that would change a write is refused until it is kept: %s",

@@ -56,6 +56,7 @@ export interface CopierParts {
 
 /** Prototypes, proxies and bound functions are made before the objects that need them. A longer chain of these is damaged. */
 const NESTING_MAX = 500;
+const WEAK: readonly number[] = [CLASS.weakMap, CLASS.weakSet];
 
 export class Copier {
   /** The new value for each object of the old memory that has the same one in all places. */
@@ -130,8 +131,11 @@ export class Copier {
     )
       return counterpart;
     const isWhole = manifests.isKept(place);
-    // Nothing can tell a constant from its copy, except a comparison with `===`.
-    const isCopied = manifests.isRigid(number) || (isWhole && !writes.leadsToChange(number));
+    // Nothing can tell a constant from its copy, except a comparison with `===`. A WeakMap would lose the entry of a copy.
+    const isWeakKey =
+      (place.step as Slot | undefined)?.key === ref && WEAK.includes(actor.classId(place.holder!));
+    const isCopied =
+      manifests.isRigid(number) || (isWhole && !isWeakKey && !writes.leadsToChange(number));
     if (!isWhole || !isCopied)
       report.conflict(
         place,
