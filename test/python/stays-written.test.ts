@@ -94,3 +94,70 @@ users = {"first": User()}`;
     "[(1, 'de'), (2, 'fr'), (3, 'en')]",
   );
 });
+
+describe("a write of the first value in an object of a package", () => {
+  const version = (made: string) => ({
+    "agent.py": `import lib\ndef put(rows): table.rows = rows\ntable = lib.${made}`,
+    "lib.py": `class Sorted(dict):
+    def __init__(self, rows): super().__init__(rows)
+class Box:
+    def __init__(self, rows): self.rows, self.busy = rows, False
+    def read(self): self.busy = False; return self.rows`,
+  });
+
+  test.each([
+    ["Sorted({'a': 1})", "table['a'] = 7; table['a'] = 1", "Sorted({'a': 3})", "table", "{'a': 1}"],
+    ["Box({1, 2})", "table.rows.remove(2); table.rows.add(2)", "Box({1})", "table.rows", "{1, 2}"],
+    ["Box([1, 2])", "table.rows.pop(); table.rows.append(2)", "Box([1])", "table.rows", "[1, 2]"],
+    ["Box(1)", "put(1)", "Box(3)", "table.rows", "1"],
+  ])("is data of %s", (first, write, edited, read, kept) => {
+    const actor = actorAfter(version(first), write);
+    for (const same of [`${first}\n`, first]) {
+      expect(actor.upgrade(version(edited)).lost).toMatchObject([{ name: "table" }]);
+      expect(actor.upgrade(version(same)).lost).toEqual([]);
+    }
+    expect(actor.upgrade(version(edited), { keep: ["table"] }).lost).toEqual([]);
+    expect(actor.run(read)).toBe(kept);
+  });
+
+  test("is no data if the package resets an attribute of its own", () => {
+    const actor = actorAfter(version("Box([1])"), "table.read()");
+    expect(actor.upgrade(version("Box([2])")).lost).toEqual([]);
+    expect(actor.run("table.rows")).toBe("[2]");
+  });
+});
+
+test("refuses an edit of a buffer that a function writes to", () => {
+  const version = (byte: number) => `import array, types
+raw, numbers, unwritten = bytearray([${byte}]), array.array("B", [${byte}]), bytearray([${byte}])
+box, rows = types.SimpleNamespace(data=bytearray([${byte}])), [bytearray([${byte}])]
+def write(at):
+    raw[at] = numbers[at] = rows[at][at] = 8
+    box.data[0:1] = [8]`;
+  const actor = actorAfter(version(8), "write(0)");
+  expect(actor.upgrade(`${version(8)}\n`).lost).toEqual([]);
+  const keep = actor.upgrade(version(9)).lost.map(({ name }) => name);
+  expect(keep.toSorted()).toEqual(["box", "numbers", "raw", "rows"]);
+  expect(actor.upgrade(version(9), { keep }).lost).toEqual([]);
+  expect(actor.run("[*raw, *numbers, *box.data, *rows[0], *unwritten]")).toBe("[8, 8, 8, 8, 9]");
+});
+
+test("refuses a new first string that a handler has appended", () => {
+  const actor = actorAfter("allow, begun = ['ann'], []", "allow.append('cy'); begun.append('cy')");
+  const next = "allow, begun = ['ann', 'cy'], ['cy']";
+  expect(actor.upgrade(next).lost).toMatchObject([{ name: "allow" }]);
+  expect(actor.upgrade(next, { keep: ["allow"] }).lost).toEqual([]);
+  expect(actor.run("allow, begun")).toBe("(['ann', 'cy'], ['cy'])");
+});
+
+test.each([
+  ["configparser.ConfigParser(); table['s'] = {'a': FIRST}", "table['s']"],
+  ["({'a': FIRST},)", "table[0]"],
+  ["{'lock': threading.Lock(), 'a': FIRST}", "table"],
+])("keeps an assigned first value in %s", (made, row) => {
+  const version = (first: string) =>
+    `import configparser, threading\nFIRST = '${first}'\ntable = ${made}`;
+  const actor = actorAfter(version("1"), `${row}['a'] = '1'`);
+  expect(actor.upgrade(version("2")).lost).toEqual([]);
+  expect(actor.run(`${row}['a']`)).toBe("'1'");
+});

@@ -10,6 +10,8 @@ from typing import Any
 import _caxton  # type: ignore[import-not-found]
 
 from .fields import is_model
+from .files import assigned as assigned_names
+from .files import is_own
 from .shapes import (
     ABSENT,
     ATOMS,
@@ -20,7 +22,7 @@ from .shapes import (
     is_immutable,
     shapes,
 )
-from .variable import Variable, idle
+from .variable import Variable, idle, touched
 
 # The start and the end of the contents of a variable's objects, by their ids.
 Spans = dict[int, tuple[int, int]]
@@ -57,7 +59,9 @@ def forget_assigned(variables: list[Variable]) -> None:
         has_models = any(map(is_model, {*map(type, variable.objects)}))
         if has_models or any(_caxton.assigned_in(part) for value in variable.objects for part in _owners(value)):
             spans = {id(value): (start, end) for value, start, end in variable.spans()}
-            variable.forget({id(one): {*_choices_in(one, variable, spans)} for one in _merged_objects(variable, dict(spans))})
+            merged, foreign = _objects_of(variable, dict(spans))
+            touched.update(id(one) for one in foreign if _has_data(one))
+            variable.forget({id(one): {*_choices_in(one, variable, spans)} for one in merged})
 
 
 def _owners(value: Any) -> tuple[Any, ...]:
@@ -97,11 +101,27 @@ def _is_choice(value: Any, own: Container[int]) -> bool:
     return is_immutable(value) or id(value) not in own
 
 
-def _merged_objects(variable: Variable, spans: Spans) -> Iterator[Any]:
-    """Leaves out the objects of packages with their parts. They set their own fields all the time, and are not merged."""
-    todo = [*variable.objects[:1]]
-    for value in todo:
-        shape = shapes[type(value)]
-        if id(value) in spans and not shape.package and not shape.is_definition:
-            yield value
-            todo += [part for part in variable.contents[slice(*spans.pop(id(value)))] if type(part) not in ATOMS]
+def _has_data(part: Any) -> bool:
+    """Packages set their own attributes all the time, so one counts only if the author's code assigns that name."""
+    shape = shapes[type(part)]
+    return any(
+        name in assigned_names or (owner is part and shape.kind > OBJECT) or (is_own(type(part)) and not shape.package)
+        for owner in _owners(part)
+        for name in _caxton.assigned_in(owner)
+    )
+
+
+def _objects_of(variable: Variable, spans: Spans) -> tuple[list[Any], list[Any]]:
+    """Returns the objects that are merged, and those of packages with their parts. Leaves out clients, tools and graphs."""
+    merged: list[Any] = []
+    foreign: list[Any] = []
+    own, of_packages = [*variable.objects[:1]], list[Any]()
+    for todo, found in ((own, merged), (of_packages, foreign)):
+        for value in todo:
+            shape = shapes[type(value)]
+            if shape.package and todo is own:
+                of_packages.append(value)
+            elif id(value) in spans and not shape.is_definition:
+                found.append(value)
+                todo += [part for part in variable.contents[slice(*spans.pop(id(value)))] if type(part) not in ATOMS]
+    return merged, foreign

@@ -24,6 +24,7 @@ from .shapes import (
     attributes_of,
     content_of,
     entries_of,
+    is_buffer,
     is_hashed,
     items_of,
     shapes,
@@ -56,16 +57,29 @@ class Base:
         self.detached: list[tuple[Any, Any]] = []
         # The results of `removed_rows.find_removed` in earlier rollbacks, if data refers to any of these rows.
         self.removed_rows: list[list[Any]] = []
+        # Ids of the objects that count as written although they have their first contents: see `variable.touched`.
+        self.touched: set[int] = set()
         self.objects: dict[int, Any] = {}
         todo = [*values]
         while todo:
             value = todo.pop()
+            if id(value) in changed and id(value) not in self.objects:
+                self._note_touched(value, changed[id(value)])
             if shapes[type(value)].kind >= COMPOSITE and id(value) not in self.objects and has_parts(value):
                 content = changed.get(id(value)) or content_of(value)
                 self.objects[id(value)] = value
                 if may_change and id(value) not in changed:
                     self._copies[id(value)] = content
                 todo += [part for part in content if type(part) not in ATOMS]
+
+    def _note_touched(self, value: Any, first: list[Any]) -> None:
+        now = content_of(value) if shapes[type(value)].kind >= OBJECT or is_buffer(value) else []
+        if is_buffer(value) and now == first:
+            # Only the code suggests a write, so comparisons must still see an edit.
+            del self._changed[id(value)]
+            self.touched.add(id(value))
+        elif len(now) == len(first) and all(map(self.is_unwritten, now, first)):
+            self.touched.add(id(value))
 
     def content(self, value: Any) -> list[Any]:
         return self._changed.get(id(value)) or self._copies.get(id(value)) or content_of(value)
@@ -138,6 +152,8 @@ class Base:
                 return False
             if one is other and id(one) in ignored:
                 continue
+            if one is other and id(one) in self.touched:
+                return False
             if shape.kind <= OPAQUE or not has_parts(one):
                 if id(other) in self._changed or not self.is_unwritten(one, other):
                     return False

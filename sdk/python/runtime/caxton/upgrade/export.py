@@ -15,6 +15,7 @@ from .files import assigned, files
 from .hidden_data import imported_variables
 from .inner import wrapper_labels
 from .memos import fingerprints
+from .mutations import written_buffers
 from .overlap import tested_names
 from .parking import DETACHED, REMOVED
 from .records import FORMAT, FORMAT_WITH_PARKED_PACKAGES
@@ -24,7 +25,7 @@ from .stored_forms import read_uses
 from .successors import first_fields
 from .targets import is_made_on_demand
 from .tombstones import add_to_first_contents
-from .variable import Variable, as_assigned, idle
+from .variable import Variable, as_assigned, idle, touched
 from .writer import Writer
 
 # An unchanged variable with more contents or characters is exported only on request.
@@ -46,6 +47,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         add_to_first_contents(variable)
     everything = [one for one in initial.variables_to_export() if _is_data(one) or one in initial.parked]
     uses = read_uses()
+    touched.update(key for one in initial.variables for key in written_buffers(one, uses.changed))
     with_ids = replace_ids([one for one in everything if not one.is_of_package], uses.by_id)
     changes = {one: found for one in everything if (found := [*one.changed_objects()])}
     changed = {one for one in everything if one in changes or one.get() is not one.initial or one in initial.by_chance}

@@ -21,7 +21,7 @@ from .files import is_own
 from .forms import fits, give_state, has_other_form, is_code, mixes_bool, takes_state
 from .keys import last_name
 from .memos import AGAIN, cached_properties, can_be_made_again
-from .overlap import hides, may_repeat, takes_id
+from .overlap import hides, may_repeat, repeats_text, takes_id
 from .packages import editable_attribute
 from .pairs import Pair, Place, Slots, attribute_step, entry_step, reader_of
 from .replacements import Replacements
@@ -46,6 +46,7 @@ from .shapes import (
     split,
 )
 from .tombstones import remember_deleted, remember_items
+from .variable import package_in, touched
 
 # The queues of steps. An object is paired where the top level has put it first. So packages and functions wait, which may hold
 # the author's objects. Then come the values that handlers have written, and last the steps that need to know all pairs.
@@ -57,6 +58,8 @@ _BUILT = "was built by a handler and has data, so only its functions get edits. 
 _REWRITTEN = "is a list that handlers have changed other than by appending, and the new code has edited its first items"
 _REPEATED = "was empty and handlers have filled it, perhaps with their own version of the first item that the new code adds"
 _SAME_ID = "has a row that a handler has appended, and the new code adds a first row with the same id"
+_SAME_TEXT = "has a string that a handler has appended, and the new code adds the same string to its first items"
+_BUFFER = " is a buffer that handlers may have written to, and the new code has edited its first bytes"
 _HIDDEN = "is a collection that a handler has added, so it would lack the first items that the new code gives it"
 _PINNED = "stays without its edit, because a kept variable refers to it and handlers may change it there"
 ADVANCED = "has an iterator that a handler has advanced, and the new code has edited its first value"
@@ -170,6 +173,9 @@ class Merge:
             edit()
         for pair in self.pairs.values():
             pair.write()
+            # The data of a package's object may equal the new first value.
+            if pair.place.owner is not None and not package_in(pair.place.name):
+                touched.add(id(pair.theirs))
 
     def is_free(self, ours: Any, theirs: Any) -> bool:
         return id(ours) not in self.moved and id(theirs) not in self._claimed
@@ -375,6 +381,9 @@ class Merge:
                 # The state may equal the new first one, whose digest is the only item of the object.
                 self._marks[id(theirs)] = {*content_of(theirs)[1:]}
                 self._note_written(place)
+            elif id(ours) in self.base.touched:
+                self.conflicts += [("changed", place, _BUFFER)] if self.base.is_edited(ours, theirs) else []
+                self.edits.append(partial(touched.add, id(theirs)))
         elif is_changed or not ATOMS.issuperset(map(type, content_of(ours))):
             waits = (
                 type(ours) is Closure or kind == COMPOSITE or shapes[type(ours)].is_definition or bool(shapes[type(ours)].package)
@@ -500,6 +509,8 @@ class Merge:
             self.missed_edits.append((place, _SAME_ID))
         elif not base and may_repeat(next(iter(items_of(ours))), theirs[0], place.path, self.base.tested):
             self.missed_edits.append((place, _REPEATED))
+        elif repeats_text(islice(items_of(ours), len(base), None), base, theirs):
+            self.missed_edits.append((place, _SAME_TEXT))
         else:
             return True
         return False

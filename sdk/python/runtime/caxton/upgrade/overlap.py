@@ -52,6 +52,12 @@ def takes_id(base: Base, appended: Iterable[Any], old: list[Any], new: list[Any]
     return bool(gained) and not gained.isdisjoint(ids(appended))
 
 
+def repeats_text(appended: Iterable[Any], old: list[Any], new: list[Any]) -> bool:
+    """Whether the new first list has gained a string that a handler has appended."""
+    gained = {item for item in new if type(item) is str} - {item for item in old if type(item) is str}
+    return bool(gained) and any(type(item) is str and item in gained for item in appended)
+
+
 def _labels(row: Any, content: list[Any]) -> dict[str, Any]:
     fields, items = split(content)
     if shapes[type(row)].kind == MAPPING:

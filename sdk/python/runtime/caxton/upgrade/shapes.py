@@ -132,6 +132,11 @@ def is_hashed(cls: Any) -> bool:
     return cls.__hash__ not in (None, object.__hash__)
 
 
+def is_buffer(value: Any) -> bool:
+    base = shapes[type(value)].base
+    return base is bytearray or base.__module__ == "array"
+
+
 def is_immutable(value: Any) -> bool:
     if type(value) in (tuple, frozenset):
         return all(map(is_immutable, value))

@@ -188,6 +188,8 @@ class _Function:
         elif operation == "STORE_SUBSCR":
             self._note_entry(taken[1].name, taken[2], taken[0])
             self._note_change(taken[1], "" if type(taken[2].known) is str else ANY_KEY)
+        elif operation == "STORE_SLICE":
+            self._note_change(taken[1], "")
         elif operation == "DELETE_SUBSCR":
             self._note_change(taken[0], ANY_KEY)
         elif operation == "BINARY_SUBSCR":

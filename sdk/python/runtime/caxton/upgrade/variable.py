@@ -121,18 +121,19 @@ class Variable:
             yield value, start, end
 
     def changed_objects(self) -> Iterator[tuple[Any, list[Any]]]:
-        """Yields the objects whose direct contents differ from the initial ones, with the initial ones."""
+        """Yields the objects whose direct contents differ from the initial ones or that are `touched`, with the initial ones."""
         for value, start, end in self.spans():
             before = list(self.contents[start:end])
             if before and shapes[type(value)].kind != COMPOSITE:
                 now = content_of(value)
-                if len(now) != len(before) or not all(map(is_, now, before)):
+                if id(value) in touched or len(now) != len(before) or not all(map(is_, now, before)):
                     yield value, before
 
     def forget(self, choices: dict[int, set[Any]]) -> None:
         """Makes slots count as changed. Takes their names, keys, members or indexes by the ids of their objects."""
         for value, start, end in self.spans():
-            if id(value) in choices:
+            # A tuple or a lock has no slots. The items of a tuple may have no hash, and a lock has no contents.
+            if choices.get(id(value)):
                 kind, count = shapes[type(value)].kind, self.contents[start]
                 items_at = start + 1 + 2 * count
                 items = self.contents[items_at:end]
@@ -176,6 +177,9 @@ class DefaultArgument(Variable):
 cells: dict[int, Variable] = {}
 # The first values that handlers have assigned to their variables, whose `initial` is ABSENT for that reason.
 idle: dict[Variable, Any] = {}
+# Ids of the buffers and the parts of packages' objects that count as written, even with their first contents.
+# `Variable.forget` would discard first values, which the merge needs to refuse an edit of such an object.
+touched: set[int] = set()
 # Ids of the functions and classes whose variables are recorded.
 visited: set[int] = set()
 
