@@ -28,7 +28,7 @@ import type { Replacements } from "./replacements.ts";
 import { IN_MIGRATION, variableOf } from "./report.ts";
 import type { Sides } from "./sides.ts";
 import { newKeyOf, removeSlot, setItems, writeBytes } from "./slot-changes.ts";
-import { hasTombstones } from "./tombstones.ts";
+import { hasTombstones } from "./tombstone-record.ts";
 import type { Change } from "./writes.ts";
 
 export interface PlacerParts {

@@ -2,42 +2,17 @@
  * Keeps a first key deleted over versions that lack it. While a version has the key, its absence shows the deletion. Otherwise the object
  * has the id of the slot in a private field, which no program can see. The same field marks items and bytes that `keep` has shielded.
  */
-import * as z from "zod";
 import { AUTHOR } from "../heap/heap.ts";
 import { TOMBSTONES } from "../heap/quickjs-layout.ts";
 import { own } from "./builder.ts";
-import { parseRecord, setHiddenField } from "./hidden-fields.ts";
-import { BYTES, type Item, type Slot, slotsById } from "./items.ts";
-import type { Objects } from "./objects.ts";
+import { setHiddenField } from "./hidden-fields.ts";
+import { BYTES, slotsById } from "./items.ts";
 import type { PlacerParts } from "./placer.ts";
 import { placeIn } from "./places.ts";
 import { IN_MIGRATION } from "./report.ts";
 import type { Sides } from "./sides.ts";
 import { removeSlot } from "./slot-changes.ts";
-
-const idsSchema = z.array(z.string());
-/** No slot has this id. */
-const WHOLE = "whole";
-
-export function hasTombstones({ key, name }: Slot): boolean {
-  return key !== undefined && name === TOMBSTONES;
-}
-
-/** Whether the items or bytes of an object stay written, although the first ones of this version may have become the same. */
-export function isKeptWhole(actor: Objects, now: Item): boolean {
-  return recordedIds(actor, now).includes(WHOLE);
-}
-
-function recordedIds(actor: Objects, { slots }: Item): string[] {
-  return parseRecord(idsSchema, actor.text(slots.find(hasTombstones)?.value)) ?? [];
-}
-
-/** Returns the ids of the first slots that handlers have deleted, in this version or in earlier ones. */
-export function deletedIds(actor: Objects, was: Item, now: Item): string[] {
-  const first = [...slotsById(was)].flatMap(([id, { key }]) => (typeof key === "number" ? [] : id));
-  const all = new Set([...recordedIds(actor, now), ...first]);
-  return [...all].filter((id) => !slotsById(now).has(id));
-}
+import { deletedIds, WHOLE } from "./tombstone-record.ts";
 
 /** Call it before the written slots are placed, because a rename may give one of them the name of a deleted one. */
 export function carryTombstones(

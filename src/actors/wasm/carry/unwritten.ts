@@ -17,7 +17,7 @@ import {
 } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import type { Sides } from "./sides.ts";
-import { deletedIds } from "./tombstones.ts";
+import { deletedIds } from "./tombstone-record.ts";
 import type { OldVariable } from "./variables.ts";
 import { HEAD } from "./writes.ts";
 

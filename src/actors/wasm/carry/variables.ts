@@ -11,7 +11,7 @@ import type { Place, Root } from "./places.ts";
 import type { TopVariable } from "./scopes.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
-import { hasTombstones } from "./tombstones.ts";
+import { hasTombstones } from "./tombstone-record.ts";
 import { CONSTANT, unwrittenOf } from "./unwritten.ts";
 
 export interface OldVariable {

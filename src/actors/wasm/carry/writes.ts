@@ -24,7 +24,7 @@ import {
 } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import { type Place, placeIn, type Root } from "./places.ts";
-import { isKeptWhole } from "./tombstones.ts";
+import { isKeptWhole } from "./tombstone-record.ts";
 
 /** The difference between an object of the top level and its first state. */
 export interface Change {
