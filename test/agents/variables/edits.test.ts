@@ -519,7 +519,7 @@ test.for([
 
 test("a table of bytes that only the top level fills, and the methods of a plain prototype, take edits", async () => {
   const top =
-    "const t = new Uint8Array(1); t[0] = «1|2»; const base = { get() { return «1|2»; } }, all = [];";
+    "function make(n) { const t = new Uint8Array(1); t[0] = n; return t; } const t = make(«1|2»); const base = { get() { return «1|2»; } }, all = [];";
   const actor = await upgraded([top, "all.push(Object.create(base))", "[t[0], all[0]?.get()]"]);
   expect([actor.report!.lost, shown(actor)]).toEqual([[], [2, 2]]);
 });

@@ -132,6 +132,16 @@ test("the check refuses a carrier that does not park the variables of a package"
 test.for([
   ["const t = [«|{ id: 'z', n: 0 }, »{ id: 'a', n: 0 }];", "t.at(-1).n++", "t"],
   ["const all = [«() => 1, () => 2|() => 2, () => 1»]; let f;", "f = all[0]", "f()"],
+  [
+    "const t = [«{ on: true, n: 0 }, { on: false, n: 0 }|{ on: false, n: 0 }, { on: true, n: 0 }»];",
+    "t[0].n++",
+    "t",
+  ],
+  [
+    "const t = [«{ x: 0.5, n: 0 }, { x: 0.1, n: 0 }|{ x: 0.1, n: 0 }, { x: 0.5, n: 0 }»];",
+    "t[0].n++",
+    "t",
+  ],
   ["let s = «0|[]»;", "s++", "s"],
   ["const s = { «n|count»: 0 };", "s.«n|count»++", "s"],
   ["class Row { «n|count» = 0; } const rows = [];", "rows.push(new Row())", "rows"],

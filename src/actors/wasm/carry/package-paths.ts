@@ -1,16 +1,16 @@
 /** Names an object of a package's top level, so that a later version of the program can find it. */
 import { crc32 } from "node:zlib";
 import * as z from "zod";
-import { TAG } from "../heap/quickjs-layout.ts";
-import { classAround, sourceOf, type Version } from "./code-matches.ts";
+import { classAround, sourceOf } from "./code-matches.ts";
 import { builtInsOf } from "./first-objects.ts";
+import type { FirstState } from "./first-states.ts";
 import { formOf } from "./form-changes.ts";
 import { type Held, idOf, type Item, type Ref, slotsById } from "./items.ts";
 import { isPackage } from "./owners.ts";
 import { pathOf, type Place, upFrom } from "./places.ts";
 import { sourcesOf } from "./sources.ts";
 
-const NAMING_TAGS: readonly number[] = [TAG.string, TAG.int];
+const TIME_OR_FRACTION = /^number:-?(\d{10}|\d+\.)/;
 
 export const packagePathSchema = z.object({
   /** The id of the variable, or "" for the global object. */
@@ -19,6 +19,8 @@ export const packagePathSchema = z.object({
   steps: z.array(z.string().or(z.int())),
   /** The ids of its first slots that handlers have written. */
   fields: z.array(z.string()),
+  /** Whether the top level has used random numbers or the clock. The checksum then leaves out times and fractions. */
+  isRandom: z.boolean(),
   /** Tells the object from one that an updated package has in its place. */
   checksum: z.int(),
   /** The path as messages show it. */
@@ -27,14 +29,13 @@ export const packagePathSchema = z.object({
 export type PackagePath = z.infer<typeof packagePathSchema>;
 
 export class PackagePaths {
-  readonly #version: Version;
+  readonly #state: FirstState;
   readonly #items = new Map<Ref, Item>();
-  readonly #rows = new Map<Ref, number>();
+  readonly #rows = new Map<string, number>();
   #cells: ReadonlyMap<string, Ref> | undefined;
 
-  /** Takes a first state. */
-  constructor(version: Version) {
-    this.#version = version;
+  constructor(state: FirstState) {
+    this.#state = state;
   }
 
   /** Returns undefined if a step to the object has no name, such as a prototype or a key that is an object. */
@@ -42,7 +43,13 @@ export class PackagePaths {
     const steps = [...upFrom(place)]
       .flatMap(({ step }) => (typeof step === "object" ? idOf(step) : (step ?? [])))
       .toReversed();
-    const path = { variable: place.root.variable?.id ?? "", steps, fields, text: pathOf(place) };
+    const path = {
+      variable: place.root.variable?.id ?? "",
+      steps,
+      fields,
+      isRandom: this.#state.isPerActor,
+      text: pathOf(place),
+    };
     const hasAddress = steps.some((step) => String(step).startsWith("entry@"));
     const found = hasAddress ? undefined : this.#follow(path);
     return found?.ref === ref ? { ...path, checksum: found.checksum } : undefined;
@@ -54,7 +61,7 @@ export class PackagePaths {
   }
 
   #follow(path: Omit<PackagePath, "checksum">): { ref: Ref; checksum: number } | undefined {
-    const { objects } = this.#version;
+    const { objects } = this.#state;
     this.#cells ??= new Map([
       ["", builtInsOf(objects)[0]!],
       ...objects.scopes.variables().map(({ id, cell }) => [id, cell] as const),
@@ -67,7 +74,7 @@ export class PackagePaths {
       ref = typeof step === "number" ? item.items[step] : slotsById(item).get(step)?.value;
       // An index alone does not identify a row.
       if (typeof step === "number" && typeof ref === "number")
-        rows.push(item.items.length, this.#checksumOfRow(ref));
+        rows.push(item.items.length, this.#checksumOfRow(ref, path.isRandom));
     }
     if (typeof ref !== "number") return undefined;
     const slots = slotsById(this.#read(ref));
@@ -77,29 +84,28 @@ export class PackagePaths {
   }
 
   #read(ref: Ref): Item {
-    return this.#items.getOrInsertComputed(ref, () => this.#version.objects.read(ref));
+    return this.#items.getOrInsertComputed(ref, () => this.#state.objects.read(ref));
   }
 
-  /** Covers the code of a function, or the strings and integers in the fields of an object. Other numbers are often times, or random. */
-  #checksumOfRow(ref: Ref): number {
-    return this.#rows.getOrInsertComputed(ref, () => {
-      const { objects, program } = this.#version;
-      const source = sourceOf(this.#version, objects.bytecodeOf(ref));
+  /** Covers the code of a function, or the plain values in the fields of an object. */
+  #checksumOfRow(ref: Ref, isRandom: boolean): number {
+    return this.#rows.getOrInsertComputed(`${ref} ${isRandom}`, () => {
+      const { objects, program } = this.#state;
+      const source = sourceOf(this.#state, objects.bytecodeOf(ref));
       if (source !== undefined) return crc32(sourcesOf(program).stemsOf(source));
       const values = this.#read(ref).slots.flatMap(({ kind, value }) =>
-        kind === "field" && typeof value !== "number" && NAMING_TAGS.includes(value.tag)
-          ? objects.show(value)
-          : [],
+        kind === "field" && typeof value !== "number" ? objects.show(value) : [],
       );
-      return crc32(JSON.stringify(values));
+      const isStable = (value: string): boolean => !isRandom || !TIME_OR_FRACTION.test(value);
+      return crc32(JSON.stringify(values.filter(isStable)));
     });
   }
 
   /** Returns undefined unless the object is the prototype of a package's class. */
   #fieldsOfClass(ref: Ref): readonly string[] | undefined {
     const maker = slotsById(this.#read(ref)).get("field.constructor")?.value;
-    const bytecode = typeof maker === "number" ? this.#version.objects.bytecodeOf(maker) : 0;
-    const source = classAround(sourceOf(this.#version, bytecode));
+    const bytecode = typeof maker === "number" ? this.#state.objects.bytecodeOf(maker) : 0;
+    const source = classAround(sourceOf(this.#state, bytecode));
     return isPackage(source?.origin) ? source.fields : undefined;
   }
 }

@@ -1,6 +1,6 @@
 /** Reads and writes what an actor has parked of removed packages. The memory has a list with a record's JSON and its values for each. */
 import * as z from "zod";
-import { own, type Word } from "./builder.ts";
+import { failUpgrade, own, type Word } from "./builder.ts";
 import { parseRecord, setHiddenField } from "./hidden-fields.ts";
 import type { Held, Ref } from "./items.ts";
 import type { Objects } from "./objects.ts";
@@ -36,10 +36,11 @@ export interface PackageEntry {
 
 export function packageEntriesIn(actor: Objects): PackageEntry[] {
   const list = actor.field(parkedMapOf(actor), FIELD);
-  return (typeof list === "number" ? actor.read(list).items : []).flatMap((ref) => {
+  return (typeof list === "number" ? actor.read(list).items : []).map((ref) => {
     const [json, ...values] = typeof ref === "number" ? actor.read(ref).items : [];
     const record = parseRecord(recordSchema, actor.text(json));
-    return record === undefined ? [] : { record, ref: ref as Ref, values };
+    if (record === undefined) failUpgrade("its record of a removed package can't be read");
+    return { record, ref: ref as Ref, values };
   });
 }
 

@@ -2,13 +2,8 @@
 import type { AnyNode, Class, MemberExpression } from "acorn";
 import { fullAncestor } from "acorn-walk";
 import { AUTHOR } from "../heap/heap.ts";
-import {
-  bundleOf,
-  outlineOf,
-  parseProgram,
-  runtimeOutlineOf,
-  withoutNumber,
-} from "../heap/program-outline.ts";
+import { bundleOf, outlineOf, parseProgram, runtimeOutlineOf } from "../heap/program-outline.ts";
+import { elementWriteIn } from "./element-writes.ts";
 import { type NumberedObject, numberedObjectIn } from "./enum-objects.ts";
 import { FirstUses } from "./first-uses.ts";
 import { keyName, nameOf } from "./node-names.ts";
@@ -74,7 +69,7 @@ export class Sources {
   readonly assignedPaths = new Set<string>();
   /** The assigned members, and the fields of object literals and classes. */
   readonly setFields = new Set<string>();
-  /** The names of the variables and fields whose elements a function writes, as with `bytes[i]++` or `bytes.fill(0)`. */
+  /** The results of `elementWriteIn`. */
   readonly withElementWrites = new Set<string>();
   readonly storedForms: StoredForms;
   readonly numberedObjects: NumberedObject[] = [];
@@ -110,8 +105,8 @@ export class Sources {
           `${nameOf((node.left as MemberExpression).object)}.${nameOf(node.left)}`,
         );
       }
-      if (node.type === "MemberExpression" && isElementWrite(node, inBundle))
-        this.withElementWrites.add(withoutNumber(nameOf(node.object)));
+      const written = node.type === "MemberExpression" && elementWriteIn(node, inBundle);
+      if (written) this.withElementWrites.add(written);
       if (node.type === "MemberExpression" && nameOf(node) === "name")
         this.namesRead.add(
           node.object.type === "ThisExpression" && way.some((one) => "static" in one && one.static)
@@ -300,14 +295,4 @@ function flattenedIn(node: AnyNode): Sources["flattened"] {
       ] as const,
     ];
   });
-}
-
-/** `way` leads from a statement of the bundle to the member. */
-function isElementWrite(member: MemberExpression, way: readonly AnyNode[]): boolean {
-  const parent = way.at(-2);
-  const isWrite = member.computed
-    ? parent?.type === "UpdateExpression" ||
-      (parent?.type === "AssignmentExpression" && parent.left === member)
-    : /^(set\w*|fill|copyWithin|sort|reverse)$/.test(nameOf(member));
-  return isWrite && way.some(({ type }) => type.includes("Function"));
 }

@@ -1,6 +1,6 @@
 /**
  * Keeps a first key deleted over versions that lack it. While a version has the key, its absence shows the deletion. Otherwise the object
- * has the id of the slot in a private field, which no program can see. The same field marks items and bytes that `keep` has shielded.
+ * has the id of the slot in a private field, which no program can see. The same field marks the items and bytes that stay written after a `keep`.
  */
 import { AUTHOR } from "../heap/heap.ts";
 import { TOMBSTONES } from "../heap/quickjs-layout.ts";
@@ -22,10 +22,10 @@ export function carryTombstones(
   for (const [number, { was, now, hasHead, written }] of writes.changes) {
     const [home, ids] = [writes.placeOf(number), deletedIds(actor, was, now)];
     if (home.root.origin !== AUTHOR || pairs.of(number) === 0) continue;
-    const isShielded = written.has(BYTES)
+    const staysWritten = written.has(BYTES)
       ? edits.of(number).edited.has(BYTES)
       : !hasHead && edits.of(number).isListEdited;
-    if (isShielded && !ids.includes(WHOLE)) ids.push(WHOLE);
+    if (staysWritten && !ids.includes(WHOLE)) ids.push(WHOLE);
     if (ids.length === 0) continue;
     if (manifests.isDropped(home) || owners.of(placeIn(home, writes.refOf(number), 0))) continue;
     const [{ slots, gained, fresh }, target] = [edits.of(number), own(pairs.of(number))];

@@ -1,0 +1,24 @@
+/** Finds the places in which functions write elements, as with `bytes[i]++` or `bytes.fill(0)`. */
+import type { AnyNode, MemberExpression } from "acorn";
+import { withoutNumber } from "../heap/program-outline.ts";
+import { declarationOf } from "./expression-forms.ts";
+import { nameOf } from "./node-names.ts";
+
+/** Returns the name of the variable, or that of the field after a dot. `way` leads from a statement of the bundle to the member. */
+export function elementWriteIn(
+  member: MemberExpression,
+  way: readonly AnyNode[],
+): string | undefined {
+  const parent = way.at(-2);
+  const isWrite = member.computed
+    ? parent?.type === "UpdateExpression" ||
+      (parent?.type === "AssignmentExpression" && parent.left === member)
+    : /^(set\w*|fill|copyWithin|sort|reverse)$/.test(nameOf(member));
+  const start = isWrite ? way.findLastIndex((one) => "params" in one) : -1;
+  if (start < 0) return undefined;
+  const { object } = member;
+  if (object.type !== "Identifier") return `.${nameOf(object)}`;
+  // A function that fills a local variable is building a table. A parameter may be the variable of that name.
+  const { kind = "parameter" } = declarationOf(object, way.slice(start)) ?? {};
+  return kind === "parameter" ? withoutNumber(object.name) : undefined;
+}
