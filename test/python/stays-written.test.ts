@@ -102,7 +102,10 @@ describe("a write of the first value in an object of a package", () => {
     def __init__(self, rows): super().__init__(rows)
 class Box:
     def __init__(self, rows): self.rows, self.busy = rows, False
-    def read(self): self.busy = False; return self.rows`,
+    def read(self): self.busy = False; return self.rows
+class Guarded:
+    def __init__(self, rows, **more): self.rows, self.st = rows, {'busy': False} | more
+    def read(self): self.st['busy'] = True; self.st['busy'] = False; return self.rows`,
   });
 
   test.each([
@@ -125,6 +128,16 @@ class Box:
     expect(actor.upgrade(version("Box([2])")).lost).toEqual([]);
     expect(actor.run("table.rows")).toBe("[2]");
   });
+
+  test("refuses only an edit of its slot, also versions later", () => {
+    const actor = actorAfter(version("Guarded([1])"), "table.read()");
+    for (const made of ["Guarded([2])", "Guarded([3], size=1)", "Guarded([4], size=2)"]) {
+      expect(actor.upgrade(version(made)).lost).toEqual([]);
+      for (const edited of ["Guarded([1], busy=True)", `${made}; del table.st['busy']`])
+        expect(actor.upgrade(version(edited)).lost).toMatchObject([{ name: "table" }]);
+    }
+    expect(actor.run("table.rows, table.st")).toBe("([4], {'busy': False, 'size': 2})");
+  });
 });
 
 test("refuses an edit of a buffer that a function writes to", () => {
@@ -140,6 +153,24 @@ def write(at):
   expect(keep.toSorted()).toEqual(["box", "numbers", "raw", "rows"]);
   expect(actor.upgrade(version(9), { keep }).lost).toEqual([]);
   expect(actor.run("[*raw, *numbers, *box.data, *rows[0], *unwritten]")).toBe("[8, 8, 8, 8, 9]");
+});
+
+describe("a buffer that only the code suggests as written", () => {
+  const first = `buf, s, rows = bytearray(2), {'n': 0, 'buf': bytearray(2)}, [bytearray(2)]
+def w(): buf[0] = s['buf'][0] = rows[0][0] = 1`;
+
+  test("can be removed", () => {
+    const actor = actorAfter(first, "0");
+    expect(actor.upgrade("s, rows = {'n': 0}, []")).toMatchObject({ lost: [], notes: [] });
+    expect(actor.run("s, rows")).toBe("({'n': 0}, [])");
+  });
+
+  test("is not replaced by another buffer", () => {
+    const next = `import array
+buf, s, rows = array.array('B', [1]), {'n': 0, 'buf': array.array('B', [1])}, [bytearray(1), bytearray(3)]`;
+    const { lost } = actorAfter(first, "0").upgrade(next);
+    expect(lost.map(({ name }) => name).toSorted()).toEqual(["buf", "rows", "s"]);
+  });
 });
 
 test("refuses a new first string that a handler has appended", () => {

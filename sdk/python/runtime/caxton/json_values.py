@@ -35,7 +35,7 @@ def _is_a(value: Any, module: str, name: str) -> bool:
 
 
 def dataclass_fields(cls: type) -> tuple[Any, ...]:
-    """Returns none for another class. Only an agent with a dataclass has `dataclasses` in its memory."""
+    """Returns an empty tuple for another class. Only an agent with a dataclass has `dataclasses` in its memory."""
     if not hasattr(cls, "__dataclass_fields__"):
         return ()
     import dataclasses

@@ -22,7 +22,7 @@ from .shapes import (
     is_immutable,
     shapes,
 )
-from .variable import Variable, idle, touched
+from .variable import Variable, idle, written_objects, written_slots
 
 # The start and the end of the contents of a variable's objects, by their ids.
 Spans = dict[int, tuple[int, int]]
@@ -60,7 +60,13 @@ def forget_assigned(variables: list[Variable]) -> None:
         if has_models or any(_caxton.assigned_in(part) for value in variable.objects for part in _owners(value)):
             spans = {id(value): (start, end) for value, start, end in variable.spans()}
             merged, foreign = _objects_of(variable, dict(spans))
-            touched.update(id(one) for one in foreign if _has_data(one))
+            for one in foreign:
+                for name in _data_slots(one):
+                    if type(name) in ATOMS:
+                        written_slots.setdefault(id(one), set()).add(name)
+                    else:
+                        # The header of an export can't hold this key.
+                        written_objects.add(id(one))
             variable.forget({id(one): {*_choices_in(one, variable, spans)} for one in merged})
 
 
@@ -101,13 +107,14 @@ def _is_choice(value: Any, own: Container[int]) -> bool:
     return is_immutable(value) or id(value) not in own
 
 
-def _has_data(part: Any) -> bool:
+def _data_slots(part: Any) -> Iterator[Any]:
     """Packages set their own attributes all the time, so one counts only if the author's code assigns that name."""
     shape = shapes[type(part)]
-    return any(
-        name in assigned_names or (owner is part and shape.kind > OBJECT) or (is_own(type(part)) and not shape.package)
+    return (
+        name
         for owner in _owners(part)
         for name in _caxton.assigned_in(owner)
+        if name in assigned_names or (owner is part and shape.kind > OBJECT) or (is_own(type(part)) and not shape.package)
     )
 
 

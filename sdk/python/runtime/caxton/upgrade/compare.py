@@ -57,14 +57,18 @@ class Base:
         self.detached: list[tuple[Any, Any]] = []
         # The results of `removed_rows.find_removed` in earlier rollbacks, if data refers to any of these rows.
         self.removed_rows: list[list[Any]] = []
-        # Ids of the objects that count as written although they have their first contents: see `variable.touched`.
-        self.touched: set[int] = set()
+        # Ids of the objects that count as written although they have their first contents: see `variable.written_objects`.
+        self.written: set[int] = set()
+        # By the ids of some of these: the only slots that count as written.
+        self.written_slots: dict[int, list[Any]] = {}
+        # Ids of the buffers with their first bytes that functions may have written to.
+        self.buffers: set[int] = set()
         self.objects: dict[int, Any] = {}
         todo = [*values]
         while todo:
             value = todo.pop()
             if id(value) in changed and id(value) not in self.objects:
-                self._note_touched(value, changed[id(value)])
+                self._note_written(value, changed[id(value)])
             if shapes[type(value)].kind >= COMPOSITE and id(value) not in self.objects and has_parts(value):
                 content = changed.get(id(value)) or content_of(value)
                 self.objects[id(value)] = value
@@ -72,14 +76,28 @@ class Base:
                     self._copies[id(value)] = content
                 todo += [part for part in content if type(part) not in ATOMS]
 
-    def _note_touched(self, value: Any, first: list[Any]) -> None:
+    def _note_written(self, value: Any, first: list[Any]) -> None:
         now = content_of(value) if shapes[type(value)].kind >= OBJECT or is_buffer(value) else []
         if is_buffer(value) and now == first:
             # Only the code suggests a write, so comparisons must still see an edit.
             del self._changed[id(value)]
-            self.touched.add(id(value))
+            self.buffers.add(id(value))
         elif len(now) == len(first) and all(map(self.is_unwritten, now, first)):
-            self.touched.add(id(value))
+            self.written.add(id(value))
+
+    def narrow_to_slots(self, slots: dict[int, list[Any]], may_change: bool) -> None:
+        """Takes the old code's `variable.written_slots`. An object with no other change still takes edits of its other slots."""
+        for key in slots.keys() & self.written:
+            self.written_slots[key] = slots[key]
+            del self._changed[key]
+            self._copies.update({key: content_of(self.objects[key])} if may_change else {})
+
+    def edits_written_slot(self, old: Any, new: Any) -> bool:
+        """Whether the new first value changes or removes one of the `written_slots` of an object."""
+        if id(old) not in self.written_slots:
+            return False
+        keys, first, after = self.written_slots[id(old)], _slots_of(old, self.content(old)), _slots_of(new, content_of(new))
+        return any(key not in first or self.is_edited(first[key], after.get(key, ABSENT)) for key in keys)
 
     def content(self, value: Any) -> list[Any]:
         return self._changed.get(id(value)) or self._copies.get(id(value)) or content_of(value)
@@ -152,7 +170,7 @@ class Base:
                 return False
             if one is other and id(one) in ignored:
                 continue
-            if one is other and id(one) in self.touched:
+            if one is other and id(one) in self.written:
                 return False
             if shape.kind <= OPAQUE or not has_parts(one):
                 if id(other) in self._changed or not self.is_unwritten(one, other):
@@ -240,6 +258,12 @@ def is_iterator(value: Any) -> bool:
 def is_equal(value: Any, new: Any) -> bool:
     """Whether a value, as it is now, equals a first value of the new code."""
     return not _differs(value, new, lambda one, other: _paired(_is_set(one), content_of(one), content_of(other)))
+
+
+def _slots_of(value: Any, content: list[Any]) -> dict[Any, Any]:
+    (attributes, items), kind = split(content), shapes[type(value)].kind
+    entries = entries_of(items) if kind == MAPPING else dict.fromkeys(items) if kind == SET else dict(enumerate(items))
+    return attributes | entries
 
 
 def _is_set(value: Any) -> bool:

@@ -25,7 +25,7 @@ from .stored_forms import read_uses
 from .successors import first_fields
 from .targets import is_made_on_demand
 from .tombstones import add_to_first_contents
-from .variable import Variable, as_assigned, idle, touched
+from .variable import Variable, as_assigned, idle, written_objects, written_slots
 from .writer import Writer
 
 # An unchanged variable with more contents or characters is exported only on request.
@@ -47,7 +47,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         add_to_first_contents(variable)
     everything = [one for one in initial.variables_to_export() if _is_data(one) or one in initial.parked]
     uses = read_uses()
-    touched.update(key for one in initial.variables for key in written_buffers(one, uses.changed))
+    written_objects.update(key for one in initial.variables for key in written_buffers(one, uses.changed))
     with_ids = replace_ids([one for one in everything if not one.is_of_package], uses.by_id)
     changes = {one: found for one in everything if (found := [*one.changed_objects()])}
     changed = {one for one in everything if one in changes or one.get() is not one.initial or one in initial.by_chance}
@@ -78,6 +78,12 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "copied": copied_fields(),
         "tested": sorted(tested_names()),
         "rows": [numbered_rows(one, changes.get(one, ())) for one in everything],
+        "slots": {
+            (numbers[one], at): [*written_slots[id(value)]]
+            for one, found in changes.items()
+            for at, (value, _) in enumerate(found)
+            if id(value) in written_slots and id(value) not in written_objects
+        },
         "parameters": own_parameters(),
         "environment": environment.written(),
         "imports": imported_variables(),

@@ -40,13 +40,14 @@ from .shapes import (
     attributes_of,
     content_of,
     entries_of,
+    is_buffer,
     is_hashed,
     items_of,
     shapes,
     split,
 )
 from .tombstones import remember_deleted, remember_items
-from .variable import package_in, touched
+from .variable import package_in, written_objects, written_slots
 
 # The queues of steps. An object is paired where the top level has put it first. So packages and functions wait, which may hold
 # the author's objects. Then come the values that handlers have written, and last the steps that need to know all pairs.
@@ -60,6 +61,7 @@ _REPEATED = "was empty and handlers have filled it, perhaps with their own versi
 _SAME_ID = "has a row that a handler has appended, and the new code adds a first row with the same id"
 _SAME_TEXT = "has a string that a handler has appended, and the new code adds the same string to its first items"
 _BUFFER = " is a buffer that handlers may have written to, and the new code has edited its first bytes"
+_OTHER_BUFFER = " has a buffer that handlers may have written to, and the new code has another one in its place"
 _HIDDEN = "is a collection that a handler has added, so it would lack the first items that the new code gives it"
 _PINNED = "stays without its edit, because a kept variable refers to it and handlers may change it there"
 ADVANCED = "has an iterator that a handler has advanced, and the new code has edited its first value"
@@ -175,7 +177,7 @@ class Merge:
             pair.write()
             # The data of a package's object may equal the new first value.
             if pair.place.owner is not None and not package_in(pair.place.name):
-                touched.add(id(pair.theirs))
+                written_objects.add(id(pair.theirs))
 
     def is_free(self, ours: Any, theirs: Any) -> bool:
         return id(ours) not in self.moved and id(theirs) not in self._claimed
@@ -315,6 +317,7 @@ class Merge:
                 self.conflicts.append(("changed", place, " has data, and the new code no longer shares it with another place"))
         elif self.base.same(ours, ours, self.moved):
             self.removed.add(id(ours))
+            self._refuse_replaced_buffer(ours, theirs, place)
         elif (
             shapes[type(ours)].is_definition
             or place.is_in_definition
@@ -327,6 +330,12 @@ class Merge:
             self.conflicts.append(("changed", place, " has data, but the new first value has nothing that is clearly the same"))
         else:
             keep()
+
+    def _refuse_replaced_buffer(self, ours: Any, theirs: Any, place: Place) -> None:
+        """Only the code suggests a write to a buffer, so an unpaired one counts only if the new value has an unpaired one too."""
+        if self.base.buffers and any(id(one) in self.base.buffers and id(one) not in self.moved for one in _buffers_in(ours)):
+            if not all(map(self.is_claimed, _buffers_in(theirs))):
+                self.conflicts.append(("changed", place, _OTHER_BUFFER))
 
     def _fill(self, ours: Any, base: Any, theirs: Any, place: Place) -> bool:
         """Lets a value from a migration or from random numbers become the new code's. Returns False if it stays as it is."""
@@ -375,15 +384,18 @@ class Merge:
                 place = place.at("")
                 place.is_kept = place.is_whole = True
         is_changed = ours is not base or place.is_whole or self.base.has_changed(ours)
+        is_changed = is_changed or self.base.edits_written_slot(ours, theirs)
+        if not is_changed and id(ours) in self.base.written_slots:
+            self.edits.append(partial(written_slots.update, {id(theirs): {*self.base.written_slots[id(ours)]}}))
         if kind == OPAQUE:
             if is_changed:
                 self.edits.append(partial(give_state, ours, theirs))
                 # The state may equal the new first one, whose digest is the only item of the object.
                 self._marks[id(theirs)] = {*content_of(theirs)[1:]}
                 self._note_written(place)
-            elif id(ours) in self.base.touched:
+            elif id(ours) in self.base.buffers:
                 self.conflicts += [("changed", place, _BUFFER)] if self.base.is_edited(ours, theirs) else []
-                self.edits.append(partial(touched.add, id(theirs)))
+                self.edits.append(partial(written_objects.add, id(theirs)))
         elif is_changed or not ATOMS.issuperset(map(type, content_of(ours))):
             waits = (
                 type(ours) is Closure or kind == COMPOSITE or shapes[type(ours)].is_definition or bool(shapes[type(ours)].package)
@@ -531,6 +543,8 @@ class Merge:
         for at, row in enumerate(base):
             if at in matches or has_parts(row):
                 self._follow(row, theirs[matches[at]] if at in matches else ABSENT, place.at(f"[{at}]"), None)
+        if self.base.buffers and len(matches) < len(base):
+            self._queues[_LAST].append(partial(self._refuse_replaced_buffer, base, theirs, place))
         if len(base) == len(theirs) and any(is_code(row) and not has_parts(row) for row in base):
             # Locks and the like have nothing to tell them apart, so they are paired only in a list without edits.
             for row, other in zip(base, theirs, strict=True) if not self.base.is_edited(base, theirs) else ():
@@ -593,3 +607,8 @@ class Merge:
 
 def _has_iterator(value: Any) -> bool:
     return is_iterator(value) or (isinstance(value, tuple) and any(map(is_iterator, items_of(value))))
+
+
+def _buffers_in(value: Any) -> list[Any]:
+    holders = Base([value], {}, False).objects.values()
+    return [*filter(is_buffer, (value, *(part for holder in holders for part in content_of(holder))))]

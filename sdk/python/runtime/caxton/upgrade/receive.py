@@ -192,6 +192,7 @@ class Import:
         for at in header.get("drawn", ()):
             self._old[names[at]].is_by_chance = True
         changed: dict[int, list[Any]] = {}
+        slots: dict[int, list[Any]] = {}
         has_migrations = len(header["migrations"]) < len(self._migrations)
         for part in range(2 if has_migrations or self._keep else 1):
             while entry := reader.read():
@@ -201,14 +202,17 @@ class Import:
                 self._values[name], self._old[name].base = entry[1:3]
                 if "drawn" not in header and entry[2] is ABSENT:
                     self._old[name].is_by_chance = True
-                for value, content in zip(entry[3::2], entry[4::2], strict=True):
+                for at, (value, content) in enumerate(zip(entry[3::2], entry[4::2], strict=True)):
                     changed.setdefault(id(value), self._adapted(value, content))
+                    if keys := header.get("slots", {}).get((entry[0], at)):
+                        slots[id(value)] = keys
         for name in [name for name, one in self._old.items() if one.is_parked_constant and not one.is_needed]:
             del self._old[name]
             self._values.pop(name, None)
         # Earlier releases write no such key.
         has_copies = bool(header["migrations"]) and "drawn" not in header
         base = Base([old.base for old in self._old.values()], changed, has_migrations, has_copies)
+        base.narrow_to_slots(slots, has_migrations)
         if DETACHED in self._values:
             base.detached = [*zip(self._old.pop(DETACHED).base, self._values.pop(DETACHED), strict=True)]
         if REMOVED in self._values:

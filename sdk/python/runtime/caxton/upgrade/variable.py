@@ -121,12 +121,13 @@ class Variable:
             yield value, start, end
 
     def changed_objects(self) -> Iterator[tuple[Any, list[Any]]]:
-        """Yields the objects whose direct contents differ from the initial ones or that are `touched`, with the initial ones."""
+        """Yields the objects whose direct contents differ from the initial ones or count as written, with the initial ones."""
         for value, start, end in self.spans():
             before = list(self.contents[start:end])
             if before and shapes[type(value)].kind != COMPOSITE:
                 now = content_of(value)
-                if id(value) in touched or len(now) != len(before) or not all(map(is_, now, before)):
+                is_written = id(value) in written_objects or id(value) in written_slots
+                if is_written or len(now) != len(before) or not all(map(is_, now, before)):
                     yield value, before
 
     def forget(self, choices: dict[int, set[Any]]) -> None:
@@ -179,7 +180,9 @@ cells: dict[int, Variable] = {}
 idle: dict[Variable, Any] = {}
 # Ids of the buffers and the parts of packages' objects that count as written, even with their first contents.
 # `Variable.forget` would discard first values, which the merge needs to refuse an edit of such an object.
-touched: set[int] = set()
+written_objects: set[int] = set()
+# The same for single slots in the parts of packages' objects: their names, keys, members or indexes, by the ids of the parts.
+written_slots: dict[int, set[Any]] = {}
 # Ids of the functions and classes whose variables are recorded.
 visited: set[int] = set()
 
