@@ -192,3 +192,56 @@ test.each([
   expect(actor.upgrade(version("2")).lost).toEqual([]);
   expect(actor.run(`${row}['a']`)).toBe("'1'");
 });
+
+describe("a list that begins with its first items", () => {
+  /** Runs the write as a function of the program, then edits the first value. */
+  function edited(before: string, after: string, write: string) {
+    const version = (first: string) => `import bisect, heapq
+ALL = [{'id': 'a'}, {'id': 'b'}, {'id': 'c'}]
+PROMPT = {'role': 'system', 'content': '${first === before ? "old" : "new"}'}
+x = ${first}
+def write():
+    global x
+    ${write}`;
+    const actor = actorAfter(version(before), "write()");
+    const { lost, notes } = actor.upgrade(version(after));
+    if (lost.length > 0) expect(actor.upgrade(version(after), { keep: ["x"] }).lost).toEqual([]);
+    return {
+      isRefused: lost.length > 0,
+      isNamed: lost.length + notes.length > 0,
+      x: actor.run("x"),
+    };
+  }
+  const PICKED = "[{'id': 'a'}, {'id': 'c'}]";
+
+  test.each([
+    ["['mail']", "['ads']", "x = ['mail', 'sms']", "['mail', 'sms']"],
+    ["['mail']", "[]", "x = x + ['a']; x = ['mail', 'sms']", "['mail', 'sms']"],
+    ["[1]", "[2]", "x = [1, 5]", "[1, 5]"],
+    ["{'k': [1]}", "{'k': [2]}", "x['k'] = [1, 5]", "{'k': [1, 5]}"],
+    ["{'k': [1]}", "{'k': [2]}", "x = {'k': [1, 5]}", "{'k': [1, 5]}"],
+    ["[ALL[0]]", "[ALL[1]]", "x = ALL[::2]", PICKED],
+    ["[ALL[0]]", "[ALL[1]]", "x[:] = ALL[::2]", PICKED],
+    ["[ALL[0]]", "[ALL[1]]", "x.clear(); x.append(ALL[0]); x.append(ALL[2])", PICKED],
+  ])("is kept whole if a handler has chosen them: %s to %s after %s", (before, after, write, x) => {
+    expect(edited(before, after, write)).toEqual({ isRefused: true, isNamed: true, x });
+  });
+
+  test.each([
+    ["[1]", "[2]", "x = x + [5]", "[2, 5]"],
+    ["[1]", "[2]", "x = [*x, 5]; x += [6]; x.append(7)", "[2, 5, 6, 7]"],
+    ["{'k': [1]}", "{'k': [2]}", "x = {**x, 'k': x['k'] + [5]}", "{'k': [2, 5]}"],
+    ["[{'n': 1}]", "[{'n': 2}]", "x = x[:1] + [5]", "[{'n': 2}, 5]"],
+    ["[PROMPT]", "[PROMPT,]", "x = [PROMPT, 5]", "[{'role': 'system', 'content': 'new'}, 5]"],
+    ["[PROMPT]", "[PROMPT,]", "x[:] = [PROMPT, 5]", "[{'role': 'system', 'content': 'new'}, 5]"],
+  ])("takes a new head: %s to %s after %s", (before, after, write, x) => {
+    expect(edited(before, after, write)).toEqual({ isRefused: false, isNamed: false, x });
+  });
+
+  test.each([
+    ["[(5, 'e')]", "[(9, 'e')]", "heapq.heappush(x, (7, 'w'))", "[(5, 'e'), (7, 'w')]"],
+    ["[10, 20]", "[10, 20, 40]", "bisect.insort(x, 30)", "[10, 20, 30]"],
+  ])("refuses an edit that may break its order: %s to %s after %s", (before, after, write, x) => {
+    expect(edited(before, after, write)).toMatchObject({ isRefused: true, x });
+  });
+});

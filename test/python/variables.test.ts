@@ -33,15 +33,27 @@ describe("the merge", () => {
   });
 
   test.each([
-    ["appended to", "history.append('hi')", "[{'system': 'b'}, 'hi']"],
-    ["rebuilt", "global history; history = history[:1] + ['hi']", "[{'system': 'b'}, 'hi']"],
-    ["reset", "global history; history = [{'system': 'a'}, 'hi']", "[{'system': 'b'}, 'hi']"],
-    ["given its own prompt", "history[0]['system'] = 'own'", "[{'system': 'own'}]"],
+    ["appended to", "history.append('hi')", "[{'role': 'system', 'text': 'b'}, 'hi']"],
+    [
+      "rebuilt",
+      "global history; history = history[:1] + ['hi']",
+      "[{'role': 'system', 'text': 'b'}, 'hi']",
+    ],
+    [
+      "reset",
+      "global history; history = [{'role': 'system', 'text': 'a'}, 'hi']",
+      "[{'role': 'system', 'text': 'b'}, 'hi']",
+    ],
+    ["given its own prompt", "history[0]['text'] = 'own'", "[{'role': 'system', 'text': 'own'}]"],
     ["emptied", "history[:] = ['hi']", "['hi']"],
-    ["made long", "history.extend(range(3000)); del history[2:-1]", "[{'system': 'b'}, 0, 2999]"],
+    [
+      "made long",
+      "history.extend(range(3000)); del history[2:-1]",
+      "[{'role': 'system', 'text': 'b'}, 0, 2999]",
+    ],
   ])("edits the prompt of a history that was %s", (_, line, expected) => {
-    const actor = actorAfter("history = [{'system': 'a'}]", line);
-    actor.upgrade("history = [{'system': 'b'}]");
+    const actor = actorAfter("history = [{'role': 'system', 'text': 'a'}]", line);
+    actor.upgrade("history = [{'role': 'system', 'text': 'b'}]");
     expect(actor.run("history")).toBe(expected);
   });
 

@@ -12,6 +12,7 @@ import _caxton  # type: ignore[import-not-found]
 from .fields import is_model
 from .files import assigned as assigned_names
 from .files import is_own
+from .overlap import is_prompt
 from .shapes import (
     ABSENT,
     ATOMS,
@@ -86,8 +87,9 @@ def _choices_in(value: Any, variable: Variable, spans: Spans) -> Iterator[Any]:
                 part = attributes_of(value)[name]
             else:
                 part = shape.base.__getitem__(value, name) if shape.kind in (MAPPING, SEQUENCE) else None
-            # `history[0] = SYSTEM` leaves the list with its first items, as a copy of them would.
-            if is_immutable(part) if shape.kind == SEQUENCE and type(name) is int else _is_choice(part, spans):
+            # `history[0] = SYSTEM` leaves the list with its first items, but `picked[:] = ALL[:2]` chooses rows.
+            is_history = shape.kind == SEQUENCE and type(name) is int and is_prompt(shape.base.__getitem__(value, 0))
+            if is_immutable(part) if is_history else _is_choice(part, spans):
                 yield name
     if is_model(type(value)):
         yield from _validated_fields(value, variable, spans)

@@ -46,6 +46,11 @@ class Base:
         self.added_fields: Callable[[Any], Iterable[str]] = lambda cls: ()
         # The result of `overlap.tested_names` for the old code.
         self.tested: set[str] = set()
+        # The names of the lists that the old code assigns only to extend them, and of those that it keeps in order.
+        self.extended: set[str] = set()
+        self.ordered: set[str] = set()
+        # Ids of the first objects that were in several places.
+        self.shared: set[int] = set()
         # By the id of a list: its first items, also those that `content` has as ABSENT because a handler has assigned them.
         self.first_items: dict[int, list[Any]] = {}
         self._copies: dict[int, list[Any]] = {}
@@ -67,7 +72,9 @@ class Base:
         todo = [*values]
         while todo:
             value = todo.pop()
-            if id(value) in changed and id(value) not in self.objects:
+            if id(value) in self.objects:
+                self.shared.add(id(value))
+            elif id(value) in changed:
                 self._note_written(value, changed[id(value)])
             if shapes[type(value)].kind >= COMPOSITE and id(value) not in self.objects and has_parts(value):
                 content = changed.get(id(value)) or content_of(value)

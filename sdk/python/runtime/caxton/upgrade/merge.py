@@ -21,7 +21,8 @@ from .files import is_own
 from .forms import fits, give_state, has_other_form, is_code, mixes_bool, takes_state
 from .keys import last_name
 from .memos import AGAIN, cached_properties, can_be_made_again
-from .overlap import hides, may_repeat, repeats_text, takes_id
+from .mutations import names_in
+from .overlap import hides, is_prompt, may_repeat, repeats_text, takes_id
 from .packages import editable_attribute
 from .pairs import Pair, Place, Slots, attribute_step, entry_step, reader_of
 from .replacements import Replacements
@@ -42,6 +43,7 @@ from .shapes import (
     entries_of,
     is_buffer,
     is_hashed,
+    is_immutable,
     items_of,
     shapes,
     split,
@@ -60,6 +62,7 @@ _REWRITTEN = "is a list that handlers have changed other than by appending, and 
 _REPEATED = "was empty and handlers have filled it, perhaps with their own version of the first item that the new code adds"
 _SAME_ID = "has a row that a handler has appended, and the new code adds a first row with the same id"
 _SAME_TEXT = "has a string that a handler has appended, and the new code adds the same string to its first items"
+_ORDERED = "is a heap or a sorted list that handlers have added to, and the edit of its first items may break its order"
 _BUFFER = " is a buffer that handlers may have written to, and the new code has edited its first bytes"
 _OTHER_BUFFER = " has a buffer that handlers may have written to, and the new code has another one in its place"
 _HIDDEN = "is a collection that a handler has added, so it would lack the first items that the new code gives it"
@@ -511,6 +514,17 @@ class Merge:
         if limit is not None and pair.length() > limit:
             self.conflicts.append(("changed", place, f" would have more items than the {limit} that the new code allows"))
 
+    def may_be_chosen(self, ours: Any, base: Any, theirs: list[Any], place: Place) -> bool:
+        """Whether a list that a handler has assigned may begin with its first items by chance, and the edit changes these."""
+        first = split(self.base.content(base))[1]
+        if ours is base or self._is_from_migration(ours, place) or not self.base.is_edited(first, theirs):
+            return False
+        if is_prompt(first[0], self.base.content) or not self.base.extended.isdisjoint(names_in(place.path)):
+            return False
+        # Handlers can have got a mutable object that only this list had from nowhere else.
+        rows = zip(first, items_of(ours), strict=False)
+        return any(row is not item or shapes[type(row)].kind < OBJECT or id(row) in self.base.shared for row, item in rows)
+
     def takes_head(self, ours: Any, base: list[Any], theirs: list[Any], place: Place) -> bool:
         """Takes a list that handlers have at most appended to. Returns False if it must stay without the new first items."""
         if not theirs or shapes[type(ours)].base.__len__(ours) == len(base):
@@ -523,6 +537,8 @@ class Merge:
             self.missed_edits.append((place, _REPEATED))
         elif repeats_text(islice(items_of(ours), len(base), None), base, theirs):
             self.missed_edits.append((place, _SAME_TEXT))
+        elif not self.base.ordered.isdisjoint(names_in(place.path)) and self.base.is_edited(base, theirs):
+            self.missed_edits.append((place, _ORDERED))
         else:
             return True
         return False
@@ -558,9 +574,11 @@ class Merge:
             return
         first = self.base.first_items.get(id(ours), base)
         if first is not base:
-            # A first object that a handler has put there is a stored reference, which the survey judges.
+            # A mutable row that a handler has chosen is still in the list, so an edit of its position is refused until `keep`.
+            base = [old if place.is_kept or is_immutable(row) else row for row, old in zip(first, base, strict=True)]
+            # An immutable first object that a handler has put there is a stored reference, which the survey judges.
             rows = zip_longest(first, islice(items_of(ours), len(first)))
-            first = [ABSENT if row is item and has_parts(row) else row for row, item in rows]
+            first = [ABSENT if row is item and has_parts(row) and is_immutable(row) else row for row, item in rows]
         if has_base and not place.is_whole and place.owner is None and self.base.is_edited(first, theirs):
             if self._concerns(ours, base, theirs):
                 self.missed_edits.append((place, _REWRITTEN))

@@ -1,7 +1,7 @@
 """Notices when a new first item of a list may be one that handlers have added themselves, such as a system prompt."""
 
 import re
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Callable, Container, Iterable, Iterator
 from types import CodeType
 from typing import Any
 
@@ -40,6 +40,11 @@ def may_repeat(first: Any, new: Any, path: str, tested: Container[str]) -> bool:
         return True
     ours, theirs = (_labels(one, content_of(one)) if has_parts(one) else {} for one in (first, new))
     return any(ours.get(name) == value for name, value in theirs.items())
+
+
+def is_prompt(row: Any, content: Callable[[Any], list[Any]] = content_of) -> bool:
+    labels = _labels(row, content(row)) if has_parts(row) else {}
+    return any(labels.get(name) in ("system", "developer") for name in ("role", "type"))
 
 
 def takes_id(base: Base, appended: Iterable[Any], old: list[Any], new: list[Any]) -> bool:

@@ -218,9 +218,10 @@ class Import:
         if REMOVED in self._values:
             del self._old[REMOVED]
             base.removed_rows = self._values.pop(REMOVED)
-        base.tested = {*header.get("tested", ())}
+        base.tested, base.extended, base.ordered = ({*header.get(key, ())} for key in ("tested", "extended", "ordered"))
         for old, new in self._renamed_names:
-            base.tested.update([new] if old in base.tested else ())
+            for found in (base.tested, base.extended, base.ordered):
+                found.update([new] if old in found else ())
         if has_migrations:
             base.note_rewritten([(value, self._old[key].base) for key, value in self._values.items()])
         base.first_items = self._first_items

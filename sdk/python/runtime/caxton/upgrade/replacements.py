@@ -77,6 +77,7 @@ class Replacements:
                     remember_deleted(theirs, key)
         elif kind == SEQUENCE:
             is_appended = bool(items) and id(base) not in merge.base.rewritten and merge.has_first_items(ours, base)
+            is_appended = is_appended and not merge.may_be_chosen(ours, base, their_items, place)
             if is_appended and merge.takes_head(ours, items, their_items, place):
                 merge.pair_rows(items, their_items, place)
                 merge.taken.update(map(id, their_items))

@@ -43,6 +43,8 @@ _RESULTS |= dict.fromkeys("datetime.now utcnow today fromisoformat fromtimestamp
 _ADDING = ("append", "appendleft", "add", "insert", "setdefault")
 # Until all functions are read, the form of a function's result is this, followed by the id of its code.
 _CALL = "("
+# The functions of `heapq` and `bisect` that rely on the order of a list begin with these.
+_ORDERING = ("heappush", "heappop", "heapify", "heapreplace", "insort", "bisect")
 # The flags of generators and coroutines.
 _SUSPENDING = 0x2A0
 # These leave no result on the stack.
@@ -62,6 +64,8 @@ class _Value(NamedTuple):
     sites: tuple[tuple[str, Site], ...] = ()
     # The form of the default in `rows.get(key, [])`.
     default: str = ""
+    # The name of the list that it begins with, as in `rows + more`. None for a list that has no items yet.
+    head: str | None = ""
 
 
 _UNKNOWN = _Value()
@@ -85,10 +89,14 @@ class Uses(NamedTuple):
     changed: set[str]
     # The names of the collections that get a result of `id` as a key or member.
     by_id: set[str]
+    # By the names that functions assign: whether each assignment only extends the list, as `rows = [*rows, row]` does.
+    extends: dict[str, bool]
+    # The names of the lists that are passed to `heapq` or `bisect`.
+    ordered: set[str]
 
 
 def read_uses() -> Uses:
-    uses = Uses({}, set(), set())
+    uses = Uses({}, set(), set(), {}, set())
     results: dict[str, str] = {}
     used = {name for code in own_codes() for name in code.co_names}
     for file in files.values():
@@ -112,9 +120,10 @@ class _Function:
 
     def __init__(self, code: CodeType, names: dict[str, Any], uses: Uses, is_handler: bool) -> None:
         self._code, self._globals, self._sites, self._is_handler = code, names, uses.sites, is_handler
-        self._by_id = uses.by_id
+        self._by_id, self._ordered = uses.by_id, uses.ordered
         # A constructor changes only its new object.
         self._changed = set() if code.co_name in INITIALIZERS else uses.changed
+        self._extends = {} if code.co_name in INITIALIZERS else uses.extends
         # The forms of the values that it returns, except None.
         self.results: set[str] = set()
         self._steps = [*instructions(code)]
@@ -208,6 +217,12 @@ class _Function:
             return self._call(taken[0], taken[2 : 2 + argument], keywords if type(keywords) is tuple else ())
         elif operation == "BUILD_TUPLE":
             return _Value(tuple_form(argument))
+        elif operation == "BINARY_OP" and vars(opcode)["_nb_ops"][argument][1] in ("+", "+="):
+            return _Value(head=taken[0].head or taken[0].name)
+        elif operation == "BUILD_LIST" and not argument:
+            return _Value("a list", head=None)
+        elif operation == "LIST_EXTEND" and self._stack and self._stack[-1].head is None:
+            self._stack[-1] = _Value("a list", head=taken[0].name)
         return _Value(_BUILT[operation]) if operation in _BUILT else _UNKNOWN
 
     def _call(self, callee: _Value, arguments: list[_Value], keywords: tuple[str, ...]) -> _Value:
@@ -221,6 +236,8 @@ class _Function:
             return _Value(known=id)
         if callee.name in ("setattr", "delattr") and arguments:
             self._note_change(arguments[0], ANY_FIELD)
+        if callee.name.startswith(_ORDERING) and arguments:
+            self._ordered.add(arguments[0].name)
         if callee.name == "add" and arguments and arguments[0].known is id:
             self._by_id.add(callee.owner)
         if callee.name == "dumps" or callee.owner == "ctx":
@@ -253,6 +270,10 @@ class _Function:
         fields = {key: value for key, value in zip(keys, values, strict=False) if type(key) is str}
         tag = next(((name, text) for name in TAGS if type(text := fields.get(name, _UNKNOWN).known) is str), ())
         names = tuple(fields)
+        for name, value in fields.items():
+            # `{"rows": rows}` only passes the list on.
+            if value.name != name:
+                self._note_head(name, value)
         sites = [(f":{name}", (value.form, "", names, tag)) for name, value in fields.items() if value.known is not None]
         for place, site in sites:
             self._sites.setdefault(place, []).append(site)
@@ -264,7 +285,11 @@ class _Function:
             if site in self._sites[place]:
                 self._sites[place].remove(site)
 
+    def _note_head(self, name: str, value: _Value) -> None:
+        self._extends[name] = self._extends.get(name, True) and value.head == name
+
     def _note(self, place: str, value: _Value, owner: str = "") -> None:
+        self._note_head(place[1:] + "[]" * (place[0] == "*"), value)
         if value.known is not None:
             self._sites.setdefault(place, []).append((value.form, owner, (), ()))
 
