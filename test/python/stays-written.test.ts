@@ -223,7 +223,7 @@ def write():
     ["[ALL[0]]", "[ALL[1]]", "x = ALL[::2]", PICKED],
     ["[ALL[0]]", "[ALL[1]]", "x[:] = ALL[::2]", PICKED],
     ["[ALL[0]]", "[ALL[1]]", "x.clear(); x.append(ALL[0]); x.append(ALL[2])", PICKED],
-  ])("is kept whole if a handler has chosen them: %s to %s after %s", (before, after, write, x) => {
+  ])("%s to %s after %s: keeps a chosen list whole", (before, after, write, x) => {
     expect(edited(before, after, write)).toEqual({ isRefused: true, isNamed: true, x });
   });
 
