@@ -523,3 +523,21 @@ test("a table of bytes that only the top level fills, and the methods of a plain
   const actor = await upgraded([top, "all.push(Object.create(base))", "[t[0], all[0]?.get()]"]);
   expect([actor.report!.lost, shown(actor)]).toEqual([[], [2, 2]]);
 });
+
+const ROWS = "const ALL = [{ id: 'a' }, { id: 'b' }, { id: 'c' }]; let picked = [ALL[«0|1»]];";
+
+test.for([
+  ["picked = ALL.filter(({ id }) => id !== 'b')", [], [], "a,c"],
+  ["picked = ALL.filter(({ id }) => id !== 'b')", ["picked"], [], "a,c"],
+  ["picked = [...picked, ALL[2]]", ["picked"], [], "a,c"],
+  ["picked = [...picked, ALL[2]]", [], [], "b,c"],
+  ["picked.push(ALL[2])", [], [], "b,c"],
+  ["picked.length = 0; picked.push(ALL[0], ALL[2])", [], ["picked"], "a,c"],
+  ["picked[0] = ALL[0]", ["picked"], [], "a"],
+] as const)(
+  "a list of chosen rows takes an edited default only if it was appended to: %s, %j",
+  async ([change, keep, lost, ids]) => {
+    const actor = await upgraded([ROWS, change, "String(picked.map(({ id }) => id))"], { keep });
+    expect([actor.report!.lost.map(({ name }) => name), shown(actor)]).toEqual([lost, ids]);
+  },
+);

@@ -2,7 +2,7 @@
 import { AUTHOR } from "../heap/heap.ts";
 import { setMark } from "../heap/write-marks.ts";
 import { holdsNoData } from "../upgrade-check/known-caches.ts";
-import { type Slot, slotAddressOf, slotsById } from "./items.ts";
+import { itemAddressesOf, type Slot, slotsById } from "./items.ts";
 import type { PlacerParts } from "./placer.ts";
 import { type Place, placeIn, placeName } from "./places.ts";
 import type { Sides } from "./sides.ts";
@@ -42,8 +42,7 @@ export function takeEqualAssignments(
       const slot = edit.slots.get(id);
       if (id === HEAD) {
         if (edit.isListEdited) writes.force(number, id);
-        else
-          for (const item of edit.fresh.items) setMark(builder.bytes, slotAddressOf(item), false);
+        else for (const at of itemAddressesOf(edit.fresh)) setMark(builder.bytes, at, false);
       } else if (
         slot === undefined &&
         !isRollback &&

@@ -5,7 +5,7 @@
 import { CLASS } from "../heap/quickjs-layout.ts";
 import { isMarkedUnwritten } from "../heap/write-marks.ts";
 import type { Version } from "./code-matches.ts";
-import { type Ref, refsOf, slotAddressOf } from "./items.ts";
+import { itemAddressesOf, type Ref, refsOf } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import type { TopName } from "./scopes.ts";
 
@@ -50,7 +50,7 @@ export class FirstObjects {
       // A string can grow in its block, or give its address to another one.
       for (const held of [...item.items, ...item.slots.map(({ value }) => value)])
         objects.text(held);
-      for (const slot of [...item.items.map(slotAddressOf), ...item.slots.map(({ at }) => at)])
+      for (const slot of [...itemAddressesOf(item), ...item.slots.map(({ at }) => at)])
         isMarkedUnwritten(memory, slot);
       const children = refsOf(item);
       records.push(

@@ -252,13 +252,14 @@ function build(
 function partsOf(request: CarryRequest, sides: Sides): MigrationParts {
   const owners = new Owners(sides);
   const edits = new Edits(sides, owners);
-  const replacements = new Replacements(sides, edits);
+  const manifests = new Manifests(sides, owners, edits);
+  const replacements = new Replacements(sides, edits, manifests);
   const shared = {
     owners,
     edits,
     replacements,
     losses: new Losses(sides),
-    manifests: new Manifests(sides, owners, edits),
+    manifests,
     cacheWrites: new CacheWrites(sides, owners),
   };
   let old: Builder | undefined;

@@ -1,5 +1,5 @@
 /** The form in which the host has the objects of QuickJS while it carries them. */
-import { CLASS, TAG } from "../heap/quickjs-layout.ts";
+import { CLASS, TAG, VALUE_BYTES } from "../heap/quickjs-layout.ts";
 
 /** The address of an object, a cell or a symbol. Addresses are multiples of 8, and the lowest bits tell the three apart. */
 export type Ref = number;
@@ -63,6 +63,8 @@ export interface Item {
   readonly slots: readonly Slot[];
   /** The elements of an array. */
   readonly items: readonly Held[];
+  /** Their address, or 0 unless they are in one block. */
+  readonly itemsAt: number;
   /** 0 unless it is a function with code in JavaScript. */
   readonly bytecode: number;
 }
@@ -128,9 +130,12 @@ export function refsOf({ slots, items }: Item): Ref[] {
   return refs;
 }
 
-/** Returns the address of the bits of an item, or 0 if it is not known. */
-export function slotAddressOf(held: Held): number {
-  return typeof held === "number" ? 0 : held.at;
+/** Returns the address of the bits of each item, or 0 if it is not known. */
+export function itemAddressesOf({ items, itemsAt }: Item): number[] {
+  return items.map((held, i) => {
+    if (typeof held !== "number") return held.at;
+    return itemsAt === 0 ? 0 : itemsAt + VALUE_BYTES * i;
+  });
 }
 
 export function textual(text: string): Plain {

@@ -5,11 +5,10 @@ import { type Held, isEmpty, type Item, type Slot } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import { type Place, pathOf } from "./places.ts";
 import { variableOf } from "./report.ts";
-import { contentOf } from "./rows.ts";
+import { labelOf } from "./row-labels.ts";
 import type { Sides } from "./sides.ts";
 
 export const ID_FIELD = /^(id|key|slug|sku)$/;
-const PROMPT_ROLE = /^(system|developer|SystemMessage)$/;
 
 /** Takes a list that handlers have only appended to. Returns the problem of putting its new first items before theirs, if there is one. */
 export function twinRowsIn(
@@ -28,16 +27,6 @@ export function twinRowsIn(
   return added.size === 0 || added.isDisjointFrom(idsOf(actor, appended))
     ? undefined
     : "has a handler's row with the same id as a row that the edit adds";
-}
-
-/** Returns a text that is equal for two system prompts, and for values that look alike. Undefined for functions. */
-function labelOf(objects: Objects, item: Held | undefined): string | undefined {
-  if (typeof item !== "number") return item && objects.show(item);
-  if (objects.isCode(item)) return undefined;
-  const { prototype, items } = objects.read(item);
-  const { name } = objects.classOf(prototype);
-  const role = objects.text(objects.field(item, "role") ?? items[0]) ?? name;
-  return PROMPT_ROLE.test(role) ? "prompt" : name + contentOf(objects, item);
 }
 
 function textsOf(objects: Objects, items: readonly Held[]): Set<string> {

@@ -105,7 +105,15 @@ export class Objects {
   read(ref: Ref): Item {
     const { memory } = this;
     const id = this.classId(ref);
-    const item = { id, prototype: 0, bits: 0, slots: [] as Slot[], items: NO_ITEMS, bytecode: 0 };
+    const item = {
+      id,
+      prototype: 0,
+      bits: 0,
+      slots: [] as Slot[],
+      items: NO_ITEMS,
+      itemsAt: 0,
+      bytecode: 0,
+    };
     if (id === CELL) {
       const slot = memory.u32(ref - IS_CELL + at.CELL.value);
       item.slots.push(inner("value", this.held(slot), slot));
@@ -218,12 +226,16 @@ export class Objects {
   }
 
   /** An array has its elements in one block, or as properties. Both give the same items. Its length stays a slot if it is frozen. */
-  #takeElements(item: { bits: number; slots: Slot[]; items: readonly Held[] }, array: Ref): void {
+  #takeElements(
+    item: { bits: number; slots: Slot[]; items: readonly Held[]; itemsAt: number },
+    array: Ref,
+  ): void {
     const { memory } = this;
     const items: Held[] = [];
     if ((item.bits & at.IS_FAST_ARRAY) !== 0) {
       const [first, count] = [at.ARRAY.values, at.ARRAY.count].map((o) => memory.u32(array + o));
       memory.touch(first!, VALUE_BYTES * count!);
+      item.itemsAt = first!;
       for (let i = 0; i < count!; i++) items.push(this.held(first! + VALUE_BYTES * i));
     }
     item.items = items;

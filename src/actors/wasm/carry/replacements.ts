@@ -7,14 +7,16 @@
 import * as z from "zod";
 import { CLASS } from "../heap/quickjs-layout.ts";
 import { own } from "./builder.ts";
-import type { Edits } from "./edits.ts";
+import type { Edit, Edits } from "./edits.ts";
 import { parseRecord, setHiddenField } from "./hidden-fields.ts";
 import { type Held, type Item, type Ref, type Slot, slotsById } from "./items.ts";
+import type { Manifests } from "./manifests.ts";
 import { twinRowsIn } from "./new-rows.ts";
 import { parkedMapOf } from "./parking.ts";
 import { type Place, pathOf, placeIn, placeName } from "./places.ts";
 import { keyOf } from "./removed-assignments.ts";
 import { variableOf } from "./report.ts";
+import { isSelection } from "./row-labels.ts";
 import { refuseTakenIds } from "./row-numbers.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
@@ -39,11 +41,13 @@ export class Replacements {
   readonly arrivals = new Map<Ref, Arrivals>();
   readonly #sides: Sides;
   readonly #edits: Edits;
+  readonly #manifests: Manifests;
   /** The results of `keyOf` in the actor's record, and those for the next one. */
   readonly #recorded: ReadonlySet<string | undefined>;
   readonly #withoutHead = new Set<string | undefined>();
 
-  constructor(sides: Sides, edits: Edits) {
+  constructor(sides: Sides, edits: Edits, manifests: Manifests) {
+    this.#manifests = manifests;
     this.#sides = sides;
     this.#edits = edits;
     const { actor } = sides;
@@ -67,7 +71,6 @@ export class Replacements {
   /** Takes the values of a written slot in the old first state, in the actor, and in the new first state. */
   add(start: Place, ...values: readonly [was: Held, now: Held, fresh: Held | undefined]): void {
     const { first, actor, writes, pairs } = this.#sides;
-    const { onlyGrows } = sourcesOf(first.program).storedForms;
     const due = [[start, ...values] as const];
     for (const [place, was, now, fresh] of due) {
       if (typeof was !== "number" || typeof now !== "number") {
@@ -90,15 +93,8 @@ export class Replacements {
       const item = actor.read(now);
       if (item.id < 0 || this.#edits.isDefinition(number) || !writes.isAlike(was, now)) continue;
       const edit = this.#edits.of(number);
-      // A copy of an empty list has no trace of it, so only the code tells that handlers have appended.
       const isRecorded = this.#recorded.size > 0 && this.#recorded.has(keyOf(place));
-      const hasHead =
-        edit.was.items.length > 0
-          ? edit.was.items.every((one, i) => this.#isUntouched(one, item.items[i]))
-          : place === start &&
-            item.items.length > 0 &&
-            !isRecorded &&
-            onlyGrows.get(placeName(place)) === true;
+      const hasHead = !isRecorded && this.#hasHead(place, edit, item, place === start);
       if (!hasHead && (isRecorded || edit.was.items.length > 0) && edit.fresh.items.length === 0)
         this.#withoutHead.add(keyOf(place));
       const isPlain = item.id === CLASS.object && actor.originOf(now) === undefined;
@@ -132,6 +128,19 @@ export class Replacements {
           ]);
       }
     }
+  }
+
+  /** Whether a list stands for its first one with appended items, so that it takes the new first items. */
+  #hasHead(place: Place, { was, isListEdited }: Edit, now: Item, isAssigned: boolean): boolean {
+    const { first } = this.#sides;
+    if (isListEdited && this.#manifests.isKept(place)) return false;
+    const onlyGrows = sourcesOf(first.program).storedForms.onlyGrows.get(placeName(place)) === true;
+    // A copy of an empty list has no trace of it, so only the code tells that handlers have appended.
+    if (was.items.length === 0) return isAssigned && now.items.length > 0 && onlyGrows;
+    return (
+      was.items.every((one, i) => this.#isUntouched(one, now.items[i])) &&
+      (onlyGrows || !isListEdited || !isSelection(first, was))
+    );
   }
 
   #note(place: Place): void {

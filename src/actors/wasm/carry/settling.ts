@@ -11,10 +11,10 @@ import {
   type Held,
   idOf,
   type Item,
+  itemAddressesOf,
   type Ref,
   refsOf,
   type Slot,
-  slotAddressOf,
   slotsById,
 } from "./items.ts";
 import { Objects } from "./objects.ts";
@@ -91,10 +91,9 @@ export class Settling {
       if (present !== undefined && counts(slot) && own(present.value) === own(slot.value))
         setMark(bytes, present.at, true);
     }
-    for (const [i, item] of counts(undefined)
-      ? now.items.slice(0, first.items.length).entries()
-      : [])
-      if (own(item) === own(first.items[i]!)) setMark(bytes, slotAddressOf(item), true);
+    const addresses = counts(undefined) ? itemAddressesOf(now).slice(0, first.items.length) : [];
+    for (const [i, at] of addresses.entries())
+      if (own(now.items[i]!) === own(first.items[i]!)) setMark(bytes, at, true);
   }
 
   /**

@@ -15,9 +15,9 @@ import {
   type Held,
   isOrdered,
   type Item,
+  itemAddressesOf,
   type Ref,
   type Slot,
-  slotAddressOf,
   slotsById,
 } from "./items.ts";
 import { Objects } from "./objects.ts";
@@ -90,8 +90,7 @@ export class Unparking {
       const [parked, now] = [this.#slotsOf(ref), live.read(fresh)];
       for (const [id, { at }] of slotsById(now))
         if (parked.has(id) && !skipped.has(id)) setMark(builder.bytes, at, false);
-      for (const item of hasHead ? [] : now.items)
-        setMark(builder.bytes, slotAddressOf(item), false);
+      for (const at of hasHead ? [] : itemAddressesOf(now)) setMark(builder.bytes, at, false);
     }
   }
 

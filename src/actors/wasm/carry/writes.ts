@@ -15,15 +15,16 @@ import {
   type Held,
   isOrdered,
   type Item,
+  itemAddressesOf,
   LAZY,
   type Ref,
   type Slot,
-  slotAddressOf,
   slotsById,
   takeIdsOf,
 } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import { type Place, placeIn, type Root } from "./places.ts";
+import { isSelection } from "./row-labels.ts";
 import { isKeptWhole } from "./tombstone-record.ts";
 
 /** The difference between an object of the top level and its first state. */
@@ -241,15 +242,25 @@ export class Writes {
     const hasHead = was.items.every((item, i) => this.#isSame(number, item, now.items[i]));
     if (hasHead)
       for (const [i, item] of was.items.entries()) this.#keeps(number, item, now.items[i]);
-    const isAssigned = (item: Held, i: number): boolean =>
-      this.#isAssigned(slotAddressOf(item), slotAddressOf(now.items[i]!));
-    if (hasHead && (isKeptWhole(this.#actor, now) || was.items.some(isAssigned)))
+    if (hasHead && (isKeptWhole(this.#actor, now) || this.#hasAssignedItem(was, now)))
       this.assigned.getOrInsert(number, []).push(after.has(BYTES) ? BYTES : HEAD);
     const ids = [...before.keys()];
     const isReordered = [...after].some(([id, slot], i) => isOrdered(now, slot) && id !== ids[i]);
     if ((was.bits & ~now.bits & IS_EXTENSIBLE) !== 0) this.locked.set(number, now);
     if (written.size > 0 || isReordered || !hasHead || now.items.length > was.items.length)
       this.changes.set(number, { was, now, written, hasHead });
+  }
+
+  /** Takes a list that begins with its first items. An object that is put there again still takes edits, unless it was chosen. */
+  #hasAssignedItem(was: Item, now: Item): boolean {
+    const addresses = itemAddressesOf({ ...now, items: now.items.slice(0, was.items.length) });
+    const assigned = itemAddressesOf(was).flatMap((at, i) =>
+      this.#isAssigned(at, addresses[i]!) ? was.items[i]! : [],
+    );
+    return (
+      assigned.some((item) => typeof item !== "number") ||
+      (assigned.length > 0 && isSelection(this.#first, was))
+    );
   }
 
   /** Takes the addresses of a slot in the first state and in the actor. A node of an earlier release sets no marks. */
