@@ -4,7 +4,7 @@ import { withoutNumber } from "../heap/program-outline.ts";
 import { declarationOf } from "./expression-forms.ts";
 import { nameOf } from "./node-names.ts";
 
-/** Returns the name of the variable, or that of the field after a dot. `way` leads from a statement of the bundle to the member. */
+/** Returns the name of the variable or field. `way` leads from a statement of the bundle to the member. */
 export function elementWriteIn(
   member: MemberExpression,
   way: readonly AnyNode[],
@@ -17,8 +17,8 @@ export function elementWriteIn(
   const start = isWrite ? way.findLastIndex((one) => "params" in one) : -1;
   if (start < 0) return undefined;
   const { object } = member;
-  if (object.type !== "Identifier") return `.${nameOf(object)}`;
-  // A function that fills a local variable is building a table. A parameter may be the variable of that name.
-  const { kind = "parameter" } = declarationOf(object, way.slice(start)) ?? {};
-  return kind === "parameter" ? withoutNumber(object.name) : undefined;
+  if (object.type !== "Identifier") return nameOf(object);
+  // A function that fills an object that it has just made is building a table. Any other name may be that of a variable or a field.
+  const made = declarationOf(object, way.slice(start))?.init?.type ?? "";
+  return /^(New|Object|Array)Expression$/.test(made) ? undefined : withoutNumber(object.name);
 }

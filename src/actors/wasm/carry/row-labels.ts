@@ -13,8 +13,10 @@ export function labelOf(objects: Objects, item: Held | undefined): string | unde
   if (objects.isCode(item)) return undefined;
   const { prototype, items } = objects.read(item);
   const { name } = objects.classOf(prototype);
-  const role = objects.text(objects.field(item, "role") ?? items[0]) ?? name;
-  return PROMPT_ROLE.test(role) ? PROMPT : name + contentOf(objects, item);
+  const role = objects.text(objects.field(item, "role") ?? objects.field(item, "type") ?? items[0]);
+  return [role ?? "", name].some((one) => PROMPT_ROLE.test(one))
+    ? PROMPT
+    : name + contentOf(objects, item);
 }
 
 /**

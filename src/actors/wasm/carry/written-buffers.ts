@@ -2,8 +2,8 @@
 import { AUTHOR } from "../heap/heap.ts";
 import { CLASS } from "../heap/quickjs-layout.ts";
 import type { FirstState } from "./first-states.ts";
-import { BYTES, innerOf, type Ref, type Slot } from "./items.ts";
-import { placeName, stepName, upFrom } from "./places.ts";
+import { BYTES, innerOf, type Ref } from "./items.ts";
+import { placeName } from "./places.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
 
@@ -18,10 +18,8 @@ export function takeWrittenBuffers({ first, next, writes, pairs }: Sides): void 
   for (const number of buffers.filter((one) => writes.refOf(one) !== 0)) {
     const place = writes.placeOf(number);
     const { origin, variable } = place.root;
-    if (origin !== AUTHOR || !pairs.successors.has(variable?.id ?? "")) continue;
-    const step = upFrom(place).find((one) => stepName(one.step) !== "")?.step;
-    const dot = step === undefined || (step as Slot).kind === "cell" ? "" : ".";
-    if (!sourcesOf(first.program).withElementWrites.has(dot + placeName(place))) continue;
+    if (origin !== AUTHOR || (variable && !pairs.successors.has(variable.id))) continue;
+    if (!sourcesOf(first.program).withElementWrites.has(placeName(place))) continue;
     const [was, fresh] = [first.index.refs[number]!, pairs.of(number)];
     if (fresh === 0 || bytesOf(first, was) !== bytesOf(next, fresh)) writes.force(number, BYTES);
   }

@@ -1,0 +1,85 @@
+/** A write counts also if its result equals a first value, or begins with one. */
+import { expect, test } from "vitest";
+import { filesOf, upgraded } from "./edited-programs.ts";
+import { agent, build, changed, shown, upgrade } from "./versions.ts";
+
+test.for([
+  ["const l = [«'c'|»];", "l.pop()", "l", []],
+  ["const l = [{ id: 'a' }«, { id: 'b' }|»];", "l.pop()", "l", [{ id: "a" }]],
+  ["const l = new Uint8Array([«1|2»]);", "l[0] = 2", "[...l]", [2]],
+] as const)(
+  "a kept value stays written through versions in which it is the first one: %s",
+  async ([top, change, view, data]) => {
+    const program = [top, change, view] as const;
+    const kept = await upgraded(program, { keep: ["l"] });
+    const [between, first] = [kept.upgrade(kept.code), await build(filesOf(program, 0))];
+    expect(between.report!.lost).toEqual([]);
+    expect(between.upgrade(first).report!.lost).toMatchObject([{ name: "l", reason: "changed" }]);
+    expect(shown(between.upgrade(first, { keep: ["l"] }))).toEqual(data);
+  },
+);
+
+test("a replaced list does not get a removed first item back after a rollback to an empty one", async () => {
+  const bad = await changed(agent("let l = [{ id: 'gift' }];", "l = l.slice(1)", "l"));
+  const back = await upgrade(bad, agent("let l = [];", "l = [...l, { id: 'own' }]", "l"), {
+    isRollback: true,
+  });
+  back.ask("go");
+  const fixed = back.upgrade(back.code).upgrade(bad.code);
+  expect([fixed.report!.lost, shown(fixed)]).toEqual([[], [{ id: "own" }]]);
+});
+
+test.for([
+  ["const v = new Float64Array([«8|9»]);", "v[0] = 7; v[0] = 8", "[...v]", [8]],
+  ["const v = { b: new Uint8Array([«1|2»]) };", "const { b } = v; b[0] = 1", "[...v.b]", [1]],
+  ["const v = { b: new Uint8Array(«1|2») };", "v.b.fill(0)", "[...v.b]", [0]],
+  [
+    'import { Index } from "index"; const v = new Index({ fields: ["«a|b»", "c"] });',
+    "v.numbers.a = 5; v.numbers.a = 0",
+    "v.numbers",
+    { a: 0, c: 1 },
+  ],
+  ["const BASE = { rate: «1|9» }, v = [];", "v.push(Object.create(BASE))", "v[0].rate", 1],
+  [
+    "const R = { a: { n: «1|2» } }, v = new WeakMap();",
+    "v.set(R.a, 3)",
+    "[v.get(R.a), R.a.n]",
+    [3, 1],
+  ],
+  ["const v = ['ann'«|, 'cy'»];", "v.push('cy')", "v", ["ann", "cy"]],
+] as const)(
+  "an edit that would change a write is refused until it is kept: %s",
+  async ([top, change, view, data]) => {
+    const program = [top, change, view] as const;
+    expect((await upgraded(program)).report!.lost).toMatchObject([
+      { name: "v", reason: "changed" },
+    ]);
+    const kept = await upgraded(program, { keep: ["v"] });
+    expect([kept.report!.lost, shown(kept)]).toEqual([[], data]);
+  },
+);
+
+test("a table of bytes that only the top level fills, and the methods of a plain prototype, take edits", async () => {
+  const top =
+    "function make(n) { const t = new Uint8Array(1); t[0] = n; return t; } const t = make(«1|2»); const base = { get() { return «1|2»; } }, all = [];";
+  const actor = await upgraded([top, "all.push(Object.create(base))", "[t[0], all[0]?.get()]"]);
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], [2, 2]]);
+});
+
+const ROWS = "const ALL = [{ id: 'a' }, { id: 'b' }, { id: 'c' }]; let picked = [ALL[«0|1»]];";
+
+test.for([
+  ["picked = ALL.filter(({ id }) => id !== 'b')", [], [], "a,c"],
+  ["picked = ALL.filter(({ id }) => id !== 'b')", ["picked"], [], "a,c"],
+  ["picked = [...picked, ALL[2]]", ["picked"], [], "a,c"],
+  ["picked = [...picked, ALL[2]]", [], [], "b,c"],
+  ["picked.push(ALL[2])", [], [], "b,c"],
+  ["picked.length = 0; picked.push(ALL[0], ALL[2])", [], ["picked"], "a,c"],
+  ["picked[0] = ALL[0]", ["picked"], [], "a"],
+] as const)(
+  "a list of chosen rows takes an edited default only if it was appended to: %s, %j",
+  async ([change, keep, lost, ids]) => {
+    const actor = await upgraded([ROWS, change, "String(picked.map(({ id }) => id))"], { keep });
+    expect([actor.report!.lost.map(({ name }) => name), shown(actor)]).toEqual([lost, ids]);
+  },
+);
