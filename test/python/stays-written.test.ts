@@ -1,6 +1,7 @@
 /** A written value stays written through a version whose first value it equals, or begins with. */
 import { describe, expect, test } from "vitest";
-import { actorAfter } from "./guest.ts";
+import { PREVIOUS } from "../upgrade/versions.ts";
+import { actorAfter, PythonActor } from "./guest.ts";
 
 const ROLLBACK = { isRollback: true };
 
@@ -112,6 +113,7 @@ class Guarded:
     ["Sorted({'a': 1})", "table['a'] = 7; table['a'] = 1", "Sorted({'a': 3})", "table", "{'a': 1}"],
     ["Box({1, 2})", "table.rows.remove(2); table.rows.add(2)", "Box({1})", "table.rows", "{1, 2}"],
     ["Box([1, 2])", "table.rows.pop(); table.rows.append(2)", "Box([1])", "table.rows", "[1, 2]"],
+    ["Box([1, 2])", "table.rows[:] = [1, 2]", "Box([1, 2, 3])", "table.rows", "[1, 2]"],
     ["Box(1)", "put(1)", "Box(3)", "table.rows", "1"],
   ])("is data of %s", (first, write, edited, read, kept) => {
     const actor = actorAfter(version(first), write);
@@ -163,6 +165,13 @@ def w(): buf[0] = s['buf'][0] = rows[0][0] = 1`;
     const actor = actorAfter(first, "0");
     expect(actor.upgrade("s, rows = {'n': 0}, []")).toMatchObject({ lost: [], notes: [] });
     expect(actor.run("s, rows")).toBe("({'n': 0}, [])");
+  });
+
+  test("is judged in each place that shares its holder", () => {
+    const shared = `a = {'in': {'buf': bytearray(2)}}; b = {'in': a['in']}
+def w(): a['in']['buf'][0] = 1`;
+    const { lost } = actorAfter(shared, "0").upgrade("a, b = {'in': 0}, {'in': [bytearray(1)]}");
+    expect(lost).toMatchObject([{ name: "b" }]);
   });
 
   test("is not replaced by another buffer", () => {
@@ -218,6 +227,8 @@ def write():
     ["['mail']", "['ads']", "x = ['mail', 'sms']", "['mail', 'sms']"],
     ["['mail']", "[]", "x = x + ['a']; x = ['mail', 'sms']", "['mail', 'sms']"],
     ["[1]", "[2]", "x = [1, 5]", "[1, 5]"],
+    ["[1]", "[2]", "x = x[1:] + [1, 5]", "[1, 5]"],
+    ["{'k': [1]}", "{'k': [2]}", "x['k'] = x['k'] + [4]; x = {'k': [1, 5]}", "{'k': [1, 5]}"],
     ["{'k': [1]}", "{'k': [2]}", "x['k'] = [1, 5]", "{'k': [1, 5]}"],
     ["{'k': [1]}", "{'k': [2]}", "x = {'k': [1, 5]}", "{'k': [1, 5]}"],
     ["[ALL[0]]", "[ALL[1]]", "x = ALL[::2]", PICKED],
@@ -229,6 +240,9 @@ def write():
 
   test.each([
     ["[1]", "[2]", "x = x + [5]", "[2, 5]"],
+    ["[1]", "[2]", "x = x + [5]; return {'x': x[-5:]}", "[2, 5]"],
+    ["[1]", "[2]", "x = list(x) + [5]; x = x.copy() + [6]", "[2, 5, 6]"],
+    ["[1]", "[2]", "x = x[:1]; x = x[:1] + x[1:][-9:] + [5]; x = [*x[:2], 6]", "[2, 5, 6]"],
     ["[1]", "[2]", "x = [*x, 5]; x += [6]; x.append(7)", "[2, 5, 6, 7]"],
     ["{'k': [1]}", "{'k': [2]}", "x = {**x, 'k': x['k'] + [5]}", "{'k': [2, 5]}"],
     ["[{'n': 1}]", "[{'n': 2}]", "x = x[:1] + [5]", "[{'n': 2}, 5]"],
@@ -236,6 +250,41 @@ def write():
     ["[PROMPT]", "[PROMPT,]", "x[:] = [PROMPT, 5]", "[{'role': 'system', 'content': 'new'}, 5]"],
   ])("takes a new head: %s to %s after %s", (before, after, write, x) => {
     expect(edited(before, after, write)).toEqual({ isRefused: false, isNamed: false, x });
+  });
+
+  test.each([
+    ["{'role': Role.SYSTEM, 'text': TEXT}", "[dict(S), 'hi']"],
+    ["(Role.SYSTEM, TEXT)", "[S, 'hi']"],
+    ["SystemMessage(TEXT)", "[SystemMessage(TEXT), 'hi']"],
+    ["{'role': 'user', 'parts': [TEXT]}", "[S, 'hi']"],
+  ])("takes an edited text of %s after x = %s", (row, assigned) => {
+    const version = (text: string) => `import dataclasses, enum
+class Role(enum.Enum): SYSTEM = 'system'
+@dataclasses.dataclass
+class SystemMessage: content: str
+TEXT = '${text}'
+S = ${row}
+x = [S]
+def write():
+    global x
+    x = ${assigned}`;
+    const actor = actorAfter(version("old"), "write()");
+    expect(actor.upgrade(version("new"))).toMatchObject({ lost: [], notes: [] });
+    expect(actor.run("x == [S, 'hi'], 'new' in repr(x)")).toBe("(True, True)");
+  });
+
+  test("is judged by the new code if the previous release has exported it", () => {
+    const version = (first: number) => `import heapq
+history, heap = ['prompt ${first}'], [${first}]
+def write():
+    global history
+    history = history + ['hi']
+    heapq.heappush(heap, 5)`;
+    const actor = new PythonActor(version(1), undefined, PREVIOUS);
+    actor.run("write()", "0");
+    expect(actor.upgrade(version(9)).lost).toMatchObject([{ name: "heap" }]);
+    expect(actor.upgrade(version(9), { keep: ["heap"] }).lost).toEqual([]);
+    expect(actor.run("history, heap")).toBe("(['prompt 9', 'hi'], [1, 5])");
   });
 
   test.each([

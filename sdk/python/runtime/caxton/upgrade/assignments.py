@@ -63,10 +63,10 @@ def forget_assigned(variables: list[Variable]) -> None:
             merged, foreign = _objects_of(variable, dict(spans))
             for one in foreign:
                 for name in _data_slots(one):
-                    if type(name) in ATOMS:
+                    if type(name) in ATOMS and (type(name) is str or shapes[type(one)].kind != SEQUENCE):
                         written_slots.setdefault(id(one), set()).add(name)
                     else:
-                        # The header of an export can't hold this key.
+                        # The header of an export can't hold this key, or it is an index: `rows[:] = …` also sets the length.
                         written_objects.add(id(one))
             variable.forget({id(one): {*_choices_in(one, variable, spans)} for one in merged})
 

@@ -46,7 +46,7 @@ class Base:
         self.added_fields: Callable[[Any], Iterable[str]] = lambda cls: ()
         # The result of `overlap.tested_names` for the old code.
         self.tested: set[str] = set()
-        # The names of the lists that the old code assigns only to extend them, and of those that it keeps in order.
+        # The names of the lists that the old code assigns only to extend them, and of those that it keeps in order. See `Uses`.
         self.extended: set[str] = set()
         self.ordered: set[str] = set()
         # Ids of the first objects that were in several places.
@@ -269,7 +269,7 @@ def is_equal(value: Any, new: Any) -> bool:
 
 def _slots_of(value: Any, content: list[Any]) -> dict[Any, Any]:
     (attributes, items), kind = split(content), shapes[type(value)].kind
-    entries = entries_of(items) if kind == MAPPING else dict.fromkeys(items) if kind == SET else dict(enumerate(items))
+    entries = entries_of(items) if kind == MAPPING else dict.fromkeys(items) if kind == SET else {}
     return attributes | entries
 
 

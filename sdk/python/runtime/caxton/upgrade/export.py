@@ -77,8 +77,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "paths": paths,
         "copied": copied_fields(),
         "tested": sorted(tested_names()),
-        "extended": sorted(name for name, is_extended in uses.extends.items() if is_extended),
-        "ordered": sorted(uses.ordered),
+        **uses.list_names(),
         "rows": [numbered_rows(one, changes.get(one, ())) for one in everything],
         "slots": {
             (numbers[one], at): [*written_slots[id(value)]]

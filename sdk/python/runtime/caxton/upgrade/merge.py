@@ -111,6 +111,8 @@ class Merge:
         self._claimed: set[int] = set()
         # Ids of the objects whose references need no further comparison.
         self._judged: set[int] = set()
+        # The objects from which no unpaired buffer is reachable, by their ids.
+        self._searched: dict[int, Any] = {}
         # The `choices` for the new code's objects that have no `Pair`.
         self._marks: dict[int, set[Any]] = {}
         # By the id of a list that a handler has put in a slot: the plan of that slot, and its key.
@@ -336,9 +338,22 @@ class Merge:
 
     def _refuse_replaced_buffer(self, ours: Any, theirs: Any, place: Place) -> None:
         """Only the code suggests a write to a buffer, so an unpaired one counts only if the new value has an unpaired one too."""
-        if self.base.buffers and any(id(one) in self.base.buffers and id(one) not in self.moved for one in _buffers_in(ours)):
-            if not all(map(self.is_claimed, _buffers_in(theirs))):
+        if self.base.buffers and self._has_buffer(ours, lambda one: id(one) in self.base.buffers and id(one) not in self.moved):
+            if self._has_buffer(theirs, lambda one: not self.is_claimed(one)):
                 self.conflicts.append(("changed", place, _OTHER_BUFFER))
+
+    def _has_buffer(self, value: Any, is_unpaired: Callable[[Any], bool]) -> bool:
+        seen: dict[int, Any] = {}
+        todo = [value]
+        for one in todo:
+            if is_buffer(one) and is_unpaired(one):
+                return True
+            if id(one) not in seen and id(one) not in self._searched and shapes[type(one)].kind >= COMPOSITE and has_parts(one):
+                seen[id(one)] = one
+                todo += content_of(one)
+        # Only a search without a result is shared, because each place that reaches a buffer must be judged.
+        self._searched |= seen
+        return False
 
     def _fill(self, ours: Any, base: Any, theirs: Any, place: Place) -> bool:
         """Lets a value from a migration or from random numbers become the new code's. Returns False if it stays as it is."""
@@ -519,11 +534,19 @@ class Merge:
         first = split(self.base.content(base))[1]
         if ours is base or self._is_from_migration(ours, place) or not self.base.is_edited(first, theirs):
             return False
-        if is_prompt(first[0], self.base.content) or not self.base.extended.isdisjoint(names_in(place.path)):
+        names = {f":{name}" if place.path.endswith("]") and not name.endswith("[]") else name for name in names_in(place.path)}
+        if is_prompt(first[0], self.base.content) or not self.base.extended.isdisjoint(names):
             return False
-        # Handlers can have got a mutable object that only this list had from nowhere else.
-        rows = zip(first, items_of(ours), strict=False)
+        rows = [*zip(first, items_of(ours), strict=False)]
+        if len(first) == len(theirs) and all(self._is_same_row(*row, new) for row, new in zip(rows, theirs, strict=True)):
+            return False
+        # A mutable row that only this list had must come from this list.
         return any(row is not item or shapes[type(row)].kind < OBJECT or id(row) in self.base.shared for row, item in rows)
+
+    def _is_same_row(self, row: Any, item: Any, new: Any) -> bool:
+        """Whether the edit leaves a chosen item in its position. An edit inside a mutable row does not change the choice."""
+        is_paired = row is item and shapes[type(row)].kind >= OBJECT and id(row) in self.moved and self.moved[id(row)][1] is new
+        return is_paired or not self.base.is_edited(row, new)
 
     def takes_head(self, ours: Any, base: list[Any], theirs: list[Any], place: Place) -> bool:
         """Takes a list that handlers have at most appended to. Returns False if it must stay without the new first items."""
@@ -625,8 +648,3 @@ class Merge:
 
 def _has_iterator(value: Any) -> bool:
     return is_iterator(value) or (isinstance(value, tuple) and any(map(is_iterator, items_of(value))))
-
-
-def _buffers_in(value: Any) -> list[Any]:
-    holders = Base([value], {}, False).objects.values()
-    return [*filter(is_buffer, (value, *(part for holder in holders for part in content_of(holder))))]

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Callable, Container, Iterable, Iterator
+from enum import Enum
 from types import CodeType
 from typing import Any
 
@@ -44,7 +45,7 @@ def may_repeat(first: Any, new: Any, path: str, tested: Container[str]) -> bool:
 
 def is_prompt(row: Any, content: Callable[[Any], list[Any]] = content_of) -> bool:
     labels = _labels(row, content(row)) if has_parts(row) else {}
-    return any(labels.get(name) in ("system", "developer") for name in ("role", "type"))
+    return type(row).__name__ == "SystemMessage" or any(labels.get(name) in ("system", "developer") for name in ("role", "type"))
 
 
 def takes_id(base: Base, appended: Iterable[Any], old: list[Any], new: list[Any]) -> bool:
@@ -69,9 +70,11 @@ def _labels(row: Any, content: list[Any]) -> dict[str, Any]:
         fields = entries_of(items)
     elif shapes[type(row)].kind != OBJECT:
         # A plain tuple or list may begin with its role, as in `("system", text)`.
-        plain = ["role"] if shapes[type(row)].base in (tuple, list) and len(items) > 1 and isinstance(items[0], str) else []
+        is_plain = shapes[type(row)].base in (tuple, list) and len(items) > 1
+        plain = ["role"] if is_plain and isinstance(items[0], (str, Enum)) else []
         fields = dict(zip(getattr(type(row), "_fields", plain), items, strict=False))
-    found = {name: value for name in _KINDS if (value := fields.get(name)) is not None and shapes[type(value)].kind == LEAF}
+    fields = {name: one._value_ if isinstance(one := fields.get(name), Enum) else one for name in _KINDS}
+    found = {name: value for name, value in fields.items() if value is not None and shapes[type(value)].kind == LEAF}
     return {name: value if type(value) in ATOMS else text_of(value) for name, value in found.items()}
 
 

@@ -27,6 +27,7 @@ from .report import Report
 from .results import forget_computed
 from .shapes import ABSENT, COMPOSITE, MAPPING, OPAQUE, SEQUENCE, entries_of, shapes, split
 from .side_effects import SideEffects, without_file
+from .stored_forms import read_uses
 from .targets import field_in, names_of
 from .undone_renames import UndoneRenames, member_in
 from .variable import is_assigned, package_in
@@ -218,10 +219,12 @@ class Import:
         if REMOVED in self._values:
             del self._old[REMOVED]
             base.removed_rows = self._values.pop(REMOVED)
-        base.tested, base.extended, base.ordered = ({*header.get(key, ())} for key in ("tested", "extended", "ordered"))
+        # Earlier releases don't export these names. The new code most likely uses its lists as the old code did.
+        lists = header if "extended" in header else read_uses().list_names()
+        base.tested, base.extended, base.ordered = {*header.get("tested", ())}, {*lists["extended"]}, {*lists["ordered"]}
         for old, new in self._renamed_names:
             for found in (base.tested, base.extended, base.ordered):
-                found.update([new] if old in found else ())
+                found.update([prefix + new for prefix in ("", ":") if prefix + old in found])
         if has_migrations:
             base.note_rewritten([(value, self._old[key].base) for key, value in self._values.items()])
         base.first_items = self._first_items

@@ -90,9 +90,14 @@ class Uses(NamedTuple):
     # The names of the collections that get a result of `id` as a key or member.
     by_id: set[str]
     # By the names that functions assign: whether each assignment only extends the list, as `rows = [*rows, row]` does.
+    # `:name` is for a key of a dict.
     extends: dict[str, bool]
     # The names of the lists that are passed to `heapq` or `bisect`.
     ordered: set[str]
+
+    def list_names(self) -> dict[str, list[str]]:
+        """Returns the entries for the header of an export."""
+        return {"extended": sorted(filter(self.extends.get, self.extends)), "ordered": sorted(self.ordered)}
 
 
 def read_uses() -> Uses:
@@ -218,11 +223,13 @@ class _Function:
         elif operation == "BUILD_TUPLE":
             return _Value(tuple_form(argument))
         elif operation == "BINARY_OP" and vars(opcode)["_nb_ops"][argument][1] in ("+", "+="):
-            return _Value(head=taken[0].head or taken[0].name)
+            return _Value(head=_head_of(taken[0]))
+        elif operation == "BINARY_SLICE" and taken[1].known is None:
+            return _Value(head=_head_of(taken[0]))
         elif operation == "BUILD_LIST" and not argument:
             return _Value("a list", head=None)
         elif operation == "LIST_EXTEND" and self._stack and self._stack[-1].head is None:
-            self._stack[-1] = _Value("a list", head=taken[0].name)
+            self._stack[-1] = _Value("a list", head=_head_of(taken[0]))
         return _Value(_BUILT[operation]) if operation in _BUILT else _UNKNOWN
 
     def _call(self, callee: _Value, arguments: list[_Value], keywords: tuple[str, ...]) -> _Value:
@@ -231,7 +238,9 @@ class _Function:
             if fields := vars(cls).get("__match_args__"):
                 for name, value in zip((*fields[: len(arguments) - len(keywords)], *keywords), arguments, strict=False):
                     self._note(f".{name}", value, cls.__name__)
-            return _Value(form_of(cls))
+            return _Value(form_of(cls), head=_head_of(arguments[0]) if cls is list and arguments else "")
+        if callee.name == "copy" and callee.owner and not arguments:
+            return _Value(head=callee.owner)
         if callee.name == "id" and self._globals["id"] is id and not callee.owner:
             return _Value(known=id)
         if callee.name in ("setattr", "delattr") and arguments:
@@ -273,7 +282,7 @@ class _Function:
         for name, value in fields.items():
             # `{"rows": rows}` only passes the list on.
             if value.name != name:
-                self._note_head(name, value)
+                self._note_head(f":{name}", value)
         sites = [(f":{name}", (value.form, "", names, tag)) for name, value in fields.items() if value.known is not None]
         for place, site in sites:
             self._sites.setdefault(place, []).append(site)
@@ -286,16 +295,20 @@ class _Function:
                 self._sites[place].remove(site)
 
     def _note_head(self, name: str, value: _Value) -> None:
-        self._extends[name] = self._extends.get(name, True) and value.head == name
+        self._extends[name] = self._extends.get(name, True) and value.head == name.removeprefix(":")
 
     def _note(self, place: str, value: _Value, owner: str = "") -> None:
-        self._note_head(place[1:] + "[]" * (place[0] == "*"), value)
+        self._note_head(place if place[0] == ":" else place[1:] + "[]" * (place[0] == "*"), value)
         if value.known is not None:
             self._sites.setdefault(place, []).append((value.form, owner, (), ()))
 
 
 def _is_module(value: Any) -> bool:
     return type(value) is type(builtins)
+
+
+def _head_of(value: _Value) -> str:
+    return value.head or value.name
 
 
 def _item_of(holder: str, key: _Value) -> _Value:

@@ -181,7 +181,7 @@ idle: dict[Variable, Any] = {}
 # Ids of the buffers and the parts of packages' objects that count as written, even with their first contents.
 # `Variable.forget` would discard first values, which the merge needs to refuse an edit of such an object.
 written_objects: set[int] = set()
-# The same for single slots in the parts of packages' objects: their names, keys, members or indexes, by the ids of the parts.
+# The same for single slots in the parts of packages' objects: their names, keys or members, by the ids of the parts.
 written_slots: dict[int, set[Any]] = {}
 # Ids of the functions and classes whose variables are recorded.
 visited: set[int] = set()
