@@ -70,6 +70,32 @@ def add(text):
     expect(actor.run("history, by")).toBe("([{'content': 'a'}], {'a': 1})");
   });
 
+  test("is refused in the keys of dicts, unless they are unknown, constant or still stored", () => {
+    const [old, next] = versions(`from collections import Counter, defaultdict
+us, first, lists, counts, pairs = {}, {}, defaultdict(list), Counter(), defaultdict(dict)
+was, now, both, record = {}, {}, {}, {}
+def add(t):
+    us[«int|str»(t)] = "ann"
+    first.setdefault(«int|str»(t), 1)
+    lists[«str|int»(t)].append(1)
+    counts[«int(t)|f"{t}"»] += 1
+    pairs[«(t, 1)|(t, 1, 2)»]["n"] = 1
+    was[«t|int(t)»] = now[«int(t)|t»] = 1
+    both[int(t)] = both[«int|str»(t)] = 1
+    record["name"] = t
+    if not t: record[«str|int»(t)] = t`);
+    const actor = actorAfter(old, "add('1')");
+    const all = ["us", "first", "lists", "counts", "pairs"];
+    const report = actor.upgrade(next);
+    expect(names(report)).toEqual(all);
+    expect(report.lost[0]!.detail).toContain(
+      "us[1] has a key that is a number, but the new code stores a string there",
+    );
+    const convert = migration("v['us'] = {str(k): x for k, x in v['us'].items()}");
+    expect(actor.upgrade(next + convert, { keep: all.slice(1) })).toMatchObject(FINE);
+    expect(actor.run("us, first")).toBe("({'1': 'ann'}, {1: 1})");
+  });
+
   test("is not seen in further sites, locals, other kinds of dicts, replies, first values or a rollback", () => {
     const [old, next] = versions(`history, log, first = [], [], ["prompt"]
 import decimal, json

@@ -6,13 +6,14 @@ from typing import Any
 from .files import is_own
 from .shapes import NAMED, shapes
 from .stored_forms import Site, Sites, form_of, read_uses, tuple_form
-from .written import ATTRIBUTE, ENTRY, ITEM, VARIABLE, Slot
+from .written import ATTRIBUTE, ENTRY, ITEM, KEY, VARIABLE, Slot
 
 
 class FormChanges:
     def __init__(self, old: Sites, renames: list[tuple[str, str]]) -> None:
         """Takes the old code's `Uses.sites`, and renames without their files and owners."""
         new = read_uses().sites if old else {}
+        self._old = old
         # The old and the new sites of each place that has lost a site, and gained one whose form is known.
         self.edited: dict[str, tuple[list[Site], list[Site]]] = {}
         for place, sites in old.items():
@@ -43,9 +44,17 @@ class FormChanges:
             as_tuple = ("a tuple", tuple_form(len(slot.value))) if isinstance(slot.value, tuple) else ()
             # A collection may have items of several forms, and a site of unknown form may have made another one all along.
             is_still_made = place[0] == "*" and 0 < old.count(form) <= new.count(form)
+            if slot.kind == KEY and not self._is_key_dropped(slot, {form, *as_tuple}, old, new):
+                continue
             if form and not is_still_made and (other := _replacing_form(("", form, *as_tuple), old, new)):
-                return f" is {tuple_form(len(slot.value)) if cls is tuple else form}, but the new code stores {other} there"
+                verb = "has a key that is" if slot.kind == KEY else "is"
+                return f" {verb} {tuple_form(len(slot.value)) if cls is tuple else form}, but the new code stores {other} there"
         return ""
+
+    def _is_key_dropped(self, slot: Slot, forms: set[str], old: list[str], new: list[str]) -> bool:
+        """Whether only the old code computes keys of these forms. A dict may have a record's fields beside computed keys."""
+        is_field = type(slot.key) is str and any(_fits(site, slot) for site in self._old.get(f":{slot.key}", ()))
+        return not is_field and not forms.isdisjoint(old) and forms.isdisjoint(new)
 
 
 def _places_of(slot: Slot) -> list[str]:
@@ -53,6 +62,8 @@ def _places_of(slot: Slot) -> list[str]:
         return [f"={slot.key}"]
     if slot.kind == ATTRIBUTE:
         return [f".{slot.key}"] * is_own(type(slot.holder))
+    if slot.kind == KEY:
+        return [f"#{name}" for name in slot.names]
     places = [f"*{name}" for name in slot.names if slot.kind in (ENTRY, ITEM)]
     return [*places, f":{slot.key}"] if slot.kind == ENTRY and type(slot.key) is str and slot.names else places
 

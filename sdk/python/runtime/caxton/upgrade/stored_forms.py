@@ -22,6 +22,7 @@ _MUTATORS = ("add", "append", "appendleft", "clear", "discard", "extend", "inser
 # that is known; the keys of the dict literal that it is in; and the field that tells the kind of that literal, with its text.
 Site = tuple[str, str, tuple[str, ...], tuple[str, ...]]
 # By place: `=name` is a global, `*name` an item of a collection, `.name` an attribute, and `:name` a key of a dict.
+# `#name` is for the keys themselves, except constant strings, which are the fields of records.
 Sites = dict[str, list[Site]]
 
 _CLASSES: dict[Any, str] = {
@@ -66,6 +67,8 @@ class _Value(NamedTuple):
     default: str = ""
     # The name of the list that it begins with, as in `rows + more`. None for a list that has no items yet.
     head: str | None = ""
+    # The form of `key` in `rows[key]`. A change of that item may store the key, as a defaultdict does.
+    key: str | None = None
 
 
 _UNKNOWN = _Value()
@@ -268,9 +271,15 @@ class _Function:
         if type(key.known) is str:
             self._note(f":{key.known}", value, holder)
         elif holder:
+            self._note_key(holder, key.form)
             self._note(f"*{holder}", value._replace(form=value.default) if value.name == f"{holder}[]" else value)
 
+    def _note_key(self, holder: str, form: str) -> None:
+        self._sites.setdefault(f"#{holder}", []).append((form, "", (), ()))
+
     def _note_change(self, holder: _Value, if_unknown: str) -> None:
+        if holder.key is not None and holder.name:
+            self._note_key(holder.name.removesuffix("[]"), holder.key)
         is_just_made = holder.form and not holder.form.startswith(_CALL)
         if not is_just_made and (name := if_unknown if holder.name in ("", "self") else holder.name):
             self._changed.add(ANY_FIELD if name == "__dict__" else name)
@@ -312,4 +321,4 @@ def _head_of(value: _Value) -> str:
 
 
 def _item_of(holder: str, key: _Value) -> _Value:
-    return _Value(name=key.known if type(key.known) is str else holder and f"{holder}[]")
+    return _Value(name=key.known) if type(key.known) is str else _Value(name=holder and f"{holder}[]", key=key.form)
