@@ -19,7 +19,6 @@ from .compare import is_equal
 from .files import own_codes
 from .inner import caches
 from .keys import last_name
-from .lookups import are_keys_stored, globals_read_by, is_memo
 from .pairs import Pair
 from .results import function_of, unrecorded_results
 from .shapes import ABSENT, OBJECT, add_items, attributes_of, entries_of, is_immutable, items_of, set_attribute, shapes, split
@@ -49,6 +48,9 @@ class SideEffects:
     @contextmanager
     def watching(self) -> Iterator[None]:
         """Surrounds a migration. Unlike a wrapper, `sys.monitoring` adds no frame to the calls of a recursive function."""
+        # Only migrations need this module, so it is not in the initial memory.
+        from .lookups import is_memo
+
         # The default of a new field may have changed some too.
         self._before = {one: _state_of(one.get()) for one in initial.variables if _is_changed(one.get(), one)}
         self._called.clear()
@@ -113,6 +115,8 @@ class SideEffects:
         return ""
 
     def _was_read(self, name: str) -> bool:
+        from .lookups import globals_read_by, is_memo
+
         return not all(is_memo(code, name) for code in self._called if name in globals_read_by(code))
 
     def _record_results(self, variable: Variable, is_replaced: bool, stored: Stored) -> None:
@@ -130,6 +134,8 @@ class SideEffects:
 
     def _move_entries(self, variable: Variable, state: Variable, values: dict[str, Any], stored: Stored) -> bool:
         """Moves the new entries of a dict into the actor's. Returns False if the actor's entries might have changed a result."""
+        from .lookups import are_keys_stored, is_memo
+
         memo, name = variable.get(), last_name(variable.name)
         keys = [key for key in _keys_of(variable, values) if key not in self._drop]
         changes = [*state.changed_objects()]
