@@ -1,7 +1,7 @@
 /** Stored values need a migration if the new code gives their place another form. */
 import { expect, test } from "vitest";
 import { upgraded } from "./edited-programs.ts";
-import { rename } from "./versions.ts";
+import { rename, shown } from "./versions.ts";
 
 const TOP = `const rows = [], byKey = new Map();
   function parse(text) { const parsed = { name: text }; return parsed; }
@@ -118,3 +118,26 @@ test.each(["model", "modelId", "model_name"])(
     expect(actor.report!.lost).toEqual([]);
   },
 );
+
+test("keys of a Map that get another form need a migration", async () => {
+  const program = (more = "") =>
+    [
+      `const users = new Map(); ${more}`,
+      "users.set(«Number|String»(m.text.length), {})",
+      'users.has("2")',
+    ] as const;
+  expect((await upgraded(program())).report!.lost).toMatchObject([
+    { name: "users", reason: "value" },
+  ]);
+  const migration = `«|export const migrations = [{ name: "keys", run(v) { v.users = new Map([...v.users].map(([key, one]) => [String(key), one])); } }];»`;
+  const actor = await upgraded(program(migration));
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], true]);
+});
+
+test("an object of bits counts as an enum", async () => {
+  const top =
+    "const Perm = { Read: 1 << 0, «Admin: 1 << 1|Hooks: 1 << 1, Admin: 1 << 2», Own: «4|8» }; let mask = 0;";
+  await expect(upgraded([top, "mask |= Perm.Admin", "mask"])).rejects.toThrow(
+    "Perm.Admin from 2 to 4",
+  );
+});

@@ -1,5 +1,5 @@
 /** Finds objects that stand for enums, such as `const Folder = { Inbox: 0, Sent: 1 } as const`. */
-import type { AnyNode } from "acorn";
+import type { AnyNode, Property } from "acorn";
 import type { EnumMember } from "../heap/program-outline.ts";
 import { keyName, nameOf } from "./node-names.ts";
 
@@ -9,7 +9,7 @@ const NAME_OF_MEMBER = /^[A-Z]/;
 export interface NumberedObject {
   readonly name: string;
   readonly members: readonly EnumMember[];
-  /** True if the members are capitalised, and numbered consecutively from 0 or 1. Any other object is a table, whose values may be edited. */
+  /** True if the members are capitalised, and numbered consecutively from 0 or 1, or are consecutive bits. Any other object is a table, whose values may be edited. */
   readonly isEnum: boolean;
 }
 
@@ -19,18 +19,28 @@ export function numberedObjectIn(node: AnyNode, file: string): NumberedObject | 
   const isFrozen = init?.type === "CallExpression" && nameOf(init.callee) === "freeze";
   const object = isFrozen ? init.arguments[0] : init;
   const properties = object?.type === "ObjectExpression" ? object.properties : [];
-  const members = properties.flatMap((one) =>
-    one.type === "Property" && one.value.type === "Literal" && typeof one.value.value === "number"
-      ? { name: keyName(one.key, one.computed), value: one.value.value }
-      : [],
-  );
+  const members = properties.flatMap((one) => {
+    const value = one.type === "Property" ? numberIn(one.value) : undefined;
+    return value === undefined
+      ? []
+      : { name: keyName((one as Property).key, (one as Property).computed), value };
+  });
   const start = members[0]?.value === 1 ? 1 : 0;
-  const isConsecutive = members.every(
-    ({ name, value }, i) => NAME_OF_MEMBER.test(name) && value === start + i,
-  );
+  const isNumbered = (valueAt: (i: number) => number): boolean =>
+    members.every(({ name, value }, i) => NAME_OF_MEMBER.test(name) && value === valueAt(i));
+  const isConsecutive =
+    isNumbered((i) => start + i) || isNumbered((i) => Math.floor(2 ** (start + i - 1)));
   return {
     name: nameOf(node.id),
     members: members.map(({ name, value }) => [`${nameOf(node.id)}.${name}`, String(value), file]),
     isEnum: isConsecutive && members.length === properties.length && members.length > 1,
   };
+}
+
+/** Reads a number, or a bit such as `1 << 2`. */
+function numberIn(node: AnyNode): number | undefined {
+  if (node.type === "Literal") return typeof node.value === "number" ? node.value : undefined;
+  if (node.type !== "BinaryExpression" || node.operator !== "<<") return undefined;
+  const [bits, shift] = [numberIn(node.left), numberIn(node.right)];
+  return bits === undefined || shift === undefined ? undefined : bits << shift;
 }

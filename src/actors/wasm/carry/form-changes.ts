@@ -11,7 +11,7 @@ import { sourcesOf } from "./sources.ts";
 import { type Site, type Sites, TAGS } from "./stored-forms.ts";
 
 type EditedSites = readonly [old: readonly Site[], next: readonly Site[]];
-type Edited = Record<"variables" | "items" | "fields", ReadonlyMap<string, EditedSites>>;
+type Edited = Record<"variables" | "items" | "keys" | "fields", ReadonlyMap<string, EditedSites>>;
 
 const FORMS: Readonly<Record<number, Form>> = {
   [CLASS.array]: "an array",
@@ -74,9 +74,9 @@ export class FormChanges {
   /** Returns undefined unless the edit changes the forms that are stored under the place's name. */
   #sitesOf(held: Held, { parent, holder, step }: Place): EditedSites | undefined {
     const { actor, next, names } = this.#sides;
-    const { variables, items, fields } = (this.#edited ??= this.#findEdited());
+    const { variables, items, keys: mapKeys, fields } = (this.#edited ??= this.#findEdited());
     if (
-      variables.size + items.size + fields.size === 0 ||
+      variables.size + items.size + mapKeys.size + fields.size === 0 ||
       parent === undefined ||
       step === undefined
     )
@@ -90,6 +90,7 @@ export class FormChanges {
     if (parent.parent === undefined) return named(variables);
     if (typeof step === "number") return named(items);
     const isSet = actor.classId(holder!) === CLASS.set;
+    if (!isSet && step.kind === "entry" && step.key === held) return named(mapKeys);
     if ((isSet ? step.key : step.value) !== held) return undefined;
     if (step.kind === "entry") return named(items);
     if (step.kind !== "field") return undefined;
@@ -149,6 +150,7 @@ export class FormChanges {
     return {
       variables: edited(old.variables, fresh.variables),
       items: edited(old.items, fresh.items),
+      keys: edited(old.keys, fresh.keys),
       fields: edited(old.fields, fresh.fields),
     };
   }

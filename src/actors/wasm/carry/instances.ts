@@ -1,6 +1,7 @@
 /** Fits the objects that handlers have made to the fields that their new classes have. No constructor runs. */
 import { AUTHOR } from "../heap/heap.ts";
 import { CLASS, PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
+import { hasConvertingGetter } from "./accessors.ts";
 import { own, refOf, UNDEFINED, type Word } from "./builder.ts";
 import type { CacheWrites } from "./cache-writes.ts";
 import { classAround, FIELD_SETTER, sourceOf, type Version } from "./code-matches.ts";
@@ -61,6 +62,7 @@ export class Instances {
   readonly #sides: Sides;
   readonly #parts: InstanceParts;
   readonly #plans = new Map<Ref, Plan | undefined>();
+  readonly #getters = new Map<string, boolean>();
   readonly #makers = new Map<string, Word>();
   readonly #unmade: { readonly object: Word; readonly key: string | Word; readonly make: Word }[] =
     [];
@@ -153,7 +155,7 @@ export class Instances {
     const isFree = (twin: string): boolean =>
       added.includes(twin) && !item.slots.some((one) => one.name === twin && one.flags !== HIDDEN);
     if (!next.fields.has(name) && (old.fields.get(name)?.isOwn ?? true))
-      name = twinsOf(name).find(isFree) ?? name;
+      name = twinsOf(name).find((twin) => isFree(twin) && !this.#converts(item, slot)) ?? name;
     const isHidden = slot.key === undefined && name.startsWith("#");
     if (
       name === slot.name &&
@@ -180,6 +182,15 @@ export class Instances {
         added.map((one) => `${plan.name}.${one}`),
       );
     return isLost ? { name, key: undefined, flags: HIDDEN } : slot;
+  }
+
+  #converts({ prototype }: Item, { name }: Slot): boolean {
+    const { next, pairs, writes } = this.#sides;
+    const fresh = pairs.of(writes.numberOf(prototype)!);
+    return this.#getters.getOrInsertComputed(
+      `${fresh} ${name}`,
+      () => fresh > 0 && hasConvertingGetter(next, fresh, name),
+    );
   }
 
   /** Whether a new field gets the value of an old one. */

@@ -5,7 +5,7 @@ import type { LostData } from "../../contract/upgrades.ts";
 import { AUTHOR } from "../heap/heap.ts";
 import { PROPERTY_FLAG, TAG } from "../heap/quickjs-layout.ts";
 import { packageOf } from "../upgrade-check/known-caches.ts";
-import { addressOf, failUpgrade, type Word, wordOf } from "./builder.ts";
+import { addressOf, failUpgrade, UNDEFINED, type Word, wordOf } from "./builder.ts";
 import { builtInsOf, isBookkeeping } from "./first-objects.ts";
 import { type Ref, refsOf, type Slot } from "./items.ts";
 import { isOwn } from "./names.ts";
@@ -18,7 +18,9 @@ import { sourcesOf } from "./sources.ts";
 
 /** Each operation on the placeholder calls the host. */
 const PLACEHOLDER = `(host, index) => new Proxy(function () {}, new Proxy({}, { get: () => host("lost", index) }))`;
-/** An actor with more of them is not upgraded, even if a migration would remove them all. */
+/** Returns undefined unless the object has the field. A getter may have taken its name. */
+const HAS_VALUE = "(object, name) => Object.getOwnPropertyDescriptor(object, name)?.writable";
+/** An actor with more placeholders is not upgraded, even if a migration would remove them all. */
 const PLACEHOLDERS_MAX = 100_000;
 
 /** The description of each walks its whole path. */
@@ -105,7 +107,8 @@ export class Losses {
   forgetRemovedFields(): void {
     const { builder } = this.#sides;
     for (const { object, mark, field } of this.#fields)
-      if (!builder.hasOwn(object, field)) builder.remove(object, mark);
+      if (builder.run(HAS_VALUE, object, builder.string(field)) === UNDEFINED)
+        builder.remove(object, mark);
   }
 
   #add(loss: () => LostData, added: readonly string[] = []): Word {

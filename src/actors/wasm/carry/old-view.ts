@@ -121,6 +121,12 @@ export class OldView {
       );
     });
     for (const slot of gained) removeSlot(builder, target, slot);
+    // The actor's field has replaced a new getter of its name, until a migration deletes it.
+    gained.push(
+      ...edit.gained.filter(
+        ({ kind, name }) => kind === "getter" && slotsById(now).has(`field.${name}`),
+      ),
+    );
     const head =
       now.id === CLASS.array && change?.hasHead !== false
         ? this.#restoreHead(number, edit, place)

@@ -6,6 +6,7 @@
  * 3. No two objects have the same counterpart.
  */
 import { AUTHOR } from "../heap/heap.ts";
+import { hasConvertingGetter } from "./accessors.ts";
 import { CodeMatches, sourceOf, type Version } from "./code-matches.ts";
 import { builtInsOf, isBookkeeping } from "./first-objects.ts";
 import type { FirstState } from "./first-states.ts";
@@ -19,6 +20,7 @@ import {
   type Ref,
   type Slot,
   slotsById,
+  type SlotsById,
 } from "./items.ts";
 import { ANY_OWNER, isOwn, keysOf, type Names, twinsOf } from "./names.ts";
 import { stepName } from "./places.ts";
@@ -142,10 +144,24 @@ export class Pairs {
           )
         : (this.#renamed(number, was, slot, after) ??
           same(id, slot) ??
-          twinIn(slot, before, after, objects.originOf(index.refs[number]!) === AUTHOR));
+          this.#twin(number, slot, before, after));
       if (found !== undefined) slots.set(id, found);
     }
     return { was, fresh, slots };
+  }
+
+  /** Finds a field that has become private or public. An underscore means that only in the author's classes. */
+  #twin(number: number, slot: Slot, before: SlotsById, after: SlotsById): Slot | undefined {
+    const isFree = (id: string): boolean => !before.has(id) && after.has(id);
+    const idFor = (name: string): string =>
+      idOf({ kind: "field", name, key: name.startsWith("#") ? 0 : undefined });
+    const name = twinsOf(slot.name).find((one) => isFree(idFor(one)));
+    if (slot.kind !== "field" || name === undefined) return undefined;
+    const isOfOwnClass = this.#old.objects.originOf(this.#old.index.refs[number]!) === AUTHOR;
+    if (!isOfOwnClass && [name, slot.name].some((one) => one.startsWith("_"))) return undefined;
+    return hasConvertingGetter(this.#next, this.of(number), slot.name)
+      ? undefined
+      : after.get(idFor(name));
   }
 
   #renamed(
@@ -264,18 +280,4 @@ export class Pairs {
     const { slots } = this.read(number);
     for (const [id, slot] of slotsById(was)) this.#join(slot.value, slots.get(id)?.value, "");
   }
-}
-
-/** Finds a field that has become private or public. An underscore means that only in the author's classes. */
-function twinIn(
-  slot: Slot,
-  before: ReadonlyMap<string, Slot>,
-  after: ReadonlyMap<string, Slot>,
-  isOfOwnClass: boolean,
-): Slot | undefined {
-  const ids = twinsOf(slot.name)
-    .filter((name) => isOfOwnClass || ![name, slot.name].some((one) => one.startsWith("_")))
-    .map((name) => idOf({ kind: "field", name, key: name.startsWith("#") ? 0 : undefined }));
-  const id = ids.find((one) => !before.has(one) && after.has(one));
-  return slot.kind === "field" && id !== undefined ? after.get(id) : undefined;
 }

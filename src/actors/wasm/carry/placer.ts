@@ -267,6 +267,9 @@ export class Placer {
     report.hasParked ||= was !== undefined && !edit.slots.has(id);
     if (was !== undefined && fresh === undefined && slot.kind !== "entry")
       this.#leaveField(edit, place, target);
+    // The field replaces an accessor of its name, which a migration can bring back.
+    for (const one of fresh === undefined ? edit.gained : [])
+      if (one.name === slot.name && typeof one.value === "number") builder.hold(own(one.value));
     const key = fresh === undefined ? this.#keyWithout(place, now) : newKeyOf(fresh, slot);
     if (!copier.put(target, now, slot.kind === "field" || fresh ? key : slot, place))
       report.lose({
@@ -316,8 +319,9 @@ export class Placer {
     const { objects } = next;
     const isMethod = typeof slot.value === "number" && actor.isCode(slot.value);
     const added = gained.filter(
-      ({ value }) =>
-        isEmpty(value) || isMethod === (typeof value === "number" && objects.isCode(value)),
+      ({ name, value }) =>
+        name !== slot.name &&
+        (isEmpty(value) || isMethod === (typeof value === "number" && objects.isCode(value))),
     );
     const namesakes = [
       fresh,

@@ -67,7 +67,8 @@ export class Settling {
       else this.#copier.putFresh(target, fresh, edit.fresh);
     }
     for (const slot of gained)
-      if (find(slot, slot.name) === undefined) this.#copier.putFresh(target, slot, edit.fresh);
+      if (!byName.has(`field ${slot.name}`) && find(slot, slot.name) === undefined)
+        this.#copier.putFresh(target, slot, edit.fresh);
     if (head?.every((item, i) => i < now.items.length && own(now.items[i]!) === item) === true)
       replaceHead(builder, target, head.length, edit.fresh.items.map(own));
     const given = new Set([...slots.keys().map((id) => edit.slots.get(id)), ...gained]);

@@ -37,6 +37,8 @@ const REARRANGING = /^(pop|shift|unshift|splice|sort|reverse|fill|copyWithin)$/;
 export class StoredForms {
   readonly variables: Sites = new Map();
   readonly items: Sites = new Map();
+  /** Those of a Map. */
+  readonly keys: Sites = new Map();
   readonly fields: Sites = new Map();
   /** For each name that is assigned: whether it only gets longer copies of itself, as in `history = [...history, text]`. */
   readonly onlyGrows = new Map<string, boolean>();
@@ -57,7 +59,7 @@ export class StoredForms {
       facts: Omit<Site, "form"> = {},
     ): void => {
       if (value.type === "SpreadElement" || isEmptyLiteral(value)) return;
-      const isItem = sites === this.items;
+      const isItem = sites === this.items || sites === this.keys;
       const maker = this.#forms.makerOf({ node: value, way }, isItem ? name : undefined);
       const length = isItem ? tupleLength(maker.node) : undefined;
       sites.getOrInsert(name, []).push({ form: formOfNode(maker.node), isItem, length, ...facts });
@@ -85,6 +87,8 @@ export class StoredForms {
       const [method, { object }] = [nameOf(node.callee), node.callee];
       for (const value of ADDING.test(method) ? node.arguments.slice(Number(method === "set")) : [])
         noteIn(this.items, object, value);
+      if (method === "set" && node.arguments.length === 2)
+        noteIn(this.keys, object, node.arguments[0]!);
       if (REARRANGING.test(method)) this.onlyGrows.set(nameOf(object), false);
     } else if (node?.type === "AssignmentExpression" && /^(\?\?|\|\|)?=$/.test(node.operator)) {
       const [name, { left, right }] = [nameOf(node.left), node];

@@ -233,8 +233,10 @@ export class Comparison {
       )
         continue;
       const slot = placeIn(place, now, key, before.has(key));
+      // A getter may have the old name of a renamed field.
       const isData =
         after.has(key) &&
+        declared.newKeyOf(key, indexOfKeys(now), after) === key &&
         !(isFirst && first.isSame(before.get(key), value)) &&
         !declared.isDropped(slot);
       if (isData)

@@ -1,0 +1,19 @@
+/** Judges the getter that an edit puts in the place of a field, as with `get balance() { return this._balance; }`. */
+import { sourceOf, type Version } from "./code-matches.ts";
+import type { Ref } from "./items.ts";
+import { sourcesOf } from "./sources.ts";
+
+/** Arithmetic, or a call that does more than copy. */
+const CONVERSION = /[-+*/%]|\b(?!(slice|structuredClone|from|freeze|Map|Set)\()\w+\(/;
+
+/** Takes an object or a prototype of a first state. A getter that converts would misread the field's old value under its new name. */
+export function hasConvertingGetter(version: Version, object: Ref, name: string): boolean {
+  const { objects, program } = version;
+  const getter = [object, ...objects.chainOf(objects.prototypeOf(object))]
+    .flatMap((one) => objects.read(one).slots)
+    .find((slot) => slot.kind === "getter" && slot.name === name)?.value;
+  const source = typeof getter === "number" && sourceOf(version, objects.bytecodeOf(getter));
+  if (!source) return false;
+  const text = sourcesOf(program).textOf(source);
+  return CONVERSION.test(text.slice(text.indexOf("{")));
+}
