@@ -66,7 +66,8 @@ test("a table of bytes that only the top level fills, and the methods of a plain
   expect([actor.report!.lost, shown(actor)]).toEqual([[], [2, 2]]);
 });
 
-const ROWS = "const ALL = [{ id: 'a' }, { id: 'b' }, { id: 'c' }]; let picked = [ALL[«0|1»]];";
+const ROWS =
+  "const ALL = [{ id: 'a', type: 'system' }, { id: 'b' }, { id: 'c' }]; let picked = [ALL[«0|1»]];";
 
 test.for([
   ["picked = ALL.filter(({ id }) => id !== 'b')", [], [], "a,c"],

@@ -4,9 +4,11 @@ import type { Ref } from "./items.ts";
 import { sourcesOf } from "./sources.ts";
 
 /** Arithmetic, or a call that does more than copy. */
-const CONVERSION = /[-+*/%]|\b(?!(slice|structuredClone|from|freeze|Map|Set)\()\w+\(/;
+const CONVERSION = /[-+*/%]|\b(?!(slice|map|values|structuredClone|from|freeze|Map|Set)\()\w+\(/;
+/** The bundler puts each statement on a line of its own. */
+const THROW = /\bthrow .*/g;
 
-/** Takes an object or a prototype of a first state. A getter that converts would misread the field's old value under its new name. */
+/** Whether a new first object, or its class, has a getter of this name whose result is computed. It would misread the field's old value. */
 export function hasConvertingGetter(version: Version, object: Ref, name: string): boolean {
   const { objects, program } = version;
   const getter = [object, ...objects.chainOf(objects.prototypeOf(object))]
@@ -15,5 +17,5 @@ export function hasConvertingGetter(version: Version, object: Ref, name: string)
   const source = typeof getter === "number" && sourceOf(version, objects.bytecodeOf(getter));
   if (!source) return false;
   const text = sourcesOf(program).textOf(source);
-  return CONVERSION.test(text.slice(text.indexOf("{")));
+  return CONVERSION.test(text.slice(text.indexOf("{")).replaceAll(THROW, ""));
 }

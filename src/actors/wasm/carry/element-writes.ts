@@ -18,7 +18,7 @@ export function elementWriteIn(
   if (start < 0) return undefined;
   const { object } = member;
   if (object.type !== "Identifier") return nameOf(object);
-  // A function that fills an object that it has just made is building a table. Any other name may be that of a variable or a field.
+  // A function that fills an object that it has just made, or got from a call, is building a table. Any other name may be that of a variable or a field.
   const made = declarationOf(object, way.slice(start))?.init?.type ?? "";
-  return /^(New|Object|Array)Expression$/.test(made) ? undefined : withoutNumber(object.name);
+  return /^(New|Object|Array|Call)Expression$/.test(made) ? undefined : withoutNumber(object.name);
 }

@@ -37,7 +37,7 @@ const REARRANGING = /^(pop|shift|unshift|splice|sort|reverse|fill|copyWithin)$/;
 export class StoredForms {
   readonly variables: Sites = new Map();
   readonly items: Sites = new Map();
-  /** Those of a Map. */
+  /** The keys that are passed to `set`. */
   readonly keys: Sites = new Map();
   readonly fields: Sites = new Map();
   /** For each name that is assigned: whether it only gets longer copies of itself, as in `history = [...history, text]`. */

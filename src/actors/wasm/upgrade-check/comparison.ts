@@ -224,6 +224,7 @@ export class Comparison {
   #findLostNames({ place, was, now, arrived }: Triple<Content>, isFirst: boolean): void {
     const { first, declared } = this.#sides;
     const [before, after] = [indexOfKeys(was ?? NOTHING), indexOfKeys(arrived)];
+    let present: typeof after | undefined;
     for (const [i, key] of now.keys.entries()) {
       const value = now.values[i]!;
       const isField = this.#lostNames.hasField(place, now, key) && !isEmpty(value);
@@ -236,7 +237,7 @@ export class Comparison {
       // A getter may have the old name of a renamed field.
       const isData =
         after.has(key) &&
-        declared.newKeyOf(key, indexOfKeys(now), after) === key &&
+        declared.newKeyOf(key, (present ??= indexOfKeys(now)), after) === key &&
         !(isFirst && first.isSame(before.get(key), value)) &&
         !declared.isDropped(slot);
       if (isData)

@@ -351,7 +351,7 @@ class Merge:
             if id(one) not in seen and id(one) not in self._searched and shapes[type(one)].kind >= COMPOSITE and has_parts(one):
                 seen[id(one)] = one
                 todo += content_of(one)
-        # Only a search without a result is shared, because each place that reaches a buffer must be judged.
+        # Only a search without a result is cached, because each place that reaches a buffer must be judged.
         self._searched |= seen
         return False
 

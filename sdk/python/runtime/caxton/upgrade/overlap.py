@@ -45,7 +45,10 @@ def may_repeat(first: Any, new: Any, path: str, tested: Container[str]) -> bool:
 
 def is_prompt(row: Any, content: Callable[[Any], list[Any]] = content_of) -> bool:
     labels = _labels(row, content(row)) if has_parts(row) else {}
-    return type(row).__name__ == "SystemMessage" or any(labels.get(name) in ("system", "developer") for name in ("role", "type"))
+    # A row of a table may have such a type too, but has no content.
+    is_message = "type" in labels and any(type(one) is str and one == "content" for one in content(row))
+    role = labels.get("role") or (is_message and labels["type"])
+    return type(row).__name__ == "SystemMessage" or role in ("system", "developer")
 
 
 def takes_id(base: Base, appended: Iterable[Any], old: list[Any], new: list[Any]) -> bool:

@@ -65,10 +65,12 @@ class _Value(NamedTuple):
     sites: tuple[tuple[str, Site], ...] = ()
     # The form of the default in `rows.get(key, [])`.
     default: str = ""
-    # The name of the list that it begins with, as in `rows + more`. None for a list that has no items yet.
+    # The place of the list that it begins with, such as `=rows` for `rows + more`. None for a list that has no items yet.
     head: str | None = ""
     # The form of `key` in `rows[key]`. A change of that item may store the key, as a defaultdict does.
     key: str | None = None
+    # "=" if it is read from a global, "." from an attribute, and ":" from a key.
+    source: str = ""
 
 
 _UNKNOWN = _Value()
@@ -182,7 +184,9 @@ class _Function:
             is_code = isinstance(known, (type, FunctionType)) or _is_module(known)
             is_member = isinstance(owner.known, EnumType) and name in owner.known.__members__
             form = form_of(owner.known) if is_member else ""
-            stack += [_Value(form, name, owner.name, known if is_code else ABSENT), *[_UNKNOWN] * (argument & 1)]
+            head, source = _head_of(owner) if name == "copy" else "", "=" if operation == "LOAD_GLOBAL" else "."
+            value = _Value(form, name, owner.name, known if is_code else ABSENT, head=head, source=source)
+            stack += [value, *[_UNKNOWN] * (argument & 1)]
         elif operation == "UNPACK_EX":
             after, before = divmod(argument, 256)
             stack[-1:] = [*[_UNKNOWN] * after, _Value("a list"), *[_UNKNOWN] * before]
@@ -227,7 +231,7 @@ class _Function:
             return _Value(tuple_form(argument))
         elif operation == "BINARY_OP" and vars(opcode)["_nb_ops"][argument][1] in ("+", "+="):
             return _Value(head=_head_of(taken[0]))
-        elif operation == "BINARY_SLICE" and taken[1].known is None:
+        elif operation == "BINARY_SLICE" and taken[1].known is None and type(end := taken[2].known) is int and end > 0:
             return _Value(head=_head_of(taken[0]))
         elif operation == "BUILD_LIST" and not argument:
             return _Value("a list", head=None)
@@ -243,7 +247,7 @@ class _Function:
                     self._note(f".{name}", value, cls.__name__)
             return _Value(form_of(cls), head=_head_of(arguments[0]) if cls is list and arguments else "")
         if callee.name == "copy" and callee.owner and not arguments:
-            return _Value(head=callee.owner)
+            return _Value(head=callee.head)
         if callee.name == "id" and self._globals["id"] is id and not callee.owner:
             return _Value(known=id)
         if callee.name in ("setattr", "delattr") and arguments:
@@ -303,11 +307,12 @@ class _Function:
             if site in self._sites[place]:
                 self._sites[place].remove(site)
 
-    def _note_head(self, name: str, value: _Value) -> None:
-        self._extends[name] = self._extends.get(name, True) and value.head == name.removeprefix(":")
+    def _note_head(self, place: str, value: _Value) -> None:
+        name = place if place[0] == ":" else place[1:] + "[]" * (place[0] == "*")
+        self._extends[name] = self._extends.get(name, True) and value.head == (name if place[0] == "*" else place)
 
     def _note(self, place: str, value: _Value, owner: str = "") -> None:
-        self._note_head(place if place[0] == ":" else place[1:] + "[]" * (place[0] == "*"), value)
+        self._note_head(place, value)
         if value.known is not None:
             self._sites.setdefault(place, []).append((value.form, owner, (), ()))
 
@@ -317,8 +322,10 @@ def _is_module(value: Any) -> bool:
 
 
 def _head_of(value: _Value) -> str:
-    return value.head or value.name
+    return value.head or value.source + value.name
 
 
 def _item_of(holder: str, key: _Value) -> _Value:
-    return _Value(name=key.known) if type(key.known) is str else _Value(name=holder and f"{holder}[]", key=key.form)
+    if type(key.known) is str:
+        return _Value(name=key.known, source=":")
+    return _Value(name=holder and f"{holder}[]", key=key.form)
