@@ -42,6 +42,8 @@ const CALL_MS_MAX = 15_000;
 const RETRY_AFTER_MS = 100;
 /** Time for the owner's own ASK_TIMEOUT to arrive. Without it, a slow actor would look like a node that does not answer. */
 const ASK_GRACE_MS = 1000;
+/** The dry run of an upgrade takes seconds for each large actor. A request to a node that is found dead fails at once. */
+const DRY_RUN_GRACE_MS = 300_000;
 /** Errors of a node that does not own the partition, or owns it no longer. */
 const MOVED: ReadonlySet<string> = new Set([
   "PARTITION_UNAVAILABLE",
@@ -202,7 +204,9 @@ export class Router implements PartitionCalls {
     if (owner === undefined) throw withoutOwner(partition);
     if (owner === self) return answer(kind, request);
     this.ports.forwarded();
-    return transport.request(owner, kind, request, leftMs + (kind === "ask" ? ASK_GRACE_MS : 0));
+    const isDryRun = kind === "query" && (request as PartitionQuery).kind === "rehearse";
+    const graceMs = isDryRun ? DRY_RUN_GRACE_MS : kind === "ask" ? ASK_GRACE_MS : 0;
+    return transport.request(owner, kind, request, leftMs + graceMs);
   }
 
   /** Returns the owner of a partition. Undefined if there is none, or if the leader has not replaced a dead one yet. */

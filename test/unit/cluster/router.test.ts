@@ -117,3 +117,11 @@ test("a new owner takes no message before an earlier one that waits for the plac
   await Promise.all([first, second]);
   expect(taken).toEqual(["1", "2"]);
 });
+
+test("waits longer for the dry run of an upgrade than for other queries", async () => {
+  const request = (_to: string, _kind: string, _query: unknown, timeoutMs: number) =>
+    Promise.resolve(timeoutMs);
+  const router = routerWith({ partitions: [{ owner: "other" }] }, request, {});
+  const timeoutOf = (kind: string) => router.query<number>({ kind, partition: 0 } as never);
+  expect(await timeoutOf("rehearse")).toBeGreaterThan(10 * (await timeoutOf("list")));
+});
