@@ -4,9 +4,9 @@ import type { Ref } from "./items.ts";
 import { sourcesOf } from "./sources.ts";
 
 /** Arithmetic, or a call that does more than copy. */
-const CONVERSION = /[-+*/%]|\b(?!(slice|map|values|structuredClone|from|freeze|Map|Set)\()\w+\(/;
-/** The bundler puts each statement on a line of its own. */
-const THROW = /\bthrow .*/g;
+const CONVERSION = /[-+*/%]|\b(?!(slice|values|structuredClone|from|freeze|Map|Set)\()\w+\(/;
+/** The rest of a line that throws, and a copy of each row. */
+const HARMLESS = /\bthrow .*|\.map\(\((\w+)\) => \(\{ \.\.\.\1 \}\)\)/g;
 
 /** Whether a new first object, or its class, has a getter of this name whose result is computed. It would misread the field's old value. */
 export function hasConvertingGetter(version: Version, object: Ref, name: string): boolean {
@@ -17,5 +17,5 @@ export function hasConvertingGetter(version: Version, object: Ref, name: string)
   const source = typeof getter === "number" && sourceOf(version, objects.bytecodeOf(getter));
   if (!source) return false;
   const text = sourcesOf(program).textOf(source);
-  return CONVERSION.test(text.slice(text.indexOf("{")).replaceAll(THROW, ""));
+  return CONVERSION.test(text.slice(text.indexOf("{")).replaceAll(HARMLESS, ""));
 }

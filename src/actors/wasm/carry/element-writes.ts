@@ -4,6 +4,8 @@ import { withoutNumber } from "../heap/program-outline.ts";
 import { declarationOf } from "./expression-forms.ts";
 import { nameOf } from "./node-names.ts";
 
+const MAKER = /^((New|Object|Array)Expression|from|of|parse|slice|map)$/;
+
 /** Returns the name of the variable or field. `way` leads from a statement of the bundle to the member. */
 export function elementWriteIn(
   member: MemberExpression,
@@ -18,7 +20,8 @@ export function elementWriteIn(
   if (start < 0) return undefined;
   const { object } = member;
   if (object.type !== "Identifier") return nameOf(object);
-  // A function that fills an object that it has just made, or got from a call, is building a table. Any other name may be that of a variable or a field.
-  const made = declarationOf(object, way.slice(start))?.init?.type ?? "";
-  return /^(New|Object|Array|Call)Expression$/.test(made) ? undefined : withoutNumber(object.name);
+  // A function that fills an object that it has just made is building a table. Any other name may be that of a variable or a field.
+  const { init } = declarationOf(object, way.slice(start)) ?? {};
+  const maker = init?.type === "CallExpression" ? nameOf(init.callee) : init?.type;
+  return MAKER.test(maker ?? "") ? undefined : withoutNumber(object.name);
 }

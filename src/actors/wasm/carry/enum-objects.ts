@@ -28,12 +28,12 @@ export function numberedObjectIn(node: AnyNode, file: string): NumberedObject | 
   const start = members[0]?.value === 1 ? 1 : 0;
   const isNumbered = (valueAt: (i: number) => number): boolean =>
     members.every(({ name, value }, i) => NAME_OF_MEMBER.test(name) && value === valueAt(i));
-  const hasNumbers =
+  const isInOrder =
     isNumbered((i) => start + i) || isNumbered((i) => Math.floor(2 ** (start + i - 1)));
   return {
     name: nameOf(node.id),
     members: members.map(({ name, value }) => [`${nameOf(node.id)}.${name}`, String(value), file]),
-    isEnum: hasNumbers && members.length === properties.length && members.length > 1,
+    isEnum: isInOrder && members.length === properties.length && members.length > 1,
   };
 }
 

@@ -13,8 +13,9 @@ export function labelOf(objects: Objects, item: Held | undefined): string | unde
   if (objects.isCode(item)) return undefined;
   const { prototype, items } = objects.read(item);
   const { name } = objects.classOf(prototype);
-  // A row of a table may have such a type too, but has no content.
-  const type = objects.field(item, "content") && objects.field(item, "type");
+  // Only a message uses `type` as its role.
+  const type =
+    (objects.field(item, "content") ?? objects.field(item, "text")) && objects.field(item, "type");
   const role = objects.text(objects.field(item, "role") ?? type ?? items[0]);
   return [role ?? "", name].some((one) => PROMPT_ROLE.test(one))
     ? PROMPT

@@ -45,8 +45,8 @@ def may_repeat(first: Any, new: Any, path: str, tested: Container[str]) -> bool:
 
 def is_prompt(row: Any, content: Callable[[Any], list[Any]] = content_of) -> bool:
     labels = _labels(row, content(row)) if has_parts(row) else {}
-    # A row of a table may have such a type too, but has no content.
-    is_message = "type" in labels and any(type(one) is str and one == "content" for one in content(row))
+    # Only a message uses `type` as its role.
+    is_message = "type" in labels and any(type(one) is str and one in ("content", "text") for one in content(row))
     role = labels.get("role") or (is_message and labels["type"])
     return type(row).__name__ == "SystemMessage" or role in ("system", "developer")
 

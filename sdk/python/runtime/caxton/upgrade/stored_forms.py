@@ -231,7 +231,11 @@ class _Function:
             return _Value(tuple_form(argument))
         elif operation == "BINARY_OP" and vars(opcode)["_nb_ops"][argument][1] in ("+", "+="):
             return _Value(head=_head_of(taken[0]))
-        elif operation == "BINARY_SLICE" and taken[1].known is None and type(end := taken[2].known) is int and end > 0:
+        elif (
+            operation == "BINARY_SLICE"
+            and taken[1].known is None
+            and ((end := taken[2].known) is None or type(end) is int and end > 0)
+        ):
             return _Value(head=_head_of(taken[0]))
         elif operation == "BUILD_LIST" and not argument:
             return _Value("a list", head=None)
