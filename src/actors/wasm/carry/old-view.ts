@@ -122,11 +122,8 @@ export class OldView {
     });
     for (const slot of gained) removeSlot(builder, target, slot);
     // The actor's field has replaced a new getter of its name, until a migration deletes it.
-    gained.push(
-      ...edit.gained.filter(
-        ({ kind, name }) => kind === "getter" && slotsById(now).has(`field.${name}`),
-      ),
-    );
+    for (const slot of edit.gained)
+      if (slot.kind === "getter" && slotsById(now).has(`field.${slot.name}`)) gained.push(slot);
     const head =
       now.id === CLASS.array && change?.hasHead !== false
         ? this.#restoreHead(number, edit, place)
