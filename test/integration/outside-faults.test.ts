@@ -239,8 +239,9 @@ describe.concurrent("on one node", () => {
     let attempts = 0;
     const flood = async (): Promise<never> => {
       const reply = await call(`${path.slice(1)}-${++attempts}`, base + path);
-      // On a busy machine, the response can time out before the memory is full.
-      if (attempts < FLOODS_MAX && reply.endsWith("(egress.timeoutMs)")) return flood();
+      // On a busy machine, a read or the pause before one can exceed egress.timeoutMs before the memory is full.
+      const isLate = /(\(egress\.timeoutMs\)|its connection was closed\.)$/.test(reply);
+      if (attempts < FLOODS_MAX && isLate) return flood();
       throw new Error(`the agent has replied: ${reply}`);
     };
     const { detail } = await refusal(flood());
