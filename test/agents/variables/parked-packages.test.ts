@@ -1,4 +1,4 @@
-/** What handlers have written in the variables of a package is kept while the code lacks the package. */
+/** An upgrade parks the changed variables of a removed package, and restores them when the package returns. */
 import { expect, test } from "vitest";
 import { agent, build, changed, type Running, shown, upgrade } from "./versions.ts";
 

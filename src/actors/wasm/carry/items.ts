@@ -63,7 +63,7 @@ export interface Item {
   readonly slots: readonly Slot[];
   /** The elements of an array. */
   readonly items: readonly Held[];
-  /** Their address, or 0 unless they are in one block. */
+  /** The address of the elements, or 0 unless they are in one block. */
   readonly itemsAt: number;
   /** 0 unless it is a function with code in JavaScript. */
   readonly bytecode: number;

@@ -32,7 +32,6 @@ export class PackagePaths {
   readonly #state: FirstState;
   readonly #items = new Map<Ref, Item>();
   readonly #rows = new Map<string, number>();
-  #cells: ReadonlyMap<string, Ref> | undefined;
 
   constructor(state: FirstState) {
     this.#state = state;
@@ -62,11 +61,8 @@ export class PackagePaths {
 
   #follow(path: Omit<PackagePath, "checksum">): { ref: Ref; checksum: number } | undefined {
     const { objects } = this.#state;
-    this.#cells ??= new Map([
-      ["", builtInsOf(objects)[0]!],
-      ...objects.scopes.variables().map(({ id, cell }) => [id, cell] as const),
-    ]);
-    let ref: Held | undefined = this.#cells.get(path.variable);
+    let ref: Held | undefined =
+      path.variable === "" ? builtInsOf(objects)[0] : objects.scopes.cellsById().get(path.variable);
     const rows: number[] = [];
     for (const step of path.steps) {
       if (typeof ref !== "number") return undefined;

@@ -1,4 +1,4 @@
-/** Reads and writes what an actor has parked of removed packages. The memory has a list with a record's JSON and its values for each. */
+/** Reads and writes an actor's records of removed packages. Each record is a list: its JSON, followed by its values. */
 import * as z from "zod";
 import { failUpgrade, own, type Word } from "./builder.ts";
 import { parseRecord, setHiddenField } from "./hidden-fields.ts";

@@ -1,9 +1,9 @@
 /**
- * Keeps what handlers have written in the variables of a package that the new code lacks, until a version has the package again.
+ * Parks the writes in the variables of a removed package, and restores them when a version has the package again.
  *
  * 1. The package's own objects can't be kept, so each write is parked with the path of its object.
  * 2. Where a written value references such an object, as an instance does its class, a stand-in with that path takes its place.
- * 3. Where the author's data does, it gets a copy, which the package's object replaces again if they are still equal.
+ * 3. The author's data gets a copy of such an object. On the package's return, its object replaces the copy if the two are equal.
  */
 import { packageOf } from "../upgrade-check/known-caches.ts";
 import { own, UNDEFINED, type Word } from "./builder.ts";

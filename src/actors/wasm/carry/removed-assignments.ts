@@ -73,11 +73,10 @@ export function keyOf(place: Place): string | undefined {
 
 /** Each object is read once, because a large table may have a record for each row. */
 function slotFinder(objects: Objects): (key: string) => Slot | undefined {
-  let cells: Map<string, Ref> | undefined;
   const known = new Map<Ref, SlotsById>();
   return (key) => {
     const [variable = "", ...ids] = key.split(SEPARATOR);
-    cells ??= new Map(objects.scopes.variables().map(({ id, cell }) => [id, cell]));
+    const cells = objects.scopes.cellsById();
     let [holder, slot]: [Held | undefined, Slot | undefined] = [cells.get(variable), undefined];
     for (const id of ids) {
       if (typeof holder !== "number") return undefined;

@@ -13,7 +13,7 @@ export function labelOf(objects: Objects, item: Held | undefined): string | unde
   if (objects.isCode(item)) return undefined;
   const { prototype, items } = objects.read(item);
   const { name } = objects.classOf(prototype);
-  // Only a message uses `type` as its role.
+  // A row with `content` or `text` is a message, whose `type` may be its role.
   const type =
     (objects.field(item, "content") ?? objects.field(item, "text")) && objects.field(item, "type");
   const role = objects.text(objects.field(item, "role") ?? type ?? items[0]);

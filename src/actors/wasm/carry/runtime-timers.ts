@@ -47,7 +47,7 @@ export function isWrapper(objects: Objects, code: Ref): boolean {
 
 /** Returns the objects, functions and cells that a timer's callback and arguments lead to through the author's code. */
 export function reachOf(objects: Objects, timer: Timer): Set<Ref> {
-  const cells = new Map(objects.scopes.variables().map(({ id, cell }) => [id, cell]));
+  const cells = objects.scopes.cellsById();
   const starts = [callbackOf(objects, timer), objects.field(timer.set, "args")];
   const reached = new Set(starts.filter((held) => typeof held === "number"));
   for (const ref of reached) {

@@ -64,6 +64,7 @@ export class Scopes {
   readonly #template: Scopes | undefined;
   readonly #codes = new Map<number, Code>();
   #variables: readonly TopVariable[] | undefined;
+  #cells: ReadonlyMap<string, Ref> | undefined;
 
   /** `template` is of a memory of the same program that is kept, so that each function is decoded once. */
   constructor(
@@ -81,6 +82,11 @@ export class Scopes {
   /** Returns the variables in the order of the text. A variable lives as long as a function has captured it. */
   variables(): readonly TopVariable[] {
     return (this.#variables ??= this.#memory.constant(() => this.#findVariables()));
+  }
+
+  /** Returns the cell of each variable by its id. */
+  cellsById(): ReadonlyMap<string, Ref> {
+    return (this.#cells ??= new Map(this.variables().map(({ id, cell }) => [id, cell])));
   }
 
   #findVariables(): TopVariable[] {

@@ -85,7 +85,7 @@ export class Writes {
     this.#refs = new Uint32Array(index.refs.length);
     for (const [i, ref] of builtInsOf(objects).entries())
       this.#begin(ref, ref, i === 0 ? GLOBAL : BUILT_IN, false);
-    const cells = new Map(objects.scopes.variables().map(({ id, cell }) => [id, cell]));
+    const cells = objects.scopes.cellsById();
     const wordsOf = ({ memory: { bytes } }: Objects): Int32Array =>
       new Int32Array(bytes.buffer, bytes.byteOffset, bytes.length >>> 2);
     const words = [wordsOf(objects), wordsOf(actor)] as const;

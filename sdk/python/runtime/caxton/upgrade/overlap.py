@@ -45,7 +45,7 @@ def may_repeat(first: Any, new: Any, path: str, tested: Container[str]) -> bool:
 
 def is_prompt(row: Any, content: Callable[[Any], list[Any]] = content_of) -> bool:
     labels = _labels(row, content(row)) if has_parts(row) else {}
-    # Only a message uses `type` as its role.
+    # A row with `content` or `text` is a message, whose `type` may be its role.
     is_message = "type" in labels and any(type(one) is str and one in ("content", "text") for one in content(row))
     role = labels.get("role") or (is_message and labels["type"])
     return type(row).__name__ == "SystemMessage" or role in ("system", "developer")
