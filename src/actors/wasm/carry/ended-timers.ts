@@ -6,13 +6,12 @@ import { crc32 } from "node:zlib";
 import * as z from "zod";
 import { variableIn } from "../../agent/lineage.ts";
 import { TOP_LEVEL_TIMERS } from "../../message/envelope-codes.ts";
-import { own } from "./builder.ts";
 import { sourceOf, type Version } from "./code-matches.ts";
-import { parseRecord, setHiddenField } from "./hidden-fields.ts";
+import { parseRecord } from "./hidden-fields.ts";
 import type { Ref } from "./items.ts";
 import { isOwn } from "./names.ts";
 import type { Objects } from "./objects.ts";
-import { parkedMapOf } from "./parking.ts";
+import { actorRecord, setActorRecord } from "./parking.ts";
 import {
   callbackOf,
   isWrapper,
@@ -147,7 +146,7 @@ function carryRecords(
 ): Timer[] {
   const { next, actor, builder, names, pairs } = sides;
   const { isRollback } = names.changes;
-  const text = actor.text(actor.field(parkedMapOf(actor), FIELD));
+  const text = actor.text(actorRecord(actor, FIELD));
   const records = new Set(parseRecord(recordsSchema, text));
   const left = new Map(
     records.size === 0 ? [] : [...unmatched].map((one) => [one, keysOf(next, one)]),
@@ -177,7 +176,7 @@ function carryRecords(
   const older = [...records].map((one) => ({ ...one, keys: one.keys.slice(0, 3) }));
   if (older.length + removed.length > 0) {
     const json = builder.string(JSON.stringify([...older, ...removed].slice(-RECORDS_MAX)));
-    setHiddenField(builder, own(parkedMapOf(next.objects)!), FIELD, json);
+    setActorRecord(sides, FIELD, json);
   }
   return ended;
 }

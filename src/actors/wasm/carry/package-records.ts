@@ -1,11 +1,11 @@
 /** Reads and writes an actor's records of removed packages. Each record is a list: its JSON, followed by its values. */
 import * as z from "zod";
-import { failUpgrade, own, type Word } from "./builder.ts";
-import { parseRecord, setHiddenField } from "./hidden-fields.ts";
+import { failUpgrade, type Word } from "./builder.ts";
+import { parseRecord } from "./hidden-fields.ts";
 import type { Held, Ref } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import { packagePathSchema } from "./package-paths.ts";
-import { parkedMapOf } from "./parking.ts";
+import { actorRecord, setActorRecord } from "./parking.ts";
 import type { Sides } from "./sides.ts";
 
 const FIELD = "<packages>";
@@ -35,7 +35,7 @@ export interface PackageEntry {
 }
 
 export function packageEntriesIn(actor: Objects): PackageEntry[] {
-  const list = actor.field(parkedMapOf(actor), FIELD);
+  const list = actorRecord(actor, FIELD);
   return (typeof list === "number" ? actor.read(list).items : []).map((ref) => {
     const [json, ...values] = typeof ref === "number" ? actor.read(ref).items : [];
     const record = parseRecord(recordSchema, actor.text(json));
@@ -45,12 +45,13 @@ export function packageEntriesIn(actor: Objects): PackageEntry[] {
 }
 
 export function storePackageEntries(
-  { builder, next }: Sides,
+  sides: Sides,
   entries: readonly (readonly [PackageRecord, readonly Word[]])[],
 ): void {
   if (entries.length === 0) return;
+  const { builder } = sides;
   const lists = entries.map(([record, values]) =>
     builder.list([builder.string(JSON.stringify(record)), ...values]),
   );
-  setHiddenField(builder, own(parkedMapOf(next.objects)!), FIELD, builder.list(lists));
+  setActorRecord(sides, FIELD, builder.list(lists));
 }

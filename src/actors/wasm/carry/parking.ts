@@ -6,6 +6,7 @@ import { isField, type VariableChanges } from "../../agent/lineage.ts";
 import { AUTHOR } from "../heap/heap.ts";
 import { PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
 import { own, type Word } from "./builder.ts";
+import { setHiddenField } from "./hidden-fields.ts";
 import { type Held, isBrand, type Item, type Ref, type Slot, slotsById } from "./items.ts";
 import type { Objects } from "./objects.ts";
 import type { TopVariable } from "./scopes.ts";
@@ -28,11 +29,19 @@ const PARK = `(parked, file, name, unwritten, value) => {
 }`;
 const STAND_IN = `(name) => ({ [name]: function () { throw new Error(name + " belongs to another version of the agent"); } })[name]`;
 
-/** The map also has the host's records for the whole actor, in hidden fields. */
-export function parkedMapOf(objects: Objects): Ref | undefined {
+function parkedMapOf(objects: Objects): Ref | undefined {
   const cell = runtimeCell(objects, PARKED);
   const map = cell === undefined ? undefined : objects.cellValue(cell);
   return typeof map === "number" ? map : undefined;
+}
+
+/** Returns one of the host's records for the whole actor. They are hidden fields of the map. */
+export function actorRecord(actor: Objects, name: string): Held | undefined {
+  return actor.field(parkedMapOf(actor), name);
+}
+
+export function setActorRecord({ builder, next }: Sides, name: string, value: Word): void {
+  setHiddenField(builder, own(parkedMapOf(next.objects)!), name, value);
 }
 
 export function parkedIn(actor: Objects): Parked[] {

@@ -4,10 +4,8 @@
  * from scratch.
  */
 import { PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
-import { own } from "./builder.ts";
 import type { Copier } from "./copier.ts";
 import { formOf } from "./form-changes.ts";
-import { setHiddenField } from "./hidden-fields.ts";
 import {
   type Held,
   idOf,
@@ -18,7 +16,7 @@ import {
   type SlotsById,
 } from "./items.ts";
 import type { Objects } from "./objects.ts";
-import { parkedMapOf } from "./parking.ts";
+import { actorRecord, setActorRecord } from "./parking.ts";
 import { type Place, upFrom } from "./places.ts";
 import type { Sides } from "./sides.ts";
 
@@ -39,7 +37,7 @@ export function carryRemovedAssignments(
   const { actor, next, builder, names } = sides;
   const { isRollback, isDetour } = names.changes;
   const records = new Map<string, Plain>();
-  const earlier = isMigrating ? undefined : actor.field(parkedMapOf(actor), FIELD);
+  const earlier = isMigrating ? undefined : actorRecord(actor, FIELD);
   const slotAt = slotFinder(next.objects);
   for (const { key: held, value } of typeof earlier === "number" ? actor.read(earlier).slots : []) {
     const key = actor.text(held);
@@ -59,7 +57,7 @@ export function carryRemovedAssignments(
   const map = builder.run("() => new Map()");
   for (const [key, value] of records)
     builder.change(map, "put", builder.string(key), copier.plain(value));
-  setHiddenField(builder, own(parkedMapOf(next.objects)!), FIELD, map);
+  setActorRecord(sides, FIELD, map);
 }
 
 /** Names a place for a record. Undefined if the path has an index or an object as a key, which may mean another row in another version. */

@@ -6,13 +6,12 @@
  */
 import * as z from "zod";
 import { CLASS } from "../heap/quickjs-layout.ts";
-import { own } from "./builder.ts";
 import type { Edit, Edits } from "./edits.ts";
-import { parseRecord, setHiddenField } from "./hidden-fields.ts";
+import { parseRecord } from "./hidden-fields.ts";
 import { type Held, type Item, type Ref, type Slot, slotsById } from "./items.ts";
 import type { Manifests } from "./manifests.ts";
 import { twinRowsIn } from "./new-rows.ts";
-import { parkedMapOf } from "./parking.ts";
+import { actorRecord, setActorRecord } from "./parking.ts";
 import { type Place, pathOf, placeIn, placeName } from "./places.ts";
 import { keyOf } from "./removed-assignments.ts";
 import { variableOf } from "./report.ts";
@@ -51,21 +50,16 @@ export class Replacements {
     this.#sides = sides;
     this.#edits = edits;
     const { actor } = sides;
-    const text = actor.text(actor.field(parkedMapOf(actor), FIELD));
+    const text = actor.text(actorRecord(actor, FIELD));
     this.#recorded = new Set(parseRecord(keysSchema, text));
   }
 
   /** Call it after the last `add`. */
   record(): void {
-    const { builder, next } = this.#sides;
+    const { builder } = this.#sides;
     const keys = [...this.#withoutHead].filter((key) => key !== undefined);
     if (keys.length === 0) return;
-    setHiddenField(
-      builder,
-      own(parkedMapOf(next.objects)!),
-      FIELD,
-      builder.string(JSON.stringify(keys)),
-    );
+    setActorRecord(this.#sides, FIELD, builder.string(JSON.stringify(keys)));
   }
 
   /** Takes the values of a written slot in the old first state, in the actor, and in the new first state. */
