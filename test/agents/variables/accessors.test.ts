@@ -28,3 +28,12 @@ test.for(programsWith("this._sum / 100"))(
     expect([actor.report!.lost, shown(actor)]).toEqual([[], 100]);
   },
 );
+
+test.for(["r.slice()", "[...r]", "structuredClone(r)"])(
+  "a getter may copy the rows: %s",
+  async (copy) => {
+    const top = `class A { «rows = [];|_rows = []; get rows() { return this._rows.map((r) => ${copy}); }» add() { this.«rows|_rows».push([1]); } } const a = new A();`;
+    const actor = await upgraded([top, "a.add()", "a.rows"]);
+    expect([actor.report!.lost, shown(actor)]).toEqual([[], [[1]]]);
+  },
+);

@@ -59,6 +59,40 @@ test.for([
   },
 );
 
+const BYTES = "new Uint8Array([«1|2»])";
+
+test.for([
+  [`const v = ${BYTES}; function bytes() { return v; }`, "const b = bytes(); b[0] = 1", "v"],
+  [`const v = ${BYTES}, all = () => v;`, "let b; b = all(); b[0] = 1", "v"],
+  [`const v = ${BYTES}; function reset(b, n = 1) { b[0] = n; }`, "reset(v)", "v"],
+  [`const v = ${BYTES};`, "new DataView(v.buffer).setUint8(0, 1)", "v"],
+  [`const v = ${BYTES}, w = v.subarray(0);`, "w.fill(1)", "v"],
+  [`const v = [${BYTES}];`, "for (const b of v) b[0] = 1", "v[0]"],
+  [`const v = { a: ${BYTES} };`, "for (const b of Object.values(v)) b[0] = 1", "v.a"],
+  [`const v = new Map([["a", ${BYTES}]]);`, "v.forEach((b) => b.fill(1))", "v.get('a')"],
+  [
+    `class C { #b = ${BYTES}; get all() { return this.#b; } } const v = new C();`,
+    "const { all: b } = v; b[0] = 1",
+    "v.all",
+  ],
+] as const)(
+  "a write of first bytes is seen through an alias: %s %s",
+  async ([top, change, view]) => {
+    const { report } = await upgraded([top, change, `[...${view}]`]);
+    expect(report!.lost).toMatchObject([{ name: "v", reason: "changed" }]);
+  },
+);
+
+test.for([
+  "const v = new Uint8Array(1).fill(0); v[0] = 1",
+  "const copy = v.slice(); copy[0] = 1",
+  "const seen = new Map(); seen.set(sum(v), 1); [1].reduce((all, n) => ((all[n] = n), all), {})",
+])("bytes that handlers only read take an edit: %s", async (change) => {
+  const top = `const v = ${BYTES}; function sum(b) { return b[0]; }`;
+  const actor = await upgraded([top, change, "[...v]"]);
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], [2]]);
+});
+
 test("a table of bytes that only the top level fills, and the methods of a plain prototype, take edits", async () => {
   const top =
     "function make(n) { const t = new Uint8Array(1); t[0] = n; return t; } const t = make(«1|2»); const base = { get() { return «1|2»; } }, all = [];";
@@ -67,7 +101,7 @@ test("a table of bytes that only the top level fills, and the methods of a plain
 });
 
 const ROWS =
-  "const ALL = [{ id: 'a', type: 'system' }, { id: 'b' }, { id: 'c' }]; let picked = [ALL[«0|1»]];";
+  "const ALL = [{ id: 'a', type: 'system', text: 'Down' }, { id: 'b' }, { id: 'c' }]; let picked = [ALL[«0|1»]];";
 
 test.for([
   ["picked = ALL.filter(({ id }) => id !== 'b')", [], [], "a,c"],

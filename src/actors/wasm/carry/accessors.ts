@@ -6,7 +6,8 @@ import { sourcesOf } from "./sources.ts";
 /** Arithmetic, or a call that does more than copy. */
 const CONVERSION = /[-+*/%]|\b(?!(slice|values|structuredClone|from|freeze|Map|Set)\()\w+\(/;
 /** Matches a `throw`, which the bundler puts on a line of its own, and a copy of each row. */
-const HARMLESS = /\bthrow .*|\.map\(\((\w+)\) => \(\{ \.\.\.\1 \}\)\)/g;
+const HARMLESS =
+  /\bthrow .*|\.map\(\((\w+)\) => (\(\{ \.\.\.\1 \}\)|\[\.\.\.\1]|\1\.slice\(\)|structuredClone\(\1\))\)/g;
 
 /** Whether a new first object, or its class, has a getter of this name whose result is computed. It would misread the field's old value. */
 export function hasConvertingGetter(version: Version, object: Ref, name: string): boolean {

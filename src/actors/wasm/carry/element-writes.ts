@@ -1,27 +1,139 @@
-/** Finds the places in which functions write elements, as with `bytes[i]++` or `bytes.fill(0)`. */
-import type { AnyNode, MemberExpression } from "acorn";
-import { withoutNumber } from "../heap/program-outline.ts";
-import { declarationOf } from "./expression-forms.ts";
-import { nameOf } from "./node-names.ts";
+/**
+ * Finds the variables and fields whose elements the author's functions may write, as with `bytes[i]++` or `bytes.fill(0)`. It follows
+ * aliases, views, arguments and results by their names, so it may find too many. The name of a field begins with a dot.
+ */
+import type { AnyNode, Function as Code, MemberExpression } from "acorn";
+import { fullAncestor } from "acorn-walk";
+import { AUTHOR } from "../heap/heap.ts";
+import { bundleOf, parseProgram } from "../heap/program-outline.ts";
+import { declarationOf, dottedName } from "./expression-forms.ts";
+import { AWAIT_WRAPPER, keyName, nameOf } from "./node-names.ts";
+import { sourcesOf } from "./sources.ts";
 
-const MAKER = /^((New|Object|Array)Expression|from|of|parse|slice|map)$/;
+const WRITING_METHOD = /^(set(\w+\d)?|fill|copyWithin|sort|reverse)$/;
+const COPYING_METHOD = /^(slice|map|filter)$/;
 
-/** Returns the name of the variable or field. `way` leads from a statement of the bundle to the member. */
-export function elementWriteIn(
-  member: MemberExpression,
-  way: readonly AnyNode[],
-): string | undefined {
+/** Says that a name may get its object from the names in `origins`. */
+type Flow = readonly [name: string, origins: readonly string[]];
+
+const known = new WeakMap<Uint8Array, ReadonlySet<string>>();
+
+/** Parses the program again, so call it only for an edited buffer. */
+export function elementWritesOf(program: Uint8Array): ReadonlySet<string> {
+  return known.getOrInsertComputed(program, () => {
+    const [flows, written] = [new Map<string, (readonly string[])[]>(), new Set<string>()];
+    for (const statement of bundleOf(parseProgram(Buffer.from(program).toString()))) {
+      if (sourcesOf(program).fileAt(statement.start).origin !== AUTHOR) continue;
+      fullAncestor(statement, (node, _, way) => {
+        for (const [name, origins] of flowsIn(node, way)) flows.getOrInsert(name, []).push(origins);
+        if (node.type === "MemberExpression")
+          for (const name of writtenBy(node, way)) written.add(name);
+      });
+    }
+    // The loop also visits the names that it adds.
+    for (const name of written) for (const one of flows.get(name)?.flat() ?? []) written.add(one);
+    return written;
+  });
+}
+
+function writtenBy(member: MemberExpression, way: readonly AnyNode[]): string[] {
   const parent = way.at(-2);
   const isWrite = member.computed
     ? parent?.type === "UpdateExpression" ||
       (parent?.type === "AssignmentExpression" && parent.left === member)
-    : /^(set\w*|fill|copyWithin|sort|reverse)$/.test(nameOf(member));
+    : WRITING_METHOD.test(nameOf(member));
   const start = isWrite ? way.findLastIndex((one) => "params" in one) : -1;
-  if (start < 0) return undefined;
-  const { object } = member;
-  if (object.type !== "Identifier") return nameOf(object);
-  // A function that fills an object that it has just made is building a table. Any other name may be that of a variable or a field.
-  const { init } = declarationOf(object, way.slice(start)) ?? {};
-  const maker = init?.type === "CallExpression" ? nameOf(init.callee) : init?.type;
-  return MAKER.test(maker ?? "") ? undefined : withoutNumber(object.name);
+  if (start < 0) return [];
+  // A function that fills an object that it has just made is building a table.
+  const local = declarationOf(member.object, way.slice(start));
+  return originsOf((local?.kind === "const" && local.init) || member.object);
+}
+
+/** A function's name stands for its result, and `name 0` for its first argument. */
+function flowsIn(node: AnyNode, way: readonly AnyNode[]): Flow[] {
+  if ("params" in node) return flowsOfFunction(node, way.at(-2));
+  switch (node.type) {
+    case "VariableDeclarator": {
+      const loop = way.at(-3);
+      return bind(node.id, originsOf(loop?.type === "ForOfStatement" ? loop.right : node.init));
+    }
+    case "AssignmentExpression":
+    case "AssignmentPattern":
+      return bind(node.left, originsOf(node.right));
+    case "Property":
+    case "PropertyDefinition":
+      return [[fieldOf(node), originsOf(node.value)]];
+    case "ReturnStatement": {
+      const at = way.findLastIndex((one) => "params" in one);
+      return [[functionName(way[at] as Code, way[at - 1]), originsOf(node.argument)]];
+    }
+    case "CallExpression":
+    case "NewExpression": {
+      const callee = node.type === "NewExpression" ? ".constructor" : originsOf(node.callee)[0];
+      return node.arguments.map((one, i) => [`${callee} ${i}`, originsOf(one)]);
+    }
+    default:
+      return [];
+  }
+}
+
+function flowsOfFunction(code: Code, parent: AnyNode | undefined): Flow[] {
+  const name = functionName(code, parent);
+  // A callback, as that of `forEach`, gets the elements of the receiver.
+  const received = parent?.type === "CallExpression" ? originsOf(parent.callee, true) : [];
+  return [
+    [name, originsOf(code.body)],
+    ...code.params.flatMap((one, i) => bind(one, [`${name} ${i}`, ...received])),
+  ];
+}
+
+function functionName({ id }: Code, parent: AnyNode | undefined): string {
+  if (parent?.type === "VariableDeclarator") return originsOf(parent.id)[0] ?? "";
+  if (parent?.type === "AssignmentExpression") return originsOf(parent.left)[0] ?? "";
+  return parent && "key" in parent && "computed" in parent ? fieldOf(parent) : (id?.name ?? "");
+}
+
+function fieldOf({ key, computed }: { key: AnyNode; computed: boolean }): string {
+  return `.${keyName(key, computed)}`;
+}
+
+function bind(target: AnyNode | null, origins: readonly string[]): Flow[] {
+  if (target?.type === "ArrayPattern") return target.elements.flatMap((one) => bind(one, origins));
+  if (target?.type === "AssignmentPattern") return bind(target.left, origins);
+  if (target?.type !== "ObjectPattern") return originsOf(target).map((name) => [name, origins]);
+  return target.properties.flatMap((one) =>
+    one.type === "Property" ? bind(one.value, [fieldOf(one)]) : [],
+  );
+}
+
+/** Returns the names from which an expression may get its object. An element or a view has the name of what it is a part of. */
+function originsOf(node: AnyNode | null | undefined, withReceiver = false): string[] {
+  switch (node?.type) {
+    case "Identifier":
+      return [node.name];
+    case "MemberExpression": {
+      const isPart = node.computed || nameOf(node) === "buffer";
+      const own = node.computed ? [] : [`.${nameOf(node)}`];
+      return isPart || withReceiver ? [...own, ...originsOf(node.object)] : own;
+    }
+    case "CallExpression":
+      return AWAIT_WRAPPER.test(nameOf(node.callee)) || dottedName(node.callee) === "Object.values"
+        ? originsOf(node.arguments[0])
+        : originsOf(node.callee, !COPYING_METHOD.test(nameOf(node.callee)));
+    case "NewExpression":
+      return /(Array|View)$/.test(nameOf(node.callee)) ? originsOf(node.arguments[0]) : [];
+    case "ArrayExpression":
+      return node.elements.flatMap((one) => originsOf(one));
+    case "ConditionalExpression":
+      return [...originsOf(node.consequent), ...originsOf(node.alternate)];
+    case "LogicalExpression":
+    case "AssignmentExpression":
+      return [...originsOf(node.left), ...originsOf(node.right)];
+    case "ChainExpression":
+      return originsOf(node.expression);
+    case "AwaitExpression":
+      return originsOf(node.argument);
+    default:
+      return [];
+  }
 }

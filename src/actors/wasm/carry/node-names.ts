@@ -5,6 +5,9 @@ import { withoutNumber } from "../heap/program-outline.ts";
 /** A longer string is a text that authors edit, and no name. */
 const NAME_LENGTH_MAX = 40;
 
+/** Matches the names of the runtime's wrappers of `await`. */
+export const AWAIT_WRAPPER = /^[\u01c1\u01c2]$/;
+
 /** Returns the last name in an expression such as `this.bus.on`, or "". */
 export function nameOf(node: AnyNode | null | undefined): string {
   if (node?.type === "Identifier") return withoutNumber(node.name);

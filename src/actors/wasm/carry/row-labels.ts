@@ -5,21 +5,23 @@ import type { Objects } from "./objects.ts";
 import { contentOf } from "./rows.ts";
 
 const PROMPT_ROLE = /^(system|developer|SystemMessage)$/;
-const PROMPT = "prompt";
 
-/** Returns a text that is equal for two system prompts, and for values that look alike. Undefined for functions. */
+/** Returns a text that is equal for two rows that may be system prompts, and for values that look alike. Undefined for functions. */
 export function labelOf(objects: Objects, item: Held | undefined): string | undefined {
   if (typeof item !== "number") return item && objects.show(item);
   if (objects.isCode(item)) return undefined;
+  const mayBePrompt = PROMPT_ROLE.test(objects.text(objects.field(item, "type")) ?? "");
+  if (mayBePrompt || isPrompt(objects, item)) return "prompt";
+  return objects.classOf(objects.read(item).prototype).name + contentOf(objects, item);
+}
+
+function isPrompt(objects: Objects, item: Held | undefined): boolean {
+  if (typeof item !== "number" || objects.isCode(item)) return false;
   const { prototype, items } = objects.read(item);
-  const { name } = objects.classOf(prototype);
-  // A row with `content` or `text` is a message, whose `type` may be its role.
-  const type =
-    (objects.field(item, "content") ?? objects.field(item, "text")) && objects.field(item, "type");
+  // A row with `content` is a message, whose `type` may be its role.
+  const type = objects.field(item, "content") && objects.field(item, "type");
   const role = objects.text(objects.field(item, "role") ?? type ?? items[0]);
-  return [role ?? "", name].some((one) => PROMPT_ROLE.test(one))
-    ? PROMPT
-    : name + contentOf(objects, item);
+  return [role ?? "", objects.classOf(prototype).name].some((one) => PROMPT_ROLE.test(one));
 }
 
 /**
@@ -29,5 +31,5 @@ export function labelOf(objects: Objects, item: Held | undefined): string | unde
 export function isSelection({ objects, index }: FirstState, { items }: Item): boolean {
   const isShared = (row: Held): boolean =>
     typeof row === "number" && index.holdersOf(index.numbers.get(row)!).length > 1;
-  return items.some(isShared) && labelOf(objects, items[0]) !== PROMPT;
+  return items.some(isShared) && !isPrompt(objects, items[0]);
 }

@@ -3,10 +3,9 @@ import type { AnyNode, Class, MemberExpression } from "acorn";
 import { fullAncestor } from "acorn-walk";
 import { AUTHOR } from "../heap/heap.ts";
 import { bundleOf, outlineOf, parseProgram, runtimeOutlineOf } from "../heap/program-outline.ts";
-import { elementWriteIn } from "./element-writes.ts";
 import { type NumberedObject, numberedObjectIn } from "./enum-objects.ts";
 import { FirstUses } from "./first-uses.ts";
-import { keyName, nameOf } from "./node-names.ts";
+import { AWAIT_WRAPPER, keyName, nameOf } from "./node-names.ts";
 import { StoredForms } from "./stored-forms.ts";
 
 /** A function, a class or a static block. */
@@ -69,11 +68,10 @@ export class Sources {
   readonly assignedPaths = new Set<string>();
   /** The assigned members, and the fields of object literals and classes. */
   readonly setFields = new Set<string>();
-  /** The results of `elementWriteIn`. */
-  readonly withElementWrites = new Set<string>();
   readonly storedForms: StoredForms;
   readonly numberedObjects: NumberedObject[] = [];
   readonly firstUses = new FirstUses();
+  readonly fileAt: (position: number) => { path: string; origin: string };
   readonly #text: string;
   readonly #lineStarts = [0];
 
@@ -82,7 +80,7 @@ export class Sources {
     for (let end = text.indexOf("\n"); end >= 0; end = text.indexOf("\n", end + 1))
       this.#lineStarts.push(end + 1);
     const [runtime, bundle] = [runtimeOutlineOf(program), outlineOf(program)];
-    const fileAt = (position: number): { path: string; origin: string } => {
+    this.fileAt = (position) => {
       const line = countUpTo(this.#lineStarts.length, (i) => this.#lineStarts[i]! <= position);
       return (line < bundle.firstLine ? runtime : bundle).fileAt(line);
     };
@@ -90,12 +88,12 @@ export class Sources {
     this.storedForms = new StoredForms(bundleOf(tree));
     fullAncestor(tree, (node, _, way) => {
       if (SOURCE_TYPE.test(node.type) && way.length > WRAPPER_DEPTH)
-        this.#add(way, fileAt(node.start));
-      if (!READ_TYPE.test(node.type) || fileAt(node.start).origin !== AUTHOR) return;
+        this.#add(way, this.fileAt(node.start));
+      if (!READ_TYPE.test(node.type) || this.fileAt(node.start).origin !== AUTHOR) return;
       const keys = keysOf(node);
       if (keys !== undefined) this.literals.add(keys);
       for (const one of flattenedIn(node)) this.flattened.push(one);
-      const numbered = numberedObjectIn(node, fileAt(node.start).path);
+      const numbered = numberedObjectIn(node, this.fileAt(node.start).path);
       if (numbered !== undefined) this.numberedObjects.push(numbered);
       const inBundle = way.slice(WRAPPER_DEPTH);
       this.storedForms.add(inBundle);
@@ -105,8 +103,6 @@ export class Sources {
           `${nameOf((node.left as MemberExpression).object)}.${nameOf(node.left)}`,
         );
       }
-      const written = node.type === "MemberExpression" && elementWriteIn(node, inBundle);
-      if (written) this.withElementWrites.add(written);
       if (node.type === "MemberExpression" && nameOf(node) === "name")
         this.namesRead.add(
           node.object.type === "ThisExpression" && way.some((one) => "static" in one && one.static)
@@ -245,7 +241,7 @@ function labelIn(node: AnyNode, child: AnyNode): string {
   if ((node.type !== "CallExpression" && node.type !== "NewExpression") || child === node.callee)
     return "";
   // The runtime's wrapper of `await` is only in some versions.
-  const callee = nameOf(node.callee).replace(/^[\u01c1\u01c2]$/, "");
+  const callee = nameOf(node.callee).replace(AWAIT_WRAPPER, "");
   const first = node.arguments[0];
   return first?.type === "Literal" ? `${callee} ${nameOf(first)}`.trim() : callee;
 }
