@@ -8,6 +8,7 @@ import { AUTHOR } from "../heap/heap.ts";
 import { HostTrap } from "../host/turn-context.ts";
 import { addressOf, failUpgrade, own, refOf, UNDEFINED, type Word } from "./builder.ts";
 import { type Held, IS_CELL, type Ref, refsOf } from "./items.ts";
+import { MigrationInputs } from "./migration-inputs.ts";
 import { isOwn, keysOf } from "./names.ts";
 import type { OldView } from "./old-view.ts";
 import type { Placer, PlacerParts } from "./placer.ts";
@@ -80,6 +81,8 @@ export class Migrations {
   readonly #heldBack = new Map<string, number[]>();
   /** The objects of handlers, unlike those that migrations have made. */
   #copies: ReadonlySet<Word> | undefined;
+  #inputs: MigrationInputs | undefined;
+  #hasSelected = false;
   #index = 0;
   #isUsed = false;
 
@@ -87,7 +90,12 @@ export class Migrations {
     this.#sides = sides;
     this.#parts = parts;
     this.#variables = variables;
-    this.#settling = new Settling(sides, parts.copier, (ref) => this.#isMade(ref));
+    this.#settling = new Settling(
+      sides,
+      parts.copier,
+      (ref) => this.#isMade(ref),
+      () => (this.#inputs ??= new MigrationInputs(sides, this.#used())),
+    );
     this.bindings = variables
       .filter(({ isCode }) => !isCode)
       .map((old) => ({ old, successor: old.successor, cell: undefined, isDeleted: false }));
@@ -152,6 +160,7 @@ export class Migrations {
     const { builder, names } = this.#sides;
     const expression = builder.get(migration, "select");
     if (expression === UNDEFINED) return UNDEFINED;
+    this.#hasSelected = true;
     const olds = this.#variables.filter(({ parked }) => parked === undefined);
     const keys = names.newKeys(new Map(olds.map((old) => [old, old.root.key])), this.#index);
     const text = builder.textOf(expression);
@@ -291,6 +300,13 @@ export class Migrations {
     );
   }
 
+  /** Returns the variables that migrations may have read. */
+  #used(): OldVariable[] {
+    return this.bindings.flatMap(({ old, cell }) =>
+      old !== undefined && (cell !== undefined || this.#hasSelected) ? old : [],
+    );
+  }
+
   #isMade(ref: Ref): boolean {
     return !(this.#copies ??= new Set(this.#parts.copier.made.values())).has(own(ref));
   }
@@ -340,10 +356,8 @@ export class Migrations {
         : settling.adopt(settling.live.cellValue(successor.cell), was, fresh, uses);
       builder.store(builder.slotOfCell(cell), value);
       const wasCell = old?.number === undefined ? undefined : first.index.refs[old.number];
-      settling.markUnwritten(
-        successor.cell,
-        (slot) => isDeleted || !settling.isActors(wasCell, slot),
-      );
+      if (isDeleted) settling.markUnwritten(successor.cell);
+      else settling.markMigrated(successor.cell, wasCell);
     }
   }
 }

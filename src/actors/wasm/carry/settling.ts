@@ -1,6 +1,6 @@
 /**
  * Lets the edits arrive that were withheld from migrations, where those have left the old first values. A value that a migration has
- * made equal to the new first value counts as unwritten, so that later edits arrive too.
+ * made equal to the new first value counts as unwritten, so that later edits arrive too, unless it may come from a handler's write.
  */
 import { CLASS, IS_EXTENSIBLE } from "../heap/quickjs-layout.ts";
 import { setMark } from "../heap/write-marks.ts";
@@ -17,6 +17,7 @@ import {
   type Slot,
   slotsById,
 } from "./items.ts";
+import type { MigrationInputs } from "./migration-inputs.ts";
 import { Objects } from "./objects.ts";
 import { replaceHead, type Withheld } from "./old-view.ts";
 import type { Sides } from "./sides.ts";
@@ -27,11 +28,18 @@ export class Settling {
   readonly #sides: Sides;
   readonly #copier: Copier;
   readonly #isMovable: (ref: Ref) => boolean;
+  readonly #inputs: () => MigrationInputs;
   #live: Objects | undefined;
   readonly #adopted = new Set<Ref>();
 
   /** `isMovable` says whether the content of an object may move into a first value. */
-  constructor(sides: Sides, copier: Copier, isMovable: (ref: Ref) => boolean) {
+  constructor(
+    sides: Sides,
+    copier: Copier,
+    isMovable: (ref: Ref) => boolean,
+    inputs: () => MigrationInputs,
+  ) {
+    this.#inputs = inputs;
     this.#isMovable = isMovable;
     this.#sides = sides;
     this.#copier = copier;
@@ -131,7 +139,7 @@ export class Settling {
       uses,
       now === fresh,
     );
-    this.markUnwritten(fresh, (slot) => now !== fresh || !this.isActors(was, slot), first);
+    this.markMigrated(fresh, was);
     return own(fresh);
   }
 
@@ -155,7 +163,7 @@ export class Settling {
     const hasHead = first.items.every((item, i) => this.#isEqual(now.items[i], item));
     const items = now.items.map((item, i) =>
       hasHead && i < first.items.length
-        ? this.adopt(item, undefined, first.items[i], uses)
+        ? this.adopt(item, was?.items[i], first.items[i], uses)
         : own(item),
     );
     const present = this.live.read(ref);
@@ -188,15 +196,21 @@ export class Settling {
       );
   }
 
-  /** Whether a handler has written the slot with this name in an object of the old first state. Its choice stays its own. */
-  isActors(was: Held | undefined, slot: Slot | undefined): boolean {
-    const { first, writes } = this.#sides;
+  /** Marks the slots of a new first object that migrations have left with their first values. `was` is the old first object of its place. */
+  markMigrated(fresh: Ref, was: Held | undefined): void {
+    const { first, next, writes } = this.#sides;
+    const item = next.objects.read(fresh);
     const number = typeof was === "number" ? first.index.numbers.get(was)! : -1;
-    const id = slot === undefined ? HEAD : idOf(slot);
-    return (
-      writes.changes.get(number)?.written.has(id) === true ||
-      writes.assigned.get(number)?.includes(id) === true
-    );
+    const before = typeof was === "number" ? first.objects.read(was) : undefined;
+    const ids = before && slotsById(before);
+    const mayBeData = (value: Held): boolean =>
+      typeof value !== "number" && this.#inputs().mayBeData(next.objects, value);
+    const isUnwritten = (slot: Slot | undefined): boolean => {
+      if (writes.isWritten(number, slot === undefined ? HEAD : idOf(slot))) return false;
+      if (slot === undefined) return before?.id === item.id || !item.items.some(mayBeData);
+      return ids?.has(idOf(slot)) === true || !mayBeData(slot.value);
+    };
+    this.markUnwritten(fresh, isUnwritten, item);
   }
 
   /** Compares plain data. */

@@ -112,6 +112,13 @@ export class Writes {
       this.dirty.add(one);
   }
 
+  /** Whether a handler has written a slot, also with the value that it had. */
+  isWritten(number: number, id: string): boolean {
+    const change = this.changes.get(number);
+    const isChanged = id === HEAD ? change?.hasHead === false : change?.written.has(id) === true;
+    return isChanged || this.assigned.get(number)?.includes(id) === true;
+  }
+
   /** Lets a slot count as written. */
   force(number: number, id: string): void {
     const { objects, index } = this.#first;

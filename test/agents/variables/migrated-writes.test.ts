@@ -1,0 +1,98 @@
+/** What a handler has written stays written when a migration moves or converts it to the new first value. */
+import { expect, test } from "vitest";
+import { side } from "./edited-programs.ts";
+import { agent, changed, shown, upgrade } from "./versions.ts";
+
+const PROMPT = "You are a patient assistant of a small bookshop.";
+
+/** `«a|b»` in `top` is `a` in the version with the migration, and `b` in the one after it. Returns what `p` is then. */
+async function afterLaterEdit(old: string, write: string, migration: string, top: string) {
+  const list = `export const migrations = [{ name: "one", ${migration} }];`;
+  let actor = await changed(agent(old, write, "0"));
+  for (const index of [0, 1]) {
+    actor = await upgrade(actor, agent(side(top, index) + list, "", "p"));
+    expect(actor.report!.lost).toEqual([]);
+  }
+  return shown(actor);
+}
+
+const SHARE = "const p = { share: «false|true» };";
+const move = (value: string) => `run(v) { v.p = { share: ${value} }; delete v.old; }`;
+
+test.for([
+  ["moved", "let old = false;", "old = false", move("v.old"), SHARE, { share: false }],
+  ["converted", "let old = 'on';", "old = 'off'", move("v.old === 'on'"), SHARE, { share: false }],
+  [
+    "converted from a deletion",
+    "const old = new Set(['share']);",
+    "old.clear()",
+    move("v.old.has('share')"),
+    SHARE,
+    { share: false },
+  ],
+  [
+    "selected",
+    "let old = true;",
+    "old = false",
+    `select: "old", run(v, old) { v.p = { share: old }; delete v.old; }`,
+    SHARE,
+    { share: false },
+  ],
+  [
+    "moved to a variable",
+    "const old = { limit: 5 };",
+    "old.limit = 7",
+    "run(v) { v.p = v.old.limit; delete v.old; }",
+    "let p = «7|9»;",
+    7,
+  ],
+  [
+    "read from a chosen row",
+    "const PLANS = [{ id: 'free' }, { id: 'pro' }]; let old;",
+    "old = PLANS[0]",
+    "run(v) { v.p = v.old.id; v.PLANS.length; delete v.old; }",
+    "const PLANS = [{ id: 'free' }, { id: 'pro' }]; let p = «'free'|'pro'»;",
+    "free",
+  ],
+  [
+    "copied with its object",
+    "let p = { share: false, n: 1 };",
+    "p.share = false",
+    "run(v) { v.p = { ...v.p, n: 100 }; }",
+    "let p = { share: «false|true», n: «100|200» };",
+    { share: false, n: 200 },
+  ],
+  [
+    "moved beside unwritten values",
+    `let old = 0, model = "small", heat = 0.5; const prompt = "${PROMPT}";`,
+    "old = [model, heat, prompt].length",
+    `run(v) { v.p = { n: v.old, model: v.model, heat: v.heat, prompt: "${PROMPT}!" }; delete v.old; }`,
+    `const p = { n: «3|4», model: «"small"|"large"», heat: «0.5|0.7», prompt: «"${PROMPT}!"|"Be brief."» };`,
+    { n: 3, model: "large", heat: 0.7, prompt: "Be brief." },
+  ],
+] as const)(
+  "a write stays written through a migration: %s",
+  async ([, old, write, migration, top, data]) => {
+    expect(await afterLaterEdit(old, write, migration, top)).toEqual(data);
+  },
+);
+
+test("a moved value takes later edits in an actor that has not written it", async () => {
+  const data = await afterLaterEdit(
+    "let old = false, n = 0;",
+    "n += old + 1",
+    move("v.old"),
+    `${SHARE} let n = 0; n += 0;`,
+  );
+  expect(data).toEqual({ share: true });
+});
+
+test("a system prompt takes later edits after a migration has given each row a field", async () => {
+  const data = await afterLaterEdit(
+    "let p = [{ role: 'system', content: 'a' }];",
+    "p.push({ role: 'user', content: 'hi' })",
+    "run(v) { v.p = v.p.map((row) => ({ ...row, pinned: false })); }",
+    "let p = [{ role: 'system', content: «'a'|'b'», pinned: false }];",
+  );
+  expect(data).toMatchObject([{ content: "b" }, { content: "hi" }]);
+});
