@@ -45,8 +45,8 @@ def may_repeat(first: Any, new: Any, path: str, tested: Container[str]) -> bool:
 
 def is_prompt(row: Any, content: Callable[[Any], list[Any]] = content_of) -> bool:
     labels = _labels(row, content(row)) if has_parts(row) else {}
-    # A row with `content` or `text` is a message, whose `type` may be its role.
-    is_message = "type" in labels and any(type(one) is str and one in ("content", "text") for one in content(row))
+    # A row with `content` is a message, whose `type` may be its role.
+    is_message = "type" in labels and "content" in _fields(row, content(row))
     role = labels.get("role") or (is_message and labels["type"])
     return type(row).__name__ == "SystemMessage" or role in ("system", "developer")
 
@@ -67,7 +67,7 @@ def repeats_text(appended: Iterable[Any], old: list[Any], new: list[Any]) -> boo
     return bool(gained) and any(type(item) is str and item in gained for item in appended)
 
 
-def _labels(row: Any, content: list[Any]) -> dict[str, Any]:
+def _fields(row: Any, content: list[Any]) -> dict[Any, Any]:
     fields, items = split(content)
     if shapes[type(row)].kind == MAPPING:
         fields = entries_of(items)
@@ -76,6 +76,11 @@ def _labels(row: Any, content: list[Any]) -> dict[str, Any]:
         is_plain = shapes[type(row)].base in (tuple, list) and len(items) > 1
         plain = ["role"] if is_plain and isinstance(items[0], (str, Enum)) else []
         fields = dict(zip(getattr(type(row), "_fields", plain), items, strict=False))
+    return fields
+
+
+def _labels(row: Any, content: list[Any]) -> dict[str, Any]:
+    fields = _fields(row, content)
     fields = {name: one._value_ if isinstance(one := fields.get(name), Enum) else one for name in _KINDS}
     found = {name: value for name, value in fields.items() if value is not None and shapes[type(value)].kind == LEAF}
     return {name: value if type(value) in ATOMS else text_of(value) for name, value in found.items()}
