@@ -9,13 +9,13 @@ from .addresses import replace_ids, with_stored_hashes
 from .annotations import annotations_of, texts_of, types_of
 from .arguments import own_parameters
 from .assignments import forget_assigned
+from .buffers import written_buffers
 from .copies import copied_fields
 from .enums import members_with_values, structured_members
 from .files import assigned, files
 from .hidden_data import imported_variables
 from .inner import wrapper_labels
 from .memos import fingerprints
-from .mutations import written_buffers
 from .overlap import tested_names
 from .parking import DETACHED, REMOVED
 from .records import FORMAT, FORMAT_WITH_PARKED_PACKAGES
@@ -47,7 +47,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         add_to_first_contents(variable)
     everything = [one for one in initial.variables_to_export() if _is_data(one) or one in initial.parked]
     uses = read_uses()
-    written_objects.update(key for one in initial.variables for key in written_buffers(one, uses.changed))
+    written_objects.update(written_buffers(initial.variables))
     with_ids = replace_ids([one for one in everything if not one.is_of_package], uses.by_id)
     changes = {one: found for one in everything if (found := [*one.changed_objects()])}
     changed = {one for one in everything if one in changes or one.get() is not one.initial or one in initial.by_chance}

@@ -1,14 +1,12 @@
 """Guesses from the code which objects handlers may change."""
 
-from collections.abc import Iterator
 from typing import Any
 
 from .fields import INITIALIZERS
 from .files import instructions, own_codes
 from .keys import last_name, name_of
-from .shapes import MAPPING, OBJECT, SEQUENCE, attributes_of, is_buffer, items_of, shapes
+from .shapes import MAPPING, OBJECT, SEQUENCE, attributes_of, shapes
 from .stored_forms import ANY_FIELD, ANY_KEY, read_uses
-from .variable import Variable
 
 
 def changed_names() -> set[Any]:
@@ -24,20 +22,6 @@ def changed_names() -> set[Any]:
             elif operation == "LOAD_CONST" and (second == "STORE_SUBSCR" or second == third == "COPY"):
                 found.add(code.co_consts[argument])
     return found
-
-
-def written_buffers(variable: Variable, changed: set[str]) -> Iterator[int]:
-    """Yields the ids of the first buffers that functions change by name, since a write leaves no trace. Takes `Uses.changed`."""
-    slots = [(variable.key, variable.initial)]
-    for holder in variable.objects if any(map(is_buffer, variable.objects)) else ():
-        kind = shapes[type(holder)].kind
-        slots += attributes_of(holder).items() if kind >= OBJECT else ()
-        slots += dict.items(holder) if kind == MAPPING else ()
-    for name, value in slots:
-        if name in changed and is_buffer(value):
-            yield id(value)
-        elif type(name) is str and f"{name}[]" in changed and isinstance(value, (dict, list, tuple)):
-            yield from map(id, filter(is_buffer, items_of(value)))
 
 
 def names_in(path: str) -> set[str]:

@@ -23,6 +23,7 @@ from .shapes import (
     content_of,
     defaults_of,
     follow,
+    is_buffer,
     set_attribute,
     shapes,
 )
@@ -102,6 +103,8 @@ class Variable:
                     links[homes[id(value)]] = None
                     continue
                 homes[id(value)] = self
+            elif value is self.initial and is_buffer(value):
+                sole_buffers.add(id(value))
             parts = content(value)
             objects.append(value)
             contents.append(len(parts))
@@ -183,6 +186,8 @@ idle: dict[Variable, Any] = {}
 written_objects: set[int] = set()
 # The same for single slots in the parts of packages' objects: their names, keys or members, by the ids of the parts.
 written_slots: dict[int, set[Any]] = {}
+# Ids of the buffers that only their variables referred to after the top level.
+sole_buffers: set[int] = set()
 # Ids of the functions and classes whose variables are recorded.
 visited: set[int] = set()
 
