@@ -44,10 +44,14 @@ _RESULTS |= dict.fromkeys("datetime.now utcnow today fromisoformat fromtimestamp
 _ADDING = ("append", "appendleft", "add", "insert", "setdefault")
 # Until all functions are read, the form of a function's result is this, followed by the id of its code.
 _CALL = "("
+# The head of the result of `+=`, which is stored where it was read.
+_IN_PLACE = "+="
 # The functions of `heapq` and `bisect` that rely on the order of a list begin with these.
 _ORDERING = ("heappush", "heappop", "heapify", "heapreplace", "insort", "bisect")
 # The flags of generators and coroutines.
 _SUSPENDING = 0x2A0
+# CO_OPTIMIZED, which the body of a class lacks.
+_OF_FUNCTION = 1
 # These leave no result on the stack.
 _CONSUMING = ("STORE_", "POP_", "JUMP", "NOP", "RESUME", "DELETE_", "END_FOR", "LIST_", "SET_ADD", "SET_UPDATE", "MAP_", "DICT_")
 _LEAVING = ("JUMP", "RETURN_VALUE", "RETURN_CONST", "RAISE", "RERAISE")
@@ -65,12 +69,12 @@ class _Value(NamedTuple):
     sites: tuple[tuple[str, Site], ...] = ()
     # The form of the default in `rows.get(key, [])`.
     default: str = ""
-    # The place of the list that it begins with, such as `=rows` for `rows + more`. None for a list that has no items yet.
+    # The `path` of the list that it begins with, such as `=rows` for `rows + more`. None for a list that has no items yet.
     head: str | None = ""
     # The form of `key` in `rows[key]`. A change of that item may store the key, as a defaultdict does.
     key: str | None = None
-    # "=" if it is read from a global, "." from an attribute, and ":" from a key.
-    source: str = ""
+    # The expression that it is read from, such as `=rooms[key].rows`, or "" if that is unknown. A global begins with `=`.
+    path: str = ""
 
 
 _UNKNOWN = _Value()
@@ -133,12 +137,16 @@ class _Function:
         self._by_id, self._ordered = uses.by_id, uses.ordered
         # A constructor changes only its new object.
         self._changed = set() if code.co_name in INITIALIZERS else uses.changed
-        self._extends = {} if code.co_name in INITIALIZERS else uses.extends
+        # The body of a class stores its annotations under their names.
+        self._extends = {} if code.co_name in INITIALIZERS or not code.co_flags & _OF_FUNCTION else uses.extends
         # The forms of the values that it returns, except None.
         self.results: set[str] = set()
         self._steps = [*instructions(code)]
         self._stack: list[_Value] = []
-        self._locals: dict[str, _Value] = {name: _Value(name=name) for name in ("self", "ctx")}
+        self._locals: dict[str, _Value] = {name: _Value(name=name, path=name) for name in ("self", "ctx")}
+        # The paths that it assigns, and the names and heads of the fields of the dicts and objects that it makes.
+        self._targets: list[str] = []
+        self._fields: list[tuple[str, str]] = []
         self._stores = Counter(name for step in self._steps if "STORE" in step[1] for name in locals_of(code, *step[1:])[0])
         self._stores.update(parameters_of(code))
 
@@ -158,21 +166,30 @@ class _Function:
                 caches = vars(opcode)["_inline_cache_entries"].get(operation, 0)
                 arriving.setdefault(offset + 2 * (1 + caches + argument), []).append([*self._stack])
             is_reached = not operation.startswith(_LEAVING)
+        # A field extends a list if the function replaces the list's holder, as `state = {"rows": state["rows"] + more}` does.
+        holders = tuple(path + step for path in self._targets if path for step in ".[")
+        for name, head in self._fields:
+            self._note_head(name, head.startswith(holders) and head.endswith((f".{name}", f"[{name[1:]!r}]")))
 
     def _pop(self, count: int) -> list[_Value]:
         """An `except` block begins with values that this has not seen."""
         return [self._stack.pop() if self._stack else _UNKNOWN for _ in range(count)][::-1]
 
+    def _local(self, name: str) -> _Value:
+        return self._locals.get(name) or _Value(path=name)
+
     def _step(self, operation: str, argument: int) -> None:
         code, stack = self._code, self._stack
         if operation == "LOAD_FAST":
-            stack.append(self._locals.get(code._varname_from_oparg(argument), _UNKNOWN))  # type: ignore[attr-defined]
+            stack.append(self._local(code._varname_from_oparg(argument)))  # type: ignore[attr-defined]
         elif operation.startswith(("LOAD_FAST", "LOAD_DEREF", "STORE_FAST", "STORE_DEREF")):
             stored, loaded = locals_of(code, operation, argument)
             for name in stored:
                 (value,) = self._pop(1)
-                self._locals[name] = value._replace(sites=()) if self._stores[name] == 1 else _UNKNOWN
-            stack += [self._locals.get(name, _UNKNOWN) for name in loaded]
+                self._locals[name] = (
+                    value._replace(sites=(), path=value.path or name) if self._stores[name] == 1 else _Value(path=name)
+                )
+            stack += map(self._local, loaded)
         elif operation == "LOAD_CONST":
             stack.append(_Value(form_of(type(code.co_consts[argument])), known=code.co_consts[argument]))
         elif operation in ("LOAD_GLOBAL", "LOAD_ATTR"):
@@ -184,8 +201,9 @@ class _Function:
             is_code = isinstance(known, (type, FunctionType)) or _is_module(known)
             is_member = isinstance(owner.known, EnumType) and name in owner.known.__members__
             form = form_of(owner.known) if is_member else ""
-            head, source = _head_of(owner) if name == "copy" else "", "=" if operation == "LOAD_GLOBAL" else "."
-            value = _Value(form, name, owner.name, known if is_code else ABSENT, head=head, source=source)
+            head = _head_of(owner) if name == "copy" else ""
+            path = f"={name}" if operation == "LOAD_GLOBAL" else _attribute_path(owner, name)
+            value = _Value(form, name, owner.name, known if is_code else ABSENT, head=head, path=path)
             stack += [value, *[_UNKNOWN] * (argument & 1)]
         elif operation == "UNPACK_EX":
             after, before = divmod(argument, 256)
@@ -202,19 +220,21 @@ class _Function:
 
     def _result(self, operation: str, argument: int, taken: list[_Value]) -> _Value:
         if operation == "STORE_GLOBAL":
-            self._note(f"={self._code.co_names[argument]}", taken[0])
+            place = f"={self._code.co_names[argument]}"
+            self._note(place, taken[0], path=place)
         elif operation == "STORE_ATTR":
             owner = self._code.co_qualname.split(".")[-2:][0] if taken[1].name == "self" else ""
-            self._note(f".{self._code.co_names[argument]}", taken[0], owner)
+            name = self._code.co_names[argument]
+            self._note(f".{name}", taken[0], owner, _attribute_path(taken[1], name))
         elif operation == "STORE_SUBSCR":
-            self._note_entry(taken[1].name, taken[2], taken[0])
+            self._note_entry(taken[1], taken[2], taken[0])
             self._note_change(taken[1], "" if type(taken[2].known) is str else ANY_KEY)
         elif operation == "STORE_SLICE":
             self._note_change(taken[1], "")
         elif operation == "DELETE_SUBSCR":
             self._note_change(taken[0], ANY_KEY)
         elif operation == "BINARY_SUBSCR":
-            return _item_of(taken[0].name, taken[1])
+            return _item_of(taken[0], taken[1])
         elif operation == "BUILD_MAP":
             return self._literal([key.known for key in taken[::2]], taken[1::2])
         elif operation == "BUILD_CONST_KEY_MAP" and type(taken[-1].known) is tuple:
@@ -229,8 +249,8 @@ class _Function:
             return self._call(taken[0], taken[2 : 2 + argument], keywords if type(keywords) is tuple else ())
         elif operation == "BUILD_TUPLE":
             return _Value(tuple_form(argument))
-        elif operation == "BINARY_OP" and vars(opcode)["_nb_ops"][argument][1] in ("+", "+="):
-            return _Value(head=_head_of(taken[0]))
+        elif operation == "BINARY_OP" and (sign := vars(opcode)["_nb_ops"][argument][1]) in ("+", "+="):
+            return _Value(head=_head_of(taken[0]) if sign == "+" else _IN_PLACE)
         elif (
             operation == "BINARY_SLICE"
             and taken[1].known is None
@@ -248,7 +268,7 @@ class _Function:
             # Dataclasses and named tuples store their arguments as they are.
             if fields := vars(cls).get("__match_args__"):
                 for name, value in zip((*fields[: len(arguments) - len(keywords)], *keywords), arguments, strict=False):
-                    self._note(f".{name}", value, cls.__name__)
+                    self._note(f".{name}", value, cls.__name__, None)
             return _Value(form_of(cls), head=_head_of(arguments[0]) if cls is list and arguments else "")
         if callee.name == "copy" and callee.owner and not arguments:
             return _Value(head=callee.head)
@@ -262,25 +282,27 @@ class _Function:
             self._by_id.add(callee.owner)
         if callee.name == "dumps" or callee.owner == "ctx":
             self._forget(arguments)
+        holder = _Value(name=callee.owner, path=callee.path.rpartition(".")[0])
         if callee.name == "setdefault" and len(arguments) == 2:
-            self._note_entry(callee.owner, *arguments)
+            self._note_entry(holder, *arguments)
         elif callee.name in _ADDING and callee.owner and arguments:
             self._note(f"*{callee.owner}", arguments[-1])
         if callee.name in ("get", "setdefault") and arguments:
-            item = _item_of(callee.owner, arguments[0])
+            item = _item_of(holder, arguments[0])
             return item._replace(default=arguments[-1].form) if len(arguments) == 2 else item
         if type(callee.known) is FunctionType and is_own(callee.known):
             return _Value(f"{_CALL}{id(callee.known.__code__)}")
         return _Value(_RESULTS.get(callee.name) or _RESULTS.get(f"{callee.owner}.{callee.name}", ""))
 
-    def _note_entry(self, holder: str, key: _Value, value: _Value) -> None:
+    def _note_entry(self, owner: _Value, key: _Value, value: _Value) -> None:
+        holder, path = owner.name, _item_of(owner, key).path
         if key.known is id:
             self._by_id.add(holder)
         if type(key.known) is str:
-            self._note(f":{key.known}", value, holder)
+            self._note(f":{key.known}", value, holder, path)
         elif holder:
             self._note_key(holder, key.form)
-            self._note(f"*{holder}", value._replace(form=value.default) if value.name == f"{holder}[]" else value)
+            self._note(f"*{holder}", value._replace(form=value.default) if value.name == f"{holder}[]" else value, path=path)
 
     def _note_key(self, holder: str, form: str) -> None:
         self._sites.setdefault(f"#{holder}", []).append((form, "", (), ()))
@@ -299,7 +321,7 @@ class _Function:
         for name, value in fields.items():
             # `{"rows": rows}` only passes the list on.
             if value.name != name:
-                self._note_head(f":{name}", value)
+                self._fields.append((f":{name}", value.head or ""))
         sites = [(f":{name}", (value.form, "", names, tag)) for name, value in fields.items() if value.known is not None]
         for place, site in sites:
             self._sites.setdefault(place, []).append(site)
@@ -311,12 +333,17 @@ class _Function:
             if site in self._sites[place]:
                 self._sites[place].remove(site)
 
-    def _note_head(self, place: str, value: _Value) -> None:
-        name = place if place[0] == ":" else place[1:] + "[]" * (place[0] == "*")
-        self._extends[name] = self._extends.get(name, True) and value.head == (name if place[0] == "*" else place)
+    def _note_head(self, name: str, is_extended: bool) -> None:
+        self._extends[name] = self._extends.get(name, True) and is_extended
 
-    def _note(self, place: str, value: _Value, owner: str = "") -> None:
-        self._note_head(place, value)
+    def _note(self, place: str, value: _Value, owner: str = "", path: str | None = "") -> None:
+        """`path` is the target of the assignment, or None for a field of a new object."""
+        name = place if place[0] == ":" else place[1:] + "[]" * (place[0] == "*")
+        if path is None:
+            self._fields.append((name, value.head or ""))
+        else:
+            self._targets.append(path)
+            self._note_head(name, bool(value.head) and value.head in (path, _IN_PLACE))
         if value.known is not None:
             self._sites.setdefault(place, []).append((value.form, owner, (), ()))
 
@@ -326,10 +353,16 @@ def _is_module(value: Any) -> bool:
 
 
 def _head_of(value: _Value) -> str:
-    return value.head or value.source + value.name
+    return value.head or value.path
 
 
-def _item_of(holder: str, key: _Value) -> _Value:
+def _attribute_path(owner: _Value, name: str) -> str:
+    return owner.path and f"{owner.path}.{name}"
+
+
+def _item_of(holder: _Value, key: _Value) -> _Value:
+    step = repr(key.known) if type(key.known) in (str, int) else key.path
+    path = holder.path and step and f"{holder.path}[{step}]"
     if type(key.known) is str:
-        return _Value(name=key.known, source=":")
-    return _Value(name=holder and f"{holder}[]", key=key.form)
+        return _Value(name=key.known, path=path)
+    return _Value(name=holder.name and f"{holder.name}[]", key=key.form, path=path)
