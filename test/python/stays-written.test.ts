@@ -125,7 +125,7 @@ class Guarded:
     expect(actor.run(read)).toBe(kept);
   });
 
-  test("is no data if the package resets an attribute of its own", () => {
+  test("lets other edits arrive if the package resets an attribute of its own", () => {
     const actor = actorAfter(version("Box([1])"), "table.read()");
     expect(actor.upgrade(version("Box([2])")).lost).toEqual([]);
     expect(actor.run("table.rows")).toBe("[2]");

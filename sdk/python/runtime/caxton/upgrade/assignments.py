@@ -3,6 +3,7 @@
 Such a slot has the same object as before, so only the interpreter can tell: see scripts/python/assignments.c.
 """
 
+from collections import Counter
 from collections.abc import Container, Iterator
 from contextlib import contextmanager
 from typing import Any
@@ -10,8 +11,6 @@ from typing import Any
 import _caxton  # type: ignore[import-not-found]
 
 from .fields import is_model
-from .files import assigned as assigned_names
-from .files import is_own
 from .overlap import is_prompt
 from .shapes import (
     ABSENT,
@@ -20,6 +19,7 @@ from .shapes import (
     OBJECT,
     SEQUENCE,
     attributes_of,
+    content_of,
     is_immutable,
     shapes,
 )
@@ -53,6 +53,7 @@ def forget_assigned(variables: list[Variable]) -> None:
     """Call it before an export. Makes these slots count as changed."""
     holders = {id(one.holder): one.holder for one in variables}
     assigned = {key: {*_caxton.assigned_in(holder)} for key, holder in holders.items()}
+    shared: set[int] | None = None
     for variable in variables:
         if variable.key in assigned[id(variable.holder)] and _is_choice(variable.initial, {*map(id, variable.objects)}):
             idle.setdefault(variable, variable.initial)
@@ -60,15 +61,16 @@ def forget_assigned(variables: list[Variable]) -> None:
         has_models = any(map(is_model, {*map(type, variable.objects)}))
         if has_models or any(_caxton.assigned_in(part) for value in variable.objects for part in _owners(value)):
             spans = {id(value): (start, end) for value, start, end in variable.spans()}
+            shared = _shared_objects(variables) if shared is None else shared
             merged, foreign = _objects_of(variable, dict(spans))
             for one in foreign:
-                for name in _data_slots(one):
+                for name in (name for owner in _owners(one) for name in _caxton.assigned_in(owner)):
                     if type(name) in ATOMS and (type(name) is str or shapes[type(one)].kind != SEQUENCE):
                         written_slots.setdefault(id(one), set()).add(name)
                     else:
                         # The header of an export can't hold this key, or it is an index: `rows[:] = …` also sets the length.
                         written_objects.add(id(one))
-            variable.forget({id(one): {*_choices_in(one, variable, spans)} for one in merged})
+            variable.forget({id(one): {*_choices_in(one, variable, spans, shared)} for one in merged})
 
 
 def _owners(value: Any) -> tuple[Any, ...]:
@@ -79,7 +81,7 @@ def _owners(value: Any) -> tuple[Any, ...]:
     return (value, object.__getattribute__(value, "__dict__")) if shape.has_dict else (value,)
 
 
-def _choices_in(value: Any, variable: Variable, spans: Spans) -> Iterator[Any]:
+def _choices_in(value: Any, variable: Variable, spans: Spans, shared: set[int]) -> Iterator[Any]:
     shape = shapes[type(value)]
     for owner in _owners(value):
         for name in _caxton.assigned_in(owner):
@@ -89,7 +91,7 @@ def _choices_in(value: Any, variable: Variable, spans: Spans) -> Iterator[Any]:
                 part = shape.base.__getitem__(value, name) if shape.kind in (MAPPING, SEQUENCE) else None
             # `history[0] = SYSTEM` leaves the list with its first items, but `picked[:] = ALL[:2]` chooses rows.
             is_history = shape.kind == SEQUENCE and type(name) is int and is_prompt(shape.base.__getitem__(value, 0))
-            if is_immutable(part) if is_history else _is_choice(part, spans):
+            if is_immutable(part) if is_history else _is_choice(part, spans) or _is_from_table(part, spans, shared):
                 yield name
     if is_model(type(value)):
         yield from _validated_fields(value, variable, spans)
@@ -109,15 +111,16 @@ def _is_choice(value: Any, own: Container[int]) -> bool:
     return is_immutable(value) or id(value) not in own
 
 
-def _data_slots(part: Any) -> Iterator[Any]:
-    """Packages set their own attributes all the time, so one counts only if the author's code assigns that name."""
-    shape = shapes[type(part)]
-    return (
-        name
-        for owner in _owners(part)
-        for name in _caxton.assigned_in(owner)
-        if name in assigned_names or (owner is part and shape.kind > OBJECT) or (is_own(type(part)) and not shape.package)
-    )
+def _is_from_table(value: Any, spans: Spans, shared: set[int]) -> bool:
+    """Whether a handler may have taken one of the variable's objects from another place. One that has grown suggests `+=`."""
+    start, end = spans[id(value)]
+    return id(value) in shared and (shapes[type(value)].kind <= MAPPING or len(content_of(value)) <= end - start)
+
+
+def _shared_objects(variables: list[Variable]) -> set[int]:
+    """Returns the ids of the first objects that are in several places."""
+    parts = (part for one in variables if one.origin is None for part in (one.initial, *one.contents))
+    return {key for key, count in Counter(id(part) for part in parts if type(part) not in ATOMS).items() if count > 1}
 
 
 def _objects_of(variable: Variable, spans: Spans) -> tuple[list[Any], list[Any]]:

@@ -89,8 +89,11 @@ class Base:
             # Only the code suggests a write, so comparisons must still see an edit.
             del self._changed[id(value)]
             self.buffers.add(id(value))
-        elif len(now) == len(first) and all(map(self.is_unwritten, now, first)):
-            self.written.add(id(value))
+        elif now and len(now) == len(first):
+            # The names of attributes lose their identity in the export.
+            at = 1 + first[0]
+            if now[:at] == first[:at] and all(map(self.is_unwritten, now[at:], first[at:])):
+                self.written.add(id(value))
 
     def narrow_to_slots(self, slots: dict[int, list[Any]], may_change: bool) -> None:
         """Takes the old code's `variable.written_slots`. An object with no other change still takes edits of its other slots."""

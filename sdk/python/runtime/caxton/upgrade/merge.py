@@ -511,6 +511,7 @@ class Merge:
         start = [*islice(items_of(pair.ours), len(base))]
         is_appended = pair.base is not ABSENT and not place.is_whole and self.has_head(start, base)
         is_appended &= id(pair.base) not in self.base.rewritten
+        is_appended = is_appended and not (pair.ours is pair.base and self._is_refilled(pair.ours, start, base))
         if pair.base is not ABSENT and self._has_become(pair.ours, theirs, place):
             pair.head = len(theirs)
         elif is_appended and self.takes_head(pair.ours, base, theirs, place):
@@ -528,6 +529,11 @@ class Merge:
         limit = pair.theirs.maxlen if isinstance(pair.theirs, deque) else None
         if limit is not None and pair.length() > limit:
             self.conflicts.append(("changed", place, f" would have more items than the {limit} that the new code allows"))
+
+    def _is_refilled(self, ours: Any, start: list[Any], base: list[Any]) -> bool:
+        """Whether a handler has replaced rows of a first list with equal ones, unless the list begins with a prompt."""
+        is_replaced = any(item is not row and has_parts(row) for item, row in zip(start, base, strict=True))
+        return is_replaced and id(ours) not in self.base.migrated and not is_prompt(base[0], self.base.content)
 
     def may_be_chosen(self, ours: Any, base: Any, theirs: list[Any], place: Place) -> bool:
         """Whether a list that a handler has assigned may begin with its first items by chance, and the edit changes these."""
