@@ -69,6 +69,13 @@ test.for([
   [`const v = ${BYTES}, w = v.subarray(0);`, "w.fill(1)", "v"],
   [`const v = [${BYTES}];`, "for (const b of v) b[0] = 1", "v[0]"],
   [`const v = { a: ${BYTES} };`, "for (const b of Object.values(v)) b[0] = 1", "v.a"],
+  [`const v = { a: ${BYTES} };`, "for (const [, b] of Object.entries(v)) b[0] = 1", "v.a"],
+  [`const v = [${BYTES}];`, "v.filter(Boolean)[0][0] = 1", "v[0]"],
+  [
+    `const b = [0]; function make() { const b = ${BYTES}; return { all: () => b, reset() { b[0] = 1; } }; } const v = make();`,
+    "v.reset(b[0])",
+    "v.all()",
+  ],
   [`const v = new Map([["a", ${BYTES}]]);`, "v.forEach((b) => b.fill(1))", "v.get('a')"],
   [
     `class C { #b = ${BYTES}; get all() { return this.#b; } } const v = new C();`,
@@ -91,6 +98,15 @@ test.for([
   const top = `const v = ${BYTES}; function sum(b) { return b[0]; }`;
   const actor = await upgraded([top, change, "[...v]"]);
   expect([actor.report!.lost, shown(actor)]).toEqual([[], [2]]);
+});
+
+test("bytes in the rows of a table take an edit although handlers write to the table, and copy numbers from them", async () => {
+  const actor = await upgraded([
+    `const v = { a: { bytes: ${BYTES} } }, scores = [];`,
+    "v['b' + scores.length] = 0; scores[scores.length] = v.a.bytes[0]",
+    "[[...v.a.bytes], scores]",
+  ]);
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], [[2], [1]]]);
 });
 
 test("a table of bytes that only the top level fills, and the methods of a plain prototype, take edits", async () => {

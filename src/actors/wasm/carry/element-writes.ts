@@ -1,6 +1,7 @@
 /**
  * Finds the variables and fields whose elements the author's functions may write, as with `bytes[i]++` or `bytes.fill(0)`. It follows
- * aliases, views, arguments and results by their names, so it may find too many. The name of a field begins with a dot.
+ * aliases, views, arguments and results by their names, so it may find too many. The name of a field begins with a dot,
+ * and `rows[]` stands for all that `rows` contains.
  */
 import type { AnyNode, Function as Code, MemberExpression } from "acorn";
 import { fullAncestor } from "acorn-walk";
@@ -11,7 +12,7 @@ import { AWAIT_WRAPPER, keyName, nameOf } from "./node-names.ts";
 import { sourcesOf } from "./sources.ts";
 
 const WRITING_METHOD = /^(set(\w+\d)?|fill|copyWithin|sort|reverse)$/;
-const COPYING_METHOD = /^(slice|map|filter)$/;
+const COPYING_METHOD = /^(slice|map)$/;
 
 /** Says that a name may get its object from the names in `origins`. */
 type Flow = readonly [name: string, origins: readonly string[]];
@@ -31,7 +32,10 @@ export function elementWritesOf(program: Uint8Array): ReadonlySet<string> {
       });
     }
     // The loop also visits the names that it adds.
-    for (const name of written) for (const one of flows.get(name)?.flat() ?? []) written.add(one);
+    for (const name of written) {
+      const ofWhole = name.endsWith("[]") ? flows.get(name.slice(0, -2))?.flat().map(partOf) : [];
+      for (const one of [...(flows.get(name)?.flat() ?? []), ...(ofWhole ?? [])]) written.add(one);
+    }
     return written;
   });
 }
@@ -55,7 +59,8 @@ function flowsIn(node: AnyNode, way: readonly AnyNode[]): Flow[] {
   switch (node.type) {
     case "VariableDeclarator": {
       const loop = way.at(-3);
-      return bind(node.id, originsOf(loop?.type === "ForOfStatement" ? loop.right : node.init));
+      const isOfLoop = loop?.type === "ForOfStatement";
+      return bind(node.id, isOfLoop ? originsOf(loop.right).map(partOf) : originsOf(node.init));
     }
     case "AssignmentExpression":
     case "AssignmentPattern":
@@ -98,7 +103,8 @@ function fieldOf({ key, computed }: { key: AnyNode; computed: boolean }): string
 }
 
 function bind(target: AnyNode | null, origins: readonly string[]): Flow[] {
-  if (target?.type === "ArrayPattern") return target.elements.flatMap((one) => bind(one, origins));
+  if (target?.type === "ArrayPattern")
+    return target.elements.flatMap((one) => bind(one, origins.map(partOf)));
   if (target?.type === "AssignmentPattern") return bind(target.left, origins);
   if (target?.type !== "ObjectPattern") return originsOf(target).map((name) => [name, origins]);
   return target.properties.flatMap((one) =>
@@ -106,18 +112,23 @@ function bind(target: AnyNode | null, origins: readonly string[]): Flow[] {
   );
 }
 
-/** Returns the names from which an expression may get its object. An element or a view has the name of what it is a part of. */
+function partOf(name: string): string {
+  return name.endsWith("[]") ? name : `${name}[]`;
+}
+
+/** Returns the names from which an expression may get its object. A view counts as a part of its buffer. */
 function originsOf(node: AnyNode | null | undefined, withReceiver = false): string[] {
   switch (node?.type) {
     case "Identifier":
       return [node.name];
     case "MemberExpression": {
-      const isPart = node.computed || nameOf(node) === "buffer";
-      const own = node.computed ? [] : [`.${nameOf(node)}`];
-      return isPart || withReceiver ? [...own, ...originsOf(node.object)] : own;
+      if (node.computed) return originsOf(node.object).map(partOf);
+      const isPart = withReceiver || nameOf(node) === "buffer";
+      return [`.${nameOf(node)}`, ...(isPart ? originsOf(node.object).map(partOf) : [])];
     }
     case "CallExpression":
-      return AWAIT_WRAPPER.test(nameOf(node.callee)) || dottedName(node.callee) === "Object.values"
+      return AWAIT_WRAPPER.test(nameOf(node.callee)) ||
+        /^Object\.(values|entries)$/.test(dottedName(node.callee))
         ? originsOf(node.arguments[0])
         : originsOf(node.callee, !COPYING_METHOD.test(nameOf(node.callee)));
     case "NewExpression":

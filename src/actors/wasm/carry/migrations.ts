@@ -354,10 +354,12 @@ export class Migrations {
       const value = isDeleted
         ? own(fresh)
         : settling.adopt(settling.live.cellValue(successor.cell), was, fresh, uses);
-      builder.store(builder.slotOfCell(cell), value);
+      // A store would clear the mark of a variable that migrations have only read.
+      const slot = builder.slotOfCell(cell);
+      if (builder.load(slot) !== value) builder.store(slot, value);
       const wasCell = old?.number === undefined ? undefined : first.index.refs[old.number];
       if (isDeleted) settling.markUnwritten(successor.cell);
-      else settling.markMigrated(successor.cell, wasCell);
+      else settling.markMigrated(successor.cell, wasCell, false);
     }
   }
 }

@@ -3,7 +3,7 @@
  * made equal to the new first value counts as unwritten, so that later edits arrive too, unless it may come from a handler's write.
  */
 import { CLASS, IS_EXTENSIBLE } from "../heap/quickjs-layout.ts";
-import { setMark } from "../heap/write-marks.ts";
+import { isMarkedUnwritten, setMark } from "../heap/write-marks.ts";
 import { own, type Word } from "./builder.ts";
 import type { Copier } from "./copier.ts";
 import {
@@ -71,6 +71,9 @@ export class Settling {
     for (const [id, { name, value }] of slots) {
       const [fresh, present] = [edit.slots.get(id), find(slotsById(edit.was).get(id)!, name)];
       if (present === undefined || own(present.value) !== value) continue;
+      const isAssigned =
+        present.at === fresh?.at && !isMarkedUnwritten(this.live.memory, present.at);
+      if (isAssigned && this.#mayBeData(this.live, present.value, false)) continue;
       if (fresh === undefined) removeSlot(builder, target, present);
       else this.#copier.putFresh(target, fresh, edit.fresh);
     }
@@ -139,7 +142,7 @@ export class Settling {
       uses,
       now === fresh,
     );
-    this.markMigrated(fresh, was);
+    this.markMigrated(fresh, was, now !== fresh);
     return own(fresh);
   }
 
@@ -196,21 +199,33 @@ export class Settling {
       );
   }
 
-  /** Marks the slots of a new first object that migrations have left with their first values. `was` is the old first object of its place. */
-  markMigrated(fresh: Ref, was: Held | undefined): void {
+  /**
+   * Marks the slots of a new first object to which migrations have assigned their first values. `was` is the old first object of its place.
+   * `isCopy` is true if the content comes from an object that a migration has made, so that each slot was assigned.
+   */
+  markMigrated(fresh: Ref, was: Held | undefined, isCopy: boolean): void {
     const { first, next, writes } = this.#sides;
     const item = next.objects.read(fresh);
     const number = typeof was === "number" ? first.index.numbers.get(was)! : -1;
     const before = typeof was === "number" ? first.objects.read(was) : undefined;
     const ids = before && slotsById(before);
-    const mayBeData = (value: Held): boolean =>
-      typeof value !== "number" && this.#inputs().mayBeData(next.objects, value);
     const isUnwritten = (slot: Slot | undefined): boolean => {
       if (writes.isWritten(number, slot === undefined ? HEAD : idOf(slot))) return false;
-      if (slot === undefined) return before?.id === item.id || !item.items.some(mayBeData);
-      return ids?.has(idOf(slot)) === true || !mayBeData(slot.value);
+      if (slot === undefined)
+        return (
+          before?.id === item.id ||
+          !item.items.some((one) => this.#mayBeData(next.objects, one, true))
+        );
+      const { name, value } = slot;
+      const isNew = ids?.has(idOf(slot)) !== true;
+      if (typeof value === "number" || !this.#mayBeData(next.objects, value, isNew)) return true;
+      return (isNew || isCopy) && this.#inputs().isMovedUnwritten(next.objects, name, value);
     };
     this.markUnwritten(fresh, isUnwritten, item);
+  }
+
+  #mayBeData(objects: Objects, value: Held, isNew: boolean): boolean {
+    return typeof value !== "number" && this.#inputs().mayBeData(objects, value, isNew);
   }
 
   /** Compares plain data. */
