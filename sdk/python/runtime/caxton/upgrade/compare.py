@@ -4,7 +4,7 @@ from collections import deque
 from collections.abc import Callable, Container, Iterable, Iterator
 from itertools import islice
 from operator import is_
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from .classes import Missing
 from .closures import Closure, class_of
@@ -31,6 +31,9 @@ from .shapes import (
     split,
     text_of,
 )
+
+if TYPE_CHECKING:
+    from .migration_inputs import MigrationInputs
 
 
 class Base:
@@ -68,6 +71,8 @@ class Base:
         self.written_slots: dict[int, list[Any]] = {}
         # Ids of the buffers with their first bytes that functions may have written to.
         self.buffers: set[int] = set()
+        # The `MigrationInputs`, if migrations run.
+        self.inputs: MigrationInputs | None = None
         self.objects: dict[int, Any] = {}
         todo = [*values]
         while todo:

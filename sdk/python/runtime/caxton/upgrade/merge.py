@@ -11,7 +11,7 @@ from collections import deque
 from collections.abc import Callable, Container
 from functools import partial
 from itertools import islice, zip_longest
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from .classes import Missing
 from .closures import Closure
@@ -50,6 +50,9 @@ from .shapes import (
 )
 from .tombstones import remember_deleted, remember_items
 from .variable import package_in, written_objects, written_slots
+
+if TYPE_CHECKING:
+    from .migration_inputs import MigrationInputs
 
 # The queues of steps. An object is paired where the top level has put it first. So packages and functions wait, which may hold
 # the author's objects. Then come the values that handlers have written, and last the steps that need to know all pairs.
@@ -195,14 +198,23 @@ class Merge:
         """Runs a step when all objects in unwritten slots are paired."""
         self._queues[_WRITTEN].append(step)
 
+    def _inputs(self, place: Place) -> "MigrationInputs | None":
+        """Returns None unless migrations may have computed the value of the place."""
+        is_migrated = place.is_filled and not (place.is_by_chance or place.is_whole or place.owner)
+        return self.base.inputs if is_migrated else None
+
     def _slot(self, slots: Slots, key: Any, ours: Any, base: Any, theirs: Any, place: Place, holder: Pair | None = None) -> None:
         """Takes a slot that the actor has. Each of the other two values may be ABSENT."""
         self.note_counter(ours, base, theirs, place)
-        is_unwritten = self.base.is_unwritten(ours, base) and not self._is_stuck(ours)
+        inputs = self._inputs(place)
+        is_data = inputs and shapes[type(ours)].kind == LEAF and inputs.is_data(holder, key, ours, base)
+        if inputs and id(ours) in inputs.chosen and ours is not base:
+            self._queues[_LAST].append(partial(self._note_choice, slots, key, ours, theirs))
+        is_unwritten = self.base.is_unwritten(ours, base) and not self._is_stuck(ours) and not is_data
         if is_unwritten and not (place.is_whole and self.base.is_edited(base, theirs)):
             slots.unwritten.add(key)
             self._follow(ours, theirs, place.released(), partial(self._leave_in_slot, slots, key, holder))
-        elif place.is_filled and not place.is_whole and self._fill(ours, base, theirs, place):
+        elif place.is_filled and not place.is_whole and not is_data and self._fill(ours, base, theirs, place):
             slots.unwritten.add(key)
         elif theirs is None and ours is not None and (base is None or base is ABSENT) and self._is_stale(key, place):
             if can_be_made_again(ours, self.base):
@@ -262,7 +274,7 @@ class Merge:
 
     def stay_written(self, ours: Any, base: Any, theirs: Any, place: Place) -> None:
         """Takes a list that is kept whole. The next version must not take its start for its first items."""
-        if place.owner is None and not self._is_from_migration(ours, place):
+        if place.owner is None and (id(base) in self.base.rewritten or not self._is_from_migration(ours, place)):
             self._queues[_LAST].append(partial(self._mark_list, ours, base, theirs))
 
     def _mark_list(self, ours: Any, base: Any, theirs: Any) -> None:
@@ -357,7 +369,7 @@ class Merge:
 
     def _fill(self, ours: Any, base: Any, theirs: Any, place: Place) -> bool:
         """Lets a value from a migration or from random numbers become the new code's. Returns False if it stays as it is."""
-        if base is ABSENT and is_equal_leaf(ours, theirs):
+        if (base is ABSENT or self._inputs(place)) and is_equal_leaf(ours, theirs):
             return True
         if id(ours) in self._replaced or not self.is_free(ours, theirs):
             return False
@@ -432,6 +444,8 @@ class Merge:
         if shape.has_dict or shape.slots:
             self._fields(pair, pair.attributes, attributes_of(ours), attributes, their_attributes)
             self._forget_cached_properties(pair, attributes)
+            if inputs := self._inputs(place):
+                inputs.unset_fields(pair)
         if shape.kind in (MAPPING, SET):
             self._entries(pair, items, their_items)
         elif shape.kind == SEQUENCE:
@@ -457,18 +471,21 @@ class Merge:
         """`ours` has the actor's attributes, entries or members."""
         place = pair.place
         step = attribute_step if slots is pair.attributes else entry_step
-        read = reader_of(ours)
+        read, inputs = reader_of(ours), self._inputs(place)
+        # A collection in a new place does not get back what handlers have removed from its source.
+        deleted = inputs.used.deleted if inputs and pair.base is ABSENT and slots is pair.entries else ()
         gained = [key for key in theirs if key not in base and read(key) is ABSENT]
         for key, first in (dict.fromkeys(theirs, ABSENT) | base).items():
             value = read(key)
-            if value is first and type(value) in ATOMS and not place.is_whole:
+            is_first = value is first and type(value) in ATOMS and not place.is_whole
+            if is_first and not (inputs and inputs.is_data(pair, key, value, first)):
                 slots.unwritten.add(key)
                 continue
             if key not in base and slots is pair.entries and pair.base is not ABSENT and hides(value, theirs[key]):
                 self.missed_edits += [] if place.is_whole or place.owner else [(place.at(step(key)), _HIDDEN)]
             if value is not ABSENT:
                 self._slot(slots, key, value, first, theirs.get(key, ABSENT), place.at(step(key)), pair)
-            elif key in base or (place.is_whole and slots is pair.entries):
+            elif key in base or key in deleted or (place.is_whole and slots is pair.entries):
                 slots.deleted.append(key)
                 if key not in theirs and place.owner is None and id(pair.ours) not in self.base.migrated:
                     remember_deleted(pair.theirs, key, slots is pair.attributes)
@@ -512,20 +529,31 @@ class Merge:
         is_appended = pair.base is not ABSENT and not place.is_whole and self.has_head(start, base)
         is_appended &= id(pair.base) not in self.base.rewritten
         is_appended = is_appended and not (pair.ours is pair.base and self._is_refilled(pair.ours, start, base))
-        if pair.base is not ABSENT and self._has_become(pair.ours, theirs, place):
+        inputs = self._inputs(place)
+        is_written = inputs and inputs.has_written_head(pair)
+        may_become = place.is_filled and not is_written and not (inputs and inputs.has_data_in(theirs, len(base) != len(theirs)))
+        has_become = pair.base is not ABSENT and self._has_become(pair.ours, theirs, place)
+        is_appended = is_appended and not (is_written or has_become)
+        if has_become and may_become:
             pair.head = len(theirs)
         elif is_appended and self.takes_head(pair.ours, base, theirs, place):
             pair.head = len(base)
             self.pair_rows(base, theirs, place)
-        elif pair.base is ABSENT and place.is_filled and self._begins_with(pair.ours, theirs):
+        elif may_become and (pair.base is ABSENT or (inputs and not is_appended)) and self._begins_with(pair.ours, theirs):
             pair.head = len(theirs)
+            firsts = {other: base[at] for at, other in match_rows(self.base, base, theirs).items()}
+            for at, (row, new) in enumerate(zip(items_of(pair.ours), theirs if inputs else (), strict=False)):
+                if row is firsts.get(at):
+                    self._follow(row, new, place.at(f"[{at}]"), None)
+                else:
+                    self._fill(row, firsts.get(at, ABSENT), new, place.at(f"[{at}]"))
         else:
             self.write_list(pair.ours, base, theirs, place, pair.base is not ABSENT and not is_appended)
             if theirs:
                 # The next version must not take the start of the list for its first items.
                 pair.entries.chosen.add(0)
             else:
-                self.stay_written(pair.ours, pair.base, pair.theirs, place)
+                self.stay_written(pair.ours, inputs.first_of(pair) if inputs else pair.base, pair.theirs, place)
         limit = pair.theirs.maxlen if isinstance(pair.theirs, deque) else None
         if limit is not None and pair.length() > limit:
             self.conflicts.append(("changed", place, f" would have more items than the {limit} that the new code allows"))

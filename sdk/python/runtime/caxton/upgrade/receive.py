@@ -249,16 +249,22 @@ class Import:
 
     def _migrate(self, done: int, base: Base, effects: SideEffects) -> None:
         renames = [*self._renames]
+        used_variables: set[Old] = set()
         for at, (name, migration) in [*enumerate(self._migrations.items())][done:]:
             while renames and renames[0]["beforeMigration"] <= at:
                 self._rename(renames.pop(0), base)
             if at == done:
+                # Only migrations need this module, so it is not in the initial memory.
+                from .migration_inputs import MigrationInputs
+
                 self._add_large_constants()
+                base.inputs = MigrationInputs(base, ((self._old[key], one) for key, one in self._values.items() if key[0] != "<"))
             hidden = {key: self._values.pop(key) for key, value in [*self._values.items()] if value is ABSENT or key[0] == "<"}
             before = dict(self._values)
             with self._classes.showing_removed_fields():
                 used = run(name, migration, self._values, effects)
             self._report.migrated += sorted(map(str, used))
+            used_variables.update(self._old[key] for key in used if key in self._old)
             made = {id(value): key for key, value in self._values.items() if key not in self._old}
             for key in [key for key in before if key not in self._values]:
                 # An object that has only got another name keeps its old initial value.
@@ -275,6 +281,8 @@ class Import:
             forget_computed()
         for rename in renames:
             self._rename(rename, base)
+        if base.inputs:
+            base.inputs.finish(self._old, used_variables)
 
     def _add_large_constants(self) -> None:
         """Unless the host has asked for them, they were not exported. Migrations then get the new code's."""

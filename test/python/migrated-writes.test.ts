@@ -1,0 +1,97 @@
+/** What a handler has written stays written when a migration moves or converts it to the new first value. */
+import { expect, test } from "vitest";
+import { actorAfter, PythonActor } from "./guest.ts";
+
+const PROMPT = "You are a patient assistant of a small bookshop.";
+const SHARE = "p = {'share': «False|True»}";
+const SYSTEM = "p = [{'role': 'system', 'content': 'a'}]";
+const PIN = "v['p'] = [{**row, 'pinned': False} for row in v['p']]";
+const PINNED = "p = [{'role': 'system', 'content': «'a'|'b'», 'pinned': False}]";
+const PLANS = "FREE, PRO = {'id': 'free'}, {'id': 'pro'}";
+const move = (value: string) => `old = v.pop('old'); v['p'] = {'share': ${value}}`;
+const dataclass = (share: string, n: string) =>
+  `import dataclasses\n@dataclasses.dataclass\nclass P:\n  share: bool = ${share}\n  n: int = ${n}\np = P()`;
+const model = (share: string, n: string) =>
+  `import pydantic\nclass P(pydantic.BaseModel):\n  share: bool = ${share}\n  n: int = ${n}\np = P()`;
+
+/** `«a|b»` in `top` is `a` in the version with the migration, and `b` in the last one. `data` is `p` then. */
+type Case = [
+  name: string,
+  old: string,
+  write: string,
+  migration: string,
+  top: string,
+  data: string,
+];
+
+function check([, old, write, migration, top, data]: Case): void {
+  const version = (side: string) =>
+    `${top.replaceAll(/«(.*?)\|(.*?)»/g, side)}\ndef one(v): ${migration}\nmigrations = [one]`;
+  const actor = new PythonActor(old, old.includes("pydantic") ? 512 : undefined);
+  actor.run(`global p, old; ${write}`, "0");
+  expect(actor.upgrade(version("$1")).lost).toEqual([]);
+  // The last version comes directly, and after a further upgrade and its rollback.
+  const direct = actor.sibling();
+  direct.solo["instance"].restore(actor.solo.image());
+  expect(actor.upgrade(`${version("$1")}\nadded = 1`).lost).toEqual([]);
+  expect(actor.upgrade(version("$1"), { isRollback: true }).lost).toEqual([]);
+  for (const one of [direct, actor]) {
+    // A refusal keeps the data too.
+    if (one.upgrade(version("$2")).lost.length > 0) expect(top).toMatch(/^p = \[/);
+    expect(one.run("p")).toBe(data);
+  }
+}
+
+// prettier-ignore
+test.for<Case>([
+  ["moved", "old = False", "old = False", move("old"), SHARE, "{'share': False}"],
+  ["converted", "old = 'on'", "old = 'off'", move("old == 'on'"), SHARE, "{'share': False}"],
+  ["converted in place", "p = 'on'", "p = 'off'", "v['p'] = v['p'] == 'on'", "p = «False|True»", "False"],
+  ["converted to the old first value", "p = 1", "p = 100", "v['p'] //= 100", "p = «1|2»", "1"],
+  ["converted from a deletion", "old = {'share'}", "old.clear()", move("'share' in old"), SHARE, "{'share': False}"],
+  ["moved to a variable", "old = {'limit': 5}", "old['limit'] = 7", "v['p'] = v.pop('old')['limit']", "p = «7|9»", "7"],
+  ["moved to an unwritten place", "old, p = 5, 6", "old = 7", "v['p'] = v.pop('old')", "p = «7|9»", "7"],
+  ["read from a chosen row", `${PLANS}; old = None`, "old = FREE", "v['p'] = v.pop('old')['id']; v['FREE']", `${PLANS}; p = «'free'|'pro'»`, "'free'"],
+  ["a chosen row", `${PLANS}; p = FREE`, "p = FREE", "v['p']", `${PLANS}; p = «FREE|PRO»`, "{'id': 'free'}"],
+  ["beside a migrated key", "p = {'share': False, 'n': 1}", "p['share'] = False", "v['p']['n'] *= 100", "p = {'share': «False|True», 'n': «100|200»}", "{'share': False, 'n': 200}"],
+  ["copied with its dict", "p = {'share': False, 'n': 1}", "p['share'] = False", "v['p'] = {**v['p'], 'n': 100}", "p = {'share': «False|True», 'n': «100|200»}", "{'share': False, 'n': 200}"],
+  ["copied with an assigned dict", "p = {'share': False}", "p = {'share': False}", "v['p'] = {**v['p']}", SHARE, "{'share': False}"],
+  ["beside a migrated field", dataclass("False", "1"), "p.share = False", "v['p'].n *= 100", dataclass("«False|True»", "«100|200»"), "P(share=False, n=200)"],
+  ["copied with its dataclass", dataclass("False", "1"), "p.share = False", "v['p'] = dataclasses.replace(v['p'], n=100)", dataclass("«False|True»", "«100|200»"), "P(share=False, n=200)"],
+  ["beside a migrated field of a model", model("False", "1"), "p.share = False", "v['p'].n *= 100", model("«False|True»", "«100|200»"), "P(share=False, n=200)"],
+  ["copied with its model", model("False", "1"), "p.share = False", "v['p'] = P(**v['p'].model_dump() | {'n': 100})", model("«False|True»", "«100|200»"), "P(share=False, n=200)"],
+  ["moved beside unwritten values", `old, model, heat, prompt = 0, 'small', 0.5, '${PROMPT}'`, "old = 3",
+    "v['p'] = {'n': v.pop('old'), 'model': v['model'], 'heat': v['heat'], 'prompt': v['prompt'] + '!'}",
+    `p = {'n': «3|4», 'model': «'small'|'large'», 'heat': «0.5|0.7», 'prompt': «'${PROMPT}!'|'Be brief.'»}`,
+    "{'n': 3, 'model': 'large', 'heat': 0.7, 'prompt': 'Be brief.'}"],
+  ["a member of a copied set", "p = {'a'}", "p.add('a')", "v['p'] = {*v['p']}", "p = «{'a'}|set()»", "{'a'}"],
+  ["a member of a moved set", "old = []", "old.append('a')", "v['p'] = {*v.pop('old')}", "p = «{'a'}|set()»", "{'a'}"],
+  ["a deletion from a moved set", "old = {'a'}", "old.clear()", "v['p'] = {*v.pop('old')}", "p = {'a'}", "set()"],
+  ["a deletion from a moved dict", "old = {'a': 1}", "del old['a']", "v['p'] = {**v.pop('old')}", "p = {'a': «1|2»}", "{}"],
+  ["a deletion from a copied dict", "p = {'a': 1}", "del p['a']", "v['p'] = {**v['p']}", "p = «{}|{'a': 1}»", "{}"],
+  ["a moved list", "old = []", "old.append('a')", "v['p'] = [*v.pop('old')]", "p = [«'a'|'b'»]", "['a']"],
+  ["an appended item", "p = []", "p.append('a')", "v['p'] = [*v['p']]", "p = [«'a'|'b'»]", "['a']"],
+  ["an assigned item", "p = ['a']", "p[0] = 'a'", "v['p'] = [v['p'][0].upper()]", "p = [«'A'|'B'»]", "['A']"],
+  ["an assigned list", "p = ['a']", "p = ['a']", "v['p'] = [*v['p']]", "p = [«'a'|'b'»]", "['a']"],
+  ["an emptied list", "p = ['a']", "p.clear()", "v['p'] = [*v['p']]", "p = [«|'a'»]", "[]"],
+  ["an emptied list that is moved", "old = ['a']", "old.clear()", move("old"), "p = {'share': [«|'a'»]}", "{'share': []}"],
+  ["a field of a mapped row", SYSTEM, "p[0]['content'] = 'a'", PIN, PINNED, "[{'role': 'system', 'content': 'a', 'pinned': False}]"],
+])("a write stays written through a migration: %s", check);
+
+// prettier-ignore
+test.for<Case>([
+  ["a moved value", "old, n = False, [0]", "n[0] += 1", move("old"), `${SHARE}; n = [0]`, "{'share': True}"],
+  ["a converted value", "p = 'off'", "0", "v['p'] = v['p'] == 'on'", "p = «False|True»", "True"],
+  ["a moved list", "old = ['a']", "old.append('own')", "v['p'] = [*v.pop('old')]", "p = [«'a'|'b'»]", "['b', 'own']"],
+  ["a system prompt among mapped rows", SYSTEM, "p.append({'role': 'user'})", PIN, PINNED,
+    "[{'role': 'system', 'content': 'b', 'pinned': False}, {'role': 'user', 'pinned': False}]"],
+])("an unwritten value takes edits after a migration: %s", check);
+
+test("a value that import_state has assigned stays written", () => {
+  const hooks = `\ndef export_state(): return {"share": p["share"]}
+def import_state(state): p["share"] = state["share"]`;
+  const actor = actorAfter(`p = {"share": False}${hooks}`, "p['share'] = False");
+  expect(actor.upgrade(`p = {"share": False}${hooks}\n`, {}, "hooks").lost).toEqual([]);
+  expect(actor.upgrade(`p = {"share": True}`).lost).toEqual([]);
+  expect(actor.run("p")).toBe("{'share': False}");
+});
