@@ -67,7 +67,7 @@ test.for([
   [`const v = ${BYTES}; function reset(b, n = 1) { b[0] = n; }`, "reset(v)", "v"],
   [`const v = ${BYTES};`, "new DataView(v.buffer).setUint8(0, 1)", "v"],
   [`const v = ${BYTES}, w = v.subarray(0);`, "w.fill(1)", "v"],
-  [`const v = [${BYTES}];`, "for (const b of v) b[0] = 1", "v[0]"],
+  [`const v = [${BYTES}];`, "for (const b of [...v]) b[0] = 1", "v[0]"],
   [`const v = { a: ${BYTES} };`, "for (const b of Object.values(v)) b[0] = 1", "v.a"],
   [`const v = { a: ${BYTES} };`, "for (const [, b] of Object.entries(v)) b[0] = 1", "v.a"],
   [`const v = [${BYTES}];`, "v.filter(Boolean)[0][0] = 1", "v[0]"],
@@ -103,7 +103,7 @@ test.for([
 test("bytes in the rows of a table take an edit although handlers write to the table, and copy numbers from them", async () => {
   const actor = await upgraded([
     `const v = { a: { bytes: ${BYTES} } }, scores = [];`,
-    "v['b' + scores.length] = 0; scores[scores.length] = v.a.bytes[0]",
+    "v['b' + scores.length] = 0; scores[scores.length] = v.a.bytes[0]; Object.values(v).filter(Boolean).sort()",
     "[[...v.a.bytes], scores]",
   ]);
   expect([actor.report!.lost, shown(actor)]).toEqual([[], [[2], [1]]]);
@@ -134,3 +134,35 @@ test.for([
     expect([actor.report!.lost.map(({ name }) => name), shown(actor)]).toEqual([lost, ids]);
   },
 );
+
+test.for([
+  ["let v = ADMINS;", "v = { ann: v.ann }", ""],
+  ["let v = ADMINS;", "v = { ann: v.ann }", "v = { ...v }"],
+  ["let v = ADMINS;", "delete v.bob", "v = { ...v }"],
+  ["const s = { in: ADMINS };", "s.in = { ann: 1 }", "s.in = { ...s.in }"],
+  ["const s = [{ id: 'a', in: ADMINS }];", "s[0].in = { ann: 1 }", ""],
+] as const)(
+  "a key that a replaced object lacks stays deleted over versions without it: %s %s; %s",
+  async ([top, first, later]) => {
+    const view = top.startsWith("let") ? "v" : "(s[0] ?? s).in";
+    const version = (keys: string, change: string) =>
+      agent(top.replace("ADMINS", `{ ${keys} }`), change, view);
+    const between = await upgrade(
+      await changed(version("ann: 1, bob: 2", first)),
+      version("ann: 1", later),
+    );
+    between.ask("go");
+    const last = await upgrade(
+      between.upgrade(between.code),
+      version("ann: 1, bob: 2, cy: 3", later),
+    );
+    expect([last.report!.lost, shown(last)]).toEqual([[], { ann: 1, cy: 3 }]);
+  },
+);
+
+test("a key that a replaced object lacks stays deleted while a rollback parks its variable", async () => {
+  const bad = await changed(agent("let v = { ann: 1, bob: 2 };", "v = { ann: v.ann }", "v"));
+  const back = await upgrade(bad, agent("", "", "0"), { isRollback: true });
+  const fixed = back.upgrade(bad.code);
+  expect([fixed.report!.lost, shown(fixed)]).toEqual([[], { ann: 1 }]);
+});

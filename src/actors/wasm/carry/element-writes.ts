@@ -1,9 +1,9 @@
 /**
  * Finds the variables and fields whose elements the author's functions may write, as with `bytes[i]++` or `bytes.fill(0)`. It follows
  * aliases, views, arguments and results by their names, so it may find too many. The name of a field begins with a dot,
- * and `rows[]` stands for all that `rows` contains.
+ * `rows[]` stands for all that `rows` contains, and `rows{}` for a copy of `rows`.
  */
-import type { AnyNode, Function as Code, MemberExpression } from "acorn";
+import type { AnyNode, CallExpression, Function as Code, MemberExpression } from "acorn";
 import { fullAncestor } from "acorn-walk";
 import { AUTHOR } from "../heap/heap.ts";
 import { bundleOf, parseProgram } from "../heap/program-outline.ts";
@@ -12,7 +12,7 @@ import { AWAIT_WRAPPER, keyName, nameOf } from "./node-names.ts";
 import { sourcesOf } from "./sources.ts";
 
 const WRITING_METHOD = /^(set(\w+\d)?|fill|copyWithin|sort|reverse)$/;
-const COPYING_METHOD = /^(slice|map)$/;
+const COPYING_METHOD = /^(slice|map|filter|concat|flat|to[A-Z]\w+)$/;
 
 /** Says that a name may get its object from the names in `origins`. */
 type Flow = readonly [name: string, origins: readonly string[]];
@@ -112,8 +112,13 @@ function bind(target: AnyNode | null, origins: readonly string[]): Flow[] {
   );
 }
 
+/** Takes a result of `partOf`, and leaves other names as they are. */
+function copyOf(name: string): string {
+  return name.replace(/\[]$/, "{}");
+}
+
 function partOf(name: string): string {
-  return name.endsWith("[]") ? name : `${name}[]`;
+  return `${name.replace(/\[]$|{}$/, "")}[]`;
 }
 
 /** Returns the names from which an expression may get its object. A view counts as a part of its buffer. */
@@ -127,14 +132,13 @@ function originsOf(node: AnyNode | null | undefined, withReceiver = false): stri
       return [`.${nameOf(node)}`, ...(isPart ? originsOf(node.object).map(partOf) : [])];
     }
     case "CallExpression":
-      return AWAIT_WRAPPER.test(nameOf(node.callee)) ||
-        /^Object\.(values|entries)$/.test(dottedName(node.callee))
-        ? originsOf(node.arguments[0])
-        : originsOf(node.callee, !COPYING_METHOD.test(nameOf(node.callee)));
+      return originsOfResult(node);
     case "NewExpression":
       return /(Array|View)$/.test(nameOf(node.callee)) ? originsOf(node.arguments[0]) : [];
     case "ArrayExpression":
       return node.elements.flatMap((one) => originsOf(one));
+    case "SpreadElement":
+      return originsOf(node.argument).map(partOf).map(copyOf);
     case "ConditionalExpression":
       return [...originsOf(node.consequent), ...originsOf(node.alternate)];
     case "LogicalExpression":
@@ -147,4 +151,11 @@ function originsOf(node: AnyNode | null | undefined, withReceiver = false): stri
     default:
       return [];
   }
+}
+
+function originsOfResult({ callee, arguments: [first] }: CallExpression): string[] {
+  if (AWAIT_WRAPPER.test(nameOf(callee)) || /^Object\.(values|entries)$/.test(dottedName(callee)))
+    return originsOf(first);
+  const origins = originsOf(callee, true);
+  return COPYING_METHOD.test(nameOf(callee)) ? origins.map(copyOf) : origins;
 }

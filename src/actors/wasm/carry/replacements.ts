@@ -3,12 +3,13 @@
  * in all its parts. It only gets the fields that the first value has gained, and the new head of a list that was only appended to.
  *
  * Each list begins with an empty first one. So while the first list is empty, a record names the places whose lists have lost first items.
+ * Another record has the deleted keys that the first value lacks, by their places. A tombstone would not survive a handler's next copy.
  */
 import * as z from "zod";
 import { CLASS } from "../heap/quickjs-layout.ts";
 import type { Edit, Edits } from "./edits.ts";
 import { parseRecord } from "./hidden-fields.ts";
-import { type Held, type Item, type Ref, type Slot, slotsById } from "./items.ts";
+import { type Held, idOf, type Item, type Ref, type Slot, slotsById } from "./items.ts";
 import type { Manifests } from "./manifests.ts";
 import { twinRowsIn } from "./new-rows.ts";
 import { actorRecord, setActorRecord } from "./parking.ts";
@@ -19,9 +20,12 @@ import { isSelection } from "./row-labels.ts";
 import { refuseTakenIds } from "./row-numbers.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
+import { deletedIds } from "./tombstone-record.ts";
 
 const FIELD = "<without head>";
+const DELETED = "<deleted>";
 const keysSchema = z.array(z.string());
+const deletedSchema = z.array(z.tuple([z.string(), keysSchema]));
 
 /** Values of the new first state, for the copy of an object. */
 export interface Arrivals {
@@ -44,6 +48,9 @@ export class Replacements {
   /** The results of `keyOf` in the actor's record, and those for the next one. */
   readonly #recorded: ReadonlySet<string | undefined>;
   readonly #withoutHead = new Set<string | undefined>();
+  /** The ids of the deleted keys for each place: those in the actor's record, and those for the next one. */
+  readonly #wereDeleted: ReadonlyMap<string, readonly string[]>;
+  readonly #deleted = new Map<string, readonly string[]>();
 
   constructor(sides: Sides, edits: Edits, manifests: Manifests) {
     this.#manifests = manifests;
@@ -52,14 +59,38 @@ export class Replacements {
     const { actor } = sides;
     const text = actor.text(actorRecord(actor, FIELD));
     this.#recorded = new Set(parseRecord(keysSchema, text));
+    this.#wereDeleted = new Map(
+      parseRecord(deletedSchema, actor.text(actorRecord(actor, DELETED))),
+    );
   }
 
   /** Call it after the last `add`. */
   record(): void {
     const { builder } = this.#sides;
     const keys = [...this.#withoutHead].filter((key) => key !== undefined);
-    if (keys.length === 0) return;
-    setActorRecord(this.#sides, FIELD, builder.string(JSON.stringify(keys)));
+    for (const [name, list] of [
+      [FIELD, keys],
+      [DELETED, [...this.#deleted]],
+    ] as const)
+      if (list.length > 0) setActorRecord(this.#sides, name, builder.string(JSON.stringify(list)));
+  }
+
+  /** Takes the ids of keys that handlers have deleted in the object at a place, and that its new first value lacks. */
+  noteDeleted(place: Place, ids: readonly string[]): void {
+    if (ids.length > 0) this.#deleted.set(keyOf(place) ?? pathOf(place), ids);
+  }
+
+  /** Returns the slots that the first value of a plain object has gained, except those that a handler has deleted in an earlier version. */
+  #gained(place: Place, { was, fresh, slots, gained }: Edit, now: Item): Slot[] {
+    const earlier =
+      this.#wereDeleted.size > 0 ? this.#wereDeleted.get(keyOf(place) ?? pathOf(place)) : [];
+    const all = [...(earlier ?? []), ...deletedIds(this.#sides.actor, was, now)];
+    const ids = new Set(all.filter((id) => !slotsById(now).has(id) && !slots.has(id)));
+    this.noteDeleted(
+      place,
+      [...ids].filter((id) => !slotsById(fresh).has(id)),
+    );
+    return gained.filter((slot) => !ids.has(idOf(slot)));
   }
 
   /** Takes the values of a written slot in the old first state, in the actor, and in the new first state. */
@@ -100,7 +131,7 @@ export class Replacements {
         first: edit.fresh,
         head,
         skipped,
-        gained: isPlain ? edit.gained : [],
+        gained: isPlain ? this.#gained(place, edit, item) : [],
         removed: [...edit.edited].filter(
           (id) =>
             this.#edits.isRemovedMethod(number, id) &&

@@ -17,7 +17,7 @@ import { deletedIds, WHOLE } from "./tombstone-record.ts";
 /** Call it before the written slots are placed, because a rename may give one of them the name of a deleted one. */
 export function carryTombstones(
   { actor, writes, pairs, builder, report }: Sides,
-  { edits, manifests, owners }: PlacerParts,
+  { edits, manifests, owners, replacements }: PlacerParts,
 ): void {
   for (const [number, { was, now, hasHead, written }] of writes.changes) {
     const [home, ids] = [writes.placeOf(number), deletedIds(actor, was, now)];
@@ -45,6 +45,7 @@ export function carryTombstones(
       }
     }
     if (absent.length === 0) continue;
+    replacements.noteDeleted(home, absent);
     setHiddenField(builder, target, TOMBSTONES, builder.string(JSON.stringify(absent)));
   }
 }
