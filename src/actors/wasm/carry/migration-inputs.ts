@@ -13,28 +13,23 @@ const CONVERTED_LENGTH_MAX = 40;
 /** Matches the result of `show` for texts and numbers. Other values, and "", 0 and 1, are too common to tell where they come from. */
 const DISTINCTIVE = /^(string:.|number:(?![01]$))/s;
 
-/** The results of `show`, with the names of the variables and fields that have each. */
-type Values = Map<string, Set<string>>;
-
 export class MigrationInputs {
-  readonly #written: Values = new Map();
-  readonly #unwritten: Values = new Map();
+  readonly #written = new Set<string>();
+  readonly #unwritten = new Set<string>();
   #hasData = false;
 
   /** Takes the variables that migrations have used. */
   constructor({ actor, writes }: Sides, variables: readonly OldVariable[]) {
     const seen = [new Set<Held>(), new Set<Held>()] as const;
-    const left = variables.map(({ name, value, number }): [string, Held, boolean] => [
-      name,
+    const left = variables.map(({ value, number }): [Held, boolean] => [
       value,
       number === undefined || writes.changes.has(number) || writes.assigned.has(number),
     ]);
     for (let next; (next = left.pop());) {
-      const [name, held, isWritten] = next;
+      const [held, isWritten] = next;
       this.#hasData ||= isWritten;
       if (typeof held !== "number") {
-        const values = isWritten ? this.#written : this.#unwritten;
-        values.getOrInsertComputed(actor.show(held), () => new Set()).add(name);
+        (isWritten ? this.#written : this.#unwritten).add(traceOf(actor.show(held)));
       } else if (!seen[isWritten ? 1 : 0].has(held)) {
         seen[isWritten ? 1 : 0].add(held);
         const number = writes.numberOf(held);
@@ -45,29 +40,29 @@ export class MigrationInputs {
         const isWhole = isWritten || number === undefined;
         for (const slot of slots)
           for (const one of slot.kind === "entry" ? [slot.key!, slot.value] : [slot.value])
-            left.push([slot.name, one, isWhole || writes.isWritten(number, idOf(slot))]);
+            left.push([one, isWhole || writes.isWritten(number, idOf(slot))]);
         const head =
           isWhole || writes.isWritten(number, HEAD)
             ? 0
             : (writes.changes.get(number)?.was.items ?? items).length;
-        for (const [i, item] of items.entries()) left.push([name, item, i >= head]);
+        for (const [i, item] of items.entries()) left.push([item, i >= head]);
       }
     }
   }
 
-  /** `isNew` is true for a place that the old version lacks. In any other, an unknown value is taken for the conversion of the old one. */
-  mayBeData(objects: Objects, value: Plain, isNew: boolean): boolean {
+  mayBeData(objects: Objects, value: Plain): boolean {
     if (!this.#hasData) return false;
     const shown = objects.show(value);
-    if (this.#written.has(shown) || !DISTINCTIVE.test(shown)) return true;
-    const isShort = (objects.text(value) ?? "").length <= CONVERTED_LENGTH_MAX;
-    return isNew && isShort && !this.#unwritten.has(shown);
+    if (this.#written.has(traceOf(shown)) || !DISTINCTIVE.test(shown)) return true;
+    return (
+      !this.#unwritten.has(traceOf(shown)) &&
+      (objects.text(value) ?? "").length <= CONVERTED_LENGTH_MAX
+    );
   }
+}
 
-  /** Whether only unwritten places have had this name and value, as `debug` in `{ n: v.n, debug: v.debug }`. */
-  isMovedUnwritten(objects: Objects, name: string, value: Plain): boolean {
-    const shown = objects.show(value);
-    const isIn = (values: Values): boolean => values.get(shown)?.has(name) === true;
-    return isIn(this.#unwritten) && !isIn(this.#written);
-  }
+/** Leaves out the magnitude of a number, so that euros and cents, or seconds and milliseconds, are found alike. */
+function traceOf(shown: string): string {
+  const [, number] = /^number:(.*)/.exec(shown) ?? [];
+  return number === undefined ? shown : Number(number).toExponential().replace(/e.*/, "");
 }

@@ -252,7 +252,7 @@ export class Migrations {
   #open(binding: Binding): Word {
     if (binding.cell !== undefined) return binding.cell;
     const { builder, report } = this.#sides;
-    const { oldView, copier } = this.#parts;
+    const { copier } = this.#parts;
     const { old, successor } = binding;
     const cell = (binding.cell = successor === undefined ? builder.cell() : own(successor.cell));
     if (old === undefined) return cell;
@@ -260,15 +260,26 @@ export class Migrations {
     report.migrated.add(key);
     if (successor === undefined)
       builder.store(builder.slotOfCell(cell), copier.word(old.value, old.wholePlace));
-    else if (old.number !== undefined) oldView.restore(old.number, true);
+    else if (old.number !== undefined) this.#restore(old.number);
     copier.finish();
     const heldBack = [...(report.conflicts.get(key)?.heldBack ?? [])];
     this.#heldBack.set(
       key,
-      heldBack.flatMap((number) => [number, ...oldView.restore(number, true)]),
+      heldBack.flatMap((number) => [number, ...this.#restore(number)]),
     );
     report.conflicts.delete(key);
     return cell;
+  }
+
+  /** Gives an object its old content in all parts. Returns the numbers of the objects that it has visited. */
+  #restore(start: number): number[] {
+    const { oldView } = this.#parts;
+    const numbers = oldView.restore(start, true);
+    for (const number of numbers) {
+      const withheld = oldView.withheld.get(number);
+      if (withheld !== undefined) this.#settling.watch(this.#sides.pairs.of(number), withheld);
+    }
+    return numbers;
   }
 
   #requireNoResult(result: Word): void {
@@ -359,7 +370,7 @@ export class Migrations {
       if (builder.load(slot) !== value) builder.store(slot, value);
       const wasCell = old?.number === undefined ? undefined : first.index.refs[old.number];
       if (isDeleted) settling.markUnwritten(successor.cell);
-      else settling.markMigrated(successor.cell, wasCell, false);
+      else settling.markMigrated(successor.cell, wasCell);
     }
   }
 }

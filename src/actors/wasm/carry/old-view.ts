@@ -1,6 +1,5 @@
 /** Gives objects of the new top level the content that the actor has in the old ones: for `keep`, and for the time of a migration. */
 import { CLASS } from "../heap/quickjs-layout.ts";
-import { setMark } from "../heap/write-marks.ts";
 import { holdsNoData } from "../upgrade-check/known-caches.ts";
 import { own, type Word } from "./builder.ts";
 import type { Edit } from "./edits.ts";
@@ -106,8 +105,6 @@ export class OldView {
       if (fresh !== undefined) builder.hold(own(fresh.value));
       const value = this.#value(slot.value, inner);
       copier.put(target, now, fresh === undefined ? slot : newKeyOf(fresh, slot), inner, value);
-      // The mark shows whether a migration assigns the old value again.
-      if (hidesNewFields && fresh !== undefined) setMark(builder.bytes, fresh.at, true);
       slots.set(id, { name: (fresh ?? slot).name, value });
     }
     const isOfPackage = owners.of(placeIn(place, ref, 0)) !== undefined;

@@ -31,6 +31,8 @@ export class Settling {
   readonly #inputs: () => MigrationInputs;
   #live: Objects | undefined;
   readonly #adopted = new Set<Ref>();
+  /** The slots of the new first state for which `watch` has set a mark. */
+  readonly #watched = new Set<Slot | undefined>();
 
   /** `isMovable` says whether the content of an object may move into a first value. */
   constructor(
@@ -63,29 +65,48 @@ export class Settling {
     return uses;
   }
 
+  /** Marks the slots that have their old values for the time of migrations, so that an assignment of an equal value shows. */
+  watch(ref: Ref, { edit, slots }: Withheld): void {
+    const find = finderOf(this.live.read(ref));
+    for (const [id, { name }] of slots) {
+      const [fresh, present] = [edit.slots.get(id), find(slotsById(edit.was).get(id)!, name)];
+      if (fresh === undefined || present === undefined) continue;
+      setMark(this.#sides.builder.bytes, present.at, true);
+      // Only a window of the memory has marks.
+      if (isMarkedUnwritten(this.live.memory, present.at)) this.#watched.add(fresh);
+    }
+  }
+
   giveBack(ref: Ref, { edit, slots, gained, head }: Withheld): void {
     const { builder } = this.#sides;
     const [target, now] = [own(ref), this.live.read(ref)];
-    const byName = new Map(now.slots.map((one) => [`${one.kind} ${one.name}`, one]));
-    const find = ({ kind }: Slot, name: string): Slot | undefined => byName.get(`${kind} ${name}`);
+    const find = finderOf(now);
+    const given = new Set<Slot | undefined>();
     for (const [id, { name, value }] of slots) {
       const [fresh, present] = [edit.slots.get(id), find(slotsById(edit.was).get(id)!, name)];
       if (present === undefined || own(present.value) !== value) continue;
       const isAssigned =
-        present.at === fresh?.at && !isMarkedUnwritten(this.live.memory, present.at);
-      if (isAssigned && this.#mayBeData(this.live, present.value, false)) continue;
+        this.#watched.has(fresh) && !isMarkedUnwritten(this.live.memory, present.at);
+      if (isAssigned && this.#mayBeData(this.live, present.value)) continue;
       if (fresh === undefined) removeSlot(builder, target, present);
       else this.#copier.putFresh(target, fresh, edit.fresh);
+      given.add(fresh);
     }
     for (const slot of gained)
-      if (!byName.has(`field ${slot.name}`) && find(slot, slot.name) === undefined)
+      if ((find({ kind: "field" }, slot.name) ?? find(slot, slot.name)) === undefined) {
         this.#copier.putFresh(target, slot, edit.fresh);
+        given.add(slot);
+      }
     if (head?.every((item, i) => i < now.items.length && own(now.items[i]!) === item) === true)
       replaceHead(builder, target, head.length, edit.fresh.items.map(own));
-    const given = new Set([...slots.keys().map((id) => edit.slots.get(id)), ...gained]);
+    // A migration may have assigned the new first value itself.
+    const edited = new Set([...slots.keys().map((id) => edit.slots.get(id)), ...gained]);
+    const isUnwritten = (slot: Slot): boolean =>
+      given.has(slot) ||
+      (edited.has(slot) && !this.#mayBeData(this.#sides.next.objects, slot.value));
     this.markUnwritten(
       ref,
-      (slot) => (slot === undefined ? head !== undefined : given.has(slot)),
+      (slot) => (slot === undefined ? head !== undefined : isUnwritten(slot)),
       edit.fresh,
     );
   }
@@ -142,7 +163,7 @@ export class Settling {
       uses,
       now === fresh,
     );
-    this.markMigrated(fresh, was, now !== fresh);
+    this.markMigrated(fresh, was);
     return own(fresh);
   }
 
@@ -199,33 +220,22 @@ export class Settling {
       );
   }
 
-  /**
-   * Marks the slots of a new first object to which migrations have assigned their first values. `was` is the old first object of its place.
-   * `isCopy` is true if the content comes from an object that a migration has made, so that each slot was assigned.
-   */
-  markMigrated(fresh: Ref, was: Held | undefined, isCopy: boolean): void {
+  /** Marks the slots of a new first object to which migrations have assigned their first values. `was` is the old first object of its place. */
+  markMigrated(fresh: Ref, was: Held | undefined): void {
     const { first, next, writes } = this.#sides;
     const item = next.objects.read(fresh);
     const number = typeof was === "number" ? first.index.numbers.get(was)! : -1;
-    const before = typeof was === "number" ? first.objects.read(was) : undefined;
-    const ids = before && slotsById(before);
-    const isUnwritten = (slot: Slot | undefined): boolean => {
-      if (writes.isWritten(number, slot === undefined ? HEAD : idOf(slot))) return false;
-      if (slot === undefined)
-        return (
-          before?.id === item.id ||
-          !item.items.some((one) => this.#mayBeData(next.objects, one, true))
-        );
-      const { name, value } = slot;
-      const isNew = ids?.has(idOf(slot)) !== true;
-      if (typeof value === "number" || !this.#mayBeData(next.objects, value, isNew)) return true;
-      return (isNew || isCopy) && this.#inputs().isMovedUnwritten(next.objects, name, value);
-    };
+    const wasList = typeof was === "number" && first.objects.classId(was) === item.id;
+    const mayBeData = (value: Held): boolean => this.#mayBeData(next.objects, value);
+    const isUnwritten = (slot: Slot | undefined): boolean =>
+      slot === undefined
+        ? !writes.isWritten(number, HEAD) && (wasList || !item.items.some(mayBeData))
+        : !writes.isWritten(number, idOf(slot)) && !mayBeData(slot.value);
     this.markUnwritten(fresh, isUnwritten, item);
   }
 
-  #mayBeData(objects: Objects, value: Held, isNew: boolean): boolean {
-    return typeof value !== "number" && this.#inputs().mayBeData(objects, value, isNew);
+  #mayBeData(objects: Objects, value: Held): boolean {
+    return typeof value !== "number" && this.#inputs().mayBeData(objects, value);
   }
 
   /** Compares plain data. */
@@ -249,4 +259,10 @@ export class Settling {
       )
     );
   }
+}
+
+/** Returns a function that finds a slot of an object by the kind of another slot, and a name. */
+function finderOf({ slots }: Item): (like: Pick<Slot, "kind">, name: string) => Slot | undefined {
+  const byName = new Map(slots.map((one) => [`${one.kind} ${one.name}`, one]));
+  return ({ kind }, name) => byName.get(`${kind} ${name}`);
 }
