@@ -63,6 +63,8 @@ def write(): ${write}`;
     ["bytearray([N])", "put(x)"],
     ["array.array('B', [N])", "struct.pack_into('B', x, 0, 1)"],
     ["{'in': (bytearray([N]),)}", "put(*x['in'])"],
+    ["{'in': bytearray([N])}", "put(x['in'])"],
+    ["{'in': bytearray([N])}", "put(*x.values())"],
   ])("counts as written: %s after %s", (made, write) => {
     expectRefused(version(made, write));
   });
@@ -82,6 +84,21 @@ def write(): ${write}`;
     for (const first of [2, 3]) expect(actor.upgrade(table(first))).toMatchObject(FINE);
     expect(actor.run("[*x]")).toBe("[3]");
   });
+
+  const plain = (made: string, body: string) => (first: number) =>
+    `from array import array\nx = ${made.replace("N", `${first}`)}\ndef write():\n  ${body}`;
+
+  test.each([
+    ["bytearray([N])", "return x.hex()"],
+    ["[{'v': array('f', [N])}]", "return [sum(a * b for a, b in zip(row['v'], [1])) for row in x]"],
+  ])("takes an edit of %s after %s", (made, body) => {
+    expect(afterEdit(plain(made, body))).toContain("2");
+  });
+
+  test.each(["x['v'][0] = 1", "for one in x.values(): one[0] = 1", "x['v'].reverse()"])(
+    "counts as written in a field after %s",
+    (body) => expectRefused(plain("{'v': bytearray([N])}", body)),
+  );
 });
 
 describe("an assigned list", () => {
@@ -122,6 +139,37 @@ def write():
   });
 });
 
+describe("a list in a new dict or object", () => {
+  const version = (made: string, write: string) => (first: number) =>
+    `import dataclasses
+@dataclasses.dataclass(frozen=True)
+class B:
+    tags: list
+    def more(self): return B(self.tags + [5])
+def add(s): return {**s, 'tags': s['tags'] + [5]}
+def take(s, m): return {**s, 'tags': list(m['tags'])}
+def reply(): return {'tags': list(x['tags'])}
+x = ${made.replace("N", `${first}`)}
+def write():
+    global x
+    d = dict(tags=[1, 5])
+    ${write}`;
+
+  test.each([
+    ["{'tags': [N]}", "x = add(x)"],
+    ["B([N])", "x = x.more()"],
+    ["{'tags': [N]}", "x.update({'tags': x['tags'] + [5]})"],
+    ["{'tags': [N]}", "x['tags'] = x['tags'] + [5]; return reply()"],
+  ])("is an extension: %s after %s", (made, write) => {
+    expect(afterEdit(version(made, write))).toContain("[2, 5]");
+  });
+
+  test.each(["x = add(d)", "x = add(x); x = take(x, d)", "x.update({'tags': d['tags'] + [5]})"])(
+    "is no extension after %s",
+    (write) => expectRefused(version("{'tags': [N]}", write)),
+  );
+});
+
 describe("a choice from a table", () => {
   const version = (made: string, write: string) => (first: number) =>
     `def make():
@@ -160,6 +208,15 @@ def write(): ${write}`;
     const shared = version("{'log': (log := [N]), 'same': log}", "x['log'] += [5]");
     expect(afterEdit(shared)).toBe("{'log': [1, 5], 'same': [1, 5]}");
   });
+
+  test.each([
+    ["{'n': 0, 'm': N}", "|= {'n': 5}", "{'n': 5, 'm': 2}"],
+    ["[N]", "+= []", "[2]"],
+  ])("is not seen in a shared %s after %s", (made, write, result) => {
+    const shared = (first: number) =>
+      `x = {'a': ${made.replace("N", `${first}`)}}; a = x['a']\ndef write(): x['a'] ${write}`;
+    expect(afterEdit(shared, "x['a']")).toBe(result);
+  });
 });
 
 describe("an attribute that a method of a package resets", () => {
@@ -176,5 +233,29 @@ describe("an attribute that a method of a package resets", () => {
 
   test("lets an edit of another attribute arrive", () => {
     expect(afterEdit(version("Meter(1, N)"), "x.unit")).toBe("2");
+  });
+
+  test("takes the edit with dropOnce", () => {
+    const actor = actorAfter(version("Meter(N, 0)")(1), "write()");
+    expect(actor.upgrade(version("Meter(N, 0)")(2), { drop: ["x"] }).lost).toEqual([]);
+    expect(actor.run("x.level")).toBe("2");
+  });
+
+  const client = (name: string) => `class ${name}:
+    def __init__(self): self.err, self.busy = None, False
+    def call(self): self.err = None; self.busy = True; self.busy = False\n`;
+  const lib = client("Client") + client("Other");
+  const first = { "agent.py": "import lib\nx = lib.Client()", "lib.py": lib };
+
+  test.each([
+    ["a removal", { ...first, "agent.py": "import lib" }],
+    ["a removal with the package", { "agent.py": "" }],
+    ["another class", { ...first, "agent.py": "import lib\nx = lib.Other()" }],
+    ["an update that renames it", { ...first, "lib.py": lib.replaceAll("err", "error") }],
+  ])("allows %s", (_, next) => {
+    for (const between of [[], [first]]) {
+      const actor = actorAfter(first, "x.call()");
+      for (const one of [...between, next]) expect(actor.upgrade(one)).toMatchObject(FINE);
+    }
   });
 });

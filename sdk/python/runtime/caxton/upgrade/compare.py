@@ -1,7 +1,8 @@
 """Compares the old code's first values with what the actor has now, and with the new code's."""
 
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable, Container, Iterable, Iterator
+from functools import cached_property
 from itertools import islice
 from operator import is_
 from typing import TYPE_CHECKING, Any
@@ -52,8 +53,6 @@ class Base:
         # The names of the lists that the old code assigns only to extend them, and of those that it keeps in order. See `Uses`.
         self.extended: set[str] = set()
         self.ordered: set[str] = set()
-        # Ids of the first objects that were in several places.
-        self.shared: set[int] = set()
         # By the id of a list: its first items, also those that `content` has as ABSENT because a handler has assigned them.
         self.first_items: dict[int, list[Any]] = {}
         self._copies: dict[int, list[Any]] = {}
@@ -67,19 +66,16 @@ class Base:
         self.removed_rows: list[list[Any]] = []
         # Ids of the objects that count as written although they have their first contents: see `variable.written_objects`.
         self.written: set[int] = set()
-        # By the ids of some of these: the only slots that count as written.
-        self.written_slots: dict[int, list[Any]] = {}
+        # The `variable.written_slots` of the objects that have no other change.
+        self.written_slots: dict[int, dict[Any, bool]] = {}
         # Ids of the buffers with their first bytes that functions may have written to.
         self.buffers: set[int] = set()
         # The `MigrationInputs`, if migrations run.
         self.inputs: MigrationInputs | None = None
         self.objects: dict[int, Any] = {}
-        todo = [*values]
-        while todo:
-            value = todo.pop()
-            if id(value) in self.objects:
-                self.shared.add(id(value))
-            elif id(value) in changed:
+        self._parts = todo = [*values]
+        for value in todo:
+            if id(value) in changed and id(value) not in self.objects:
                 self._note_written(value, changed[id(value)])
             if shapes[type(value)].kind >= COMPOSITE and id(value) not in self.objects and has_parts(value):
                 content = changed.get(id(value)) or content_of(value)
@@ -87,6 +83,10 @@ class Base:
                 if may_change and id(value) not in changed:
                     self._copies[id(value)] = content
                 todo += [part for part in content if type(part) not in ATOMS]
+
+    @cached_property
+    def shared(self) -> set[int]:
+        return shared_among(self._parts)
 
     def _note_written(self, value: Any, first: list[Any]) -> None:
         now = content_of(value) if shapes[type(value)].kind >= OBJECT or is_buffer(value) else []
@@ -100,19 +100,20 @@ class Base:
             if now[:at] == first[:at] and all(map(self.is_unwritten, now[at:], first[at:])):
                 self.written.add(id(value))
 
-    def narrow_to_slots(self, slots: dict[int, list[Any]], may_change: bool) -> None:
+    def narrow_to_slots(self, slots: dict[int, dict[Any, bool]], may_change: bool) -> None:
         """Takes the old code's `variable.written_slots`. An object with no other change still takes edits of its other slots."""
+        self.written_slots = {key: keys for key, keys in slots.items() if key in self.written or key not in self._changed}
         for key in slots.keys() & self.written:
-            self.written_slots[key] = slots[key]
             del self._changed[key]
             self._copies.update({key: content_of(self.objects[key])} if may_change else {})
 
     def edits_written_slot(self, old: Any, new: Any) -> bool:
-        """Whether the new first value changes or removes one of the `written_slots` of an object."""
+        """Whether the new first value changes one of the `written_slots` of an object, or removes one that is data."""
         if id(old) not in self.written_slots:
             return False
         keys, first, after = self.written_slots[id(old)], _slots_of(old, self.content(old)), _slots_of(new, content_of(new))
-        return any(key not in first or self.is_edited(first[key], after.get(key, ABSENT)) for key in keys)
+        counted = (key for key, is_data in keys.items() if is_data or (key in first and key in after))
+        return any(key not in first or self.is_edited(first[key], after.get(key, ABSENT)) for key in counted)
 
     def content(self, value: Any) -> list[Any]:
         return self._changed.get(id(value)) or self._copies.get(id(value)) or content_of(value)
@@ -259,6 +260,11 @@ class Base:
         """Whether a list begins with its first items, or with copies of them. Handlers have at most appended then."""
         pairs = zip(items, first, strict=False)
         return len(items) >= len(first) and all(one is other or self.same(one, other) for one, other in pairs)
+
+
+def shared_among(parts: Iterable[Any]) -> set[int]:
+    """Takes the first values and their parts. Returns the ids of the objects that are in several places."""
+    return {key for key, count in Counter(id(part) for part in parts if type(part) not in ATOMS).items() if count > 1}
 
 
 def has_parts(value: Any) -> bool:

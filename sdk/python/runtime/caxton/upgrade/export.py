@@ -2,14 +2,15 @@
 
 import gc
 from collections.abc import Iterator
+from operator import is_
 from typing import Any
 
 from . import environment, initial, unrecorded
 from .addresses import replace_ids, with_stored_hashes
 from .annotations import annotations_of, texts_of, types_of
 from .arguments import own_parameters
-from .assignments import forget_assigned
 from .buffers import written_buffers
+from .choices import forget_assigned
 from .copies import copied_fields
 from .enums import members_with_values, structured_members
 from .files import assigned, files
@@ -20,7 +21,7 @@ from .overlap import tested_names
 from .parking import DETACHED, REMOVED
 from .records import FORMAT, FORMAT_WITH_PARKED_PACKAGES
 from .row_numbers import numbered_rows
-from .shapes import ABSENT, LEAF, MAPPING, NAMED, OBJECT, SEQUENCE, attributes_of, is_immutable, items_of, shapes
+from .shapes import ABSENT, LEAF, MAPPING, NAMED, OBJECT, SEQUENCE, attributes_of, content_of, is_immutable, items_of, shapes
 from .stored_forms import read_uses
 from .successors import first_fields
 from .targets import is_made_on_demand
@@ -41,16 +42,18 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
     opened = sorted(initial.opened_files)
     # First, because it reads the first values.
     cached = fingerprints(opened)
-    forget_assigned(initial.variables)
+    uses = read_uses()
+    forget_assigned(initial.variables, uses.in_place)
     paths = [*first_fields()] if idle else []
     for variable in initial.variables:
         add_to_first_contents(variable)
     everything = [one for one in initial.variables_to_export() if _is_data(one) or one in initial.parked]
-    uses = read_uses()
-    written_objects.update(written_buffers(initial.variables))
+    written_objects.update(written_buffers(initial.variables, uses.changed))
     with_ids = replace_ids([one for one in everything if not one.is_of_package], uses.by_id)
     changes = {one: found for one in everything if (found := [*one.changed_objects()])}
-    changed = {one for one in everything if one in changes or one.get() is not one.initial or one in initial.by_chance}
+    resets = {one: [at for at, change in enumerate(found) if _is_only_reset(*change)] for one, found in changes.items()}
+    changed = {one for one, found in changes.items() if len(found) > len(resets[one])}
+    changed |= {one for one in everything if one.get() is not one.initial or one in initial.by_chance}
     parked_constants = initial.parked.keys() - changed
     # An imported name is parked because it differs from its source. Other constants are needed only if data reaches them.
     changed.update(one for one in parked_constants if one.origin is not None)
@@ -80,11 +83,12 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         **uses.list_names(),
         "rows": [numbered_rows(one, changes.get(one, ())) for one in everything],
         "slots": {
-            (numbers[one], at): [*written_slots[id(value)]]
+            (numbers[one], at): written_slots[id(value)]
             for one, found in changes.items()
             for at, (value, _) in enumerate(found)
             if id(value) in written_slots and id(value) not in written_objects
         },
+        "resets": [(numbers[one], at) for one, found in resets.items() for at in found],
         "parameters": own_parameters(),
         "environment": environment.written(),
         "imports": imported_variables(),
@@ -109,7 +113,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
     }
     writer.write([header])
     # Keeps the order of the set out of the bytes.
-    written = {one: None for one in everything if one in changed}
+    written = {one: None for one in everything if one in changed or one in changes}
     todo = [*written]
     while todo:
         for variable in todo:
@@ -132,6 +136,13 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
             _write(writer, at, variable, [])
     writer.write([])
     return writer.output.getvalue()
+
+
+def _is_only_reset(value: Any, first: list[Any]) -> bool:
+    """Whether a package has only given attributes of its object their first values. Such an object has no data."""
+    if id(value) not in written_slots or id(value) in written_objects or any(written_slots[id(value)].values()):
+        return False
+    return len(now := content_of(value)) == len(first) and all(map(is_, now, first))
 
 
 def _aliases(changed: set[Variable]) -> list[str]:

@@ -416,7 +416,7 @@ class Merge:
         is_changed = ours is not base or place.is_whole or self.base.has_changed(ours)
         is_changed = is_changed or self.base.edits_written_slot(ours, theirs)
         if not is_changed and id(ours) in self.base.written_slots:
-            self.edits.append(partial(written_slots.update, {id(theirs): {*self.base.written_slots[id(ours)]}}))
+            self.edits.append(partial(written_slots.update, {id(theirs): self.base.written_slots[id(ours)]}))
         if kind == OPAQUE:
             if is_changed:
                 self.edits.append(partial(give_state, ours, theirs))

@@ -81,7 +81,7 @@ def run(name: str, migration: Migration, variables: dict[str, Any], effects: Sid
         raise TypeError(f"the migration {name} returns a dict. It must change the dict that it gets.")
     if problem:
         raise TypeError(problem)
-    return read | replaced
+    return read | replaced | watched.assigned
 
 
 def _plain(keys: set[Any]) -> set[str]:

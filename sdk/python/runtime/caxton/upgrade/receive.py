@@ -193,7 +193,8 @@ class Import:
         for at in header.get("drawn", ()):
             self._old[names[at]].is_by_chance = True
         changed: dict[int, list[Any]] = {}
-        slots: dict[int, list[Any]] = {}
+        slots: dict[int, dict[Any, bool]] = {}
+        resets = {*header.get("resets", ())}
         has_migrations = len(header["migrations"]) < len(self._migrations)
         for part in range(2 if has_migrations or self._keep else 1):
             while entry := reader.read():
@@ -204,9 +205,11 @@ class Import:
                 if "drawn" not in header and entry[2] is ABSENT:
                     self._old[name].is_by_chance = True
                 for at, (value, content) in enumerate(zip(entry[3::2], entry[4::2], strict=True)):
-                    changed.setdefault(id(value), self._adapted(value, content))
+                    if (entry[0], at) not in resets:
+                        changed.setdefault(id(value), self._adapted(value, content))
                     if keys := header.get("slots", {}).get((entry[0], at)):
-                        slots[id(value)] = keys
+                        # Earlier releases write a list.
+                        slots[id(value)] = keys if type(keys) is dict else dict.fromkeys(keys, True)
         for name in [name for name, one in self._old.items() if one.is_parked_constant and not one.is_needed]:
             del self._old[name]
             self._values.pop(name, None)
@@ -258,7 +261,8 @@ class Import:
                 from .migration_inputs import MigrationInputs
 
                 self._add_large_constants()
-                base.inputs = MigrationInputs(base, ((self._old[key], one) for key, one in self._values.items() if key[0] != "<"))
+                own = [(key, self._old[key], one) for key, one in self._values.items() if key[0] != "<"]
+                base.inputs = MigrationInputs(base, own, [*self._migrations.values()][done:])
             hidden = {key: self._values.pop(key) for key, value in [*self._values.items()] if value is ABSENT or key[0] == "<"}
             before = dict(self._values)
             with self._classes.showing_removed_fields():

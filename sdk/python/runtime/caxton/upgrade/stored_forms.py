@@ -44,8 +44,8 @@ _RESULTS |= dict.fromkeys("datetime.now utcnow today fromisoformat fromtimestamp
 _ADDING = ("append", "appendleft", "add", "insert", "setdefault")
 # Until all functions are read, the form of a function's result is this, followed by the id of its code.
 _CALL = "("
-# The head of the result of `+=`, which is stored where it was read.
-_IN_PLACE = "+="
+# The results of these operators are stored where they were read. Each has its operator as its head.
+_IN_PLACE = ("+=", "|=", "-=", "&=", "^=")
 # The functions of `heapq` and `bisect` that rely on the order of a list begin with these.
 _ORDERING = ("heappush", "heappop", "heapify", "heapreplace", "insort", "bisect")
 # The flags of generators and coroutines.
@@ -75,9 +75,14 @@ class _Value(NamedTuple):
     key: str | None = None
     # The expression that it is read from, such as `=rooms[key].rows`, or "" if that is unknown. A global begins with `=`.
     path: str = ""
+    # For the result of a call: the function's name, and the paths of its receiver and of its positional arguments.
+    call: tuple[str, ...] = ()
 
 
 _UNKNOWN = _Value()
+# A field of a function's result that begins with a list of the same name: that name, the parameters in the order of the paths
+# in `_Value.call`, and the path of that list, as its first name and the rest.
+_Returned = tuple[str, tuple[str, ...], str, str]
 
 
 def form_of(cls: type) -> str:
@@ -103,6 +108,8 @@ class Uses(NamedTuple):
     extends: dict[str, bool]
     # The names of the lists that are passed to `heapq` or `bisect`.
     ordered: set[str]
+    # By the names in `extends`: whether each assignment is one such as `+=` or `|=`, which leaves a collection in its place.
+    in_place: dict[str, bool]
 
     def list_names(self) -> dict[str, list[str]]:
         """Returns the entries for the header of an export."""
@@ -110,7 +117,9 @@ class Uses(NamedTuple):
 
 
 def read_uses() -> Uses:
-    uses = Uses({}, set(), set(), {}, set())
+    uses = Uses({}, set(), set(), {}, set(), {})
+    returned: dict[str, list[_Returned]] = {}
+    stored: list[tuple[str, tuple[str, ...]]] = []
     results: dict[str, str] = {}
     used = {name for code in own_codes() for name in code.co_names}
     for file in files.values():
@@ -119,8 +128,15 @@ def read_uses() -> Uses:
             # The program's own functions don't call a handler.
             function = _Function(code, names, uses, code.co_qualname.isidentifier() and code.co_name not in used)
             function.read()
+            returned.setdefault(code.co_name, []).extend(function.returned)
+            stored += function.stored_calls
             if len(function.results) == 1 and not code.co_flags & _SUSPENDING:
                 results[f"{_CALL}{id(code)}"] = function.results.pop()
+    # A returned field counts only where a caller stores the result, as in `state = add(state)`.
+    for target, (callee, *paths) in stored:
+        for name, parameters, root, steps in returned.get(callee, ()):
+            head = dict(zip(parameters, paths, strict=False)).get(root, root) + steps
+            uses.extends[name] = uses.extends.get(name, True) and _is_inside(head, [target])
     for sites in uses.sites.values():
         for at, (form, *rest) in enumerate(sites):
             if form.startswith(_CALL):
@@ -138,7 +154,11 @@ class _Function:
         # A constructor changes only its new object.
         self._changed = set() if code.co_name in INITIALIZERS else uses.changed
         # The body of a class stores its annotations under their names.
-        self._extends = {} if code.co_name in INITIALIZERS or not code.co_flags & _OF_FUNCTION else uses.extends
+        self._is_counted = code.co_name not in INITIALIZERS and bool(code.co_flags & _OF_FUNCTION)
+        self._extends, self._in_place = (uses.extends, uses.in_place) if self._is_counted else ({}, {})
+        self.returned: list[_Returned] = []
+        # The targets and the `_Value.call` of the results that it stores.
+        self.stored_calls: list[tuple[str, tuple[str, ...]]] = []
         # The forms of the values that it returns, except None.
         self.results: set[str] = set()
         self._steps = [*instructions(code)]
@@ -154,6 +174,8 @@ class _Function:
         # The stacks with which jumps arrive, by offset.
         arriving: dict[int, list[list[_Value]]] = {}
         is_reached = True
+        # The number of the fields that earlier statements have made.
+        earlier = 0
         for offset, operation, argument in self._steps:
             if arriving and min(arriving) <= offset:
                 stacks = arriving.pop(min(arriving)) + [self._stack] * is_reached
@@ -162,14 +184,25 @@ class _Function:
             elif not is_reached:
                 self._stack = []
             self._step(operation, argument)
+            if operation == "RETURN_VALUE":
+                self._fields[earlier:] = [field for field in self._fields[earlier:] if not self._note_returned(*field)]
+            if operation.startswith(("STORE_", "POP_TOP", "RETURN_")):
+                earlier = len(self._fields)
             if operation.startswith(("POP_JUMP", "JUMP_FORWARD", "FOR_ITER", "SEND")):
                 caches = vars(opcode)["_inline_cache_entries"].get(operation, 0)
                 arriving.setdefault(offset + 2 * (1 + caches + argument), []).append([*self._stack])
             is_reached = not operation.startswith(_LEAVING)
         # A field extends a list if the function replaces the list's holder, as `state = {"rows": state["rows"] + more}` does.
-        holders = tuple(path + step for path in self._targets if path for step in ".[")
         for name, head in self._fields:
-            self._note_head(name, head.startswith(holders) and head.endswith((f".{name}", f"[{name[1:]!r}]")))
+            self._note_head(name, _is_inside(head, self._targets) and _has_name(head, name))
+
+    def _note_returned(self, name: str, head: str) -> bool:
+        """Returns False if the field is no extension for any caller."""
+        if not _has_name(head, name):
+            return False
+        parameters, root = self._code.co_varnames[: self._code.co_argcount], head.replace("[", ".").partition(".")[0]
+        self.returned.append((name, parameters if parameters[:1] == ("self",) else ("", *parameters), root, head[len(root) :]))
+        return True
 
     def _pop(self, count: int) -> list[_Value]:
         """An `except` block begins with values that this has not seen."""
@@ -246,11 +279,13 @@ class _Function:
             self.results.add(form_of(type(self._code.co_consts[argument])))
         elif operation in ("CALL", "CALL_KW"):
             keywords = taken[-1].known if operation == "CALL_KW" else ()
-            return self._call(taken[0], taken[2 : 2 + argument], keywords if type(keywords) is tuple else ())
+            keywords, arguments = keywords if type(keywords) is tuple else (), taken[2 : 2 + argument]
+            paths = (taken[0].path.rpartition(".")[0], *(one.path for one in arguments[: argument - len(keywords)]))
+            return self._call(taken[0], arguments, keywords)._replace(call=(taken[0].name, *paths))
         elif operation == "BUILD_TUPLE":
             return _Value(tuple_form(argument))
-        elif operation == "BINARY_OP" and (sign := vars(opcode)["_nb_ops"][argument][1]) in ("+", "+="):
-            return _Value(head=_head_of(taken[0]) if sign == "+" else _IN_PLACE)
+        elif operation == "BINARY_OP" and (sign := vars(opcode)["_nb_ops"][argument][1]) in ("+", *_IN_PLACE):
+            return _Value(head=_head_of(taken[0]) if sign == "+" else sign)
         elif (
             operation == "BINARY_SLICE"
             and taken[1].known is None
@@ -283,6 +318,8 @@ class _Function:
         if callee.name == "dumps" or callee.owner == "ctx":
             self._forget(arguments)
         holder = _Value(name=callee.owner, path=callee.path.rpartition(".")[0])
+        if callee.name == "update":
+            self._targets.append(holder.path)
         if callee.name == "setdefault" and len(arguments) == 2:
             self._note_entry(holder, *arguments)
         elif callee.name in _ADDING and callee.owner and arguments:
@@ -343,13 +380,23 @@ class _Function:
             self._fields.append((name, value.head or ""))
         else:
             self._targets.append(path)
-            self._note_head(name, bool(value.head) and value.head in (path, _IN_PLACE))
+            self._note_head(name, bool(value.head) and value.head in (path, "+="))
+            self._in_place[name] = self._in_place.get(name, True) and value.head in _IN_PLACE
+            self.stored_calls += [(path, value.call)] if value.call and self._is_counted else []
         if value.known is not None:
             self._sites.setdefault(place, []).append((value.form, owner, (), ()))
 
 
 def _is_module(value: Any) -> bool:
     return type(value) is type(builtins)
+
+
+def _is_inside(path: str, holders: list[str]) -> bool:
+    return path.startswith(tuple(holder + step for holder in holders if holder for step in ".["))
+
+
+def _has_name(path: str, name: str) -> bool:
+    return path.endswith((f".{name}", f"[{name[1:]!r}]"))
 
 
 def _head_of(value: _Value) -> str:

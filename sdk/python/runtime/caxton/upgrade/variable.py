@@ -103,7 +103,7 @@ class Variable:
                     links[homes[id(value)]] = None
                     continue
                 homes[id(value)] = self
-            elif value is self.initial and is_buffer(value):
+            elif kind < COMPOSITE and is_buffer(value):
                 sole_buffers.add(id(value))
             parts = content(value)
             objects.append(value)
@@ -185,8 +185,9 @@ idle: dict[Variable, Any] = {}
 # `Variable.forget` would discard first values, which the merge needs to refuse an edit of such an object.
 written_objects: set[int] = set()
 # The same for single slots in the parts of packages' objects: their names, keys or members, by the ids of the parts.
-written_slots: dict[int, set[Any]] = {}
-# Ids of the buffers that only their variables referred to after the top level.
+# Each has True if it is data, and False for an attribute that only the package's own code has reset.
+written_slots: dict[int, dict[Any, bool]] = {}
+# Ids of the buffers that only one place referred to after the top level.
 sole_buffers: set[int] = set()
 # Ids of the functions and classes whose variables are recorded.
 visited: set[int] = set()
