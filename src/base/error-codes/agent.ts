@@ -229,7 +229,7 @@ export const AGENT_ERRORS = define({
     http: 409,
     retryable: false,
     text: "An actor could not be upgraded to the new version of its agent. It keeps its memory and its version.",
-    hint: "Correct the migration or importState, and deploy again. Or leave one actor on its version with 'caxton actor pin', or drop its memory with 'caxton actor reset'.",
+    hint: "Correct the new code or its migration, and deploy again. Or leave one actor on its version with 'caxton actor pin', or drop its memory with 'caxton actor reset'.",
   },
   SNAPSHOT_DAMAGED: {
     grpc: "DATA_LOSS",
