@@ -103,6 +103,14 @@ test.for([
     5000,
   ],
   [
+    "converted to a multiple of an unwritten number",
+    "const old = { version: 1, plan: 'free' };",
+    "old.plan = 'pro'",
+    "run(v) { v.p = v.old.plan === 'pro' ? 100 : 5; delete v.old; }",
+    "let p = «100|50»;",
+    100,
+  ],
+  [
     "moved beside unwritten values",
     `let old = 0, model = "small", heat = 0.5; const prompt = "${PROMPT}";`,
     "old = [model, heat, prompt].length",
@@ -136,3 +144,16 @@ test("a system prompt takes later edits after a migration has given each row a f
   );
   expect(data).toMatchObject([{ content: "b" }, { content: "hi" }]);
 });
+
+test.for([150, 400, 700])(
+  "a migration may make %i new keys after it has read an edited object",
+  async (count) => {
+    const data = await afterLaterEdit(
+      "let p = { limit: 1, rows: [] };",
+      `for (let i = 0; i < ${count}; i++) p.rows.push(i)`,
+      "run(v) { const byId = {}; for (const row of v.p.rows) byId['id' + row] = row; v.p = { limit: 2, rows: [], byId }; }",
+      "let p = { limit: 2, rows: [], byId: {} };",
+    );
+    expect(data).toHaveProperty(`byId.id${count - 1}`, count - 1);
+  },
+);

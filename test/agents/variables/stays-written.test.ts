@@ -103,7 +103,7 @@ test.for([
 test("bytes in the rows of a table take an edit although handlers write to the table, and copy numbers from them", async () => {
   const actor = await upgraded([
     `const v = { a: { bytes: ${BYTES} } }, scores = [];`,
-    "v['b' + scores.length] = 0; scores[scores.length] = v.a.bytes[0]; Object.values(v).filter(Boolean).sort()",
+    "v['b' + scores.length] = 0; scores[scores.length] = v.a.bytes[0]; Object.values(v).filter(Boolean).sort().reverse(); Object.values(v).map(() => [0])[0][0] = 1",
     "[[...v.a.bytes], scores]",
   ]);
   expect([actor.report!.lost, shown(actor)]).toEqual([[], [[2], [1]]]);

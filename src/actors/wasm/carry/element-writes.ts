@@ -12,7 +12,7 @@ import { AWAIT_WRAPPER, keyName, nameOf } from "./node-names.ts";
 import { sourcesOf } from "./sources.ts";
 
 const WRITING_METHOD = /^(set(\w+\d)?|fill|copyWithin|sort|reverse)$/;
-const COPYING_METHOD = /^(slice|map|filter|concat|flat|to[A-Z]\w+)$/;
+const COPYING_METHOD = /^(slice|filter|concat|flat|to[A-Z]\w+)$/;
 
 /** Says that a name may get its object from the names in `origins`. */
 type Flow = readonly [name: string, origins: readonly string[]];
@@ -156,6 +156,9 @@ function originsOf(node: AnyNode | null | undefined, withReceiver = false): stri
 function originsOfResult({ callee, arguments: [first] }: CallExpression): string[] {
   if (AWAIT_WRAPPER.test(nameOf(callee)) || /^Object\.(values|entries)$/.test(dottedName(callee)))
     return originsOf(first);
+  const method = callee.type === "MemberExpression" ? nameOf(callee) : "";
+  if (method === "map") return [];
+  if (/^(sort|reverse|fill)$/.test(method)) return originsOf((callee as MemberExpression).object);
   const origins = originsOf(callee, true);
-  return COPYING_METHOD.test(nameOf(callee)) ? origins.map(copyOf) : origins;
+  return COPYING_METHOD.test(method) ? origins.map(copyOf) : origins;
 }

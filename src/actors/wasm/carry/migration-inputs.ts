@@ -29,7 +29,7 @@ export class MigrationInputs {
       const [held, isWritten] = next;
       this.#hasData ||= isWritten;
       if (typeof held !== "number") {
-        (isWritten ? this.#written : this.#unwritten).add(traceOf(actor.show(held)));
+        (isWritten ? this.#written : this.#unwritten).add(actor.show(held));
       } else if (!seen[isWritten ? 1 : 0].has(held)) {
         seen[isWritten ? 1 : 0].add(held);
         const number = writes.numberOf(held);
@@ -50,19 +50,20 @@ export class MigrationInputs {
     }
   }
 
-  mayBeData(objects: Objects, value: Plain): boolean {
+  /** `before` is the result of `show` for the unwritten value that the same place had. */
+  mayBeData(objects: Objects, value: Plain, before = ""): boolean {
     if (!this.#hasData) return false;
     const shown = objects.show(value);
-    if (this.#written.has(traceOf(shown)) || !DISTINCTIVE.test(shown)) return true;
+    if (this.#written.has(shown) || !DISTINCTIVE.test(shown)) return true;
+    if (digitsOf(shown) === digitsOf(before)) return false;
     return (
-      !this.#unwritten.has(traceOf(shown)) &&
-      (objects.text(value) ?? "").length <= CONVERTED_LENGTH_MAX
+      !this.#unwritten.has(shown) && (objects.text(value) ?? "").length <= CONVERTED_LENGTH_MAX
     );
   }
 }
 
-/** Leaves out the magnitude of a number, so that euros and cents, or seconds and milliseconds, are found alike. */
-function traceOf(shown: string): string {
+/** Leaves out the magnitude of a number, so that euros and cents, or seconds and milliseconds, are alike. */
+function digitsOf(shown: string): string {
   const [, number] = /^number:(.*)/.exec(shown) ?? [];
   return number === undefined ? shown : Number(number).toExponential().replace(/e.*/, "");
 }

@@ -275,6 +275,7 @@ export class Migrations {
   #restore(start: number): number[] {
     const { oldView } = this.#parts;
     const numbers = oldView.restore(start, true);
+    this.#settling.refresh();
     for (const number of numbers) {
       const withheld = oldView.withheld.get(number);
       if (withheld !== undefined) this.#settling.watch(this.#sides.pairs.of(number), withheld);
@@ -284,6 +285,7 @@ export class Migrations {
 
   #requireNoResult(result: Word): void {
     const { builder } = this.#sides;
+    this.#settling.refresh();
     if (result === UNDEFINED) return;
     const keys = builder.textOf(builder.get(result, "1")).split("\n");
     // A function without braces returns what it has assigned, which is part of the variables.

@@ -23,7 +23,7 @@ import { sourcesOf } from "./sources.ts";
 import { deletedIds } from "./tombstone-record.ts";
 
 const FIELD = "<without head>";
-const DELETED = "<deleted>";
+const DELETED = "<deleted keys>";
 const keysSchema = z.array(z.string());
 const deletedSchema = z.array(z.tuple([z.string(), keysSchema]));
 

@@ -55,6 +55,11 @@ export class Settling {
     return this.#live;
   }
 
+  /** Call it when a migration has run since the last use of `live`, which caches the interpreter's table of names. */
+  refresh(): void {
+    this.#live = undefined;
+  }
+
   /** Counts the references to each object in the data of these cells. */
   usesFrom(cells: readonly Ref[]): Map<Ref, number> {
     const { live } = this;
@@ -100,10 +105,15 @@ export class Settling {
     if (head?.every((item, i) => i < now.items.length && own(now.items[i]!) === item) === true)
       replaceHead(builder, target, head.length, edit.fresh.items.map(own));
     // A migration may have assigned the new first value itself.
-    const edited = new Set([...slots.keys().map((id) => edit.slots.get(id)), ...gained]);
+    const edited = new Map<Slot | undefined, Held | undefined>(
+      gained.map((one) => [one, undefined]),
+    );
+    for (const id of slots.keys())
+      edited.set(edit.slots.get(id), slotsById(edit.was).get(id)!.value);
     const isUnwritten = (slot: Slot): boolean =>
       given.has(slot) ||
-      (edited.has(slot) && !this.#mayBeData(this.#sides.next.objects, slot.value));
+      (edited.has(slot) &&
+        !this.#mayBeData(this.#sides.next.objects, slot.value, edited.get(slot)));
     this.markUnwritten(
       ref,
       (slot) => (slot === undefined ? head !== undefined : isUnwritten(slot)),
@@ -234,8 +244,10 @@ export class Settling {
     this.markUnwritten(fresh, isUnwritten, item);
   }
 
-  #mayBeData(objects: Objects, value: Held): boolean {
-    return typeof value !== "number" && this.#inputs().mayBeData(objects, value);
+  /** `was` is the old first value of the same place. */
+  #mayBeData(objects: Objects, value: Held, was?: Held): boolean {
+    const before = typeof was === "object" ? this.#sides.first.objects.show(was) : undefined;
+    return typeof value !== "number" && this.#inputs().mayBeData(objects, value, before);
   }
 
   /** Compares plain data. */
