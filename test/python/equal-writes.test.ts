@@ -95,9 +95,13 @@ def write(): ${write}`;
     expect(afterEdit(plain(made, body))).toContain("2");
   });
 
-  test.each(["x['v'][0] = 1", "for one in x.values(): one[0] = 1", "x['v'].reverse()"])(
-    "counts as written in a field after %s",
-    (body) => expectRefused(plain("{'v': bytearray([N])}", body)),
+  test.each([
+    "x['v'][0] = 1",
+    "for one in x.values(): one[0] = 1",
+    "x['v'].reverse()",
+    "x.get('v', None)[0] = 1",
+  ])("counts as written in a field after %s", (body) =>
+    expectRefused(plain("{'v': bytearray([N])}", body)),
   );
 });
 
@@ -164,10 +168,12 @@ def write():
     expect(afterEdit(version(made, write))).toContain("[2, 5]");
   });
 
-  test.each(["x = add(d)", "x = add(x); x = take(x, d)", "x.update({'tags': d['tags'] + [5]})"])(
-    "is no extension after %s",
-    (write) => expectRefused(version("{'tags': [N]}", write)),
-  );
+  test.each([
+    "x = add(d)",
+    "x = add(x); x = take(x, d)",
+    "x = add(x); x.update(take(x, d))",
+    "x.update({'tags': d['tags'] + [5]})",
+  ])("is no extension after %s", (write) => expectRefused(version("{'tags': [N]}", write)));
 });
 
 describe("a choice from a table", () => {
@@ -185,6 +191,10 @@ def write(): ${write}`;
     ["{'all': rows, 'picked': [dict(rows[N])]}", REFILL],
     ["{'all': rows, 'picked': rows[N]}", "x['picked'] = x['all'][0]"],
     ["{'all': (rows := [[1], [2]]), 'picked': rows[N]}", "x['picked'] = x['all'][0]"],
+    [
+      "{'all': (rows := [[1], [2]]), 'picked': rows[N]}",
+      "x.update(picked=x['all'][0]); x['picked'] += []",
+    ],
   ])("stays if the table is in the same variable: %s after %s", (made, write) => {
     for (const between of [[], [1]]) {
       const actor = actorAfter(version(made, write)(1), "write()");

@@ -1,6 +1,7 @@
 """Finds the first buffers that handlers may have written to. A write of equal bytes leaves no trace."""
 
 from collections.abc import Iterator
+from types import CodeType
 from typing import Any
 
 from .files import consumer_of, instructions, own_codes
@@ -12,7 +13,7 @@ _READING = ("BINARY_SUBSCR", "BINARY_SLICE", "COMPARE_OP", "CONTAINS_OP", "GET_I
 _READERS = ("bytes", "enumerate", "len", "list", "max", "min", "nearest", "sorted", "sum", "tuple", "zip")
 _METHODS = ("count", "decode", "find", "hex", "index", "tobytes", "tolist")
 # With these, a function may write to a buffer that it has reached without its name, as in `for one in row.values()`.
-_WRITERS = {"STORE_SLICE", "__setitem__", "memoryview", "pack_into", "readinto"}
+_WRITERS = {"STORE_SLICE", "STORE_SUBSCR", "__setitem__", "memoryview", "pack_into", "readinto"}
 
 
 def written_buffers(variables: list[Variable], changed: set[str]) -> set[int]:
@@ -48,10 +49,15 @@ def _passed_names() -> Iterator[Any]:
             elif operation == "LOAD_CONST" and steps[at + 1][0] == "CALL":
                 # The key of `row.get("v")` or `getattr(row, "v")`.
                 yield code.co_consts[argument]
-            elif operation in _WRITERS:
+            elif operation in _WRITERS and not _is_text(code, *steps[at - 1]):
                 yield operation
         calls = {at for name, _, at in uses if name in _READERS and steps[at][0] in ("CALL", "CALL_KW")}
         methods = {after - 1 for name, after, _ in uses if name in _METHODS and steps[after - 1][0] == "LOAD_ATTR"}
         for name, after, at in uses:
             if at not in calls and after not in methods and steps[at][0] not in _READING:
                 yield name
+
+
+def _is_text(code: CodeType, operation: str, argument: int) -> bool:
+    """Whether a step loads a constant text. As a key, that is no index of a buffer."""
+    return operation == "LOAD_CONST" and type(code.co_consts[argument]) is str

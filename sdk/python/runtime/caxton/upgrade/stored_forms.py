@@ -137,12 +137,28 @@ def read_uses() -> Uses:
         for name, parameters, root, steps in returned.get(callee, ()):
             head = dict(zip(parameters, paths, strict=False)).get(root, root) + steps
             uses.extends[name] = uses.extends.get(name, True) and _is_inside(head, [target])
+    # Any other caller may merge a copy of its argument's list into a variable, as in `state.update(take(message))`.
+    for callee in _loaded_names(returned) - Counter(callee for _, (callee, *_paths) in stored):
+        uses.extends.update((name, False) for name, _, root, _steps in returned[callee] if not root.startswith("="))
+    # The method `update` may assign any key.
+    if "update" in used:
+        uses.in_place.update((name, False) for name in [*uses.in_place] if name.startswith(":"))
     for sites in uses.sites.values():
         for at, (form, *rest) in enumerate(sites):
             if form.startswith(_CALL):
                 found = results.get(form, "")
                 sites[at] = ("" if found.startswith(_CALL) else found, *rest)  # type: ignore[assignment]
     return uses
+
+
+def _loaded_names(returned: dict[str, list[_Returned]]) -> Counter[str]:
+    """Counts the places that name each function with returned fields."""
+    wanted = {name for name, fields in returned.items() if fields}
+    codes = (code for code in own_codes() if not wanted.isdisjoint(code.co_names))
+    names = (
+        code.co_names[step[2] >> 1] for code in codes for step in instructions(code) if step[1] in ("LOAD_GLOBAL", "LOAD_ATTR")
+    )
+    return Counter(name for name in names if name in wanted)
 
 
 class _Function:
