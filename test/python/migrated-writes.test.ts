@@ -54,7 +54,15 @@ test.for<Case>([
   ["moved to a field whose default the same version edits", "old, p = 5, {'limit': 7, 'dark': False}", "old = p['limit']", "v['p']['limit'] = v.pop('old')", "p = {'limit': «8|9», 'dark': True}", "{'limit': 7, 'dark': True}"],
   ["moved to a field that was unwritten", "old, p = True, {'share': False, 'dark': False}", "old = False", "v['p']['share'] = v.pop('old')", "p = {'share': «False|True», 'dark': «False|True»}", "{'share': False, 'dark': True}"],
   ["moved to a variable with that first value", "old, p = 5, 7", "old = 7", "v['p'] = v.pop('old')", "p = «8|9»", "7"],
-  ["grouped with an unwritten boolean", "old, debug = True, False", "old = debug", "v['p'] = {'share': v.pop('old'), 'debug': v['debug']}", "p = {'share': «False|True», 'debug': «False|True»}", "{'share': False, 'debug': True}"],
+  ["put over a copy of the defaults", "old, D = True, {'share': False}", "old = False", "v['p'] = {**v['D'], 'share': v.pop('old')}", SHARE, "{'share': False}"],
+  ["put over a copy of its dict", "old, p = True, {'share': False}", "old = False", "v['p'] = {**v['p'], 'share': v.pop('old')}", SHARE, "{'share': False}"],
+  ["converted into an unwritten text", "old, p = 'EN', 'fr'", "old = 'DE'", "v['p'] = v.pop('old').lower()", "p = «'de'|'es'»", "'de'"],
+  ["scaled into an unwritten number", "old, p = 5, 7000", "old = 7", "v['p'] = v.pop('old') * 1000", "p = «7000|9000»", "7000"],
+  ["assigned by update", "old, p = 5, {'limit': 7, 'dark': False}", "old = 7", "v['p'].update(limit=v.pop('old'))", "p = {'limit': «7|9», 'dark': «False|True»}", "{'limit': 7, 'dark': True}"],
+  ["assigned by update of the variables", "old, p = 5, 7", "old = 7", "v.update(p=v.pop('old'))", "p = «7|9»", "7"],
+  ["assigned by a computed key", "old, p = {}, {'share': False}", "old['share'] = False", "\n  for key, one in v.pop('old').items(): v['p'][key] = one", SHARE, "{'share': False}"],
+  ["assigned by a helper", `old = True\n${dataclass("False", "1")}`, "old = False", "put(v['p'], v.pop('old'))", `def put(p, one): p.share = one\n${dataclass("«False|True»", "«1|2»")}`, "P(share=False, n=2)"],
+  ["assigned to a model", `old = True\n${model("False", "1")}`, "old = False", "v['p'].share = v.pop('old')", model("«False|True»", "«1|2»"), "P(share=False, n=2)"],
   ["named like an unwritten boolean", "old, debug = {}, False", "old['debug'] = False", "v['p'] = {'debug': v['debug']} | v.pop('old')", "p = {'debug': «False|True»}", "{'debug': False}"],
   ["read from a chosen row", `${PLANS}; old = None`, "old = FREE", "v['p'] = v.pop('old')['id']; v['FREE']", `${PLANS}; p = «'free'|'pro'»`, "'free'"],
   ["a chosen row", `${PLANS}; p = FREE`, "p = FREE", "v['p']", `${PLANS}; p = «FREE|PRO»`, "{'id': 'free'}"],
@@ -88,9 +96,72 @@ test.for<Case>([
   ["a moved value", "old, n = False, [0]", "n[0] += 1", move("old"), `${SHARE}; n = [0]`, "{'share': True}"],
   ["a converted value", "p = 'off'", "0", "v['p'] = v['p'] == 'on'", "p = «False|True»", "True"],
   ["a moved list", "old = ['a']", "old.append('own')", "v['p'] = [*v.pop('old')]", "p = [«'a'|'b'»]", "['b', 'own']"],
+  ["a number with another magnitude", "old, p = 0, 2.5", "old = 3", "v.pop('old'); v['p'] *= 100", "p = «250.0|300.0»", "300.0"],
+  ["a key named like a removed item", "old = ['name', 'email']", "old.remove('email')", "v['p'] = {'missing': v.pop('old')}", "p = {'missing': [], 'email': «''|'none'»}", "{'email': 'none', 'missing': ['name']}"],
+  ["a list that the migration extends", "old, p = [], ['a']", "old.append('a')", "v['p'].append('b'); v.pop('old')", "p = ['a', 'b'«|, 'c'»]", "['a', 'b', 'c']"],
+  ["a field of a moved table", "old, n = {'on': False}, [0]", "n[0] = 4", "v['p'] = {'t': v.pop('old'), 'n': v.pop('n')[0]}", "p = {'t': {'on': «False|True»}, 'n': 0}", "{'t': {'on': True}, 'n': 4}"],
   ["a system prompt among mapped rows", SYSTEM, "p.append({'role': 'user'})", PIN, PINNED,
     "[{'role': 'system', 'content': 'b', 'pinned': False}, {'role': 'user', 'pinned': False}]"],
 ])("an unwritten value takes edits after a migration: %s", check);
+
+const migrating = (top: string, migration: string) =>
+  `${top}\ndef one(v): ${migration}\nmigrations = [one]`;
+
+test("a migration runs although thousands of rows share one dict", () => {
+  const actor = actorAfter(
+    "rows, p = [], 1",
+    "u = {str(i): i for i in range(200)}\nfor _ in range(5000): rows.append({'user': u})",
+  );
+  expect(actor.upgrade(migrating("rows, p = [], 2", "v['p'] += 1")).lost).toEqual([]);
+  expect(actor.run("p, len(rows)")).toBe("(2, 5000)");
+});
+
+test("data that a migration has removed with its first dict is freed", () => {
+  const top = "class Row: pass";
+  const actor = actorAfter(`${top}\nold = {'n': 0, 'row': None}`, "old['row'] = Row()");
+  expect(actor.upgrade(migrating(top, "del v['old']")).lost).toEqual([]);
+  expect(
+    actor.run("import gc; gc.collect()\n[one for one in gc.get_objects() if type(one) is Row]"),
+  ).toBe("[]");
+});
+
+test.for([{ defaults: ["True"] }, { defaults: ["False", "False", "True"] }])(
+  "an edit that misses a value that a migration has assigned is named: $defaults",
+  ({ defaults }) => {
+    const actor = actorAfter("p = {'debug': False, 'n': 0}", "p['n'] = 4");
+    const notes = defaults.map(
+      (debug, at) =>
+        actor.upgrade(
+          migrating(`p = {'debug': ${debug}, 'n': 0}; added = ${at}`, "v['p'] = {**v['p']}"),
+        ).notes,
+    );
+    expect(notes.pop()).toEqual([
+      { name: "p['debug']", text: expect.stringContaining("its edit arrives only in new actors") },
+    ]);
+    expect(notes.flat()).toEqual([]);
+    expect(actor.run("p")).toBe("{'debug': False, 'n': 4}");
+  },
+);
+
+test.for([
+  ["v = ADMINS", "v = {'ann': 1}", "pass", "v"],
+  ["v = ADMINS", "v = {'ann': 1}", "v = {**v}", "v"],
+  ["v = ADMINS", "del v['bob']", "v = {**v}", "v"],
+  ["s = {'in': ADMINS}", "s['in'] = {'ann': 1}", "s['in'] = {**s['in']}", "s['in']"],
+  ["s = [{'id': 'a', 'in': ADMINS}]", "s[0]['in'] = {'ann': 1}", "pass", "s[0]['in']"],
+] as const)(
+  "a key that a replaced dict lacks stays deleted over versions without it: %s; %s; %s",
+  ([top, first, later, view]) => {
+    const version = (keys: string) => top.replace("ADMINS", `dict(${keys})`);
+    const actor = actorAfter(version("ann=1, bob=2"), `global v; ${first}`);
+    for (const next of [version("ann=1"), `${version("ann=1")}; added = 1`]) {
+      expect(actor.upgrade(next).lost).toEqual([]);
+      actor.run(`global v; ${later}`, "0");
+    }
+    expect(actor.upgrade(version("ann=1, bob=2, cy=3")).lost).toEqual([]);
+    expect(actor.run(view)).toBe("{'ann': 1, 'cy': 3}");
+  },
+);
 
 test("a value that import_state has assigned stays written", () => {
   const hooks = `\ndef export_state(): return {"share": p["share"]}

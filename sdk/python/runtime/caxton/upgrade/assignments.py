@@ -13,26 +13,26 @@ from .shapes import OBJECT, shapes
 from .variable import Variable
 
 # The interpreter has its notes in these.
-_tables: list[bytearray] = []
+note_tables: list[bytearray] = []
 
 
 def watch(variables: list[Variable]) -> None:
     """Call it when the first values are recorded."""
     holders = {id(one.holder): one.holder for one in variables}
     _caxton.watch(
-        _tables, [*holders.values(), *(part for one in variables for value in one.objects for part in owners_of(value))]
+        note_tables, [*holders.values(), *(part for one in variables for value in one.objects for part in owners_of(value))]
     )
 
 
 @contextmanager
 def unwatched() -> Iterator[None]:
     """Surrounds assignments that are no handler's."""
-    tables = [*_tables]
-    _tables.clear()
+    tables = [*note_tables]
+    note_tables.clear()
     try:
         yield
     finally:
-        _tables[:0] = tables
+        note_tables[:0] = tables
 
 
 def owners_of(value: Any) -> tuple[Any, ...]:

@@ -70,6 +70,8 @@ class Base:
         self.written_slots: dict[int, dict[Any, bool]] = {}
         # Ids of the buffers with their first bytes that functions may have written to.
         self.buffers: set[int] = set()
+        # The `initial.assumed` of the old code, and those of the migrations that run now.
+        self.assumed: dict[str, Any] = {}
         # The `MigrationInputs`, if migrations run.
         self.inputs: MigrationInputs | None = None
         self.objects: dict[int, Any] = {}

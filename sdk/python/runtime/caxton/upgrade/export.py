@@ -109,6 +109,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "drawn": [numbers[one] for one in everything if one in initial.by_chance],
         "variables": [(one.file, one.name, one.origin is not None, one in initial.parked) for one in everything],
         "wrappers": [(numbers[one], label) for one, label in wrapper_labels().items() if one in numbers],
+        "assumed": initial.assumed,
         "notes": [*_notes()],
     }
     writer.write([header])

@@ -47,6 +47,8 @@ late_modules: list[str] = []
 _importing: list[str] = []
 # The paths of the data files that the program has opened, in this version or an earlier one.
 opened_files: set[str] = set()
+# The first values that count as written only because migrations have assigned them, by their paths.
+assumed: dict[str, Any] = {}
 is_started = False
 
 

@@ -13,6 +13,7 @@ from functools import partial
 from itertools import islice, zip_longest
 from typing import TYPE_CHECKING, Any
 
+from . import initial
 from .classes import Missing
 from .closures import Closure
 from .compare import Base, has_parts, is_equal, is_equal_leaf, is_iterator
@@ -60,6 +61,7 @@ _OWN, _FOREIGN, _WRITTEN, _LAST = range(4)
 # The host drops a note with these words, and its check decides whether the object held more than a cache.
 LEFT_TO_CHECK = "is an object of a package and starts anew"
 MISSED = "keeps what a handler has written, so the edit of its first value reaches only new actors"
+_ASSUMED = "counts as written because a migration has assigned it, so its edit arrives only in new actors"
 _BUILT = "was built by a handler and has data, so only its functions get edits. Create its checkpointer or store at the top level"
 _REWRITTEN = "is a list that handlers have changed other than by appending, and the new code has edited its first items"
 _REPEATED = "was empty and handlers have filled it, perhaps with their own version of the first item that the new code adds"
@@ -207,10 +209,15 @@ class Merge:
         """Takes a slot that the actor has. Each of the other two values may be ABSENT."""
         self.note_counter(ours, base, theirs, place)
         inputs = self._inputs(place)
-        is_data = inputs and shapes[type(ours)].kind == LEAF and inputs.is_data(holder, key, ours, base)
+        is_data = inputs and shapes[type(ours)].kind == LEAF and inputs.is_data(holder, key, ours, base, theirs, place)
         if inputs and id(ours) in inputs.chosen and ours is not base:
             self._queues[_LAST].append(partial(self._note_choice, slots, key, ours, theirs))
         is_unwritten = self.base.is_unwritten(ours, base) and not self._is_stuck(ours) and not is_data
+        if not is_unwritten and theirs is not ABSENT and is_equal_leaf(ours, self.base.assumed.get(place.path, ABSENT)):
+            if is_equal_leaf(ours, theirs):
+                initial.assumed[place.path] = ours
+            else:
+                self.notes.append((place, _ASSUMED))
         if is_unwritten and not (place.is_whole and self.base.is_edited(base, theirs)):
             slots.unwritten.add(key)
             self._follow(ours, theirs, place.released(), partial(self._leave_in_slot, slots, key, holder))
@@ -473,12 +480,11 @@ class Merge:
         step = attribute_step if slots is pair.attributes else entry_step
         read, inputs = reader_of(ours), self._inputs(place)
         # A collection in a new place does not get back what handlers have removed from its source.
-        deleted = inputs.used.deleted if inputs and pair.base is ABSENT and slots is pair.entries else ()
+        deleted = inputs.deleted_from(ours) if inputs and pair.base is ABSENT and slots is pair.entries else ()
         gained = [key for key in theirs if key not in base and read(key) is ABSENT]
         for key, first in (dict.fromkeys(theirs, ABSENT) | base).items():
             value = read(key)
-            is_first = value is first and type(value) in ATOMS and not place.is_whole
-            if is_first and not (inputs and inputs.is_data(pair, key, value, first)):
+            if value is first and type(value) in ATOMS and not place.is_whole and not inputs:
                 slots.unwritten.add(key)
                 continue
             if key not in base and slots is pair.entries and pair.base is not ABSENT and hides(value, theirs[key]):
@@ -531,7 +537,7 @@ class Merge:
         is_appended = is_appended and not (pair.ours is pair.base and self._is_refilled(pair.ours, start, base))
         inputs = self._inputs(place)
         is_written = inputs and inputs.has_written_head(pair)
-        may_become = place.is_filled and not is_written and not (inputs and inputs.has_data_in(theirs, len(base) != len(theirs)))
+        may_become = place.is_filled and not is_written and not (inputs and inputs.has_data_in(pair, theirs))
         has_become = pair.base is not ABSENT and self._has_become(pair.ours, theirs, place)
         is_appended = is_appended and not (is_written or has_become)
         if has_become and may_become:

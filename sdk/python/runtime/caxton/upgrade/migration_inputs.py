@@ -5,19 +5,19 @@ The import does not see how a migration computes, so it compares the value with 
 
 import gc
 from collections.abc import Iterable, Iterator
-from itertools import chain, compress, islice, pairwise, repeat
+from functools import cached_property
+from itertools import chain, compress, islice, repeat
 from operator import not_
 from typing import Any
 
 from . import initial
-from .compare import Base, has_parts
+from .compare import Base, has_parts, is_equal_leaf
 from .constants import first_objects
-from .files import instructions, nested_codes
-from .keys import last_name
+from .migrated_slots import FIELDS_SET, MigratedSlots
 from .mutations import names_in
 from .old import Old
 from .overlap import is_prompt
-from .pairs import Pair
+from .pairs import Pair, Place
 from .shapes import (
     ABSENT,
     ATOMS,
@@ -26,6 +26,7 @@ from .shapes import (
     MAPPING,
     OBJECT,
     OPAQUE,
+    SEQUENCE,
     SET,
     attributes_of,
     content_of,
@@ -38,170 +39,186 @@ from .shapes import (
 
 # A longer text, such as a prompt, is no result of a conversion.
 _CONVERTED_LENGTH_MAX = 40
-# The attribute in which a model of pydantic has the names of its assigned fields.
-_FIELDS_SET = "__pydantic_fields_set__"
+_NUMBERS = frozenset((int, float))
+# Limits the memory of `initial.assumed`, which only serves notes.
+_ASSUMED_MAX = 1000
 
 
 class _Values:
-    """What variables held before the migrations."""
+    """The values that variables held before the migrations."""
 
     def __init__(self) -> None:
         self.has_data = False
-        # The distinctive values that the new first values have too.
-        self.written: set[Any] = set()
-        self.unwritten: set[Any] = set()
-        # The first keys, members and items that handlers have removed.
-        self.deleted: set[Any] = set()
-        # The names, types and plain values of the unwritten variables and fields, and the names of the written ones.
-        self.unwritten_slots: set[tuple[Any, type, Any]] = set()
-        self.written_names: set[Any] = set()
+        # The numbers, and the texts that are first values of either version.
+        self.written: list[Any] = []
+        self.unwritten: list[Any] = []
+        # The collections from which handlers have removed first keys, members or items, each with these and the remaining ones.
+        self.deletions: list[tuple[Any, set[Any], set[Any]]] = []
 
 
 class MigrationInputs:
-    def __init__(self, base: Base, variables: list[tuple[str, Old, Any]], migrations: Iterable[Any]) -> None:
+    def __init__(self, base: Base, variables: list[tuple[Old, Any]]) -> None:
         """Call it before the first migration."""
         self._base = base
-        self._wanted = {part for one in initial.variables for part in (one.initial, *one.contents) if _is_distinctive(part)}
-        self._wanted.update(last_name(one.name) for one in initial.variables)
-        # The keys and attributes that the migrations assign. An assignment of the old first value leaves no other trace.
-        self._stored = {name for migration in migrations for name in _stored_names(migration)}
-        firsts = [old.base for key, old, _ in variables if key in self._stored]
-        firsts += chain.from_iterable(map(self._stored_in, base.objects.values()))
-        self._wanted.update(filter(_is_distinctive, firsts))
+        firsts = [first for first, _, _ in first_objects(base, {str(at): old.base for at, (old, _) in enumerate(variables)})]
+        parts = chain(
+            (old.base for old, _ in variables),
+            *map(base.content, firsts),
+            *((one.initial, *one.contents) for one in initial.variables),
+        )
+        self._wanted = {*filter(_is_distinctive, parts)}
         # Whether handlers have written a slot, by the id of a first object with data and the key. None holds the variables.
         self._slots: dict[int, dict[Any, bool]] = {}
+        # The keys that migrations have assigned, by the same ids.
+        self._assigned: dict[int, set[Any]] = {}
+        # The first slots of the first objects that migrations have moved, by their ids.
+        self._moved: dict[int, dict[Any, Any]] = {}
         # Ids of the first objects that handlers have replaced, and of those to which they have stored references.
         self._replaced: set[int] = set()
         self.chosen: set[int] = set()
         self._is_written: dict[Old, bool] = {}
-        self._values = {old: self._read(last_name(key), old, value) for key, old, value in variables}
-        self.used = _Values()
+        self._values = {old: self._read(old, value) for old, value in variables}
+        self._used = _Values()
+        self._watched = MigratedSlots(one for one in firsts if shapes[type(one)].kind in (OBJECT, MAPPING, SET))
 
-    def finish(self, variables: dict[str, Old], used: set[Old]) -> None:
+    def finish(self, variables: dict[str, Old], used: set[Old], assigned: set[Old]) -> None:
         """Call it after the last migration and rename."""
         self._slots[id(None)] = {name: self._is_written[old] for name, old in variables.items() if old in self._is_written}
+        self._assigned = self._watched.finish()
         for values in filter(None, map(self._values.get, used)):
-            self.used.has_data |= values.has_data
-            self.used.written |= values.written
-            self.used.unwritten |= values.unwritten
-            self.used.deleted |= values.deleted
-            self.used.unwritten_slots |= values.unwritten_slots
-            self.used.written_names |= values.written_names
-        for first, _, _ in first_objects(self._base, {name: old.base for name, old in variables.items() if old in used}):
-            if any(self._may_be_data(value, is_new=False) for value in self._stored_in(first)):
-                # The merge judges the slots only of a changed object.
-                self._base.replace(first, self._base.content(first))
+            self._used.has_data |= values.has_data
+            self._used.written += values.written
+            self._used.unwritten += values.unwritten
+            self._used.deletions += values.deletions
+        self._values.clear()
+        for key in self._assigned if self._used.has_data else ():
+            # The merge judges the slots only of a changed object.
+            self._base.replace(self._base.objects[key], self._base.content(self._base.objects[key]))
+        self._assigned[id(None)] = {name for name, old in variables.items() if old in assigned}
 
-    def _stored_in(self, holder: Any) -> list[Any]:
-        """Returns the plain values in the slots that the migrations may assign."""
-        kind = shapes[type(holder)].kind if not shapes[type(holder)].package else OPAQUE
-        slots = holder if kind == MAPPING else attributes_of(holder) if kind == OBJECT else {}
-        return [value for name in self._stored if type(value := dict.get(slots, name, ABSENT)) in ATOMS]
-
-    def _read(self, name: str, old: Old, start: Any) -> _Values:
+    def _read(self, old: Old, start: Any) -> _Values:
         base, found = self._base, _Values()
         self._is_written[old] = old.base is ABSENT or not base.is_unwritten(start, old.base)
         if not old.is_needed and not self._is_written[old]:
             found.unwritten = self._values_in([start], set())
-            kind = shapes[type(start)].kind
-            fields = dict.items(start) if kind == MAPPING else attributes_of(start).items() if kind == OBJECT else ()
-            found.unwritten_slots = {(key, type(one), one) for key, one in ((name, start), *fields) if type(one) in ATOMS}
             return found
         written: list[Any] = []
         seen: set[tuple[int, int]] = set()
-        todo: list[tuple[Any, Any, Any, bool]] = [(name, start, old.base, self._is_written[old])]
+        todo: list[tuple[Any, Any, bool]] = [(start, old.base, self._is_written[old])]
         while todo:
-            key, value, first, is_written = todo.pop()
+            value, first, is_written = todo.pop()
             kind = shapes[type(value)].kind
             is_alike = id(first) in base.objects and shapes[type(first)].kind == kind and kind > OPAQUE
             if is_written and (not is_alike or id(value) in base.objects):
                 written.append(value)
-                found.written_names.add(key)
             elif type(value) in ATOMS:
-                found.unwritten |= self._wanted & {value}
-                found.unwritten_slots.add((key, type(value), value))
+                found.unwritten.append(value)
             elif is_alike and (id(value), id(first)) not in seen:
                 seen.add((id(value), id(first)))
                 found.has_data |= is_written
-                todo += self._read_slots(value, first, is_written, written, found.deleted)
+                todo += self._read_slots(value, first, is_written, written, found)
         found.has_data = found.has_data or bool(written) or old.has_data(start, base)
         found.written = self._values_in(written, self.chosen)
         return found
 
-    def _read_slots(self, value: Any, first: Any, is_replaced: bool, added: list[Any], deleted: set[Any]) -> Iterator[Any]:
-        """Yields the key, value and first value of each old slot, and whether it is written. `added` gets the others."""
+    def _read_slots(self, value: Any, first: Any, is_replaced: bool, added: list[Any], found: _Values) -> Iterator[Any]:
+        """Yields the value and first value of each old slot, and whether it is written. `added` gets the others."""
         base, kind = self._base, shapes[type(value)].kind
-        (attributes, items), is_keyed = split(base.content(first)), kind in (MAPPING, SET)
-        before, slots = dict(_slots_of(kind, attributes, entries_of(items).items() if kind == MAPPING else items)), {}
+        items, is_keyed = split(base.content(first))[1], kind in (MAPPING, SET)
+        before, slots = _first_slots(base, first), {}
         now = iter(dict.items(value) if kind == MAPPING else items_of(value))
         for key, part in _slots_of(kind, attributes_of(value), now if is_keyed else islice(now, len(items))):
             if key in before:
                 slots[key] = not base.is_unwritten(part, before[key]) or (is_replaced and not has_parts(part))
-                yield key, part, before[key], slots[key]
-                yield from [(None, key, key, slots[key])] * is_keyed
+                yield part, before[key], slots[key]
+                yield from [(key, key, slots[key])] * is_keyed
             else:
                 added += (key, part)
                 if key in self._wanted:
                     slots[key] = True
         added += now
         if is_replaced or base.has_changed(first):
-            removed = {one for one in (before.keys() - slots.keys() if is_keyed else items) if shapes[type(one)].kind == LEAF}
-            left = (one for one in items_of(value) if shapes[type(one)].kind == LEAF)
-            deleted |= removed.difference(left) if removed and not is_keyed else removed
+            plain = {one for one in (before if is_keyed else items) if shapes[type(one)].kind == LEAF}
+            left = slots if is_keyed else _plain(value)
+            if removed := plain and plain.difference(left):
+                found.deletions.append((value, removed, plain - removed))
             if is_replaced:
                 self._replaced.add(id(first))
             else:
                 self._slots[id(first)] = slots
 
-    def _values_in(self, level: list[Any], firsts: set[int]) -> set[Any]:
-        """Returns the wanted values that `level` reaches. Adds the ids of the first objects that it reaches to `firsts`."""
+    def _values_in(self, level: list[Any], firsts: set[int]) -> list[Any]:
+        """Returns the numbers and wanted texts that `level` reaches. Adds the ids of its first objects to `firsts`."""
         found: set[Any] = set()
+        numbers: list[Any] = []
         seen: set[int] = set()
         # Goes level by level, because built-ins need far less fuel than a loop over all data.
         while level:
             is_atom = [*map(ATOMS.__contains__, map(type, level))]
             found |= self._wanted.intersection(compress(level, is_atom))
-            objects = [one for one in compress(level, map(not_, is_atom)) if id(one) not in seen]
+            numbers += compress(level, map(_NUMBERS.__contains__, map(type, level)))
+            objects = [*{id(one): one for one in compress(level, map(not_, is_atom)) if id(one) not in seen}.values()]
             # An untracked object is in no cycle.
             seen.update(map(id, filter(gc.is_tracked, objects)))
             firsts |= self._base.objects.keys() & map(id, objects)
             dicts = [one for one in objects if type(one) is dict]
             level = [*chain.from_iterable(dicts), *chain.from_iterable(map(dict.values, dicts))]
-            for one in {id(one): one for one in objects if type(one) is not dict}.values():
-                if shapes[type(one)].kind > OPAQUE and has_parts(one):
+            for one in objects:
+                if type(one) is not dict and shapes[type(one)].kind > OPAQUE and has_parts(one):
                     level += content_of(one)[1:]
-        return found
+        return [*found, *numbers]
 
-    def is_data(self, holder: Pair | None, key: Any, value: Any, first: Any) -> bool:
-        """Takes a slot with a plain value and its old first one. A variable has no holder."""
-        if holder is not None and holder.place.path.endswith(_FIELDS_SET):
+    def is_data(self, holder: Pair | None, key: Any, value: Any, first: Any, theirs: Any, place: Place) -> bool:
+        """Returns whether a slot with a plain value counts as written. Takes both first values. A variable has no holder."""
+        if holder is not None and holder.place.path.endswith(FIELDS_SET):
             return False
         if holder is not None and holder.ours is not holder.base and id(holder.base) in self._replaced and first is not ABSENT:
             return True
-        slots = self._slots.get(id(holder and self.first_of(holder)))
-        is_written = slots.get(key) if slots is not None else None if first is ABSENT else False
-        if is_written or self._base.is_unwritten(value, first):
-            # An unknown key has been renamed, and a handler's write would differ from the first value.
-            return bool(is_written) or (key in self._stored and self._may_be_data(value, is_new=False))
-        is_member = holder is not None and shapes[type(holder.ours)].kind == SET
-        if is_written is None and not is_member and self._is_moved_unwritten(key, value):
-            return False
-        return self._may_be_data(key if is_member else value, is_new=is_written is None)
+        origin = holder and self.first_of(holder)
+        if self._slots.get(id(origin), {}).get(key):
+            return True
+        if holder is None or holder.ours is origin:
+            first = self._first_slots(origin).get(key, ABSENT) if holder and holder.base is ABSENT else first
+            if self._base.is_unwritten(value, first) and key not in self._assigned.get(id(origin), ()):
+                return False
+        if holder is not None and shapes[type(holder.ours)].kind == SET:
+            return self._may_be_data(key)
+        is_data = self._may_be_data(value)
+        if is_data and type(value) in ATOMS and len(self._base.assumed) < _ASSUMED_MAX:
+            if is_equal_leaf(value, first) or is_equal_leaf(value, theirs):
+                self._base.assumed[place.path] = value
+        return is_data
 
-    def _is_moved_unwritten(self, name: Any, value: Any) -> bool:
-        """Whether only unwritten places have had this name, as `debug` in `{"n": v["n"], "debug": v["debug"]}`."""
-        if type(name) is not str or type(value) not in ATOMS or name in self.used.written or name in self.used.written_names:
-            return False
-        return (name, type(value), value) in self.used.unwritten_slots
+    def _first_slots(self, first: Any) -> dict[Any, Any]:
+        if id(first) not in self._moved:
+            self._moved[id(first)] = _first_slots(self._base, first)
+        return self._moved[id(first)]
+
+    def deleted_from(self, ours: Any) -> set[Any]:
+        """Takes a dict or set in a new place. Returns the keys that handlers have removed from its likely sources."""
+        deleted: set[Any] = set()
+        kind, has = shapes[type(ours)].kind, shapes[type(ours)].base.__contains__
+        for source, removed, left in self._used.deletions:
+            if id(ours) in self._base.objects:
+                is_source = source is ours
+            elif kind == MAPPING and any(one is source for one in dict.values(ours)):
+                is_source = False
+            elif left:
+                is_source = any(has(ours, key) for key in left)
+            else:
+                # No first key is left to compare.
+                is_source = kind in (SET, shapes[type(source)].kind) or not ours or any(has(ours, key) for key in _plain(source))
+            deleted.update(removed if is_source else ())
+        return deleted
 
     def unset_fields(self, pair: Pair) -> None:
         """Takes an object whose attributes are planned. A field of a model that only a migration has set counts as unassigned."""
         ours, theirs, first = attributes_of(pair.ours), attributes_of(pair.theirs), self.first_of(pair)
-        if _FIELDS_SET in ours and _FIELDS_SET in theirs:
-            names = split(self._base.content(first))[0].get(_FIELDS_SET) if first is not ABSENT else None
-            kept = {*theirs[_FIELDS_SET], *(() if names is None else self._base.content(names))}
+        if FIELDS_SET in ours and FIELDS_SET in theirs:
+            names = split(self._base.content(first))[0].get(FIELDS_SET) if first is not ABSENT else None
+            kept = {*theirs[FIELDS_SET], *(() if names is None else self._base.content(names))}
             plain = {name for name, value in ours.items() if shapes[type(value)].kind == LEAF}
-            ours[_FIELDS_SET].difference_update(plain & pair.attributes.unwritten - kept)
+            ours[FIELDS_SET].difference_update(plain & pair.attributes.unwritten - kept)
 
     def first_of(self, pair: Pair) -> Any:
         """Returns the old first object that the pair continues, or ABSENT."""
@@ -216,34 +233,53 @@ class MigrationInputs:
         is_extended = any({name, f":{name}"} & self._base.extended for name in names_in(pair.place.path))
         return bool(items) and not is_extended and not is_prompt(items[0], self._base.content)
 
-    def has_data_in(self, head: list[Any], is_new: bool) -> bool:
+    def has_data_in(self, pair: Pair, head: list[Any]) -> bool:
         """Takes the new first items, with which a list begins. Leaves out mutable rows, whose slots are judged one by one."""
-        plain = (item for item in head if shapes[type(item)].kind < OBJECT or is_hashed(type(item)))
-        return any(self._may_be_data(item, is_new) for item in plain)
+        first = self.first_of(pair)
+        was_list = shapes[type(first)].kind == SEQUENCE
+        items = split(self._base.content(first))[1] if was_list else []
+        new = (item for item, old in zip(head, chain(items, repeat(ABSENT)), strict=False) if not is_equal_leaf(item, old))
+        plain = (item for item in new if shapes[type(item)].kind < OBJECT or is_hashed(type(item)))
+        # The positions of the new items may be those of appended ones.
+        may_be_appended = len(head) > len(items) and (id(first) in self._slots or id(first) in self._replaced)
+        return any(self._may_be_data(item, may_be_converted=may_be_appended or not was_list) for item in plain)
 
-    def _may_be_data(self, value: Any, is_new: bool) -> bool:
-        """`is_new` is False for a place that the old version had, and that no handler has written."""
-        if not self.used.has_data or type(value) in FUNCTIONS:
+    def _may_be_data(self, value: Any, may_be_converted: bool = True) -> bool:
+        if not self._used.has_data or type(value) in FUNCTIONS:
             return False
         if isinstance(value, (tuple, frozenset)):
-            return any(self._may_be_data(item, is_new) for item in value)
-        if not _is_distinctive(value) or value in self.used.written:
+            return any(self._may_be_data(item, may_be_converted) for item in value)
+        if not _is_distinctive(value):
             return True
-        return is_new and value not in self.used.unwritten and (type(value) is not str or len(value) <= _CONVERTED_LENGTH_MAX)
+        is_long = type(value) is str and len(value) > _CONVERTED_LENGTH_MAX
+        return (may_be_converted and not is_long and _trace_of(value) not in self._unwritten) or _trace_of(value) in self._written
+
+    @cached_property
+    def _unwritten(self) -> set[Any]:
+        return {*map(_trace_of, self._used.unwritten)}
+
+    @cached_property
+    def _written(self) -> set[Any]:
+        return {*map(_trace_of, self._wanted)}.intersection(map(_trace_of, self._used.written))
 
 
-def _stored_names(migration: Any) -> Iterator[str]:
-    for code in (migration.__code__, *nested_codes(migration.__code__)) if hasattr(migration, "__code__") else ():
-        for (_, last, loaded), (_, operation, argument) in pairwise(instructions(code)):
-            if operation == "STORE_ATTR":
-                yield code.co_names[argument]
-            elif operation == "STORE_SUBSCR" and last == "LOAD_CONST" and type(code.co_consts[loaded]) is str:
-                yield code.co_consts[loaded]
+def _trace_of(value: Any) -> Any:
+    """Leaves out the magnitude of a number, so that euros and cents, or seconds and milliseconds, are found alike."""
+    return (f"{value:.14e}".partition("e")[0],) if type(value) in _NUMBERS and abs(value) < 1e300 else value
+
+
+def _plain(collection: Any) -> Iterator[Any]:
+    return (one for one in items_of(collection) if shapes[type(one)].kind == LEAF)
+
+
+def _first_slots(base: Base, first: Any) -> dict[Any, Any]:
+    kind, (attributes, items) = shapes[type(first)].kind, split(base.content(first))
+    return dict(_slots_of(kind, attributes, entries_of(items).items() if kind == MAPPING else items))
 
 
 def _is_distinctive(value: Any) -> bool:
     """Other values are too common to tell where they come from."""
-    return value != "" if type(value) is str else type(value) in (int, float) and value not in (0, 1)
+    return value != "" if type(value) is str else type(value) in _NUMBERS and value not in (0, 1)
 
 
 def _slots_of(kind: int, attributes: dict[str, Any], items: Iterable[Any]) -> Iterator[tuple[Any, Any]]:

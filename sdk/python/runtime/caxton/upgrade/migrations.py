@@ -8,7 +8,6 @@ from typing import Any
 from .files import nested_codes, rebound_by
 from .shapes import ABSENT
 from .side_effects import SideEffects, changes_global, without_file
-from .watched import Watched
 
 Migration = Callable[[dict[str, Any]], object]
 _EXAMPLE = "Write 'migrations = [split_name]', with 'def split_name(variables)'."
@@ -60,8 +59,11 @@ def check_order(done: list[str], names: list[str], is_rollback: bool) -> None:
     raise ValueError(f"the actor has run the migrations [{', '.join(done)}], but this version has [{', '.join(names)}]. {fix}")
 
 
-def run(name: str, migration: Migration, variables: dict[str, Any], effects: SideEffects) -> set[str]:
-    """Returns the names of the variables that it has used."""
+def run(name: str, migration: Migration, variables: dict[str, Any], effects: SideEffects) -> tuple[set[str], frozenset[str]]:
+    """Returns the names of the variables that it has used, and of those that it has assigned."""
+    # Only migrations need this module, so it is not in the initial memory.
+    from .watched import Watched
+
     watched = Watched(variables)
     named = {one for code in _codes(migration) for one in code.co_names}
     read = Watched.read = set()
@@ -81,7 +83,7 @@ def run(name: str, migration: Migration, variables: dict[str, Any], effects: Sid
         raise TypeError(f"the migration {name} returns a dict. It must change the dict that it gets.")
     if problem:
         raise TypeError(problem)
-    return read | replaced | watched.assigned
+    return read | replaced | watched.assigned, watched.assigned
 
 
 def _plain(keys: set[Any]) -> set[str]:

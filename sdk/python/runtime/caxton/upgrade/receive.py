@@ -230,6 +230,7 @@ class Import:
                 found.update([prefix + new for prefix in ("", ":") if prefix + old in found])
         if has_migrations:
             base.note_rewritten([(value, self._old[key].base) for key, value in self._values.items()])
+        base.assumed = header.get("assumed", {})
         base.first_items = self._first_items
         base.added_fields = cache(self._classes.added_fields)
         for value in [*self._classes.judge_removed(base.objects, base.same)]:
@@ -253,6 +254,7 @@ class Import:
     def _migrate(self, done: int, base: Base, effects: SideEffects) -> None:
         renames = [*self._renames]
         used_variables: set[Old] = set()
+        assigned_variables: set[Old] = set()
         for at, (name, migration) in [*enumerate(self._migrations.items())][done:]:
             while renames and renames[0]["beforeMigration"] <= at:
                 self._rename(renames.pop(0), base)
@@ -261,14 +263,14 @@ class Import:
                 from .migration_inputs import MigrationInputs
 
                 self._add_large_constants()
-                own = [(key, self._old[key], one) for key, one in self._values.items() if key[0] != "<"]
-                base.inputs = MigrationInputs(base, own, [*self._migrations.values()][done:])
+                base.inputs = MigrationInputs(base, [(self._old[key], one) for key, one in self._values.items() if key[0] != "<"])
             hidden = {key: self._values.pop(key) for key, value in [*self._values.items()] if value is ABSENT or key[0] == "<"}
             before = dict(self._values)
             with self._classes.showing_removed_fields():
-                used = run(name, migration, self._values, effects)
+                used, assigned = run(name, migration, self._values, effects)
             self._report.migrated += sorted(map(str, used))
             used_variables.update(self._old[key] for key in used if key in self._old)
+            assigned_variables.update(self._old[key] for key in assigned if key in self._old)
             made = {id(value): key for key, value in self._values.items() if key not in self._old}
             for key in [key for key in before if key not in self._values]:
                 # An object that has only got another name keeps its old initial value.
@@ -286,7 +288,7 @@ class Import:
         for rename in renames:
             self._rename(rename, base)
         if base.inputs:
-            base.inputs.finish(self._old, used_variables)
+            base.inputs.finish(self._old, used_variables, assigned_variables)
 
     def _add_large_constants(self) -> None:
         """Unless the host has asked for them, they were not exported. Migrations then get the new code's."""

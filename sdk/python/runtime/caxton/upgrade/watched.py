@@ -22,6 +22,14 @@ class Watched(dict[Any, Any]):
         self.assigned |= {key} if Watched.read is not None else set()
         super().__setitem__(key, value)
 
+    def update(self, *others: Any, **named: Any) -> None:
+        for key, value in dict(*others, **named).items():
+            self[key] = value
+
+    def __ior__(self, other: Any) -> "Watched":  # type: ignore[misc]
+        self.update(other)
+        return self
+
     def get(self, key: Any, default: Any = None) -> Any:
         self._note(key)
         return super().get(key, default)
