@@ -96,8 +96,8 @@ test.for([
   ],
   [
     "converted into a variable that was unwritten",
-    "let old = 1, p = 2;",
-    "old = p + 3",
+    "let old = 1, p = 5000;",
+    "old = p / 1000",
     "run(v) { v.p = v.old * 1000; delete v.old; }",
     "let p = «5000|9000»;",
     5000,
@@ -155,5 +155,20 @@ test.for([150, 400, 700])(
       "let p = { limit: 2, rows: [], byId: {} };",
     );
     expect(data).toHaveProperty(`byId.id${count - 1}`, count - 1);
+  },
+);
+
+test.for(["v.p = [v.old.toLowerCase()]", "v.p[0] = v.old.toLowerCase()"])(
+  "an edit of a list into which a migration has converted a write is refused: %s",
+  async (move) => {
+    const version = (first: string) =>
+      agent(
+        `let p = ["${first}"]; export const migrations = [{ name: "one", run(v) { ${move}; delete v.old; } }];`,
+        "",
+        "p",
+      );
+    const before = await changed(agent("let old = '', p = ['en'];", "old = 'DE'", "p"));
+    const { report } = await upgrade(await upgrade(before, version("de")), version("es"));
+    expect(report!.lost).toMatchObject([{ name: "p" }]);
   },
 );

@@ -29,7 +29,8 @@ export class MigrationInputs {
       const [held, isWritten] = next;
       this.#hasData ||= isWritten;
       if (typeof held !== "number") {
-        (isWritten ? this.#written : this.#unwritten).add(actor.show(held));
+        if (isWritten) this.#written.add(digitsOf(actor.show(held)));
+        else this.#unwritten.add(actor.show(held));
       } else if (!seen[isWritten ? 1 : 0].has(held)) {
         seen[isWritten ? 1 : 0].add(held);
         const number = writes.numberOf(held);
@@ -54,7 +55,7 @@ export class MigrationInputs {
   mayBeData(objects: Objects, value: Plain, before = ""): boolean {
     if (!this.#hasData) return false;
     const shown = objects.show(value);
-    if (this.#written.has(shown) || !DISTINCTIVE.test(shown)) return true;
+    if (this.#written.has(digitsOf(shown)) || !DISTINCTIVE.test(shown)) return true;
     if (digitsOf(shown) === digitsOf(before)) return false;
     return (
       !this.#unwritten.has(shown) && (objects.text(value) ?? "").length <= CONVERTED_LENGTH_MAX

@@ -102,8 +102,11 @@ export class Settling {
         this.#copier.putFresh(target, slot, edit.fresh);
         given.add(slot);
       }
-    if (head?.every((item, i) => i < now.items.length && own(now.items[i]!) === item) === true)
-      replaceHead(builder, target, head.length, edit.fresh.items.map(own));
+    const hasOldHead =
+      head?.every((item, i) => i < now.items.length && own(now.items[i]!) === item) === true;
+    if (hasOldHead) replaceHead(builder, target, head.length, edit.fresh.items.map(own));
+    const isHeadUnwritten =
+      hasOldHead || (head !== undefined && !this.#hasDataIn(edit.fresh.items, edit.was.items));
     // A migration may have assigned the new first value itself.
     const edited = new Map<Slot | undefined, Held | undefined>(
       gained.map((one) => [one, undefined]),
@@ -116,7 +119,7 @@ export class Settling {
         !this.#mayBeData(this.#sides.next.objects, slot.value, edited.get(slot)));
     this.markUnwritten(
       ref,
-      (slot) => (slot === undefined ? head !== undefined : isUnwritten(slot)),
+      (slot) => (slot === undefined ? isHeadUnwritten : isUnwritten(slot)),
       edit.fresh,
     );
   }
@@ -235,13 +238,22 @@ export class Settling {
     const { first, next, writes } = this.#sides;
     const item = next.objects.read(fresh);
     const number = typeof was === "number" ? first.index.numbers.get(was)! : -1;
-    const wasList = typeof was === "number" && first.objects.classId(was) === item.id;
-    const mayBeData = (value: Held): boolean => this.#mayBeData(next.objects, value);
+    const before = typeof was === "number" ? first.objects.read(was).items : [];
     const isUnwritten = (slot: Slot | undefined): boolean =>
       slot === undefined
-        ? !writes.isWritten(number, HEAD) && (wasList || !item.items.some(mayBeData))
-        : !writes.isWritten(number, idOf(slot)) && !mayBeData(slot.value);
+        ? !writes.isWritten(number, HEAD) && !this.#hasDataIn(item.items, before)
+        : !writes.isWritten(number, idOf(slot)) && !this.#mayBeData(next.objects, slot.value);
     this.markUnwritten(fresh, isUnwritten, item);
+  }
+
+  /** Takes the new and the old first items of a list. */
+  #hasDataIn(items: readonly Held[], before: readonly Held[]): boolean {
+    const { first, next } = this.#sides;
+    const isOld = (item: Held, was: Held | undefined): boolean =>
+      typeof item === "object" &&
+      typeof was === "object" &&
+      next.objects.show(item) === first.objects.show(was);
+    return items.some((item, i) => !isOld(item, before[i]) && this.#mayBeData(next.objects, item));
   }
 
   /** `was` is the old first value of the same place. */

@@ -183,7 +183,7 @@ class MigrationInputs:
                 return False
         if holder is not None and shapes[type(holder.ours)].kind == SET:
             return self._may_be_data(key)
-        is_data = self._may_be_data(value)
+        is_data = self._may_be_data(value, first)
         if is_data and type(value) in ATOMS and len(self._base.assumed) < _ASSUMED_MAX:
             if is_equal_leaf(value, first) or is_equal_leaf(value, theirs):
                 self._base.assumed[place.path] = value
@@ -236,35 +236,34 @@ class MigrationInputs:
     def has_data_in(self, pair: Pair, head: list[Any]) -> bool:
         """Takes the new first items, with which a list begins. Leaves out mutable rows, whose slots are judged one by one."""
         first = self.first_of(pair)
-        was_list = shapes[type(first)].kind == SEQUENCE
-        items = split(self._base.content(first))[1] if was_list else []
+        items = split(self._base.content(first))[1] if shapes[type(first)].kind == SEQUENCE else []
         new = (item for item, old in zip(head, chain(items, repeat(ABSENT)), strict=False) if not is_equal_leaf(item, old))
         plain = (item for item in new if shapes[type(item)].kind < OBJECT or is_hashed(type(item)))
-        # The positions of the new items may be those of appended ones.
-        may_be_appended = len(head) > len(items) and (id(first) in self._slots or id(first) in self._replaced)
-        return any(self._may_be_data(item, may_be_converted=may_be_appended or not was_list) for item in plain)
+        return any(map(self._may_be_data, plain))
 
-    def _may_be_data(self, value: Any, may_be_converted: bool = True) -> bool:
+    def _may_be_data(self, value: Any, before: Any = ABSENT) -> bool:
+        """`before` is the unwritten value that the same place had."""
         if not self._used.has_data or type(value) in FUNCTIONS:
             return False
         if isinstance(value, (tuple, frozenset)):
-            return any(self._may_be_data(item, may_be_converted) for item in value)
-        if not _is_distinctive(value):
+            return any(map(self._may_be_data, value))
+        if not _is_distinctive(value) or _digits_of(value) in self._written:
             return True
         is_long = type(value) is str and len(value) > _CONVERTED_LENGTH_MAX
-        return (may_be_converted and not is_long and _trace_of(value) not in self._unwritten) or _trace_of(value) in self._written
+        is_rescaled = type(before) in _NUMBERS and _digits_of(value) == _digits_of(before)
+        return not (is_long or is_rescaled or value in self._unwritten)
 
     @cached_property
     def _unwritten(self) -> set[Any]:
-        return {*map(_trace_of, self._used.unwritten)}
+        return {*self._used.unwritten}
 
     @cached_property
     def _written(self) -> set[Any]:
-        return {*map(_trace_of, self._wanted)}.intersection(map(_trace_of, self._used.written))
+        return {*map(_digits_of, self._wanted)}.intersection(map(_digits_of, self._used.written))
 
 
-def _trace_of(value: Any) -> Any:
-    """Leaves out the magnitude of a number, so that euros and cents, or seconds and milliseconds, are found alike."""
+def _digits_of(value: Any) -> object:
+    """Leaves out the magnitude of a number, so that euros and cents, or seconds and milliseconds, are alike."""
     return (f"{value:.14e}".partition("e")[0],) if type(value) in _NUMBERS and abs(value) < 1e300 else value
 
 
