@@ -158,16 +158,21 @@ test.for([150, 400, 700])(
   },
 );
 
-test.for(["v.p = [v.old.toLowerCase()]", "v.p[0] = v.old.toLowerCase()"])(
-  "an edit of a list into which a migration has converted a write is refused: %s",
-  async (move) => {
+test.for([
+  ["en", "DE", "v.p = [v.old.toLowerCase()]"],
+  ["en", "DE", "v.p[0] = v.old.toLowerCase()"],
+  ["de", "de", "v.p = [v.old]"],
+  ["de", "de", "v.p[0] = v.old"],
+])(
+  "an edit of a list into which a migration has converted a write is refused: %s, %s, %s",
+  async ([was, written, move]) => {
     const version = (first: string) =>
       agent(
         `let p = ["${first}"]; export const migrations = [{ name: "one", run(v) { ${move}; delete v.old; } }];`,
         "",
         "p",
       );
-    const before = await changed(agent("let old = '', p = ['en'];", "old = 'DE'", "p"));
+    const before = await changed(agent(`let old = '', p = ['${was}'];`, `old = '${written}'`, "p"));
     const { report } = await upgrade(await upgrade(before, version("de")), version("es"));
     expect(report!.lost).toMatchObject([{ name: "p" }]);
   },

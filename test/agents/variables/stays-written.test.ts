@@ -70,6 +70,11 @@ test.for([
   [`const v = [${BYTES}];`, "for (const b of [...v]) b[0] = 1", "v[0]"],
   [`const v = { a: ${BYTES} };`, "for (const b of Object.values(v)) b[0] = 1", "v.a"],
   [`const v = { a: ${BYTES} };`, "for (const [, b] of Object.entries(v)) b[0] = 1", "v.a"],
+  [
+    `const v = { a: ${BYTES} };`,
+    "for (const b of Object.entries(v).map(([, x]) => x)) b[0] = 1",
+    "v.a",
+  ],
   [`const v = [${BYTES}];`, "v.filter(Boolean)[0][0] = 1", "v[0]"],
   [
     `const b = [0]; function make() { const b = ${BYTES}; return { all: () => b, reset() { b[0] = 1; } }; } const v = make();`,
@@ -166,3 +171,47 @@ test("a key that a replaced object lacks stays deleted while a rollback parks it
   const fixed = back.upgrade(bad.code);
   expect([fixed.report!.lost, shown(fixed)]).toEqual([[], { ann: 1 }]);
 });
+
+const MODELS = "[«|{ id: 'new', n: 0 }, »{ id: 'small', n: 0 }, { id: 'big', n: 0 }]";
+const FIRST = `const all = ${MODELS}; let cur = all[0];`;
+
+test.for([
+  [FIRST, "cur = all[1]; cur = all[0]", "cur.id", [], "small"],
+  [FIRST, "all[0].n++", "[cur.id, String(all.map(({ n }) => n))]", ["cur"], ["small", "0,1,0"]],
+  [
+    `const s = ((all) => ({ all, cur: all[0] }))(${MODELS});`,
+    "s.cur.n++",
+    "s.all.find(({ n }) => n)?.id",
+    ["s"],
+    "small",
+  ],
+  [
+    "const all = [{ text: '«a|b»', n: 0 }], cur = all[0];",
+    "cur.n++",
+    "all",
+    [],
+    [{ text: "b", n: 1 }],
+  ],
+] as const)(
+  "a row is found by its list, and not by a variable that has it: %s %s",
+  async ([top, change, view, keep, data]) => {
+    const { report } = await upgraded([top, change, view]);
+    expect(report!.lost.map(({ name }) => name)).toEqual(keep);
+    const kept = await upgraded([top, change, view], { keep });
+    expect([kept.report!.lost, shown(kept)]).toEqual([[], data]);
+  },
+);
+
+test.for([
+  ["const o = { «a: 1, b: 2|b: 2, a: 1» };", "delete o.a; o.a = 1", "Object.keys(o)"],
+  ["const o = new Set([«'a', 'b'|'b', 'a'»]);", "o.delete('a'); o.add('a')", "[...o]"],
+] as const)(
+  "a handler's order stays through a version whose first order it is: %s",
+  async (program) => {
+    const between = await upgraded(program);
+    const back = await upgrade(between.upgrade(between.code), filesOf(program, 0), {
+      isRollback: true,
+    });
+    expect([back.report!.lost, shown(back)]).toEqual([[], ["b", "a"]]);
+  },
+);

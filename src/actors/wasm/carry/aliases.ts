@@ -26,12 +26,10 @@ export function refuseSplitAliases(
       const place = placeIn(writes.placeOf(holder), writes.refOf(holder), slot);
       const isOpen =
         writes.changes.get(holder)?.written.has(id) !== true && !manifests.isDropped(place);
+      const home = pathOf(writes.placeOf(number));
+      const what = home === pathOf(place) ? "has data that it shares" : `has the data of ${home}`;
       if (isOpen && place.root.origin === AUTHOR && owners.of(place) === undefined)
-        report.conflict(
-          place,
-          `has the data of ${pathOf(writes.placeOf(number))}, and the edit gives it another object`,
-          holder,
-        );
+        report.conflict(place, `${what}, and the edit gives it another object`, holder);
     }
   }
 }

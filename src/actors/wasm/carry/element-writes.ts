@@ -157,7 +157,11 @@ function originsOfResult({ callee, arguments: [first] }: CallExpression): string
   if (AWAIT_WRAPPER.test(nameOf(callee)) || /^Object\.(values|entries)$/.test(dottedName(callee)))
     return originsOf(first);
   const method = callee.type === "MemberExpression" ? nameOf(callee) : "";
-  if (method === "map") return [];
+  // The callback of `map` gives the elements.
+  if (method === "map")
+    return originsOf(first && "params" in first ? first.body : undefined)
+      .map(partOf)
+      .map(copyOf);
   if (/^(sort|reverse|fill)$/.test(method)) return originsOf((callee as MemberExpression).object);
   const origins = originsOf(callee, true);
   return COPYING_METHOD.test(method) ? origins.map(copyOf) : origins;

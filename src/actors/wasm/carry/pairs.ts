@@ -6,6 +6,7 @@
  * 3. No two objects have the same counterpart.
  */
 import { AUTHOR } from "../heap/heap.ts";
+import { CLASS } from "../heap/quickjs-layout.ts";
 import { hasConvertingGetter } from "./accessors.ts";
 import { CodeMatches, sourceOf, type Version } from "./code-matches.ts";
 import { builtInsOf, isBookkeeping } from "./first-objects.ts";
@@ -61,6 +62,10 @@ export class Pairs {
   readonly #paths = new Map<number, string>();
   #due: Visit[] = [];
   readonly #tables: (() => void)[] = [];
+  /** The rows of the paired lists, in the old and in the new first state. */
+  readonly #rows = [new Set<Held | undefined>(), new Set<Held | undefined>()] as const;
+  /** The joins through further references to rows, as in `chosen = ALL[0]`, by the old objects. They wait for the lists to find their rows. */
+  readonly #aliases = new Map<Held, (() => void)[]>();
 
   constructor(old: FirstState, next: Version, names: Names) {
     this.#old = old;
@@ -100,6 +105,9 @@ export class Pairs {
     for (const match of this.#tables) {
       match();
       this.#walk();
+      if (match !== this.#tables.at(-1)) continue;
+      for (const join of [...this.#aliases.values()].flat()) this.#tables.push(join);
+      this.#aliases.clear();
     }
   }
 
@@ -197,6 +205,12 @@ export class Pairs {
     if (!isCode && objects.formOf(was) !== this.#next.objects.formOf(fresh)) return false;
     this.#counterparts[number] = fresh;
     this.#taken.add(fresh);
+    if (objects.classId(was) === CLASS.array) {
+      for (const row of objects.read(was).items)
+        if (typeof row === "number") this.#rows[0].add(row);
+      for (const row of this.#next.objects.read(fresh).items)
+        if (typeof row === "number") this.#rows[1].add(row);
+    }
     this.#due.push({ number, path: path.length > PATH_LENGTH_MAX ? "" : path });
     return true;
   }
@@ -213,7 +227,9 @@ export class Pairs {
       for (const [id, slot] of slotsById(was)) {
         const other = slots.get(id);
         if (other?.value === LAZY) this.#addLazy(number, slot);
-        this.#join(slot.value, other?.value, pathTo(slot));
+        const join = (): boolean => this.#join(slot.value, other?.value, pathTo(slot));
+        if (!this.#rows[0].has(slot.value) && !this.#rows[1].has(other?.value)) join();
+        else this.#aliases.getOrInsert(slot.value, []).push(join);
         if (!isBrand(slot) && slot.name === other?.name) this.#join(slot.key, other.key, "");
       }
       if (was.items.length > 0 || was.slots.some(hasObjectKey))
@@ -267,6 +283,7 @@ export class Pairs {
     for (const [row, newRow, onlyResemble] of found) {
       if (!onlyResemble) this.#join(row, newRow, pathTo(positions.get(row)!));
       else if (
+        !this.#aliases.has(row) &&
         !objects.isCode(row) &&
         (objects.originOf(row) ?? AUTHOR) === AUTHOR &&
         this.#join(row, newRow, "")

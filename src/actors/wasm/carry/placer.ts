@@ -28,7 +28,7 @@ import type { Replacements } from "./replacements.ts";
 import { IN_MIGRATION, variableOf } from "./report.ts";
 import type { Sides } from "./sides.ts";
 import { newKeyOf, removeSlot, setItems, writeBytes } from "./slot-changes.ts";
-import { hasTombstones } from "./tombstone-record.ts";
+import { firstMovedId, hasMovedRecord, hasTombstones } from "./tombstone-record.ts";
 import type { Change } from "./writes.ts";
 
 export interface PlacerParts {
@@ -74,7 +74,8 @@ export class Placer {
           undefined,
           change.now.items.at(-1),
         );
-      if (ids.length === 0 && !hasItems && (change.written.size > 0 || isListed)) {
+      const hasOrder = hasMovedRecord(this.#sides.actor, change.now);
+      if (ids.length === 0 && !hasItems && !hasOrder && (change.written.size > 0 || isListed)) {
         if (change.now.id === CLASS.weakMap && pairs.of(number) !== 0)
           this.#skipped.push([own(pairs.of(number)), change.now, place]);
         continue;
@@ -208,20 +209,19 @@ export class Placer {
   #writeSlots(number: number, change: Change, ids: ReadonlySet<string>): void {
     const { pairs, builder } = this.#sides;
     const { slots, fresh } = this.#parts.edits.of(number);
-    const [before, after] = [slotsById(change.was), slotsById(change.now)];
+    const after = slotsById(change.now);
     const target = own(pairs.of(number));
     for (const id of ids) {
       const slot = slots.get(id);
       if (slot !== undefined && (!after.has(id) || hasObjectKey(slot)))
         removeSlot(builder, target, slot);
     }
-    const positions = new Map([...before.keys()].map((id, i) => [id, i]));
-    let [last, isTail] = [-1, false];
+    const firstMoved = firstMovedId(this.#sides.actor, change.was, change.now);
+    let isTail = false;
     for (const [id, slot] of after) {
       const kept = slots.get(id);
       // The entries after the first one that a handler has added or moved are put again, for their order.
-      isTail ||= isOrdered(change.now, slot) && (positions.get(id) ?? -1) <= last;
-      last = positions.get(id) ?? last;
+      isTail ||= id === firstMoved;
       const isMoved = isTail && kept !== undefined && isOrdered(fresh, kept);
       if (isMoved && !(ids.has(id) && hasObjectKey(slot))) removeSlot(builder, target, kept);
       if (ids.has(id)) this.#writeSlot(number, change.now, id, this.#slotPlace(number, change, id));

@@ -248,12 +248,7 @@ export class Settling {
 
   /** Takes the new and the old first items of a list. */
   #hasDataIn(items: readonly Held[], before: readonly Held[]): boolean {
-    const { first, next } = this.#sides;
-    const isOld = (item: Held, was: Held | undefined): boolean =>
-      typeof item === "object" &&
-      typeof was === "object" &&
-      next.objects.show(item) === first.objects.show(was);
-    return items.some((item, i) => !isOld(item, before[i]) && this.#mayBeData(next.objects, item));
+    return items.some((item, i) => this.#mayBeData(this.#sides.next.objects, item, before[i]));
   }
 
   /** `was` is the old first value of the same place. */

@@ -2,12 +2,15 @@
 import * as z from "zod";
 import { TOMBSTONES } from "../heap/quickjs-layout.ts";
 import { parseRecord } from "./hidden-fields.ts";
-import { type Item, type Slot, slotsById } from "./items.ts";
+import { isOrdered, type Item, type Slot, slotsById } from "./items.ts";
 import type { Objects } from "./objects.ts";
 
 const idsSchema = z.array(z.string());
 /** Marks the items or bytes as written. No slot has this id. */
 export const WHOLE = "whole";
+
+/** Followed by the id of the first slot that handlers have moved behind others. No slot has such an id. */
+const MOVED = "moved ";
 
 export function hasTombstones({ key, name }: Slot): boolean {
   return key !== undefined && name === TOMBSTONES;
@@ -18,6 +21,10 @@ export function isKeptWhole(actor: Objects, now: Item): boolean {
   return recordedIds(actor, now).includes(WHOLE);
 }
 
+export function hasMovedRecord(actor: Objects, now: Item): boolean {
+  return recordedIds(actor, now).some((id) => id.startsWith(MOVED));
+}
+
 function recordedIds(actor: Objects, { slots }: Item): string[] {
   return parseRecord(idsSchema, actor.text(slots.find(hasTombstones)?.value)) ?? [];
 }
@@ -26,5 +33,26 @@ function recordedIds(actor: Objects, { slots }: Item): string[] {
 export function deletedIds(actor: Objects, was: Item, now: Item): string[] {
   const first = [...slotsById(was)].flatMap(([id, { key }]) => (typeof key === "number" ? [] : id));
   const all = new Set([...recordedIds(actor, now), ...first]);
-  return [...all].filter((id) => !slotsById(now).has(id));
+  return [...all].filter((id) => !slotsById(now).has(id) && !id.startsWith(MOVED));
+}
+
+/** Returns the id of the first slot that handlers have added, or moved behind others in this version or in an earlier one. */
+export function firstMovedId(actor: Objects, was: Item, now: Item): string | undefined {
+  const positions = new Map([...slotsById(was).keys()].map((id, i) => [id, i]));
+  const recorded = new Set(recordedIds(actor, now));
+  let last = -1;
+  for (const [id, slot] of slotsById(now)) {
+    if (isOrdered(now, slot) && ((positions.get(id) ?? -1) <= last || recorded.has(MOVED + id)))
+      return id;
+    last = positions.get(id) ?? last;
+  }
+  return undefined;
+}
+
+/** Returns the record for a first slot that handlers have moved, because the order of another version may hide that. */
+export function movedRecords(actor: Objects, was: Item, now: Item): string[] {
+  const ids = [...slotsById(now)].flatMap(([id, { key }]) => (typeof key === "number" ? [] : id));
+  const at = ids.indexOf(firstMovedId(actor, was, now) ?? "");
+  const first = at < 0 ? undefined : ids.slice(at).find((id) => slotsById(was).has(id));
+  return first === undefined ? [] : [MOVED + first];
 }

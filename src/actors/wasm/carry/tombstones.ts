@@ -1,6 +1,7 @@
 /**
  * Keeps a first key deleted over versions that lack it. While a version has the key, its absence shows the deletion. Otherwise the object
- * has the id of the slot in a private field, which no program can see. The same field marks the items and bytes that stay written after a `keep`.
+ * has the id of the slot in a private field, which no program can see. The same field marks the items and bytes that stay written after a `keep`,
+ * and the key from which on the order is the handlers'.
  */
 import { AUTHOR } from "../heap/heap.ts";
 import { TOMBSTONES } from "../heap/quickjs-layout.ts";
@@ -12,7 +13,7 @@ import { placeIn } from "./places.ts";
 import { IN_MIGRATION } from "./report.ts";
 import type { Sides } from "./sides.ts";
 import { removeSlot } from "./slot-changes.ts";
-import { deletedIds, WHOLE } from "./tombstone-record.ts";
+import { deletedIds, movedRecords, WHOLE } from "./tombstone-record.ts";
 
 /** Call it before the written slots are placed, because a rename may give one of them the name of a deleted one. */
 export function carryTombstones(
@@ -26,7 +27,8 @@ export function carryTombstones(
       ? edits.of(number).edited.has(BYTES)
       : !hasHead && edits.of(number).isListEdited;
     if (staysWritten && !ids.includes(WHOLE)) ids.push(WHOLE);
-    if (ids.length === 0) continue;
+    const moved = movedRecords(actor, was, now);
+    if (ids.length + moved.length === 0) continue;
     if (manifests.isDropped(home) || owners.of(placeIn(home, writes.refOf(number), 0))) continue;
     const [{ slots, gained, fresh }, target] = [edits.of(number), own(pairs.of(number))];
     const [absent, arriving] = [[] as string[], new Set(gained)];
@@ -44,8 +46,13 @@ export function carryTombstones(
           );
       }
     }
-    if (absent.length === 0) continue;
+    if (absent.length + moved.length === 0) continue;
     replacements.noteDeleted(home, absent);
-    setHiddenField(builder, target, TOMBSTONES, builder.string(JSON.stringify(absent)));
+    setHiddenField(
+      builder,
+      target,
+      TOMBSTONES,
+      builder.string(JSON.stringify([...absent, ...moved])),
+    );
   }
 }
