@@ -186,6 +186,34 @@ test.for([
     "small",
   ],
   [
+    `const s = ((all) => ({ cur: all[0], all }))(${MODELS});`,
+    "s.cur.n++",
+    "s.all.find(({ n }) => n)?.id",
+    ["s"],
+    "small",
+  ],
+  [
+    "const all = [«{ t: 'a' }, { t: 'b' }|{ t: 'b' }, { t: 'a' }»]; let cur = all[0];",
+    "cur = all[0]",
+    "cur.t",
+    [],
+    "a",
+  ],
+  [
+    "const all = [{ max: «1|2» }, { max: «2|5» }], [free, pro] = all;",
+    "pro.n = 7",
+    "[free, pro]",
+    [],
+    [{ max: 2 }, { max: 5, n: 7 }],
+  ],
+  [
+    "const all = [], make = () => all[all.push({ n: 0 }) - 1], «a = make(), b = make()|b = make(), a = make()»;",
+    "a.n = 5",
+    "[a.n, b.n]",
+    [],
+    [5, 0],
+  ],
+  [
     "const all = [{ text: '«a|b»', n: 0 }], cur = all[0];",
     "cur.n++",
     "all",
@@ -193,7 +221,7 @@ test.for([
     [{ text: "b", n: 1 }],
   ],
 ] as const)(
-  "a row is found by its list, and not by a variable that has it: %s %s",
+  "a variable names a row unless it has another one now: %s %s",
   async ([top, change, view, keep, data]) => {
     const { report } = await upgraded([top, change, view]);
     expect(report!.lost.map(({ name }) => name)).toEqual(keep);

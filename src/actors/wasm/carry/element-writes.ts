@@ -160,6 +160,7 @@ function originsOfResult({ callee, arguments: [first] }: CallExpression): string
   // The callback of `map` gives the elements.
   if (method === "map")
     return originsOf(first && "params" in first ? first.body : undefined)
+      .filter((one) => !one.endsWith("{}"))
       .map(partOf)
       .map(copyOf);
   if (/^(sort|reverse|fill)$/.test(method)) return originsOf((callee as MemberExpression).object);

@@ -2,7 +2,7 @@
  * Finds for each object of the old top level the one that the new top level has made in its place. No actor takes part in this.
  *
  * 1. An object is found by the names on the way to it. The variable that is declared first counts, because later ones are often aliases.
- * 2. The rows of lists come last, because most have a name elsewhere.
+ * 2. The rows of lists come last, because most have a name elsewhere. A name that leads to another row now does not count.
  * 3. No two objects have the same counterpart.
  */
 import { AUTHOR } from "../heap/heap.ts";
@@ -25,6 +25,7 @@ import {
 } from "./items.ts";
 import { ANY_OWNER, isOwn, keysOf, type Names, twinsOf } from "./names.ts";
 import { stepName } from "./places.ts";
+import { RowAliases } from "./row-aliases.ts";
 import { matchRows } from "./rows.ts";
 import type { TopVariable } from "./scopes.ts";
 
@@ -62,15 +63,13 @@ export class Pairs {
   readonly #paths = new Map<number, string>();
   #due: Visit[] = [];
   readonly #tables: (() => void)[] = [];
-  /** The rows of the paired lists, in the old and in the new first state. */
-  readonly #rows = [new Set<Held | undefined>(), new Set<Held | undefined>()] as const;
-  /** The joins through further references to rows, as in `chosen = ALL[0]`, by the old objects. They wait for the lists to find their rows. */
-  readonly #aliases = new Map<Held, (() => void)[]>();
+  readonly #aliases: RowAliases;
 
   constructor(old: FirstState, next: Version, names: Names) {
     this.#old = old;
     this.#next = next;
     this.#names = names;
+    this.#aliases = new RowAliases(old.objects, next.objects);
     this.code = new CodeMatches(old, next, (name) => names.renamed(name));
     this.#counterparts = new Uint32Array(old.index.refs.length);
     const all = old.objects.scopes.variables();
@@ -105,9 +104,6 @@ export class Pairs {
     for (const match of this.#tables) {
       match();
       this.#walk();
-      if (match !== this.#tables.at(-1)) continue;
-      for (const join of [...this.#aliases.values()].flat()) this.#tables.push(join);
-      this.#aliases.clear();
     }
   }
 
@@ -205,12 +201,7 @@ export class Pairs {
     if (!isCode && objects.formOf(was) !== this.#next.objects.formOf(fresh)) return false;
     this.#counterparts[number] = fresh;
     this.#taken.add(fresh);
-    if (objects.classId(was) === CLASS.array) {
-      for (const row of objects.read(was).items)
-        if (typeof row === "number") this.#rows[0].add(row);
-      for (const row of this.#next.objects.read(fresh).items)
-        if (typeof row === "number") this.#rows[1].add(row);
-    }
+    this.#aliases.add(was, fresh);
     this.#due.push({ number, path: path.length > PATH_LENGTH_MAX ? "" : path });
     return true;
   }
@@ -224,12 +215,14 @@ export class Pairs {
         return name === "" ? path : `${path}.${name}`;
       };
       const { was, fresh, slots } = this.read(number);
+      // The lists come first, because the other fields may have their rows.
+      for (const [id, slot] of slotsById(was))
+        if (typeof slot.value === "number" && this.#old.objects.classId(slot.value) === CLASS.array)
+          this.#joinSlot(slot, slots.get(id), pathTo(slot));
       for (const [id, slot] of slotsById(was)) {
         const other = slots.get(id);
         if (other?.value === LAZY) this.#addLazy(number, slot);
-        const join = (): boolean => this.#join(slot.value, other?.value, pathTo(slot));
-        if (!this.#rows[0].has(slot.value) && !this.#rows[1].has(other?.value)) join();
-        else this.#aliases.getOrInsert(slot.value, []).push(join);
+        this.#joinSlot(slot, other, pathTo(slot));
         if (!isBrand(slot) && slot.name === other?.name) this.#join(slot.key, other.key, "");
       }
       if (was.items.length > 0 || was.slots.some(hasObjectKey))
@@ -239,6 +232,10 @@ export class Pairs {
         this.#tables.push(() => this.#joinClasses(was.prototype, fresh.prototype));
     }
     this.#due = [];
+  }
+
+  #joinSlot({ value }: Slot, other: Slot | undefined, path: string): void {
+    if (!this.#aliases.isOtherRow(value, other?.value)) this.#join(value, other?.value, path);
   }
 
   #joinClasses(was: Ref, fresh: Ref): void {
@@ -283,7 +280,6 @@ export class Pairs {
     for (const [row, newRow, onlyResemble] of found) {
       if (!onlyResemble) this.#join(row, newRow, pathTo(positions.get(row)!));
       else if (
-        !this.#aliases.has(row) &&
         !objects.isCode(row) &&
         (objects.originOf(row) ?? AUTHOR) === AUTHOR &&
         this.#join(row, newRow, "")

@@ -78,6 +78,12 @@ export function contentOf(objects: Objects, ref: Ref): string {
   return JSON.stringify([...valuesOf({ objects, rows: [], codeName: () => "" }, ref)]);
 }
 
+/** Returns the value of a row's own field such as `id`. */
+export function identifierOf(objects: Objects, row: Ref): string | undefined {
+  const value = objects.read(row).slots.find(({ name }) => IDENTIFIER.test(name))?.value;
+  return typeof value === "object" ? objects.show(value) : undefined;
+}
+
 function valuesOf(table: Table, row: Ref): Values {
   const { objects } = table;
   const values = new Map<string, string>();

@@ -49,7 +49,7 @@ export function firstMovedId(actor: Objects, was: Item, now: Item): string | und
   return undefined;
 }
 
-/** Returns the record for a first slot that handlers have moved, because the order of another version may hide that. */
+/** Returns the record, if any, for the first slot that handlers have moved, because the order of another version may hide that. */
 export function movedRecords(actor: Objects, was: Item, now: Item): string[] {
   const ids = [...slotsById(now)].flatMap(([id, { key }]) => (typeof key === "number" ? [] : id));
   const at = ids.indexOf(firstMovedId(actor, was, now) ?? "");
