@@ -91,7 +91,7 @@ static void add(void *table, uint64_t bits, PyObject *key, const char *member, P
   *word_in(table, bits) = fingerprint(bits);
 }
 
-/* Takes the list of tables, and a list of objects. Appends a table with their slots. The objects are never freed after that. */
+/* Takes the list of tables, and a list of objects. Appends a table with their slots. The objects are not freed until `caxton_unwatch`. */
 PyObject *caxton_watch(PyObject *module, PyObject *arguments) {
   PyObject *list, *objects;
   if (!PyArg_ParseTuple(arguments, "O!O!", &PyList_Type, &list, &PyList_Type, &objects)) return NULL;
@@ -112,6 +112,16 @@ PyObject *caxton_watch(PyObject *module, PyObject *arguments) {
   int result = PyErr_Occurred() ? -1 : PyList_Append(tables, table);
   Py_DECREF(table);
   return result < 0 ? NULL : Py_NewRef(Py_None);
+}
+
+/* Takes an object. Returns whether `caxton_watch` has marked it. */
+PyObject *caxton_is_watched(PyObject *module, PyObject *object) { return PyBool_FromLong(CAXTON_IS_WATCHED(owner_of(object))); }
+
+/* Lets an object be freed again. Remove its table first, because another object may get its address. */
+PyObject *caxton_unwatch(PyObject *module, PyObject *object) {
+  PyObject *owner = owner_of(object);
+  if (CAXTON_IS_WATCHED(owner) && !_Py_IsImmortal(owner)) Py_SET_REFCNT(owner, Py_REFCNT(owner) - CAXTON_WATCHED);
+  Py_RETURN_NONE;
 }
 
 static void collect(void *names, uint64_t bits, PyObject *key, const char *member, Py_ssize_t index) {

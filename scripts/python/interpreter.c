@@ -224,10 +224,14 @@ static PyObject *serve(PyObject *module, PyObject *arguments) {
 
 /* See assignments.c. */
 PyObject *caxton_watch(PyObject *module, PyObject *arguments);
+PyObject *caxton_is_watched(PyObject *module, PyObject *object);
+PyObject *caxton_unwatch(PyObject *module, PyObject *object);
 PyObject *caxton_assigned_in(PyObject *module, PyObject *object);
 
 static PyMethodDef methods[] = {{"serve", serve, METH_VARARGS},
                                 {"watch", caxton_watch, METH_VARARGS},
+                                {"is_watched", caxton_is_watched, METH_O},
+                                {"unwatch", caxton_unwatch, METH_O},
                                 {"assigned_in", caxton_assigned_in, METH_O},
                                 {"library_module", library_module, METH_O},
                                 {"send", give_send, METH_O},
