@@ -60,6 +60,11 @@ test.for<Case>([
   ["scaled into an unwritten number", "old, p = 5, 7000", "old = 7", "v['p'] = v.pop('old') * 1000", "p = «7000|9000»", "7000"],
   ["converted to a multiple of an unwritten number", "old = {'version': 1, 'plan': 'free'}", "old['plan'] = 'pro'", "v['p'] = 100 if v.pop('old')['plan'] == 'pro' else 5", "p = «100|50»", "100"],
   ["converted into an unwritten list", "old, p = '', ['en']", "old = 'DE'", "v['p'] = [v.pop('old').lower()]", "p = [«'de'|'es'»]", "['de']"],
+  ["put in a new list that equals the first one", "old, p = '', ['en']", "old = 'en'", "v['p'] = [v.pop('old')]", "p = [«'en'|'es'»]", "['en']"],
+  ["assigned over an equal first item", "old, p = '', ['en']", "old = 'en'", "v['p'][0] = v.pop('old')", "p = [«'en'|'es'»]", "['en']"],
+  ["assigned over an equal first item before an appended one", "old, p = 0, [500]", "old = 500; p.append(2)", "v['p'][0] = v.pop('old')", "p = [«500|600»]", "[500, 2]"],
+  ["assigned over an equal large number", "old, p = 5, {'limit': 500, 'n': 700}", "old = 500", "v['p']['limit'] = v.pop('old')", "p = {'limit': «500|600», 'n': «700|800»}", "{'limit': 500, 'n': 800}"],
+  ["scaled with a rounding error", "old, p = 0.0, 30", "old = 0.1 + 0.2", "v['p'] = round(v.pop('old') * 100)", "p = «30|40»", "30"],
   ["assigned by update", "old, p = 5, {'limit': 7, 'dark': False}", "old = 7", "v['p'].update(limit=v.pop('old'))", "p = {'limit': «7|9», 'dark': «False|True»}", "{'limit': 7, 'dark': True}"],
   ["assigned by update of the variables", "old, p = 5, 7", "old = 7", "v.update(p=v.pop('old'))", "p = «7|9»", "7"],
   ["assigned by a computed key", "old, p = {}, {'share': False}", "old['share'] = False", "\n  for key, one in v.pop('old').items(): v['p'][key] = one", SHARE, "{'share': False}"],
@@ -83,6 +88,8 @@ test.for<Case>([
   ["a member of a moved set", "old = []", "old.append('a')", "v['p'] = {*v.pop('old')}", "p = «{'a'}|set()»", "{'a'}"],
   ["a deletion from a moved set", "old = {'a'}", "old.clear()", "v['p'] = {*v.pop('old')}", "p = {'a'}", "set()"],
   ["a deletion from a moved dict", "old = {'a': 1}", "del old['a']", "v['p'] = {**v.pop('old')}", "p = {'a': «1|2»}", "{}"],
+  ["a deletion from a dict that is copied without its other keys", "old = {'ann': 1, 'bob': 2}", "del old['bob']", "v['p'] = {k: n for k, n in v.pop('old').items() if k != 'ann'}", "p = {'bob': «2|3»}", "{}"],
+  ["a deletion from a list that becomes a dict", "old = ['ann', 'bob']", "old.pop()", "v['p'] = dict.fromkeys(v.pop('old'))", "p = {'ann': None, 'bob': «2|3»}", "{'ann': None}"],
   ["a deletion from a copied dict", "p = {'a': 1}", "del p['a']", "v['p'] = {**v['p']}", "p = «{}|{'a': 1}»", "{}"],
   ["a moved list", "old = []", "old.append('a')", "v['p'] = [*v.pop('old')]", "p = [«'a'|'b'»]", "['a']"],
   ["an appended item", "p = []", "p.append('a')", "v['p'] = [*v['p']]", "p = [«'a'|'b'»]", "['a']"],
@@ -100,6 +107,10 @@ test.for<Case>([
   ["a moved list", "old = ['a']", "old.append('own')", "v['p'] = [*v.pop('old')]", "p = [«'a'|'b'»]", "['b', 'own']"],
   ["a number with another magnitude", "old, p = 0, 2.5", "old = 3", "v.pop('old'); v['p'] *= 100", "p = «250.0|300.0»", "300.0"],
   ["a key named like a removed item", "old = ['name', 'email']", "old.remove('email')", "v['p'] = {'missing': v.pop('old')}", "p = {'missing': [], 'email': «''|'none'»}", "{'email': 'none', 'missing': ['name']}"],
+  ["a key named like an item removed from a copied list", "old = ['name', 'email']", "old.remove('email')", "v['p'] = {'missing': [*v.pop('old')]}", "p = {'missing': [], 'email': «''|'none'»}", "{'email': 'none', 'missing': ['name']}"],
+  ["a key named like one deleted from an inner dict", "old = {'email': 1}", "del old['email']", "v['p'] = {'old': v.pop('old')}", "p = {'old': {}, 'email': «''|'none'»}", "{'email': 'none', 'old': {}}"],
+  ["a first item of a list that is only read", "old, p = 0, [500, True]", "old = 500; p.append(2)", "v.pop('old'); v['p']", "p = [«500|600», True]", "[600, True, 2]"],
+  ["a number beside a written key", "p = {'limit': 500, 'n': 0}", "p['n'] = 500", "v['p']", "p = {'limit': «500|600», 'n': 0}", "{'limit': 600, 'n': 500}"],
   ["a field of a moved table", "old, n = {'on': False}, [0]", "n[0] = 4", "v['p'] = {'t': v.pop('old'), 'n': v.pop('n')[0]}", "p = {'t': {'on': «False|True»}, 'n': 0}", "{'t': {'on': True}, 'n': 4}"],
   ["a system prompt among mapped rows", SYSTEM, "p.append({'role': 'user'})", PIN, PINNED,
     "[{'role': 'system', 'content': 'b', 'pinned': False}, {'role': 'user', 'pinned': False}]"],
@@ -117,9 +128,38 @@ test("a migration runs although thousands of rows share one dict", () => {
   expect(actor.run("p, len(rows)")).toBe("(2, 5000)");
 });
 
-test("data that a migration has removed with its first dict is freed", () => {
-  const top = "class Row: pass";
-  const actor = actorAfter(`${top}\nold = {'n': 0, 'row': None}`, "old['row'] = Row()");
+test("the fuel of a migration is linear in the rows that have lost a key", () => {
+  const table = (name: string) => `${name} = {i: {f'k{i}': 'a', 'x': 1} for i in range(1000)}`;
+  const actor = actorAfter(table("old"), "for row in old.values(): del row['x']");
+  const copy = "v['p'] = {key: {**row} for key, row in v.pop('old').items()}";
+  expect(actor.upgrade(migrating(table("p"), copy)).lost).toEqual([]);
+  expect(actor.run("p[7]")).toBe("{'k7': 'a'}");
+  expect(actor.importFuel).toBeLessThan(5e9);
+});
+
+test("a migration needs little fuel and memory for stored numbers", () => {
+  const actor = actorAfter(
+    "rows, p = [], 2.3456789",
+    "rows.extend(i * 7919 % 200003 + 0.5 for i in range(200000))",
+  );
+  const next = (first: string) => migrating(`rows, p = [], ${first}`, "v['rows']; v['p'] *= 100");
+  expect(actor.upgrade(next("2.3456789 * 100")).lost).toEqual([]);
+  expect(actor.importFuel).toBeLessThan(2.5e9);
+  expect(actor.upgrade(next("5.0")).lost).toEqual([]);
+  expect(actor.run("p")).toBe("5.0");
+});
+
+test.for([
+  ["{'n': 0, 'row': None}", "old['row'] = Row()"],
+  ["collections.defaultdict(int, n=0)", "old['row'] = Row()"],
+  ["Box()", "old.row = Row()"],
+  ["[0]", "old.append(Row())"],
+] as const)("data that a migration has removed with its first object is freed: %s", (made) => {
+  const top = `import collections, dataclasses
+class Row: pass
+@dataclasses.dataclass(slots=True)
+class Box: row: object = None`;
+  const actor = actorAfter(`${top}\nold = ${made[0]}`, made[1]);
   expect(actor.upgrade(migrating(top, "del v['old']")).lost).toEqual([]);
   expect(
     actor.run("import gc; gc.collect()\n[one for one in gc.get_objects() if type(one) is Row]"),
@@ -137,7 +177,7 @@ test.for([{ defaults: ["True"] }, { defaults: ["False", "False", "True"] }])(
         ).notes,
     );
     expect(notes.pop()).toEqual([
-      { name: "p['debug']", text: expect.stringContaining("its edit arrives only in new actors") },
+      { name: "p['debug']", text: expect.stringContaining("its edit reaches only new actors") },
     ]);
     expect(notes.flat()).toEqual([]);
     expect(actor.run("p")).toBe("{'debug': False, 'n': 4}");

@@ -127,3 +127,21 @@ test("rows that only their classes tell apart keep their data when one is remove
   expect(actor.upgrade(code("A()")).lost).toEqual([]);
   expect(actor.run("TOOLS[0].seen")).toBe("{'a': 1}");
 });
+
+describe("a row is found by its table, and not through an alias", () => {
+  const rows = (ids: string) => `[{'id': id, 'n': 0} for id in '${ids}'.split()]`;
+  const inState = (fields: string) => `state = (lambda rows: {${fields}})(ROWS)`;
+
+  test.for([
+    ["ALL = ROWS; cur = ALL[0]", "ALL", "tiny small big", "cur"],
+    [inState("'all': rows, 'cur': rows[0]"), "state['all']", "tiny small big", "state"],
+    [inState("'all': rows, 'cur': rows[0]"), "state['all']", "big", "state"],
+    [inState("'cur': rows[0], 'next': rows[1], 'all': rows"), "state['all']", "big small", "state"],
+  ] as const)("%s: %s becomes %s", ([top, table, ids, kept]) => {
+    const actor = actorAfter(top.replace("ROWS", rows("small big")), `${table}[0]['n'] += 1`);
+    const next = top.replace("ROWS", rows(ids));
+    expect(actor.upgrade(next).lost).not.toEqual([]);
+    expect(actor.upgrade(next, { keep: [kept] }).lost).toEqual([]);
+    expect(actor.run(`[row['id'] for row in ${table} if row['n']]`)).toBe("['small']");
+  });
+});

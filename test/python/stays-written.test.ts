@@ -59,6 +59,42 @@ test("a list that a handler has added stays its own after a version that has the
   expect(actor.run("table")).toBe("{'rows': ['a'], 'inner': {'rows': ['a']}}");
 });
 
+describe("an order of keys", () => {
+  const [AB, BA] = ["o = dict(a=1, b=2)", "o = dict(b=2, a=1)"];
+  const MOVE = "o['a'] = o.pop('a')";
+  const migration = (body: string) => `\ndef one(v): ${body}\nmigrations = [one]`;
+
+  test.for([
+    ["dict", MOVE],
+    ["collections.OrderedDict", "o.move_to_end('a')"],
+  ] as const)("stays the handler's through a version with that first order: %s", ([made, move]) => {
+    const version = (top: string) => `import collections\n${top.replace("dict", made)}`;
+    const actor = actorAfter(version(AB), move);
+    for (const [top, changes] of [[BA], [`${BA}; added = 1`], [AB, ROLLBACK], [BA]] as const) {
+      expect(actor.upgrade(version(top), changes).lost).toEqual([]);
+      expect(actor.run("[*o]")).toBe("['b', 'a']");
+    }
+    expect(actor.upgrade(version("o = dict(a=1, b=3)")).lost).toEqual([]);
+    expect(actor.run("[*o.items()]")).toBe("[('b', 3), ('a', 1)]");
+  });
+
+  test("stays the handler's while a rollback parks the dict", () => {
+    const actor = actorAfter(AB, MOVE);
+    for (const [top, changes] of [[BA], ["", ROLLBACK], [AB]] as const)
+      expect(actor.upgrade(top, changes).lost).toEqual([]);
+    expect(actor.run("[*o]")).toBe("['b', 'a']");
+  });
+
+  test.for([
+    [MOVE, "v['o'] = {**v['o']}", "['b', 'a']"],
+    ["0", "v['o'] = dict(reversed(v['o'].items()))", "['a', 'b']"],
+  ] as const)("is written after a migration only if a handler has made it: %s", (steps) => {
+    const actor = actorAfter(AB, steps[0]);
+    for (const top of [BA, AB]) expect(actor.upgrade(top + migration(steps[1])).lost).toEqual([]);
+    expect(actor.run("[*o]")).toBe(steps[2]);
+  });
+});
+
 test("a changed buffer stays written after a version that begins with its content", () => {
   const version = (text: string) => `import array, io
 raw, unwritten, rows = bytearray(b"${text}"), bytearray(b"${text}"), [bytearray(b"${text}")]

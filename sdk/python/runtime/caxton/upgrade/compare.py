@@ -60,6 +60,8 @@ class Base:
         self.migrated: set[int] = set()
         # Ids of the first lists that handlers have changed other than by appending. Known only if migrations run.
         self.rewritten: set[int] = set()
+        # Ids of the first dicts whose keys handlers have moved: in an earlier version, and in this one if migrations run.
+        self.reordered: set[int] = set()
         # The `Merge.detached` of the last upgrade.
         self.detached: list[tuple[Any, Any]] = []
         # The results of `removed_rows.find_removed` in earlier rollbacks, if data refers to any of these rows.
@@ -70,7 +72,7 @@ class Base:
         self.written_slots: dict[int, dict[Any, bool]] = {}
         # Ids of the buffers with their first bytes that functions may have written to.
         self.buffers: set[int] = set()
-        # The `initial.assumed` of the old code, and those of the migrations that run now.
+        # Values that count as written only because a migration has assigned them, now or earlier, by their paths.
         self.assumed: dict[str, Any] = {}
         # The `MigrationInputs`, if migrations run.
         self.inputs: MigrationInputs | None = None
@@ -140,12 +142,15 @@ class Base:
         self._changed[id(value)] = content
 
     def note_rewritten(self, variables: list[tuple[Any, Any]]) -> None:
-        """Takes values with their first ones, before the migrations. A converted list may get its head by chance."""
+        """Takes values with their first ones, before the migrations. A migration may hide the change of a list or an order."""
         for value, first in variables + [(self.objects[key],) * 2 for key in self._changed.keys() & self.objects.keys()]:
             if shapes[type(value)].kind == shapes[type(first)].kind == SEQUENCE:
                 items = split(self.content(first))[1]
                 if not self.has_head([*islice(items_of(value), len(items))], items):
                     self.rewritten.add(id(first))
+            elif value is first and shapes[type(value)].kind == MAPPING and self.has_changed(value):
+                if order_of(value, entries_of(split(self.content(value))[1]))[1]:
+                    self.reordered.add(id(value))
 
     def notice_changes(self) -> None:
         """Call it after the migrations."""
@@ -267,6 +272,12 @@ class Base:
 def shared_among(parts: Iterable[Any]) -> set[int]:
     """Takes the first values and their parts. Returns the ids of the objects that are in several places."""
     return {key for key, count in Counter(id(part) for part in parts if type(part) not in ATOMS).items() if count > 1}
+
+
+def order_of(mapping: Any, first_keys: Iterable[Any]) -> tuple[int, bool]:
+    """Returns the number of first keys that are left, and whether any of them has moved."""
+    left = [key for key in first_keys if dict.__contains__(mapping, key)]
+    return len(left), [*islice(shapes[type(mapping)].base.keys(mapping), len(left))] != left
 
 
 def has_parts(value: Any) -> bool:

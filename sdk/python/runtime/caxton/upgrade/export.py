@@ -25,7 +25,7 @@ from .shapes import ABSENT, LEAF, MAPPING, NAMED, OBJECT, SEQUENCE, attributes_o
 from .stored_forms import read_uses
 from .successors import first_fields
 from .targets import is_made_on_demand
-from .tombstones import add_to_first_contents
+from .tombstones import add_to_first_contents, reordered
 from .variable import Variable, as_assigned, idle, written_objects, written_slots
 from .writer import Writer
 
@@ -89,6 +89,9 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
             if id(value) in written_slots and id(value) not in written_objects
         },
         "resets": [(numbers[one], at) for one, found in resets.items() for at in found],
+        "reordered": [
+            (numbers[one], at) for one, found in changes.items() for at, (value, _) in enumerate(found) if id(value) in reordered
+        ],
         "parameters": own_parameters(),
         "environment": environment.written(),
         "imports": imported_variables(),

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 from . import initial
 from .classes import Missing
 from .closures import Closure
-from .compare import Base, has_parts, is_equal, is_equal_leaf, is_iterator
+from .compare import Base, has_parts, is_equal, is_equal_leaf, is_iterator, order_of
 from .constants import first_objects
 from .files import is_own
 from .forms import fits, give_state, has_other_form, is_code, mixes_bool, takes_state
@@ -27,7 +27,7 @@ from .overlap import hides, is_prompt, may_repeat, repeats_text, takes_id
 from .packages import editable_attribute
 from .pairs import Pair, Place, Slots, attribute_step, entry_step, reader_of
 from .replacements import Replacements
-from .rows import match_rows
+from .rows import is_other_row, match_rows
 from .shapes import (
     ABSENT,
     ATOMS,
@@ -49,19 +49,20 @@ from .shapes import (
     shapes,
     split,
 )
-from .tombstones import remember_deleted, remember_items
+from .tombstones import remember_deleted, remember_items, remember_order
 from .variable import package_in, written_objects, written_slots
 
 if TYPE_CHECKING:
     from .migration_inputs import MigrationInputs
 
-# The queues of steps. An object is paired where the top level has put it first. So packages and functions wait, which may hold
-# the author's objects. Then come the values that handlers have written, and last the steps that need to know all pairs.
-_OWN, _FOREIGN, _WRITTEN, _LAST = range(4)
+# The queues of steps. An object is paired where the top level has put it first. So aliases of rows wait for their tables, and
+# packages and functions, which may hold the author's objects, wait for all variables. Then come the values that handlers have
+# written, and last the steps that need to know all pairs.
+_OWN, _ALIASES, _FOREIGN, _WRITTEN, _LAST = range(5)
 # The host drops a note with these words, and its check decides whether the object held more than a cache.
 LEFT_TO_CHECK = "is an object of a package and starts anew"
 MISSED = "keeps what a handler has written, so the edit of its first value reaches only new actors"
-_ASSUMED = "counts as written because a migration has assigned it, so its edit arrives only in new actors"
+_ASSUMED = "counts as written because a migration has assigned it, so its edit reaches only new actors"
 _BUILT = "was built by a handler and has data, so only its functions get edits. Create its checkpointer or store at the top level"
 _REWRITTEN = "is a list that handlers have changed other than by appending, and the new code has edited its first items"
 _REPEATED = "was empty and handlers have filled it, perhaps with their own version of the first item that the new code adds"
@@ -124,7 +125,7 @@ class Merge:
         self._list_slots: dict[int, tuple[Slots, Any]] = {}
         self._replacements = Replacements(self)
         self._owners: dict[int, Pair] = {}
-        self._queues: tuple[deque[Callable[[], None]], ...] = (deque(), deque(), deque(), deque([self._rejoin]))
+        self._queues: tuple[deque[Callable[[], None]], ...] = (deque(), deque(), deque(), deque(), deque([self._rejoin]))
         self.edits: list[Callable[[], None]] = []
 
     def variable(self, slots: Slots, ours: Any, base: Any, theirs: Any, place: Place) -> None:
@@ -133,8 +134,8 @@ class Merge:
             self._keep(slots, ours, base, theirs, place)
         else:
             self._slot(slots, place.name, ours, base, theirs, place)
-        while self._queues[_OWN]:
-            self._queues[_OWN].popleft()()
+        while queue := self._queues[_OWN] or self._queues[_ALIASES]:
+            queue.popleft()()
 
     def finish(self) -> None:
         while queue := next(filter(None, self._queues), None):
@@ -220,7 +221,8 @@ class Merge:
                 self.notes.append((place, _ASSUMED))
         if is_unwritten and not (place.is_whole and self.base.is_edited(base, theirs)):
             slots.unwritten.add(key)
-            self._follow(ours, theirs, place.released(), partial(self._leave_in_slot, slots, key, holder))
+            follow = partial(self._follow, ours, theirs, place.released(), partial(self._leave_in_slot, slots, key, holder))
+            self._queues[_ALIASES].append(follow) if holder and self._is_alias(ours, theirs) else follow()
         elif place.is_filled and not place.is_whole and not is_data and self._fill(ours, base, theirs, place):
             slots.unwritten.add(key)
         elif theirs is None and ours is not None and (base is None or base is ABSENT) and self._is_stale(key, place):
@@ -246,6 +248,11 @@ class Merge:
                 self.later(partial(self._replacements.extend, ours, base, theirs, place))
         if not is_unwritten and shapes[type(theirs)].kind == SEQUENCE:
             self._list_slots[id(ours)] = slots, key
+
+    def _is_alias(self, ours: Any, theirs: Any) -> bool:
+        """Whether a slot shares its object with another place, such as a table, and seems to get another row."""
+        is_row = shapes[type(ours)].kind in (OBJECT, MAPPING) and id(ours) not in self.moved and fits(ours, theirs)
+        return is_row and id(ours) in self.base.shared and is_other_row(self.base, ours, theirs)
 
     def note_counter(self, ours: Any, base: Any, theirs: Any, place: Place) -> None:
         if type(ours) is type(base) is type(theirs) is int and -1 <= base < min(ours, theirs) and not place.is_kept:
@@ -479,9 +486,9 @@ class Merge:
         place = pair.place
         step = attribute_step if slots is pair.attributes else entry_step
         read, inputs = reader_of(ours), self._inputs(place)
-        # A collection in a new place does not get back what handlers have removed from its source.
-        deleted = inputs.deleted_from(ours) if inputs and pair.base is ABSENT and slots is pair.entries else ()
         gained = [key for key in theirs if key not in base and read(key) is ABSENT]
+        # A collection in a new place does not get back what handlers have removed from its source.
+        deleted = inputs.deleted_from(ours, gained) if inputs and pair.base is ABSENT and slots is pair.entries else ()
         for key, first in (dict.fromkeys(theirs, ABSENT) | base).items():
             value = read(key)
             if value is first and type(value) in ATOMS and not place.is_whole and not inputs:
@@ -527,7 +534,15 @@ class Merge:
             results = {key: result for key, result in pair.ours.items() if key not in base}
             pair.entries.unwritten.update(key for key in results if can_be_made_again(results[key], self.base))
         if not is_set:
-            pair.plan_order([*base])
+            self._order(pair, [*base])
+
+    def _order(self, pair: Pair, first_keys: list[Any]) -> None:
+        """A dict keeps the actor's order of keys, unless handlers have only added and deleted some."""
+        pair.head, is_moved = order_of(pair.ours, first_keys)
+        is_known = id(pair.ours if pair.base is ABSENT else pair.base) in self.base.reordered
+        pair.is_reordered = is_moved or is_known or pair.place.is_whole
+        if pair.place.owner is None and (is_known or (is_moved and not self._is_from_migration(pair.ours, pair.place))):
+            self.edits.append(partial(remember_order, pair.theirs))
 
     def _sequence(self, pair: Pair, base: list[Any], theirs: list[Any]) -> None:
         place = pair.place

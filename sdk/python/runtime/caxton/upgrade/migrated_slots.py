@@ -1,7 +1,5 @@
 """Finds the slots of old first objects to which migrations assign the values that they already have."""
 
-import gc
-import sys
 from collections.abc import Iterable
 from typing import Any
 
@@ -12,10 +10,6 @@ from .shapes import attributes_of
 
 # The attribute in which a model of pydantic has the names of its assigned fields.
 FIELDS_SET = "__pydantic_fields_set__"
-# References to a watched collection that only `_release` reaches. The first term is the mark of scripts/python/assignments.c.
-_REFERENCES_OF_UNUSED = (1 << 28) + 3
-
-_collections: list[Any] = []
 
 
 class MigratedSlots:
@@ -23,13 +17,12 @@ class MigratedSlots:
         """Call it before the first migration."""
         self._owners = [owners_of(one) for one in objects]
         self._table = len(note_tables)
-        parts = [part for owners in self._owners for part in owners]
-        _caxton.watch(note_tables, parts)
-        _collections.extend({id(part): part for part in parts if type(part) in (dict, set)}.values())
-        gc.callbacks.append(_release)
+        # Objects of the new code are watched already, and stay so.
+        self._parts = [part for owners in self._owners for part in owners if not _caxton.is_watched(part)]
+        _caxton.watch(note_tables, self._parts)
 
     def finish(self) -> dict[int, set[Any]]:
-        """Call it after the last migration. Returns the assigned keys, members and attributes by the ids of their objects."""
+        """Call it after the last migration. Returns the assigned keys, members, indexes and attributes by their objects' ids."""
         found = {}
         for owners in self._owners:
             names = {name for part in owners for name in _caxton.assigned_in(part)}
@@ -39,13 +32,8 @@ class MigratedSlots:
                 names.update(attributes.get(FIELDS_SET, attributes))
             if names:
                 found[id(owners[0])] = names
-        del note_tables[self._table], self._owners
+        del note_tables[self._table]
+        for part in self._parts:
+            _caxton.unwatch(part)
+        del self._owners, self._parts
         return found
-
-
-def _release(phase: str, info: dict[str, int]) -> None:
-    """Empties the watched collections that are garbage. The interpreter never frees them, so they would hold their data."""
-    if phase == "stop" and info["generation"] == 2:
-        for one in _collections:
-            if sys.getrefcount(one) == _REFERENCES_OF_UNUSED:
-                one.clear()

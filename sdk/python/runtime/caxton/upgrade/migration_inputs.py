@@ -4,14 +4,15 @@ The import does not see how a migration computes, so it compares the value with 
 """
 
 import gc
+from bisect import bisect_left
 from collections.abc import Iterable, Iterator
 from functools import cached_property
 from itertools import chain, compress, islice, repeat
-from operator import not_
+from operator import and_, eq, not_
 from typing import Any
 
 from . import initial
-from .compare import Base, has_parts, is_equal_leaf
+from .compare import Base, has_parts, is_equal, is_equal_leaf
 from .constants import first_objects
 from .migrated_slots import FIELDS_SET, MigratedSlots
 from .mutations import names_in
@@ -40,6 +41,9 @@ from .shapes import (
 # A longer text, such as a prompt, is no result of a conversion.
 _CONVERTED_LENGTH_MAX = 40
 _NUMBERS = frozenset((int, float))
+# The factors between euros and cents, or seconds and milliseconds, and the relative error of such a conversion.
+_SCALES = [10.0**power for power in range(-12, 13)]
+_TOLERANCE = 1e-14
 # Limits the memory of `initial.assumed`, which only serves notes.
 _ASSUMED_MAX = 1000
 
@@ -71,6 +75,8 @@ class MigrationInputs:
         self._slots: dict[int, dict[Any, bool]] = {}
         # The keys that migrations have assigned, by the same ids.
         self._assigned: dict[int, set[Any]] = {}
+        # The unwritten numbers of changed first objects, by these ids and the keys. The export has made them other objects.
+        self._held: dict[tuple[int, Any], Any] = {}
         # The first slots of the first objects that migrations have moved, by their ids.
         self._moved: dict[int, dict[Any, Any]] = {}
         # Ids of the first objects that handlers have replaced, and of those to which they have stored references.
@@ -79,7 +85,8 @@ class MigrationInputs:
         self._is_written: dict[Old, bool] = {}
         self._values = {old: self._read(old, value) for old, value in variables}
         self._used = _Values()
-        self._watched = MigratedSlots(one for one in firsts if shapes[type(one)].kind in (OBJECT, MAPPING, SET))
+        # An empty first object has no first value that a migration could assign.
+        self._watched = MigratedSlots(one for one in firsts if shapes[type(one)].kind >= OBJECT and len(base.content(one)) > 1)
 
     def finish(self, variables: dict[str, Old], used: set[Old], assigned: set[Old]) -> None:
         """Call it after the last migration and rename."""
@@ -130,6 +137,8 @@ class MigrationInputs:
         for key, part in _slots_of(kind, attributes_of(value), now if is_keyed else islice(now, len(items))):
             if key in before:
                 slots[key] = not base.is_unwritten(part, before[key]) or (is_replaced and not has_parts(part))
+                if not slots[key] and part is not before[key]:
+                    self._held[id(value), key] = part
                 yield part, before[key], slots[key]
                 yield from [(key, key, slots[key])] * is_keyed
             else:
@@ -179,7 +188,7 @@ class MigrationInputs:
             return True
         if holder is None or holder.ours is origin:
             first = self._first_slots(origin).get(key, ABSENT) if holder and holder.base is ABSENT else first
-            if self._base.is_unwritten(value, first) and key not in self._assigned.get(id(origin), ()):
+            if self._base.is_unwritten(value, first) and not self._is_assigned(origin, key, value, first):
                 return False
         if holder is not None and shapes[type(holder.ours)].kind == SET:
             return self._may_be_data(key)
@@ -189,27 +198,41 @@ class MigrationInputs:
                 self._base.assumed[place.path] = value
         return is_data
 
+    def _is_assigned(self, origin: Any, key: Any, value: Any, first: Any) -> bool:
+        """Takes a slot that equals its first value. The interpreter reports only an assignment of the very same object."""
+        is_other = origin is not None and value is not self._held.get((id(origin), key), first)
+        return is_other or key in self._assigned.get(id(origin), ())
+
     def _first_slots(self, first: Any) -> dict[Any, Any]:
         if id(first) not in self._moved:
             self._moved[id(first)] = _first_slots(self._base, first)
         return self._moved[id(first)]
 
-    def deleted_from(self, ours: Any) -> set[Any]:
-        """Takes a dict or set in a new place. Returns the keys that handlers have removed from its likely sources."""
-        deleted: set[Any] = set()
-        kind, has = shapes[type(ours)].kind, shapes[type(ours)].base.__contains__
-        for source, removed, left in self._used.deletions:
-            if id(ours) in self._base.objects:
-                is_source = source is ours
-            elif kind == MAPPING and any(one is source for one in dict.values(ours)):
-                is_source = False
-            elif left:
-                is_source = any(has(ours, key) for key in left)
-            else:
-                # No first key is left to compare.
-                is_source = kind in (SET, shapes[type(source)].kind) or not ours or any(has(ours, key) for key in _plain(source))
-            deleted.update(removed if is_source else ())
-        return deleted
+    def deleted_from(self, ours: Any, keys: list[Any]) -> set[Any]:
+        """Takes a dict or set in a new place, and keys that it lacks. Returns those that handlers may have removed from it."""
+        if not keys or not self._used.deletions:
+            return set()
+        if id(ours) in self._base.objects:
+            return {key for key in keys if id(ours) in self._sources.get((True, key), ())}
+        is_dict = shapes[type(ours)].kind == MAPPING
+        # A dict is no copy of one of its values. It comes from a list only if it is empty or has an item as a key.
+        inner = {*map(id, dict.values(ours))} if is_dict else set()
+        kinds = [True] if is_dict and dict.__len__(ours) and self._listed.isdisjoint(dict.keys(ours)) else [True, False]
+        return {key for key in keys for is_keyed in kinds if not self._sources.get((is_keyed, key), inner) <= inner}
+
+    @cached_property
+    def _sources(self) -> dict[tuple[bool, Any], set[int]]:
+        """The ids of the collections that have lost a key or an item, by whether they have keys and by that key or item."""
+        found: dict[tuple[bool, Any], set[int]] = {}
+        for source, removed, _ in self._used.deletions:
+            for key in removed:
+                found.setdefault((shapes[type(source)].kind in (MAPPING, SET), key), set()).add(id(source))
+        return found
+
+    @cached_property
+    def _listed(self) -> set[Any]:
+        lists = (one for one in self._used.deletions if shapes[type(one[0])].kind not in (MAPPING, SET))
+        return {*chain.from_iterable(left or _plain(source) for source, _, left in lists)}
 
     def unset_fields(self, pair: Pair) -> None:
         """Takes an object whose attributes are planned. A field of a model that only a migration has set counts as unassigned."""
@@ -227,19 +250,28 @@ class MigrationInputs:
     def has_written_head(self, pair: Pair) -> bool:
         """Whether handlers have changed a list other than by appending, or may have chosen its first items."""
         first = self.first_of(pair)
-        if id(first) in self._base.rewritten:
+        if id(first) in self._base.rewritten or self._has_data_over(pair.ours, first):
             return True
         items = split(self._base.content(first))[1] if pair.ours is not first and id(first) in self._replaced else []
         is_extended = any({name, f":{name}"} & self._base.extended for name in names_in(pair.place.path))
         return bool(items) and not is_extended and not is_prompt(items[0], self._base.content)
 
+    def _has_data_over(self, ours: Any, first: Any) -> bool:
+        """Whether a migration may have put data in the position of an equal old first item."""
+        return any(
+            (ours is not first or self._is_assigned(first, at, item, old)) and is_equal(item, old) and self._may_be_data(item)
+            for at, (item, old) in enumerate(zip(items_of(ours), self._first_items(first), strict=False))
+            if _is_plain_item(item)
+        )
+
     def has_data_in(self, pair: Pair, head: list[Any]) -> bool:
-        """Takes the new first items, with which a list begins. Leaves out mutable rows, whose slots are judged one by one."""
-        first = self.first_of(pair)
-        items = split(self._base.content(first))[1] if shapes[type(first)].kind == SEQUENCE else []
-        new = (item for item, old in zip(head, chain(items, repeat(ABSENT)), strict=False) if not is_equal_leaf(item, old))
-        plain = (item for item in new if shapes[type(item)].kind < OBJECT or is_hashed(type(item)))
-        return any(map(self._may_be_data, plain))
+        """Takes the new first items, with which a list begins. `has_written_head` judges those that equal the old ones."""
+        items = chain(self._first_items(self.first_of(pair)), repeat(ABSENT))
+        new = (item for item, old in zip(head, items, strict=False) if not is_equal_leaf(item, old))
+        return any(map(self._may_be_data, filter(_is_plain_item, new)))
+
+    def _first_items(self, first: Any) -> list[Any]:
+        return split(self._base.content(first))[1] if shapes[type(first)].kind == SEQUENCE else []
 
     def _may_be_data(self, value: Any, before: Any = ABSENT) -> bool:
         """`before` is the unwritten value that the same place had."""
@@ -247,11 +279,12 @@ class MigrationInputs:
             return False
         if isinstance(value, (tuple, frozenset)):
             return any(map(self._may_be_data, value))
-        if not _is_distinctive(value) or _digits_of(value) in self._written:
+        if not _is_distinctive(value):
             return True
-        is_long = type(value) is str and len(value) > _CONVERTED_LENGTH_MAX
-        is_rescaled = type(before) in _NUMBERS and _digits_of(value) == _digits_of(before)
-        return not (is_long or is_rescaled or value in self._unwritten)
+        if type(value) is str:
+            return value in self._written or (len(value) <= _CONVERTED_LENGTH_MAX and value not in self._unwritten)
+        is_rescaled = type(before) in _NUMBERS and _has_multiple([before], value)
+        return not (is_rescaled or value in self._unwritten) or _has_multiple(self._written_numbers, value)
 
     @cached_property
     def _unwritten(self) -> set[Any]:
@@ -259,12 +292,30 @@ class MigrationInputs:
 
     @cached_property
     def _written(self) -> set[Any]:
-        return {*map(_digits_of, self._wanted)}.intersection(map(_digits_of, self._used.written))
+        return self._wanted.intersection(self._used.written)
+
+    @cached_property
+    def _written_numbers(self) -> list[float]:
+        """Is sorted, and has no NaN. A set would need several times the memory."""
+        values = self._used.written
+        is_number = map(and_, map(_NUMBERS.__contains__, map(type, values)), map(eq, values, values))
+        return sorted(compress(values, is_number))
 
 
-def _digits_of(value: Any) -> object:
-    """Leaves out the magnitude of a number, so that euros and cents, or seconds and milliseconds, are alike."""
-    return (f"{value:.14e}".partition("e")[0],) if type(value) in _NUMBERS and abs(value) < 1e300 else value
+def _has_multiple(numbers: list[float], value: float) -> bool:
+    """Whether sorted numbers have the value with its decimal point in any position."""
+    for scale in _SCALES:
+        multiple = value * scale
+        error = abs(multiple) * _TOLERANCE
+        at = bisect_left(numbers, multiple - error)
+        if at < len(numbers) and numbers[at] <= multiple + error:
+            return True
+    return False
+
+
+def _is_plain_item(item: Any) -> bool:
+    """False for a mutable row, whose slots are judged one by one."""
+    return shapes[type(item)].kind < OBJECT or is_hashed(type(item))
 
 
 def _plain(collection: Any) -> Iterator[Any]:
@@ -278,7 +329,7 @@ def _first_slots(base: Base, first: Any) -> dict[Any, Any]:
 
 def _is_distinctive(value: Any) -> bool:
     """Other values are too common to tell where they come from."""
-    return value != "" if type(value) is str else type(value) in _NUMBERS and value not in (0, 1)
+    return value != "" if type(value) is str else type(value) in _NUMBERS and 0 < abs(value) < 1e290 and value != 1
 
 
 def _slots_of(kind: int, attributes: dict[str, Any], items: Iterable[Any]) -> Iterator[tuple[Any, Any]]:

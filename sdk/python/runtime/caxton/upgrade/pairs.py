@@ -73,12 +73,6 @@ class Pair:
         self.head: int | None = None
         self.is_reordered = False
 
-    def plan_order(self, first_keys: list[Any]) -> None:
-        """A dict keeps the actor's order of keys, unless handlers have only added and deleted some."""
-        left = [key for key in first_keys if dict.__contains__(self.ours, key)]
-        self.is_reordered = self.place.is_whole or [*islice(shapes[type(self.ours)].base.keys(self.ours), len(left))] != left
-        self.head = len(left)
-
     def length(self) -> int:
         """Returns the number of items that a sequence will have."""
         count = int(shapes[type(self.ours)].base.__len__(self.ours))

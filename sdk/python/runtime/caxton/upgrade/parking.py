@@ -14,6 +14,7 @@ from .report import Report
 from .results import CACHED
 from .shapes import ABSENT, COMPOSITE, shapes
 from .survey import Survey
+from .tombstones import remember_order
 from .variable import Variable, idle, package_in
 from .written import Slot, find_written
 
@@ -97,6 +98,9 @@ class Parking:
         # An equal number that is another object would count as assigned.
         variable = Variable(file, "", {name: value if self._base.is_unwritten(value, first) else first}, name)
         variable.remember({}, self._base.content_to_keep)
+        for one in variable.objects:
+            if id(one) in self._base.reordered:
+                remember_order(one)
         # It gets its name last, because `remember` limits the size of a package's variable.
         variable.name = name
         variable.put(value)

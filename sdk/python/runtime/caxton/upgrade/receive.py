@@ -195,6 +195,7 @@ class Import:
         changed: dict[int, list[Any]] = {}
         slots: dict[int, dict[Any, bool]] = {}
         resets = {*header.get("resets", ())}
+        reordered = dict.fromkeys(header.get("reordered", ()), 0)
         has_migrations = len(header["migrations"]) < len(self._migrations)
         for part in range(2 if has_migrations or self._keep else 1):
             while entry := reader.read():
@@ -207,6 +208,8 @@ class Import:
                 for at, (value, content) in enumerate(zip(entry[3::2], entry[4::2], strict=True)):
                     if (entry[0], at) not in resets:
                         changed.setdefault(id(value), self._adapted(value, content))
+                    if (entry[0], at) in reordered:
+                        reordered[entry[0], at] = id(value)
                     if keys := header.get("slots", {}).get((entry[0], at)):
                         # Earlier releases write a list.
                         slots[id(value)] = keys if type(keys) is dict else dict.fromkeys(keys, True)
@@ -217,6 +220,7 @@ class Import:
         has_copies = bool(header["migrations"]) and "drawn" not in header
         base = Base([old.base for old in self._old.values()], changed, has_migrations, has_copies)
         base.narrow_to_slots(slots, has_migrations)
+        base.reordered.update(reordered.values())
         if DETACHED in self._values:
             base.detached = [*zip(self._old.pop(DETACHED).base, self._values.pop(DETACHED), strict=True)]
         if REMOVED in self._values:

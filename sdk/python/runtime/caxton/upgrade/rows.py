@@ -34,6 +34,14 @@ def match_rows(base: Base, old: list[Any], new: list[Any]) -> dict[int, int]:
     return {at: other for at, other in matches.items() if other is not None}
 
 
+def is_other_row(base: Base, old: Any, new: Any) -> bool:
+    """Whether two first objects differ in their likeliest label. Reads only their direct fields."""
+    last_level = (None,) * (_LEVELS_MAX - 1)
+    first, after = _fields(old, base.content, last_level), _fields(new, content_of, last_level)
+    label = min(first, key=_rank(first), default=())
+    return bool(first.get(label) != after.get(label))
+
+
 class _Tables:
     """The fields of the rows of the old and the new first table, by their positions."""
 

@@ -1,15 +1,20 @@
-"""Remembers deleted first keys, attributes and items while the actor runs a version without them. A later one may have them."""
+"""Remembers deleted first keys, attributes and items while the actor runs a version without them. A later one may have them.
+
+Also remembers that handlers have reordered a dict, which the first order of a version may hide.
+"""
 
 from typing import Any
 
 from .classes import Missing
 from .shapes import ATOMS, MAPPING, NAMED, SEQUENCE, attributes_of, is_hashed, shapes, split
-from .variable import Variable, as_assigned
+from .variable import Variable, as_assigned, written_objects
 
 # The keys, members or items, by the id of a first dict, set or list.
 _deleted: dict[int, list[Any]] = {}
 # The names of attributes, by the id of a first object.
 _deleted_attributes: dict[int, list[Any]] = {}
+# Ids of the first dicts whose order of keys is the handlers'.
+reordered: set[int] = set()
 
 
 def remember_deleted(first: Any, key: Any, is_attribute: bool = False) -> None:
@@ -24,6 +29,11 @@ def remember_items(first: Any, items: list[Any]) -> None:
     """Takes an empty first list, which has no item to mark as written, and the first items of the version before."""
     # An object would bring its class along, which a later version may lack.
     _deleted[id(first)] = [as_assigned(item if type(item) in ATOMS else None) for item in items]
+
+
+def remember_order(first: Any) -> None:
+    reordered.add(id(first))
+    written_objects.add(id(first))
 
 
 def add_to_first_contents(variable: Variable) -> None:

@@ -181,7 +181,7 @@ class DefaultArgument(Variable):
 cells: dict[int, Variable] = {}
 # The first values that handlers have assigned to their variables, whose `initial` is ABSENT for that reason.
 idle: dict[Variable, Any] = {}
-# Ids of the buffers and the parts of packages' objects that count as written, even with their first contents.
+# Ids of the buffers, reordered dicts and parts of packages' objects that count as written, even with their first contents.
 # `Variable.forget` would discard first values, which the merge needs to refuse an edit of such an object.
 written_objects: set[int] = set()
 # The same for single slots in the parts of packages' objects: their names, keys or members, by the ids of the parts.
