@@ -111,6 +111,8 @@ test.for<Case>([
   ["a key named like one deleted from an inner dict", "old = {'email': 1}", "del old['email']", "v['p'] = {'old': v.pop('old')}", "p = {'old': {}, 'email': «''|'none'»}", "{'email': 'none', 'old': {}}"],
   ["a first item of a list that is only read", "old, p = 0, [500, True]", "old = 500; p.append(2)", "v.pop('old'); v['p']", "p = [«500|600», True]", "[600, True, 2]"],
   ["a number beside a written key", "p = {'limit': 500, 'n': 0}", "p['n'] = 500", "v['p']", "p = {'limit': «500|600», 'n': 0}", "{'limit': 600, 'n': 500}"],
+  ["a key that another dict has lost", "old = {'email': 1, 'call': 2}", "del old['email']", "v['p'] = {'open': len(v.pop('old'))}", "p = {'open': 0, 'email': «0|5»}", "{'email': 5, 'open': 1}"],
+  ["a frozen prompt in a filtered list", "p = [('system', 'a', None)]", "p.append(('user', 'hi', None))", "v['p'] = [row for row in v['p'] if row[1]]", "p = [('system', «'a'|'b'», None)]", "[('system', 'b', None), ('user', 'hi', None)]"],
   ["a field of a moved table", "old, n = {'on': False}, [0]", "n[0] = 4", "v['p'] = {'t': v.pop('old'), 'n': v.pop('n')[0]}", "p = {'t': {'on': «False|True»}, 'n': 0}", "{'t': {'on': True}, 'n': 4}"],
   ["a system prompt among mapped rows", SYSTEM, "p.append({'role': 'user'})", PIN, PINNED,
     "[{'role': 'system', 'content': 'b', 'pinned': False}, {'role': 'user', 'pinned': False}]"],

@@ -214,6 +214,30 @@ test.for([
     [5, 0],
   ],
   [
+    "const all = [«{ name: 'a' }, { name: 'b' }|{ name: 'c' }, { name: 'a' }»], cur = all[0];",
+    "cur.n = 1",
+    "all.find(({ n }) => n)?.name",
+    ["cur"],
+    "a",
+  ],
+  [
+    "const all = [], add = (text) => all[all.push({ text, n: 0 }) - 1], a = add('«hi|ho»')«|, b = add('new')»;",
+    "a.n++",
+    "all",
+    [],
+    [
+      { text: "ho", n: 1 },
+      { text: "new", n: 0 },
+    ],
+  ],
+  [
+    "const shops = [{ id: 's', items: [] }], v = { n: 0, k: «1|2» }; for (let id = 0; id < 4000; id++) shops[0].items.push({ id, shop: shops[0] });",
+    "v.n++",
+    "[v.k, shops[0].items.length]",
+    [],
+    [2, 4000],
+  ],
+  [
     "const all = [{ text: '«a|b»', n: 0 }], cur = all[0];",
     "cur.n++",
     "all",

@@ -2,13 +2,34 @@
 import { CLASS } from "../heap/quickjs-layout.ts";
 import type { Held, Ref } from "./items.ts";
 import type { Objects } from "./objects.ts";
-import { contentOf, identifierOf } from "./rows.ts";
+import { contentOf, namingFieldOf } from "./rows.ts";
 
-/** A list in one of the two first states. */
-interface List {
-  readonly objects: Objects;
+/** A list in one of the two first states. It reads its rows only if one has a further reference. */
+class List {
   readonly rows: ReadonlySet<Ref>;
-  contents?: ReadonlySet<string>;
+  readonly #objects: Objects;
+  readonly #contents = new Map<Ref, string>();
+  #labels: ReadonlySet<string | undefined> | undefined;
+
+  constructor(objects: Objects, list: Ref) {
+    this.#objects = objects;
+    this.rows = new Set(objects.read(list).items.filter((row) => typeof row === "number"));
+  }
+
+  contentOf(row: Ref): string {
+    return this.#contents.getOrInsertComputed(row, () => contentOf(this.#objects, row));
+  }
+
+  /** Whether a row has this content, or this value in the field that names it. */
+  has(label: string | undefined): boolean {
+    this.#labels ??= new Set(
+      [...this.rows].flatMap((row) => [
+        this.contentOf(row),
+        namingFieldOf(this.#objects, row)?.value,
+      ]),
+    );
+    return label !== undefined && this.#labels.has(label);
+  }
 }
 
 export class RowAliases {
@@ -16,6 +37,7 @@ export class RowAliases {
   readonly #next: Objects;
   /** The first pair of lists for each old row. */
   readonly #lists = new Map<Held, readonly [was: List, fresh: List]>();
+  readonly #answers = new Map<string, boolean>();
 
   constructor(old: Objects, next: Objects) {
     this.#old = old;
@@ -25,31 +47,29 @@ export class RowAliases {
   /** Takes each pair of objects when it is found. */
   add(was: Ref, fresh: Ref): void {
     if (this.#old.classId(was) !== CLASS.array) return;
-    const lists = [listOf(this.#old, was), listOf(this.#next, fresh)] as const;
+    const lists = [new List(this.#old, was), new List(this.#next, fresh)] as const;
     for (const row of lists[0].rows) this.#lists.getOrInsert(row, lists);
   }
 
   /** Takes the old and the new value of a variable or field. Without a sign of another row, a difference is an edit of the row. */
   isOtherRow(was: Held, fresh: Held | undefined): boolean {
-    const [before, after] = this.#lists.get(was) ?? [];
-    if (!before || !after || typeof fresh !== "number" || !after.rows.has(fresh)) return false;
-    const [content, newContent] = [contentOf(this.#old, was as Ref), contentOf(this.#next, fresh)];
+    const lists = this.#lists.get(was);
+    if (!lists || typeof was !== "number" || typeof fresh !== "number") return false;
     return (
-      content !== newContent &&
-      (before.rows.size !== after.rows.size ||
-        identifierOf(this.#old, was as Ref) !== identifierOf(this.#next, fresh) ||
-        (contentsOf(after).has(content) && contentsOf(before).has(newContent)))
+      lists[1].rows.has(fresh) &&
+      this.#answers.getOrInsertComputed(`${was} ${fresh}`, () => this.#differ(was, fresh, lists))
     );
   }
-}
 
-function listOf(objects: Objects, list: Ref): List {
-  return {
-    objects,
-    rows: new Set(objects.read(list).items.filter((row) => typeof row === "number")),
-  };
-}
-
-function contentsOf(list: List): ReadonlySet<string> {
-  return (list.contents ??= new Set(list.rows.values().map((row) => contentOf(list.objects, row))));
+  #differ(was: Ref, fresh: Ref, [before, after]: readonly [List, List]): boolean {
+    const [content, newContent] = [before.contentOf(was), after.contentOf(fresh)];
+    if (content === newContent) return false;
+    const [name, newName] = [namingFieldOf(this.#old, was), namingFieldOf(this.#next, fresh)];
+    const isRenamed = name !== undefined && newName !== undefined && name.value !== newName.value;
+    if (isRenamed && (name.isIdentifier || after.has(name.value) || before.has(newName.value)))
+      return true;
+    // In a list of the same length, an edit may give one row the content that another had.
+    const signs = Number(after.has(content)) + Number(before.has(newContent));
+    return signs > (before.rows.size === after.rows.size ? 1 : 0);
+  }
 }

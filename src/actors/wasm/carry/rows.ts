@@ -1,5 +1,5 @@
 /** Finds the rows of a table in its new version: by their content, or by the field that names them. Never by their position alone. */
-import type { Ref } from "./items.ts";
+import type { Plain, Ref } from "./items.ts";
 import type { Objects } from "./objects.ts";
 
 /** Fields that usually say which row an object is, the likeliest first. */
@@ -78,10 +78,16 @@ export function contentOf(objects: Objects, ref: Ref): string {
   return JSON.stringify([...valuesOf({ objects, rows: [], codeName: () => "" }, ref)]);
 }
 
-/** Returns the value of a row's own field such as `id`. */
-export function identifierOf(objects: Objects, row: Ref): string | undefined {
-  const value = objects.read(row).slots.find(({ name }) => IDENTIFIER.test(name))?.value;
-  return typeof value === "object" ? objects.show(value) : undefined;
+/** Returns the likeliest of a row's own fields that names it. */
+export function namingFieldOf(
+  objects: Objects,
+  row: Ref,
+): { value: string; isIdentifier: boolean } | undefined {
+  const plain = objects.read(row).slots.filter(({ value }) => typeof value !== "number");
+  const [slot] = NAMING_FIELDS.flatMap((field) => plain.filter(({ name }) => name === field));
+  return (
+    slot && { value: objects.show(slot.value as Plain), isIdentifier: IDENTIFIER.test(slot.name) }
+  );
 }
 
 function valuesOf(table: Table, row: Ref): Values {

@@ -215,10 +215,11 @@ class MigrationInputs:
         if id(ours) in self._base.objects:
             return {key for key in keys if id(ours) in self._sources.get((True, key), ())}
         is_dict = shapes[type(ours)].kind == MAPPING
-        # A dict is no copy of one of its values. It comes from a list only if it is empty or has an item as a key.
+        # A dict is no copy of one of its values. It comes from a collection only if it is empty or has one of its keys or items.
         inner = {*map(id, dict.values(ours))} if is_dict else set()
-        kinds = [True] if is_dict and dict.__len__(ours) and self._listed.isdisjoint(dict.keys(ours)) else [True, False]
-        return {key for key in keys for is_keyed in kinds if not self._sources.get((is_keyed, key), inner) <= inner}
+        is_open = not is_dict or not dict.__len__(ours)
+        kinds = [kind for kind, left in self._remaining.items() if is_open or not left or not left.isdisjoint(dict.keys(ours))]
+        return {key for key in keys for is_keyed in kinds if not self._sources.get((is_keyed, key), set()) <= inner}
 
     @cached_property
     def _sources(self) -> dict[tuple[bool, Any], set[int]]:
@@ -230,9 +231,13 @@ class MigrationInputs:
         return found
 
     @cached_property
-    def _listed(self) -> set[Any]:
-        lists = (one for one in self._used.deletions if shapes[type(one[0])].kind not in (MAPPING, SET))
-        return {*chain.from_iterable(left or _plain(source) for source, _, left in lists)}
+    def _remaining(self) -> dict[bool, set[Any]]:
+        """The keys or items that those collections still have, by whether they have keys."""
+        found: dict[bool, set[Any]] = {}
+        for source, _, left in self._used.deletions:
+            is_keyed = shapes[type(source)].kind in (MAPPING, SET)
+            found.setdefault(is_keyed, set()).update(_plain(source) if is_keyed or not left else left)
+        return found
 
     def unset_fields(self, pair: Pair) -> None:
         """Takes an object whose attributes are planned. A field of a model that only a migration has set counts as unassigned."""
@@ -261,7 +266,7 @@ class MigrationInputs:
         return any(
             (ours is not first or self._is_assigned(first, at, item, old)) and is_equal(item, old) and self._may_be_data(item)
             for at, (item, old) in enumerate(zip(items_of(ours), self._first_items(first), strict=False))
-            if _is_plain_item(item)
+            if _is_distinctive(item)
         )
 
     def has_data_in(self, pair: Pair, head: list[Any]) -> bool:
