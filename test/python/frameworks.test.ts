@@ -25,6 +25,14 @@ async def handle(message, ctx):
         return await edits.handle(message, ctx)
     return await (graph if "sync" in message.text else planner).handle(message, ctx)
 `;
+const RENAME_MEMO = String.raw`
+def rename_memo(variables):
+    for saver in (variables["saver"], variables["graph"].checkpointer):
+        for key, (kind, data) in saver.blobs.items():
+            saver.blobs[key] = kind, data.replace(b"\xa4memo", b"\xa4body")
+
+migrations = [rename_memo]
+`;
 /** The agents in edits.py. */
 const PLACES = ["top", "late", "shared", "cached", "openai"];
 
@@ -42,8 +50,8 @@ async function start(): Promise<void> {
   wire = new Wire(server.endpoint);
 }
 
-async function ask(text: string, key = "a"): Promise<unknown> {
-  const message = { receiver: `default/frameworks/${key}`, content: Buffer.from(text) };
+async function ask(text: string, key = "a", agent = "frameworks"): Promise<unknown> {
+  const message = { receiver: `default/${agent}/${key}`, content: Buffer.from(text) };
   return JSON.parse(Buffer.from((await wire.ask(message, 60_000)).reply!.content).toString());
 }
 
@@ -107,3 +115,46 @@ test.each(PLACES)(
     expect(await ask(`edits ${name} jam`, name)).toEqual([answer, 8]);
   },
 );
+
+test("an edit must fit the objects in a checkpointer", { timeout: 600_000 }, async () => {
+  const notes = join(folder, "notes");
+  mkdirSync(join(notes, ".venv/lib/python3"), { recursive: true });
+  symlinkSync(installedPackages(PACKAGES), join(notes, ".venv/lib/python3/site-packages"));
+  const deployNotes = (files: Record<string, string>) => {
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(notes, name), text);
+    return runCommand(["agent", "deploy", notes], { CAXTON_ENDPOINT: server.endpoint });
+  };
+  const code = readFileSync(join(import.meta.dirname, "agents/notes.py"), "utf8");
+  const tag = "from dataclasses import dataclass\n@dataclass\nclass Tag:\n text: str";
+  const edited = (field: string) =>
+    code.replace('memo: str = ""', field).replace("from models", "import models\nfrom schemas");
+  await deployNotes({ "agent.yaml": manifest("notes", "{}"), "agent.py": code, "models.py": tag });
+  expect(await ask("tea", "a", "notes")).toEqual(["Note(memo='tea')", "Tag(text='tea')"]);
+
+  const renamed = await deployNotes({
+    "agent.py": code.replace('memo: str = ""', 'body: str = ""'),
+  });
+  expect(renamed.stderr).toContain("objects of agent.Note, but the new code lacks its field memo");
+  const moved = await deployNotes({
+    "agent.py": edited('memo: str = ""'),
+    "schemas.py": tag,
+    "models.py": "",
+  });
+  expect(moved.stderr).toContain("objects of models.Tag, but the new code has no class");
+
+  const fixed = await deployNotes({
+    "agent.py": edited('body: str = Field("", validation_alias=AliasChoices("body", "memo"))'),
+    "models.py": "from schemas import Tag",
+  });
+  expect(fixed.code, fixed.stderr).toBe(0);
+  expect(await ask("", "a", "notes")).toEqual(["Note(body='tea')", "Tag(text='tea')"]);
+
+  const migrated = await deployNotes({ "agent.py": edited('body: str = ""') + RENAME_MEMO });
+  expect(migrated.code, migrated.stderr).toBe(0);
+  expect(await ask("", "a", "notes")).toEqual(["Note(body='tea')", "Tag(text='tea')"]);
+
+  const spec = JSON.stringify({ upgrade: { dropOnce: ["saver", "graph"] } });
+  const dropped = await deployNotes({ "agent.yaml": manifest("notes", spec), "models.py": "" });
+  expect(dropped.code, dropped.stderr).toBe(0);
+  expect(await ask("", "a", "notes")).toEqual([]);
+});

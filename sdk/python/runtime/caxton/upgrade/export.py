@@ -21,6 +21,7 @@ from .overlap import tested_names
 from .parking import DETACHED, REMOVED
 from .records import FORMAT, FORMAT_WITH_PARKED_PACKAGES
 from .row_numbers import numbered_rows
+from .serialized import serialized_classes
 from .shapes import ABSENT, LEAF, MAPPING, NAMED, OBJECT, SEQUENCE, attributes_of, content_of, is_immutable, items_of, shapes
 from .stored_forms import read_uses
 from .successors import first_fields
@@ -66,6 +67,9 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
     has_parked_packages = any(one.is_of_package and one.name not in (DETACHED, REMOVED) for one in initial.parked)
     start = bytes((FORMAT_WITH_PARKED_PACKAGES if has_parked_packages else FORMAT,))
     writer = Writer(start, {id(value) for one in changed if one.is_of_package for value in one.objects})
+    # Filled after the variables, because the writer finds their bytes.
+    serialized: list[Any] = []
+    buffers: dict[int, list[Any]] = {}
     header = {
         "migrations": migrations,
         "files": {path: file.module.__name__ for path, file in files.items()},
@@ -114,6 +118,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "wrappers": [(numbers[one], label) for one, label in wrapper_labels().items() if one in numbers],
         "assumed": initial.assumed,
         "notes": [*_notes()],
+        "serialized": serialized,
     }
     writer.write([header])
     # Keeps the order of the set out of the bytes.
@@ -122,6 +127,8 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
     while todo:
         for variable in todo:
             _write(writer, numbers[variable], variable, changes.get(variable, []))
+            if blobs := writer.take_bytes():
+                buffers[numbers[variable]] = blobs
         # A variable that shares an object with a written one is needed to find that object in the new code.
         todo = [
             one
@@ -131,6 +138,8 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         ]
         written.update(dict.fromkeys(todo))
         changed.update(one for one in todo if not changed.isdisjoint(one.links))
+    if classes := serialized_classes(buffers):
+        writer.extend(serialized, classes)
     writer.write([])
     large: set[Variable] = set()
     for variable, at in numbers.items():

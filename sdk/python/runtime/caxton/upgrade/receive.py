@@ -59,6 +59,8 @@ class Import:
         self._classes = Classes(lines, self._drop, self._is_rollback, self._keep)
         self._undone = UndoneRenames(lines)
         self._old: dict[str, Old] = {}
+        # The same variables, by their numbers in the header.
+        self._listed: list[Old] = []
         # The values by name. A variable that handlers neither change nor refer to is here only for migrations and `keep`.
         self._values: dict[str, Any] = {}
         # The variables from which `rename` or a migration has taken a field.
@@ -120,6 +122,11 @@ class Import:
             from .copies import pass_on
 
             pass_on(self._classes, header["copied"], self._is_rollback)
+        if serialized := [(self._listed[at], stored) for at, stored in header.get("serialized", ())]:
+            # Few actors need this module, so it is not in the initial memory.
+            from .serialized import refuse_misfits
+
+            refuse_misfits(serialized, self._old, self._values, self._report, self._is_rollback)
         used = self._classes.used_files | {one.file for one in initial.parked}
         initial.parked_files.update({path: module for path, module in left_out.items() if path in used})
         for name, old in self._old.items():
@@ -157,7 +164,7 @@ class Import:
     def _list_old(self, header: dict[str, Any]) -> list[str]:
         """Returns the keys of the variables, in the order of the header."""
         listed = header["variables"]
-        olds = [Old(file, *flags) for file, _, *flags in listed]
+        olds = self._listed = [Old(file, *flags) for file, _, *flags in listed]
         # Parked variables follow the others.
         homes: dict[tuple[str, str], Old] = {}
         for one, (file, name, *_) in zip(olds, listed, strict=True):

@@ -35,6 +35,7 @@ _ROUNDS_MAX = 20
 _REFERENCES_OF_ONE_HOLDER = 3
 
 _TEXTS = frozenset((str, bytes))
+_BYTES = frozenset((bytes, bytearray))
 _NUMBERS = ATOMS - _TEXTS
 _CONTAINERS = frozenset((dict, list, tuple, set, frozenset))
 _VALUES = {"datetime": ("datetime", "date", "time", "timedelta", "timezone"), "decimal": ("Decimal",), "uuid": ("UUID",)}
@@ -53,6 +54,9 @@ class Writer:
         self.nodes: list[Any] = []
         # Descriptions of the objects that can't be carried.
         self.missing: list[str] = []
+        # The bytes that are no nodes, and the number of nodes, since the last call of `take_bytes`.
+        self._bytes: list[Any] = []
+        self._taken = 0
         self._recipes = Recipes(changed)
         self._values = {getattr(sys.modules[at], name) for at in _VALUES if at in sys.modules for name in _VALUES[at]}
         self._stack: list[Steps] = []
@@ -66,6 +70,16 @@ class Writer:
     def write(self, items: list[Any]) -> None:
         """Writes a list that `Reader.read` returns. Each of its objects needs a holder besides the list."""
         self._run(self._record(RESULT, items))
+
+    def extend(self, node: list[Any], items: list[Any]) -> None:
+        """Gives further items to a list that is written already. It must have had a second holder then."""
+        self._run(self._record(ITEMS, [self.numbers[id(node)], *items]))
+
+    def take_bytes(self) -> list[Any]:
+        """Returns the `bytes` and `bytearray` objects that were written since the last call."""
+        found, nodes = self._bytes, self.nodes[self._taken :]
+        self._bytes, self._taken = [], len(self.nodes)
+        return found + [*compress(nodes, map(_BYTES.__contains__, map(type, nodes)))]
 
     def _run(self, steps: Steps) -> None:
         stack = self._stack
@@ -128,6 +142,8 @@ class Writer:
                 group = [*compress(level, map({cls}.__contains__, classes))]
                 if cls in _TEXTS and (size := sum(map(len, group))) <= text:
                     text -= size
+                    if cls is bytes:
+                        self._bytes += group
                 elif cls is frozenset and not ATOMS.issuperset(map(type, chain.from_iterable(group))):
                     # A hash may fail in a cycle. Only for a node can the reader say where.
                     found += group

@@ -1,0 +1,152 @@
+"""Refuses an edit of a class whose objects are stored as bytes, by `pickle` or in the msgpack of a LangGraph checkpointer.
+
+The bytes name the module, the class and the fields. An upgrade can't rewrite them, so the new code must still fit them.
+"""
+
+import importlib
+from collections.abc import Iterator
+from enum import Enum
+from itertools import compress, repeat
+from operator import add, contains
+from typing import Any
+
+from .fields import REQUIRED, fields_of, is_model
+from .files import files, is_own
+from .old import Old
+from .report import Report
+from .shapes import ATOMS, REMADE, content_of, follow, shapes, text_of
+from .variable import package_in
+
+# The module and name of a class, and whether `pickle` has written it. Then the fields that the bytes may have, each with
+# the text of its value for an enum, the fields that all objects have, and whether the fields are stored by position.
+Stored = tuple[str, str, bool, dict[str, str], list[str], bool]
+_FIX = (
+    "A rename does not reach into bytes. Keep the class with its fields under that name (an alias is enough, if your code"
+    " imports the old file), convert {0} in a migration, or delete its data with dropOnce: [{0}]"
+)
+_FIX_IN_ROLLBACK = "Deploy the earlier code with the class as it is now, or roll back with --restore"
+
+# The classes that this version does not fit, as after a rollback. Their bytes wait for a later version.
+_waiting: list[Stored] = []
+
+
+def serialized_classes(buffers: dict[int, list[Any]]) -> list[tuple[int, Stored]]:
+    """Call it in an export, with the bytes in each variable by its number."""
+    found: list[tuple[int, Stored]] = []
+    modules = [(file.module.__name__, [*_classes_in(file.module)]) for file in files.values() if buffers]
+    for at, blobs in buffers.items():
+        found += [(at, one) for one in _waiting if _naming(blobs, *one[:3])]
+        for module, classes in modules:
+            candidates = _having(blobs, module.encode()) if classes else []
+            for name, cls in classes if candidates else ():
+                for is_pickle in (True, False):
+                    if matches := _naming(candidates, module, name, is_pickle):
+                        found.append((at, (module, name, is_pickle, *_stored_fields(cls, matches, is_pickle))))
+    return found
+
+
+def _classes_in(owner: Any, prefix: str = "") -> Iterator[tuple[str, type]]:
+    """Includes aliases, because bytes from an earlier version may name them."""
+    for name, cls in vars(owner).items():
+        if issubclass(type(cls), type) and is_own(cls) and (not prefix or cls.__qualname__ == f"{owner.__qualname__}.{name}"):
+            yield prefix + name, cls
+            yield from _classes_in(cls, f"{prefix}{name}.")
+
+
+def _having(blobs: list[Any], part: bytes) -> list[Any]:
+    return [*compress(blobs, map(contains, blobs, repeat(part)))]
+
+
+def _naming(blobs: list[Any], module: str, name: str, is_pickle: bool) -> list[Any]:
+    """Returns the bytes that have both names with the framing of their format."""
+    texts = module.encode(), name.encode()
+    if not is_pickle:
+        heads = (bytes([0xA0 + len(one)] if len(one) < 32 else [0xD9, len(one) & 255]) for one in texts)
+        return _having(blobs, b"".join(map(add, heads, texts)))
+    # From protocol 4 on, the name of a module is written only once for all of its classes.
+    first, second = (b"\x8c%c%b\x94" % (len(one) & 255, one) for one in texts)
+    return _having(_having(blobs, second + b"\x93"), first) + _having(blobs, b"c%b\n%b\n" % texts)
+
+
+def _stored_fields(cls: Any, blobs: list[Any], is_pickle: bool) -> tuple[dict[str, str], list[str], bool]:
+    if issubclass(cls, Enum):
+        members = [one for one in cls if type(one._value_) is not str or _having(blobs, one._value_.encode(errors="ignore"))]
+        return {one._name_: _value_of(one) for one in members}, [], False
+    fields = {name: default for name, default in fields_of(cls).items() if not name.startswith("__")}
+    if issubclass(cls, tuple) or cls.__getstate__.__name__ == "_dataclass_getstate":
+        return dict.fromkeys(fields, ""), [*fields], True
+    counts = {key: len(_having(blobs, key.encode())) for name in fields for key in _keys_of(cls, name, is_pickle)}
+    common = [key for key, count in counts.items() if count == len(blobs) or fields.get(key) == REQUIRED]
+    return {key: "" for key, count in counts.items() if count}, common, False
+
+
+def _value_of(member: Enum) -> str:
+    parts = member._value_ if type(member._value_) is tuple else (member._value_,)
+    return ", ".join(text_of(one) if type(one) in ATOMS else type(one).__name__ for one in parts)
+
+
+def _keys_of(cls: Any, name: str, is_pickle: bool) -> list[str]:
+    """Returns the name of a field, and its aliases in a model of pydantic. `pickle` ignores these."""
+    alias = getattr(cls.__pydantic_fields__.get(name), "validation_alias", None) if is_model(cls) and not is_pickle else None
+    return [name, *(one for one in getattr(alias, "choices", [alias]) if type(one) is str)]
+
+
+def _misfit(stored: Stored, is_rollback: bool) -> str:
+    """Returns the end of a sentence about the class, or "" if the new code can read the bytes."""
+    module, name, is_pickle, old, common, is_positional = stored
+    try:
+        cls: Any = follow(importlib.import_module(module), name)
+    except ImportError:
+        cls = None
+    if not isinstance(cls, type):
+        return "has no class of that name in that module"
+    if any(old.values()):
+        values = {key: _value_of(one) for key, one in getattr(cls, "__members__", {}).items()}
+        lost = (key for key, value in old.items() if values.get(key, value) != value or value not in values.values())
+        return next((f"lacks its member {key} with the value {old[key]}" for key in lost), "")
+    fields = fields_of(cls)
+    if is_positional and [*fields][: len(old)] != [*old]:
+        return f"does not begin its fields with {', '.join(old)}"
+    keys = {field: _keys_of(cls, field, is_pickle) for field in fields}
+    # `pickle` fills the attributes directly, so it keeps a field that a rollback takes from the class.
+    for key in old if not (is_pickle and is_rollback and shapes[cls].has_dict) else ():
+        if not any(key in found for found in keys.values()):
+            return f"lacks its field {key}"
+    needed = (field for field, default in fields.items() if default == REQUIRED and {*keys[field]}.isdisjoint(common))
+    return next((f"requires the field {field}, which they lack" for field in needed), "")
+
+
+def refuse_misfits(
+    found: list[tuple[Old, Stored]], old: dict[str, Old], values: dict[str, Any], report: Report, is_rollback: bool
+) -> None:
+    """Call it in an import, after the variables are assigned. Takes each class with the first variable that has its bytes."""
+    others: dict[str, list[Any]] | None = None
+    for variable, stored in found:
+        if not _misfit(stored, False):
+            continue
+        if others is None:
+            # Variables may share the bytes, as a graph and its checkpointer do.
+            others = {key: _bytes_in(values[key]) for key in report.kept if key in values}
+        holders = [key for key in values if old.get(key) is variable or _naming(others.get(key, []), *stored[:3])]
+        for key in (key for key in holders if key not in report.migrated):
+            problem = _misfit(stored, is_rollback)
+            text = f"{key} has bytes with serialized objects of {stored[0]}.{stored[1]}, but the new code {problem}"
+            if problem and key in report.kept:
+                report.lose(key, "value", f"{text}. {_FIX_IN_ROLLBACK if is_rollback else _FIX.format(key)}")
+            elif problem and package_in(key) and key not in report.parkedPackages:
+                report.lose(package_in(key), "package", text)
+            elif stored not in _waiting:
+                _waiting.append(stored)
+
+
+def _bytes_in(start: Any) -> list[Any]:
+    found, todo = [], [start]
+    seen: dict[int, Any] = {}
+    while todo:
+        value = todo.pop()
+        if type(value) in (bytes, bytearray):
+            found.append(value)
+        elif shapes[type(value)].kind > REMADE and id(value) not in seen:
+            seen[id(value)] = value
+            todo += content_of(value)
+    return found

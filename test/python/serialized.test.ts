@@ -1,0 +1,131 @@
+/** Objects of the author's classes that a handler has stored as bytes. frameworks.test.ts has those of LangGraph. */
+import { expect, test } from "vitest";
+import { actorAfter, type Program, PythonActor, rename } from "./guest.ts";
+
+const HEAD = `import enum, io, pickle
+from dataclasses import dataclass
+from typing import NamedTuple
+`;
+const note = (fields: string, name = "Note") => `@dataclass\nclass ${name}:\n ${fields}\n`;
+const program = (classes: string, more = "") => `${HEAD}${classes}\nsaved = []\n${more}`;
+const NOTE = note("memo: str = ''");
+const RENAMED = note("body: str = ''");
+const TAGGED = note("memo: str = ''; tags: tuple = ()");
+const STORE = "saved.append(pickle.dumps(Note('tea')))";
+const LOAD = "[pickle.loads(one) for one in saved]";
+const ROLLBACK = { isRollback: true };
+
+function refusal(actor: PythonActor, ...edit: Parameters<PythonActor["upgrade"]>): string {
+  return actor
+    .upgrade(...edit)
+    .lost.map(({ detail }) => detail)
+    .join("\n");
+}
+
+test.each([
+  "pickle.dumps(Note('tea'))",
+  "pickle.dumps(Note('tea'), 0)",
+  "pickle.dumps(Note('tea'), 2)",
+  "bytearray(pickle.dumps(Note('tea')))",
+  "pickle.dumps(Note('tea' * 50000))",
+  "io.BytesIO(pickle.dumps(Note('tea')))",
+  "{'a': (1, pickle.dumps([Other(), Note('tea')]))}",
+  String.raw`b'\x93\xa5agent\xa4Note\x81\xa4memo\xa3tea'`,
+])("refuses a renamed field of a class in %s", (value) => {
+  const other = "class Other: pass\n";
+  const actor = actorAfter(program(other + NOTE), `saved.append(${value})`);
+  expect(refusal(actor, program(other + RENAMED))).toContain(
+    "saved has bytes with serialized objects of agent.Note, but the new code lacks its field memo",
+  );
+});
+
+test("refuses a removed or renamed class and a required field, also with rename or keep", () => {
+  const actor = actorAfter(program(NOTE), STORE);
+  expect(refusal(actor, program(""))).toContain("has no class of that name");
+  const memo = program(note("memo: str = ''", "Memo"));
+  expect(refusal(actor, memo, rename("Note", "Memo"))).toContain("has no class of that name");
+  expect(refusal(actor, program(RENAMED), rename("Note.memo", "Note.body"))).toContain("memo");
+  expect(refusal(actor, program(RENAMED), { keep: ["saved"] })).toContain("memo");
+  const moved = `${HEAD}${RENAMED}notes = []`;
+  expect(refusal(actor, moved, rename("saved", "notes"))).toContain("dropOnce: [notes]");
+  expect(refusal(actor, program(note("memo: str; at: int")))).toContain("requires the field at");
+});
+
+test("accepts a method, an optional field, and bytes that only mention the class", () => {
+  const actor = actorAfter(program(NOTE), STORE);
+  expect(refusal(actor, program(`${TAGGED} def show(self): print('note')`))).toBe("");
+  expect(actor.run(LOAD)).toBe("[Note(memo='tea', tags=())]");
+  const text = "saved.extend([b'agent.Note memo', pickle.dumps(['agent', 'Note', 'memo'])])";
+  expect(refusal(actorAfter(program(NOTE), text), program(""))).toBe("");
+});
+
+test("a moved class needs an alias in its old file, also in later versions", () => {
+  const version = (home: string, more = {}): Program => ({
+    "agent.py": program(`from ${home} import Note`),
+    [`${home}.py`]: HEAD + NOTE,
+    ...more,
+  });
+  const actor = actorAfter(version("state"), STORE);
+  expect(refusal(actor, version("other"))).toContain("objects of state.Note");
+  expect(refusal(actor, version("other", { "state.py": "from other import Note" }))).toBe("");
+  expect(actor.run(LOAD)).toBe("[Note(memo='tea')]");
+  expect(refusal(actor, version("other"))).toContain("objects of state.Note");
+});
+
+test("a migration or a drop settles it, but only for all variables that have the bytes", () => {
+  const more = "also = []\n";
+  const migration = `${more}
+def convert(variables):
+    rows, _ = variables["saved"], variables["also"]
+    rows[:] = [pickle.dumps(Note(pickle.loads(one).memo)) for one in rows]
+migrations = [convert]`;
+  const actor = actorAfter(program(NOTE, more), STORE, "also.append(saved)");
+  expect(refusal(actor, program(RENAMED, more), { drop: ["saved"] })).toContain("also has bytes");
+  expect(refusal(actor, program(RENAMED, migration))).toBe("");
+  expect(actor.run(LOAD)).toBe("[Note(body='tea')]");
+  expect(refusal(actor, program("", migration), { drop: ["saved", "also"] })).toBe("");
+  expect(actor.run(LOAD)).toBe("[]");
+});
+
+test("an enum keeps its stored values, and a named tuple the order of its fields", () => {
+  const version = (members: string, fields: string) =>
+    program(`class Kind(enum.Enum): ${members}\nclass Point(NamedTuple): ${fields}`);
+  const [members, fields] = ["A = 'alpha'; B = 'beta'", "x: int; y: int"];
+  const store = "saved.append(pickle.dumps([Kind.A, Point(1, 2)]))";
+  const actor = actorAfter(version(members, fields), store);
+  expect(refusal(actor, version("B = 'beta'", fields))).toContain("lacks its member A");
+  expect(refusal(actor, version("A = 'beta'; B = 'alpha'", fields))).toContain("its member A");
+  expect(refusal(actor, version(members, "y: int; x: int"))).toContain("fields with x, y");
+  expect(refusal(actor, version("FIRST = 'alpha'", `${fields}; z: int = 0`))).toBe("");
+  expect(actor.run(LOAD)).toBe("[[<Kind.FIRST: 'alpha'>, Point(x=1, y=2, z=0)]]");
+});
+
+test("an alias of pydantic settles a renamed field in msgpack, but not in a pickle", () => {
+  const version = (field: string) =>
+    program(`from pydantic import BaseModel, Field\nclass Note(BaseModel): ${field}`);
+  const aliased = version("body: str = Field(alias='memo')");
+  const packed = new PythonActor(version("memo: str"), 512);
+  const pickled = packed.sibling();
+  packed.run(String.raw`saved.append(b'\x93\xa5agent\xa4Note\x81\xa4memo\xa3tea')`);
+  pickled.run("saved.append(pickle.dumps(Note(memo='tea')))");
+  expect(refusal(pickled, aliased)).toContain("lacks its field memo");
+  expect(refusal(packed, aliased)).toBe("");
+  expect(refusal(packed, version("body: str = ''"))).toContain("lacks its field memo");
+});
+
+test("a rollback keeps a pickled new field for the fix", () => {
+  const actor = actorAfter(program(TAGGED), "saved.append(pickle.dumps(Note('tea', (1,))))");
+  expect(refusal(actor, program(""), ROLLBACK)).toContain("roll back with --restore");
+  expect(refusal(actor, program(NOTE), ROLLBACK)).toBe("");
+  expect(refusal(actor, program(note("memo: str; labels: tuple = ()")))).toContain("field tags");
+  expect(refusal(actor, program(TAGGED))).toBe("");
+  expect(actor.run(LOAD)).toBe("[Note(memo='tea', tags=(1,))]");
+});
+
+test("a rollback parks the bytes with their variable, and the fix must fit them", () => {
+  const actor = actorAfter(program(NOTE), STORE);
+  expect(refusal(actor, HEAD, ROLLBACK)).toBe("");
+  expect(refusal(actor, program(RENAMED))).toContain("lacks its field memo");
+  expect(refusal(actor, program(NOTE))).toBe("");
+  expect(actor.run(LOAD)).toBe("[Note(memo='tea')]");
+});
