@@ -193,13 +193,14 @@ function runtimeFiles(library: LibraryFiles | undefined): [string, string][] {
   });
 }
 
-/** Each actor would have the docstrings and the evaluated annotations in its memory. The lines keep their numbers. */
+/** Each actor would have the docstrings, the result types and the evaluated annotations in its memory. The lines keep their numbers. */
 function slimmed(text: string): string {
   return text
     .replaceAll(
       /(?<=^|:\n *)"""[^]*?"""/g,
       (docstring) => `""${docstring.replaceAll(/[^\n]/g, "")}`,
     )
+    .replaceAll(/^( *(?:def .*)?\)) -> .*:$/gm, "$1:")
     .replace(/^""/, "from __future__ import annotations");
 }
 
