@@ -65,6 +65,7 @@ test.for<Case>([
   ["assigned over an equal first item before an appended one", "old, p = 0, [500]", "old = 500; p.append(2)", "v['p'][0] = v.pop('old')", "p = [«500|600»]", "[500, 2]"],
   ["assigned over an equal large number", "old, p = 5, {'limit': 500, 'n': 700}", "old = 500", "v['p']['limit'] = v.pop('old')", "p = {'limit': «500|600», 'n': «700|800»}", "{'limit': 500, 'n': 800}"],
   ["scaled with a rounding error", "old, p = 0.0, 30", "old = 0.1 + 0.2", "v['p'] = round(v.pop('old') * 100)", "p = «30|40»", "30"],
+  ["moved over an equal boolean in a list", "old, p = True, [False]", "old = False", "v['p'] = [v.pop('old')]", "p = [«False|True»]", "[False]"],
   ["assigned by update", "old, p = 5, {'limit': 7, 'dark': False}", "old = 7", "v['p'].update(limit=v.pop('old'))", "p = {'limit': «7|9», 'dark': «False|True»}", "{'limit': 7, 'dark': True}"],
   ["assigned by update of the variables", "old, p = 5, 7", "old = 7", "v.update(p=v.pop('old'))", "p = «7|9»", "7"],
   ["assigned by a computed key", "old, p = {}, {'share': False}", "old['share'] = False", "\n  for key, one in v.pop('old').items(): v['p'][key] = one", SHARE, "{'share': False}"],
@@ -111,7 +112,6 @@ test.for<Case>([
   ["a key named like one deleted from an inner dict", "old = {'email': 1}", "del old['email']", "v['p'] = {'old': v.pop('old')}", "p = {'old': {}, 'email': «''|'none'»}", "{'email': 'none', 'old': {}}"],
   ["a first item of a list that is only read", "old, p = 0, [500, True]", "old = 500; p.append(2)", "v.pop('old'); v['p']", "p = [«500|600», True]", "[600, True, 2]"],
   ["a number beside a written key", "p = {'limit': 500, 'n': 0}", "p['n'] = 500", "v['p']", "p = {'limit': «500|600», 'n': 0}", "{'limit': 600, 'n': 500}"],
-  ["a key that another dict has lost", "old = {'email': 1, 'call': 2}", "del old['email']", "v['p'] = {'open': len(v.pop('old'))}", "p = {'open': 0, 'email': «0|5»}", "{'email': 5, 'open': 1}"],
   ["a frozen prompt in a filtered list", "p = [('system', 'a', None)]", "p.append(('user', 'hi', None))", "v['p'] = [row for row in v['p'] if row[1]]", "p = [('system', «'a'|'b'», None)]", "[('system', 'b', None), ('user', 'hi', None)]"],
   ["a field of a moved table", "old, n = {'on': False}, [0]", "n[0] = 4", "v['p'] = {'t': v.pop('old'), 'n': v.pop('n')[0]}", "p = {'t': {'on': «False|True»}, 'n': 0}", "{'t': {'on': True}, 'n': 4}"],
   ["a system prompt among mapped rows", SYSTEM, "p.append({'role': 'user'})", PIN, PINNED,
@@ -213,4 +213,16 @@ def import_state(state): p["share"] = state["share"]`;
   expect(actor.upgrade(`p = {"share": False}${hooks}\n`, {}, "hooks").lost).toEqual([]);
   expect(actor.upgrade(`p = {"share": True}`).lost).toEqual([]);
   expect(actor.run("p")).toBe("{'share': False}");
+});
+
+test("a new key that handlers have deleted in an unlike dict is refused until it is assigned or kept", () => {
+  const version = (more: string) =>
+    migrating("p = {'phone': 0, 'email': 5}", `v['p'] = {'phone': v.pop('old')['call']${more}}`);
+  const made = () => actorAfter("old = {'email': 1, 'call': 2}", "del old['email']");
+  const [kept, assigned] = [made(), made()];
+  expect(kept.upgrade(version("")).lost).toMatchObject([{ name: "p", reason: "changed" }]);
+  expect(kept.upgrade(version(""), { keep: ["p"] }).lost).toEqual([]);
+  expect(kept.run("p")).toBe("{'phone': 2}");
+  expect(assigned.upgrade(version(", 'email': 5")).lost).toEqual([]);
+  expect(assigned.run("p")).toBe("{'phone': 2, 'email': 5}");
 });

@@ -129,3 +129,17 @@ test("a rollback parks the bytes with their variable, and the fix must fit them"
   expect(refusal(actor, program(NOTE))).toBe("");
   expect(actor.run(LOAD)).toBe("[Note(memo='tea')]");
 });
+
+test("a field that a rollback has left does not count after handlers have replaced its bytes", () => {
+  const actor = actorAfter(program(TAGGED), "saved.append(pickle.dumps(Note('tea', (1,))))");
+  expect(refusal(actor, program(NOTE), ROLLBACK)).toBe("");
+  actor.run(`saved.clear(); ${STORE}`, "0");
+  expect(refusal(actor, program(NOTE, "added = 1"))).toBe("");
+});
+
+test("a class that converts its old state may rename a field", () => {
+  const converting = `${RENAMED} def __setstate__(self, state): self.body = state.get('body') or state['memo']`;
+  const actor = actorAfter(program(NOTE), STORE);
+  expect(refusal(actor, program(converting))).toBe("");
+  expect(actor.run(LOAD)).toBe("[Note(body='tea')]");
+});

@@ -369,6 +369,15 @@ const REFUSED: Record<string, Refusal> = {
     { keep: ["step"] },
     "addr",
   ],
+  "a key with a space that a variable has": [
+    `const NEXT = { start: «"my addr", "my addr"|"an address", "an address"»: "pay" }; let step = "start";`,
+    "step = NEXT[step]",
+    "step",
+    "step",
+    "step has a value",
+    { keep: ["step"] },
+    "my addr",
+  ],
   "a status": [
     "const orders = [];",
     `orders.push({ status: «"open"|"new"» })`,

@@ -238,6 +238,20 @@ test.for([
     [2, 4000],
   ],
   [
+    "const all = [«{ model: 'a' }|{ model: 'new', max: 1 }, { model: 'a', max: 2 }»], cur = all[0];",
+    "cur.n = 1",
+    "all.find(({ n }) => n)?.model",
+    ["cur"],
+    "a",
+  ],
+  [
+    "const all = [«{ name: 'Tea', sku: 'A' }|{ name: 'Jam', sku: 'B' }»], cur = all[0];",
+    "cur.n = 1",
+    "cur.sku",
+    ["cur"],
+    "A",
+  ],
+  [
     "const all = [{ text: '«a|b»', n: 0 }], cur = all[0];",
     "cur.n++",
     "all",

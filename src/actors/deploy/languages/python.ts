@@ -193,14 +193,19 @@ function runtimeFiles(library: LibraryFiles | undefined): [string, string][] {
   });
 }
 
-/** Each actor would have the docstrings, the result types and the evaluated annotations in its memory. The lines keep their numbers. */
-function slimmed(text: string): string {
+const SIGNATURE = /^( *def [^]*?\)) -> .*:$/gm;
+/** Ends before the default, the next parameter or the closing parenthesis. The body of a lambda is no type. */
+const PARAMETER_TYPE =
+  /(?<!lambda .*)(?<=[(,]\s*\**\w+): .*?(?= = |,\s*(?:\**\w+: |[*/][,)]|\)$)|\s*\)$)/g;
+
+/** Each actor would have the docstrings and the annotations in its memory. The lines keep their numbers. */
+export function slimmed(text: string): string {
   return text
     .replaceAll(
       /(?<=^|:\n *)"""[^]*?"""/g,
       (docstring) => `""${docstring.replaceAll(/[^\n]/g, "")}`,
     )
-    .replaceAll(/^( *(?:def .*)?\)) -> .*:$/gm, "$1:")
+    .replaceAll(SIGNATURE, (_, head: string) => `${head.replaceAll(PARAMETER_TYPE, "")}:`)
     .replace(/^""/, "from __future__ import annotations");
 }
 

@@ -84,7 +84,10 @@ export function namingFieldOf(
   row: Ref,
 ): { value: string; isIdentifier: boolean } | undefined {
   const plain = objects.read(row).slots.filter(({ value }) => typeof value !== "number");
-  const [slot] = NAMING_FIELDS.flatMap((field) => plain.filter(({ name }) => name === field));
+  const slot =
+    plain.find(({ name }) => IDENTIFIER.test(name)) ??
+    NAMING_FIELDS.flatMap((field) => plain.filter(({ name }) => name === field))[0] ??
+    plain.find(({ value }) => objects.text(value) !== undefined);
   return (
     slot && { value: objects.show(slot.value as Plain), isIdentifier: IDENTIFIER.test(slot.name) }
   );

@@ -38,6 +38,9 @@ const SET = new RegExp(
 const PATTERN = /(?<=(?:const|let|var) )\{[^{}]*\}|\{[^{}]*\}(?=[\w$, ]{0,80}\) (?:=>|\{))/g;
 const TESTED = new RegExp(String.raw`(?:[=!]==? |case )${QUOTED}`, "g");
 
+/** `"manual review": …`, which need not be a name. */
+const QUOTED_KEY = new RegExp(`${QUOTED}:`, "g");
+
 /** `addNode("name"`, and `add_node(name)` for a function of that name. */
 const NODE = /\.add(?:Node|_node)\(\s*["']?([\w-]+)/g;
 /** The channel by which LangGraph notes that a node is due. */
@@ -138,9 +141,14 @@ export class LostNames {
     this.#old = before;
     this.added = [...after].filter((name) => !before.has(name));
     const unused = [...before].filter((name) => !after.has(name) && !isQuoted(name));
-    this.#unused = new Set(unused);
     const keys = (pattern: RegExp, source = next): Set<string> =>
       new Set(source.matchAll(pattern).map(([, name]) => name!));
+    this.#unused = new Set([
+      ...unused,
+      ...keys(QUOTED_KEY, old)
+        .values()
+        .filter((one) => !isQuoted(one) && !after.has(one)),
+    ]);
     this.#keyed = this.added.length === 0 ? keys(KEYED) : new Set();
     this.#spelled = new Set(old.matchAll(SPELLED).map(([, owner, name]) => `${owner!}.${name!}`));
     const variable = keys(VARIABLE_AS_KEY);
@@ -159,7 +167,7 @@ export class LostNames {
   }
 
   get isEmpty(): boolean {
-    return this.#fields.size + this.#values.size === 0;
+    return this.#fields.size + this.#values.size + this.#unused.size === 0;
   }
 
   /** Takes the place of an object, and one of its keys. Within an object of a package, only records like the author's count. */

@@ -65,6 +65,7 @@ MISSED = "keeps what a handler has written, so the edit of its first value reach
 _ASSUMED = "counts as written because a migration has assigned it, so its edit reaches only new actors"
 _BUILT = "was built by a handler and has data, so only its functions get edits. Create its checkpointer or store at the top level"
 _REWRITTEN = "is a list that handlers have changed other than by appending, and the new code has edited its first items"
+_MAYBE_DELETED = " is new, but handlers have deleted that key in data that a migration has used. To add it, assign it there"
 _REPEATED = "was empty and handlers have filled it, perhaps with their own version of the first item that the new code adds"
 _SAME_ID = "has a row that a handler has appended, and the new code adds a first row with the same id"
 _SAME_TEXT = "has a string that a handler has appended, and the new code adds the same string to its first items"
@@ -488,7 +489,7 @@ class Merge:
         read, inputs = reader_of(ours), self._inputs(place)
         gained = [key for key in theirs if key not in base and read(key) is ABSENT]
         # A collection in a new place does not get back what handlers have removed from its source.
-        deleted = inputs.deleted_from(ours, gained) if inputs and pair.base is ABSENT and slots is pair.entries else ()
+        deleted = inputs.deleted_from(ours, gained) if inputs and pair.base is ABSENT and slots is pair.entries else {}
         for key, first in (dict.fromkeys(theirs, ABSENT) | base).items():
             value = read(key)
             if value is first and type(value) in ATOMS and not place.is_whole and not inputs:
@@ -500,6 +501,8 @@ class Merge:
                 self._slot(slots, key, value, first, theirs.get(key, ABSENT), place.at(step(key)), pair)
             elif key in base or key in deleted or (place.is_whole and slots is pair.entries):
                 slots.deleted.append(key)
+                if not deleted.get(key, True) and not place.is_kept:
+                    self.conflicts.append(("changed", place.at(step(key)), _MAYBE_DELETED))
                 if key not in theirs and place.owner is None and id(pair.ours) not in self.base.migrated:
                     remember_deleted(pair.theirs, key, slots is pair.attributes)
             if value is not ABSENT and key not in theirs and not place.is_whole and place.owner is None:

@@ -208,18 +208,26 @@ class MigrationInputs:
             self._moved[id(first)] = _first_slots(self._base, first)
         return self._moved[id(first)]
 
-    def deleted_from(self, ours: Any, keys: list[Any]) -> set[Any]:
-        """Takes a dict or set in a new place, and keys that it lacks. Returns those that handlers may have removed from it."""
+    def deleted_from(self, ours: Any, keys: list[Any]) -> dict[Any, bool]:
+        """Takes a dict or set in a new place, and keys that it lacks. Returns those that handlers may have removed from it.
+
+        Each has whether the collection resembles the one from which they have removed it.
+        """
         if not keys or not self._used.deletions:
-            return set()
+            return {}
         if id(ours) in self._base.objects:
-            return {key for key in keys if id(ours) in self._sources.get((True, key), ())}
+            return {key: True for key in keys if id(ours) in self._sources.get((True, key), ())}
         is_dict = shapes[type(ours)].kind == MAPPING
-        # A dict is no copy of one of its values. It comes from a collection only if it is empty or has one of its keys or items.
+        # A dict is no copy of one of its values.
         inner = {*map(id, dict.values(ours))} if is_dict else set()
         is_open = not is_dict or not dict.__len__(ours)
-        kinds = [kind for kind, left in self._remaining.items() if is_open or not left or not left.isdisjoint(dict.keys(ours))]
-        return {key for key in keys for is_keyed in kinds if not self._sources.get((is_keyed, key), set()) <= inner}
+        found: dict[Any, bool] = {}
+        for is_keyed, left in self._remaining.items():
+            is_alike = is_open or not left.isdisjoint(dict.keys(ours))
+            for key in keys if is_alike or is_keyed or not left else ():
+                if not self._sources.get((is_keyed, key), set()) <= inner:
+                    found[key] = is_alike or found.get(key, False)
+        return found
 
     @cached_property
     def _sources(self) -> dict[tuple[bool, Any], set[int]]:
@@ -266,7 +274,7 @@ class MigrationInputs:
         return any(
             (ours is not first or self._is_assigned(first, at, item, old)) and is_equal(item, old) and self._may_be_data(item)
             for at, (item, old) in enumerate(zip(items_of(ours), self._first_items(first), strict=False))
-            if _is_distinctive(item)
+            if _is_plain_item(item) and (item is not old or type(item) in ATOMS)
         )
 
     def has_data_in(self, pair: Pair, head: list[Any]) -> bool:

@@ -7,7 +7,7 @@ import importlib
 from collections.abc import Iterator
 from enum import Enum
 from itertools import compress, repeat
-from operator import add, contains
+from operator import contains
 from typing import Any
 
 from .fields import REQUIRED, fields_of, is_model
@@ -35,12 +35,12 @@ def serialized_classes(buffers: dict[int, list[Any]]) -> list[tuple[int, Stored]
     found: list[tuple[int, Stored]] = []
     modules = [(file.module.__name__, [*_classes_in(file.module)]) for file in files.values() if buffers]
     for at, blobs in buffers.items():
-        found += [(at, one) for one in _waiting if _naming(blobs, *one[:3])]
+        found += [(at, _still_in(one, matches)) for one in _waiting if (matches := _naming(blobs, *one[:3]))]
         for module, classes in modules:
-            candidates = _having(blobs, module.encode()) if classes else []
+            candidates = _with_module(blobs, module) if classes else []
             for name, cls in classes if candidates else ():
                 for is_pickle in (True, False):
-                    if matches := _naming(candidates, module, name, is_pickle):
+                    if matches := _naming(candidates, module, name, is_pickle, is_alias=cls.__module__ != module):
                         found.append((at, (module, name, is_pickle, *_stored_fields(cls, matches, is_pickle))))
     return found
 
@@ -57,15 +57,40 @@ def _having(blobs: list[Any], part: bytes) -> list[Any]:
     return [*compress(blobs, map(contains, blobs, repeat(part)))]
 
 
-def _naming(blobs: list[Any], module: str, name: str, is_pickle: bool) -> list[Any]:
+def _framed(text: str, is_pickle: bool) -> bytes:
+    """Returns a name as msgpack writes it, or `pickle` from protocol 4 on."""
+    data = text.encode()
+    if is_pickle:
+        return b"\x8c%c%b\x94" % (len(data) & 255, data)
+    return bytes([0xA0 + len(data)] if len(data) < 32 else [0xD9, len(data) & 255]) + data
+
+
+def _with_module(blobs: list[Any], module: str) -> list[Any]:
+    parts = _framed(module, True), _framed(module, False), b"c%b\n" % module.encode()
+    return [*{id(one): one for part in parts for one in _having(blobs, part)}.values()]
+
+
+def _with_field(blobs: list[Any], name: str, is_pickle: bool) -> list[Any]:
+    # The earlier protocols of `pickle` have the last byte of a length, or a letter, before a text.
+    parts = [_framed(name, is_pickle), *(head + name.encode() for head in (b"\0", b"V") if is_pickle)]
+    return [*{id(one): one for part in parts for one in _having(blobs, part)}.values()]
+
+
+def _naming(blobs: list[Any], module: str, name: str, is_pickle: bool, is_alias: bool = False) -> list[Any]:
     """Returns the bytes that have both names with the framing of their format."""
-    texts = module.encode(), name.encode()
+    first, second = _framed(module, is_pickle), _framed(name, is_pickle)
     if not is_pickle:
-        heads = (bytes([0xA0 + len(one)] if len(one) < 32 else [0xD9, len(one) & 255]) for one in texts)
-        return _having(blobs, b"".join(map(add, heads, texts)))
-    # From protocol 4 on, the name of a module is written only once for all of its classes.
-    first, second = (b"\x8c%c%b\x94" % (len(one) & 255, one) for one in texts)
-    return _having(_having(blobs, second + b"\x93"), first) + _having(blobs, b"c%b\n%b\n" % texts)
+        return _having(blobs, first + second)
+    # From protocol 4 on, a module is named only once for all of its classes. An alias needs both names in a row.
+    found = _having(blobs, first + second) if is_alias else _having(_having(blobs, second + b"\x93"), first)
+    return found + _having(blobs, f"c{module}\n{name}\n".encode())
+
+
+def _still_in(stored: Stored, blobs: list[Any]) -> Stored:
+    """Leaves out the fields that are no longer in the bytes."""
+    module, name, is_pickle, fields, common, is_positional = stored
+    left = {key: value for key, value in fields.items() if value or is_positional or _with_field(blobs, key, is_pickle)}
+    return module, name, is_pickle, left, common, is_positional
 
 
 def _stored_fields(cls: Any, blobs: list[Any], is_pickle: bool) -> tuple[dict[str, str], list[str], bool]:
@@ -75,7 +100,7 @@ def _stored_fields(cls: Any, blobs: list[Any], is_pickle: bool) -> tuple[dict[st
     fields = {name: default for name, default in fields_of(cls).items() if not name.startswith("__")}
     if issubclass(cls, tuple) or cls.__getstate__.__name__ == "_dataclass_getstate":
         return dict.fromkeys(fields, ""), [*fields], True
-    counts = {key: len(_having(blobs, key.encode())) for name in fields for key in _keys_of(cls, name, is_pickle)}
+    counts = {key: len(_with_field(blobs, key, is_pickle)) for name in fields for key in _keys_of(cls, name, is_pickle)}
     common = [key for key, count in counts.items() if count == len(blobs) or fields.get(key) == REQUIRED]
     return {key: "" for key, count in counts.items() if count}, common, False
 
@@ -104,6 +129,9 @@ def _misfit(stored: Stored, is_rollback: bool) -> str:
         values = {key: _value_of(one) for key, one in getattr(cls, "__members__", {}).items()}
         lost = (key for key, value in old.items() if values.get(key, value) != value or value not in values.values())
         return next((f"lacks its member {key} with the value {old[key]}" for key in lost), "")
+    # The author's own method may convert any old state.
+    if is_pickle and any(map(_has_own_setstate, cls.__mro__)):
+        return ""
     fields = fields_of(cls)
     if is_positional and [*fields][: len(old)] != [*old]:
         return f"does not begin its fields with {', '.join(old)}"
@@ -114,6 +142,11 @@ def _misfit(stored: Stored, is_rollback: bool) -> str:
             return f"lacks its field {key}"
     needed = (field for field, default in fields.items() if default == REQUIRED and {*keys[field]}.isdisjoint(common))
     return next((f"requires the field {field}, which they lack" for field in needed), "")
+
+
+def _has_own_setstate(cls: type) -> bool:
+    """False for the `__setstate__` that `dataclass` or attrs adds."""
+    return is_own(cls) and getattr(vars(cls).get("__setstate__"), "__module__", None) == cls.__module__
 
 
 def refuse_misfits(
