@@ -113,6 +113,7 @@ test.for<Case>([
   ["a first item of a list that is only read", "old, p = 0, [500, True]", "old = 500; p.append(2)", "v.pop('old'); v['p']", "p = [«500|600», True]", "[600, True, 2]"],
   ["a number beside a written key", "p = {'limit': 500, 'n': 0}", "p['n'] = 500", "v['p']", "p = {'limit': «500|600», 'n': 0}", "{'limit': 600, 'n': 500}"],
   ["a frozen prompt in a filtered list", "p = [('system', 'a', None)]", "p.append(('user', 'hi', None))", "v['p'] = [row for row in v['p'] if row[1]]", "p = [('system', «'a'|'b'», None)]", "[('system', 'b', None), ('user', 'hi', None)]"],
+  ["a prompt in a rebuilt tuple", "p = [('system', 'a', 0)]", "p.append(('user', 'hi', 1))", "v['p'] = [(*row,) for row in map(list, v['p'])]", "p = [('system', «'a'|'b'», 0)]", "[('system', 'b', 0), ('user', 'hi', 1)]"],
   ["a field of a moved table", "old, n = {'on': False}, [0]", "n[0] = 4", "v['p'] = {'t': v.pop('old'), 'n': v.pop('n')[0]}", "p = {'t': {'on': «False|True»}, 'n': 0}", "{'t': {'on': True}, 'n': 4}"],
   ["a system prompt among mapped rows", SYSTEM, "p.append({'role': 'user'})", PIN, PINNED,
     "[{'role': 'system', 'content': 'b', 'pinned': False}, {'role': 'user', 'pinned': False}]"],

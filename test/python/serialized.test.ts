@@ -137,9 +137,14 @@ test("a field that a rollback has left does not count after handlers have replac
   expect(refusal(actor, program(NOTE, "added = 1"))).toBe("");
 });
 
-test("a class that converts its old state may rename a field", () => {
-  const converting = `${RENAMED} def __setstate__(self, state): self.body = state.get('body') or state['memo']`;
-  const actor = actorAfter(program(NOTE), STORE);
-  expect(refusal(actor, program(converting))).toBe("");
-  expect(actor.run(LOAD)).toBe("[Note(body='tea')]");
+test("each of several moved classes in one pickle keeps its fields", () => {
+  const version = (home: string, fields: string): Program => ({
+    "agent.py": program("import state"),
+    "state.py": "from other import Note, Order",
+    [`${home}.py`]: HEAD + fields + note("note: object", "Order"),
+  });
+  const store = "saved.append(pickle.dumps(state.Order(state.Note('tea'))))";
+  const actor = actorAfter(version("state", NOTE), store);
+  expect(refusal(actor, version("other", NOTE))).toBe("");
+  expect(refusal(actor, version("other", RENAMED))).toContain("lacks its field memo");
 });

@@ -252,6 +252,14 @@ test.for([
     "A",
   ],
   [
+    "const all = [«|{ code: null, name: 'new' }, »{ code: null, name: 'a'«|, max: 2» }], cur = all[0];",
+    "cur.n = 1",
+    "all.find(({ n }) => n)?.name",
+    ["cur"],
+    "a",
+  ],
+  ["const all = [{ code: 'EUR', id: «1|2» }], cur = all[0];", "cur.n = 1", "cur.id", ["cur"], 1],
+  [
     "const all = [{ text: '«a|b»', n: 0 }], cur = all[0];",
     "cur.n++",
     "all",

@@ -2,7 +2,7 @@
 import { CLASS } from "../heap/quickjs-layout.ts";
 import type { Held, Ref } from "./items.ts";
 import type { Objects } from "./objects.ts";
-import { contentOf, namingFieldOf } from "./rows.ts";
+import { contentOf, haveOtherIds, nameIn, plainFieldsOf } from "./rows.ts";
 
 /** A list in one of the two first states. It reads its rows only if one has a further reference. */
 class List {
@@ -25,7 +25,7 @@ class List {
     this.#labels ??= new Set(
       [...this.rows].flatMap((row) => [
         this.contentOf(row),
-        namingFieldOf(this.#objects, row)?.value,
+        nameIn(plainFieldsOf(this.#objects, row)),
       ]),
     );
     return label !== undefined && this.#labels.has(label);
@@ -64,10 +64,10 @@ export class RowAliases {
   #differ(was: Ref, fresh: Ref, [before, after]: readonly [List, List]): boolean {
     const [content, newContent] = [before.contentOf(was), after.contentOf(fresh)];
     if (content === newContent) return false;
-    const [name, newName] = [namingFieldOf(this.#old, was), namingFieldOf(this.#next, fresh)];
-    const isRenamed = name !== undefined && newName !== undefined && name.value !== newName.value;
-    if (isRenamed && (name.isIdentifier || after.has(name.value) || before.has(newName.value)))
-      return true;
+    const [fields, newFields] = [plainFieldsOf(this.#old, was), plainFieldsOf(this.#next, fresh)];
+    if (haveOtherIds(fields, newFields)) return true;
+    const [name, newName] = [nameIn(fields), nameIn(newFields)];
+    if (name !== newName && (after.has(name) || before.has(newName))) return true;
     // In a list of the same length, an edit may give one row the content that another had.
     const signs = Number(after.has(content)) + Number(before.has(newContent));
     return signs > (before.rows.size === after.rows.size ? 1 : 0);

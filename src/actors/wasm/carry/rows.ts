@@ -1,5 +1,5 @@
 /** Finds the rows of a table in its new version: by their content, or by the field that names them. Never by their position alone. */
-import type { Plain, Ref } from "./items.ts";
+import type { Ref } from "./items.ts";
 import type { Objects } from "./objects.ts";
 
 /** Fields that usually say which row an object is, the likeliest first. */
@@ -78,19 +78,28 @@ export function contentOf(objects: Objects, ref: Ref): string {
   return JSON.stringify([...valuesOf({ objects, rows: [], codeName: () => "" }, ref)]);
 }
 
-/** Returns the likeliest of a row's own fields that names it. */
-export function namingFieldOf(
-  objects: Objects,
-  row: Ref,
-): { value: string; isIdentifier: boolean } | undefined {
-  const plain = objects.read(row).slots.filter(({ value }) => typeof value !== "number");
-  const slot =
-    plain.find(({ name }) => IDENTIFIER.test(name)) ??
-    NAMING_FIELDS.flatMap((field) => plain.filter(({ name }) => name === field))[0] ??
-    plain.find(({ value }) => objects.text(value) !== undefined);
-  return (
-    slot && { value: objects.show(slot.value as Plain), isIdentifier: IDENTIFIER.test(slot.name) }
-  );
+/** Returns the texts and numbers in a row's own fields, by their names. */
+export function plainFieldsOf(objects: Objects, row: Ref): Map<string, string> {
+  const fields = objects
+    .read(row)
+    .slots.flatMap(({ name, value }) =>
+      typeof value === "number" ? [] : [[name, objects.show(value)] as const],
+    );
+  return new Map(fields.filter(([, text]) => /^(string:.|number:|bigint:)/s.test(text)));
+}
+
+/** Takes the results of `plainFieldsOf`. Returns the value of the likeliest field that names the row. */
+export function nameIn(fields: ReadonlyMap<string, string>): string | undefined {
+  const named = NAMING_FIELDS.map((field) => fields.get(field)).find(Boolean);
+  return named ?? fields.values().find((text) => text.startsWith("string:"));
+}
+
+/** Takes the results of `plainFieldsOf`. */
+export function haveOtherIds(
+  a: ReadonlyMap<string, string>,
+  b: ReadonlyMap<string, string>,
+): boolean {
+  return [...a].some(([name, text]) => IDENTIFIER.test(name) && (b.get(name) ?? text) !== text);
 }
 
 function valuesOf(table: Table, row: Ref): Values {

@@ -274,7 +274,7 @@ class MigrationInputs:
         return any(
             (ours is not first or self._is_assigned(first, at, item, old)) and is_equal(item, old) and self._may_be_data(item)
             for at, (item, old) in enumerate(zip(items_of(ours), self._first_items(first), strict=False))
-            if _is_plain_item(item) and (item is not old or type(item) in ATOMS)
+            if _is_plain_item(item) and (item is not old or type(item) in ATOMS) and not is_prompt(item)
         )
 
     def has_data_in(self, pair: Pair, head: list[Any]) -> bool:

@@ -40,7 +40,7 @@ def serialized_classes(buffers: dict[int, list[Any]]) -> list[tuple[int, Stored]
             candidates = _with_module(blobs, module) if classes else []
             for name, cls in classes if candidates else ():
                 for is_pickle in (True, False):
-                    if matches := _naming(candidates, module, name, is_pickle, is_alias=cls.__module__ != module):
+                    if matches := _naming(candidates, module, name, is_pickle):
                         found.append((at, (module, name, is_pickle, *_stored_fields(cls, matches, is_pickle))))
     return found
 
@@ -57,6 +57,10 @@ def _having(blobs: list[Any], part: bytes) -> list[Any]:
     return [*compress(blobs, map(contains, blobs, repeat(part)))]
 
 
+def _having_any(blobs: list[Any], parts: list[bytes]) -> list[Any]:
+    return [*{id(one): one for part in parts for one in _having(blobs, part)}.values()]
+
+
 def _framed(text: str, is_pickle: bool) -> bytes:
     """Returns a name as msgpack writes it, or `pickle` from protocol 4 on."""
     data = text.encode()
@@ -66,24 +70,21 @@ def _framed(text: str, is_pickle: bool) -> bytes:
 
 
 def _with_module(blobs: list[Any], module: str) -> list[Any]:
-    parts = _framed(module, True), _framed(module, False), b"c%b\n" % module.encode()
-    return [*{id(one): one for part in parts for one in _having(blobs, part)}.values()]
+    return _having_any(blobs, [_framed(module, True), _framed(module, False), b"c%b\n" % module.encode()])
 
 
 def _with_field(blobs: list[Any], name: str, is_pickle: bool) -> list[Any]:
     # The earlier protocols of `pickle` have the last byte of a length, or a letter, before a text.
-    parts = [_framed(name, is_pickle), *(head + name.encode() for head in (b"\0", b"V") if is_pickle)]
-    return [*{id(one): one for part in parts for one in _having(blobs, part)}.values()]
+    return _having_any(blobs, [_framed(name, is_pickle), *(head + name.encode() for head in (b"\0", b"V") if is_pickle)])
 
 
-def _naming(blobs: list[Any], module: str, name: str, is_pickle: bool, is_alias: bool = False) -> list[Any]:
+def _naming(blobs: list[Any], module: str, name: str, is_pickle: bool) -> list[Any]:
     """Returns the bytes that have both names with the framing of their format."""
     first, second = _framed(module, is_pickle), _framed(name, is_pickle)
     if not is_pickle:
         return _having(blobs, first + second)
-    # From protocol 4 on, a module is named only once for all of its classes. An alias needs both names in a row.
-    found = _having(blobs, first + second) if is_alias else _having(_having(blobs, second + b"\x93"), first)
-    return found + _having(blobs, f"c{module}\n{name}\n".encode())
+    # From protocol 4 on, a module is named only once for all of its classes.
+    return _having(_having(blobs, second + b"\x93"), first) + _having(blobs, f"c{module}\n{name}\n".encode())
 
 
 def _still_in(stored: Stored, blobs: list[Any]) -> Stored:
@@ -129,9 +130,6 @@ def _misfit(stored: Stored, is_rollback: bool) -> str:
         values = {key: _value_of(one) for key, one in getattr(cls, "__members__", {}).items()}
         lost = (key for key, value in old.items() if values.get(key, value) != value or value not in values.values())
         return next((f"lacks its member {key} with the value {old[key]}" for key in lost), "")
-    # The author's own method may convert any old state.
-    if is_pickle and any(map(_has_own_setstate, cls.__mro__)):
-        return ""
     fields = fields_of(cls)
     if is_positional and [*fields][: len(old)] != [*old]:
         return f"does not begin its fields with {', '.join(old)}"
@@ -142,11 +140,6 @@ def _misfit(stored: Stored, is_rollback: bool) -> str:
             return f"lacks its field {key}"
     needed = (field for field, default in fields.items() if default == REQUIRED and {*keys[field]}.isdisjoint(common))
     return next((f"requires the field {field}, which they lack" for field in needed), "")
-
-
-def _has_own_setstate(cls: type) -> bool:
-    """False for the `__setstate__` that `dataclass` or attrs adds."""
-    return is_own(cls) and getattr(vars(cls).get("__setstate__"), "__module__", None) == cls.__module__
 
 
 def refuse_misfits(
