@@ -66,6 +66,7 @@ test.for<Case>([
   ["assigned over an equal large number", "old, p = 5, {'limit': 500, 'n': 700}", "old = 500", "v['p']['limit'] = v.pop('old')", "p = {'limit': «500|600», 'n': «700|800»}", "{'limit': 500, 'n': 800}"],
   ["scaled with a rounding error", "old, p = 0.0, 30", "old = 0.1 + 0.2", "v['p'] = round(v.pop('old') * 100)", "p = «30|40»", "30"],
   ["moved over an equal boolean in a list", "old, p = True, [False]", "old = False", "v['p'] = [v.pop('old')]", "p = [«False|True»]", "[False]"],
+  ["moved into an equal prompt", "old, p = '', [('system', 'a')]", "old = 'a'", "v['p'] = [('system', v.pop('old'))]", "p = [('system', «'a'|'b'»)]", "[('system', 'a')]"],
   ["assigned by update", "old, p = 5, {'limit': 7, 'dark': False}", "old = 7", "v['p'].update(limit=v.pop('old'))", "p = {'limit': «7|9», 'dark': «False|True»}", "{'limit': 7, 'dark': True}"],
   ["assigned by update of the variables", "old, p = 5, 7", "old = 7", "v.update(p=v.pop('old'))", "p = «7|9»", "7"],
   ["assigned by a computed key", "old, p = {}, {'share': False}", "old['share'] = False", "\n  for key, one in v.pop('old').items(): v['p'][key] = one", SHARE, "{'share': False}"],

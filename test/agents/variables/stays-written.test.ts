@@ -259,6 +259,7 @@ test.for([
     "a",
   ],
   ["const all = [{ code: 'EUR', id: «1|2» }], cur = all[0];", "cur.n = 1", "cur.id", ["cur"], 1],
+  ["const all = [{ id: '«|basic»' }], cur = all[0];", "cur.n = 1", "cur.id", ["cur"], ""],
   [
     "const all = [{ text: '«a|b»', n: 0 }], cur = all[0];",
     "cur.n++",

@@ -78,28 +78,35 @@ export function contentOf(objects: Objects, ref: Ref): string {
   return JSON.stringify([...valuesOf({ objects, rows: [], codeName: () => "" }, ref)]);
 }
 
-/** Returns the texts and numbers in a row's own fields, by their names. */
-export function plainFieldsOf(objects: Objects, row: Ref): Map<string, string> {
-  const fields = objects
-    .read(row)
-    .slots.flatMap(({ name, value }) =>
-      typeof value === "number" ? [] : [[name, objects.show(value)] as const],
-    );
-  return new Map(fields.filter(([, text]) => /^(string:.|number:|bigint:)/s.test(text)));
+/** Returns the plain values in a row's own fields, by their names. */
+export function plainFieldsOf(objects: Objects, row: Ref): Values {
+  return new Map(
+    objects
+      .read(row)
+      .slots.flatMap(({ name, value }) =>
+        typeof value === "number" ? [] : [[name, objects.show(value)] as const],
+      ),
+  );
 }
 
-/** Takes the results of `plainFieldsOf`. Returns the value of the likeliest field that names the row. */
-export function nameIn(fields: ReadonlyMap<string, string>): string | undefined {
-  const named = NAMING_FIELDS.map((field) => fields.get(field)).find(Boolean);
-  return named ?? fields.values().find((text) => text.startsWith("string:"));
+/** Returns the likeliest text or number among these fields that names their row. */
+export function nameIn(fields: Values): string | undefined {
+  const named = NAMING_FIELDS.map((field) => fields.get(field) ?? "");
+  return (
+    named.find((text) => /^(string:.|number:|bigint:)/s.test(text)) ??
+    fields.values().find((text) => /^string:./s.test(text))
+  );
 }
 
-/** Takes the results of `plainFieldsOf`. */
-export function haveOtherIds(
-  a: ReadonlyMap<string, string>,
-  b: ReadonlyMap<string, string>,
-): boolean {
-  return [...a].some(([name, text]) => IDENTIFIER.test(name) && (b.get(name) ?? text) !== text);
+/** Whether two rows both have identifiers, and differ in one or have none in common. */
+export function haveOtherIds(a: Values, b: Values): boolean {
+  const [ids, others] = [a, b].map((fields) =>
+    [...fields.keys()].filter((name) => IDENTIFIER.test(name)),
+  );
+  const common = ids!.filter((name) => b.has(name));
+  return common.length === 0
+    ? ids!.length > 0 && others!.length > 0
+    : common.some((name) => a.get(name) !== b.get(name));
 }
 
 function valuesOf(table: Table, row: Ref): Values {

@@ -39,7 +39,7 @@ const PATTERN = /(?<=(?:const|let|var) )\{[^{}]*\}|\{[^{}]*\}(?=[\w$, ]{0,80}\) 
 const TESTED = new RegExp(String.raw`(?:[=!]==? |case )${QUOTED}`, "g");
 
 /** `"manual review": …`, which need not be a name. */
-const QUOTED_KEY = /(?<=[{,]\s{0,80}["'])([^"'\\\n]{1,60})["']:/g;
+const QUOTED_KEY = /(?<=(?:^|[{,])\s{0,80}["'])([^"'\\\n]{1,60})["']:/gm;
 
 /** `addNode("name"`, and `add_node(name)` for a function of that name. */
 const NODE = /\.add(?:Node|_node)\(\s*["']?([\w-]+)/g;

@@ -272,9 +272,11 @@ class MigrationInputs:
     def _has_data_over(self, ours: Any, first: Any) -> bool:
         """Whether a migration may have put data in the position of an equal old first item."""
         return any(
-            (ours is not first or self._is_assigned(first, at, item, old)) and is_equal(item, old) and self._may_be_data(item)
+            (ours is not first or self._is_assigned(first, at, item, old))
+            and is_equal(item, old)
+            and self._may_be_data(_telling_parts(item))
             for at, (item, old) in enumerate(zip(items_of(ours), self._first_items(first), strict=False))
-            if _is_plain_item(item) and (item is not old or type(item) in ATOMS) and not is_prompt(item)
+            if _is_plain_item(item) and (item is not old or type(item) in ATOMS)
         )
 
     def has_data_in(self, pair: Pair, head: list[Any]) -> bool:
@@ -338,6 +340,11 @@ def _plain(collection: Any) -> Iterator[Any]:
 def _first_slots(base: Base, first: Any) -> dict[Any, Any]:
     kind, (attributes, items) = shapes[type(first)].kind, split(base.content(first))
     return dict(_slots_of(kind, attributes, entries_of(items).items() if kind == MAPPING else items))
+
+
+def _telling_parts(item: Any) -> Any:
+    """A flag or a count beside a system prompt does not make it a handler's."""
+    return (*filter(_is_distinctive, item),) if isinstance(item, tuple) and is_prompt(item) else item
 
 
 def _is_distinctive(value: Any) -> bool:
