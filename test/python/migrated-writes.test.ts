@@ -1,4 +1,4 @@
-/** What a handler has written stays written when a migration moves or converts it to the new first value. */
+/** A handler's write stays written when a migration moves or converts it to the new first value. */
 import { expect, test } from "vitest";
 import { actorAfter, PythonActor } from "./guest.ts";
 

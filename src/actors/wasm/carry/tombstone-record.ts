@@ -51,6 +51,8 @@ export function firstMovedId(actor: Objects, was: Item, now: Item): string | und
 
 /** Returns the record, if any, for the first slot that handlers have moved, because the order of another version may hide that. */
 export function movedRecords(actor: Objects, was: Item, now: Item): string[] {
+  // Most large collections begin empty, and need no walk over their entries.
+  if (was.slots.length === 0) return [];
   const ids = [...slotsById(now)].flatMap(([id, { key }]) => (typeof key === "number" ? [] : id));
   const at = ids.indexOf(firstMovedId(actor, was, now) ?? "");
   const first = at < 0 ? undefined : ids.slice(at).find((id) => slotsById(was).has(id));

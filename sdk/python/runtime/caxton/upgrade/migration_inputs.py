@@ -274,7 +274,7 @@ class MigrationInputs:
         return any(
             (ours is not first or self._is_assigned(first, at, item, old))
             and is_equal(item, old)
-            and self._may_be_data(_telling_parts(item))
+            and self._may_be_data(_without_prompt_flags(item))
             for at, (item, old) in enumerate(zip(items_of(ours), self._first_items(first), strict=False))
             if _is_plain_item(item) and (item is not old or type(item) in ATOMS)
         )
@@ -342,8 +342,8 @@ def _first_slots(base: Base, first: Any) -> dict[Any, Any]:
     return dict(_slots_of(kind, attributes, entries_of(items).items() if kind == MAPPING else items))
 
 
-def _telling_parts(item: Any) -> Any:
-    """A flag or a count beside a system prompt does not make it a handler's."""
+def _without_prompt_flags(item: Any) -> Any:
+    """Leaves the values that are not distinctive, such as False or 0, out of a tuple that is a system prompt."""
     return (*filter(_is_distinctive, item),) if isinstance(item, tuple) and is_prompt(item) else item
 
 
