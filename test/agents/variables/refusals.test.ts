@@ -378,6 +378,16 @@ const REFUSED: Record<string, Refusal> = {
     { keep: ["step"] },
     "my addr",
   ],
+  "a key with a space behind a comment": [
+    `const NEXT = { start: «"my addr"|"an address"», // last step
+    «"my addr"|"an address"»: "pay" }; let step = "start";`,
+    "step = NEXT[step]",
+    "step",
+    "step",
+    "step has a value",
+    { keep: ["step"] },
+    "my addr",
+  ],
   "a status": [
     "const orders = [];",
     `orders.push({ status: «"open"|"new"» })`,

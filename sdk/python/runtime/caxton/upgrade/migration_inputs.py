@@ -272,9 +272,7 @@ class MigrationInputs:
     def _has_data_over(self, ours: Any, first: Any) -> bool:
         """Whether a migration may have put data in the position of an equal old first item."""
         return any(
-            (ours is not first or self._is_assigned(first, at, item, old))
-            and is_equal(item, old)
-            and self._may_be_data(_without_prompt_flags(item))
+            (ours is not first or self._is_assigned(first, at, item, old)) and is_equal(item, old) and self._may_be_data(item)
             for at, (item, old) in enumerate(zip(items_of(ours), self._first_items(first), strict=False))
             if _is_plain_item(item) and (item is not old or type(item) in ATOMS)
         )
@@ -340,11 +338,6 @@ def _plain(collection: Any) -> Iterator[Any]:
 def _first_slots(base: Base, first: Any) -> dict[Any, Any]:
     kind, (attributes, items) = shapes[type(first)].kind, split(base.content(first))
     return dict(_slots_of(kind, attributes, entries_of(items).items() if kind == MAPPING else items))
-
-
-def _without_prompt_flags(item: Any) -> Any:
-    """Leaves the values that are not distinctive, such as False or 0, out of a tuple that is a system prompt."""
-    return (*filter(_is_distinctive, item),) if isinstance(item, tuple) and is_prompt(item) else item
 
 
 def _is_distinctive(value: Any) -> bool:
