@@ -189,6 +189,15 @@ test.for([{ defaults: ["True"] }, { defaults: ["False", "False", "True"] }])(
   },
 );
 
+test("an edit that misses a prompt that a migration has rebuilt with a flag is named", () => {
+  const actor = actorAfter("p = [('system', 'a', 0)]", "p.append(('user', 'hi', 1))");
+  const rebuild = "v['p'] = [(*row,) for row in map(list, v['p'])]";
+  expect(actor.upgrade(migrating("p = [('system', 'b', 0)]", rebuild)).notes).toEqual([
+    { name: "p", text: expect.stringContaining("only new actors") },
+  ]);
+  expect(actor.run("p")).toBe("[('system', 'a', 0), ('user', 'hi', 1)]");
+});
+
 test.for([
   ["v = ADMINS", "v = {'ann': 1}", "pass", "v"],
   ["v = ADMINS", "v = {'ann': 1}", "v = {**v}", "v"],

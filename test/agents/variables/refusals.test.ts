@@ -378,7 +378,7 @@ const REFUSED: Record<string, Refusal> = {
     { keep: ["step"] },
     "my addr",
   ],
-  "a key with a space behind a comment": [
+  "a key with a space after a comment": [
     `const NEXT = { start: «"my addr"|"an address"», // last step
     «"my addr"|"an address"»: "pay" }; let step = "start";`,
     "step = NEXT[step]",

@@ -51,7 +51,7 @@ export function firstMovedId(actor: Objects, was: Item, now: Item): string | und
 
 /** Returns the record, if any, for the first slot that handlers have moved, because the order of another version may hide that. */
 export function movedRecords(actor: Objects, was: Item, now: Item): string[] {
-  // Most large collections begin empty, and need no walk over their entries.
+  // A collection that begins empty has no first slot to move, so its entries need no walk.
   if (was.slots.length === 0) return [];
   const ids = [...slotsById(now)].flatMap(([id, { key }]) => (typeof key === "number" ? [] : id));
   const at = ids.indexOf(firstMovedId(actor, was, now) ?? "");

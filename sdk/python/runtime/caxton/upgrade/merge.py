@@ -661,9 +661,10 @@ class Merge:
             rows = zip_longest(first, islice(items_of(ours), len(first)))
             first = [ABSENT if row is item and has_parts(row) and is_immutable(row) else row for row, item in rows]
         if has_base and not place.is_whole and place.owner is None and self.base.is_edited(first, theirs):
+            has_old_head = len(base) == len(theirs) and is_equal([*islice(items_of(ours), len(base))], base)
             if self._concerns(ours, base, theirs):
                 self.missed_edits.append((place, _REWRITTEN))
-            elif not self._is_from_migration(ours, place):
+            elif has_old_head or not self._is_from_migration(ours, place):
                 self.note_edit(place)
 
     def _is_from_migration(self, ours: Any, place: Place) -> bool:
