@@ -154,6 +154,9 @@ export class Ledger {
   anew(): Ledger {
     const ledger = new Ledger(this.ports);
     ledger.mayBeTorn = true;
+    // A receiver may keep the messages that followed a restore or a retry, although the sender's log has lost that entry.
+    for (const name of this.removed) ledger.removed.add(name);
+    ledger.retries = this.retries;
     return ledger;
   }
 
