@@ -11,10 +11,14 @@ import { CaxtonError } from "../base/errors.ts";
 import { AppendWindow, hasFrame } from "./append-window.ts";
 import { refuseUnlessEmpty } from "./copy-storage.ts";
 import { decodeJson, encodeJson } from "./json-record.ts";
-import { type Log, type NodeIdentity, NODE_RECORD, type Storage } from "./port.ts";
+import {
+  type Log,
+  NODE_RECORD,
+  type NodeIdentity,
+  RESTORING_RECORD,
+  type Storage,
+} from "./port.ts";
 import { policyOf } from "./record-kinds.ts";
-
-export const RESTORING_RECORD = "node/restoring";
 
 export interface RestoreRequest {
   readonly partitions: number;

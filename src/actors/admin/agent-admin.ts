@@ -2,10 +2,9 @@
 import type { Logger } from "../../base/log/log.ts";
 import type { AgentAnnouncer } from "../deploy/agent-announcer.ts";
 import type { AgentController } from "../deploy/agent-controller.ts";
-import { type AgentRecord, fullName, newestRevision } from "../deploy/agent-records.ts";
+import { type AgentRecord, fullName, isRolling, newestRevision } from "../deploy/agent-records.ts";
 import type { AgentRegistry } from "../deploy/agent-registry.ts";
 import type { Deployer } from "../deploy/deployer.ts";
-import { isRolling } from "../deploy/record-changes.ts";
 import type { Rollouts } from "../deploy/rollouts.ts";
 import type { ObservedAgent } from "../contract/observations.ts";
 import type {

@@ -9,9 +9,14 @@ import type {
   VersionInfo,
   VersionRole,
 } from "../contract/releases.ts";
-import { type AgentRecord, fullName, type KeptVersion } from "../deploy/agent-records.ts";
+import {
+  type AgentRecord,
+  fullName,
+  isRolling,
+  keptOf,
+  type KeptVersion,
+} from "../deploy/agent-records.ts";
 import type { AgentRegistry } from "../deploy/agent-registry.ts";
-import { isRolling, keptOf } from "../deploy/record-changes.ts";
 import { shortVersion } from "../deploy/rollouts.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
 import { UNRESTORED_NAMES_MAX } from "../partition/state/restore-outcome.ts";

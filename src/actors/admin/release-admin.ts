@@ -16,10 +16,9 @@ import type {
 } from "../contract/releases.ts";
 import type { AgentAnnouncer } from "../deploy/agent-announcer.ts";
 import type { AgentController } from "../deploy/agent-controller.ts";
-import { type AgentRecord, fullName } from "../deploy/agent-records.ts";
+import { type AgentRecord, fullName, isRolling } from "../deploy/agent-records.ts";
 import type { AgentRegistry } from "../deploy/agent-registry.ts";
 import {
-  isRolling,
   promote,
   restoring,
   resumedByNewCode,

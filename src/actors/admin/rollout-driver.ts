@@ -6,9 +6,14 @@
  */
 import type { Tasks } from "../../base/tasks.ts";
 import type { AgentController } from "../deploy/agent-controller.ts";
-import { type AgentRecord, fullName } from "../deploy/agent-records.ts";
+import {
+  type AgentRecord,
+  fullName,
+  isRolling,
+  type RollingRecord,
+} from "../deploy/agent-records.ts";
 import type { AgentRegistry } from "../deploy/agent-registry.ts";
-import { isRolling, passStep, type RollingRecord, takeBack } from "../deploy/record-changes.ts";
+import { passStep, takeBack } from "../deploy/record-changes.ts";
 import type { Rollouts } from "../deploy/rollouts.ts";
 
 const CHECK_MS = 500;

@@ -89,3 +89,5 @@ export function carriesTimers({ hasHeapUpgrades, features }: AgentRevision): boo
 export function passesTimers(from: AgentRevision, to: AgentRevision): boolean {
   return to.importsTimers === true || (carriesTimers(to) && wayBetween(from, to) === "variables");
 }
+
+export type GuestKind = "core" | "component" | "quickjs" | "quickjs-first-runtime" | "python";

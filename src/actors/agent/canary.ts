@@ -9,3 +9,21 @@ export function isInCanary(hash: number, revision: number, percent: number): boo
   mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35);
   return ((mixed ^ (mixed >>> 16)) >>> 0) / 2 ** 32 < percent / 100;
 }
+
+/** Counts of one version, by which a rollout compares the canary with the stable version. */
+export interface UsageCounts {
+  /** Messages that have begun a handler. Further attempts at a message don't count. */
+  readonly messages: number;
+  /** Those of `messages` whose handlers have neither replied nor ended. Nodes of earlier releases don't count them. */
+  readonly unfinished?: number;
+  /**
+   * Failed first attempts and handlers, responses with a status of 5xx, and asks that have timed out. A refusal by the agent
+   * is no failure.
+   */
+  readonly failures: number;
+  /** Timeouts of agents' asks to actors of other partitions whose keys have this version. Such an actor may still run another one. */
+  readonly remoteTimeouts?: number;
+  readonly fuel: number;
+  /** Sum of the squares of each turn's fuel. It shows how much of `fuel` may be chance. */
+  readonly fuelSquares: number;
+}

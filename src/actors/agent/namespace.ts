@@ -123,3 +123,10 @@ export function namespaceText(manifest: NamespaceManifest): string {
 export interface DeclaredNamespace extends NamespaceManifest {
   readonly changedAtMs: number;
 }
+
+export const NAMESPACES_KEY = "namespaces";
+
+export interface StoredNamespaces {
+  readonly generation: number;
+  readonly namespaces: readonly DeclaredNamespace[];
+}

@@ -35,6 +35,7 @@ import type { OutputOperations } from "./outputs.ts";
 import type { NamespaceOperations } from "./namespaces.ts";
 import type { QuotaOperations } from "./quotas.ts";
 import type { Pause, PauseOperations } from "./pause.ts";
+import type { AgentStatus } from "../deploy/agent-records.ts";
 
 export interface SendInput extends Readonly<Partial<Record<TextField, string>>> {
   readonly receiver: string;
@@ -195,7 +196,6 @@ export interface Ingress {
   abandon(partition: number, upTo: number, limits: StallLimits): void;
 }
 
-export type AgentStatus = "running" | "suspended";
 export type ActorStatus = "idle" | "ready" | "open" | "backoff" | "quarantined" | "recovering";
 
 /** Reason why an actor has not been upgraded to the newest version of its agent. */

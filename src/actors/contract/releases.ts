@@ -1,6 +1,7 @@
 /** The operations on the versions of agents: rollbacks, rollouts and pins. */
 import type { AgentVersion, Rollout } from "../../gen/caxton/v1/release.ts";
 import type { ActorInfo, OutdatedReason } from "./kernel.ts";
+import type { RolloutState } from "../deploy/agent-records.ts";
 
 export interface AgentName {
   readonly namespace: string;
@@ -13,8 +14,6 @@ export type VersionRole = "current" | "canary" | "earlier" | "rolled-back" | "re
 export interface VersionInfo extends AgentVersion {
   readonly role: VersionRole;
 }
-
-export type RolloutState = "running" | "paused" | "promoted" | "rolled-back" | "aborted";
 
 export type RolloutEvent = "started" | "advanced" | "resumed" | Exclude<RolloutState, "running">;
 

@@ -1,15 +1,22 @@
 /**
- * The records of agents and of their revisions as JSON, in the forms of all releases. In the JSON, a revision has the
- * older name `environment`, and a kind of guest has the older name `door`.
+ * The records of agents and of their revisions as JSON, with their keys, in the forms of all releases. In the JSON, a
+ * revision has the older name `environment`, and a kind of guest has the older name `door`.
  */
 import { decodeJson, encodeJson } from "../../storage/index.ts";
-import type { AgentRevision } from "../agent/agent-revision.ts";
+import type { AgentRevision, GuestKind } from "../agent/agent-revision.ts";
 import type { AgentLimits, AgentManifest } from "../agent/manifest.ts";
-import type { AgentStatus } from "../contract/kernel.ts";
-import type { RolloutState } from "../contract/releases.ts";
-import type { UsageCounts } from "../partition/state/usage.ts";
-import type { GuestKind } from "../wasm/guest-adapters.ts";
+import type { UsageCounts } from "../agent/canary.ts";
 import type { FlagOverrides } from "../agent/flags.ts";
+
+export const AGENT_PREFIX = "agents/";
+export const REVISION_PREFIX = "environments/";
+export const RETIRED_PREFIX = "retired/";
+export const DEPLOYING_PREFIX = "deploying/";
+export const NEWEST_ID_KEY = "newest-revision";
+
+export type AgentStatus = "running" | "suspended";
+
+export type RolloutState = "running" | "paused" | "promoted" | "rolled-back" | "aborted";
 
 export interface AgentRecord {
   readonly namespace: string;
@@ -132,4 +139,28 @@ export function readRevision(bytes: Uint8Array): RevisionRecord {
     guestKind: hasFirstRuntime ? "quickjs-first-runtime" : door,
     manifest: { ...NEWER_KEYS, ...manifest, limits },
   };
+}
+
+export function revisionKey(id: number): string {
+  return REVISION_PREFIX + String(id).padStart(10, "0");
+}
+
+export function retiredKey(id: number): string {
+  return RETIRED_PREFIX + String(id).padStart(10, "0");
+}
+
+export function blobsOfRevision(e: RevisionRecord): string[] {
+  const optional = [e.templateSha256, e.sourceMapSha256, e.library?.sha256];
+  return [e.moduleSha256, e.originalSha256, ...optional.filter((sha256) => sha256 !== undefined)];
+}
+
+export type RollingRecord = AgentRecord & { readonly rollout: Rollout };
+
+export function isRolling(record: AgentRecord | undefined): record is RollingRecord {
+  return record?.canary !== undefined;
+}
+
+export function keptOf(record: KeptVersion): KeptVersion {
+  const { revision, deployedAtMs, language, moduleBytes } = record;
+  return { revision, deployedAtMs, language, moduleBytes };
 }

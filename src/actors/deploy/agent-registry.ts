@@ -18,47 +18,31 @@ import { referencesOfHistory } from "../log/kept-starts.ts";
 import type { Control } from "../partition/control.ts";
 import { isSuperseded } from "./agent-entries.ts";
 import {
+  AGENT_PREFIX,
   type AgentRecord,
+  blobsOfRevision,
+  DEPLOYING_PREFIX,
   fullName,
+  NEWEST_ID_KEY,
   readAgent,
   readRevision,
+  REVISION_PREFIX,
+  revisionKey,
   type RevisionRecord,
   revisionsOf,
   writeAgent,
   writeRevision,
 } from "./agent-records.ts";
-import type { BuiltCode } from "./pipeline/build.ts";
 import type { LoadedModule } from "../wasm/loaded-module.ts";
 import { ModuleCache } from "./module-cache.ts";
-import { blobsOfRevision, codeOf, RetiredRevisions } from "./retired-revisions.ts";
-import { templateKeyOfCode } from "./same-source.ts";
-
-export type { AgentRecord };
-
-export const AGENT_PREFIX = "agents/";
-export const REVISION_PREFIX = "environments/";
-export const NEWEST_ID_KEY = "newest-revision";
-export const DEPLOYING_PREFIX = "deploying/";
+import { codeOf, RetiredRevisions } from "./retired-revisions.ts";
+import { type NewVersion, templateKeyOfCode } from "./trial-code.ts";
 
 interface StoredAgent {
   readonly value: AgentRecord;
   /** Revision of the stored record, for compare-and-set. */
   readonly revision: number;
 }
-
-export interface NewVersion
-  extends
-    BuiltCode,
-    Pick<
-      AgentRevision,
-      | "version"
-      | "manifest"
-      | "lineage"
-      | "waypoints"
-      | "sendsOutside"
-      | "hasHeapUpgrades"
-      | "keepsHandler"
-    > {}
 
 export class AgentRegistry {
   private readonly storage: Storage;
@@ -377,10 +361,6 @@ export class AgentRegistry {
     await this.storage.records.delete(AGENT_PREFIX + full, null);
     this.agents.delete(full);
   }
-}
-
-export function revisionKey(id: number): string {
-  return REVISION_PREFIX + String(id).padStart(10, "0");
 }
 
 export function conflict(name: string): CaxtonError {

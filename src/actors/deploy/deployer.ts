@@ -14,8 +14,8 @@ import { formatAddress } from "../message/address.ts";
 import { BOTH_FEATURE } from "../message/large-bodies.ts";
 import type { AgentAnnouncer } from "./agent-announcer.ts";
 import type { AgentController } from "./agent-controller.ts";
-import { fullName, type KeptVersion, newestRevision } from "./agent-records.ts";
-import { type AgentRecord, type AgentRegistry, conflict } from "./agent-registry.ts";
+import { type AgentRecord, fullName, type KeptVersion, newestRevision } from "./agent-records.ts";
+import { type AgentRegistry, conflict } from "./agent-registry.ts";
 import { checkKeepMs } from "./history-times.ts";
 import type {
   DeployRequest,
@@ -36,10 +36,9 @@ import { compileNamespace } from "../agent/namespace.ts";
 import { checkTopics } from "../agent/topic-access.ts";
 import type { Rollouts } from "./rollouts.ts";
 import { requirePassed } from "./rehearsal-gate.ts";
-import { manifestOf, type Trial, trialCodeOf } from "./trial-code.ts";
+import { manifestOf, templateKeyOfCode, type Trial, trialCodeOf } from "./trial-code.ts";
 import type { RehearsalSample } from "../contract/rehearsal.ts";
 import { Succession } from "./succession.ts";
-import { templateKeyOfCode } from "./same-source.ts";
 import {
   type AgentRevision,
   hasSameMemory,

@@ -5,14 +5,11 @@
  * 2. The record's generation rises with each change. So a partition can ignore a change that arrives after a later one.
  */
 import { CachedRecord, type Storage } from "../../storage/index.ts";
-import type { DeclaredNamespace } from "../agent/namespace.ts";
-
-export const NAMESPACES_KEY = "namespaces";
-
-export interface StoredNamespaces {
-  readonly generation: number;
-  readonly namespaces: readonly DeclaredNamespace[];
-}
+import {
+  type DeclaredNamespace,
+  NAMESPACES_KEY,
+  type StoredNamespaces,
+} from "../agent/namespace.ts";
 
 export class NamespaceRegistry {
   readonly #record: CachedRecord<StoredNamespaces>;

@@ -5,18 +5,20 @@
  * 2. `resetMemory` and `restore` belong to one generation. The next one clears them.
  * 3. `earlier[0]` is the version that the agent left last.
  */
-import type { RolloutEvent, RolloutState } from "../contract/releases.ts";
-import type { UsageCounts } from "../partition/state/usage.ts";
-import type { AgentRecord, KeptVersion, Rollout } from "./agent-records.ts";
+import type { RolloutEvent } from "../contract/releases.ts";
+import {
+  type AgentRecord,
+  isRolling,
+  keptOf,
+  type KeptVersion,
+  type RollingRecord,
+  type Rollout,
+  type RolloutState,
+} from "./agent-records.ts";
+import type { UsageCounts } from "../agent/canary.ts";
 
 /** Maximum number of earlier versions that a record keeps. Each node has their modules in memory. */
 export const EARLIER_VERSIONS_MAX = 5;
-
-export type RollingRecord = AgentRecord & { readonly rollout: Rollout };
-
-export function isRolling(record: AgentRecord | undefined): record is RollingRecord {
-  return record?.canary !== undefined;
-}
 
 /** Makes a version the stable one for all actors at once. `rolledBack` says why the version before it is taken back. */
 export function switchTo(before: AgentRecord, next: KeptVersion, rolledBack?: string): AgentRecord {
@@ -85,11 +87,6 @@ export function rolloutEvent(
   if (rollout.step !== before.rollout.step) return "advanced";
   if (rollout.state === before.rollout.state) return undefined;
   return rollout.state === "running" ? "resumed" : rollout.state;
-}
-
-export function keptOf(record: KeptVersion): KeptVersion {
-  const { revision, deployedAtMs, language, moduleBytes } = record;
-  return { revision, deployedAtMs, language, moduleBytes };
 }
 
 function atStep(before: AgentRecord, rollout: Rollout): AgentRecord {

@@ -6,9 +6,14 @@
 import { hasCode } from "../../base/errors.ts";
 import { decodeJson, encodeJson, type Storage } from "../../storage/index.ts";
 import { type AgentRevision, memoryKeyOf } from "../agent/agent-revision.ts";
-import { readRevision, type RevisionRecord, writeRevision } from "./agent-records.ts";
-
-const RETIRED_PREFIX = "retired/";
+import {
+  blobsOfRevision,
+  readRevision,
+  RETIRED_PREFIX,
+  retiredKey,
+  type RevisionRecord,
+  writeRevision,
+} from "./agent-records.ts";
 
 interface Retired {
   readonly agent: string;
@@ -16,15 +21,6 @@ interface Retired {
   readonly blobs: readonly string[];
   /** Size of the blobs that no other revision had when this one was retired. */
   readonly bytes: number;
-}
-
-export function retiredKey(id: number): string {
-  return RETIRED_PREFIX + String(id).padStart(10, "0");
-}
-
-export function blobsOfRevision(e: RevisionRecord): string[] {
-  const optional = [e.templateSha256, e.sourceMapSha256, e.library?.sha256];
-  return [e.moduleSha256, e.originalSha256, ...optional.filter((sha256) => sha256 !== undefined)];
 }
 
 /** Returns a text that is equal for the revisions of an agent with the same code. The replay of an actor may read all of them. */

@@ -5,7 +5,7 @@
  * between, the rollout waits for more messages.
  */
 import type { UpgradeSettings } from "../agent/upgrade-settings.ts";
-import type { UsageCounts } from "../partition/state/usage.ts";
+import type { UsageCounts } from "../agent/canary.ts";
 
 /**
  * Chance that a confidence bound is wrong. It is small because the counts are judged twice a second, and each look is another

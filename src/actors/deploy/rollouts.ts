@@ -6,15 +6,15 @@ import type { RolloutInfo } from "../contract/releases.ts";
 import type { AgentShareInfo } from "../partition/queries.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
 import type { AgentController } from "./agent-controller.ts";
-import { type AgentRecord, fullName, type KeptVersion } from "./agent-records.ts";
-import type { AgentRegistry } from "./agent-registry.ts";
 import {
+  type AgentRecord,
+  fullName,
   isRolling,
-  resumedByNewCode,
+  type KeptVersion,
   type RollingRecord,
-  startRollout,
-  switchTo,
-} from "./record-changes.ts";
+} from "./agent-records.ts";
+import type { AgentRegistry } from "./agent-registry.ts";
+import { resumedByNewCode, startRollout, switchTo } from "./record-changes.ts";
 import { type Evidence, judge, sumEvidence, type Verdict } from "./rollout-verdict.ts";
 
 const UPGRADE_KEYS = ["existingActors", "rename", "drop"] as const;

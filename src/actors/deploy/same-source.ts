@@ -9,7 +9,7 @@ import { decodeDelta, encodeDelta } from "../wasm/memory-delta.ts";
 import { withMemoryLimit } from "../wasm/rewrite/memory-limit.ts";
 import type { RevisionRecord } from "./agent-records.ts";
 import type { BuiltCode } from "./pipeline/build.ts";
-import type { DeployedCode } from "./pipeline/pipeline.ts";
+import { templateKeyOfCode } from "./trial-code.ts";
 
 interface Blobs {
   blob(sha256: string): Promise<Uint8Array>;
@@ -21,12 +21,6 @@ const MODULE_LIMITS = ["memoryPagesMax", "tableElementsMax", "callDepthMax"] as 
 /** Whether new actors of the code begin with the memory of the revision's new actors, in the same module. */
 export function startsLike({ code }: BuiltCode, revision: RevisionRecord): boolean {
   return templateKeyOfCode(code) === templateKeyOf(revision);
-}
-
-/** Returns what `templateKeyOf` will return for a revision with this code. A replay must read the same library. */
-export function templateKeyOfCode({ template, module, library }: DeployedCode): string {
-  const key = hash("sha256", template ?? module.bytes);
-  return library === undefined ? key : hash("sha256", key + hash("sha256", library));
 }
 
 /** Revisions of earlier releases have no hash of their source. Their source is recognised in their blobs. */

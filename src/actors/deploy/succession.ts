@@ -16,10 +16,11 @@ import type { AgentShareInfo } from "../partition/queries.ts";
 import { HostFailure } from "../partition/turns/host-failures.ts";
 import type { RehearsedActor } from "../partition/turns/rehearsals.ts";
 import type { PartitionAccess } from "../pool/calls/partition-access.ts";
-import type { AgentRegistry, NewVersion } from "./agent-registry.ts";
+import type { AgentRegistry } from "./agent-registry.ts";
+import { type NewVersion, templateKeyOfCode } from "./trial-code.ts";
 import { type BuiltCode, versionOf } from "./pipeline/build.ts";
 import { actorCount, judgeRehearsal, pasteLine } from "./rehearsal-verdict.ts";
-import { hasSameSource, startsLike, templateKeyOfCode, withEarlierCode } from "./same-source.ts";
+import { hasSameSource, startsLike, withEarlierCode } from "./same-source.ts";
 
 /** Number of actors of each earlier version whose copies a deployment upgrades, if the partitions have that many. */
 const REHEARSED_ACTORS = 32;

@@ -10,10 +10,10 @@ import type { LoadedModule } from "../wasm/loaded-module.ts";
 import { decodeDelta } from "../wasm/memory-delta.ts";
 import { withStrictGrowth } from "../wasm/rewrite/memory-limit.ts";
 import { fullName } from "./agent-records.ts";
-import type { NewVersion } from "./agent-registry.ts";
 import { BuildProcesses } from "./pipeline/build-processes.ts";
-import { templateKeyOfCode } from "./same-source.ts";
 import { buildRefusal } from "./size-refusals.ts";
+import type { BuiltCode } from "./pipeline/build.ts";
+import type { DeployedCode } from "./pipeline/pipeline.ts";
 
 /** Higher than the id of each stored revision, so that an upgrade to the code is no rollback. */
 const TRIAL_ID = 2 ** 32;
@@ -91,4 +91,24 @@ export async function trialCodeOf(added: NewVersion): Promise<TrialCode> {
     template: code.template && decodeDelta(code.template, moduleSha256),
   };
   return { revision, module };
+}
+
+export interface NewVersion
+  extends
+    BuiltCode,
+    Pick<
+      AgentRevision,
+      | "version"
+      | "manifest"
+      | "lineage"
+      | "waypoints"
+      | "sendsOutside"
+      | "hasHeapUpgrades"
+      | "keepsHandler"
+    > {}
+
+/** Returns what `templateKeyOf` will return for a revision with this code. A replay must read the same library. */
+export function templateKeyOfCode({ template, module, library }: DeployedCode): string {
+  const key = hash("sha256", template ?? module.bytes);
+  return library === undefined ? key : hash("sha256", key + hash("sha256", library));
 }

@@ -1,14 +1,14 @@
 /** Finds the events in a frame of the log. Agents emit events to be published outside of the node. */
 import type { FrameHeader } from "../../storage/frame-codec.ts";
 import { IGNORED_ENTRIES, visitEntries } from "../../storage/frame-entries.ts";
-import { keyedEffect } from "./logged-effects.ts";
-import { offsetOf, sequenceOf } from "../partition/state/turn-index.ts";
 import {
   EFFECT_AT_FLAGS,
   EFFECT_AT_KIND,
   EFFECT_EMIT,
   EFFECT_OLD_EVENT,
+  keyedEffect,
 } from "../message/effects.ts";
+import { offsetOf, sequenceOf } from "../partition/state/turn-index.ts";
 import { envelopeParts } from "../message/envelope.ts";
 
 /** An event in a frame. The content is a copy, because the frame's memory is reused. */

@@ -4,9 +4,7 @@ import {
   EFFECT_ASK,
   EFFECT_AT_KIND,
   EFFECT_AT_NUMBER,
-  EFFECT_AT_SHORT,
   EFFECT_EMIT,
-  EFFECT_KEYED_HEADER_BYTES,
   EFFECT_REPLY,
   EFFECT_SEND,
   EFFECT_SHORT_REQUEST,
@@ -15,6 +13,7 @@ import {
   EFFECT_TIMER_AT_ID,
   EFFECT_TIMER_CANCEL,
   EFFECT_TIMER_SET,
+  keyedEffect,
   sentMessageAt,
 } from "../message/effects.ts";
 import { envelopeParts } from "../message/envelope.ts";
@@ -53,12 +52,4 @@ export function tracedEffect(bytes: Buffer, at: number): TracedEffect | undefine
   }
   const { key, value } = keyedEffect(bytes, at);
   return { kind, name: key, bytes: value.length };
-}
-
-/** Returns key and value of a state change, or topic and content of an event. */
-export function keyedEffect(bytes: Buffer, at: number): { key: string; value: Buffer } {
-  const keyAt = at + EFFECT_KEYED_HEADER_BYTES;
-  const valueAt = keyAt + bytes.readUInt16LE(at + EFFECT_AT_SHORT);
-  const end = valueAt + bytes.readUInt32LE(at + EFFECT_AT_NUMBER);
-  return { key: bytes.toString("utf8", keyAt, valueAt), value: bytes.subarray(valueAt, end) };
 }

@@ -10,17 +10,17 @@ import { IGNORED_ENTRIES, visitEntries } from "../../storage/frame-entries.ts";
 import type { EntryVisitor } from "../../storage/frame-entries.ts";
 import type { StateChange } from "../contract/history.ts";
 import type { ScannedFrame } from "./log-scan.ts";
-import { keyedEffect } from "./logged-effects.ts";
-import { decodeControl } from "../partition/control.ts";
-import { type Replacement, ReplacementParts } from "../partition/replacement/replacement.ts";
-import { logPosition } from "../partition/state/turn-index.ts";
 import {
   EFFECT_AT_KIND,
   EFFECT_STATE_DELETE,
   EFFECT_STATE_PUT,
   effectOffsets,
+  keyedEffect,
   sentMessages,
 } from "../message/effects.ts";
+import { decodeControl } from "../partition/control.ts";
+import { type Replacement, ReplacementParts } from "../partition/replacement/replacement.ts";
+import { logPosition } from "../partition/state/turn-index.ts";
 import { decodeMessage, envelopeParts } from "../message/envelope.ts";
 
 type Cause = Pick<StateChange, "messageId" | "sender" | "performative">;

@@ -7,12 +7,15 @@ import { invariant } from "../../base/assert.ts";
 import { systemClock } from "../../base/clock.ts";
 import { JobShares } from "../../base/job-shares.ts";
 import type { InspectorStart } from "./inspector.ts";
-import { type JobName, JOBS } from "./jobs.ts";
+import { HISTORY_JOBS, type JobName, type Jobs } from "./jobs.ts";
 import { PastCode } from "../past/past-code.ts";
 import { Past } from "../past/past.ts";
 import { remoteSource } from "./remote-source.ts";
 import type { HistoryBounds } from "../past/seek.ts";
 import { ThreadCalls } from "./thread-calls.ts";
+import { latestCut } from "../restore/latest-cut.ts";
+
+const JOBS: Jobs = { ...HISTORY_JOBS, latestCut };
 
 /** Number of modules from which the next job loads its own, so that old ones are freed. */
 const MODULES_MAX = 8;

@@ -1,6 +1,6 @@
 /** Says to which namespace's share of the inspector a job counts. */
 import { namespaceOf } from "../message/address.ts";
-import type { JobName, JobRequest } from "./jobs.ts";
+import type { HISTORY_JOBS, JobName, JobRequest } from "./jobs.ts";
 
 /** Owner of the jobs that concern several namespaces. */
 const SERVER = "*";
@@ -14,8 +14,10 @@ function commonNamespace(addresses: readonly string[]): string {
   return other === undefined ? first : SERVER;
 }
 
-const OWNERS: { readonly [N in JobName]: (request: JobRequest<N>) => string } = {
-  latestCut: () => SERVER,
+type Owners = { readonly [N in JobName]?: (request: JobRequest<N>) => string };
+
+/** Each job of this folder must have an entry. The jobs of other folders concern the whole server. */
+const OWNERS: Owners = {
   verify: () => SERVER,
   excerpts: () => SERVER,
   steps: ofActor,
@@ -32,8 +34,8 @@ const OWNERS: { readonly [N in JobName]: (request: JobRequest<N>) => string } = 
   trace: ({ scopes }) => commonNamespace(scopes.map(({ address }) => address)),
   explain: (events) =>
     commonNamespace(events.filter(({ kind }) => kind === "handled").map((each) => each.receiver)),
-};
+} satisfies Required<Pick<Owners, keyof typeof HISTORY_JOBS>>;
 
 export function ownerOf<N extends JobName>(name: N, request: JobRequest<N>): string {
-  return OWNERS[name](request);
+  return OWNERS[name]?.(request) ?? SERVER;
 }

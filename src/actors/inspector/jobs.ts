@@ -2,7 +2,6 @@
  * The work that runs on the inspector's thread. A job gets a `Past` and a request, and yields items. Requests and items are plain
  * data; a Buffer arrives as a Uint8Array.
  */
-import { latestCut } from "../restore/latest-cut.ts";
 import { excerpts } from "../past/excerpts/excerpts-job.ts";
 import type { Past } from "../past/past.ts";
 import { record } from "../past/rehearsal/record-job.ts";
@@ -15,8 +14,7 @@ import { steps } from "../past/views/steps-job.ts";
 import { explain } from "../past/views/trace-job.ts";
 import { verify } from "../past/verification.ts";
 
-export const JOBS = {
-  latestCut,
+export const HISTORY_JOBS = {
   verify,
   excerpts,
   steps,
@@ -34,7 +32,12 @@ export const JOBS = {
   replacementTurns,
 } satisfies Record<string, (past: Past, request: never) => AsyncIterable<unknown>>;
 
-export type JobName = keyof typeof JOBS;
-export type JobRequest<N extends JobName> = Parameters<(typeof JOBS)[N]>[1];
+type HistoryJobs = typeof HISTORY_JOBS;
+
+/** All jobs, by name. A folder above this one adds its job by declaration merging, and to the table of inspector-main.ts. */
+export interface Jobs extends HistoryJobs {}
+
+export type JobName = keyof Jobs;
+export type JobRequest<N extends JobName> = Parameters<Jobs[N]>[1];
 export type JobItem<N extends JobName> =
-  ReturnType<(typeof JOBS)[N]> extends AsyncIterable<infer Item> ? Item : never;
+  ReturnType<Jobs[N]> extends AsyncIterable<infer Item> ? Item : never;

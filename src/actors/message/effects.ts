@@ -145,3 +145,11 @@ export function sentMessageAt(bytes: Buffer, effect: number): number | undefined
   const isAsk = kind === EFFECT_ASK || kind === EFFECT_SHORT_REQUEST;
   return isAsk ? effect + EFFECT_ASK_HEADER_BYTES : undefined;
 }
+
+/** Returns key and value of a state change, or topic and content of an event. */
+export function keyedEffect(bytes: Buffer, at: number): { key: string; value: Buffer } {
+  const keyAt = at + EFFECT_KEYED_HEADER_BYTES;
+  const valueAt = keyAt + bytes.readUInt16LE(at + EFFECT_AT_SHORT);
+  const end = valueAt + bytes.readUInt32LE(at + EFFECT_AT_NUMBER);
+  return { key: bytes.toString("utf8", keyAt, valueAt), value: bytes.subarray(valueAt, end) };
+}

@@ -18,9 +18,8 @@ import {
   readFrameHeader,
 } from "../../storage/frame-codec.ts";
 import { IGNORED_ENTRIES, visitEntries } from "../../storage/frame-entries.ts";
-import { keepCopy } from "../../storage/index.ts";
+import { keepCopy, type Storage } from "../../storage/index.ts";
 import { ageOf } from "../../storage/older-frames.ts";
-import type { KernelOptions } from "../kernel-options.ts";
 import { newestCheckpoint } from "../log/newest-checkpoint.ts";
 import { isClientAsk } from "../message/envelope.ts";
 import { clientKeyOf, clientMessageOf, UNKNOWN_DIGEST } from "../partition/state/client-message.ts";
@@ -29,13 +28,16 @@ import { OldRecovery } from "./old-recovery.ts";
 import { OldState } from "./old-state.ts";
 import { readOldCheckpoint } from "./read-old-checkpoint.ts";
 import { writeCheckpoint4 } from "./write-checkpoint-4.ts";
+import type { Config } from "../../base/config/config-schema.ts";
+import type { Logger } from "../../base/log/log.ts";
 
 const PROGRESS_EVERY_MS = 1000;
 
-interface MigrationOptions extends Pick<
-  KernelOptions,
-  "storage" | "config" | "log" | "faultPoint"
-> {
+interface MigrationOptions {
+  readonly storage: Storage;
+  readonly config: Config;
+  readonly log: Logger;
+  readonly faultPoint?: (name: string) => void;
   readonly incarnation: number;
   readonly revision: Revisions;
 }

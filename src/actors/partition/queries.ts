@@ -39,7 +39,7 @@ import type { ReplacementQuery } from "./replacement/replacements.ts";
 import type { Actor } from "./state/actor.ts";
 import type { ScheduleProgress } from "./state/agent-share.ts";
 import type { DeadLetterRecord } from "./state/dead-letter-store.ts";
-import type { UsageCounts } from "./state/usage.ts";
+import type { UsageCounts } from "../agent/canary.ts";
 import { sentOf } from "./state/outbox.ts";
 import type { PartitionProcessor } from "./processor.ts";
 import { flagGenerationOf } from "./state/flags/agent-flags.ts";

@@ -2,9 +2,7 @@
 import { asBuffer } from "../../base/bytes.ts";
 import { readFrameHeader } from "../../storage/frame-codec.ts";
 import type { Stores } from "../../storage/index.ts";
-import { readRevision } from "../deploy/agent-records.ts";
-import { revisionKey } from "../deploy/agent-registry.ts";
-import { retiredKey } from "../deploy/retired-revisions.ts";
+import { readRevision, retiredKey, revisionKey } from "../deploy/agent-records.ts";
 import { type Excerpt, leadingTo } from "../log/excerpts.ts";
 import { historyRecord } from "../log/kept-starts.ts";
 import { oldestFrame } from "../log/load-starts.ts";

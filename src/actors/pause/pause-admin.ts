@@ -9,9 +9,7 @@ import {
   type WaitingAgent,
   type WaitingWork,
 } from "../contract/pause.ts";
-import { fullName } from "../deploy/agent-records.ts";
-import type { AgentRegistry } from "../deploy/agent-registry.ts";
-import { isRolling } from "../deploy/record-changes.ts";
+import { type AgentRecord, fullName, isRolling } from "../deploy/agent-records.ts";
 import { plainAddress } from "../message/address.ts";
 import { doubtUntilMs } from "../message/old-work.ts";
 import type { ScheduleShare } from "../partition/queries.ts";
@@ -20,18 +18,17 @@ import type { ServerPause } from "./server-pause.ts";
 
 const NOTHING: WaitingWork = { agents: [], callsInDoubt: [] };
 
+interface Agents {
+  all(): readonly AgentRecord[];
+}
+
 export class PauseAdmin implements PauseOperations {
   readonly #pause: ServerPause;
   readonly #partitions: PartitionAccess;
-  readonly #registry: Pick<AgentRegistry, "all">;
+  readonly #registry: Agents;
   readonly #clock: Clock;
 
-  constructor(
-    pause: ServerPause,
-    partitions: PartitionAccess,
-    registry: Pick<AgentRegistry, "all">,
-    clock: Clock,
-  ) {
+  constructor(pause: ServerPause, partitions: PartitionAccess, registry: Agents, clock: Clock) {
     this.#registry = registry;
     [this.#pause, this.#partitions, this.#clock] = [pause, partitions, clock];
   }

@@ -4,9 +4,14 @@ import { maxOf } from "../../base/collections/long-lists.ts";
 import type { CaxtonError } from "../../base/errors.ts";
 import { withCheckpointFrame } from "../../storage/index.ts";
 import type { Cursors } from "../contract/events.ts";
-import { type RevisionRecord, revisionsOf, writeRevision } from "../deploy/agent-records.ts";
-import { NEWEST_ID_KEY, revisionKey } from "../deploy/agent-registry.ts";
-import { blobsOfRevision } from "../deploy/retired-revisions.ts";
+import {
+  blobsOfRevision,
+  NEWEST_ID_KEY,
+  revisionKey,
+  type RevisionRecord,
+  revisionsOf,
+  writeRevision,
+} from "../deploy/agent-records.ts";
 import { replaceCursors, withUndelivered } from "../history/event-cursors.ts";
 import { LoggedErasures } from "../history/logged-deletions.ts";
 import { readLog } from "../log/read-log.ts";

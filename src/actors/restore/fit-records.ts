@@ -6,9 +6,13 @@
  */
 import { maxOf } from "../../base/collections/long-lists.ts";
 import { decodeJson, encodeJson, policyOf, type RecordKey } from "../../storage/index.ts";
-import { type AgentRecord, readAgent, writeAgent } from "../deploy/agent-records.ts";
-import { AGENT_PREFIX } from "../deploy/agent-registry.ts";
-import { keptOf } from "../deploy/record-changes.ts";
+import {
+  AGENT_PREFIX,
+  type AgentRecord,
+  keptOf,
+  readAgent,
+  writeAgent,
+} from "../deploy/agent-records.ts";
 import { partitionOfCursor } from "../history/event-cursors.ts";
 import { type CutPartition, endsOf } from "./find-cut.ts";
 import type { LoggedAgent } from "./partition-ends.ts";

@@ -16,15 +16,17 @@ import {
   type Stores,
 } from "../../storage/index.ts";
 import {
+  AGENT_PREFIX,
   type AgentRecord,
   fullName,
   readAgent,
   readRevision,
+  REVISION_PREFIX,
+  revisionKey,
   revisionsOf,
   writeAgent,
   writeRevision,
 } from "../deploy/agent-records.ts";
-import { AGENT_PREFIX, REVISION_PREFIX, revisionKey } from "../deploy/agent-registry.ts";
 import { checkpointAsOf, frameAt, newestValidFrame } from "../log/newest-checkpoint.ts";
 import { revisionsOfCut } from "./cut-entries.ts";
 import type { CutPartition } from "./find-cut.ts";

@@ -3,6 +3,12 @@ import type { HistoryStart } from "../past/source.ts";
 import { type Cut, findCut } from "./find-cut.ts";
 import { missing } from "./partition-ends.ts";
 
+declare module "../inspector/jobs.ts" {
+  interface Jobs {
+    readonly latestCut: typeof latestCut;
+  }
+}
+
 /**
  * Job that yields a consistent cut from these starts, with at least the frames up to `ends`. It recovers all partitions, which would
  * keep the main thread from serving.

@@ -2,10 +2,9 @@
  * Rebuilds the records of agents that the logs of a cut have, but no listing. Listings are samples, so they miss an agent that was
  * deployed and deleted between two of them.
  */
-import { type AgentRecord, writeAgent } from "../deploy/agent-records.ts";
-import { AGENT_PREFIX } from "../deploy/agent-registry.ts";
+import { AGENT_PREFIX, type AgentRecord, writeAgent } from "../deploy/agent-records.ts";
 import type { PastSource } from "../past/source.ts";
-import type { GuestKind } from "../wasm/guest-adapters.ts";
+import type { GuestKind } from "../agent/agent-revision.ts";
 import type { Cut } from "./find-cut.ts";
 import type { RecordValues } from "./fit-records.ts";
 import { missing } from "./partition-ends.ts";

@@ -5,13 +5,21 @@ import { isSuperseded, readFrameHeader } from "../../storage/frame-codec.ts";
 import { IGNORED_ENTRIES, visitEntries } from "../../storage/frame-entries.ts";
 import { decodeJson, partitionsOf, type Storage } from "../../storage/index.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
-import type { DeclaredNamespace } from "../agent/namespace.ts";
+import {
+  type DeclaredNamespace,
+  NAMESPACES_KEY,
+  type StoredNamespaces,
+} from "../agent/namespace.ts";
 import { mayUseTopic, type TopicUse } from "../agent/topic-access.ts";
 import { matchesTopic } from "../agent/topics.ts";
 import type { Cursors } from "../contract/events.ts";
-import { fullName, readAgent, readRevision } from "../deploy/agent-records.ts";
-import { AGENT_PREFIX, REVISION_PREFIX } from "../deploy/agent-registry.ts";
-import { NAMESPACES_KEY, type StoredNamespaces } from "../deploy/namespace-registry.ts";
+import {
+  AGENT_PREFIX,
+  fullName,
+  readAgent,
+  readRevision,
+  REVISION_PREFIX,
+} from "../deploy/agent-records.ts";
 import { envelopeParts } from "../message/envelope.ts";
 import { eventsOf } from "../history/emitted-events.ts";
 import { partitionOfCursor, readCursors } from "../history/event-cursors.ts";

@@ -5,11 +5,15 @@
  * 2. From the start of a turn on another thread until its result is applied, the instance is lent, and the actor's memory
  *    is that copy. A caller that needs an instance meanwhile gets a new one, so the result is dropped.
  */
-import { hasSameMemory, templateKeyOf } from "../agent/agent-revision.ts";
-import type { AgentRevision } from "../agent/agent-revision.ts";
+import {
+  type AgentRevision,
+  type GuestKind,
+  hasSameMemory,
+  templateKeyOf,
+} from "../agent/agent-revision.ts";
 import type { Actor } from "../partition/state/actor.ts";
 import { workbenchOf } from "./carry/index.ts";
-import { GUEST_ADAPTERS, type GuestKind } from "./guest-adapters.ts";
+import { GUEST_ADAPTERS } from "./guest-adapters.ts";
 import type { TurnContext } from "./host/turn-context.ts";
 import { PAGE_BYTES, type TravellingMemory, WasmInstance } from "./instance.ts";
 import type { LiveInstances } from "./live-instances.ts";

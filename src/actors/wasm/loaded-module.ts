@@ -2,7 +2,7 @@
  * A compiled module with the data that its instances need. This is plain data, which the main thread sends to every
  * worker.
  */
-import type { GuestKind } from "./guest-adapters.ts";
+import type { GuestKind } from "../agent/agent-revision.ts";
 import { writeDelta } from "./memory-delta.ts";
 import type { MemoryDelta, MemoryImage } from "./memory-delta.ts";
 import type { Library } from "./python/library.ts";

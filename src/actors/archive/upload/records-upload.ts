@@ -7,9 +7,7 @@
 import { asBuffer } from "../../../base/bytes.ts";
 import { maxOf } from "../../../base/collections/long-lists.ts";
 import { encodeJson } from "../../../storage/index.ts";
-import { readRevision } from "../../deploy/agent-records.ts";
-import { REVISION_PREFIX } from "../../deploy/agent-registry.ts";
-import { blobsOfRevision } from "../../deploy/retired-revisions.ts";
+import { blobsOfRevision, readRevision, REVISION_PREFIX } from "../../deploy/agent-records.ts";
 import { type RecordChanges, RECORDS_TRACK, type TrackEnd } from "../layout.ts";
 import type { NewestBase } from "./archive-writer.ts";
 import { FrameBlocks } from "./frame-blocks.ts";

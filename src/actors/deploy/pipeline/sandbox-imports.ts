@@ -5,7 +5,7 @@
 import { SeededRandom } from "../../../base/random.ts";
 import { EffectRing } from "../../message/effects.ts";
 import { GUEST_ADAPTERS } from "../../wasm/guest-adapters.ts";
-import type { GuestKind } from "../../wasm/guest-adapters.ts";
+import type { GuestKind } from "../../agent/agent-revision.ts";
 import { TurnContext, type GuestMemory } from "../../wasm/host/turn-context.ts";
 
 export interface SandboxHost {

@@ -1,5 +1,5 @@
 /** Types for the request and the result of a sandbox run, in which a module runs for the first time. */
-import type { GuestKind } from "../../wasm/guest-adapters.ts";
+import type { GuestKind } from "../../agent/agent-revision.ts";
 import type { MemoryDelta } from "../../wasm/memory-delta.ts";
 import type { Library } from "../../wasm/python/library.ts";
 

@@ -5,7 +5,7 @@ import { CORE_ABI, MEMORY_EXPORT, type ModuleAbi } from "../../wasm/host/abi-exp
 import { COMPONENT_ABI } from "../../wasm/component/component-abi.ts";
 import { unwrapComponent } from "../../wasm/component/unwrap-component.ts";
 import { GUEST_ADAPTERS } from "../../wasm/guest-adapters.ts";
-import type { GuestKind } from "../../wasm/guest-adapters.ts";
+import type { GuestKind } from "../../agent/agent-revision.ts";
 import {
   formatFunctionType,
   type FunctionType,

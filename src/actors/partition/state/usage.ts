@@ -1,22 +1,6 @@
 /** Counts that a rollout compares between two versions. They are not logged. */
 import type { Actor, Handler } from "./actor.ts";
-
-export interface UsageCounts {
-  /** Messages that have begun a handler. Further attempts at a message don't count. */
-  readonly messages: number;
-  /** Those of `messages` whose handlers have neither replied nor ended. Nodes of earlier releases don't count them. */
-  readonly unfinished?: number;
-  /**
-   * Failed first attempts and handlers, responses with a status of 5xx, and asks that have timed out. A refusal by the agent
-   * is no failure.
-   */
-  readonly failures: number;
-  /** Timeouts of agents' asks to actors of other partitions whose keys have this version. Such an actor may still run another one. */
-  readonly remoteTimeouts?: number;
-  readonly fuel: number;
-  /** Sum of the squares of each turn's fuel. It shows how much of `fuel` may be chance. */
-  readonly fuelSquares: number;
-}
+import type { UsageCounts } from "../../agent/canary.ts";
 
 export class Usage {
   messages = 0;

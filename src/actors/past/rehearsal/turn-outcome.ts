@@ -6,7 +6,7 @@ import { isUtf8 } from "node:buffer";
 import { hash } from "node:crypto";
 import { pushAll } from "../../../base/collections/long-lists.ts";
 import type { EffectText } from "../../contract/rehearsal.ts";
-import { keyedEffect } from "../../history/logged-effects.ts";
+import { keyedEffect } from "../../message/effects.ts";
 import { plainAddress } from "../../message/address.ts";
 import * as effect from "../../message/effects.ts";
 import { FLAG_CANCEL, FLAG_FAILURE, FLAG_REPLY, FLAG_TIMER } from "../../message/envelope-codes.ts";

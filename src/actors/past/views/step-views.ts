@@ -4,8 +4,7 @@ import { CaxtonError } from "../../../base/errors.ts";
 import type { TraceFailure } from "../../contract/history.ts";
 import type { EffectView, StepView } from "../../contract/past.ts";
 import { LOG_LEVELS } from "../../contract/watch.ts";
-import { keyedEffect, tracedEffect } from "../../history/logged-effects.ts";
-import { plainAddress } from "../../message/address.ts";
+import { tracedEffect } from "../../history/logged-effects.ts";
 import {
   EFFECT_AT_KIND,
   EFFECT_AT_NUMBER,
@@ -15,11 +14,13 @@ import {
   EFFECT_SHORT_REQUEST,
   EFFECT_TIMER_AT_DELAY,
   EFFECT_TIMER_HEADER_BYTES,
+  effectOffsets,
   HANDLER_DONE,
   HANDLER_REFUSED,
-  effectOffsets,
+  keyedEffect,
   sentMessageAt,
 } from "../../message/effects.ts";
+import { plainAddress } from "../../message/address.ts";
 import { FLAG_CANCEL, FLAG_FAILURE, FLAG_REPLY, FLAG_TIMER } from "../../message/envelope-codes.ts";
 import {
   AT_CORRELATION,

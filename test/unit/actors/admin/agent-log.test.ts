@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
 import { AgentLog } from "../../../../src/actors/admin/agent-log.ts";
-import type { AgentRecord } from "../../../../src/actors/deploy/agent-registry.ts";
+import type { AgentRecord } from "../../../../src/actors/deploy/agent-records.ts";
 import {
   type AgentLogFilter,
   type AgentLogLine,

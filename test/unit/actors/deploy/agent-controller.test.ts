@@ -4,12 +4,8 @@ import { beforeEach, expect, test } from "vitest";
 import { RolloutDriver } from "../../../../src/actors/admin/rollout-driver.ts";
 import { AgentController } from "../../../../src/actors/deploy/agent-controller.ts";
 import { AgentRegistry } from "../../../../src/actors/deploy/agent-registry.ts";
-import {
-  keptOf,
-  type RollingRecord,
-  startRollout,
-  takeBack,
-} from "../../../../src/actors/deploy/record-changes.ts";
+import { startRollout, takeBack } from "../../../../src/actors/deploy/record-changes.ts";
+import { keptOf, type RollingRecord } from "../../../../src/actors/deploy/agent-records.ts";
 import { Rollouts } from "../../../../src/actors/deploy/rollouts.ts";
 import type { Control } from "../../../../src/actors/partition/control.ts";
 import { Usage } from "../../../../src/actors/partition/state/usage.ts";

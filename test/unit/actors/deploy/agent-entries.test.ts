@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { isSuperseded } from "../../../../src/actors/deploy/agent-entries.ts";
-import type { AgentRecord } from "../../../../src/actors/deploy/agent-registry.ts";
+import type { AgentRecord } from "../../../../src/actors/deploy/agent-records.ts";
 import type { Control } from "../../../../src/actors/partition/control.ts";
 
 const agent = "default/adder";
