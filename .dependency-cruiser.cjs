@@ -24,7 +24,22 @@ const layers = (parent, folders, exceptions = []) => [
 const inner = (parent, folder, folders) =>
   folders.filter((other) => other.startsWith(`${folder}/`)).map((other) => `^${parent}/${other}/`);
 
-const TOP = ["gen", "base", "storage", "actors", "cluster", "api"];
+/** The folders of src, each with those that it may import besides base and gen. Its index.ts says the same in words. */
+const USES = {
+  gen: [],
+  base: [],
+  storage: [],
+  actors: ["storage"],
+  compile: ["actors"],
+  legacy: ["actors", "storage"],
+  history: ["compile", "actors", "storage"],
+  backup: ["history", "actors", "storage"],
+  control: ["backup", "history", "compile", "actors", "storage"],
+  cluster: ["actors", "storage"],
+  api: ["cluster", "control", "compile", "actors", "storage"],
+};
+USES.node = Object.keys(USES);
+USES.commands = Object.keys(USES);
 
 const ACTORS = [
   "message",
@@ -48,17 +63,20 @@ const ACTORS = [
   "worker",
   "log",
   "pool",
-  "history",
-  "outputs",
-  "deploy",
-  "past",
-  "archive",
-  "restore",
+  "feeds",
+];
+
+/** A pattern names folders that import each other. */
+const CONTROL = ["erasure", "quotas", "(agents|namespaces)", "actors", "history", "status"];
+const BACKUP = ["archive", "restore", "file", "pause"];
+const HISTORY = [
+  "(rebuild|excerpts)",
+  "scripts",
+  "views",
+  "traces",
+  "reverts",
+  "shadow-replay",
   "inspector",
-  "erasure",
-  "pause",
-  "admin",
-  "migration",
 ];
 
 /** The files directly in src/api, such as request.ts, stand between these two lists. */
@@ -80,26 +98,48 @@ const API_ABOVE = [
 
 const JETSTREAM = ["client", "nats-server", "log", "records", "blobs", "membership"];
 
-/** base and gen are leaves whose files are imported one by one. */
-const entryPoints = TOP.filter((folder) => folder !== "base" && folder !== "gen").map((folder) => ({
-  name: `${folder}-is-imported-through-its-index`,
-  severity: "error",
-  from: { path: "^src/", pathNot: `^src/${folder}/` },
-  // Worker threads need the frame codec without the engines behind the index.
-  to: {
-    path: `^src/${folder}/`,
-    pathNot: `^src/${folder}/index\\.ts$|^src/storage/(frame-codec|frame-entries|older-frames)\\.ts$`,
+const topFolders = Object.entries(USES).flatMap(([folder, uses]) => [
+  {
+    name: `${folder}-imports-only-its-listed-folders`,
+    severity: "error",
+    from: { path: `^src/${folder}/` },
+    to: { path: "^src/", pathNot: `^src/(${["base", "gen", folder, ...uses].join("|")})/` },
   },
-}));
+  {
+    name: `${folder}-is-imported-through-its-index`,
+    severity: "error",
+    from: { path: "^src/", pathNot: `^src/${folder}/` },
+    to: {
+      path: `^src/${folder}/`,
+      pathNot: [
+        // Each folder of actors has an index of its own, so that a thread loads only those that it needs.
+        "^src/(actors/)?[^/]+/index\\.ts$",
+        // Small independent files.
+        "^src/(base|gen)/",
+        // Worker threads need the frame codec without the engines behind the index.
+        "^src/storage/(frame-codec|frame-entries|older-frames)\\.ts$",
+      ],
+    },
+  },
+]);
 
 module.exports = {
   forbidden: [
-    ...layers("src", [...TOP, "commands"]),
+    ...topFolders,
+    {
+      name: "each-folder-of-src-has-a-rule",
+      severity: "error",
+      from: { path: "^src/[^/]+/", pathNot: `^src/(${Object.keys(USES).join("|")})/` },
+      to: {},
+    },
     // The pool answers queries for outputs, and imports their types.
-    ...layers("src/actors", ACTORS, ["outputs/recent-outputs.ts"]),
+    ...layers("src/actors", ACTORS, ["feeds/outputs/recent-outputs.ts"]),
     ...layers("src/api", [...API_BELOW, ...API_ABOVE]),
     ...layers("src/storage/jetstream", JETSTREAM),
-    ...entryPoints,
+    ...layers("src/control", CONTROL),
+    ...layers("src/backup", BACKUP),
+    ...layers("src/history", HISTORY),
+    ...layers("src/compile", ["(languages|pipeline)"]),
     {
       name: "lower-folders-of-api-import-no-files-of-api-itself",
       severity: "error",
@@ -113,12 +153,6 @@ module.exports = {
       to: { path: API_ABOVE.map((folder) => `^src/api/${folder}/`) },
     },
     {
-      name: "folders-import-no-files-that-start-a-process",
-      severity: "error",
-      from: { path: "^src/[^/]+/", pathNot: "^src/commands/" },
-      to: { path: "^src/[^/]+\\.ts$|^src/commands/" },
-    },
-    {
       name: "storage-engines-are-chosen-in-one-place",
       severity: "error",
       from: {
@@ -126,12 +160,6 @@ module.exports = {
         pathNot: "^src/storage/(embedded/|jetstream/|(index|open-storage|keep-copy)\\.ts$)",
       },
       to: { path: "^src/storage/(embedded|jetstream)/" },
-    },
-    {
-      name: "base-imports-only-generated-code",
-      severity: "error",
-      from: { path: "^src/base/" },
-      to: { path: "^src/", pathNot: "^src/(base|gen)/" },
     },
     {
       name: "src-stands-alone",
@@ -165,7 +193,7 @@ module.exports = {
       to: {
         path: "^(src|sdk|bench|test|scripts|examples)/",
         pathNot:
-          "^src/base/|^src/actors/(deploy/pipeline/static-stage|wasm/host/abi-imports|wasm/rewrite/)",
+          "^src/base/|^src/compile/pipeline/static-stage|^src/actors/wasm/(host/abi-imports|rewrite/)",
       },
     },
     {
@@ -175,7 +203,7 @@ module.exports = {
       from: { path: "^sdk/agent/testing/", pathNot: "^sdk/agent/testing/recordings\\.ts$" },
       to: {
         path: "^(src|cli|bench|test|scripts|examples)/",
-        pathNot: "^src/(base|gen)/|^src/server\\.ts$|^cli/agent-source\\.ts$",
+        pathNot: "^src/(base|gen)/|^src/node/server\\.ts$|^cli/agent-source\\.ts$",
       },
     },
     {

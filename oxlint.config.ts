@@ -4,16 +4,17 @@ import { defineConfig } from "oxlint";
  * The kernel takes time, chance and timers from its inputs: a replay must see what the first run saw.
  * The files below drive it, so they are where those inputs come from. Keep the list short.
  */
-const DETERMINISTIC = ["src/actors/**", "src/cluster/**"];
+const DETERMINISTIC = ["src/{actors,backup,cluster,compile,control,history,legacy,node}/**"];
 const DRIVERS = [
   "src/actors/pool/calls/local-partitions.ts",
   "src/actors/worker/shard.ts",
   "src/actors/pool/workers/hang-watchdog.ts",
   "src/actors/pool/health/clock-watch.ts",
   "src/actors/pool/health/memory-watch.ts",
-  "src/actors/deploy/pipeline/sandbox.ts",
-  "src/actors/deploy/pipeline/build-processes.ts",
+  "src/compile/pipeline/sandbox.ts",
+  "src/compile/pipeline/build-processes.ts",
   "src/actors/egress/**",
+  "src/node/{server,service-manager}.ts",
 ];
 
 const AMBIENT = "comes from the driver here, so that a replay sees the same";
@@ -100,8 +101,8 @@ export default defineConfig({
     "prefer-const": "error",
     "no-console": "error",
     "import/no-default-export": "error",
-    "max-lines": ["error", { max: 500, skipBlankLines: true, skipComments: true }],
-    "max-lines-per-function": ["error", { max: 70, skipBlankLines: true, skipComments: true }],
+    "max-lines": ["error", { max: 600, skipBlankLines: true, skipComments: true }],
+    "max-lines-per-function": ["error", { max: 100, skipBlankLines: true, skipComments: true }],
     "typescript/consistent-type-imports": "error",
     // Node strips types and keeps the import: `import { type A }` would still run the module.
     "typescript/no-import-type-side-effects": "error",
@@ -154,6 +155,11 @@ export default defineConfig({
       // A table with some lines for each code.
       files: ["src/base/errors.ts"],
       rules: { "max-lines": "off" },
+    },
+    {
+      // Wiring reads best as one list.
+      files: ["src/node/**"],
+      rules: { "max-lines-per-function": "off" },
     },
     {
       files: ["test/**", "bench/**"],

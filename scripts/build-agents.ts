@@ -8,7 +8,7 @@ import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { BUNDLED } from "../test/agents/modules.ts";
-import { compileAssemblyScript } from "../src/actors/deploy/languages/assemblyscript.ts";
+import { compileAssemblyScript } from "../src/compile/languages/assemblyscript.ts";
 
 const ROOT = join(import.meta.dirname, "..");
 const FIXTURES = "test/agents/fixtures";

@@ -8,7 +8,7 @@ import { parseArgs } from "node:util";
 import { Worker } from "node:worker_threads";
 import { natsServerPath } from "../examples/wordcount/nats-server.ts";
 import { connect } from "../sdk/client-ts/index.ts";
-import { partitionOfReceiver } from "../src/actors/index.ts";
+import { partitionOfReceiver } from "../src/actors/message/address.ts";
 import { ensureError } from "../src/base/errors.ts";
 import { IDS, Machines } from "../test/cluster-cases/machines.ts";
 import { removeFolders } from "../test/integration/nats/support.ts";

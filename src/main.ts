@@ -11,11 +11,20 @@ import { LiveConfig } from "./base/config/live-config.ts";
 import { createLogger, flushed, type Logger } from "./base/log/log.ts";
 import { RecentLog } from "./base/log/recent-log.ts";
 import { stopRequest } from "./base/stop-request.ts";
-import { containerDefaults, prepareContainer } from "./commands/container-start.ts";
-import { endWithFailure } from "./commands/program.ts";
-import { serverCommand, type ServerOptions } from "./commands/server-command.ts";
-import { type RunningServer, startServer } from "./server.ts";
-import { feedWatchdog, notifyServiceManager, withoutStartTimeout } from "./service-manager.ts";
+import {
+  containerDefaults,
+  endWithFailure,
+  prepareContainer,
+  serverCommand,
+  type ServerOptions,
+} from "./commands/index.ts";
+import {
+  feedWatchdog,
+  notifyServiceManager,
+  type RunningServer,
+  startServer,
+  withoutStartTimeout,
+} from "./node/index.ts";
 
 // Ignores write errors, because a full disk or a closed pipe must not end the node. Only output is lost.
 for (const output of [process.stdout, process.stderr]) output.on("error", () => undefined);

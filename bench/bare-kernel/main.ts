@@ -6,7 +6,7 @@
  */
 import { createInterface } from "node:readline";
 import { pino } from "pino";
-import { startKernel } from "../../src/actors/index.ts";
+import { startKernel } from "../../src/node/start-kernel.ts";
 import { loadConfig } from "../../src/base/config/config.ts";
 import { openEmbeddedStorage } from "../../src/storage/index.ts";
 import { inTurn } from "../harness/latency.ts";

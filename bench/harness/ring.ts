@@ -4,7 +4,7 @@
  */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { compileAssemblyScript } from "../../src/actors/deploy/languages/assemblyscript.ts";
+import { compileAssemblyScript } from "../../src/compile/languages/assemblyscript.ts";
 import { percentileOfCounts } from "./histogram.ts";
 import { eachConcurrently, type Wire } from "./wire.ts";
 

@@ -1,6 +1,6 @@
 /** Finds what to change in a compiled module. Uses the checks of a deployment, and never runs the module. */
 import { readFileSync, statSync } from "node:fs";
-import { runStaticStage } from "../../src/actors/deploy/pipeline/static-stage.ts";
+import { runStaticStage } from "../../src/compile/pipeline/static-stage.ts";
 import { Findings } from "../../src/actors/wasm/rewrite/findings.ts";
 import { parseModule } from "../../src/actors/wasm/rewrite/parse-module.ts";
 import { CaxtonError, type Finding } from "../../src/base/errors.ts";

@@ -1,5 +1,5 @@
 /** Limits the messages per second of each caller, agent and declared namespace. The pipeline calls this for every message. */
-import type { NodeKernel } from "../actors/index.ts";
+import type { NodeKernel } from "../actors/contract/index.ts";
 import { overridesOf } from "../base/config/config-rates.ts";
 import type { LiveConfig } from "../base/config/live-config.ts";
 import { CaxtonError } from "../base/errors.ts";

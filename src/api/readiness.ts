@@ -1,5 +1,5 @@
 /** Tells whether the node accepts work. While the node is running, the kernel decides this by asking every partition. */
-import type { NodeKernel } from "../actors/index.ts";
+import type { NodeKernel } from "../actors/contract/index.ts";
 import { ensureError } from "../base/errors.ts";
 
 export interface Readiness {

@@ -1,5 +1,5 @@
 /** Creates the trace id, the log line and the metrics of each request over gRPC, REST and NATS. */
-import type { NodeKernel } from "../actors/index.ts";
+import type { NodeKernel } from "../actors/contract/index.ts";
 import type { LiveConfig } from "../base/config/live-config.ts";
 import { CaxtonError, ERRORS } from "../base/errors.ts";
 import type { Logger } from "../base/log/log.ts";

@@ -1,5 +1,5 @@
 /** Answers the requests of other nodes, and those that the router of this node passes to its own partitions. */
-import type { PartitionHost } from "../actors/index.ts";
+import type { PartitionHost } from "../actors/pool/index.ts";
 import { CaxtonError } from "../base/errors.ts";
 import type { NewestTable } from "./placement/newest-table.ts";
 import type { Answer, NodeRequestKind, NodeRequests } from "./transport/node-messages.ts";

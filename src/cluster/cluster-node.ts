@@ -13,7 +13,7 @@
  * Nothing here is needed for safety: the log of a partition accepts frames from one owner at a time. The cluster only
  * decides how soon the right node works.
  */
-import type { BetweenPartitions, Cluster, PartitionHost } from "../actors/index.ts";
+import type { BetweenPartitions, Cluster, PartitionHost } from "../actors/pool/index.ts";
 import { checkClusterVersion } from "../base/cluster-version.ts";
 import { asCaxtonError, CaxtonError, hasCode, usedId } from "../base/errors.ts";
 import { SeededRandom } from "../base/random.ts";

@@ -5,7 +5,7 @@
  * stops sending when the request was not repeated for a while. It answers each request with the numbers of its newest frames, so
  * that a lost report is noticed on a quiet partition too. The answer follows the reports of those frames on their way.
  */
-import type { FrameWatcher, PartitionHost } from "../actors/index.ts";
+import type { FrameWatcher, PartitionHost } from "../actors/pool/index.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Scheduler } from "../base/scheduler.ts";
 import { EVERYONE } from "./raft/messages.ts";

@@ -10,19 +10,18 @@ import {
   ASK_TIMEOUT_DEFAULT_MS,
   type AskInput,
   type AskResult,
-  type BetweenPartitions,
+  type SendInput,
+  type SendResult,
+} from "../actors/contract/index.ts";
+import type { BetweenPartitions, PartitionCalls, PartitionQuery } from "../actors/pool/index.ts";
+import {
   type Control,
   FIRST_NUMBERS,
   NUMBERS_PER_ROUTER,
-  Packer,
-  type PartitionCalls,
-  partitionOfReceiver,
-  type PartitionQuery,
-  type RelayMessages,
-  type SendInput,
-  type SendResult,
   type SendTicket,
-} from "../actors/index.ts";
+} from "../actors/partition/index.ts";
+import { Packer, type RelayMessages } from "../actors/worker/index.ts";
+import { partitionOfReceiver } from "../actors/message/index.ts";
 import { supports } from "../base/cluster-version.ts";
 import type { Clock } from "../base/clock.ts";
 import { afterEffect, CaxtonError } from "../base/errors.ts";

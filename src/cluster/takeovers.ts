@@ -1,5 +1,6 @@
 /** The requests to other nodes with which this node takes over a partition. */
-import type { HostedPartitions, LogEndEvidence } from "../actors/index.ts";
+import type { HostedPartitions } from "../actors/pool/index.ts";
+import type { LogEndEvidence } from "../actors/log/index.ts";
 import { pause } from "../base/scheduler.ts";
 import { LOSS_ACCEPTED_RECORD, type StoredRecord } from "../storage/index.ts";
 import type { ClusterOptions } from "./cluster-options.ts";

@@ -1,5 +1,5 @@
 /** Entry point for `caxton backup status --from`. Prints the timelines of an archive, or the error, as JSON for the command line. */
-import { describeArchive, openArchive } from "../actors/index.ts";
+import { describeArchive, openArchive } from "../backup/index.ts";
 import { loadConfig } from "../base/config/config.ts";
 import { asCaxtonError } from "../base/errors.ts";
 

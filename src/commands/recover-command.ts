@@ -8,7 +8,7 @@ import {
   type StoresLayout,
   survivingEntries,
   survivingTimeMs,
-} from "../actors/index.ts";
+} from "../backup/index.ts";
 import { BackupWriter } from "../base/backup-format.ts";
 import { maxOf } from "../base/collections/long-lists.ts";
 import { loadConfig } from "../base/config/config.ts";

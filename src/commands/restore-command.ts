@@ -7,22 +7,17 @@ import {
   isoTime,
   type LaterChanges,
   openArchive,
+  restoreBackup,
   UnpublishedTopics,
-} from "../actors/index.ts";
+} from "../backup/index.ts";
 import { type BackupEntry, verifyBackup } from "../base/backup-format.ts";
 import { loadConfig } from "../base/config/config.ts";
 import type { Config } from "../base/config/config-schema.ts";
 import { printable } from "../base/printable.ts";
 import { rareNotes } from "../base/progress-notes.ts";
 import { timeMs } from "../base/time-arguments.ts";
-import { faultPoint } from "../fault-point.ts";
-import {
-  beginRestore,
-  checkRestoreTarget,
-  encodeJson,
-  openStorage,
-  restoreBackup,
-} from "../storage/index.ts";
+import { faultPoint } from "../node/index.ts";
+import { beginRestore, checkRestoreTarget, encodeJson, openStorage } from "../storage/index.ts";
 import { type ConfigOptions, createProgram, withConfig } from "./program.ts";
 import { applyLaterChanges, type LaterReport } from "./restore-later.ts";
 import { ENGINES, offlineOptions } from "./storage-command.ts";

@@ -1,5 +1,6 @@
 /** Decides what a restore does with the revocations and erasures that followed its moment, and says so. */
-import { addLaterErasures, isoTime, type LaterChanges, plainAddress } from "../actors/index.ts";
+import { addLaterErasures, isoTime, type LaterChanges } from "../backup/index.ts";
+import { plainAddress } from "../actors/message/index.ts";
 import { carryRevocations } from "../api/index.ts";
 
 const NAMES_SHOWN_MAX = 20;

@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { type Command, Option } from "commander";
-import { UnpublishedTopics } from "../actors/index.ts";
+import { UnpublishedTopics } from "../backup/index.ts";
 import { WaitingInStreams } from "../api/index.ts";
 import { loadConfig } from "../base/config/config.ts";
 import type { Config } from "../base/config/config-schema.ts";

@@ -2,7 +2,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Inspector, openArchive, type PastSource, storedSource } from "../actors/index.ts";
+import { Inspector, type PastSource, storedSource } from "../history/index.ts";
+import { openArchive, restoreBackup } from "../backup/index.ts";
 import { verifyBackup } from "../base/backup-format.ts";
 import type { VerifyArguments, VerifyLine } from "../base/backup-verification.ts";
 import { loadConfig } from "../base/config/config.ts";
@@ -14,7 +15,6 @@ import {
   NODE_RECORD,
   type NodeIdentity,
   openEmbeddedStorage,
-  restoreBackup,
 } from "../storage/index.ts";
 
 const args = JSON.parse(process.argv[2]!) as VerifyArguments;

@@ -1,6 +1,7 @@
 /** The part of `caxton backup restore` and `caxton storage copy` for the messages that waited in the streams of NATS. */
 import { Option } from "commander";
-import { chunkIn, copyIn, isoTime, type WaitingRange } from "../actors/index.ts";
+import { chunkIn, copyIn, isoTime } from "../backup/index.ts";
+import type { WaitingRange } from "../actors/contract/index.ts";
 import { StreamsRestore } from "../api/index.ts";
 import type { BackupEntry } from "../base/backup-format.ts";
 import type { Config } from "../base/config/config-schema.ts";

@@ -5,7 +5,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { deployPipeline } from "../../src/actors/deploy/pipeline/pipeline.ts";
+import { deployPipeline } from "../../src/compile/pipeline/pipeline.ts";
 import { BUNDLED, ROOT, checksums, committedModules } from "./modules.ts";
 
 const sums = checksums();

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import {
   compileAssemblyScript,
   type CompileResult,
-} from "../../src/actors/deploy/languages/assemblyscript.ts";
+} from "../../src/compile/languages/assemblyscript.ts";
 import { Guest } from "./guest.ts";
 import { compileAgent, fixture, ROOT } from "./modules.ts";
 

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { compileAssemblyScript } from "../../src/actors/deploy/languages/assemblyscript.ts";
+import { compileAssemblyScript } from "../../src/compile/languages/assemblyscript.ts";
 
 export const ROOT = join(import.meta.dirname, "../..");
 

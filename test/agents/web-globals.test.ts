@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { runInNewContext, runInThisContext } from "node:vm";
 import { pino } from "pino";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startKernel, type RunningKernel } from "../../src/actors/index.ts";
+import { startKernel } from "../../src/node/start-kernel.ts";
+import type { RunningKernel } from "../../src/node/node-kernel.ts";
 import { loadConfig } from "../../src/base/config/config.ts";
 import { openEmbeddedStorage, type Storage } from "../../src/storage/index.ts";
 

@@ -1,7 +1,7 @@
 /** Servers that are killed or paused while they write the archive. */
 import { expect, onTestFinished, test } from "vitest";
 import { connect } from "../../sdk/client-ts/index.ts";
-import type { ArchiveReader } from "../../src/actors/archive/archive-reader.ts";
+import type { ArchiveReader } from "../../src/backup/archive/archive-reader.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { runServerToItsEnd, type ServerProcess, startServerProcess } from "../support/server.ts";
 import { until } from "../support/until.ts";

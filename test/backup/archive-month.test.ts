@@ -1,10 +1,10 @@
 /** An archive of 30 days, in memory, whose requests are counted. */
 import { beforeAll, expect, test } from "vitest";
-import { NO_KEY } from "../../src/actors/archive/archive-keys.ts";
-import { ArchiveObjects } from "../../src/actors/archive/archive-objects.ts";
-import { Archive } from "../../src/actors/archive/archive.ts";
-import type { Bucket } from "../../src/actors/archive/bucket.ts";
-import { expireArchive } from "../../src/actors/archive/expiry.ts";
+import { NO_KEY } from "../../src/backup/archive/archive-keys.ts";
+import { ArchiveObjects } from "../../src/backup/archive/archive-objects.ts";
+import { Archive } from "../../src/backup/archive/archive.ts";
+import type { Bucket } from "../../src/backup/archive/bucket.ts";
+import { expireArchive } from "../../src/backup/archive/expiry.ts";
 import {
   baseName,
   basePartName,
@@ -12,8 +12,8 @@ import {
   blobName,
   HOUR_MS,
   RECORDS_TRACK,
-} from "../../src/actors/archive/layout.ts";
-import { FrameBlocks } from "../../src/actors/archive/upload/frame-blocks.ts";
+} from "../../src/backup/archive/layout.ts";
+import { FrameBlocks } from "../../src/backup/archive/upload/frame-blocks.ts";
 import { frameNumbers } from "./archive-folder.ts";
 
 const [HOURS, BATCHES_AN_HOUR] = [720, 3];

@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import type { Archive } from "../../src/actors/archive/archive.ts";
+import type { Archive } from "../../src/backup/archive/archive.ts";
 import { runCommand } from "../support/command-line.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
 import { until } from "../support/until.ts";

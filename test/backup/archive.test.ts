@@ -3,16 +3,11 @@ import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { type BaseHead, type BatchHead, RECORDS_TRACK } from "../../src/actors/archive/layout.ts";
-import type { Archive } from "../../src/actors/archive/archive.ts";
-import {
-  DeletionMarks,
-  Deletions,
-  markIdOf,
-  marksIn,
-} from "../../src/actors/history/deletion-marks.ts";
+import { type BaseHead, type BatchHead, RECORDS_TRACK } from "../../src/backup/archive/layout.ts";
+import type { Archive } from "../../src/backup/archive/archive.ts";
+import { DeletionMarks, Deletions, markIdOf, marksIn } from "../../src/actors/log/tombstones.ts";
 import { logPosition } from "../../src/actors/partition/state/turn-index.ts";
-import { TIMELINE_PARENT } from "../../src/actors/archive/timeline-records.ts";
+import { TIMELINE_PARENT } from "../../src/backup/archive/timeline-records.ts";
 import { decodeJson, encodeJson, NODE_RECORD, RECOVERED_RECORD } from "../../src/storage/index.ts";
 import { AgentKernel } from "../support/agent-kernel.ts";
 import { until } from "../support/until.ts";

@@ -3,9 +3,10 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { ClusterBackup } from "../../src/actors/admin/cluster-backup.ts";
-import { markIdOf, marksIn } from "../../src/actors/history/deletion-marks.ts";
-import { Inspector, storedSource } from "../../src/actors/index.ts";
+import { ClusterBackup } from "../../src/backup/file/cluster-backup.ts";
+import { markIdOf, marksIn } from "../../src/actors/log/tombstones.ts";
+import { Inspector } from "../../src/history/inspector/inspector.ts";
+import { storedSource } from "../../src/history/rebuild/stored-source.ts";
 import { verifyBackup } from "../../src/base/backup-format.ts";
 import { systemScheduler } from "../../src/base/scheduler.ts";
 import {

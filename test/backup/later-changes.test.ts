@@ -2,7 +2,7 @@
 import { truncateSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { ArchiveRestore } from "../../src/actors/restore/archive-restore.ts";
+import { ArchiveRestore } from "../../src/backup/restore/archive-restore.ts";
 import { CaxtonError } from "../../src/base/errors.ts";
 import { removeFolders, temporaryFolder } from "../integration/nats/support.ts";
 import { runCommand } from "../support/command-line.ts";

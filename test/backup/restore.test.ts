@@ -11,8 +11,8 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { openArchive } from "../../src/actors/archive/archive.ts";
-import { type BatchHead, RECORDS_TRACK } from "../../src/actors/archive/layout.ts";
+import { openArchive } from "../../src/backup/archive/archive.ts";
+import { type BatchHead, RECORDS_TRACK } from "../../src/backup/archive/layout.ts";
 import { backupSchema } from "../../src/base/config/config-backup.ts";
 import { egressSchema } from "../../src/base/config/config-egress.ts";
 import { EXIT } from "../../src/base/exit-codes.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { connect, headers } from "@nats-io/transport-node";
 import { expect, onTestFinished, test } from "vitest";
-import { type ArchivedCopy, RECORDS_TRACK } from "../../src/actors/archive/layout.ts";
+import { type ArchivedCopy, RECORDS_TRACK } from "../../src/backup/archive/layout.ts";
 import { subjectsOf } from "../../src/base/nats/subjects.ts";
 import { runCommand } from "../support/command-line.ts";
 import { startNatsCluster, startNatsServer } from "../support/nats-servers.ts";

@@ -1,7 +1,7 @@
 /** The cluster, actor and clients of one behaviour, and steps that several behaviours share. */
 import { expect, onTestFinished, vi } from "vitest";
 import { connect } from "../../sdk/client-ts/index.ts";
-import { decodeResumeToken } from "../../src/actors/history/resume-token.ts";
+import { decodeResumeToken } from "../../src/actors/feeds/subscriptions/resume-token.ts";
 import { PARTITIONS, PATIENTLY } from "../cluster-cases/clients.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
 import type { Client, Connection, Running } from "./driver.ts";

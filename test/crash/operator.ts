@@ -3,7 +3,7 @@
  * and repeats it until it is acknowledged.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { partitionOfReceiver } from "../../src/actors/index.ts";
+import { partitionOfReceiver } from "../../src/actors/message/address.ts";
 import type { SeededRandom } from "../../src/base/random.ts";
 import { AgentStatus, type DeployAgentRequest } from "../../src/gen/caxton/v1/agent.ts";
 import type { TestNode } from "../support/cluster.ts";

@@ -1,6 +1,6 @@
 /** Clients whose last messages may be lost with two disks, and the check that no other messages are. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { partitionOfReceiver } from "../../src/actors/index.ts";
+import { partitionOfReceiver } from "../../src/actors/message/address.ts";
 import type { TestNode } from "../support/cluster.ts";
 import { bytes, type Wire } from "../support/wire.ts";
 import { ClusterClient } from "./cluster-client.ts";

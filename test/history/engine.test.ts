@@ -1,14 +1,14 @@
 /** The rebuilding of past moments from a node's storage, below the API. */
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { partitionOfReceiver } from "../../src/actors/index.ts";
+import { partitionOfReceiver } from "../../src/actors/message/address.ts";
 import { nodeIdentity } from "../../src/actors/log/node-identity.ts";
-import type { ActorPast } from "../../src/actors/past/actor-past.ts";
-import { Inspector } from "../../src/actors/inspector/inspector.ts";
-import { PartBuilder } from "../../src/actors/past/excerpts/part-builder.ts";
-import { PastCode } from "../../src/actors/past/past-code.ts";
-import { Past } from "../../src/actors/past/past.ts";
-import { storedSource } from "../../src/actors/past/stored-source.ts";
-import { rangeEnd, rangeStart } from "../../src/actors/past/views/step-range.ts";
+import type { ActorPast } from "../../src/history/rebuild/actor-past.ts";
+import { Inspector } from "../../src/history/inspector/inspector.ts";
+import { PartBuilder } from "../../src/history/excerpts/part-builder.ts";
+import { PastCode } from "../../src/history/rebuild/past-code.ts";
+import { Past } from "../../src/history/rebuild/past.ts";
+import { storedSource } from "../../src/history/rebuild/stored-source.ts";
+import { rangeEnd, rangeStart } from "../../src/history/views/step-range.ts";
 import { systemScheduler } from "../../src/base/scheduler.ts";
 import { AgentKernel } from "../support/agent-kernel.ts";
 

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { CaxtonClient } from "../../sdk/client-ts/index.ts";
-import { readRecording } from "../../src/actors/past/rehearsal/recording-file.ts";
+import { readRecording } from "../../src/history/shadow-replay/recording-file.ts";
 import { EXIT } from "../../src/base/exit-codes.ts";
 import { runCommand } from "../support/command-line.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";

@@ -4,9 +4,9 @@
  */
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
-import { collectPython } from "../../src/actors/deploy/languages/python.ts";
-import { sandboxHost } from "../../src/actors/deploy/pipeline/sandbox-imports.ts";
-import { runStaticStage } from "../../src/actors/deploy/pipeline/static-stage.ts";
+import { collectPython } from "../../src/compile/languages/python.ts";
+import { sandboxHost } from "../../src/compile/pipeline/sandbox-imports.ts";
+import { runStaticStage } from "../../src/compile/pipeline/static-stage.ts";
 import type { VariableChanges } from "../../src/actors/agent/lineage.ts";
 import type { VariablesReport } from "../../src/actors/contract/upgrades.ts";
 import { FLAG_WANTS_REPLY } from "../../src/actors/message/envelope-codes.ts";

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { collectPython } from "../../src/actors/deploy/languages/python.ts";
+import { collectPython } from "../../src/compile/languages/python.ts";
 import { runCommand } from "../support/command-line.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
 import { refusal, Wire } from "../support/wire.ts";

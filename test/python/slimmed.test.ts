@@ -1,7 +1,7 @@
 /** The upgrade's code in an actor is the written one, without docstrings and the types in signatures. */
 import { globSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { slimmed } from "../../src/actors/deploy/languages/python.ts";
+import { slimmed } from "../../src/compile/languages/python.ts";
 import { PythonActor } from "./guest.ts";
 
 const SIGNATURES = `import ast

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { collectPython } from "../../src/actors/deploy/languages/python.ts";
+import { collectPython } from "../../src/compile/languages/python.ts";
 import { VECTORS_FEATURE } from "../../src/actors/wasm/host/vector-form.ts";
 import { PythonActor } from "./guest.ts";
 

@@ -11,7 +11,7 @@ import { type Deprecation, DEPRECATIONS } from "../../src/base/deprecations.ts";
 import { createLogger } from "../../src/base/log/log.ts";
 import { RecentLog } from "../../src/base/log/recent-log.ts";
 import { SubscribeMessagesRequest } from "../../src/gen/caxton/v1/message.ts";
-import { type RunningServer, startServer } from "../../src/server.ts";
+import { type RunningServer, startServer } from "../../src/node/server.ts";
 import { runCommand } from "../support/command-line.ts";
 import { Wire } from "../support/wire.ts";
 

@@ -1,6 +1,6 @@
 /** An actor that has slept through several versions ends like one that was awake. */
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { revisionKey } from "../../src/actors/deploy/agent-records.ts";
+import { revisionKey } from "../../src/actors/agent/agent-records.ts";
 import { AgentKernel } from "../support/agent-kernel.ts";
 import { until } from "../support/until.ts";
 

@@ -1,7 +1,7 @@
 /** Versions, rollbacks, rollouts and pins, as an operator uses them. */
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { type CaxtonClient, connect } from "../../sdk/client-ts/index.ts";
-import { EARLIER_VERSIONS_MAX } from "../../src/actors/deploy/record-changes.ts";
+import { EARLIER_VERSIONS_MAX } from "../../src/control/agents/record-changes.ts";
 import { runCommand } from "../support/command-line.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
 import { deployTally, tallyFolder, TallyLoad, type TallyVersion } from "../support/tally.ts";

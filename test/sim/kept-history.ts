@@ -4,9 +4,9 @@ import { historyRecord, type KeptStart } from "../../src/actors/log/kept-starts.
 import { packsOfCheckpoint } from "../../src/actors/partition/checkpoint/checkpoint-packs.ts";
 import { PartitionRecovery } from "../../src/actors/partition/checkpoint/recovery.ts";
 import type { PartitionProcessor } from "../../src/actors/partition/processor.ts";
-import { excerpts } from "../../src/actors/past/excerpts/excerpts-job.ts";
-import { PastCode } from "../../src/actors/past/past-code.ts";
-import type { PastSource } from "../../src/actors/past/source.ts";
+import { excerpts } from "../../src/history/excerpts/excerpts-job.ts";
+import { PastCode } from "../../src/history/rebuild/past-code.ts";
+import type { PastSource } from "../../src/history/rebuild/source.ts";
 import type { Coverage } from "./coverage.ts";
 import { promise } from "./failure.ts";
 import type { SimLog } from "./sim-log.ts";

@@ -1,14 +1,14 @@
 /** Restores the logs of simulated runs to random times, and recovers each partition from the result as a node does. */
 import { expect, test } from "vitest";
-import type { RevisionRecord } from "../../src/actors/deploy/agent-records.ts";
+import type { RevisionRecord } from "../../src/actors/agent/agent-records.ts";
 import { newestCheckpoint } from "../../src/actors/log/newest-checkpoint.ts";
 import { PartitionRecovery } from "../../src/actors/partition/checkpoint/recovery.ts";
 import type { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
 import { sequenceOf } from "../../src/actors/partition/state/turn-index.ts";
-import { PastCode } from "../../src/actors/past/past-code.ts";
-import type { HistoryStart, PastSource } from "../../src/actors/past/source.ts";
-import { cutEntries } from "../../src/actors/restore/cut-entries.ts";
-import { type Cut, findCut } from "../../src/actors/restore/find-cut.ts";
+import { PastCode } from "../../src/history/rebuild/past-code.ts";
+import type { HistoryStart, PastSource } from "../../src/history/rebuild/source.ts";
+import { cutEntries } from "../../src/backup/restore/cut-entries.ts";
+import { type Cut, findCut } from "../../src/backup/restore/find-cut.ts";
 import { asBuffer } from "../../src/base/bytes.ts";
 import type { SeededRandom } from "../../src/base/random.ts";
 import {

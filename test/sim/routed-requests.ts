@@ -4,12 +4,10 @@
  * The router reads only the receiver, the id and the timeout of a message. So the content of its input is the whole
  * envelope here, and its result is the answer of the partition as it is.
  */
-import {
-  type AskInput,
-  type PartitionCalls,
-  type SendTicket,
-  partitionOfReceiver,
-} from "../../src/actors/index.ts";
+import type { AskInput } from "../../src/actors/contract/kernel.ts";
+import type { PartitionCalls } from "../../src/actors/pool/cluster-port.ts";
+import type { SendTicket } from "../../src/actors/partition/state/routed-sends.ts";
+import { partitionOfReceiver } from "../../src/actors/message/address.ts";
 import { decodeMessage } from "../../src/actors/message/envelope.ts";
 import { unavailable } from "../../src/actors/pool/unavailable.ts";
 import { CaxtonError, ensureError, hasCode } from "../../src/base/errors.ts";

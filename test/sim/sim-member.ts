@@ -1,10 +1,14 @@
 /**
  * The part of a simulated process that makes it a member of a cluster: the real `ClusterNode`, with the election, the
- * placement, the router and the transport. It runs the partitions of the process, like src/actors/node-kernel.ts.
+ * placement, the router and the transport. It runs the partitions of the process, like src/node/node-kernel.ts.
  */
 import type { Query } from "../../src/actors/partition/queries.ts";
 import type { NatsConnection } from "@nats-io/transport-node";
-import type { BetweenPartitions, Cluster, PartitionHost } from "../../src/actors/index.ts";
+import type {
+  BetweenPartitions,
+  Cluster,
+  PartitionHost,
+} from "../../src/actors/pool/cluster-port.ts";
 import type { WorkerPool } from "../../src/actors/pool/worker-pool.ts";
 import type { Config } from "../../src/base/config/config-schema.ts";
 import { CaxtonError, hasCode } from "../../src/base/errors.ts";

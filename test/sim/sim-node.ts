@@ -1,13 +1,13 @@
 /**
  * A simulated process: the real worker pool with simulated threads and storage. In a cluster, its `SimMember` opens
- * and closes its partitions. The rest of the process works like src/actors/node-kernel.ts.
+ * and closes its partitions. The rest of the process works like src/node/node-kernel.ts.
  */
-import { QuotaKeeper } from "../../src/actors/admin/quotas/quota-keeper.ts";
+import { QuotaKeeper } from "../../src/control/quotas/quota-keeper.ts";
 import { PartitionContended } from "../../src/actors/log/restart-recovery.ts";
 import { LogAppender } from "../../src/actors/log/log-appender.ts";
 import { LogRetention } from "../../src/actors/log/log-retention.ts";
 import { HttpRequests } from "../../src/actors/pool/calls/http-requests.ts";
-import type { PartitionCalls } from "../../src/actors/index.ts";
+import type { PartitionCalls } from "../../src/actors/pool/cluster-port.ts";
 import { SingleNode } from "../../src/actors/pool/single-node.ts";
 import { WorkerBlobs } from "../../src/actors/pool/workers/worker-blobs.ts";
 import { WorkerPool } from "../../src/actors/pool/worker-pool.ts";

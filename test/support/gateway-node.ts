@@ -4,7 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { type Logger, pino } from "pino";
-import { type RunningKernel, startKernel } from "../../src/actors/index.ts";
+import type { RunningKernel } from "../../src/node/node-kernel.ts";
+import { startKernel } from "../../src/node/start-kernel.ts";
 import {
   type ApiContext,
   ApiMetrics,

@@ -4,12 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pino } from "pino";
 import { onTestFinished } from "vitest";
-import {
-  type Cluster,
-  type PartitionHost,
-  type RunningKernel,
-  startKernel,
-} from "../../src/actors/index.ts";
+import type { Cluster, PartitionHost } from "../../src/actors/pool/cluster-port.ts";
+import type { RunningKernel } from "../../src/node/node-kernel.ts";
+import { startKernel } from "../../src/node/start-kernel.ts";
 import { loadConfig } from "../../src/base/config/config.ts";
 import { openEmbeddedStorage, type Storage } from "../../src/storage/index.ts";
 

@@ -10,7 +10,7 @@ import { compileManifest } from "../../src/actors/agent/manifest.ts";
 import type { AgentManifest } from "../../src/actors/agent/manifest.ts";
 import type { Control } from "../../src/actors/partition/control.ts";
 import type { Query } from "../../src/actors/partition/queries.ts";
-import type { SendTicket } from "../../src/actors/index.ts";
+import type { SendTicket } from "../../src/actors/partition/state/routed-sends.ts";
 import { actorCountsBytes } from "../../src/actors/worker/quotas/actor-counts.ts";
 import { SubmissionRows, unpackResults } from "../../src/actors/worker/client-rows.ts";
 import { Shard } from "../../src/actors/worker/shard.ts";
@@ -22,7 +22,7 @@ import {
 import { decodeMessage, encodeEnvelope } from "../../src/actors/message/envelope.ts";
 import { askOf } from "../../src/actors/message/event-token.ts";
 import { rewriteModule } from "../../src/actors/wasm/rewrite/rewriter.ts";
-import { sandboxHost } from "../../src/actors/deploy/pipeline/sandbox-imports.ts";
+import { sandboxHost } from "../../src/compile/pipeline/sandbox-imports.ts";
 import { WasmInstance } from "../../src/actors/wasm/instance.ts";
 import type { LoadedModule } from "../../src/actors/wasm/loaded-module.ts";
 import { deltaOf } from "../../src/actors/wasm/memory-delta.ts";

@@ -1,6 +1,6 @@
 /** Scripts beside an actor that runs without a partition. */
 import { expect } from "vitest";
-import { Scripts } from "../../src/actors/past/script.ts";
+import { Scripts } from "../../src/history/scripts/script.ts";
 import { loadConfig } from "../../src/base/config/config.ts";
 import type { Solo } from "../agents/solo.ts";
 

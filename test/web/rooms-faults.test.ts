@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import { afterEach, expect, onTestFinished, test } from "vitest";
 import { type CaxtonClient, connect } from "../../sdk/client-ts/index.ts";
-import { partitionOfReceiver } from "../../src/actors/index.ts";
+import { partitionOfReceiver } from "../../src/actors/message/address.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { get, type IncomingMessage } from "node:http";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { partitionOfReceiver } from "../../src/actors/index.ts";
+import { partitionOfReceiver } from "../../src/actors/message/address.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { runCommand } from "../support/command-line.ts";
 import { type ServerProcess, startServerProcess } from "../support/server.ts";

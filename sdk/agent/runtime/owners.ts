@@ -2,7 +2,7 @@
  * Lets code keep its handler while it waits for promises, for global functions that have no context. Otherwise code that
  * continues in the turn of another handler, such as behind a lock, would work for this other handler.
  *
- * `await` of the engine does not call `then`, so the node wraps its operands (src/actors/deploy/languages/awaits.ts).
+ * `await` of the engine does not call `then`, so the node wraps its operands (src/compile/languages/awaits.ts).
  */
 import { chain } from "./handlers.ts";
 

@@ -2,7 +2,7 @@
 import { relative } from "node:path";
 import { test } from "node:test";
 import { readAgent } from "../../../cli/agent-source.ts";
-import { testRecording } from "../../../src/actors/index.ts";
+import { testRecording } from "../../../src/history/shadow-replay/recording-test.ts";
 import { checkedSource } from "../../../src/api/index.ts";
 import { LiveConfig } from "../../../src/base/config/live-config.ts";
 import { CaxtonError } from "../../../src/base/errors.ts";

@@ -25,7 +25,7 @@ import { readAgent } from "../../../cli/agent-source.ts";
 import { LiveConfig } from "../../../src/base/config/live-config.ts";
 import { failureText } from "../../../src/base/failure-text.ts";
 import { createLogger } from "../../../src/base/log/log.ts";
-import { type RunningServer, startServer } from "../../../src/server.ts";
+import { type RunningServer, startServer } from "../../../src/node/server.ts";
 import { CaxtonError, type CaxtonClient, connect, contentOf } from "../../client-ts/index.ts";
 import { openSocket } from "./test-socket.ts";
 

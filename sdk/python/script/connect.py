@@ -1,4 +1,4 @@
-"""Answers the requests of src/actors/past/scripts/script-run.ts in a throwaway copy of an actor.
+"""Answers the requests of src/history/scripts/script-run.ts in a throwaway copy of an actor.
 
 This file is no part of any program: the host loads it in place of caxton/upgrade/export.py. So it must work with the stored
 runtimes of all releases.

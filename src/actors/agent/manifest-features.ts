@@ -28,7 +28,7 @@ const NEEDS: Needs<AgentManifest> = {
   egress: "always",
   schedules: "always",
   tools: "always",
-  // The other keys matter only if the agent has actors, and deploy/rollouts.ts checks them then.
+  // The other keys matter only if the agent has actors, and src/control/agents/rollouts/rollouts.ts checks them then.
   upgrade: ({ rehearse }) => rehearse && ["history", "spec.upgrade.rehearse"],
   variantFlags: () => ["rollouts", "A flag with variants (spec.flags)"],
   callers: () => ["namespaces", "spec.callers"],

@@ -35,7 +35,7 @@ import type { OutputOperations } from "./outputs.ts";
 import type { NamespaceOperations } from "./namespaces.ts";
 import type { QuotaOperations } from "./quotas.ts";
 import type { Pause, PauseOperations } from "./pause.ts";
-import type { AgentStatus } from "../deploy/agent-records.ts";
+import type { AgentStatus } from "../agent/agent-records.ts";
 
 export interface SendInput extends Readonly<Partial<Record<TextField, string>>> {
   readonly receiver: string;

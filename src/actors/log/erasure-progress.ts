@@ -1,4 +1,4 @@
-/** The record of the newest round of erasure. ../erasure/erasure-rounds.ts writes it, and excerpts obey it. */
+/** The record of the newest round of erasure. src/control/erasure/erasure-rounds.ts writes it, and excerpts obey it. */
 import { JsonRecord, type Storage } from "../../storage/index.ts";
 
 export type Stage =

@@ -6,7 +6,7 @@ import type { CaxtonError } from "../../base/errors.ts";
 import type { Tasks } from "../../base/tasks.ts";
 import type { LogEnd, LogEndEvidence } from "../log/lost-log-ends.ts";
 import type { FrameWatcher, PartitionFrames } from "./calls/message-feed.ts";
-import type { OutputsQuery } from "../outputs/recent-outputs.ts";
+import type { OutputsQuery } from "../feeds/outputs/recent-outputs.ts";
 import type { Control } from "../partition/control.ts";
 import type { SendTicket } from "../partition/state/routed-sends.ts";
 import type { Query } from "../partition/queries.ts";

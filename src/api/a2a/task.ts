@@ -3,7 +3,7 @@
  * and the id of the ask. So any node can answer for it, also after a crash. Like the id of the ask, it holds for one client.
  */
 import { A2AError, RequestMalformedError, TaskNotFoundError } from "@a2a-js/sdk/errors";
-import type { AskInput } from "../../actors/index.ts";
+import type { AskInput } from "../../actors/contract/index.ts";
 import {
   asCaxtonError,
   type CaxtonError,

@@ -1,5 +1,6 @@
 /** Recommends limits and quotas for an agent from its observed use. A pure function. docs/sizing.md lists the rules. */
-import type { AgentLimits, ObservedAgent, Peaks } from "../../actors/index.ts";
+import type { AgentLimits } from "../../actors/agent/index.ts";
+import type { ObservedAgent, Peaks } from "../../actors/contract/index.ts";
 import type { AgentMessages } from "../../base/rates/message-meter.ts";
 import type { AgentAdvice, Recommendation } from "../../gen/caxton/v1/node.ts";
 import {

@@ -1,5 +1,5 @@
 /** Recommends nodes, memory and disk for the server from the use of its nodes. A pure function. docs/sizing.md lists the rules. */
-import type { NodeStatus, ProcessPeaks } from "../../actors/index.ts";
+import type { NodeStatus, ProcessPeaks } from "../../actors/contract/index.ts";
 import { maxOf, minOf } from "../../base/collections/long-lists.ts";
 import type { Recommendation, ServerAdvice } from "../../gen/caxton/v1/node.ts";
 import { bytesText, counted, doubtsAbout, MIB, powerOfTwoFrom, TURNS_MIN } from "./amounts.ts";

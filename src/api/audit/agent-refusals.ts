@@ -1,5 +1,5 @@
 /** Records what agents were refused. They make no calls of the API, so the pipeline does not see that. */
-import { type AgentRefusal, namespaceOf } from "../../actors/index.ts";
+import { type AgentRefusal, namespaceOf } from "../../actors/message/index.ts";
 import { resourceAt } from "../auth/scope.ts";
 import type { Audit } from "./port.ts";
 

@@ -3,7 +3,7 @@
  * request can't be sent again. Each scheme also knows where its senders put the id of an event.
  */
 import { createHmac, timingSafeEqual } from "node:crypto";
-import type { RequestSignature } from "../../actors/index.ts";
+import type { RequestSignature } from "../../actors/agent/index.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { isObject } from "../../base/json-object.ts";
 

@@ -1,6 +1,6 @@
 /** Lists and calls the tools that agents declare in their manifests. A call is an ask. */
 import { randomUUID } from "node:crypto";
-import { type AgentManifest, type Tool, toolMessage } from "../../actors/index.ts";
+import { type AgentManifest, type Tool, toolMessage } from "../../actors/agent/index.ts";
 import {
   asCaxtonError,
   type CaxtonError,

@@ -1,6 +1,6 @@
 /** Metrics of single agents. */
 import { Counter, Gauge, type Registry } from "prom-client";
-import type { AgentCounts, Distribution } from "../../actors/index.ts";
+import type { AgentCounts, Distribution } from "../../actors/contract/index.ts";
 import { CountedHistogram } from "./counted-histogram.ts";
 import { registerFlagMetrics } from "./flag-metrics.ts";
 

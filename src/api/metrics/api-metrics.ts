@@ -3,13 +3,13 @@ import { monitorEventLoopDelay } from "node:perf_hooks";
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from "prom-client";
 import {
   type AgentCounts,
-  type EndedHttpCall,
   type KernelWatcher,
   NODE_COMPONENTS,
   type NodeStatus,
   type PartitionStatus,
   type QuotaUse,
-} from "../../actors/index.ts";
+} from "../../actors/contract/index.ts";
+import type { EndedHttpCall } from "../../actors/egress/index.ts";
 import { droppedLogLines } from "../../base/log/log.ts";
 import { AgentMetrics } from "./agent-metrics.ts";
 import { registerCgroupMetrics } from "./cgroup-metrics.ts";

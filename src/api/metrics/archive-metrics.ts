@@ -1,6 +1,6 @@
 /** Metrics of the uploads to the archive. They are read at each scrape, and are 0 on a server without an archive. */
 import { Counter, Gauge, type Registry } from "prom-client";
-import type { ArchiveOperations, ArchiveProgress } from "../../actors/index.ts";
+import type { ArchiveOperations, ArchiveProgress } from "../../actors/contract/index.ts";
 
 const METRICS: Record<string, [help: string, read: (progress: ArchiveProgress) => number]> = {
   end_age_seconds: [

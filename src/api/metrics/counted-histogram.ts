@@ -4,7 +4,7 @@
  * This class writes the text format of Prometheus itself, because a histogram of prom-client accepts only single
  * observations, and takes a microsecond for each.
  */
-import type { Distribution } from "../../actors/index.ts";
+import type { Distribution } from "../../actors/contract/index.ts";
 
 export class CountedHistogram {
   readonly name: string;

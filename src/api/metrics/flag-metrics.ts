@@ -1,7 +1,7 @@
 /** Metrics of the variants of flags. They are gauges, because the counts move to another node with their partitions. */
 import { Gauge, type Registry } from "prom-client";
 import { FlagVerdict } from "../../gen/caxton/v1/flag.ts";
-import type { AgentCounts, FlagReport } from "../../actors/index.ts";
+import type { AgentCounts, FlagReport } from "../../actors/contract/index.ts";
 
 /** Maximum number of flags in the metrics of a node. */
 const REPORTED_FLAGS_MAX = 100;

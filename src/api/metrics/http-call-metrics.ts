@@ -1,6 +1,6 @@
 /** Metrics of the agents' calls to HTTP servers. */
 import { Counter, Histogram, type Registry } from "prom-client";
-import type { EndedHttpCall } from "../../actors/index.ts";
+import type { EndedHttpCall } from "../../actors/egress/index.ts";
 import { AGENTS_MAX, OTHER_AGENTS } from "./agent-metrics.ts";
 
 const SECONDS = [0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 120, 300, 600];

@@ -1,6 +1,6 @@
 /** Metrics of quotas. They have series for each namespace, and for each agent that has a quota of its own. */
 import { Counter, Gauge, type Registry } from "prom-client";
-import type { QuotaUse } from "../../actors/index.ts";
+import type { QuotaUse } from "../../actors/contract/index.ts";
 import { type AgentMessages, perSecondByScope } from "../../base/rates/message-meter.ts";
 
 /** Creates the metrics. Returns a function that sets their values, from the use by agent and namespace. */

@@ -1,6 +1,7 @@
 /** Finds the sender of a message in the send stream, and passes the message of a shared client through the pipeline. */
 import type { JsMsg } from "@nats-io/jetstream";
-import { OLD_WORK_HEADER, type SendInput, unescapeAddress } from "../../actors/index.ts";
+import { OLD_WORK_HEADER, unescapeAddress } from "../../actors/message/index.ts";
+import type { SendInput } from "../../actors/contract/index.ts";
 import { asCaxtonError, type CaxtonError } from "../../base/errors.ts";
 import { addressOf, sendSubjectOf } from "../../base/nats/subjects.ts";
 import { ANONYMOUS } from "../auth/caller.ts";

@@ -6,7 +6,7 @@
  * 2. Answers are published only to subjects that clients may read.
  */
 import type { Msg, NatsConnection, Subscription } from "@nats-io/transport-node";
-import { unescapeAddress } from "../../actors/index.ts";
+import { unescapeAddress } from "../../actors/message/index.ts";
 import {
   asCaxtonError,
   CaxtonError,

@@ -8,7 +8,7 @@
  * 3. The id of a session is random, and only the server and the node know it. So no header can claim the session of another.
  */
 import { randomBytes } from "node:crypto";
-import { topicOwnerOf } from "../../actors/index.ts";
+import { topicOwnerOf } from "../../actors/agent/index.ts";
 import type { Permission } from "../../base/access/permissions.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import {

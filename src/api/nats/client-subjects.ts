@@ -2,7 +2,8 @@
  * Translates grants into the permissions of a connection to the node's own nats-server. These decide what a client hears.
  * Sends and asks are left to the node, because it can name the missing permission and audit the refusal.
  */
-import { type AgentManifest, escapeKey, topicOwnerOf } from "../../actors/index.ts";
+import { type AgentManifest, topicOwnerOf } from "../../actors/agent/index.ts";
+import { escapeKey } from "../../actors/message/index.ts";
 import { pushAll } from "../../base/collections/long-lists.ts";
 import {
   type ClientPermissions,

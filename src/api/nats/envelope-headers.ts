@@ -1,7 +1,7 @@
 /** Converts between headers of NATS messages and fields of Caxton messages. docs/nats.md has the table. */
 import type { JsMsg, StoredMsg } from "@nats-io/jetstream";
 import { headers as newHeaders, type Msg, type MsgHdrs } from "@nats-io/transport-node";
-import { TEXT_FIELDS } from "../../actors/index.ts";
+import { TEXT_FIELDS } from "../../actors/message/index.ts";
 import { type CaxtonError, ensureError, ERRORS, shorten, retryFactsOf } from "../../base/errors.ts";
 import { type Message, OutgoingMessage } from "../../gen/caxton/v1/message.ts";
 import { refusal } from "../service/validate.ts";

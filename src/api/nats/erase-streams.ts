@@ -3,7 +3,7 @@
  * them. The send stream needs nothing: it is purged as soon as its messages are in the log.
  */
 import type { JetStreamClient, JetStreamManager, JsMsg } from "@nats-io/jetstream";
-import type { IsDeleted } from "../../actors/index.ts";
+import type { IsDeleted } from "../../actors/contract/index.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { addressOf, type GatewaySubjects } from "../../base/nats/subjects.ts";
 import { headerOf } from "./envelope-headers.ts";

@@ -4,12 +4,9 @@
  */
 import type { JetStreamClient } from "@nats-io/jetstream";
 import { headers as newHeaders, type MsgHdrs, type NatsConnection } from "@nats-io/transport-node";
-import {
-  type EmittedEvent,
-  type EventConsumer,
-  keyOfEvent,
-  topicOwnerOf,
-} from "../../actors/index.ts";
+import type { EmittedEvent, EventConsumer } from "../../actors/contract/index.ts";
+import { keyOfEvent } from "../../actors/feeds/index.ts";
+import { topicOwnerOf } from "../../actors/agent/index.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { eventSubjectOf, topicSubjectOf } from "../../base/nats/subjects.ts";
 import { maxPayloadOf } from "../../base/nats/max-payload.ts";

@@ -2,7 +2,7 @@
  * Remembers subscriptions, because the topic stream may still have messages from their time when a deployment or a deletion
  * ends them. Only this node's memory has them.
  */
-import { matchesTopic } from "../../actors/index.ts";
+import { matchesTopic } from "../../actors/agent/index.ts";
 
 interface Subscription {
   readonly agent: string;

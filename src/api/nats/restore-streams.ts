@@ -19,7 +19,7 @@ import type {
   WaitingChunk,
   WaitingRange,
   WaitingStream,
-} from "../../actors/index.ts";
+} from "../../actors/contract/index.ts";
 import { apiPrefixOf } from "../../base/config/config-nats.ts";
 import type { Config } from "../../base/config/config-schema.ts";
 import { CaxtonError } from "../../base/errors.ts";

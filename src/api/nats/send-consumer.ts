@@ -14,7 +14,8 @@
  *    after that time is new.
  */
 import type { DeliveryInfo, JsMsg } from "@nats-io/jetstream";
-import { type Ingress, namespaceOf, type StreamOffset } from "../../actors/index.ts";
+import type { Ingress, StreamOffset } from "../../actors/contract/index.ts";
+import { namespaceOf } from "../../actors/message/index.ts";
 import { minOf } from "../../base/collections/long-lists.ts";
 import { asCaxtonError, type CaxtonError, ensureError } from "../../base/errors.ts";
 import { addressOf, sendSubjectOf, sentPartitionOf } from "../../base/nats/subjects.ts";

@@ -7,7 +7,8 @@
  * 2. A message that waits for space in a mailbox keeps all later messages in the stream. If the stream is half full and
  *    the receiver is stuck, its messages become dead letters, because other agents need the space.
  */
-import { type IngressListener, isStuckReceiver, type StallLimits } from "../../actors/index.ts";
+import type { IngressListener, StallLimits } from "../../actors/contract/index.ts";
+import { isStuckReceiver } from "../../actors/partition/index.ts";
 import { minOf } from "../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { addressOf } from "../../base/nats/subjects.ts";

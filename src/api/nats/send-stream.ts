@@ -7,7 +7,7 @@ import {
   type StoredMsg,
 } from "@nats-io/jetstream";
 import { nanos, nuid } from "@nats-io/transport-node";
-import type { EarlierStream } from "../../actors/index.ts";
+import type { EarlierStream } from "../../actors/contract/index.ts";
 import { minOf } from "../../base/collections/long-lists.ts";
 import type { GatewaySubjects } from "../../base/nats/subjects.ts";
 import { bytesMaxOf, findMessage, originOf, type StreamQuery } from "./streams.ts";

@@ -14,7 +14,7 @@ import {
   type StreamInfo,
 } from "@nats-io/jetstream";
 import { nanos } from "@nats-io/transport-node";
-import type { EarlierStream, StallLimits } from "../../actors/index.ts";
+import type { EarlierStream, StallLimits } from "../../actors/contract/index.ts";
 import {
   isOutage,
   lacksSpace,

@@ -20,7 +20,7 @@ import {
   type StreamInfo,
 } from "@nats-io/jetstream";
 import { nanos } from "@nats-io/transport-node";
-import type { WaitingRange } from "../../actors/index.ts";
+import type { WaitingRange } from "../../actors/contract/index.ts";
 import { maxOf, minOf } from "../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { ACK_PENDING_ABOVE_LIMIT, CONSUMER_NOT_FOUND } from "../../base/nats/jetstream-errors.ts";

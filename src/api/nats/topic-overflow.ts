@@ -3,13 +3,8 @@
  * too old. A stuck subscriber could otherwise stop all topics for ever. Other subscribers make the publishers wait.
  */
 import type { JetStreamManager, JsMsg, StreamInfo } from "@nats-io/jetstream";
-import {
-  isMailboxCode,
-  isStuckReceiver,
-  type NodeKernel,
-  type Stall,
-  type StallLimits,
-} from "../../actors/index.ts";
+import { isMailboxCode, isStuckReceiver } from "../../actors/partition/index.ts";
+import type { NodeKernel, Stall, StallLimits } from "../../actors/contract/index.ts";
 import { type ErrorCode, ERRORS } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { bytesMaxOf } from "./streams.ts";

@@ -6,19 +6,15 @@
  * durably stored as a dead letter.
  */
 import type { JsMsg } from "@nats-io/jetstream";
+import { agentOf, namespaceOf, OLD_WORK_HEADER, plainAddress } from "../../actors/message/index.ts";
 import {
-  agentOf,
   isTopic,
   matchesTopic,
   mayUseTopic,
-  namespaceOf,
-  OLD_WORK_HEADER,
-  plainAddress,
-  shortHash,
-  topicMessageIdOf,
   topicOwnerOf,
   type TopicUse,
-} from "../../actors/index.ts";
+} from "../../actors/agent/index.ts";
+import { shortHash, topicMessageIdOf } from "../../actors/feeds/index.ts";
 import { asCaxtonError, CaxtonError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import { topicOf } from "../../base/nats/subjects.ts";

@@ -14,7 +14,8 @@ import {
   type NatsConnection,
   type Subscription,
 } from "@nats-io/transport-node";
-import { isTopic, unescapeAddress } from "../../actors/index.ts";
+import { isTopic } from "../../actors/agent/index.ts";
+import { unescapeAddress } from "../../actors/message/index.ts";
 import { asCaxtonError, CaxtonError, ensureError, ERRORS } from "../../base/errors.ts";
 import { sessionOf } from "../../base/nats/client-policy.ts";
 import { addressOf, isClientSubject, ROOT, topicOf } from "../../base/nats/subjects.ts";

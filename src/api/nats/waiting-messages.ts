@@ -14,7 +14,7 @@ import type {
   WaitingMessages,
   WaitingRange,
   WaitingStream,
-} from "../../actors/index.ts";
+} from "../../actors/contract/index.ts";
 import { apiPrefixOf } from "../../base/config/config-nats.ts";
 import type { Config } from "../../base/config/config-schema.ts";
 import { type GatewaySubjects, gatewaySubjectsOf } from "../../base/nats/subjects.ts";

@@ -3,7 +3,7 @@
  * caller needs no other token, and any web page may send the request.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { plainAddress } from "../../actors/index.ts";
+import { plainAddress } from "../../actors/message/index.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
 import { actorAt } from "../auth/scope.ts";
 import { checkRequestBytes } from "../http/request-size.ts";

@@ -1,5 +1,5 @@
 /** The permission and the resource of each method of the API. A method without a rule does not compile. */
-import { compileManifest, compileNamespace } from "../../actors/index.ts";
+import { compileManifest, compileNamespace } from "../../actors/agent/index.ts";
 import type { Permission } from "../../base/access/permissions.ts";
 import type { AccessServiceService } from "../../gen/caxton/v1/access.ts";
 import type { ActorServiceService } from "../../gen/caxton/v1/actor.ts";

@@ -1,4 +1,5 @@
-import { type ActorInfo, type ActorWait, plainAddress } from "../../actors/index.ts";
+import type { ActorInfo, ActorWait } from "../../actors/contract/index.ts";
+import { plainAddress } from "../../actors/message/index.ts";
 import {
   type Actor,
   ActorStatus,

@@ -1,5 +1,5 @@
 /** Collects what all nodes have observed, and answers with recommendations. */
-import type { NodeStatus } from "../../actors/index.ts";
+import type { NodeStatus } from "../../actors/contract/index.ts";
 import { minOf } from "../../base/collections/long-lists.ts";
 import type { AgentMessages } from "../../base/rates/message-meter.ts";
 import type { GetAdviceRequest, GetAdviceResponse } from "../../gen/caxton/v1/node.ts";

@@ -1,5 +1,6 @@
 /** Streams an agent's log lines: first those that the nodes have kept, then new ones. */
-import { type AgentLogFilter, escapeAddress, lineBytes } from "../../actors/index.ts";
+import { type AgentLogFilter, lineBytes } from "../../actors/contract/index.ts";
+import { escapeAddress } from "../../actors/message/index.ts";
 import {
   LogLevel,
   type StreamAgentLogRequest,

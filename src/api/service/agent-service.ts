@@ -1,11 +1,7 @@
-import {
-  sourceBytes,
-  rehearsalWarnings,
-  rolloutWarnings,
-  type AgentManifest,
-  issuersOf,
-} from "../../actors/index.ts";
-import type { DeployRequest, DeploySource } from "../../actors/index.ts";
+import { sourceBytes } from "../../compile/index.ts";
+import { rehearsalWarnings } from "../../control/index.ts";
+import { type AgentManifest, issuersOf, rolloutWarnings } from "../../actors/agent/index.ts";
+import type { DeployRequest, DeploySource } from "../../actors/contract/index.ts";
 import { CaxtonError, type Finding } from "../../base/errors.ts";
 import { JobShares } from "../../base/job-shares.ts";
 import type {

@@ -10,7 +10,7 @@ import {
   type AgentLogLine,
   logPositionAt,
   type Subscriber,
-} from "../../actors/index.ts";
+} from "../../actors/contract/index.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { pause, systemScheduler } from "../../base/scheduler.ts";
 import type { ClusterOperations, NodePart } from "../../cluster/index.ts";

@@ -1,4 +1,4 @@
-import type { DeadLetter } from "../../actors/index.ts";
+import type { DeadLetter } from "../../actors/contract/index.ts";
 import type {
   DeadLetterServiceService,
   DropDeadLetterRequest,

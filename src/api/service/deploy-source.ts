@@ -1,6 +1,10 @@
 /** Checks the code that a request uploads. */
-import { checkSourceBytes, SOURCE_LANGUAGES } from "../../actors/index.ts";
-import type { DeploySource, SourceLanguage } from "../../actors/index.ts";
+import { checkSourceBytes } from "../../compile/index.ts";
+import {
+  type DeploySource,
+  SOURCE_LANGUAGES,
+  type SourceLanguage,
+} from "../../actors/contract/index.ts";
 import { pushAll } from "../../base/collections/long-lists.ts";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { didYouMean } from "../../base/config/nearest.ts";

@@ -1,11 +1,11 @@
 /** Converts steps and values of the past to messages of the API. */
-import {
-  type EffectView,
-  plainAddress,
-  type ScriptResult,
-  type ShownValue,
-  type StepView,
-} from "../../actors/index.ts";
+import type {
+  EffectView,
+  ScriptResult,
+  ShownValue,
+  StepView,
+} from "../../actors/contract/index.ts";
+import { plainAddress } from "../../actors/message/index.ts";
 import {
   type HistoryEffect,
   type HistoryStep,

@@ -1,9 +1,6 @@
 /** Converts traces to messages of the API. */
-import {
-  plainAddress,
-  type TraceEvent as KernelEvent,
-  type TracedEffect,
-} from "../../actors/index.ts";
+import { plainAddress } from "../../actors/message/index.ts";
+import type { TracedEffect, TraceEvent as KernelEvent } from "../../actors/contract/index.ts";
 import {
   type TraceEffect,
   TraceEffectKind,

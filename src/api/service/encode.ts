@@ -1,21 +1,25 @@
 /** Converts answers of the kernel to messages of the API. */
-import { issuersOf, SOCKET_LIMITS, streamMsOf, plainAddress } from "../../actors/index.ts";
+import {
+  type AgentManifest,
+  issuersOf,
+  SOCKET_LIMITS,
+  streamMsOf,
+} from "../../actors/agent/index.ts";
+import { type Message as KernelMessage, plainAddress } from "../../actors/message/index.ts";
 import type {
   ActorInfo,
-  AgentLogLine,
   ActorStatus as KernelActorStatus,
   AgentInfo,
-  AgentManifest,
+  AgentLogLine,
   DeadLetter as KernelDeadLetter,
   DeployStage as KernelDeployStage,
   DeployStageName as KernelStageName,
   LogLevel as KernelLogLevel,
-  Message as KernelMessage,
   NodeStatus as KernelNodeStatus,
-  ScheduleInfo,
   OutdatedReason as KernelOutdatedReason,
+  ScheduleInfo,
   SupervisorNode as KernelSupervisorNode,
-} from "../../actors/index.ts";
+} from "../../actors/contract/index.ts";
 import { type Actor, ActorStatus } from "../../gen/caxton/v1/actor.ts";
 import {
   type Agent,

@@ -1,5 +1,5 @@
 /** Masks the paths of events in answers. A path lets anybody settle its event, which reading must not allow. */
-import { plainAddress } from "../../actors/index.ts";
+import { plainAddress } from "../../actors/message/index.ts";
 import type { Rights } from "../auth/rights.ts";
 import { SERVER } from "../auth/scope.ts";
 

@@ -1,4 +1,4 @@
-import type { FlagName } from "../../actors/index.ts";
+import type { FlagName } from "../../actors/contract/index.ts";
 import type {
   FlagServiceService,
   ListFlagsRequest,

@@ -1,13 +1,13 @@
-import {
-  type MomentContents,
-  plainAddress,
-  type SearchHit,
-  type SearchItem,
-  type ShownMoment,
-  type StepsItem,
-  type WatchEnd,
-  type WatchItem,
-} from "../../actors/index.ts";
+import type {
+  MomentContents,
+  SearchHit,
+  SearchItem,
+  ShownMoment,
+  StepsItem,
+  WatchEnd,
+  WatchItem,
+} from "../../actors/contract/index.ts";
+import { plainAddress } from "../../actors/message/index.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type {
   ActorMoment,

@@ -4,7 +4,7 @@
  * Thousands of calls wait for a commit, and the garbage collector copies all that they reference. So a call is one object and
  * one promise here, and lets go of its request.
  */
-import type { AskResult, SendResult } from "../../actors/index.ts";
+import type { AskResult, SendResult } from "../../actors/contract/index.ts";
 import { asCaxtonError, type CaxtonError } from "../../base/errors.ts";
 import type {
   BatchMessagesRequest,

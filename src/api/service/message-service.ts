@@ -7,14 +7,12 @@ import {
   ASK_TIMEOUT_DEFAULT_MS,
   type AskInput,
   type AskResult,
-  escapeAddress,
-  escapePrefix,
   type MessageEvent,
   type MessageFilter,
   type SendInput,
-  TEXT_FIELDS,
   UNNAMED_CLIENT,
-} from "../../actors/index.ts";
+} from "../../actors/contract/index.ts";
+import { escapeAddress, escapePrefix, TEXT_FIELDS } from "../../actors/message/index.ts";
 import { asCaxtonError, CaxtonError, hasCode } from "../../base/errors.ts";
 import { clientNameOf } from "../auth/caller.ts";
 import { pathOf, type Scope } from "../auth/scope.ts";

@@ -1,5 +1,5 @@
 /** Methods of the API as functions, independent of gRPC and REST. */
-import type { Subscriber } from "../../actors/index.ts";
+import type { Subscriber } from "../../actors/contract/index.ts";
 import type { ApiContext, CallInfo } from "../request.ts";
 import { SubscriptionShares } from "./subscription-shares.ts";
 

@@ -1,4 +1,5 @@
-import { type NamespaceInfo, namespaceText } from "../../actors/index.ts";
+import type { NamespaceInfo } from "../../actors/contract/index.ts";
+import { namespaceText } from "../../actors/agent/index.ts";
 import type { Namespace, NamespaceServiceService } from "../../gen/caxton/v1/namespace.ts";
 import type { ApiContext } from "../request.ts";
 import type { Methods } from "./method.ts";

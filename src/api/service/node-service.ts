@@ -1,5 +1,5 @@
 import { arch, availableParallelism, platform, release, totalmem } from "node:os";
-import type { SupervisorNode } from "../../actors/index.ts";
+import type { SupervisorNode } from "../../actors/contract/index.ts";
 import {
   type CreateBackupResponse,
   type NodeServiceService,

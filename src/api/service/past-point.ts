@@ -1,4 +1,4 @@
-import type { PastMoment } from "../../actors/index.ts";
+import type { PastMoment } from "../../actors/contract/index.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { DATE_MS_MAX } from "../../base/timer-delay.ts";
 import type { PastPoint } from "../../gen/caxton/v1/past_point.ts";

@@ -1,11 +1,7 @@
 /** The methods of HistoryService that try new code on the history of actors, or export it as a test. */
-import {
-  type AgentManifest,
-  compileManifest,
-  escapeAddress,
-  REHEARSAL_LIMITS,
-  type RehearsalRequest,
-} from "../../actors/index.ts";
+import { type AgentManifest, compileManifest, REHEARSAL_LIMITS } from "../../actors/agent/index.ts";
+import { escapeAddress } from "../../actors/message/index.ts";
+import type { RehearsalRequest } from "../../actors/contract/index.ts";
 import type { Finding } from "../../base/errors.ts";
 import type { HistoryServiceService, RehearseAgentRequest } from "../../gen/caxton/v1/history.ts";
 import type { ApiContext } from "../request.ts";

@@ -1,9 +1,5 @@
-import {
-  type AgentName,
-  plainAddress,
-  type RolloutCommand,
-  type StayingActors,
-} from "../../actors/index.ts";
+import type { AgentName, RolloutCommand, StayingActors } from "../../actors/contract/index.ts";
+import { plainAddress } from "../../actors/message/index.ts";
 import type {
   PinActorRequest,
   ReleaseServiceService,

@@ -1,5 +1,5 @@
 /** The methods of ActorService that revert and fork actors. */
-import type { LastingEffect, ReplacementResult } from "../../actors/index.ts";
+import type { LastingEffect, ReplacementResult } from "../../actors/contract/index.ts";
 import { type ActorServiceService, LastingEffectKind } from "../../gen/caxton/v1/actor.ts";
 import type { PastPoint } from "../../gen/caxton/v1/past_point.ts";
 import type { ApiContext } from "../request.ts";

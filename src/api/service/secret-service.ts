@@ -1,4 +1,4 @@
-import { SECRET_NAME } from "../../actors/index.ts";
+import { SECRET_NAME } from "../../actors/egress/index.ts";
 import type { Finding } from "../../base/errors.ts";
 import type { SecretServiceService, SetSecretRequest } from "../../gen/caxton/v1/secret.ts";
 import type { ApiContext } from "../request.ts";

@@ -1,4 +1,5 @@
-import { plainAddress, type StateChange as KernelStateChange } from "../../actors/index.ts";
+import { plainAddress } from "../../actors/message/index.ts";
+import type { StateChange as KernelStateChange } from "../../actors/contract/index.ts";
 import type {
   GetStateRequest,
   ListStateChangesRequest,

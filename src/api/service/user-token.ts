@@ -1,5 +1,5 @@
 /** The method CreateUserToken. */
-import { escapeAddress, plainAddress } from "../../actors/index.ts";
+import { escapeAddress, plainAddress } from "../../actors/message/index.ts";
 import { requireFeature } from "../../base/cluster-version.ts";
 import type { Finding } from "../../base/errors.ts";
 import type { CreateUserTokenRequest, CreateUserTokenResponse } from "../../gen/caxton/v1/token.ts";

@@ -1,6 +1,7 @@
 /** Validates the fields of requests. An error lists all findings. */
 import { isUtf8 } from "node:buffer";
-import { type AgentFilter, TEXT_FIELDS, escapeAddress } from "../../actors/index.ts";
+import type { AgentFilter } from "../../actors/contract/index.ts";
+import { escapeAddress, TEXT_FIELDS } from "../../actors/message/index.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { pushAll } from "../../base/collections/long-lists.ts";
 import { CaxtonError, type Finding } from "../../base/errors.ts";

@@ -1,5 +1,5 @@
 /** Says which values of a manifest are contents. A new key of the manifest does not compile without a row here. */
-import type { AgentManifest } from "../../actors/index.ts";
+import type { AgentManifest } from "../../actors/agent/index.ts";
 
 /** A row has the paths of the contents below its key. `*` is each item or value. */
 const CONTENTS: Readonly<Record<keyof AgentManifest, readonly string[]>> = {

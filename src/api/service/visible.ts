@@ -1,5 +1,6 @@
 /** The parts of answers that a caller may see. Lists leave out what is beyond its scopes. All contents pass its Sight. */
-import { type AgentFilter, plainAddress } from "../../actors/index.ts";
+import type { AgentFilter } from "../../actors/contract/index.ts";
+import { plainAddress } from "../../actors/message/index.ts";
 import type { ListGrantsResponse } from "../../gen/caxton/v1/access.ts";
 import type { Actor, ListActorsResponse } from "../../gen/caxton/v1/actor.ts";
 import type {

@@ -1,6 +1,8 @@
 /** Decides whether a request may use a route, and makes its message. Upgrades to WebSockets take the same two steps. */
 import type { IncomingMessage } from "node:http";
-import { type AskInput, type HttpRoute, issuersOf, WEBHOOK_CLIENT } from "../../actors/index.ts";
+import type { AskInput } from "../../actors/contract/index.ts";
+import { type HttpRoute, issuersOf } from "../../actors/agent/index.ts";
+import { WEBHOOK_CLIENT } from "../../actors/partition/index.ts";
 import { CaxtonError, ensureError, hasCode } from "../../base/errors.ts";
 import type { EndUser } from "../auth/end-users.ts";
 import { actorAt } from "../auth/scope.ts";

@@ -3,7 +3,7 @@
  * the reply of the agent becomes the response.
  */
 import type { IncomingMessage } from "node:http";
-import { LENGTH_HEADER } from "../../actors/index.ts";
+import { LENGTH_HEADER } from "../../actors/message/index.ts";
 import { CaxtonError, ensureError } from "../../base/errors.ts";
 import { RateLimiter } from "../../base/rate-limiter.ts";
 import { resourceAt } from "../auth/scope.ts";

@@ -1,12 +1,12 @@
 /** Asks the actor of a route, and makes a response of its reply or of the stream that it writes or names. */
 import {
   type Message,
-  requestIdOf,
   RESUME_HEADER,
   STOP_HEADER,
   STREAM_MS_HEADER,
-  streamMsOf,
-} from "../../actors/index.ts";
+} from "../../actors/message/index.ts";
+import { requestIdOf } from "../../actors/partition/index.ts";
+import { streamMsOf } from "../../actors/agent/index.ts";
 import { supports } from "../../base/cluster-version.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
 import { withTimeout } from "../../base/with-timeout.ts";

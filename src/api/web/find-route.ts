@@ -1,7 +1,7 @@
 /** Finds the agent and the route (spec.http of its manifest) for a request. */
 import type { IncomingMessage } from "node:http";
 import { unescape } from "node:querystring";
-import { type HttpRoute, matchRoute } from "../../actors/index.ts";
+import { type HttpRoute, matchRoute } from "../../actors/agent/index.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { calledOrigin } from "../http/protected-resource.ts";
 import type { ApiContext } from "../request.ts";

@@ -6,19 +6,19 @@
  * 2. A body counts against limits.receivingBytesMax until its actor has it.
  */
 import { hash, randomUUID } from "node:crypto";
+import type { AskInput } from "../../actors/contract/index.ts";
 import {
-  type AskInput,
   BODY_AT_HEADER,
   BODY_BYTES_HEADER,
   BODY_ID_HEADER,
   BODY_PART,
   LARGE_BODIES_FEATURE,
   NO_BODY,
-  PAGE_BYTES,
   PART_BYTES_DEFAULT,
   PART_BYTES_HEADER,
-  requestIdOf,
-} from "../../actors/index.ts";
+} from "../../actors/message/index.ts";
+import { PAGE_BYTES } from "../../actors/wasm/index.ts";
+import { requestIdOf } from "../../actors/partition/index.ts";
 import { SINCE, supports } from "../../base/cluster-version.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { ApiContext } from "../request.ts";

@@ -8,7 +8,9 @@
  * token of the node becomes part of the message.
  */
 import type { IncomingHttpHeaders } from "node:http";
-import { type AskInput, GATEWAY_HEADERS, type HttpRoute, keyOf, USER } from "../../actors/index.ts";
+import type { AskInput } from "../../actors/contract/index.ts";
+import { GATEWAY_HEADERS } from "../../actors/egress/index.ts";
+import { type HttpRoute, keyOf, USER } from "../../actors/agent/index.ts";
 import type { Gate } from "../auth/gate.ts";
 import { eventIdOf } from "../http/webhook-signature.ts";
 import { ID_PATTERN, refusal } from "../service/validate.ts";

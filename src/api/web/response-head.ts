@@ -4,15 +4,9 @@
  * Below /agents, all agents share one origin with each other and with the API. So a reply can't leave the browser's sandbox,
  * and can't set anything that holds for the whole origin. At a host name of the agent's own, it only can't reach other hosts.
  */
-import {
-  GATEWAY_HEADERS,
-  HEADER_NAME,
-  HEADER_VALUE,
-  HTTP_STATUS,
-  type HttpRoute,
-  type Message,
-  STATUS_HEADER,
-} from "../../actors/index.ts";
+import { GATEWAY_HEADERS, HEADER_NAME, HEADER_VALUE } from "../../actors/egress/index.ts";
+import { HTTP_STATUS, type Message, STATUS_HEADER } from "../../actors/message/index.ts";
+import type { HttpRoute } from "../../actors/agent/index.ts";
 import { CaxtonError, shorten } from "../../base/errors.ts";
 import type { RouteTarget } from "./find-route.ts";
 import { exposeHeaders } from "./route-origins.ts";

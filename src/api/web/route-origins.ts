@@ -3,7 +3,7 @@
  * route with `origins` decides alone. For other routes, api.rest.corsOrigins applies.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { HttpRoute } from "../../actors/index.ts";
+import type { HttpRoute } from "../../actors/agent/index.ts";
 import { CaxtonError, shorten } from "../../base/errors.ts";
 import { allowsOrigin, ANY, isSameOrigin, refuseForeignPages } from "../http/web-pages.ts";
 import type { ApiContext, RequestRecord } from "../request.ts";

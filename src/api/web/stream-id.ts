@@ -3,7 +3,7 @@
  * The id of an event is the id of its stream, a dot, and the number of bytes of the body up to the event's end.
  */
 import { randomBytes } from "node:crypto";
-import { STREAM_PREFIX } from "../../actors/index.ts";
+import { STREAM_PREFIX } from "../../actors/message/index.ts";
 
 const SECRET_BYTES = 12;
 const ID = /^(stream\.([\w-]{1,40})\.[\w-]{16})(?:\.(\d{1,15}))?$/;

@@ -5,16 +5,14 @@
  * handler is not in the log's outputs. The reader learns of it from the ask, or finds that the handler is no longer open.
  */
 import { crc32 } from "node:zlib";
+import type { Following, Output, OutputOperations } from "../../actors/contract/index.ts";
 import {
-  type Following,
   INTERRUPTED_HEADER,
   type Message,
-  type Output,
-  type OutputOperations,
   RESUME_HEADER,
   STATUS_HEADER,
   STREAM_MS_HEADER,
-} from "../../actors/index.ts";
+} from "../../actors/message/index.ts";
 import { asCaxtonError, CaxtonError, ERRORS } from "../../base/errors.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import type { ResponseOffset } from "./stream-id.ts";

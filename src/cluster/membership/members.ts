@@ -6,7 +6,7 @@
  * Otherwise the nodes of overloaded machines would take over partitions from each other again and again, which costs
  * still more time.
  */
-import type { PartitionFrames } from "../../actors/index.ts";
+import type { PartitionFrames } from "../../actors/pool/index.ts";
 import type { PlacementMember } from "../placement/plan.ts";
 import type { Electorate } from "./next-voters.ts";
 

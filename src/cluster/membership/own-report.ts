@@ -1,5 +1,5 @@
 /** Reports the state of this node to all nodes, itself included, and to its metrics. */
-import type { PartitionHost } from "../../actors/index.ts";
+import type { PartitionHost } from "../../actors/pool/index.ts";
 import { CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import { VERSION } from "../../base/version.ts";
 import type { ClusterOptions } from "../cluster-options.ts";

@@ -4,7 +4,7 @@
  * The record has the term of the leader that wrote it. A leader of an older term is refused, and so is a second writer
  * of the same term. So all nodes see the same sequence of tables.
  */
-import type { Role } from "../../actors/index.ts";
+import type { Role } from "../../actors/pool/index.ts";
 import { JsonRecord, type Storage } from "../../storage/index.ts";
 import type { PlacementTable } from "./plan.ts";
 

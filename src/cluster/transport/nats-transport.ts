@@ -7,7 +7,7 @@
  * and a receiver fails those that it does not work on. The caller repeats them then, and not only after its timeout.
  */
 import type { Subscription } from "@nats-io/transport-node";
-import type { AskResult, SendInput } from "../../actors/index.ts";
+import type { AskResult, SendInput } from "../../actors/contract/index.ts";
 import { checkClusterVersion, supports } from "../../base/cluster-version.ts";
 import { InFlight } from "../../base/collections/in-flight.ts";
 import { asCaxtonError, CaxtonError, ensureError, hasCode } from "../../base/errors.ts";

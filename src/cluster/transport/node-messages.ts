@@ -4,18 +4,19 @@ import type {
   AgentLogRequest,
   AskInput,
   AskResult,
-  BetweenPartitions,
-  CommittedMessages,
-  Control,
-  LogEnd,
   NodeStatus,
-  PartitionFrames,
-  PartitionQuery,
   SendInput,
   SendResult,
-  SendTicket,
   SupervisorNode,
-} from "../../actors/index.ts";
+} from "../../actors/contract/index.ts";
+import type {
+  BetweenPartitions,
+  PartitionFrames,
+  PartitionQuery,
+} from "../../actors/pool/index.ts";
+import type { CommittedMessages } from "../../actors/worker/index.ts";
+import type { Control, SendTicket } from "../../actors/partition/index.ts";
+import type { LogEnd } from "../../actors/log/index.ts";
 import type { CaxtonError } from "../../base/errors.ts";
 import type { RatesReport } from "../../base/rates/node-rates.ts";
 import type { NodeReport } from "../membership/members.ts";

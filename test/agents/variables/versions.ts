@@ -2,9 +2,9 @@
 import { createHash } from "node:crypto";
 import { compileManifest } from "../../../src/actors/agent/manifest.ts";
 import type { VariablesReport } from "../../../src/actors/contract/upgrades.ts";
-import { compileTypeScript } from "../../../src/actors/deploy/languages/typescript.ts";
+import { compileTypeScript } from "../../../src/compile/languages/typescript.ts";
 import { readQuickJs } from "../../../src/actors/wasm/quickjs/interpreter.ts";
-import { deployPipeline } from "../../../src/actors/deploy/pipeline/pipeline.ts";
+import { deployPipeline } from "../../../src/compile/pipeline/pipeline.ts";
 import { FLAG_WANTS_REPLY } from "../../../src/actors/message/envelope-codes.ts";
 import { carry } from "../../../src/actors/wasm/carry/index.ts";
 import type { LoadedModule } from "../../../src/actors/wasm/loaded-module.ts";

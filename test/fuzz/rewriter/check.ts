@@ -4,7 +4,7 @@
  */
 import { CORE_ABI } from "../../../src/actors/wasm/host/abi-exports.ts";
 import { CAXTON_IMPORTS } from "../../../src/actors/wasm/host/abi-imports.ts";
-import { checkImports } from "../../../src/actors/deploy/pipeline/static-stage.ts";
+import { checkImports } from "../../../src/compile/pipeline/static-stage.ts";
 import { HOST_EXPORT } from "../../../src/actors/wasm/rewrite/host-exports.ts";
 import {
   tryRewriteModule,

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pino } from "pino";
 import { afterAll, expect, test } from "vitest";
-import { startKernel } from "../../../src/actors/index.ts";
+import { startKernel } from "../../../src/node/start-kernel.ts";
 import {
   apiServices,
   ApiMetrics,

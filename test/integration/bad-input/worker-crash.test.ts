@@ -6,7 +6,8 @@ import { join } from "node:path";
 import type { Worker } from "node:worker_threads";
 import { pino } from "pino";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { type RunningKernel, startKernel } from "../../../src/actors/index.ts";
+import type { RunningKernel } from "../../../src/node/node-kernel.ts";
+import { startKernel } from "../../../src/node/start-kernel.ts";
 import { loadConfig } from "../../../src/base/config/config.ts";
 import { CaxtonError } from "../../../src/base/errors.ts";
 import {

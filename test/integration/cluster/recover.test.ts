@@ -1,4 +1,4 @@
-/** `caxton cluster recover` on the files of real nats-servers. test/unit/actors/restore/fit-stores.test.ts has the kinds of lag. */
+/** `caxton cluster recover` on the files of real nats-servers. test/unit/backup/restore/fit-stores.test.ts has the kinds of lag. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import {

@@ -10,7 +10,7 @@ import {
   startDoorNode,
   startDoorServer,
 } from "../../support/gateway-node.ts";
-import type { Message } from "../../../src/actors/index.ts";
+import type { Message } from "../../../src/actors/message/message.ts";
 import type { NatsServer } from "../../support/nats-servers.ts";
 import { until } from "../../support/until.ts";
 

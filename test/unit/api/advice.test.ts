@@ -1,6 +1,7 @@
 /** The rules of `caxton advise`. */
 import { expect, test } from "vitest";
-import { compileManifest, type Peaks } from "../../../src/actors/index.ts";
+import { compileManifest } from "../../../src/actors/agent/manifest.ts";
+import type { Peaks } from "../../../src/actors/contract/observations.ts";
 import { adviseAgent, type AgentFacts } from "../../../src/api/advice/agent-advice.ts";
 import { adviseServer, type NodeFacts } from "../../../src/api/advice/server-advice.ts";
 import { loadConfig } from "../../../src/base/config/config.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as settled } from "node:timers/promises";
 import { pino } from "pino";
-import type { PartitionHost, Role } from "../../../src/actors/index.ts";
+import type { PartitionHost, Role } from "../../../src/actors/pool/cluster-port.ts";
 import type { Config } from "../../../src/base/config/config-schema.ts";
 import { CaxtonError } from "../../../src/base/errors.ts";
 import { pause, type Scheduler } from "../../../src/base/scheduler.ts";

@@ -1,5 +1,5 @@
 /**
- * Answers the requests of src/actors/past/scripts/script-run.ts in a throwaway copy of an actor. This folder is no part of any
+ * Answers the requests of src/history/scripts/script-run.ts in a throwaway copy of an actor. This folder is no part of any
  * program: the host loads it in place of the code for upgrades. So it must work with the stored runtimes of all releases, and
  * may use only the exports that variables/resident.ts has always offered.
  */

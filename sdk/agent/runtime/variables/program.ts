@@ -1,5 +1,5 @@
 /**
- * Collects the variables and classes of the running program. The node inserts the calls (src/actors/deploy/languages/variables).
+ * Collects the variables and classes of the running program. The node inserts the calls (src/compile/languages/variables).
  *
  * Owns the list of variables.
  * 1. The first value of a variable is noted once: at the end of the top level, or when its file is loaded later.

@@ -1,6 +1,6 @@
 /**
  * Loads the code that exports or imports variables. The files of this folder that are imported here are part of every program. The
- * others are loaded for an upgrade: see src/actors/deploy/languages/variables/upgrade-code.ts.
+ * others are loaded for an upgrade: see src/compile/languages/variables/upgrade-code.ts.
  */
 import { EXPORTING, IMPORTING } from "caxton:upgrade-code";
 import { host } from "../host.ts";

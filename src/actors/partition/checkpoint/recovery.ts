@@ -153,7 +153,7 @@ export class PartitionRecovery implements EntryVisitor {
     this.base.logBytes += frame.length;
     if (!isValid) return false;
     this.lastCrc = header.payloadCrc;
-    // The log has fallen back to an older checkpoint: see restore/fit-stores.ts.
+    // The log has fallen back to an older checkpoint: see src/backup/restore/fit-stores.ts.
     if (header.checkpointFrameNo < this.checkpointFrameNo)
       this.checkpointSha256 = this.base.checkpoint?.sha256;
     this.checkpointFrameNo = header.checkpointFrameNo;

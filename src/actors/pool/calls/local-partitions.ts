@@ -35,7 +35,7 @@ import {
   UNNAMED_CLIENT,
 } from "../../contract/kernel.ts";
 import type { Control } from "../../partition/control.ts";
-import type { RecentOutputs } from "../../outputs/recent-outputs.ts";
+import type { RecentOutputs } from "../../feeds/outputs/recent-outputs.ts";
 import type { SendTicket } from "../../partition/state/routed-sends.ts";
 import type { ClientResult } from "../../partition/state/client-result.ts";
 import { FLAG_CLIENT, FLAG_REPLY, FLAG_WANTS_REPLY } from "../../message/envelope-codes.ts";

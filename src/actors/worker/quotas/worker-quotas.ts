@@ -1,6 +1,6 @@
 /**
  * The quotas of agents and namespaces on one worker. Reports the worker's use, and takes its parts of the quotas from the
- * node that keeps them (../../admin/quotas/quota-keeper.ts).
+ * node that keeps them (src/control/quotas/quota-keeper.ts).
  *
  * Owns one meter for each agent and namespace, which all partitions of the worker share. If no grants arrive, the worker
  * goes on with the last ones.

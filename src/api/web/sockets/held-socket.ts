@@ -10,24 +10,24 @@
 import type { WebSocket } from "ws";
 import {
   CLOSE_UNKNOWN,
-  type Following,
-  type HttpRoute,
   isAgentCloseCode,
-  type ListedSocket,
-  type Output,
-  type OutputReader,
   SOCKET_CODE_HEADER,
   SOCKET_EVENT_HEADER,
   SOCKET_EXCEPT_HEADER,
-  SOCKET_LIMITS,
-  SOCKET_NUMBER_HEADER,
   SOCKET_KEY_PREFIX,
+  SOCKET_NUMBER_HEADER,
   SOCKET_PREFIX,
-  socketIn,
-  type StoredSocket,
   SOCKET_REASON_HEADER,
   SOCKET_UNLISTED_HEADER,
-} from "../../../actors/index.ts";
+} from "../../../actors/message/index.ts";
+import type {
+  Following,
+  ListedSocket,
+  Output,
+  OutputReader,
+} from "../../../actors/contract/index.ts";
+import { type HttpRoute, SOCKET_LIMITS } from "../../../actors/agent/index.ts";
+import { socketIn, type StoredSocket } from "../../../actors/partition/index.ts";
 import { asCaxtonError, CaxtonError, hasCode, isPassing } from "../../../base/errors.ts";
 import type { CloseCause } from "../../metrics/socket-metrics.ts";
 import type { OpenCall } from "../../open-calls.ts";

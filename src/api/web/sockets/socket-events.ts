@@ -1,14 +1,13 @@
 /** Makes the messages that tell an actor of its sockets, and sends those that close them. */
+import type { ListedSocket, SendInput } from "../../../actors/contract/index.ts";
 import {
-  type ListedSocket,
-  type SendInput,
   SOCKET_CODE_HEADER,
   SOCKET_EVENT_HEADER,
   SOCKET_HEADER,
   SOCKET_HOLDER_HEADER,
   SOCKET_REASON_HEADER,
   type SocketEvent,
-} from "../../../actors/index.ts";
+} from "../../../actors/message/index.ts";
 import { Queue } from "../../../base/collections/queue.ts";
 import type { ApiContext } from "../../request.ts";
 import type { Close } from "./wire.ts";

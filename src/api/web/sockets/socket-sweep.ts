@@ -6,12 +6,9 @@
  * - A process closes its own sockets that it no longer holds, and drops the connections that their actors no longer list.
  */
 import { isDeepStrictEqual } from "node:util";
-import {
-  agentOf,
-  type ListedSocket,
-  partitionOfReceiver,
-  SOCKET_LIMITS,
-} from "../../../actors/index.ts";
+import { agentOf, partitionOfReceiver } from "../../../actors/message/index.ts";
+import type { ListedSocket } from "../../../actors/contract/index.ts";
+import { SOCKET_LIMITS } from "../../../actors/agent/index.ts";
 import { maxOf } from "../../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import type { ApiContext } from "../../request.ts";

@@ -4,7 +4,8 @@
  * Owns their limits, their one timer, and their entries among the open calls and the watched streams. A socket is in the table from
  * before its actor hears of it, and until its end has been reported. So a socket of this process that is not here is closed.
  */
-import { namespaceOf, SOCKET_LIMITS } from "../../../actors/index.ts";
+import { namespaceOf } from "../../../actors/message/index.ts";
+import { SOCKET_LIMITS } from "../../../actors/agent/index.ts";
 import { Counts } from "../../../base/collections/counts.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import { hasAgentsOutside, isOverShare } from "../../../base/reserved-share.ts";

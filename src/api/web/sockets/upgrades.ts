@@ -2,12 +2,8 @@
 import { type IncomingMessage, STATUS_CODES } from "node:http";
 import type { Duplex } from "node:stream";
 import { type ServerOptions, type WebSocket, WebSocketServer } from "ws";
-import {
-  SOCKET_OPENED,
-  SOCKET_UNKNOWN,
-  STATUS_HEADER,
-  type StoredSocket,
-} from "../../../actors/index.ts";
+import { SOCKET_OPENED, SOCKET_UNKNOWN, STATUS_HEADER } from "../../../actors/message/index.ts";
+import type { StoredSocket } from "../../../actors/partition/index.ts";
 import {
   asCaxtonError,
   CaxtonError,

@@ -6,7 +6,8 @@
 import { isUtf8 } from "node:buffer";
 import { hash, randomBytes } from "node:crypto";
 import * as z from "zod";
-import { CLOSE_REASON_BYTES_MAX, type Output } from "../../../actors/index.ts";
+import { CLOSE_REASON_BYTES_MAX } from "../../../actors/message/index.ts";
+import type { Output } from "../../../actors/contract/index.ts";
 import { asBuffer } from "../../../base/bytes.ts";
 import { CaxtonError, ERRORS, isPassing } from "../../../base/errors.ts";
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { differences } from "../../../../src/actors/deploy/differences.ts";
+import { differences } from "../../../../src/control/agents/deploy/differences.ts";
 import { compileManifest } from "../../../../src/actors/agent/manifest.ts";
 import { FlagTest } from "../../../../src/actors/partition/state/flags/flag-test.ts";
 import { loadConfig } from "../../../../src/base/config/config.ts";

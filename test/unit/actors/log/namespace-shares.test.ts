@@ -4,8 +4,8 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import {
   ErasureRounds,
   type ErasureRoundsPorts,
-} from "../../../../src/actors/erasure/erasure-rounds.ts";
-import { DeletionMarks, markIdOf } from "../../../../src/actors/history/deletion-marks.ts";
+} from "../../../../src/control/erasure/erasure-rounds.ts";
+import { DeletionMarks, markIdOf } from "../../../../src/actors/log/tombstones.ts";
 import { type ExcerptRequest, listedSizeOf } from "../../../../src/actors/log/excerpts.ts";
 import { historyRecord, referencesOfHistory } from "../../../../src/actors/log/kept-starts.ts";
 import type { LogRetention } from "../../../../src/actors/log/log-retention.ts";

@@ -1,6 +1,6 @@
 /** A partition refuses the messages of agents that their receivers don't allow, live and again in recovery. */
 import { expect, test } from "vitest";
-import type { AgentRefusal } from "../../../../src/actors/index.ts";
+import type { AgentRefusal } from "../../../../src/actors/message/agent-refusal.ts";
 import { RefusalCounts } from "../../../../src/actors/worker/refusal-counts.ts";
 import { ShardDriver } from "../../../support/shard-driver.ts";
 import { fixtureModule } from "../../../support/wire.ts";

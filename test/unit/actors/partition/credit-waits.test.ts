@@ -1,7 +1,7 @@
 /** Many senders wait for one receiver whose mailbox fills up, on a real shard. */
 import { expect, test } from "vitest";
-import { CreditBook } from "../../../../src/actors/admin/quotas/credit-book.ts";
-import { QuotaBook } from "../../../../src/actors/admin/quotas/quota-book.ts";
+import { CreditBook } from "../../../../src/control/quotas/credit-book.ts";
+import { QuotaBook } from "../../../../src/control/quotas/quota-book.ts";
 import type { WorkerReport } from "../../../../src/actors/partition/quota-reports.ts";
 import { MailCredits } from "../../../../src/actors/partition/state/mail-credits.ts";
 import { fixture } from "../../../agents/modules.ts";

@@ -1,9 +1,9 @@
 /** Flags on a real shard. A replay that read another variant would reply differently, and quarantine its actor. */
 import { describe, expect, test } from "vitest";
-import { flagReports } from "../../../../src/actors/admin/flag-report.ts";
+import { flagReports } from "../../../../src/control/agents/flags/flag-report.ts";
 import type { FlagRule } from "../../../../src/actors/agent/flags.ts";
 import type { AgentShareInfo } from "../../../../src/actors/partition/queries.ts";
-import { compileAssemblyScript } from "../../../../src/actors/deploy/languages/assemblyscript.ts";
+import { compileAssemblyScript } from "../../../../src/compile/languages/assemblyscript.ts";
 import { ShardDriver } from "../../../support/shard-driver.ts";
 
 /** Remembers each variant that it has read, also in an import. */

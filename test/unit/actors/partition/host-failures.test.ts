@@ -1,8 +1,8 @@
 /** The node fails while it runs guest code. Nothing of that may be stored as the agent's failure. */
 import { setFlagsFromString } from "node:v8";
 import { afterEach, expect, test, vi } from "vitest";
-import { runSandbox } from "../../../../src/actors/deploy/pipeline/sandbox.ts";
-import { sandboxHost } from "../../../../src/actors/deploy/pipeline/sandbox-imports.ts";
+import { runSandbox } from "../../../../src/compile/pipeline/sandbox.ts";
+import { sandboxHost } from "../../../../src/compile/pipeline/sandbox-imports.ts";
 import { WasmInstance } from "../../../../src/actors/wasm/instance.ts";
 import { TurnContext } from "../../../../src/actors/wasm/host/turn-context.ts";
 import { ActorMemories } from "../../../../src/actors/wasm/actor-memories.ts";

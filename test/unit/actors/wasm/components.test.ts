@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { SeededRandom } from "../../../../src/base/random.ts";
 import { unwrapComponent } from "../../../../src/actors/wasm/component/unwrap-component.ts";
 import { HOST_FUNCTIONS, HOST_INTERFACE } from "../../../../src/actors/wasm/component/world.ts";
-import { runStaticStage } from "../../../../src/actors/deploy/pipeline/static-stage.ts";
+import { runStaticStage } from "../../../../src/compile/pipeline/static-stage.ts";
 import { ModuleBuilder, unsigned } from "../../../support/wasm-builder.ts";
 
 /** Made by the standard tools: see sdk/wit/build.sh. */

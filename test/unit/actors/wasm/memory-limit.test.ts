@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { deployPipeline } from "../../../../src/actors/deploy/pipeline/pipeline.ts";
+import { deployPipeline } from "../../../../src/compile/pipeline/pipeline.ts";
 import { withMemoryLimit } from "../../../../src/actors/wasm/rewrite/memory-limit.ts";
 
 const module = readFileSync(

@@ -3,7 +3,7 @@ import { BOUNDS } from "../../../../src/actors/wasm/rewrite/bounds.ts";
 import {
   runStaticStage,
   type StaticLimits,
-} from "../../../../src/actors/deploy/pipeline/static-stage.ts";
+} from "../../../../src/compile/pipeline/static-stage.ts";
 import {
   ModuleBuilder,
   OPS,

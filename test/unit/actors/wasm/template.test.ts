@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { describe, expect, test } from "vitest";
-import { deployPipeline } from "../../../../src/actors/deploy/pipeline/pipeline.ts";
+import { deployPipeline } from "../../../../src/compile/pipeline/pipeline.ts";
 import { WasmInstance } from "../../../../src/actors/wasm/instance.ts";
 import { templateImage } from "../../../../src/actors/wasm/loaded-module.ts";
 import type { LoadedModule } from "../../../../src/actors/wasm/loaded-module.ts";

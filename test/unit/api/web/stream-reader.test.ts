@@ -1,6 +1,7 @@
 /** The orders in which the failure of an ask and the outputs of its handler can arrive. */
 import { expect, test } from "vitest";
-import { type Output, type OutputOperations, STATUS_HEADER } from "../../../../src/actors/index.ts";
+import type { Output, OutputOperations } from "../../../../src/actors/contract/outputs.ts";
+import { STATUS_HEADER } from "../../../../src/actors/message/web-headers.ts";
 import { StreamReader } from "../../../../src/api/web/stream-reader.ts";
 import { CaxtonError, type ErrorCode } from "../../../../src/base/errors.ts";
 

@@ -1,12 +1,12 @@
 /**
  * Declares the modules that the server generates when it bundles a program. The generators are in
- * src/actors/deploy/languages.
+ * src/compile/languages.
  */
 declare module "caxton:locales" {
   // Imports the type inline, because a module declaration can't contain a relative import statement.
   export type LocaleData =
     // eslint-disable-next-line @typescript-eslint/consistent-type-imports
-    import("../../../../../src/actors/deploy/languages/locale-data.ts").LocaleData;
+    import("../../../../../src/compile/languages/locale-data.ts").LocaleData;
   export const LOCALES: Readonly<Record<string, LocaleData>>;
 }
 

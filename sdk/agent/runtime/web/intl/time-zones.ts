@@ -1,6 +1,6 @@
 /**
  * Reads the table of all time zones since 1970. The generator of the table is
- * src/actors/deploy/languages/time-zones.ts.
+ * src/compile/languages/time-zones.ts.
  */
 import { ABBREVIATIONS, RULES, ZONES } from "caxton:time-zones";
 import { addZones, offsetName } from "./zone.ts";

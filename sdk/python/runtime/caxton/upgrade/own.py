@@ -1,4 +1,4 @@
-"""The build replaces this file: see src/actors/deploy/languages/python.ts."""
+"""The build replaces this file: see src/compile/languages/python.ts."""
 
 # Paths of the author's files. All others belong to packages.
 OWN: set[str] = set()

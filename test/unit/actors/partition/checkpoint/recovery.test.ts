@@ -6,9 +6,9 @@ import { DeadLetterStore } from "../../../../../src/actors/partition/state/dead-
 import { PartitionState } from "../../../../../src/actors/partition/state/partition-state.ts";
 import { PartitionReader } from "../../../../../src/actors/log/partition-reader.ts";
 import { PartitionContended } from "../../../../../src/actors/log/restart-recovery.ts";
-import { PastCode } from "../../../../../src/actors/past/past-code.ts";
-import { Past } from "../../../../../src/actors/past/past.ts";
-import { verify } from "../../../../../src/actors/past/verification.ts";
+import { PastCode } from "../../../../../src/history/rebuild/past-code.ts";
+import { Past } from "../../../../../src/history/rebuild/past.ts";
+import { verify } from "../../../../../src/history/rebuild/verification.ts";
 import { Recoveries } from "../../../../../src/actors/worker/recoveries.ts";
 import type { FromWorker } from "../../../../../src/actors/worker/worker-protocol.ts";
 import { checkpointOf } from "../../../../../src/storage/frame-entries.ts";

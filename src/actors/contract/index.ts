@@ -1,0 +1,185 @@
+/**
+ * The operations that a node offers to src/api, as types.
+ *
+ * May use agent, egress and message.
+ */
+export type { Activity, ActorWait, AgentActivity, KeptCounts } from "./activity.ts";
+export type { ArchiveOperations, ArchiveProgress } from "./archive.ts";
+export type { AgentCounts, Distribution, NodeCounts } from "./counts.ts";
+export type {
+  DeletedActor,
+  ErasureOperations,
+  ErasureTimes,
+  IsDeleted,
+  PastDeletions,
+} from "./erasure.ts";
+export type { Cursors, EmittedEvent, EventConsumer } from "./events.ts";
+export type { FlagChange, FlagName, FlagOperations, FlagReport } from "./flags.ts";
+export type {
+  AddressScope,
+  HistoryOperations,
+  HttpView,
+  LogReach,
+  StateChange,
+  Trace,
+  TracedEffect,
+  TracedEffectKind,
+  TraceEvent,
+  TraceFailure,
+  TraceRoot,
+  TraceSearch,
+} from "./history.ts";
+export { type KernelWatcher, NO_WATCHER } from "./kernel-watcher.ts";
+export {
+  type ActorFilter,
+  type ActorInfo,
+  type ActorOperations,
+  type ActorStatus,
+  type AgentFilter,
+  type AgentInfo,
+  type AgentLogOperations,
+  type AgentOperations,
+  ASK_TIMEOUT_DEFAULT_MS,
+  type AskInput,
+  type AskResult,
+  type BackupOperations,
+  type DeadLetter,
+  type DeadLetterOperations,
+  type DeployImpact,
+  type DeployRequest,
+  type DeployResult,
+  type DeploySource,
+  type DeployStage,
+  type DeployStageName,
+  type Difference,
+  type FilteredPageRequest,
+  type Ingress,
+  type IngressListener,
+  type ListedSocket,
+  type MessageOperations,
+  NODE_COMPONENTS,
+  type NodeKernel,
+  type NodeOperations,
+  type NodeStatus,
+  type NotReadyReason,
+  type OutdatedActors,
+  type OutdatedReason,
+  type Page,
+  type PageRequest,
+  type PartitionStatus,
+  type ProcessStatus,
+  type ScheduleInfo,
+  type ScheduleName,
+  type ScheduleOperations,
+  type SendInput,
+  type SendResult,
+  SOURCE_LANGUAGES,
+  type SourceLanguage,
+  type Stall,
+  type StallLimits,
+  type StateEntry,
+  type StreamOffset,
+  type SupervisorNode,
+  UNNAMED_CLIENT,
+} from "./kernel.ts";
+export type {
+  NamespaceChange,
+  NamespaceInfo,
+  NamespaceOperations,
+  NamespaceRequest,
+} from "./namespaces.ts";
+export type { ObservedAgent, Peaks, ProcessPeaks } from "./observations.ts";
+export type { Following, Output, OutputOperations, OutputReader } from "./outputs.ts";
+export type {
+  ContentsRequest,
+  EffectView,
+  HistoryReach,
+  MomentContents,
+  MomentValue,
+  PastMoment,
+  PastOperations,
+  SearchEnd,
+  SearchHit,
+  SearchItem,
+  SearchRequest,
+  ShownMoment,
+  StepNotice,
+  StepRange,
+  StepsItem,
+  StepsRequest,
+  StepView,
+  ValueRequest,
+  WatchEnd,
+  WatchItem,
+  WatchRequest,
+  WorkProgress,
+} from "./past.ts";
+export {
+  CALLS_LISTED_MAX,
+  type LaterErasures,
+  type Pause,
+  type PauseOperations,
+  type ResumeRequest,
+  type WaitingAgent,
+  type WaitingWork,
+} from "./pause.ts";
+export type { QuotaOperations, QuotaUse } from "./quotas.ts";
+export {
+  type EffectText,
+  RECORDING_BYTES_MAX,
+  type RecordingResult,
+  type RehearsalOperations,
+  type RehearsalRequest,
+  type RehearsalSample,
+  type TurnRange,
+} from "./rehearsal.ts";
+export type {
+  AgentName,
+  PinResult,
+  ReleaseOperations,
+  RestoredActors,
+  RollbackRequest,
+  RollbackResult,
+  RolloutCommand,
+  RolloutEvent,
+  RolloutInfo,
+  StayingActors,
+  VersionInfo,
+  VersionRole,
+} from "./releases.ts";
+export type {
+  CopiedState,
+  ForkInput,
+  LastingEffect,
+  ReplacementOperations,
+  ReplacementResult,
+  RevertInput,
+  RevertResult,
+  TakenBack,
+} from "./replacements.ts";
+export type { ScriptResult, ShownValue, Variable } from "./scripts.ts";
+export type { LostData, UpgradePreview, VariablesReport } from "./upgrades.ts";
+export type {
+  CopiedMessage,
+  EarlierStream,
+  StreamsCopy,
+  StreamsEnd,
+  WaitingChunk,
+  WaitingMessages,
+  WaitingRange,
+  WaitingStream,
+} from "./waiting-messages.ts";
+export {
+  type AgentLogFilter,
+  type AgentLogLine,
+  type AgentLogPart,
+  type AgentLogRequest,
+  type AgentLogSubscriber,
+  lineBytes,
+  LOG_LEVELS,
+  type LogLevel,
+  logPositionAt,
+  type MessageEvent,
+  type MessageFilter,
+  type Subscriber,
+} from "./watch.ts";

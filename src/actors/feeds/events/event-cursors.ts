@@ -1,0 +1,95 @@
+/** The saved cursors of event consumers. A cursor is the number of a partition's newest frame whose events were all delivered. */
+import {
+  decodeJson,
+  encodeJson,
+  JsonRecord,
+  type Log,
+  type Storage,
+} from "../../../storage/index.ts";
+import type { Cursors } from "../../contract/events.ts";
+import { sequenceOf } from "../../partition/state/turn-index.ts";
+import { eventsOf } from "./emitted-events.ts";
+import { readLog, type ScanRange } from "../../log/read-log.ts";
+import { scanInTimeOrder } from "../../log/log-scan.ts";
+
+const CURSOR_PREFIX = "events/";
+
+interface SavedCursor {
+  readonly frame: number;
+}
+
+export function cursorOf(name: string, partition: number): JsonRecord<SavedCursor> {
+  return new JsonRecord(`${CURSOR_PREFIX}${name}/${partition}`);
+}
+
+/** Returns undefined if the key is not that of a cursor. */
+export function partitionOfCursor(key: string): number | undefined {
+  return key.startsWith(CURSOR_PREFIX) ? Number(key.slice(key.lastIndexOf("/") + 1)) : undefined;
+}
+
+export async function readCursors(records: Storage["records"]): Promise<Cursors> {
+  const found = await records.list(CURSOR_PREFIX);
+  return Object.fromEntries(
+    found.map(({ key, value }) => [key, decodeJson<SavedCursor>(value).frame]),
+  );
+}
+
+export function replaceCursors(records: Map<string, Uint8Array>, cursors: Cursors): void {
+  for (const key of records.keys()) if (key.startsWith(CURSOR_PREFIX)) records.delete(key);
+  for (const [key, frame] of Object.entries(cursors)) records.set(key, encodeJson({ frame }));
+}
+
+/**
+ * Scans the frames after a cursor. Returns the oldest frame that their events need, or Infinity, and the frame before the first
+ * event. The cursor must move there, or the frames up to it would be reported as lost events after they are trimmed.
+ */
+export async function findUndelivered(
+  log: Pick<Log, "scan">,
+  range: ScanRange,
+): Promise<{ readonly floor: number; readonly passed: number }> {
+  let floor = Infinity;
+  let passed = range.to;
+  for await (const { header, frame } of scanInTimeOrder(log, [range])) {
+    for (const { messagePosition } of eventsOf(frame, header)) {
+      floor = Math.min(floor, header.frameNo, sequenceOf(messagePosition));
+      passed = Math.min(passed, header.frameNo - 1);
+    }
+  }
+  return { floor, passed };
+}
+
+/**
+ * For a copy of a partition that begins at a checkpoint. Returns the first frame that the copy needs so that no event is lost, and
+ * the partition's cursors in the copy. Missing frames are ignored: a log is trimmed only up to its undelivered events.
+ */
+export async function withUndelivered(
+  log: Pick<Log, "scan">,
+  partition: number,
+  cursors: Cursors,
+  checkpoint: { readonly stateFrameNo: number; readonly logFloor: number },
+): Promise<{ readonly logFloor: number; readonly cursors: Cursors }> {
+  let { logFloor } = checkpoint;
+  const moved: Record<string, number> = {};
+  for (const [key, cursor] of Object.entries(cursors)) {
+    if (partitionOfCursor(key) !== partition) continue;
+    const range = { partition, from: cursor + 1, to: checkpoint.stateFrameNo };
+    const { floor, passed } = await findUndelivered(log, range);
+    logFloor = await keptBefore(log, partition, floor, logFloor);
+    moved[key] = Math.max(cursor, passed);
+  }
+  return { logFloor, cursors: moved };
+}
+
+/** Returns the first frame from `from` on from which the log has all frames up to `floor`. At most `floor`. */
+async function keptBefore(
+  log: Pick<Log, "scan">,
+  partition: number,
+  from: number,
+  floor: number,
+): Promise<number> {
+  let first = Math.min(from, floor);
+  for await (const read of readLog(log, { partition, from, to: floor - 1 })) {
+    if (read.isGap) first = read.last + 1;
+  }
+  return first;
+}

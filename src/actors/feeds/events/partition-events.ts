@@ -1,0 +1,268 @@
+/**
+ * Delivers the events of one partition to the consumer, in the order of the log. Created by `EventFeed`.
+ *
+ * Owns the cursor, which is the number of the newest frame whose events were all delivered, and a queue of newer
+ * frames.
+ * 1. The cursor moves past a frame only after all events of the frame were delivered.
+ * 2. The queue is bounded. When it overflows, it is cleared, and the frames are read from the log instead.
+ * 3. `floor` keeps the log from trimming undelivered events and the messages whose handlers emitted them.
+ */
+import { asBuffer } from "../../../base/bytes.ts";
+import { asCaxtonError, ensureError, ERRORS } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log/log.ts";
+import type { Scheduler } from "../../../base/scheduler.ts";
+import { readFrameHeader } from "../../../storage/frame-codec.ts";
+import type { Log } from "../../../storage/index.ts";
+import { eventsOf, type FrameEvent } from "./emitted-events.ts";
+import type { EventConsumer } from "../../contract/events.ts";
+import { eventIdOf } from "./event-ids.ts";
+import type { LogGap } from "../../log/read-log.ts";
+import { scanInTimeOrder } from "../../log/log-scan.ts";
+import { offsetOf, sequenceOf } from "../../partition/state/turn-index.ts";
+import { AT_RECEIVER_BYTES, ENVELOPE_HEADER_BYTES, envelopeParts } from "../../message/envelope.ts";
+import type { PostedFrame } from "../../worker/worker-protocol.ts";
+
+const QUEUED_BYTES_MAX = 4 * 1024 * 1024;
+const RETRY_MS = 500;
+
+export interface PartitionEventPorts {
+  readonly log: Log;
+  readonly logger: Logger;
+  readonly scheduler: Scheduler;
+  readonly incarnation: number;
+  readonly restoresAtS?: readonly number[] | undefined;
+  readonly consumer: EventConsumer;
+}
+
+interface FrameEvents {
+  readonly frameNo: number;
+  readonly atMs: number;
+  readonly events: readonly FrameEvent[];
+  readonly bytes: number;
+}
+
+/** Estimated memory in bytes that a queued frame uses in addition to its events. */
+const FRAME_BYTES = 128;
+
+export class PartitionEvents {
+  private readonly ports: PartitionEventPorts;
+  private readonly partition: number;
+  private readonly queue: FrameEvents[] = [];
+  private queuedBytes = 0;
+  /** True if frames after the cursor may be missing in the queue, so that they must be read from the log. */
+  private mustScan = true;
+  /** True if the events of all committed frames were delivered. */
+  private isIdle = false;
+  /** True if the events of all committed frames were delivered at least once. Before that, `floor` is not valid. */
+  hasCaughtUp = false;
+  /** Text of the error that delays delivery; undefined if there is none. */
+  failure: string | undefined;
+  /** Number of the oldest frame with a message whose handler emitted an undelivered event. */
+  private lowestMessageFrame = Infinity;
+  /** Ids of the delivered events in the frame after the cursor. A retry may last for longer than receivers remember ids. */
+  private readonly delivered = new Set<string>();
+  private wake: () => void = () => undefined;
+  private stopped = false;
+  private readonly running: Promise<void>;
+  /** The newest frame whose events were all delivered. */
+  cursor: number;
+
+  constructor(ports: PartitionEventPorts, partition: number, cursor: number) {
+    this.ports = ports;
+    this.partition = partition;
+    this.cursor = cursor;
+    this.running = this.run();
+  }
+
+  /** Number of the oldest frame that the log must keep; Infinity if it need not keep any. */
+  get floor(): number {
+    return this.isIdle ? Infinity : Math.min(this.cursor + 1, this.lowestMessageFrame);
+  }
+
+  /**
+   * Adds the partition's next durable frame to the queue. Copies the frame's events, because the frame's memory is
+   * reused after the call.
+   */
+  committed({ frameNo, frame, hasEvents }: PostedFrame): void {
+    const next: FrameEvents = hasEvents
+      ? frameEventsOf(asBuffer(frame))
+      : { frameNo, atMs: 0, events: [], bytes: FRAME_BYTES };
+    const { events } = next;
+    if (events.length === 0 && this.isIdle && frameNo === this.cursor + 1) {
+      this.cursor = frameNo;
+      return;
+    }
+    this.isIdle = false;
+    for (const { messagePosition } of events) {
+      this.lowestMessageFrame = Math.min(this.lowestMessageFrame, sequenceOf(messagePosition));
+    }
+    if (this.queuedBytes + next.bytes > QUEUED_BYTES_MAX) {
+      this.queue.length = 0;
+      this.queuedBytes = 0;
+      this.mustScan = true;
+    } else {
+      this.queue.push(next);
+      this.queuedBytes += next.bytes;
+    }
+    // After a failure, a new frame does not shorten the retry delay.
+    if (this.failure === undefined) this.wake();
+  }
+
+  async stop(): Promise<void> {
+    this.stopped = true;
+    this.wake();
+    await this.running;
+  }
+
+  private async run(): Promise<void> {
+    while (!this.isStopped()) {
+      try {
+        await this.deliverAll();
+      } catch (error) {
+        const { logger, scheduler } = this.ports;
+        const facts = { err: ensureError(error), partition: this.partition };
+        if (this.failure === undefined) logger.warn(facts, "delayed event delivery, trying again");
+        this.failure = facts.err.message;
+        this.mustScan = true;
+        await this.woken((wake) => scheduler.after(RETRY_MS, wake));
+      }
+    }
+  }
+
+  /** Returns the field `stopped`. TypeScript would assume that the field itself does not change during an `await`. */
+  private isStopped(): boolean {
+    return this.stopped;
+  }
+
+  private async deliverAll(): Promise<void> {
+    for (;;) {
+      while (this.mustScan && !this.isStopped()) await this.scan();
+      const next = this.queue[0];
+      if (this.isStopped()) return;
+      if (next === undefined) {
+        this.isIdle = true;
+        this.hasCaughtUp = true;
+        this.failure = undefined;
+        this.lowestMessageFrame = Infinity;
+        await this.woken();
+      } else if (next.frameNo > this.cursor + 1) this.mustScan = true;
+      else {
+        if (next.frameNo === this.cursor + 1) await this.deliverFrame(next);
+        this.dequeue(next);
+      }
+    }
+  }
+
+  /**
+   * Resolves at the next commit or stop. `startTimer` gets the function that resolves the promise, so that a timer can
+   * call it as well.
+   */
+  private woken(startTimer?: (wake: () => void) => void): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.isStopped()) resolve();
+      this.wake = resolve;
+      startTimer?.(resolve);
+    });
+  }
+
+  /** Removes a delivered frame from the queue. Does nothing if the queue was cleared during the delivery. */
+  private dequeue(frame: FrameEvents): void {
+    if (this.queue[0] !== frame) return;
+    this.queue.shift();
+    this.queuedBytes -= frame.bytes;
+  }
+
+  private async scan(): Promise<void> {
+    this.mustScan = false;
+    const { log } = this.ports;
+    const to = await log.lastSequence(this.partition);
+    const range = { partition: this.partition, from: this.cursor + 1, to };
+    for await (const { frame } of scanInTimeOrder(log, [range], (gap) => this.warnOfGap(gap))) {
+      await this.deliverFrame(frameEventsOf(frame));
+      if (this.isStopped()) return;
+    }
+    // Moves the cursor behind superseded frames at the end of the log, which the scan skips.
+    this.cursor = Math.max(this.cursor, to);
+  }
+
+  private warnOfGap({ last }: LogGap): void {
+    const { partition, cursor } = this;
+    if (cursor === 0) return;
+    this.ports.logger.warn(
+      { partition, cursor, found: last + 1 },
+      "skipped events that are no longer in the log",
+    );
+  }
+
+  private async deliverFrame({ frameNo, atMs, events }: FrameEvents): Promise<void> {
+    const { incarnation, consumer, restoresAtS = [] } = this.ports;
+    const restoredAtS = restoresAtS.findLast((atS) => atS * 1000 <= atMs);
+    const isFromBefore = restoredAtS !== restoresAtS.at(-1);
+    const addresses = await Promise.all(
+      events.map(async (event) => event.address ?? this.emitterOf(event, frameNo)),
+    );
+    // Starts to deliver the events of a frame in order, without waiting for each one. The next frame waits until all of
+    // them are delivered.
+    const deliveries = events.map(async ({ topic, content, isOldWork }, n) => {
+      const address = addresses[n];
+      if (address === undefined) return;
+      const id = eventIdOf(
+        incarnation,
+        { partition: this.partition, frameNo, index: n },
+        restoredAtS,
+      );
+      if (this.delivered.has(id)) return;
+      await consumer.deliver({
+        id,
+        address,
+        topic,
+        content,
+        atMs,
+        isOldWork: isOldWork || isFromBefore,
+      });
+      this.delivered.add(id);
+    });
+    // No delivery of this attempt may overlap the next one.
+    await Promise.allSettled(deliveries);
+    await Promise.all(deliveries);
+    this.delivered.clear();
+    this.failure = undefined;
+    this.cursor = Math.max(this.cursor, frameNo);
+  }
+
+  /**
+   * Returns the address of the actor that emitted an event. Reads it from the message that the actor handled. Returns
+   * undefined if this message can't be read any more.
+   */
+  private async emitterOf(
+    { messagePosition }: FrameEvent,
+    frameNo: number,
+  ): Promise<string | undefined> {
+    try {
+      return await this.readReceiver(sequenceOf(messagePosition), offsetOf(messagePosition));
+    } catch (error) {
+      if (ERRORS[asCaxtonError(error).code].retryable) throw error;
+      const facts = { partition: this.partition, frame: frameNo, err: ensureError(error) };
+      this.ports.logger.error(facts, "lost an event: its message is no longer in the log");
+      return undefined;
+    }
+  }
+
+  private async readReceiver(sequence: number, offset: number): Promise<string> {
+    const read = async (at: number, length: number): Promise<Buffer> => {
+      const ranges = [{ sequence, offset: at, length }];
+      const [bytes] = await this.ports.log.readRanges(this.partition, ranges);
+      return Buffer.from(bytes!);
+    };
+    const head = await read(offset, ENVELOPE_HEADER_BYTES);
+    const { receiver } = envelopeParts(head, 0);
+    return (await read(offset + receiver, head.readUInt16LE(AT_RECEIVER_BYTES))).toString("utf8");
+  }
+}
+
+function frameEventsOf(frame: Buffer): FrameEvents {
+  const header = readFrameHeader(frame);
+  const events = eventsOf(frame, header);
+  const bytes = events.reduce((sum, { content }) => sum + content.length, FRAME_BYTES);
+  return { frameNo: header.frameNo, atMs: header.timeMs, events, bytes };
+}

@@ -1,0 +1,62 @@
+/** Finds the outputs in a frame: messages to WebSockets, and the parts and ends of streamed responses. */
+import { readFrameHeader } from "../../../storage/frame-codec.ts";
+import { IGNORED_ENTRIES, visitEntries } from "../../../storage/frame-entries.ts";
+import { sentMessageAt } from "../../message/effects.ts";
+import { FLAG_CLIENT, FLAG_REPLY, TAG_IN_REPLY_TO } from "../../message/envelope-codes.ts";
+import { envelopeFlags, envelopeParts, findExtension, findHeader } from "../../message/envelope.ts";
+import { RESUME_HEADER, SOCKET_PREFIX, STREAM_PREFIX } from "../../message/web-headers.ts";
+import { logPosition } from "../../partition/state/turn-index.ts";
+
+export interface LoggedOutput {
+  /** Escaped address of the actor. */
+  readonly actor: string;
+  /** Position of the message in the log. */
+  readonly position: number;
+  /** A copy, because the memory of a frame is reused. */
+  readonly envelope: Uint8Array;
+}
+
+/** Returns the position after all outputs of a frame. */
+export function endOfFrame(frame: number): number {
+  return logPosition(frame + 1, 0) - 1;
+}
+
+export function outputsOf(frame: Buffer): LoggedOutput[] {
+  const header = readFrameHeader(frame);
+  const found: LoggedOutput[] = [];
+  const add = (bytes: Buffer, offset: number): void => {
+    if (!isOutput(bytes, offset)) return;
+    const { sender, receiver, end } = envelopeParts(bytes, offset);
+    found.push({
+      actor: bytes.toString("latin1", sender, receiver),
+      position: logPosition(header.frameNo, offset),
+      envelope: new Uint8Array(bytes.subarray(offset, end)),
+    });
+  };
+  visitEntries(frame, header, {
+    ...IGNORED_ENTRIES,
+    turn: (_turn, bytes, from, to) => {
+      for (let at = from; at < to; at += bytes.readUInt32LE(at)) {
+        const message = sentMessageAt(bytes, at);
+        if (message !== undefined) add(bytes, message);
+      }
+    },
+    systemSend: (_sendNo, bytes, offset) => add(bytes, offset),
+  });
+  return found;
+}
+
+function isOutput(bytes: Buffer, offset: number): boolean {
+  const flags = envelopeFlags(bytes, offset);
+  if ((flags & FLAG_CLIENT) === 0) return false;
+  const { receiver, extensions, content } = envelopeParts(bytes, offset);
+  const asked = findExtension(bytes, extensions, content, TAG_IN_REPLY_TO);
+  // A reply or a part is never for a socket, whatever name its client has chosen.
+  if (asked === undefined) return startsWith(bytes.subarray(receiver, extensions), SOCKET_PREFIX);
+  if (!startsWith(asked, STREAM_PREFIX)) return false;
+  return (flags & FLAG_REPLY) === 0 || findHeader(bytes, offset, RESUME_HEADER) !== undefined;
+}
+
+function startsWith(bytes: Buffer, prefix: string): boolean {
+  return bytes.toString("latin1", 0, prefix.length) === prefix;
+}

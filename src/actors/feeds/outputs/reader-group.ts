@@ -1,0 +1,87 @@
+/** Readers that get the outputs of a partition from the same source: from its owner, or from one scan of its log. */
+import { asBuffer } from "../../../base/bytes.ts";
+import type { Output, OutputReader } from "../../contract/outputs.ts";
+import { decodeMessage } from "../../message/envelope.ts";
+import type { LoggedOutput } from "./frame-outputs.ts";
+
+export interface Member {
+  /** Escaped address of the actor. */
+  readonly actor: string;
+  readonly reader: OutputReader;
+  /** The reader has all outputs up to this position, and those up to the position of its group. */
+  position: number;
+  /** Undefined after the reader has left. */
+  group: ReaderGroup | undefined;
+  hasCaughtUp: boolean;
+}
+
+export class ReaderGroup {
+  /** All outputs up to this position were delivered. Kept here, so that idle readers cost nothing when the log grows. */
+  position = 0;
+  readonly #byActor = new Map<string, Set<Member>>();
+  readonly #textOf: (position: number) => string;
+
+  constructor(textOf: (position: number) => string) {
+    this.#textOf = textOf;
+  }
+
+  get isEmpty(): boolean {
+    return this.#byActor.size === 0;
+  }
+
+  get members(): Member[] {
+    return [...this.#byActor.values()].flatMap((members) => [...members]);
+  }
+
+  follows(actor: string): boolean {
+    return this.#byActor.has(actor);
+  }
+
+  /** Takes a member from its group. It must have all outputs up to the position of this group. */
+  add(member: Member): void {
+    leave(member);
+    member.group = this;
+    const members = this.#byActor.get(member.actor) ?? new Set();
+    this.#byActor.set(member.actor, members.add(member));
+  }
+
+  remove(member: Member): void {
+    const members = this.#byActor.get(member.actor)!;
+    members.delete(member);
+    if (members.size === 0) this.#byActor.delete(member.actor);
+  }
+
+  deliver({ actor, position, envelope }: LoggedOutput): void {
+    const members = this.#byActor.get(actor);
+    if (members === undefined) return;
+    const textOf = (): string => this.#textOf(position);
+    let text: string | undefined;
+    const output: Output = {
+      message: decodeMessage(asBuffer(envelope), 0),
+      get position() {
+        return (text ??= textOf());
+      },
+    };
+    for (const member of members) {
+      if (member.position >= position) continue;
+      member.position = position;
+      member.reader.deliver(output);
+    }
+  }
+}
+
+export function positionOf({ position, group }: Member): number {
+  return Math.max(position, group?.position ?? 0);
+}
+
+export function leave(member: Member): void {
+  member.position = positionOf(member);
+  member.group?.remove(member);
+  member.group = undefined;
+}
+
+export function fail(member: Member, error: Error): void {
+  if (member.group === undefined) return;
+  leave(member);
+  member.reader.failed(error);
+}

@@ -1,0 +1,159 @@
+/**
+ * Delivers the messages that a returning subscriber missed. Reads them from the log as fast as the subscriber accepts
+ * them.
+ */
+import { setTimeout as wait } from "node:timers/promises";
+import { CaxtonError } from "../../../base/errors.ts";
+import type { Log } from "../../../storage/index.ts";
+import { logPosition } from "../../partition/state/turn-index.ts";
+import type { DeletionMarks } from "../../log/tombstones.ts";
+import { type ScannedFrame, scanInTimeOrder } from "../../log/log-scan.ts";
+import type { ScanRange } from "../../log/read-log.ts";
+import { committedMessages } from "../../message/frame-messages.ts";
+import type { LogCursor } from "./resume-token.ts";
+import type { MessageEvent, MessageSubscriber } from "../../contract/watch.ts";
+import type { PartitionFrames } from "../../pool/calls/message-feed.ts";
+import { decodeMessage } from "../../message/envelope.ts";
+
+/**
+ * Maximum time for which a subscriber may read nothing. After this time the subscriber is dropped, to free the memory
+ * of its scan.
+ */
+const STALL_MS_MAX = 30_000;
+/** Time after which frames that a subscriber got from another node are no longer expected to reach this node. */
+const LAG_MS_MAX = 2000;
+
+export interface CatchUpPorts {
+  readonly log: Log;
+  readonly partitions: number;
+  readonly marks: DeletionMarks;
+  /**
+   * Returns, for each partition, the number of the newest frame that live subscribers got. Returns undefined until this
+   * is known for all partitions.
+   */
+  published(): readonly number[] | undefined;
+  /** Resolves when the result of `published` may have changed. */
+  changed(): Promise<void>;
+  /** Reports durable frames that were never published on this node. They count as published afterwards. */
+  missed(frames: PartitionFrames): void;
+  matches(event: MessageEvent): boolean;
+  tokenOf(cursor: LogCursor): string;
+  hasLeft(): boolean;
+  /** Makes the subscription live. Called when the subscriber has got everything that was published. */
+  join(): void;
+}
+
+/**
+ * Delivers the missed messages and advances `cursor`. Resolves when the subscription is live or the subscriber has
+ * left.
+ */
+export async function catchUp(
+  subscriber: MessageSubscriber,
+  cursor: LogCursor,
+  ports: CatchUpPorts,
+): Promise<void> {
+  await ports.marks.read();
+  let overdue: Promise<"overdue"> | undefined;
+  while (!ports.hasLeft()) {
+    const published = ports.published();
+    if (published === undefined) {
+      await ports.changed();
+      continue;
+    }
+    const ahead = framesAhead(cursor, published);
+    if (ahead.length > 0) {
+      overdue ??= wait(LAG_MS_MAX, "overdue", { ref: false });
+      if ((await Promise.race([ports.changed(), overdue])) === "overdue")
+        await skipTo(ahead, ports);
+      continue;
+    }
+    const ranges = published
+      .map((to, partition) => ({ partition, from: cursor.frames[partition]! + 1, to }))
+      .filter(({ from, to }) => from <= to);
+    if (ranges.length === 0) {
+      ports.join();
+      return;
+    }
+    if (cursor.messages > 0) await finishFrame(subscriber, cursor, ranges, ports);
+    for await (const scanned of scanInTimeOrder(ports.log, ranges)) {
+      await deliverFrame(subscriber, cursor, scanned, ports);
+      if (ports.hasLeft()) return;
+    }
+    for (const { partition, to } of ranges) if (cursor.frames[partition]! < to) throw expired();
+  }
+}
+
+/** Returns the frames that the subscriber has got from another node, and that have not reached this node yet. */
+function framesAhead(cursor: LogCursor, published: readonly number[]): PartitionFrames {
+  return cursor.frames.flatMap((whole, partition) => {
+    const newest = partition === cursor.partition && cursor.messages > 0 ? whole + 1 : whole;
+    return newest > published[partition]! ? [[partition, newest] as const] : [];
+  });
+}
+
+/** Stops waiting for frames. Throws RESUME_TOKEN_EXPIRED if the log lacks one, as it does after a restore. */
+async function skipTo(frames: PartitionFrames, ports: CatchUpPorts): Promise<void> {
+  for (const [partition, frame] of frames) {
+    if (frame > (await ports.log.lastSequence(partition))) throw expired();
+  }
+  if (!ports.hasLeft()) ports.missed(frames);
+}
+
+/**
+ * Delivers the rest of a frame of which the subscriber has already got some messages. This frame is delivered before
+ * all others, even before frames that were sealed earlier, because a cursor can point into only one frame.
+ */
+async function finishFrame(
+  subscriber: MessageSubscriber,
+  cursor: LogCursor,
+  ranges: ScanRange[],
+  ports: CatchUpPorts,
+): Promise<void> {
+  const own = ranges.findIndex(({ partition }) => partition === cursor.partition);
+  for await (const scanned of scanInTimeOrder(ports.log, [ranges[own]!])) {
+    await deliverFrame(subscriber, cursor, scanned, ports);
+    ranges[own] = { ...ranges[own]!, from: scanned.header.frameNo + 1 };
+    return;
+  }
+}
+
+async function deliverFrame(
+  subscriber: MessageSubscriber,
+  cursor: LogCursor,
+  { header, frame, previous }: ScannedFrame,
+  ports: CatchUpPorts,
+): Promise<void> {
+  const { partition, frameNo } = header;
+  if (previous !== cursor.frames[partition]) throw expired();
+  const messages = committedMessages(frame, partition, ports.partitions);
+  const taken = cursor.partition === partition ? cursor.messages : 0;
+  cursor.partition = partition;
+  for (let i = taken; i < messages.length; i++) {
+    cursor.messages = i + 1;
+    const message = decodeMessage(frame, messages[i]!.offset);
+    const position = logPosition(frameNo, messages[i]!.offset);
+    if (ports.marks.known.hides(message, header, position)) continue;
+    const event = { message, partition, frame: frameNo, resumeToken: ports.tokenOf(cursor) };
+    if (ports.matches(event)) await deliver(subscriber, event, ports);
+    if (ports.hasLeft()) return;
+  }
+  cursor.frames[partition] = frameNo;
+  cursor.messages = 0;
+}
+
+async function deliver(
+  subscriber: MessageSubscriber,
+  event: MessageEvent,
+  ports: CatchUpPorts,
+): Promise<void> {
+  while (!ports.hasLeft() && !subscriber.deliver(event)) {
+    const stalled = wait(STALL_MS_MAX, "stalled" as const, { ref: false });
+    if ((await Promise.race([subscriber.drained(), stalled])) === "stalled") {
+      throw new CaxtonError("SUBSCRIBER_TOO_SLOW");
+    }
+  }
+}
+
+function expired(): CaxtonError {
+  return new CaxtonError("RESUME_TOKEN_EXPIRED");
+}

@@ -1,0 +1,70 @@
+/**
+ * Encodes a subscriber's position in the logs as a token. A subscriber that connects again sends its token to continue
+ * at this position.
+ *
+ * Format: the version (u8), the incarnation of the logs (u32), and the cursor's `partition`, `messages` and `frames` as
+ * varints. All bytes together are encoded as base64url.
+ */
+import { CaxtonError } from "../../../base/errors.ts";
+
+const VERSION = 1;
+const HEADER_BYTES = 5;
+
+export interface LogCursor {
+  /** For each partition, the number of the newest frame that the subscriber has read completely. */
+  readonly frames: number[];
+  /** Partition of the message that the subscriber has read last. */
+  partition: number;
+  /**
+   * Number of messages that the subscriber has read from the next frame of `partition`, which it has not read completely.
+   * Includes messages that did not match the subscriber's filter.
+   */
+  messages: number;
+}
+
+export function encodeResumeToken(cursor: LogCursor, incarnation: number): string {
+  const bytes = [VERSION, ...uint32Bytes(incarnation)];
+  for (const number of [cursor.partition, cursor.messages, ...cursor.frames]) {
+    let rest = number;
+    for (; rest > 0x7f; rest = Math.floor(rest / 0x80)) bytes.push(0x80 | (rest % 0x80));
+    bytes.push(rest);
+  }
+  return Buffer.from(bytes).toString("base64url");
+}
+
+/** Decodes a token. Throws INVALID_ARGUMENT if the token does not belong to this node's logs. */
+export function decodeResumeToken(
+  token: string,
+  partitions: number,
+  incarnation: number,
+): LogCursor {
+  const bytes = Buffer.from(token, "base64url");
+  const [partition, messages, ...frames] = varints(bytes);
+  const isValid =
+    bytes.length > HEADER_BYTES &&
+    bytes[0] === VERSION &&
+    bytes.readUInt32LE(1) === incarnation &&
+    frames.length === partitions &&
+    partition! < partitions;
+  if (isValid) return { frames, partition: partition!, messages: messages! };
+  throw new CaxtonError("INVALID_ARGUMENT", "The resume token was not issued by this server.");
+}
+
+function uint32Bytes(value: number): Buffer {
+  const bytes = Buffer.alloc(4);
+  bytes.writeUInt32LE(value);
+  return bytes;
+}
+
+function varints(bytes: Buffer): number[] {
+  const numbers: number[] = [];
+  let [number, scale] = [0, 1];
+  for (const byte of bytes.subarray(HEADER_BYTES)) {
+    number += (byte & 0x7f) * scale;
+    scale *= 0x80;
+    if (byte > 0x7f) continue;
+    numbers.push(number);
+    [number, scale] = [0, 1];
+  }
+  return numbers;
+}

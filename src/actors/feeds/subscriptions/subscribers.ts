@@ -1,0 +1,81 @@
+/**
+ * Delivers events to live subscribers, indexed by the address that they watch. A subscriber that is too slow is
+ * removed.
+ */
+import { CaxtonError } from "../../../base/errors.ts";
+import type { Subscriber } from "../../contract/watch.ts";
+
+export interface Matching<F, E> {
+  /**
+   * Returns the address that a subscriber watches, or the beginning of all addresses that it watches. Returns an empty
+   * string if the subscriber watches all addresses.
+   */
+  prefixOf(filter: F): string;
+  /** Returns the addresses that an event is about. */
+  addressesOf(event: E): readonly string[];
+  /**
+   * Checks whether an event matches the whole filter. Called only for events whose address begins with the result of
+   * `prefixOf`.
+   */
+  matches(filter: F, event: E): boolean;
+}
+
+export class Subscribers<F, E> {
+  private readonly byPrefix = new Map<string, Set<Subscriber<F, E>>>();
+  private readonly matching: Matching<F, E>;
+  private count = 0;
+
+  constructor(matching: Matching<F, E>) {
+    this.matching = matching;
+  }
+
+  get size(): number {
+    return this.count;
+  }
+
+  add(subscriber: Subscriber<F, E>): void {
+    const prefix = this.matching.prefixOf(subscriber.filter);
+    const subscribers = this.byPrefix.get(prefix) ?? new Set();
+    this.byPrefix.set(prefix, subscribers.add(subscriber));
+    this.count++;
+  }
+
+  remove(subscriber: Subscriber<F, E>): boolean {
+    const prefix = this.matching.prefixOf(subscriber.filter);
+    const subscribers = this.byPrefix.get(prefix);
+    if (subscribers?.delete(subscriber) !== true) return false;
+    if (subscribers.size === 0) this.byPrefix.delete(prefix);
+    this.count--;
+    return true;
+  }
+
+  publish(event: E): void {
+    if (this.count === 0) return;
+    const prefixes = new Set([""]);
+    for (const address of this.matching.addressesOf(event)) addPrefixes(address, prefixes);
+    for (const prefix of prefixes) {
+      for (const subscriber of this.byPrefix.get(prefix) ?? []) this.deliver(subscriber, event);
+    }
+  }
+
+  private deliver(subscriber: Subscriber<F, E>, event: E): void {
+    if (!this.matching.matches(subscriber.filter, event) || subscriber.deliver(event)) return;
+    this.remove(subscriber);
+    subscriber.closed(new CaxtonError("SUBSCRIBER_TOO_SLOW"));
+  }
+
+  close(error: CaxtonError | undefined): void {
+    const all = [...this.byPrefix.values()].flatMap((subscribers) => [...subscribers]);
+    this.byPrefix.clear();
+    this.count = 0;
+    for (const subscriber of all) subscriber.closed(error);
+  }
+}
+
+/** Adds an address and all its parents. For `a/b/c` it adds `a`, `a/b` and `a/b/c`. */
+function addPrefixes(address: string, prefixes: Set<string>): void {
+  for (let end = address.indexOf("/"); end >= 0; end = address.indexOf("/", end + 1)) {
+    prefixes.add(address.slice(0, end));
+  }
+  prefixes.add(address);
+}

@@ -1,0 +1,254 @@
+/**
+ * Manages subscriptions to messages. A subscription without a resume token is live at once. A subscription with a
+ * resume token first gets the missed messages from the log.
+ *
+ * Owns all subscribers and, for each partition, the number of the newest published frame.
+ * 1. Frames are watched only while there is a subscriber.
+ * 2. A subscriber gets each message of a partition once, in log order. If a crash leaves a gap between the frames, or
+ *    before the first one, all live subscriptions end. The clients then subscribe again with their resume tokens.
+ */
+import { asBuffer } from "../../../base/bytes.ts";
+import type { Clock } from "../../../base/clock.ts";
+import { CaxtonError, ensureError } from "../../../base/errors.ts";
+import type { Log } from "../../../storage/index.ts";
+import { catchUp } from "./catch-up.ts";
+import type { DeletionMarks } from "../../log/tombstones.ts";
+import { decodeResumeToken, encodeResumeToken } from "./resume-token.ts";
+import { Subscribers } from "./subscribers.ts";
+import { partitionOfReceiver } from "../../message/address.ts";
+import { decodeMessage } from "../../message/envelope.ts";
+import type { MessageEvent, MessageFilter, MessageSubscriber } from "../../contract/watch.ts";
+import type { CommittedMessages } from "../../worker/worker-protocol.ts";
+import type { FrameWatcher, PartitionFrames } from "../../pool/calls/message-feed.ts";
+
+/**
+ * Maximum number of subscribers that get missed messages at the same time. Each of them keeps a few megabytes of every
+ * partition's log in memory.
+ */
+const CATCHING_UP_MAX = 4;
+const RETRY_AFTER_MS = 1000;
+/**
+ * Time after which the first report of a partition is late. Its owner may then have missed the request to watch, and have
+ * handled messages that were sent after it. Must be less than the interval at which the request is repeated.
+ */
+const FIRST_REPORT_MS = 900;
+const GAP = "Messages were missed in a crash. Subscribe again with the newest resume token.";
+
+export interface SubscriptionPorts {
+  readonly log: Log;
+  readonly partitions: number;
+  readonly incarnation: number;
+  readonly marks: DeletionMarks;
+  readonly clock: Clock;
+  /** Calls the watcher for the frames of all partitions, until the returned function is called. */
+  watch(watcher: FrameWatcher): () => void;
+  /**
+   * Returns, for each partition, the number of its newest durable frame. In a cluster, the numbers may be a little
+   * outdated. Undefined if some are not known.
+   */
+  durable(): readonly number[] | undefined;
+  /** See `Cluster.durableAsOfNow`. */
+  durableAsOfNow(): ((partition: number) => number | undefined) | undefined;
+}
+
+export class Subscriptions implements FrameWatcher {
+  private readonly ports: SubscriptionPorts;
+  private readonly subscribers = new Subscribers<MessageFilter, MessageEvent>({
+    prefixOf: ({ address = "", replies }) => replies?.actor ?? address.replace(/\/$/, ""),
+    addressesOf: ({ message }) => [message.receiver, message.sender],
+    matches,
+  });
+  private readonly catchingUp = new Set<MessageSubscriber>();
+  /** For each partition, the number of the newest published frame. Empty while there is no subscriber. */
+  private readonly frames = new Map<number, number>();
+  /** The newest durable frames when the watch began. */
+  private durableAtWatch: readonly number[] | undefined;
+  /** Stands in for `durableAtWatch` if some frames were not known then. */
+  private durableAsOfWatch: ReturnType<SubscriptionPorts["durableAsOfNow"]>;
+  private watchedSinceMs = 0;
+  private unwatch: (() => void) | undefined;
+  /** Functions to call when `frames` has changed. */
+  private waiting: (() => void)[] = [];
+
+  constructor(ports: SubscriptionPorts) {
+    this.ports = ports;
+  }
+
+  /** Adds a subscriber and returns the function that ends the subscription. See `MessageOperations.subscribe`. */
+  add(subscriber: MessageSubscriber, resumeToken?: string): () => void {
+    if (resumeToken !== undefined) this.resume(subscriber, resumeToken);
+    else this.subscribers.add(subscriber);
+    this.observeWhileWatched();
+    return () => {
+      this.subscribers.remove(subscriber);
+      this.catchingUp.delete(subscriber);
+      this.observeWhileWatched();
+    };
+  }
+
+  /**
+   * A resume token for the current end of the logs. A client that gets this token when it subscribes misses nothing,
+   * even if the connection fails before the first message. Empty if the end of a log is not known.
+   */
+  get resumeToken(): string {
+    // Frames are published before their owners report them as durable.
+    const frames = this.ports
+      .durable()
+      ?.map((frame, p) => Math.max(frame, this.frames.get(p) ?? 0));
+    if (frames === undefined) return "";
+    const cursor = { frames, partition: 0, messages: 0 };
+    return encodeResumeToken(cursor, this.ports.incarnation);
+  }
+
+  /** See `MessageOperations.frameAt`. */
+  frameAt(token: string, receiver: string): number | undefined {
+    const { partitions, incarnation } = this.ports;
+    try {
+      const { frames } = decodeResumeToken(token, partitions, incarnation);
+      return frames[partitionOfReceiver(receiver, partitions)];
+    } catch {
+      return undefined;
+    }
+  }
+
+  private resume(subscriber: MessageSubscriber, token: string): void {
+    const { log, partitions, incarnation, marks } = this.ports;
+    const cursor = decodeResumeToken(token, partitions, incarnation);
+    if (this.catchingUp.size >= CATCHING_UP_MAX) {
+      const why = `${CATCHING_UP_MAX} subscribers are catching up already.`;
+      throw new CaxtonError("OVERLOADED", why, { retryAfterMs: RETRY_AFTER_MS });
+    }
+    this.catchingUp.add(subscriber);
+    const caughtUp = catchUp(subscriber, cursor, {
+      log,
+      partitions,
+      marks,
+      published: () => this.publishedFrames(),
+      changed: () => new Promise((resolve) => this.waiting.push(resolve)),
+      missed: (frames) => this.began(frames),
+      matches: (event) => matches(subscriber.filter, event),
+      tokenOf: (at) => encodeResumeToken(at, incarnation),
+      hasLeft: () => !this.catchingUp.has(subscriber),
+      join: () => {
+        this.catchingUp.delete(subscriber);
+        this.subscribers.add(subscriber);
+      },
+    });
+    caughtUp.catch((error: unknown) => {
+      if (!this.catchingUp.delete(subscriber)) return;
+      subscriber.closed(ensureError(error));
+      this.observeWhileWatched();
+    });
+  }
+
+  began(missed: PartitionFrames): void {
+    for (const [partition, frame] of missed) {
+      const before = this.frames.get(partition) ?? this.startOf(partition, frame);
+      if (frame < before) continue;
+      if (frame > before) this.subscribers.close(new CaxtonError("NOT_READY", GAP));
+      this.frames.set(partition, frame);
+    }
+    this.wake();
+  }
+
+  published(posted: CommittedMessages): void {
+    const { partition, frame } = posted;
+    const before = this.frames.get(partition) ?? this.startOf(partition, frame - 1);
+    if (frame <= before) return;
+    if (frame > before + 1) this.subscribers.close(new CaxtonError("NOT_READY", GAP));
+    else this.publishFrame(posted);
+    this.frames.set(partition, frame);
+    this.wake();
+    this.observeWhileWatched();
+  }
+
+  /**
+   * Returns the last frame of a partition that the subscribers don't need. Its first report skips the frames up to `missed`.
+   * If that report is late, they need all frames since the watch began.
+   */
+  private startOf(partition: number, missed: number): number {
+    const isLate = this.ports.clock.monotonicMs() - this.watchedSinceMs >= FIRST_REPORT_MS;
+    const atWatch = this.durableAtWatch?.[partition] ?? this.durableAsOfWatch?.(partition);
+    // An owner tells the cluster at once that it has opened a partition. Without that, it has only just done so.
+    return isLate ? Math.min(missed, atWatch ?? missed) : missed;
+  }
+
+  private publishFrame({ partition, frame, messages, bytes: posted }: CommittedMessages): void {
+    if (this.subscribers.size === 0) return;
+    const frames = this.framesOfTokens()?.with(partition, frame - 1);
+    const { incarnation } = this.ports;
+    const bytes = asBuffer(posted);
+    messages.forEach(({ offset }, i) => {
+      this.subscribers.publish({
+        message: decodeMessage(bytes, offset),
+        partition,
+        frame,
+        // A getter, so that the token is computed only if a subscriber gets the message.
+        get resumeToken() {
+          if (frames === undefined) return "";
+          return encodeResumeToken({ frames, partition, messages: i + 1 }, incarnation);
+        },
+      });
+    });
+  }
+
+  close(): void {
+    this.subscribers.close(undefined);
+    for (const subscriber of this.catchingUp) subscriber.closed(undefined);
+    this.catchingUp.clear();
+    this.wake();
+  }
+
+  private publishedFrames(): number[] | undefined {
+    const { frames } = this;
+    if (frames.size < this.ports.partitions) return undefined;
+    return Array.from({ length: this.ports.partitions }, (_, partition) => frames.get(partition)!);
+  }
+
+  /**
+   * Returns the published frames, also before all owners have reported theirs. A message without a token would be
+   * delivered again, because the client would resume from an earlier token.
+   */
+  private framesOfTokens(): readonly number[] | undefined {
+    const { frames, durableAtWatch } = this;
+    return this.publishedFrames() ?? durableAtWatch?.map((frame, p) => frames.get(p) ?? frame);
+  }
+
+  private wake(): void {
+    const { waiting } = this;
+    this.waiting = [];
+    for (const resolve of waiting) resolve();
+  }
+
+  private observeWhileWatched(): void {
+    const isWatched = this.subscribers.size + this.catchingUp.size > 0;
+    if (isWatched === (this.unwatch !== undefined)) return;
+    this.frames.clear();
+    this.watchedSinceMs = this.ports.clock.monotonicMs();
+    this.durableAtWatch = isWatched ? this.ports.durable() : undefined;
+    this.durableAsOfWatch =
+      isWatched && !this.durableAtWatch ? this.ports.durableAsOfNow() : undefined;
+    this.unwatch?.();
+    this.unwatch = isWatched ? this.ports.watch(this) : undefined;
+  }
+}
+
+function matches(filter: MessageFilter, { message }: MessageEvent): boolean {
+  const { address = "", performatives = [], conversationId, replies } = filter;
+  if (replies && (message.sender !== replies.actor || message.receiver !== replies.client)) {
+    return false;
+  }
+  const isAddressed =
+    address === "" || isUnder(message.receiver, address) || isUnder(message.sender, address);
+  const isPerformative = performatives.length === 0 || performatives.includes(message.performative);
+  const isConversation = conversationId === undefined || message.conversationId === conversationId;
+  return isAddressed && isPerformative && isConversation;
+}
+
+/**
+ * Returns true if the address equals the prefix or continues it after a `/`. `default/counter/a` is under
+ * `default/counter`, but `default/counters/a` is not.
+ */
+function isUnder(address: string, prefix: string): boolean {
+  return address === prefix || address.startsWith(prefix.endsWith("/") ? prefix : `${prefix}/`);
+}

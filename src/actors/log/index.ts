@@ -1,0 +1,48 @@
+/**
+ * The main thread's use of the log: appends, reads, trimming, the retention of history, and the tombstones of deleted
+ * actors.
+ *
+ * May use worker and the folders below it.
+ */
+export {
+  type ErasureProgress,
+  isUnfinished,
+  NO_ROUND,
+  PROGRESS,
+  readProgress,
+  type Stage,
+} from "./erasure-progress.ts";
+export { readProtected, storeRoundKey } from "./excerpt-keys.ts";
+export {
+  type Excerpt,
+  type ExcerptPart,
+  type ExcerptParts,
+  type ExcerptRequest,
+  leadingTo,
+} from "./excerpts.ts";
+export { withinFrames } from "./frame-limits.ts";
+export { HISTORY_PREFIX, historyRecord, referencesOfHistory } from "./kept-starts.ts";
+export { oldestFrame } from "./load-starts.ts";
+export { LogAppender } from "./log-appender.ts";
+export { LogRetention, PURGE_DELAY_MS } from "./log-retention.ts";
+export { scanInTimeOrder, type ScannedFrame } from "./log-scan.ts";
+export { deletionsInFrame, LATE_MS_MAX, LoggedErasures, withErasure } from "./logged-deletions.ts";
+export type { LogEnd, LogEndEvidence } from "./lost-log-ends.ts";
+export {
+  checkpointAsOf,
+  frameAt,
+  newestCheckpoint,
+  newestValidFrame,
+} from "./newest-checkpoint.ts";
+export { nodeIdentity, positionIdentityOf, sendNoMinOf } from "./node-identity.ts";
+export { FoundFrame, type LogGap, readLog, type ScanRange } from "./read-log.ts";
+export {
+  type DeletionMark,
+  DeletionMarks,
+  Deletions,
+  isKeptId,
+  keptIdOf,
+  markIdOf,
+  marksIn,
+  replaceTombstones,
+} from "./tombstones.ts";

@@ -1,0 +1,88 @@
+/** Finds the deletions in frames, and makes tombstones of them. */
+import type { FrameHeader } from "../../storage/frame-codec.ts";
+import {
+  type EntryVisitor,
+  IGNORED_ENTRIES,
+  namesRevision,
+  visitEntries,
+} from "../../storage/frame-entries.ts";
+import { decodeControl, deletedBy } from "../partition/control.ts";
+import { receiverOf } from "../partition/intake/admission.ts";
+import { logPosition } from "../partition/state/turn-index.ts";
+import { type DeletionMark, markIdOf } from "./tombstones.ts";
+
+/** Log lines and relayed messages get their times up to so long after the turn that has made them. */
+export const LATE_MS_MAX = 1000;
+
+export interface LoggedDeletion {
+  readonly name: string;
+  readonly position: number;
+}
+
+export function deletionsInFrame(frame: Buffer, header: FrameHeader): LoggedDeletion[] {
+  const found: LoggedDeletion[] = [];
+  const control = (json: string, entry: number): void => {
+    const name = deletedBy(decodeControl(json));
+    if (name !== undefined) found.push({ name, position: logPosition(header.frameNo, entry) });
+  };
+  visitEntries(frame, header, { ...IGNORED_ENTRIES, control });
+  return found;
+}
+
+interface LoggedErasure {
+  readonly partition: number;
+  readonly position: number;
+  readonly timeMs: number;
+  /** The time for the tombstone. It must not cover a new actor or agent with the same name. */
+  atMs: number;
+}
+
+/** Collects the erasures in the frames of one partition. */
+export class LoggedErasures {
+  /** By the id of the tombstone. */
+  readonly newest = new Map<string, LoggedErasure>();
+  /** No tombstone covers a later time, so later messages need no hashing. */
+  #coveredMs = 0;
+
+  /** Called with each frame that is not superseded, oldest first. */
+  add(frame: Buffer, header: FrameHeader): void {
+    const { partition, frameNo, timeMs } = header;
+    // `namesRevision` is true for every frame with a control entry.
+    if (timeMs > this.#coveredMs && !namesRevision(frame)) return;
+    const reuse = (name: string): void => {
+      const erasure = this.newest.get(markIdOf(name));
+      if (erasure) erasure.atMs = Math.max(erasure.timeMs, Math.min(erasure.atMs, timeMs - 1));
+    };
+    const visitor: EntryVisitor = {
+      ...IGNORED_ENTRIES,
+      accepted: (_flags, _source, _incarnation, _n, _frame, offset, length) => {
+        if (timeMs <= this.#coveredMs) reuse(receiverOf(frame.subarray(offset, offset + length)));
+      },
+      control: (json, entry) => {
+        const control = decodeControl(json);
+        const name = deletedBy(control);
+        if (control.kind === "deploy") reuse(control.agent);
+        // Another entry follows the removal of an agent if the agent is erased.
+        if (name === undefined || control.kind === "remove") return;
+        this.#coveredMs = timeMs + LATE_MS_MAX;
+        const position = logPosition(frameNo, entry);
+        this.newest.set(markIdOf(name), { partition, position, timeMs, atMs: this.#coveredMs });
+      },
+    };
+    visitEntries(frame, header, visitor);
+  }
+}
+
+/** Returns the same tombstone if it has the erasure. Otherwise returns a new one, which needs another round of erasure. */
+export function withErasure(
+  tombstone: DeletionMark | undefined,
+  { partition, position, atMs }: LoggedErasure,
+): DeletionMark {
+  if (tombstone !== undefined && position <= (tombstone.positions[partition] ?? 0))
+    return tombstone;
+  return {
+    atMs: Math.max(atMs, tombstone?.atMs ?? 0),
+    positions: { ...tombstone?.positions, [partition]: position },
+    pending: tombstone?.pending,
+  };
+}

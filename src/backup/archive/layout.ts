@@ -1,0 +1,238 @@
+/**
+ * The names and heads of an archive's objects. docs/storage-format.md has an overview.
+ *
+ * A timeline has one **track** of frames for each partition, and one for the records. A **base** is a state of a track from
+ * which a restore can begin. **Batches** have the later frames of all tracks of one node. Times in names come from a clock
+ * that never goes back within a track.
+ */
+import type { StreamsCopy, WaitingChunk } from "../../actors/contract/index.ts";
+
+export const SERVER_OBJECT = "server";
+export const TIMELINES_FOLDER = "timelines";
+/** Unfinished files in a folder. Their names begin with a `stamp`. */
+export const PARTIAL_FOLDER = "partial";
+/** The track of the records. The other tracks have the numbers of their partitions. */
+export const RECORDS_TRACK = -1;
+export const BLOB_BLOCK_BYTES = 256 * 1024;
+export const HOUR_MS = 3_600_000;
+
+export interface ServerHead {
+  readonly incarnation: number;
+  readonly partitions: number;
+}
+
+/** The moment from which a server was restored. */
+export interface TimelineParent {
+  readonly timeline: string;
+  readonly atMs: number;
+  /** Number of the last restored frame of each partition. */
+  readonly cut: readonly number[];
+}
+
+/** The life of a server from its creation or its restore. */
+export interface Timeline extends ServerHead {
+  /** Ids sort by their time of creation. */
+  readonly id: string;
+  readonly createdAtMs: number;
+  readonly parent?: TimelineParent | undefined;
+}
+
+export interface ClaimHead {
+  readonly number: number;
+  /** Number of the first claim since the archive was empty. If it changes, writers must begin again. */
+  readonly firstNumber: number;
+  readonly token: string;
+  /** The writer's `backup.keepMs`. Servers on other timelines apply it to this one. */
+  readonly keepMs: number;
+}
+
+/** Consecutive frames of a track in one block. */
+export interface FrameRun {
+  readonly track: number;
+  readonly first: number;
+  readonly last: number;
+}
+
+export interface TrackEnd {
+  /** Number of the newest archived frame. */
+  readonly frameNo: number;
+  /** CRC-32 of that frame. */
+  readonly crc: number;
+  /** Time before which everything that became durable in the track is archived. */
+  readonly untilMs: number;
+  /** For the records: the writer's newest observation. An idle node reports it without a frame. */
+  readonly observation?: StreamsObservation | undefined;
+}
+
+/** One reading of the end of the NATS streams. A copy with the same `lastSequences` lacks no message that was stored before `begunMs`. */
+export type StreamsObservation = Pick<StreamsCopy, "begunMs" | "lastSequences">;
+
+export interface BatchHead {
+  /** One item for each block. */
+  readonly runs: readonly FrameRun[];
+  /** The ends of all tracks of the writer, also of those without frames in this batch. */
+  readonly ends: readonly (readonly [track: number, end: TrackEnd])[];
+}
+
+/** The fields in the name of a base, so that one listing shows all starts and gaps of a track. */
+export interface Base {
+  readonly track: number;
+  /** Time at which the base was begun. Frames after `upTo` are in batches with later names. */
+  readonly atMs: number;
+  /** Time of the state. */
+  readonly timeMs: number;
+  /** Number of the newest frame that the checkpoint includes. For the records: the highest id of a revision. */
+  readonly stateNo: number;
+  /** The base has its own copy of the frames from `floor` to `upTo`. */
+  readonly floor: number;
+  readonly upTo: number;
+  /** If frames before `floor` may be missing: the frame and the time after which they are. Otherwise 0. */
+  readonly gapFrameNo: number;
+  readonly gapMs: number;
+  /** Hash of the checkpoint. Undefined for the empty state, and for the records. */
+  readonly sha256: string | undefined;
+}
+
+export type Gap = Pick<Base, "gapFrameNo" | "gapMs">;
+
+export interface ListedBase extends Base {
+  readonly name: string;
+  /** False for the object that announces a base. It lets expiry find the blobs of an upload that was killed. */
+  readonly isComplete: boolean;
+}
+
+export interface BaseHead {
+  readonly blobs: readonly string[];
+  /** CRC-32 of the frame `upTo`. */
+  readonly crc: number;
+  /** Number of the last frame in each object with frames of the base. */
+  readonly parts: readonly number[];
+  /** For the records: the stored JSON of each revision, by its id. */
+  readonly revisions?: Readonly<Record<number, string>>;
+}
+
+export interface ListedBatch {
+  readonly name: string;
+  readonly atMs: number;
+  readonly writer: string;
+}
+
+const BASE_FIELDS = ["timeMs", "stateNo", "floor", "upTo", "gapFrameNo", "gapMs"] as const;
+const BASE_FILE = String.raw`\d{14}(-\d+){6}-([0-9a-f]{64}|none)(\.begun)?`;
+const BATCH_FILE = String.raw`(\d{14})-([0-9a-f]{16})`;
+const BASE_NAME = new RegExp(`^${BASE_FILE}$`);
+const BATCH_NAME = new RegExp(`^${BATCH_FILE}$`);
+const TIMELINE_ID = String.raw`\d{8}T\d{6}-[0-9a-f]{6}`;
+const LISTED_NAMES = [
+  `${TIMELINES_FOLDER}/${TIMELINE_ID}`,
+  String.raw`${PARTIAL_FOLDER}/\d{14}-[0-9a-f-]{36}`,
+  String.raw`${TIMELINE_ID}/claims/\d{14}`,
+  String.raw`${TIMELINE_ID}/log/\d{4}-\d\d-\d\dT\d\d(/${BATCH_FILE})?`,
+  String.raw`${TIMELINE_ID}/bases/(records|\d+)/${BASE_FILE}`,
+  String.raw`${TIMELINE_ID}/base-frames/(records|\d+)/\d{14}-\d+`,
+  `${TIMELINE_ID}/blobs/[0-9a-f]{64}-[0-9a-f]{16}`,
+];
+const LISTED_NAME = new RegExp(`^(${LISTED_NAMES.join("|")})$`);
+
+/** Whether a whole name is that of an object or of an hour's folder. Other programs leave files and markers of folders. */
+export function isArchiveName(name: string): boolean {
+  return LISTED_NAME.test(name);
+}
+
+/** Returns the time with which the id of a timeline begins. */
+export function secondOfTimeline(id: string): number {
+  return Date.parse(id.replace(/^(.{4})(..)(..T..)(..)(..).*/, "$1-$2-$3:$4:$5Z"));
+}
+
+/** Returns a number as text that sorts like the number. */
+export function stamp(number: number): string {
+  return String(Math.floor(number)).padStart(14, "0");
+}
+
+/** Returns a name such as 2026-03-01T14. */
+export function hourOf(atMs: number): string {
+  return new Date(atMs).toISOString().slice(0, 13);
+}
+
+function trackName(track: number): string {
+  return track === RECORDS_TRACK ? "records" : String(track);
+}
+
+export function baseFolder(track: number): string {
+  return `bases/${trackName(track)}`;
+}
+
+export function baseName(base: Base, isComplete: boolean): string {
+  const fields = BASE_FIELDS.map((field) => Math.ceil(base[field]));
+  const name = [stamp(base.atMs), ...fields, base.sha256 ?? "none"].join("-");
+  return `${baseFolder(base.track)}/${name}${isComplete ? "" : ".begun"}`;
+}
+
+export function parseBase(track: number, file: string): ListedBase | undefined {
+  const [, , hash, begun] = BASE_NAME.exec(file) ?? [];
+  if (hash === undefined) return undefined;
+  const [atMs, ...numbers] = file.split("-").map(Number);
+  const fields = Object.fromEntries(BASE_FIELDS.map((field, i) => [field, numbers[i]]));
+  return {
+    ...(fields as Record<(typeof BASE_FIELDS)[number], number>),
+    track,
+    atMs: atMs!,
+    sha256: hash === "none" ? undefined : hash,
+    name: `${baseFolder(track)}/${file}`,
+    isComplete: begun === undefined,
+  };
+}
+
+export function basePartsFolder(track: number): string {
+  return `base-frames/${trackName(track)}`;
+}
+
+export function basePartName({ track, atMs }: Base, part: number): string {
+  return `${basePartsFolder(track)}/${stamp(atMs)}-${part}`;
+}
+
+export function batchName(atMs: number, writer: string): string {
+  return `log/${hourOf(atMs)}/${stamp(atMs)}-${writer}`;
+}
+
+export function parseBatch(hour: string, file: string): ListedBatch | undefined {
+  const [, atMs, writer] = BATCH_NAME.exec(file) ?? [];
+  if (writer === undefined) return undefined;
+  return { name: `log/${hour}/${file}`, atMs: Number(atMs), writer };
+}
+
+/** The key's id is in the name, so that a new key leads to a new object. */
+export function blobName(sha256: string, keyId: string): string {
+  return `blobs/${sha256}-${keyId}`;
+}
+
+/** Returns the frames of a block, in which each frame follows its length. */
+export function framesIn(block: Buffer): Buffer[] {
+  const frames: Buffer[] = [];
+  for (let at = 0; at < block.length; at += 4 + frames.at(-1)!.length) {
+    frames.push(block.subarray(at + 4, at + 4 + block.readUInt32LE(at)));
+  }
+  return frames;
+}
+
+/** A frame of the records' track, as JSON. A value is in base64, or null if the record was deleted. */
+export interface RecordChanges {
+  /** Time at which the records did not have these changes yet. 0 in the frames of a base. */
+  readonly afterMs: number;
+  readonly values: readonly (readonly [key: string, value: string | null])[];
+  /** A frame with a chunk or a copy of the NATS streams has no values. */
+  readonly chunk?: WaitingChunk;
+  readonly copy?: ArchivedCopy;
+  /** The same for a copy and its chunks. They follow the newest base whose name has at most this time, or a later base. */
+  readonly edition?: number;
+  /** With a copy: the last observation before it. In a base: the last one of the previous writer. */
+  readonly observation?: StreamsObservation | undefined;
+}
+
+export interface ArchivedCopy extends StreamsCopy {
+  /** The time, and the newest frame of each partition, after the chunks were read. */
+  readonly atMs: number;
+  readonly ends: readonly number[];
+  /** The writer's `backup.intervalMs`. */
+  readonly intervalMs: number;
+}

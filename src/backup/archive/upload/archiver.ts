@@ -1,0 +1,354 @@
+/**
+ * Uploads the partitions of this node to the archive while it runs. Decides when, keeps what is not uploaded yet from being
+ * deleted, and reports failures. No failure of the archive reaches the node's other work.
+ *
+ * The main thread only copies each durable frame once. If the copies are dropped, because the archive is slow or down, the
+ * frames are read from the log later.
+ */
+import { minOf } from "../../../base/collections/long-lists.ts";
+import { type BackupConfig, baseIntervalMs } from "../../../base/config/config-backup.ts";
+import { CaxtonError, ensureError, hasCode } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log/log.ts";
+import { systemScheduler } from "../../../base/scheduler.ts";
+import type { ArchiveLocation } from "../bucket.ts";
+import { withTimeout } from "../../../base/with-timeout.ts";
+import type { BackupFailure, GetBackupStatusResponse } from "../../../gen/caxton/v1/backup.ts";
+import type { Blobs, NodeIdentity, Storage } from "../../../storage/index.ts";
+import type {
+  ArchiveOperations,
+  ArchiveProgress,
+  WaitingMessages,
+} from "../../../actors/contract/index.ts";
+import type { PostedFrame } from "../../../actors/worker/index.ts";
+import { ArchiveThread } from "./archive-thread.ts";
+import { FrameBlocks } from "./frame-blocks.ts";
+import { watchLastUpload } from "./last-upload.ts";
+import { RecordWatch } from "./record-watch.ts";
+import { StreamsWatch } from "./streams-watch.ts";
+import { claimTimeline } from "./timeline-claim.ts";
+import { type SessionPorts, UploadSession } from "./upload-session.ts";
+
+const TICK_MS_MAX = 250;
+/** Number of intervals after which an idle node writes a mark, and after which a refused node tries again. */
+const QUIET_INTERVALS = 5;
+/** Sizes of the copies at which an upload begins before its time, and at which they are dropped. */
+const EARLY_BYTES = 16 * 1024 * 1024;
+const RECENT_BYTES_MAX = 48 * 1024 * 1024;
+/** Used share of the log's space above which the archive no longer keeps it from being trimmed. History gives way earlier. */
+const FULL_SHARE = 0.85;
+const STOP_MS_MAX = 5000;
+const STATUS_MS_MAX = 20_000;
+
+type Step = "log" | "base" | "expiry" | "records" | "streams";
+
+export interface ArchiverPorts extends Pick<SessionPorts, "newestFrame" | "nowMs"> {
+  readonly config: BackupConfig & ArchiveLocation;
+  readonly storage: Storage;
+  readonly waiting: WaitingMessages | undefined;
+  readonly identity: NodeIdentity;
+  readonly log: Logger;
+  /** Returns the partitions that are open on this node. */
+  open(): readonly number[];
+  /** Whether partitions wait for space. The disk may be full before the log is. */
+  isLogFull(): boolean;
+  readonly faultPoint: (name: string) => void;
+}
+
+export class Archiver implements ArchiveOperations {
+  readonly #ports: ArchiverPorts & SessionPorts;
+  readonly #recent = new Map<number, FrameBlocks>();
+  readonly #running = new Map<Step, Promise<void>>();
+  readonly #failing = new Map<Step, string>();
+  /** Deletions of blobs that a base in progress needs. */
+  readonly #postponed = new Map<string, () => Promise<void>>();
+  #lastError: (Omit<BackupFailure, "resolved"> & { readonly step: Step }) | undefined;
+  #session: UploadSession | undefined;
+  #watch: RecordWatch | undefined;
+  #cancelTick = (): void => undefined;
+  /** Whether the last batch has left frames waiting. */
+  #isBehind = false;
+  #isRefused = false;
+  #isStopped = false;
+  /** Ticks since the start. Unlike the wall clock, they never jump. */
+  #ticks = 0;
+  /** The ticks at which a round, a mark, an expiry and a copy of the streams are due. */
+  readonly #due = { round: 0, mark: 0, expiry: 0, streams: 0 };
+  /** The last time at which each open partition had an end. */
+  #completeMs: number;
+
+  constructor(ports: ArchiverPorts) {
+    const thread = new ArchiveThread(ports.config, ports.faultPoint);
+    const counts = { objects: 0, bytes: 0, gaps: 0 };
+    this.#ports = { ...ports, thread, counts, recent: (partition) => this.#recentOf(partition) };
+    this.#completeMs = ports.nowMs();
+  }
+
+  start(): void {
+    this.#cancelTick = systemScheduler.after(this.#tickMs, () => this.start());
+    this.#tick();
+  }
+
+  /** Uploads the last frames, if the archive answers soon. Called when the partitions write no more. */
+  async stop(): Promise<void> {
+    this.#cancelTick();
+    const partitions = [...this.#ports.open(), ...this.#recent.keys()];
+    const report = watchLastUpload(this.#ports, partitions, () => this.#session?.partitions);
+    // In a cluster, the partition has left before, and its next owner copies the streams.
+    const streams = this.#ports.open().includes(0) ? this.#watch?.streams : undefined;
+    if (streams === undefined) this.#watch?.streams?.close();
+    streams?.hurry();
+    let areStreamsCopied = streams === undefined;
+    const upload = async (): Promise<boolean> => {
+      this.#due.mark = 0;
+      if (this.#session !== undefined) await this.#run("log", () => this.#round());
+      if (this.#session === undefined || this.#failing.has("log") || this.#isStopped) return false;
+      return !this.#isBehind || upload();
+    };
+    const copyStreams = async (): Promise<void> => {
+      if (streams === undefined) return;
+      await this.#running.get("streams");
+      // A large copy takes several batches.
+      while (!areStreamsCopied) {
+        await this.#run("streams", () => streams.poll());
+        if (!(await upload()) || this.#failing.has("streams")) return;
+        areStreamsCopied = streams.isCurrent && streams.pending.length === 0;
+      }
+    };
+    const finish = async (): Promise<void> => {
+      await Promise.all([this.#running.get("log"), this.#running.get("records")]);
+      const base = this.#running.get("base");
+      // The frames come first: a copy may wait for NATS, and a base may be large or wait for them.
+      if (!(await upload())) return;
+      await copyStreams();
+      if (base !== undefined) await base.then(upload);
+    };
+    await withTimeout(STOP_MS_MAX, finish());
+    report(areStreamsCopied);
+    this.#isStopped = true;
+    this.#endSession();
+    this.#watch?.close();
+    this.#ports.thread.stop();
+  }
+
+  /** Called with durable frames, before their memory is used again. */
+  committed(frames: readonly PostedFrame[]): void {
+    if (this.#isRefused) return;
+    for (const { partition, frameNo, frame, expectedSequence } of frames) {
+      // Another node may have archived the partition before this epoch.
+      if (expectedSequence === null) this.#forget(partition);
+      this.#recentOf(partition).add(frameNo, frame);
+    }
+    const bytes = this.#recentBytes;
+    if (bytes > RECENT_BYTES_MAX) for (const each of this.#recent.values()) each.clear();
+    else if (bytes > EARLY_BYTES && !this.#failing.has("log")) this.#beginRound();
+  }
+
+  /** Returns the lowest frame that must not be trimmed. */
+  keptFrom(partition: number): number {
+    const ports = this.#ports;
+    const isShort =
+      ports.isLogFull() || ports.storage.log.usage([partition]).fullShare > FULL_SHARE;
+    if (isShort || this.#isRefused) return Infinity;
+    return this.#session?.partitions.get(partition)?.keptFrom ?? 0;
+  }
+
+  /** Returns the blobs for the code that deletes checkpoints. A deletion waits until the base that needs the blob has ended. */
+  guard(blobs: Blobs): Blobs {
+    return {
+      ...blobs,
+      delete: async (sha256, position) => {
+        const remove = (): Promise<void> => blobs.delete(sha256, position);
+        if (this.#isPinned(sha256)) this.#postponed.set(sha256, remove);
+        else await remove();
+      },
+    };
+  }
+
+  get progress(): ArchiveProgress {
+    const ends = this.#ports
+      .open()
+      .map((partition) => this.#untilMs(partition) ?? this.#completeMs);
+    const endAgeMs = Math.max(0, this.#ports.nowMs() - minOf(ends));
+    return { ...this.#ports.counts, endAgeMs, isFailing: this.#failing.size > 0 };
+  }
+
+  async status(): Promise<GetBackupStatusResponse> {
+    const { thread, config, nowMs } = this.#ports;
+    let unreadable: BackupFailure | undefined;
+    const read = async () => {
+      const described = await withTimeout(STATUS_MS_MAX, thread.call("describe", []));
+      if (described !== undefined) return described;
+      throw new CaxtonError("ARCHIVE_UNAVAILABLE", `${config.url} does not answer in time.`);
+    };
+    const timelines = await read().catch((error: unknown) => {
+      if (!hasCode(error, "ARCHIVE_NOT_FOUND")) {
+        unreadable = { ...codeAndMessage(error), atMs: nowMs(), resolved: false };
+      }
+      return [];
+    });
+    const last = this.#lastError;
+    const own = last && { ...last, resolved: !this.#failing.has(last.step) };
+    const lastError = own?.resolved === false ? own : (unreadable ?? own);
+    return { url: config.url, timeline: this.#session?.timeline.id ?? "", timelines, lastError };
+  }
+
+  #tick(): void {
+    const ports = this.#ports;
+    const open = ports.open();
+    this.#ticks++;
+    if (open.every((partition) => this.#untilMs(partition) !== undefined)) {
+      this.#completeMs = ports.nowMs();
+    }
+    if (open.includes(0)) this.#watch ??= this.#newWatch();
+    const [watch, session] = [this.#watch, this.#session];
+    if (watch !== undefined) void this.#run("records", () => watch.look());
+    if (watch?.streams !== undefined) this.#copyStreams(watch.streams);
+    const hasNew = open.some((partition) => session?.partitions.has(partition) !== true);
+    if (this.#ticks >= this.#due.round || (hasNew && !this.#failing.has("log"))) this.#beginRound();
+    for (const [sha256, remove] of this.#postponed) {
+      if (this.#isPinned(sha256)) continue;
+      this.#postponed.delete(sha256);
+      // The storage reports its own failures, and a sweep finds the blob.
+      remove().catch(() => undefined);
+    }
+    if (session !== undefined && open.includes(0) && this.#ticks >= this.#due.expiry) {
+      void this.#run("expiry", () => this.#expire(session));
+    }
+  }
+
+  #newWatch(): RecordWatch {
+    const { storage, waiting, identity, nowMs, config } = this.#ports;
+    const { intervalMs } = config;
+    const streams =
+      waiting && new StreamsWatch({ storage, waiting, nowMs, intervalMs, ...identity });
+    return new RecordWatch(storage.records, nowMs, streams);
+  }
+
+  #copyStreams(streams: StreamsWatch): void {
+    // A large copy continues as soon as a batch has taken its chunks.
+    if (streams.isBehind && !this.#failing.has("log")) this.#due.round = this.#due.streams = 0;
+    if (this.#ticks < this.#due.streams || this.#running.has("streams")) return;
+    this.#due.streams = this.#after(this.#ports.config.intervalMs);
+    void this.#run("streams", () => streams.poll());
+  }
+
+  async #expire({ timeline, sinceMs }: UploadSession): Promise<void> {
+    const { config, thread, nowMs } = this.#ports;
+    const { keepMs } = config;
+    const nextTick = this.#after(baseIntervalMs(config) / 2);
+    try {
+      await thread.call("expire", [{ timeline: timeline.id, keepMs, sinceMs, nowMs: nowMs() }]);
+      this.#due.expiry = nextTick;
+    } catch (error) {
+      this.#due.expiry = Math.min(nextTick, this.#after(QUIET_INTERVALS * config.intervalMs));
+      throw error;
+    }
+  }
+
+  #beginRound(): void {
+    if (this.#running.has("log")) return;
+    this.#due.round = this.#after(this.#ports.config.intervalMs);
+    void this.#run("log", () => this.#round());
+  }
+
+  async #round(): Promise<void> {
+    const ports = this.#ports;
+    const quietMs = QUIET_INTERVALS * ports.config.intervalMs;
+    try {
+      const session = (this.#session ??= new UploadSession(await claimTimeline(ports), ports));
+      this.#isRefused = false;
+      const open = ports.open();
+      await session.adopt(open, this.#watch);
+      // The first batch after a base shows that the span has begun.
+      const marksSoon = (): void => void (this.#due.mark = 0);
+      if (!this.#failing.has("log")) void this.#run("base", () => session.uploadBases(marksSoon));
+      const mustMark = this.#ticks >= this.#due.mark || this.#failing.has("log");
+      const outcome = await session.uploadBatch(mustMark);
+      if (outcome === "lost") this.#endSession();
+      else if (outcome !== "idle") this.#due.mark = this.#after(quietMs);
+      this.#isBehind = outcome === "behind";
+      if (this.#isBehind) this.#due.round = 0;
+      // This round was the last one for the partitions that were closed before it. Their next owners upload any rest.
+      for (const partition of [...session.partitions.keys(), 0]) {
+        if (!open.includes(partition)) this.#forget(partition);
+      }
+    } catch (error) {
+      this.#isRefused ||= hasCode(error, "ARCHIVE_FOREIGN");
+      if (this.#isRefused) this.#due.round = this.#after(quietMs);
+      if (this.#isRefused || hasCode(error, "ARCHIVE_KEY_WRONG")) this.#endSession();
+      throw error;
+    }
+  }
+
+  #forget(partition: number): void {
+    this.#session?.drop(partition);
+    this.#recent.delete(partition);
+    if (partition !== 0) return;
+    // These steps are now those of the partition's next owner.
+    for (const step of ["records", "streams", "expiry"] as const) this.#failing.delete(step);
+    this.#watch?.close();
+    this.#watch = undefined;
+  }
+
+  #endSession(): void {
+    for (const partition of this.#session?.partitions.keys() ?? []) this.#session!.drop(partition);
+    this.#session = undefined;
+    this.#recent.clear();
+  }
+
+  /** Runs a step unless it is running, and logs when it begins and ends to fail. */
+  #run(step: Step, work: () => Promise<void>): Promise<void> {
+    const { log, nowMs } = this.#ports;
+    const run = async (): Promise<void> => {
+      try {
+        await work();
+        if (this.#failing.delete(step)) log.warn({ step }, "resumed archiving");
+      } catch (error) {
+        if (this.#isStopped) return;
+        const { code, message } = codeAndMessage(error);
+        if (this.#failing.get(step) !== code)
+          log.error({ step, code, err: error }, "failed to archive");
+        this.#failing.set(step, code);
+        this.#lastError = { step, code, message, atMs: nowMs() };
+      } finally {
+        this.#running.delete(step);
+      }
+    };
+    if (!this.#running.has(step)) this.#running.set(step, run());
+    return this.#running.get(step)!;
+  }
+
+  get #tickMs(): number {
+    return Math.min(TICK_MS_MAX, this.#ports.config.intervalMs);
+  }
+
+  #after(delayMs: number): number {
+    return this.#ticks + Math.round(delayMs / this.#tickMs);
+  }
+
+  #untilMs(partition: number): number | undefined {
+    return this.#session?.partitions.get(partition)?.end?.untilMs;
+  }
+
+  #isPinned(sha256: string): boolean {
+    const uploads = [...(this.#session?.partitions.values() ?? [])];
+    return !this.#ports.isLogFull() && uploads.some(({ pinned }) => pinned.includes(sha256));
+  }
+
+  get #recentBytes(): number {
+    let bytes = 0;
+    for (const each of this.#recent.values()) bytes += each.bytes;
+    return bytes;
+  }
+
+  #recentOf(partition: number): FrameBlocks {
+    let recent = this.#recent.get(partition);
+    if (recent === undefined) this.#recent.set(partition, (recent = new FrameBlocks(partition)));
+    return recent;
+  }
+}
+
+function codeAndMessage(error: unknown): Pick<BackupFailure, "code" | "message"> {
+  const code = error instanceof CaxtonError ? error.code : "INTERNAL";
+  return { code, message: ensureError(error).message };
+}

@@ -1,0 +1,229 @@
+/**
+ * The uploads of one partition: which frames the next batch gets, and its bases.
+ *
+ * 1. `end` is a frame that the archive has, with all frames since a complete base. It only rises.
+ * 2. Frames are uploaded only after `end`, so a partition without a base, or with trimmed frames, waits for its next base.
+ * 3. All frames come from the log, whoever has written them. So a fenced owner uploads only what its successor uploads too.
+ * 4. Two owners may each write a first base. Each lists the bases after it has announced its own, so at least one sees the other.
+ */
+import { setTimeout as wait } from "node:timers/promises";
+import { asBuffer } from "../../../base/bytes.ts";
+import { minOf, pushAll } from "../../../base/collections/long-lists.ts";
+import { CaxtonError } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log/log.ts";
+import { crcOfFrame, readFrameHeader } from "../../../storage/frame-codec.ts";
+import type { Storage } from "../../../storage/index.ts";
+import { readCursors, withUndelivered } from "../../../actors/feeds/index.ts";
+import { frameAt, newestCheckpoint, readLog } from "../../../actors/log/index.ts";
+import { logFloorOfCheckpoint, packsOfCheckpoint } from "../../../actors/partition/index.ts";
+import { type Base, baseName, type Gap, type ListedBase, type TrackEnd } from "../layout.ts";
+import type { NewestBase } from "./archive-writer.ts";
+import { type FrameBlock, FrameBlocks } from "./frame-blocks.ts";
+import type { TimelineWriter, UploadCounts } from "./timeline-writer.ts";
+
+const CATCH_UP_POLL_MS = 50;
+
+export interface PartitionUploadPorts {
+  readonly storage: Storage;
+  readonly log: Logger;
+  readonly counts: UploadCounts;
+}
+
+/** The part of a batch that belongs to one track. */
+export interface TrackShare {
+  readonly blocks: readonly FrameBlock[];
+  /** The end of the track once the batch is stored. */
+  readonly end: TrackEnd;
+}
+
+export class PartitionUpload {
+  readonly partition: number;
+  end: TrackEnd | undefined;
+  /** Blobs of the base in progress. They must not be deleted. */
+  pinned: readonly string[] = [];
+  /** Set when the node no longer uploads this partition, or must read its end from the archive again. */
+  isClosed = false;
+  readonly #writer: TimelineWriter;
+  readonly #ports: PartitionUploadPorts;
+  #base: NewestBase | undefined;
+  /** True if the frame after `end` was trimmed. */
+  #isBroken = false;
+  /** First frame of the base in progress. */
+  #baseFloor = Infinity;
+
+  constructor(
+    partition: number,
+    archived: { readonly end: TrackEnd; readonly base: NewestBase } | undefined,
+    writer: TimelineWriter,
+    ports: PartitionUploadPorts,
+  ) {
+    [this.partition, this.#writer, this.#ports] = [partition, writer, ports];
+    [this.end, this.#base] = [archived?.end, archived?.base];
+  }
+
+  /** Number of the lowest frame that the uploads still need. The last archived frame stays, so that a start can compare it. */
+  get keptFrom(): number {
+    return Math.min(this.#baseFloor, this.end?.frameNo ?? 0);
+  }
+
+  /** Whether frames up to `newest` wait for a batch. */
+  isBehind(newest: number): boolean {
+    return this.end !== undefined && !this.#isBroken && this.end.frameNo < newest;
+  }
+
+  /** `dueMs` is the time before which the newest base is too old. */
+  needsBase(newest: number, dueMs: number): boolean {
+    const base = this.#base;
+    if (base?.blobs === undefined || this.#isBroken) return true;
+    return base.atMs <= dueMs && newest > base.upTo;
+  }
+
+  /**
+   * Returns the frames after `end`. Takes them from `recent` as far as possible, and reads at most about `bytesMax` from the
+   * log. `newest` is the newest frame that the log had at the time `atMs`.
+   */
+  async share(
+    recent: FrameBlocks,
+    { newest, atMs, bytesMax }: { newest: number; atMs: number; bytesMax: number },
+  ): Promise<TrackShare | undefined> {
+    const { end } = this;
+    if (end === undefined || this.#isBroken) return undefined;
+    const blocks = await this.#read(end.frameNo + 1, Math.min(newest, recent.first - 1), bytesMax);
+    const next = (blocks.at(-1)?.last ?? end.frameNo) + 1;
+    if (recent.first <= next)
+      pushAll(
+        blocks,
+        recent.take().filter(({ last }) => last >= next),
+      );
+    const block = blocks.at(-1);
+    const frameNo = block?.last ?? end.frameNo;
+    const sealedMs = block === undefined ? 0 : readFrameHeader(block.lastFrame).wallMs;
+    const untilMs = Math.max(end.untilMs, Math.floor(frameNo >= newest ? atMs : sealedMs));
+    return {
+      blocks,
+      end: { frameNo, untilMs, crc: block ? crcOfFrame(block.lastFrame) : end.crc },
+    };
+  }
+
+  /** Called when the archive has the frames up to this end. */
+  reached(end: TrackEnd): void {
+    if (end.frameNo >= (this.end?.frameNo ?? 0)) this.end = end;
+  }
+
+  async uploadBase(): Promise<void> {
+    const { log, blobs } = this.#ports.storage;
+    const { partition: track } = this;
+    this.#baseFloor = 0;
+    try {
+      const atMs = this.#writer.nextMs();
+      const upTo = await log.lastSequence(track);
+      const checkpoint = await newestCheckpoint(log, blobs, track, upTo);
+      const content = checkpoint && asBuffer(checkpoint.content);
+      const packs = content ? packsOfCheckpoint(content).map(([sha256]) => sha256) : [];
+      this.pinned = checkpoint ? [checkpoint.sha256, ...packs] : [];
+      const { stateFrameNo: stateNo = 0, sha256, frameNo = 1 } = checkpoint ?? {};
+      const logFloor = content ? logFloorOfCheckpoint(content) : 1;
+      const floor = (this.#baseFloor = await this.#floorOf(stateNo, logFloor));
+      const timeMs = await this.#timeOf(frameNo);
+      await this.#upload({
+        track,
+        atMs,
+        timeMs,
+        stateNo,
+        floor,
+        upTo,
+        sha256,
+        gapFrameNo: 0,
+        gapMs: 0,
+      });
+    } finally {
+      [this.#baseFloor, this.pinned] = [Infinity, []];
+    }
+  }
+
+  /** A base also has the events from before its checkpoint that were not published, as in a pause. */
+  async #floorOf(stateFrameNo: number, logFloor: number): Promise<number> {
+    const { engine, log, records } = this.#ports.storage;
+    if (engine === "embedded") return logFloor;
+    const [cursors, checkpoint] = [await readCursors(records), { stateFrameNo, logFloor }];
+    return (await withUndelivered(log, this.partition, cursors, checkpoint)).logFloor;
+  }
+
+  async #upload(base: Base): Promise<void> {
+    const { storage, log, counts } = this.#ports;
+    const { track, atMs, floor, upTo } = base;
+    const blobs = this.pinned;
+    const [missing] = await this.#writer.beginBase(base, blobs, this.#base?.blobs);
+    if (missing !== undefined) throw this.#gone(`blob ${missing}`);
+    const frames = await this.#writer.writeBaseFrames(base, storage.log.scan(track, floor));
+    if (frames === undefined) throw this.#gone("a frame");
+    const others = this.end === undefined ? await this.#otherBases(base) : [];
+    // `adopt` replaces this upload with one that continues that base.
+    if (others.some(({ isComplete }) => isComplete)) this.isClosed = true;
+    // The other owner may not have seen this base, and would leave a hole after it. The next attempt has the latest time and frames.
+    if (others.some((other) => other.atMs >= atMs || other.upTo > upTo)) return;
+    // A complete base says that the frames before it are archived, unless it has a gap.
+    while (this.isBehind(floor - 1) && !this.isClosed) await wait(CATCH_UP_POLL_MS);
+    if (this.isClosed) return;
+    const { end } = this;
+    const hasGap = end !== undefined && end.frameNo < floor - 1;
+    const gap = hasGap ? { gapFrameNo: end.frameNo, gapMs: end.untilMs } : undefined;
+    await this.#writer.finishBase(base, { ...frames, blobs }, gap ?? gapAfter(others, floor));
+    this.#base = { atMs, upTo, blobs };
+    this.#isBroken = false;
+    if (upTo > (this.end?.frameNo ?? 0))
+      this.end = { frameNo: upTo, crc: frames.crc, untilMs: atMs };
+    if (gap === undefined) return;
+    counts.gaps++;
+    const [from, to] = [gap.gapMs, atMs].map((ms) => new Date(ms).toISOString());
+    log.error({ partition: track, from, to }, "left a gap in the archive");
+  }
+
+  async #otherBases(own: Base): Promise<ListedBase[]> {
+    const bases = await this.#writer.allBases(this.partition);
+    this.#writer.passed(bases.at(-1)?.atMs ?? 0);
+    // An announcement from before `cluster recover` may have frames that the log has lost.
+    const newest = await this.#ports.storage.log.lastSequence(this.partition);
+    const ownName = baseName(own, false);
+    return bases.filter(({ name, upTo }) => name !== ownName && upTo <= newest);
+  }
+
+  async #read(from: number, to: number, bytesMax: number): Promise<FrameBlock[]> {
+    if (from > to || bytesMax <= 0) return [];
+    const blocks = new FrameBlocks(this.partition);
+    // The range is open, because only a later frame shows that the next one was trimmed.
+    const range = { partition: this.partition, from, to: Infinity };
+    for await (const read of readLog(this.#ports.storage.log, range)) {
+      if (read.isGap) {
+        // A base may have moved `end` meanwhile.
+        if (read.first === from) this.#isBroken = this.end!.frameNo === from - 1;
+        break;
+      }
+      blocks.add(read.sequence, read.frame);
+      if (read.sequence === to || blocks.bytes >= bytesMax) break;
+    }
+    return blocks.take();
+  }
+
+  async #timeOf(frameNo: number): Promise<number> {
+    const frame = await frameAt(this.#ports.storage.log, this.partition, frameNo);
+    if (frame === undefined) throw this.#gone("a frame");
+    return readFrameHeader(frame).timeMs;
+  }
+
+  #gone(what: string): CaxtonError {
+    const text = `A base of partition ${this.partition} needs ${what}, which the storage no longer has. The node begins another one.`;
+    return new CaxtonError("ARCHIVE_UNAVAILABLE", text);
+  }
+}
+
+/**
+ * Returns the gap between a first base and earlier announced ones, which their owners may still complete. The gap begins before
+ * those bases, so the span begins after it whether or not they are completed.
+ */
+function gapAfter(announced: readonly Base[], floor: number): Gap | undefined {
+  const earlier = announced.filter(({ upTo }) => upTo + 1 < floor);
+  if (earlier.length === 0) return undefined;
+  const gapFrameNo = minOf(earlier.map(({ upTo }) => upTo));
+  return { gapFrameNo, gapMs: minOf(earlier.map(({ atMs }) => atMs)) - 1 };
+}

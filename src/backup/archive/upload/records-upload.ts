@@ -1,0 +1,153 @@
+/**
+ * The uploads of the records, which the owner of partition 0 makes. A base has all records, and each later frame has changes.
+ *
+ * 1. The frames of each base are numbered from its time on, so those of a fenced owner never follow the base of another one.
+ * 2. A revision and its blobs are in a base before any frame has its record.
+ */
+import { asBuffer } from "../../../base/bytes.ts";
+import { maxOf } from "../../../base/collections/long-lists.ts";
+import { encodeJson } from "../../../storage/index.ts";
+import { blobsOfRevision, readRevision, REVISION_PREFIX } from "../../../actors/agent/index.ts";
+import { type RecordChanges, RECORDS_TRACK, type TrackEnd } from "../layout.ts";
+import type { NewestBase } from "./archive-writer.ts";
+import { FrameBlocks } from "./frame-blocks.ts";
+import type { TrackShare } from "./partition-upload.ts";
+import type { PendingChanges, RecordWatch } from "./record-watch.ts";
+import { frameOf } from "./streams-watch.ts";
+import type { TimelineWriter } from "./timeline-writer.ts";
+
+/** Frame numbers that pass in a millisecond. A track never gets frames as fast. */
+const NUMBERS_PER_MS = 1000;
+const BASE_FRAME_BYTES = 1024 * 1024;
+
+export class RecordsUpload {
+  readonly #watch: RecordWatch;
+  readonly #writer: TimelineWriter;
+  /** A frame for each base, with the previous writer's last observation. It would otherwise be lost with the mark that has it. */
+  readonly #inherited: readonly Buffer[];
+  #lastFrameNo: number;
+  #base: NewestBase | undefined;
+  /** Keys of the revisions in the newest base. Undefined until this node has written a base. */
+  #revisions: ReadonlySet<string> | undefined;
+
+  constructor(
+    archived: { readonly end: TrackEnd; readonly base: NewestBase } | undefined,
+    watch: RecordWatch,
+    writer: TimelineWriter,
+  ) {
+    [this.#watch, this.#writer] = [watch, writer];
+    [this.#lastFrameNo, this.#base] = [archived?.end.frameNo ?? 0, archived?.base];
+    const observation = archived?.end.observation;
+    this.#inherited = observation === undefined ? [] : [frameOf({ observation })];
+    watch.streams?.inherit(observation);
+  }
+
+  /** `dueMs` is the time before which the newest base is too old. */
+  hasWork(dueMs: number): boolean {
+    const { pending, streams } = this.#watch;
+    return pending.length + (streams?.pending.length ?? 0) > 0 || this.#needsBase(dueMs);
+  }
+
+  /** Called with the time of the newest base. If a former owner has added one, later changes need a still newer one. */
+  sawBase(atMs: number): void {
+    this.#writer.passed(atMs);
+    if (atMs > (this.#base?.atMs ?? 0)) this.#revisions = undefined;
+  }
+
+  /** Returns the changes for the next batch, after it has uploaded a base if they need one. Call `stored` when the batch is. */
+  async share(dueMs: number): Promise<TrackShare & { stored(): void }> {
+    const watch = this.#watch;
+    await watch.look();
+    const { pending, lookedAtMs: untilMs } = watch;
+    const revisions = new Map<string, Uint8Array>();
+    for (const [key, value] of [watch.archived, ...pending.map(({ values }) => values)].flatMap(
+      (values) => [...values],
+    )) {
+      if (value !== undefined && key.startsWith(REVISION_PREFIX)) revisions.set(key, value);
+    }
+    const hasNew = [...revisions.keys()].some((key) => !this.#revisions?.has(key));
+    if (hasNew || this.#needsBase(dueMs)) await this.#uploadBase([...revisions]);
+    const blocks = new FrameBlocks(RECORDS_TRACK);
+    const ofStreams = watch.streams?.pending ?? [];
+    const frames = [...pending.map(encodeChanges), ...ofStreams.map(({ frame }) => frame)];
+    const frameNo = this.#lastFrameNo + frames.length;
+    frames.forEach((frame, i) => blocks.add(this.#lastFrameNo + 1 + i, frame));
+    // A failed batch may have arrived, and `pending` may be another list at the next attempt. So that one begins with a base.
+    const known = this.#revisions;
+    if (frames.length > 0) this.#revisions = undefined;
+    const stored = (): void => {
+      [this.#revisions, this.#lastFrameNo] = [known, frameNo];
+      watch.stored(pending);
+      watch.streams?.stored(ofStreams);
+    };
+    const end = { frameNo, crc: 0, untilMs, observation: watch.streams?.observation };
+    return { blocks: blocks.take(), end, stored };
+  }
+
+  #needsBase(dueMs: number): boolean {
+    const base = this.#base;
+    if (this.#revisions === undefined || base === undefined) return true;
+    return base.atMs <= dueMs && this.#lastFrameNo > base.upTo;
+  }
+
+  async #uploadBase(stored: readonly (readonly [string, Uint8Array])[]): Promise<void> {
+    const writer = this.#writer;
+    const atMs = writer.nextMs();
+    const floor = atMs * NUMBERS_PER_MS;
+    const { archived, streams } = this.#watch;
+    const ofStreams = streams === undefined ? [] : [streams.archived];
+    const frames = [...baseFrames(archived), ...this.#inherited, ...ofStreams].map((frame, i) => ({
+      sequence: floor + i,
+      frame,
+    }));
+    const records = stored.map(([, value]) => readRevision(value));
+    const base = {
+      track: RECORDS_TRACK,
+      atMs,
+      timeMs: this.#watch.archivedAtMs,
+      stateNo: maxOf(
+        records.map(({ id }) => id),
+        0,
+      ),
+      floor,
+      upTo: frames.at(-1)!.sequence,
+      gapFrameNo: this.#lastFrameNo,
+      gapMs: 0,
+      sha256: undefined,
+    };
+    const wanted = [...new Set(records.flatMap(blobsOfRevision))];
+    // The blobs of a revision are missing if it was deleted while the archive was unreachable.
+    const missing = await writer.beginBase(base, wanted, this.#base?.blobs);
+    const blobs = wanted.filter((sha256) => !missing.includes(sha256));
+    const revisions = Object.fromEntries(
+      stored.map(([, value], i) => [records[i]!.id, asBuffer(value).toString()]),
+    );
+    const parts = (await writer.writeBaseFrames(base, frames))!;
+    await writer.finishBase(base, { ...parts, blobs, revisions });
+    this.#base = { atMs, upTo: base.upTo, blobs };
+    this.#lastFrameNo = base.upTo;
+    streams?.renew(atMs);
+    this.#revisions = new Set(stored.map(([key]) => key));
+  }
+}
+
+function baseFrames(records: ReadonlyMap<string, Uint8Array>): Buffer[] {
+  const groups = [new Map<string, Uint8Array>()];
+  let bytes = 0;
+  for (const [key, value] of records) {
+    groups.at(-1)!.set(key, value);
+    bytes += value.length;
+    if (bytes >= groups.length * BASE_FRAME_BYTES) groups.push(new Map());
+  }
+  return groups.map((values) => encodeChanges({ afterMs: 0, values }));
+}
+
+function encodeChanges({ afterMs, values }: PendingChanges): Buffer {
+  return encodeJson({
+    afterMs,
+    values: [...values].map(([key, value]) => [
+      key,
+      value ? asBuffer(value).toString("base64") : null,
+    ]),
+  } satisfies RecordChanges);
+}

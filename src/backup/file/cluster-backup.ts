@@ -1,0 +1,102 @@
+/**
+ * Reads a backup of a running cluster from its shared storage.
+ *
+ * The ends of the logs are read one after the other, so they need not fit together. But all that one end depends on was
+ * durable before it. So the logs that are read afterwards have a consistent cut that includes these ends.
+ */
+import { type BackupBegin, type BackupEntry, BackupWriter } from "../../base/backup-format.ts";
+import { CaxtonError } from "../../base/errors.ts";
+import type { ClusterHold, Storage } from "../../storage/index.ts";
+import type { BackupOperations, Cursors, WaitingMessages } from "../../actors/contract/index.ts";
+import { streamEntries } from "../streams-copy.ts";
+import { newestCheckpoint } from "../../actors/log/index.ts";
+import { type HistoryStart, type Inspector, storedSource } from "../../history/index.ts";
+import { cutEntries } from "../restore/cut-entries.ts";
+import type { RecordValues } from "../restore/fit-records.ts";
+import { isDamage } from "../restore/partition-ends.ts";
+
+/** Attempts before a frame is copied. A deletion that began before the hold can spoil the first ones. */
+const ATTEMPTS_MAX = 5;
+
+export interface ClusterBackupPorts {
+  readonly storage: Storage;
+  readonly waiting?: WaitingMessages | undefined;
+  readonly hold: ClusterHold;
+  readonly inspector: Pick<Inspector, "first">;
+  readonly begin: () => BackupBegin;
+}
+
+export class ClusterBackup implements BackupOperations {
+  readonly #ports: ClusterBackupPorts;
+  #isRunning = false;
+
+  constructor(ports: ClusterBackupPorts) {
+    this.#ports = ports;
+  }
+
+  /** Rejects with BACKUP_UNAVAILABLE if nodes remove data although it is held. */
+  async *read(): AsyncGenerator<Buffer, void, undefined> {
+    if (this.#isRunning) throw new CaxtonError("OVERLOADED", "Another backup is running.");
+    this.#isRunning = true;
+    const hold = this.#ports.hold.hold();
+    try {
+      await hold.begun;
+      const [begin, writer] = [this.#ports.begin(), new BackupWriter()];
+      yield writer.begin(begin);
+      const cursors = yield* streamEntries(this.#ports.storage, this.#ports.waiting, writer);
+      for await (const { head, body } of this.#entries(begin.partitions, cursors)) {
+        yield writer.entry(head, body);
+      }
+      yield writer.end();
+    } finally {
+      this.#isRunning = false;
+      await hold.end();
+    }
+  }
+
+  async *#entries(partitions: number, cursors: Cursors | undefined): AsyncGenerator<BackupEntry> {
+    for (let attempt = 1; ; attempt++) {
+      let hasFrames = false;
+      try {
+        for await (const entry of await this.#attempt(partitions, cursors)) {
+          hasFrames ||= entry.head.kind !== "blob";
+          yield entry;
+        }
+        return;
+      } catch (error) {
+        if (!isDamage(error)) throw error;
+        if (!hasFrames && attempt < ATTEMPTS_MAX) continue;
+        const text = `The backup could not read all data of the cluster. ${error.message}`;
+        throw new CaxtonError("BACKUP_UNAVAILABLE", text, { cause: error });
+      }
+    }
+  }
+
+  async #attempt(
+    partitions: number,
+    cursors: Cursors | undefined,
+  ): Promise<AsyncIterable<BackupEntry>> {
+    const { storage, inspector } = this.#ports;
+    const { log, blobs, records } = storage;
+    const list = async (): Promise<RecordValues> =>
+      new Map((await records.list("")).map(({ key, value }) => [key, value]));
+    const before = await list();
+    const ends: number[] = [];
+    const starts: HistoryStart[] = [];
+    for (let partition = 0; partition < partitions; partition++) {
+      ends.push(await log.lastSequence(partition));
+      const checkpoint = await newestCheckpoint(log, blobs, partition, ends[partition]!);
+      const { stateFrameNo = 0, sha256 } = checkpoint ?? {};
+      starts.push({ stateFrameNo, sha256, timeMs: 0 });
+    }
+    const cut = await inspector.first("latestCut", { starts, ends });
+    const after = await list();
+    return cutEntries({
+      source: storedSource(storage),
+      // The cluster has no other start to offer, so the next attempt must read newer ones.
+      find: ([damage]) => (damage === undefined ? Promise.resolve(cut) : Promise.reject(damage[1])),
+      listings: () => Promise.resolve([after, before]),
+      cursors,
+    });
+  }
+}

@@ -1,0 +1,136 @@
+/**
+ * Reads a consistent copy of the node's storage while the node keeps working.
+ *
+ * 1. The copy contains exactly the frames that were durable at one moment, as if the node had crashed at that moment.
+ *    So it includes everything that the node had acknowledged or sent before that moment.
+ * 2. During a backup the storage trims no frames and deletes no blobs. If the log runs out of space, the backup fails
+ *    with STORAGE_FULL.
+ */
+import { BackupWriter } from "../../base/backup-format.ts";
+import type { Clock } from "../../base/clock.ts";
+import { CaxtonError } from "../../base/errors.ts";
+import { VERSION } from "../../base/version.ts";
+import type { Hold, Storage, StorageHold, StoredRecord } from "../../storage/index.ts";
+import type { BackupOperations, WaitingMessages } from "../../actors/contract/index.ts";
+import { replaceCursors } from "../../actors/feeds/index.ts";
+import { streamEntries } from "../streams-copy.ts";
+import { HISTORY_PREFIX } from "../../actors/log/index.ts";
+
+/**
+ * Maximum number of attempts to read the records without a change in between. A few attempts are enough, because
+ * records change rarely: when agents are deployed, and when the position of an event consumer is saved.
+ */
+const SNAPSHOT_TRIES_MAX = 100;
+
+/**
+ * The state of the storage at one moment. Blobs are not part of it, because the storage deletes no blobs during a
+ * backup.
+ */
+interface StorageSnapshot {
+  /** For each partition, the number of its newest durable frame. */
+  readonly lastFrames: readonly number[];
+  readonly records: readonly StoredRecord[];
+}
+
+export class OnlineBackup implements BackupOperations {
+  private readonly hold: StorageHold;
+  private readonly nodeId: string;
+  private readonly clock: Clock;
+  private readonly durableFrames: () => readonly number[];
+  private readonly waiting: WaitingMessages | undefined;
+
+  /** `durableFrames` returns, for each partition, the number of its newest durable frame. */
+  constructor(
+    hold: StorageHold,
+    nodeId: string,
+    clock: Clock,
+    durableFrames: () => readonly number[],
+    waiting?: WaitingMessages,
+  ) {
+    this.hold = hold;
+    this.nodeId = nodeId;
+    this.clock = clock;
+    this.durableFrames = durableFrames;
+    this.waiting = waiting;
+  }
+
+  async *read(): AsyncGenerator<Buffer, void, undefined> {
+    const { nodeId, waiting } = this;
+    if (this.hold.isHeld) throw new CaxtonError("OVERLOADED", "Another backup is running.");
+    const { storage } = this.hold;
+    const hold = this.hold.hold();
+    try {
+      const atMs = this.clock.wallMs();
+      const writer = new BackupWriter();
+      const partitions = this.durableFrames().length;
+      yield writer.begin({ kind: "begin", nodeId, version: VERSION, atMs, partitions });
+      const cursors = yield* streamEntries(storage, waiting, writer);
+      const { lastFrames, records } = await this.snapshot(storage);
+      yield* blobEntries(storage, hold, writer);
+      for (const [partition, last] of lastFrames.entries()) {
+        for await (const { sequence, frame } of storage.log.scan(partition, 1)) {
+          if (sequence > last) break;
+          checkHold(hold);
+          yield writer.entry({ kind: "frame", partition, sequence }, frame);
+        }
+      }
+      const values = new Map(records.map(({ key, value }) => [key, value]));
+      if (cursors !== undefined) replaceCursors(values, cursors);
+      for (const [key, value] of values) yield writer.entry({ kind: "record", key }, value);
+      checkHold(hold);
+      yield writer.end();
+    } finally {
+      await hold.end();
+    }
+  }
+
+  /**
+   * Reads the frame numbers and the records of the same moment. Repeats both reads until the records are the same
+   * before and after the frame numbers are read.
+   */
+  private async snapshot({ records }: Storage): Promise<StorageSnapshot> {
+    let before = await records.list("");
+    for (let tries = 0; tries < SNAPSHOT_TRIES_MAX; tries++) {
+      const lastFrames = this.durableFrames();
+      const after = await records.list("");
+      if (isSame(withoutHistory(before), withoutHistory(after)))
+        return { lastFrames, records: after };
+      before = after;
+    }
+    const text = "Deployments kept changing the storage. Try again when no agents are deployed.";
+    throw new CaxtonError("OVERLOADED", text);
+  }
+}
+
+async function* blobEntries(
+  { blobs }: Storage,
+  hold: Hold,
+  writer: BackupWriter,
+): AsyncGenerator<Buffer> {
+  for (const sha256 of await blobs.list()) {
+    const content = await blobs.get(sha256);
+    checkHold(hold);
+    // Skips a blob whose deletion began before the backup. The copy does not reference such a blob.
+    if (content === undefined) continue;
+    yield writer.entry({ kind: "blob", sha256 }, content);
+  }
+}
+
+/** Each checkpoint changes a record of history, and the restored node compares these with its log anyway. */
+function withoutHistory(records: readonly StoredRecord[]): StoredRecord[] {
+  return records.filter(({ key }) => !key.startsWith(HISTORY_PREFIX));
+}
+
+function isSame(a: readonly StoredRecord[], b: readonly StoredRecord[]): boolean {
+  return (
+    a.length === b.length &&
+    a.every(({ key, revision }, i) => key === b[i]!.key && revision === b[i]!.revision)
+  );
+}
+
+function checkHold(hold: Hold): void {
+  if (!hold.isLost) return;
+  const text =
+    "The log ran out of space during the backup. Raise storage.sizeBytesMax, or try again when fewer messages are sent.";
+  throw new CaxtonError("STORAGE_FULL", text);
+}

@@ -1,0 +1,227 @@
+/** Reads one moment of an archive as the entries of a backup. Writes nothing to the archive. */
+import type { BackupEntry } from "../../base/backup-format.ts";
+import { maxOf } from "../../base/collections/long-lists.ts";
+import { CaxtonError, hasCode } from "../../base/errors.ts";
+import { encodeJson } from "../../storage/index.ts";
+import type { Archive } from "../archive/archive.ts";
+import { ArchiveReader } from "../archive/archive-reader.ts";
+import type { Timeline, TimelineParent } from "../archive/layout.ts";
+import { type ArchiveSpan, TimelineIndex } from "../archive/timeline-index.ts";
+import { TIMELINE_PARENT_KEY } from "../archive/timeline-records.ts";
+import { type DeletionMark, marksIn } from "../../actors/log/index.ts";
+import { copyEntries } from "../streams-copy.ts";
+import { PastCode } from "../../history/index.ts";
+import { findStreams, type StreamsWish } from "./archived-streams.ts";
+import { chooseTimeline, isoTime, type SpannedTimeline } from "./choose-timeline.ts";
+import { cutEntries } from "./cut-entries.ts";
+import { type Cut, type CutRequest, endsOf, findCut } from "./find-cut.ts";
+import {
+  type LaterChanges,
+  newestIntactRecords,
+  readLaterChanges,
+  recordsAt,
+  recordsIfIntact,
+} from "./later-changes.ts";
+import { isDamage, undefinedIfDamaged } from "./partition-ends.ts";
+import { namesInCut } from "./restored-names.ts";
+
+/** Times before the cut at which records are read too, in case an agent was changed just after it. */
+const EARLIER_LISTINGS_MS = [1000, 10_000];
+/** Number of earlier times that are tried to name one that works. */
+const SUGGESTIONS_MAX = 3;
+
+export interface RestoreWish extends StreamsWish {
+  readonly timeline: string | undefined;
+  /** Called with the number of partitions that were read to find the cut, and the number of all. */
+  readonly progress: (done: number, of: number) => void;
+}
+
+export class ArchiveRestore {
+  readonly timeline: Timeline;
+  /** A time after the restores from which other timelines came. Message ids begin with it, also if this clock is behind. */
+  readonly notBeforeMs: number;
+  readonly #index: TimelineIndex;
+  readonly #reader: ArchiveReader;
+  readonly #span: ArchiveSpan;
+  readonly #toMs: number;
+  readonly #wish: RestoreWish;
+  readonly #endDamage: CaxtonError | undefined;
+  readonly #archive: Archive;
+  readonly #timelines: readonly SpannedTimeline[];
+  readonly #tombstones = new Map<string, DeletionMark>();
+  #cut: Cut;
+  #streamsUntilMs: number | undefined;
+
+  private constructor(archive: Archive, timelines: readonly SpannedTimeline[], wish: RestoreWish) {
+    const { timeline, span, toMs, endDamage } = chooseTimeline(timelines, wish);
+    this.#endDamage = endDamage;
+    this.#archive = archive;
+    this.#timelines = timelines;
+    [this.timeline, this.#span, this.#toMs, this.#wish] = [timeline, span, toMs, wish];
+    this.#index = new TimelineIndex(archive.objects, timeline);
+    this.#reader = new ArchiveReader(this.#index);
+    const created = timelines.map(({ createdAtMs, damage }) => createdAtMs + (damage ? 1000 : 0));
+    this.notBeforeMs = maxOf(created) + 1000;
+    this.#cut = { partitions: [], reachedMs: toMs, damage: undefined };
+  }
+
+  static async open(archive: Archive, wish: RestoreWish): Promise<ArchiveRestore> {
+    const timelines: SpannedTimeline[] = [];
+    for (const timeline of await archive.timelines()) {
+      const index = new TimelineIndex(archive.objects, timeline);
+      try {
+        const [span, endDamage] = [await index.span(), await index.endDamage()];
+        timelines.push({ ...timeline, span, endDamage });
+      } catch (error) {
+        // Another timeline may be damaged, or have another key.
+        const isMeant = (wish.timeline ?? timeline.id) === timeline.id;
+        if (isMeant || !(error instanceof CaxtonError) || hasCode(error, "ARCHIVE_UNAVAILABLE"))
+          throw error;
+        timelines.push({ ...timeline, span: undefined, endDamage: error });
+      }
+    }
+    return new ArchiveRestore(archive, timelines, wish);
+  }
+
+  /** The cut that is being read. It has no partitions before the first entry. */
+  get cut(): Cut {
+    return this.#cut;
+  }
+
+  /** The `currentUntilMs` of the copy of the NATS streams. Undefined if the server made no copies. Known after the first entry. */
+  get streamsUntilMs(): number | undefined {
+    return this.#streamsUntilMs;
+  }
+
+  /** Rejects with ARCHIVE_DAMAGED, and the latest time that still works, if an object is missing or damaged. */
+  async *entries(): AsyncGenerator<BackupEntry> {
+    try {
+      if (this.#endDamage !== undefined) throw this.#endDamage;
+      for await (const entry of this.#entriesAt(this.#toMs, false)) {
+        const { head, body } = entry;
+        if (head.kind === "record")
+          for (const [id, tombstone] of marksIn([[head.key, body]]))
+            this.#tombstones.set(id, tombstone);
+        yield entry;
+      }
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      const workingMs = await this.#latestWorkingMs();
+      const advice =
+        workingMs === undefined
+          ? "No earlier time was found that works."
+          : `The latest time before it that can be restored is ${isoTime(workingMs)}.`;
+      throw new CaxtonError("ARCHIVE_DAMAGED", `${error.message} ${advice}`, { cause: error });
+    }
+  }
+
+  /** The record from which the restored server begins its own timeline. Complete after the last entry. */
+  get parentRecord(): readonly [key: string, value: Uint8Array] {
+    const cut = endsOf(this.#cut.partitions);
+    const parent: TimelineParent = { timeline: this.timeline.id, atMs: this.#cut.reachedMs, cut };
+    return [TIMELINE_PARENT_KEY, encodeJson(parent)];
+  }
+
+  /** Called after the last entry. */
+  laterChanges(progress: (erasures: number) => void): Promise<LaterChanges> {
+    const ends = endsOf(this.#cut.partitions);
+    const names = () => namesInCut(this.#request(this.#toMs), this.#cut);
+    const tombstones = this.#tombstones;
+    const moment = { timeline: this.timeline.id, atMs: this.#toMs, ends, tombstones, names };
+    return readLaterChanges(this.#archive, this.#timelines, moment, progress);
+  }
+
+  #request(toMs: number): CutRequest {
+    const { partitions, incarnation } = this.timeline;
+    const { progress } = this.#wish;
+    return {
+      ...{ source: this.#reader, code: new PastCode(this.#reader) },
+      ...{ partitions, incarnation, toMs, nearMs: toMs },
+      idleUntilMs: (partition, { frameNo, wallMs }) =>
+        this.#index.idleUntilMs(partition, frameNo, Math.max(0, wallMs), toMs),
+      progress: (done) => progress(done, partitions),
+    };
+  }
+
+  /** The copy of the streams comes first, as in a file. If a start is damaged, an older one leads to the same cut. */
+  async *#entriesAt(toMs: number, isTrial: boolean): AsyncGenerator<BackupEntry> {
+    const find = async (unusable?: ReadonlyMap<string, CaxtonError>): Promise<Cut> => {
+      const cut = await findCut(this.#request(toMs), unusable);
+      if (cut.damage !== undefined) throw cut.damage;
+      if (!isTrial) this.#cut = cut;
+      return cut;
+    };
+    const first = await find();
+    // An old copy must not hide the latest time that the damage has left.
+    const wish = isTrial ? { ...this.#wish, acceptsOldCopy: true } : this.#wish;
+    const { found: streams, currentUntilMs } = (await findStreams(this.#reader, first, wish)) ?? {};
+    if (!isTrial) this.#streamsUntilMs = currentUntilMs;
+    if (streams !== undefined)
+      yield* copyEntries(streams.copy, wish.dropsWaiting === true ? undefined : streams);
+    yield* cutEntries({
+      source: this.#reader,
+      find: (unusable) => (unusable.size === 0 ? Promise.resolve(first) : find(unusable)),
+      cursors: streams?.copy.cursors,
+      dropsLaterTombstones: true,
+      listings: async ({ partitions }) => {
+        const lastMs = maxOf(partitions.map(({ end }) => end.wallMs));
+        const others = [lastMs + 1, ...EARLIER_LISTINGS_MS.map((ms) => toMs - ms)];
+        // If a node stopped before it had uploaded the record of a new agent, only the next base has it.
+        const later = (await this.#reader.recordBases()).find(({ timeMs }) => timeMs > toMs);
+        if (later !== undefined) others.push(later.timeMs);
+        const listings = await Promise.all(others.map((ms) => recordsIfIntact(this.#reader, ms)));
+        return [
+          await recordsAt(this.#reader, toMs),
+          ...listings.filter((each) => each !== undefined),
+        ];
+      },
+    });
+  }
+
+  /** Returns a time only after it has read everything that a restore to this time needs. */
+  async #latestWorkingMs(): Promise<number | undefined> {
+    let toMs = this.#toMs;
+    if (this.#endDamage !== undefined && (await this.#works(toMs))) return toMs;
+    for (let tries = 0; tries < SUGGESTIONS_MAX; tries++) {
+      toMs = await this.#beforeDamage(toMs);
+      toMs = this.#span.gaps.find((gap) => gap.fromMs < toMs && toMs < gap.toMs)?.fromMs ?? toMs;
+      if (toMs < this.#span.fromMs) return undefined;
+      if (await this.#works(toMs)) return toMs;
+    }
+    return undefined;
+  }
+
+  async #works(toMs: number): Promise<boolean> {
+    try {
+      for await (const _ of this.#entriesAt(toMs, true));
+      return true;
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      return false;
+    }
+  }
+
+  /** Returns the latest time before `failedMs` that the frames and the records reach, or else one before the newest revision. */
+  async #beforeDamage(failedMs: number): Promise<number> {
+    const cut = await findCut(this.#request(failedMs)).catch(undefinedIfDamaged);
+    const { fromMs } = this.#span;
+    const intact = await newestIntactRecords(this.#reader, fromMs, cut?.reachedMs ?? 0);
+    const atMs = intact?.atMs ?? fromMs - 1;
+    return atMs < failedMs ? atMs : beforeNewestDeployment(cut!);
+  }
+}
+
+/** Called if frames and records are intact, so that the damage is in a blob. Most likely, only the newest code needs it. */
+function beforeNewestDeployment({ partitions, reachedMs }: Cut): number {
+  const agents = partitions.flatMap(({ end }) => [...end.dependencies.agents.values()]);
+  // A generation is the time of its deployment, unless a clock went back.
+  return (
+    Math.min(
+      reachedMs,
+      maxOf(
+        agents.map(({ generation }) => generation),
+        0,
+      ),
+    ) - 1
+  );
+}

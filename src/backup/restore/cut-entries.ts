@@ -1,0 +1,142 @@
+/** Reads the data of a consistent cut as the entries of a backup: blobs, then frames, then records. */
+import type { BackupEntry } from "../../base/backup-format.ts";
+import { maxOf } from "../../base/collections/long-lists.ts";
+import type { CaxtonError } from "../../base/errors.ts";
+import { withCheckpointFrame } from "../../storage/index.ts";
+import type { Cursors } from "../../actors/contract/index.ts";
+import {
+  blobsOfRevision,
+  NEWEST_ID_KEY,
+  revisionKey,
+  type RevisionRecord,
+  revisionsOf,
+  writeRevision,
+} from "../../actors/agent/index.ts";
+import { replaceCursors, withUndelivered } from "../../actors/feeds/index.ts";
+import { LoggedErasures, readLog } from "../../actors/log/index.ts";
+import type { PastSource } from "../../history/index.ts";
+import { type Cut, type CutPartition, endsOf } from "./find-cut.ts";
+import { fitRecords, type RecordValues } from "./fit-records.ts";
+import { fitTombstones } from "./fit-tombstones.ts";
+import { isDamage, missing } from "./partition-ends.ts";
+import { unlistedAgents } from "./unlisted-agents.ts";
+
+export interface CutCopy {
+  readonly source: PastSource;
+  /** Calls `findCut`, and rejects if the cut does not suffice. Called again if the blobs of a start are damaged. */
+  find(unusable: ReadonlyMap<string, CaxtonError>): Promise<Cut>;
+  /** Returns the listings for `fitRecords` and `fitTombstones`. */
+  listings(cut: Cut): Promise<readonly RecordValues[]>;
+  readonly dropsLaterTombstones?: boolean;
+  /** The event cursors of the copy of the NATS streams, if there is one. */
+  readonly cursors?: Cursors | undefined;
+}
+
+/** Rejects if something that the cut needs is missing or damaged, and no older start makes up for it. */
+export async function* cutEntries(copy: CutCopy): AsyncGenerator<BackupEntry> {
+  const { source, cursors } = copy;
+  const copied = new Set<string>();
+  async function* blobEntries(hashes: readonly string[]): AsyncGenerator<BackupEntry> {
+    for (const sha256 of hashes) {
+      if (copied.has(sha256)) continue;
+      const body = await source.blobs.get(sha256);
+      if (body === undefined) throw missing(`The blob ${sha256}`);
+      copied.add(sha256);
+      yield { head: { kind: "blob", sha256 }, body };
+    }
+  }
+  const cut = yield* startEntries(copy, blobEntries);
+  const listings = await copy.listings(cut);
+  const unlisted = await unlistedAgents(source, cut, listings);
+  const { records, agents } = fitRecords(cut.partitions, [...listings, unlisted]);
+  const revisions = await revisionsOfCut(source, cut, agents.flatMap(revisionsOf));
+  yield* blobEntries(revisions.flatMap(blobsOfRevision));
+  const restored: Record<string, number> = {};
+  const erasures = cut.partitions.map(() => new LoggedErasures());
+  for (const [partition, each] of cut.partitions.entries()) {
+    const checkpoint = { ...each.start, logFloor: each.logFloor };
+    const needed = await withUndelivered(source.log, partition, cursors ?? {}, checkpoint);
+    Object.assign(restored, needed.cursors);
+    yield* frames(source, partition, { ...each, logFloor: needed.logFloor }, erasures[partition]!);
+  }
+  fitTombstones(
+    records,
+    listings.slice(1),
+    erasures,
+    endsOf(cut.partitions),
+    copy.dropsLaterTombstones,
+  );
+  if (cursors !== undefined) replaceCursors(records, restored);
+  for (const revision of revisions) records.set(revisionKey(revision.id), writeRevision(revision));
+  const newest = Number(Buffer.from(records.get(NEWEST_ID_KEY) ?? []).toString());
+  records.set(
+    NEWEST_ID_KEY,
+    Buffer.from(
+      `${maxOf(
+        revisions.map(({ id }) => id),
+        newest,
+      )}`,
+    ),
+  );
+  for (const [key, body] of records) yield { head: { kind: "record", key }, body };
+}
+
+/** Copies the checkpoints and packs of a cut, and returns it. Blobs of cuts that were given up do no harm: a node deletes them. */
+async function* startEntries(
+  copy: CutCopy,
+  blobEntries: (hashes: readonly string[]) => AsyncGenerator<BackupEntry>,
+): AsyncGenerator<BackupEntry, Cut> {
+  const unusable = new Map<string, CaxtonError>();
+  for (;;) {
+    const cut = await copy.find(unusable);
+    const before = unusable.size;
+    for (const { start, end } of cut.partitions) {
+      if (start.sha256 === undefined) continue;
+      try {
+        yield* blobEntries([start.sha256, ...end.dependencies.packs]);
+      } catch (error) {
+        if (!isDamage(error)) throw error;
+        unusable.set(start.sha256, error);
+      }
+    }
+    if (unusable.size === before) return cut;
+  }
+}
+
+/** Returns the revisions that the partitions and the agents need, and those that replays may need if they still exist. */
+export async function revisionsOfCut(
+  source: PastSource,
+  { partitions }: Pick<Cut, "partitions">,
+  ofAgents: readonly number[],
+): Promise<RevisionRecord[]> {
+  const needed = new Set([
+    ...ofAgents,
+    ...partitions.flatMap(({ end }) => end.dependencies.revisions),
+  ]);
+  const earlier = partitions.flatMap(({ earlierRevisions }) => [...earlierRevisions]);
+  const revisions: RevisionRecord[] = [];
+  for (const id of new Set([...needed, ...earlier])) {
+    const revision = await source.revision(id);
+    if (revision !== undefined) revisions.push(revision);
+    else if (needed.has(id)) throw missing(`The revision ${id} of an agent`);
+  }
+  return revisions;
+}
+
+/** The copy lacks the checkpoints after its start. So the headers of its frames lead a recovery to that start. Adds to `erasures`. */
+async function* frames(
+  source: PastSource,
+  partition: number,
+  { logFloor, checkpointFrameNo, end }: CutPartition,
+  erasures: LoggedErasures,
+): AsyncGenerator<BackupEntry> {
+  for await (const read of readLog(source.log, { partition, from: logFloor, to: end.frameNo })) {
+    if (read.isGap)
+      throw missing(`A frame from ${logFloor} to ${end.frameNo} in partition ${partition}`);
+    const { sequence, frame } = read;
+    if (read.isValid) erasures.add(frame, read.header);
+    const isLater = sequence > checkpointFrameNo;
+    const body = isLater ? withCheckpointFrame(frame, checkpointFrameNo) : frame;
+    yield { head: { kind: "frame", partition, sequence }, body };
+  }
+}

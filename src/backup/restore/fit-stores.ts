@@ -1,0 +1,222 @@
+/**
+ * Makes the logs, blobs and records of a recovered cluster fit together. No frame is discarded.
+ *
+ * `caxton cluster recover` only plans this. Each node plans again and writes before it opens a partition, because the servers may
+ * have applied a few more writes by then. Other nodes may be working meanwhile. So each write is conditional on what was read
+ * before the blobs were looked for, and data that fits is not written to. Only the progress of erasure is always reset.
+ */
+import type { Logger } from "../../base/log/log.ts";
+import { FRAME_HEADER_BYTES, FrameWriter, readFrameHeader } from "../../storage/frame-codec.ts";
+import {
+  decodeJson,
+  encodeJson,
+  type Log,
+  type RecordKey,
+  type StoredRecord,
+  type Stores,
+} from "../../storage/index.ts";
+import {
+  AGENT_PREFIX,
+  type AgentRecord,
+  fullName,
+  readAgent,
+  readRevision,
+  REVISION_PREFIX,
+  revisionKey,
+  revisionsOf,
+  writeAgent,
+  writeRevision,
+} from "../../actors/agent/index.ts";
+import { checkpointAsOf, frameAt, newestValidFrame } from "../../actors/log/index.ts";
+import { revisionsOfCut } from "./cut-entries.ts";
+import type { CutPartition } from "./find-cut.ts";
+import { cursorWithinLog, fitRecords } from "./fit-records.ts";
+import { fitTombstones } from "./fit-tombstones.ts";
+import { isDamage } from "./partition-ends.ts";
+import { type StoresLayout, SurvivingData } from "./surviving-data.ts";
+import { UndoneErasures } from "./undone-erasures.ts";
+
+const PLANS_MAX = 3;
+const PROGRESS_KEY: RecordKey = "erasure/progress";
+
+/** A partition whose newest checkpoint can't be used. It replays its frames up to `lastFrameNo` from an older one. */
+interface Fallback {
+  readonly partition: number;
+  readonly lastFrameNo: number;
+  /** 0 for the empty state. */
+  readonly checkpointFrameNo: number;
+}
+
+interface RecordChange {
+  readonly key: string;
+  /** Undefined to delete the record. */
+  readonly value: Uint8Array | undefined;
+  /** Revision of the record that was read. */
+  readonly revision: number;
+}
+
+export interface StoresFit {
+  /** Partitions that can't open. The records are fitted to the others. */
+  readonly damaged: readonly { readonly partition: number; readonly reason: string }[];
+  readonly fallbacks: readonly Fallback[];
+  readonly records: readonly RecordChange[];
+  /** Agents that lose a deployment, because a part of it is missing. No partition that can open has begun to run it. */
+  readonly undeployed: readonly string[];
+  readonly erasures: Pick<UndoneErasures, "names" | "unnamed">;
+}
+
+/** Writes nothing. `progress` is called with the number of partitions that were read. */
+export async function planFit(
+  stores: Stores,
+  layout: StoresLayout,
+  progress?: (done: number) => void,
+): Promise<StoresFit> {
+  const stored = await stores.records.list("");
+  const data = new SurvivingData(stores, layout);
+  const damaged: StoresFit["damaged"][number][] = [];
+  const [partitions, fallbacks]: [CutPartition[], Fallback[]] = [[], []];
+  const ends: number[] = [];
+  const erasures = await UndoneErasures.read(stores);
+  for (let partition = 0; partition < layout.partitions; partition++) {
+    try {
+      // The recovery may read later frames. Those are of a working owner, whose newer checkpoints must not be discarded.
+      const lastFrameNo = await stores.log.lastSequence(partition);
+      ends[partition] = lastFrameNo;
+      const [recovered, state] = await data.recover(partition, lastFrameNo);
+      const { checkpointFrameNo } = recovered;
+      const newest = await checkpointAsOf(stores.log, partition, lastFrameNo);
+      if ((newest?.frameNo ?? 0) !== checkpointFrameNo)
+        fallbacks.push({ partition, lastFrameNo, checkpointFrameNo });
+      partitions.push(recovered);
+      erasures.add(state, recovered.end);
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      damaged.push({ partition, reason: error.message });
+    }
+    progress?.(partition + 1);
+  }
+  return { damaged, fallbacks, erasures, ...(await planRecords(data, partitions, ends, stored)) };
+}
+
+/** Called by each node of a recovered cluster, before it reads the agents. */
+export async function fitStores(stores: Stores, layout: StoresLayout, log: Logger): Promise<void> {
+  const { damaged, fallbacks, records, undeployed } = await planBesideOthers(stores, layout);
+  // Does not stop the start: a partition that really is damaged refuses to open.
+  for (const facts of damaged) log.error(facts, "found no complete start of a partition");
+  for (const fallback of fallbacks) {
+    if (await fallBack(stores.log, fallback)) log.warn(fallback, "chose an older checkpoint");
+  }
+  for (const { key, value, revision } of records) {
+    const { kind } = await (value
+      ? stores.records.put(key, value, revision)
+      : stores.records.delete(key, revision));
+    const agent = undeployed.find((name) => AGENT_PREFIX + name === key);
+    if (agent !== undefined && kind === "written")
+      log.warn({ agent }, "undid an incomplete deployment");
+  }
+}
+
+/** Plans again if a revision is missing that a replay has just read. Working nodes have deleted it then. */
+async function planBesideOthers(stores: Stores, layout: StoresLayout): Promise<StoresFit> {
+  for (let plans = 1; ; plans++) {
+    try {
+      return await planFit(stores, layout);
+    } catch (error) {
+      if (!isDamage(error) || plans === PLANS_MAX) throw error;
+    }
+  }
+}
+
+/**
+ * Appends an empty frame whose header references the older checkpoint, so that all readers of the log find that one. Returns false if
+ * another node has appended a frame first. That node has already fitted the stores.
+ */
+async function fallBack(log: Log, fallback: Fallback): Promise<boolean> {
+  const { partition, lastFrameNo, checkpointFrameNo } = fallback;
+  const valid = await newestValidFrame(log, partition, lastFrameNo);
+  const last = await frameAt(log, partition, lastFrameNo);
+  if (valid === undefined || last === undefined) return false;
+  const [before, { epoch }] = [readFrameHeader(valid), readFrameHeader(last)];
+  const { frame } = new FrameWriter(FRAME_HEADER_BYTES).seal({
+    ...before,
+    ...{ flags: 0, epoch, frameNo: lastFrameNo + 1 },
+    ...{ previousCrc: before.payloadCrc, checkpointFrameNo },
+  });
+  while ((await log.lastSequence(partition)) === lastFrameNo) {
+    const outcome = await log.append(partition, lastFrameNo, frame, epoch, "all");
+    if (outcome.kind !== "unknown") return outcome.kind === "acked";
+  }
+  return false;
+}
+
+/** Returns the changes in an order in which no agent's record ever references a revision without a record. */
+async function planRecords(
+  data: SurvivingData,
+  partitions: readonly CutPartition[],
+  ends: readonly number[],
+  stored: readonly StoredRecord[],
+): Promise<Pick<StoresFit, "records" | "undeployed">> {
+  const { source } = data;
+  const values = new Map(stored.map(({ key, value }) => [key, value]));
+  const under = (prefix: string): Uint8Array[] =>
+    stored.flatMap(({ key, value }) => (key.startsWith(prefix) ? [value] : []));
+  const whole = new Set<number>();
+  const incomplete: number[] = [];
+  for (const { id } of under(REVISION_PREFIX).map(readRevision)) {
+    if (await source.revision(id)) whole.add(id);
+    else incomplete.push(id);
+  }
+  const wanted = new Map<string, Uint8Array | undefined>();
+  // Nodes load no retired revisions, and an older start may need one.
+  for (const revision of await revisionsOfCut(source, { partitions }, [])) {
+    if (!whole.has(revision.id)) wanted.set(revisionKey(revision.id), writeRevision(revision));
+    whole.add(revision.id);
+  }
+  const agents = under(AGENT_PREFIX).map(readAgent);
+  // A listing is no snapshot. It can have the agent of a deployment in flight, and lack its revision.
+  for (const id of new Set(agents.flatMap(revisionsOf)).difference(whole)) {
+    if (await source.revision(id)) whole.add(id);
+  }
+  const listing = await data.withLateAgents(values, partitions);
+  const logged = new Map(fitRecords(partitions, [listing]).agents.map((a) => [fullName(a), a]));
+  const undeployed: string[] = [];
+  for (const record of agents) {
+    const name = fullName(record);
+    const fitted = logged.get(name);
+    logged.delete(name);
+    const isIncomplete = revisionsOf(record).some((id) => !whole.has(id));
+    // The nodes finish a change that only the record has.
+    if (!isIncomplete && (record.generation ?? 0) >= (fitted?.generation ?? 0)) continue;
+    if (isIncomplete) undeployed.push(name);
+    wanted.set(AGENT_PREFIX + name, fitted && writeAgent(withRevisionsOf(whole, fitted)));
+  }
+  for (const [name, fitted] of logged) wanted.set(AGENT_PREFIX + name, writeAgent(fitted));
+  for (const id of incomplete) wanted.set(revisionKey(id), undefined);
+  const withTombstones = new Map(values);
+  fitTombstones(withTombstones, [], [], ends);
+  for (const [key, value] of withTombstones) {
+    // Logs and blobs that lag may still have data that a round of erasure has removed, and may lack the frames that it waits for.
+    const fitted =
+      key === PROGRESS_KEY ? asProgressOfCopy(value) : cursorWithinLog(key, value, ends);
+    if (Buffer.compare(fitted, values.get(key)!) !== 0) wanted.set(key, fitted);
+  }
+  const revisions = new Map(stored.map(({ key, revision }) => [key, revision]));
+  const records = [...wanted].map(([key, value]) => ({
+    ...{ key, value },
+    revision: revisions.get(key) ?? 0,
+  }));
+  return { records, undeployed };
+}
+
+/** Without its `dataId`, the progress of erasure counts as that of a copy, and a new round begins, also if no tombstone is left. */
+function asProgressOfCopy(value: Uint8Array): Uint8Array {
+  const { dataId: _, ...progress } = decodeJson<{ dataId?: string }>(value);
+  return encodeJson(progress);
+}
+
+function withRevisionsOf(whole: ReadonlySet<number>, record: AgentRecord): AgentRecord {
+  return {
+    ...record,
+    earlier: record.earlier?.filter(({ revision }) => whole.has(revision)) ?? [],
+  };
+}

@@ -1,0 +1,197 @@
+/** Reads from an archive what followed a restored moment and must not be undone unnoticed: the newest records, and erasures. */
+import { asBuffer } from "../../base/bytes.ts";
+import { minOf } from "../../base/collections/long-lists.ts";
+import { readFrameHeader } from "../../storage/frame-codec.ts";
+import type { Archive } from "../archive/archive.ts";
+import { ArchiveReader } from "../archive/archive-reader.ts";
+import { TimelineIndex } from "../archive/timeline-index.ts";
+import {
+  type DeletionMark,
+  deletionsInFrame,
+  isKeptId,
+  markIdOf,
+  marksIn,
+} from "../../actors/log/index.ts";
+import { sequenceOf } from "../../actors/partition/index.ts";
+import { listedIds } from "./later-erasures.ts";
+import type { SpannedTimeline } from "./choose-timeline.ts";
+import type { RecordValues } from "./fit-records.ts";
+import { undefinedIfDamaged } from "./partition-ends.ts";
+
+const YEAR_MS = 365 * 86_400_000;
+
+interface TimelineRecords {
+  readonly first: RecordValues | undefined;
+  readonly newest: RecordValues;
+}
+
+export interface LaterChanges {
+  /** The newest records of each timeline. One that does not continue from the restored moment has its oldest records too. */
+  readonly records: readonly TimelineRecords[];
+  /** Escaped addresses of the actors, and names of the agents, that were erased later. Sorted. */
+  readonly erased: readonly string[];
+  /** Number of further erasures, whose names are unknown. */
+  readonly unnamed: number;
+  /** Time after which damage or a missing key hides changes. Undefined if all are known. */
+  readonly unknownAfterMs: number | undefined;
+}
+
+export interface RestoredMoment {
+  readonly timeline: string;
+  readonly atMs: number;
+  /** Number of the last restored frame of each partition. */
+  readonly ends: readonly number[];
+  /** The restored tombstones, by id. */
+  readonly tombstones: ReadonlyMap<string, DeletionMark>;
+  /** Yields the names of the restored actors and agents. Reads all restored frames again. */
+  names(): AsyncIterable<Iterable<string>>;
+}
+
+/** `timelines` has the oldest first. */
+export async function readLaterChanges(
+  archive: Archive,
+  timelines: readonly SpannedTimeline[],
+  moment: RestoredMoment,
+  progress: (erasures: number) => void,
+): Promise<LaterChanges> {
+  const records: TimelineRecords[] = [];
+  /** By the id of the tombstone. Undefined while no frame has shown the name. */
+  const names = new Map<string, string | undefined>();
+  const knownUntilMs: number[] = [];
+  const continuing = continuations(timelines, moment);
+  for (const timeline of timelines) {
+    const { span, endDamage, createdAtMs } = timeline;
+    const index = new TimelineIndex(archive.objects, timeline);
+    const hiddenAfter = async (ms = createdAtMs): Promise<void> => {
+      // A timeline that ended before the moment hides nothing. The names of its batches can be read without a key.
+      if (Math.max(ms, await index.newestMs()) >= moment.atMs) knownUntilMs.push(ms);
+    };
+    if (endDamage !== undefined) await hiddenAfter(span?.toMs);
+    if (span === undefined) continue;
+    const continues = continuing.has(timeline.id);
+    const reader = new ArchiveReader(index);
+    const endMs = Math.max(moment.atMs, span.toMs);
+    // The records may reach further than the slowest partition.
+    const newest = await recordsIfIntact(reader, endMs + YEAR_MS);
+    const intact = newest ? undefined : await newestIntactRecords(reader, moment.atMs, endMs);
+    if (newest === undefined) await hiddenAfter(intact?.atMs);
+    const listing = newest ?? intact?.records;
+    if (listing === undefined) continue;
+    const first = continues ? undefined : ((await recordsIfIntact(reader, 0)) ?? listing);
+    records.push({ first, newest: listing });
+    const forkMs = firstForkMs(timelines, timeline);
+    for (const [id, partition, frameNo] of laterTombstones(listing, moment, continues, forkMs)) {
+      progress(names.size);
+      names.set(id, names.get(id) ?? (await erasedIn(reader, partition, frameNo, id)));
+    }
+  }
+  await addRestoredNames(names, moment);
+  const erased = [...names.values()].filter((name) => name !== undefined).sort();
+  const unknownAfterMs =
+    knownUntilMs.length === 0 ? undefined : Math.max(moment.atMs, minOf(knownUntilMs));
+  return { records, erased, unnamed: names.size - erased.length, unknownAfterMs };
+}
+
+/** For tombstones whose frames are in a gap or damaged. Misses receivers of messages that wait in an outbox or in a stream of NATS. */
+async function addRestoredNames(
+  names: Map<string, string | undefined>,
+  moment: RestoredMoment,
+): Promise<void> {
+  const unnamed = new Set([...names.keys()].filter((id) => names.get(id) === undefined));
+  if (unnamed.size === 0) return;
+  for await (const restored of moment.names()) {
+    for (const name of restored) {
+      const id = markIdOf(name);
+      if (unnamed.delete(id)) names.set(id, name);
+      if (unnamed.size === 0) return;
+    }
+  }
+}
+
+/** Returns the ids of the timelines that have had all that the moment has. */
+function continuations(
+  timelines: readonly SpannedTimeline[],
+  { timeline, atMs }: RestoredMoment,
+): Set<string> {
+  const ids = new Set([timeline]);
+  for (const { id, parent, span } of timelines) {
+    if (span && parent && ids.has(parent.timeline) && parent.atMs >= atMs) ids.add(id);
+  }
+  return ids;
+}
+
+/** Returns the earliest time to which the timeline or one of its ancestors was restored. Infinity if none is known. */
+function firstForkMs(timelines: readonly SpannedTimeline[], timeline?: SpannedTimeline): number {
+  if (timeline?.parent === undefined) return Infinity;
+  const { atMs, timeline: parentId } = timeline.parent;
+  const parent = timelines.find(({ id }) => id === parentId);
+  return Math.min(atMs, firstForkMs(timelines, parent));
+}
+
+/** Yields one frame for each erasure after the moment. Positions can only be compared with those of a continuation. */
+function* laterTombstones(
+  records: RecordValues,
+  { ends, atMs, tombstones }: RestoredMoment,
+  continues: boolean,
+  forkMs: number,
+): Generator<[id: string, partition: number, frameNo: number]> {
+  const listed = listedIds(records);
+  for (const [id, mark] of marksIn(records)) {
+    // Skips the repeat of an erasure that the moment has had. An actor with that address is a new one.
+    const hasFirst = (tombstones.get(id)?.atMs ?? 0) > forkMs;
+    if (!continues && hasFirst && (mark.isRepeat === true || listed.has(id))) continue;
+    const later = Object.entries(mark.positions).find(([partition, position]) =>
+      continues ? sequenceOf(position) > ends[Number(partition)]! : mark.atMs > atMs,
+    );
+    if (later !== undefined && !isKeptId(id)) yield [id, Number(later[0]), sequenceOf(later[1])];
+  }
+}
+
+/** A tombstone has only the hash of its name. The log entry that it points to has the name. */
+async function erasedIn(
+  { log }: ArchiveReader,
+  partition: number,
+  frameNo: number,
+  id: string,
+): Promise<string | undefined> {
+  try {
+    for await (const record of log.scan(partition, frameNo)) {
+      const frame = asBuffer(record.frame);
+      const deletions = deletionsInFrame(frame, readFrameHeader(frame));
+      return deletions.find(({ name }) => markIdOf(name) === id)?.name;
+    }
+  } catch (error) {
+    undefinedIfDamaged(error);
+  }
+  return undefined;
+}
+
+export async function recordsAt(reader: ArchiveReader, atMs: number): Promise<RecordValues> {
+  return new Map((await reader.records(atMs)).map(({ key, value }) => [key, value]));
+}
+
+export function recordsIfIntact(
+  reader: ArchiveReader,
+  atMs: number,
+): Promise<RecordValues | undefined> {
+  return recordsAt(reader, atMs).catch(undefinedIfDamaged);
+}
+
+/** Finds the latest time of a range at which the records can be read. */
+export async function newestIntactRecords(
+  reader: ArchiveReader,
+  fromMs: number,
+  toMs: number,
+): Promise<{ atMs: number; records: RecordValues } | undefined> {
+  let found;
+  for (
+    let [low, high, atMs] = [fromMs, toMs, toMs];
+    low <= high;
+    atMs = Math.floor((low + high) / 2)
+  ) {
+    const records = await recordsIfIntact(reader, atMs);
+    if (records === undefined) high = atMs - 1;
+    else [found, low] = [{ atMs, records }, atMs + 1];
+  }
+  return found;
+}

@@ -1,0 +1,75 @@
+/**
+ * The names of the actors and agents that were erased after a restored moment. They are kept in pages until the server is resumed.
+ *
+ * An erasure of a listed name repeats the one that the restore has undone. Another restore must not take it for a new one: its
+ * moment may have the first erasure, and then a new actor with that address.
+ */
+import {
+  decodeJson,
+  encodeJson,
+  JsonRecord,
+  type RecordKey,
+  type Storage,
+} from "../../storage/index.ts";
+import type { LaterErasures, Pause } from "../../actors/contract/index.ts";
+import { DeletionMarks, markIdOf, marksIn, replaceTombstones } from "../../actors/log/index.ts";
+
+const PREFIX = "restore/erasures/" satisfies RecordKey;
+/** Keeps a record below 256 KiB. */
+const PAGE_NAMES_MAX = 250;
+
+type WithRecords = Pick<Storage, "records">;
+
+/** Called by every restore. Names that the records have already stay only if their server was still paused, and had not erased them. */
+export function addLaterErasures(records: Map<string, Uint8Array>, names: readonly string[]): void {
+  const pause = records.get("node/pause" satisfies RecordKey);
+  const inherited = new Set<string>();
+  if (pause !== undefined) {
+    const { atMs } = decodeJson<Pause>(pause);
+    const tombstones = marksIn(records);
+    for (const name of listedNames(records)) {
+      const tombstone = tombstones.get(markIdOf(name));
+      if (tombstone === undefined || tombstone.atMs < atMs) inherited.add(name);
+      else tombstones.set(markIdOf(name), { ...tombstone, isRepeat: true });
+    }
+    replaceTombstones(records, tombstones);
+  }
+  for (const key of records.keys()) if (key.startsWith(PREFIX)) records.delete(key);
+  const all = [...inherited.union(new Set(names))];
+  for (let at = 0; at < all.length; at += PAGE_NAMES_MAX) {
+    records.set(`${PREFIX}${at / PAGE_NAMES_MAX}`, encodeJson(all.slice(at, at + PAGE_NAMES_MAX)));
+  }
+}
+
+export async function readLaterErasures(
+  storage: WithRecords,
+  page: number,
+): Promise<LaterErasures> {
+  const read = async (number: number): Promise<string[] | undefined> =>
+    (await new JsonRecord<string[]>(`${PREFIX}${number}`).read(storage)).value;
+  return { names: (await read(page)) ?? [], hasMore: (await read(page + 1)) !== undefined };
+}
+
+function listedNames(records: Iterable<readonly [string, Uint8Array]>): string[] {
+  const pages = [...records].filter(([key]) => key.startsWith(PREFIX));
+  return pages.flatMap(([, value]) => decodeJson<string[]>(value));
+}
+
+/** Returns the ids of the tombstones of the listed names. */
+export function listedIds(records: Iterable<readonly [string, Uint8Array]>): Set<string> {
+  return new Set(listedNames(records).map(markIdOf));
+}
+
+/** Notes in the tombstones which erasures were repeats. Deletes the last page first, so that the rest stays readable after a crash. */
+export async function dropLaterErasures(storage: WithRecords): Promise<void> {
+  const pages = await storage.records.list(PREFIX);
+  const listed = listedIds(pages.map(({ key, value }) => [key, value]));
+  const marks = new DeletionMarks(storage);
+  const repeats = Array.from((await marks.read()).marks, ([id]) => id).filter((id) =>
+    listed.has(id),
+  );
+  await marks.change(repeats, (mark) => mark && { ...mark, isRepeat: true });
+  for (let page = pages.length - 1; page >= 0; page--) {
+    await storage.records.delete(`${PREFIX}${page}`, null);
+  }
+}

@@ -1,0 +1,49 @@
+/** Lists the actors and agents that restored data has. A tombstone has only the hash of its name, and is matched against these. */
+import { IGNORED_ENTRIES, type EntryVisitor, visitEntries } from "../../storage/frame-entries.ts";
+import { agentOf } from "../../actors/message/index.ts";
+import {
+  decodeControl,
+  deletedBy,
+  type PartitionState,
+  receiverOf,
+} from "../../actors/partition/index.ts";
+import type { Cut, CutRequest } from "./find-cut.ts";
+import { type EndsRequest, readEnds } from "./partition-ends.ts";
+
+/** Yields all names of which an erasure would remove something from the state. */
+export function* namesIn({ agents, actors, deadLetters }: PartitionState): Generator<string> {
+  yield* agents.keys();
+  for (const { address } of actors) yield address;
+  for (const { envelope } of deadLetters.values()) {
+    const receiver = receiverOf(envelope);
+    yield* [receiver, agentOf(receiver)];
+  }
+}
+
+/** Yields the names of one partition at a time. Includes those that only its frames have, because traces show their messages. */
+export async function* namesInCut(
+  request: CutRequest,
+  { partitions }: Cut,
+): AsyncGenerator<ReadonlySet<string>> {
+  for (const [partition, { start, end }] of partitions.entries()) {
+    if (end.frameNo === 0) continue;
+    const names = new Set<string>();
+    const visitor: EntryVisitor = {
+      ...IGNORED_ENTRIES,
+      accepted: (_flags, _source, _incarnation, _n, frame, offset, length) =>
+        void names.add(receiverOf(frame.subarray(offset, offset + length))),
+      control: (json) => void names.add(deletedBy(decodeControl(json)) ?? ""),
+    };
+    const upToCut: EndsRequest = {
+      ...request,
+      fromMs: Infinity,
+      untilMs: Infinity,
+      lastFrameNo: end.frameNo,
+      visit: (frame, header) => visitEntries(frame, header, visitor),
+    };
+    const [{ damage }, state] = await readEnds(upToCut, partition, start);
+    if (damage !== undefined) throw damage;
+    for (const name of namesIn(state)) names.add(name);
+    yield names;
+  }
+}

@@ -1,0 +1,54 @@
+/** Finds the erasures that a recovery from one node undoes: its records have them, and its logs end before them. */
+import type { Stores } from "../../storage/index.ts";
+import {
+  DeletionMarks,
+  type Deletions,
+  isKeptId,
+  markIdOf,
+  readProgress,
+} from "../../actors/log/index.ts";
+import { plainAddress } from "../../actors/message/index.ts";
+import { type PartitionState, sequenceOf } from "../../actors/partition/index.ts";
+import type { PossibleEnd } from "./partition-ends.ts";
+import { namesIn } from "./restored-names.ts";
+
+/** A partition may have actors that were erased between these times. Their tombstones are gone, so they can't be named. */
+interface UnnamedErasures {
+  readonly partition: number;
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
+export class UndoneErasures {
+  /** The erased actors and agents that are back. */
+  readonly names = new Set<string>();
+  readonly unnamed: UnnamedErasures[] = [];
+  readonly #deletions: Deletions;
+  readonly #droppedMs: number;
+
+  static async read(stores: Stores): Promise<UndoneErasures> {
+    const deletions = await new DeletionMarks(stores).read();
+    return new UndoneErasures(deletions, (await readProgress(stores)).dropped.atMs);
+  }
+
+  private constructor(deletions: Deletions, droppedMs: number) {
+    this.#deletions = deletions;
+    this.#droppedMs = droppedMs;
+  }
+
+  /** Called with the state at the end of each partition's log. */
+  add(state: PartitionState, { frameNo, wallMs }: PossibleEnd): void {
+    const { id: partition } = state;
+    // A round of erasure writes to every log before its tombstones are dropped.
+    if (frameNo > 0 && wallMs < this.#droppedMs)
+      this.unnamed.push({ partition, fromMs: wallMs, toMs: this.#droppedMs });
+    const later = new Set<string>();
+    for (const [id, { positions }] of this.#deletions.marks) {
+      if (!isKeptId(id) && sequenceOf(positions[partition] ?? 0) > frameNo) later.add(id);
+    }
+    if (later.size === 0) return;
+    for (const name of namesIn(state)) {
+      if (later.has(markIdOf(name))) this.names.add(plainAddress(name));
+    }
+  }
+}

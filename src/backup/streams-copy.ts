@@ -1,0 +1,69 @@
+/** Begins a copy of the messages that wait in NATS streams, and converts it to entries of a backup and back. */
+import type { BackupEntry, BackupWriter } from "../base/backup-format.ts";
+import { systemClock } from "../base/clock.ts";
+import { decodeJson, encodeJson, type RecordKey, type Storage } from "../storage/index.ts";
+import type {
+  Cursors,
+  StreamsCopy,
+  WaitingChunk,
+  WaitingMessages,
+} from "../actors/contract/index.ts";
+import { readCursors } from "../actors/feeds/index.ts";
+
+/** A restore stores no record with these keys. */
+const COPY_KEY: RecordKey = "backup/streams";
+const CHUNK_KEY: RecordKey = "backup/stream-chunk";
+
+/** A copy whose ranges are not known yet. Finding them can take seconds. */
+interface BegunCopy extends Omit<StreamsCopy, "ranges"> {
+  withRanges(hurry?: AbortSignal): Promise<StreamsCopy>;
+}
+
+export async function beginCopy(
+  records: Storage["records"],
+  waiting: WaitingMessages,
+): Promise<BegunCopy> {
+  // The cursors come first: an event that is published later may be missing from the ranges.
+  const cursors = await readCursors(records);
+  const begunMs = Math.floor(systemClock.wallMs());
+  const end = await waiting.end();
+  const known = { begunMs, lastSequences: end.lastSequences, cursors };
+  return { ...known, withRanges: async (hurry) => ({ ...known, ranges: await end.ranges(hurry) }) };
+}
+
+/** Yields the entry of the copy, and then one for each chunk of the source. */
+export async function* copyEntries(
+  copy: StreamsCopy,
+  source: Pick<WaitingMessages, "read"> | undefined,
+): AsyncGenerator<BackupEntry> {
+  yield { head: { kind: "record", key: COPY_KEY }, body: encodeJson(copy) };
+  if (source === undefined) return;
+  for (const range of copy.ranges) {
+    for await (const chunk of source.read(range)) {
+      yield { head: { kind: "record", key: CHUNK_KEY }, body: encodeJson(chunk) };
+    }
+  }
+}
+
+/**
+ * Copies the streams into a backup file, and returns the cursors for its records. Called before the ends of the logs are read, so
+ * that the logs have each message that has left a stream.
+ */
+export async function* streamEntries(
+  { records }: Pick<Storage, "records">,
+  waiting: WaitingMessages | undefined,
+  writer: BackupWriter,
+): AsyncGenerator<Buffer, Cursors | undefined> {
+  if (waiting === undefined) return undefined;
+  const copy = await (await beginCopy(records, waiting)).withRanges();
+  for await (const { head, body } of copyEntries(copy, waiting)) yield writer.entry(head, body);
+  return copy.cursors;
+}
+
+export function copyIn({ head, body }: BackupEntry): StreamsCopy | undefined {
+  return head.kind === "record" && head.key === COPY_KEY ? decodeJson(body) : undefined;
+}
+
+export function chunkIn({ head, body }: BackupEntry): WaitingChunk | undefined {
+  return head.kind === "record" && head.key === CHUNK_KEY ? decodeJson(body) : undefined;
+}

@@ -1,0 +1,151 @@
+/**
+ * Puts the agent runtime before the bundle of an agent. The result is one program for QuickJS. The runtime contains only
+ * the web globals and locales that the agent uses.
+ */
+import { readFile } from "node:fs/promises";
+import { join, posix } from "node:path";
+import { parse, type Program } from "acorn";
+import type { Plugin } from "esbuild";
+import { asset, packageFile } from "../../base/assets.ts";
+import { RUNTIME_VARIABLE, runBundler, VECTORS_MODULE } from "../../base/bundling/bundling.ts";
+import { wrapAwaits, WRAPPERS } from "./awaits.ts";
+import { Insertions } from "./insertions.ts";
+import { localeModule } from "./locale-data.ts";
+import { timeZoneModule } from "./time-zones.ts";
+import { declareVariables } from "./variables/declare.ts";
+import type { MapOfBundle } from "./variables/original-names.ts";
+import { upgradeCodeModule } from "./variables/upgrade-code.ts";
+import { webGlobalsOf } from "./web-globals.ts";
+
+export interface LinkedProgram {
+  readonly program: Uint8Array;
+  /** The author's bundle, without its source map. */
+  readonly bundle: string;
+  /** Source map of the program. It has positions only for the agent's own code. */
+  readonly sourceMap: string;
+}
+
+const FOLDER = asset("sdk/agent/runtime");
+/** Marks the name of a package. Its path would make the program depend on where Caxton is installed. */
+const PACKAGE = "node_modules/";
+const SOURCE_MAP = /\n\/\/# sourceMappingURL=data:application\/json;base64,([\w+/=]+)\s*$/;
+
+/** Runtimes by their entry and locales. Most agents use the same few web globals. */
+const runtimes = new Map<string, Promise<string>>();
+const RUNTIMES_MAX = 16;
+
+export async function withRuntime(
+  bundle: string,
+  keepsBundlerNames = false,
+): Promise<LinkedProgram> {
+  const [comment = "", map = ""] = SOURCE_MAP.exec(bundle) ?? [];
+  const code = bundle.slice(0, bundle.length - comment.length);
+  const globals = webGlobalsOf(code);
+  const hasOwners = globals.some((file) => /\/(fetch|abort)\.ts$/.test(file));
+  const runtime = (await runtimeFor(code, globals, hasOwners)) + (hasOwners ? WRAPPERS : "");
+  const sourceMap = readSourceMap(map);
+  const { sources, mappings } = sourceMap;
+  const shift = ";".repeat(runtime.split("\n").length - 1);
+  return {
+    bundle: code,
+    program: Buffer.from(`${runtime}${connected(code, sourceMap, hasOwners, keepsBundlerNames)}\n`),
+    sourceMap: JSON.stringify({ version: 3, sources, names: [], mappings: shift + mappings }),
+  };
+}
+
+/** Inserts the calls by which the runtime follows the program's awaits and reaches its variables. */
+function connected(
+  code: string,
+  sourceMap: MapOfBundle,
+  hasOwners: boolean,
+  keepsBundlerNames: boolean,
+): string {
+  let program: Program;
+  try {
+    program = parse(code, { ecmaVersion: "latest" });
+  } catch {
+    // QuickJS reports the error when it compiles the program.
+    return code;
+  }
+  const insertions = new Insertions(code);
+  if (hasOwners) wrapAwaits(program, insertions);
+  // The state that `exportState` returns may have such names too, and no node reads it.
+  const restoresNames = !keepsBundlerNames && !/^ +exportState: \(\) => /m.test(code);
+  declareVariables(program, insertions, sourceMap, restoresNames);
+  return insertions.apply();
+}
+
+/** Returns an empty map if the client has sent none or an invalid one. */
+function readSourceMap(base64: string): MapOfBundle {
+  try {
+    const {
+      sources,
+      names = [],
+      mappings,
+    } = JSON.parse(Buffer.from(base64, "base64").toString()) as {
+      sources: readonly unknown[];
+      names?: readonly unknown[];
+      mappings: unknown;
+    };
+    return { sources: sources.map(String), names: names.map(String), mappings: String(mappings) };
+  } catch {
+    return { sources: [], names: [], mappings: "" };
+  }
+}
+
+/** `hasOwners` says that the program has global functions whose work belongs to a handler. */
+function runtimeFor(code: string, files: readonly string[], hasOwners: boolean): Promise<string> {
+  const globals = files.map((file) => `import "${file}";`);
+  // Comes first, because the package for streams keeps the method `then` that it finds.
+  if (hasOwners) globals.unshift('export * from "caxton:owners.ts";');
+  if (code.includes(VECTORS_MODULE)) globals.push('export * as vectors from "caxton:vectors.ts";');
+  const entry = `export * from "caxton:index.ts"; export { digest, hmac } from "caxton:digest.ts"; export { serve } from "caxton:serve.ts"; export { program } from "caxton:variables/program.ts"; ${globals.join(" ")}`;
+  const locales = localeModule(code);
+  const key = entry + locales;
+  const known = runtimes.get(key);
+  if (known !== undefined) return known;
+  if (runtimes.size >= RUNTIMES_MAX) runtimes.clear();
+  const runtime = bundleRuntime(entry, locales);
+  runtimes.set(key, runtime);
+  return runtime;
+}
+
+async function bundleRuntime(entry: string, locales: string): Promise<string> {
+  const { text } = await runBundler({
+    globalName: RUNTIME_VARIABLE,
+    stdin: { contents: entry },
+    plugins: [
+      runtimeFiles({
+        locales: () => locales,
+        "time-zones": timeZoneModule,
+        "upgrade-code": upgradeCodeModule,
+      }),
+    ],
+  });
+  return text;
+}
+
+/** Finds the files of the runtime. `made` has functions that generate a module's source, keyed by the module's name. */
+function runtimeFiles(made: Readonly<Record<string, () => string | Promise<string>>>): Plugin {
+  return {
+    name: "runtime-files",
+    setup(build) {
+      build.onResolve({ filter: /.*/ }, ({ path, importer }) => ({
+        path: path.startsWith("caxton:")
+          ? path.slice("caxton:".length)
+          : path.startsWith(".")
+            ? posix.join(posix.dirname(importer), path)
+            : PACKAGE + path,
+        namespace: "caxton",
+      }));
+      build.onLoad({ filter: /.*/, namespace: "caxton" }, async ({ path }) => ({
+        contents: await (made[path]?.() ?? readFile(fileOf(path), "utf8")),
+        loader: "ts",
+      }));
+    },
+  };
+}
+
+function fileOf(path: string): string {
+  return path.startsWith(PACKAGE) ? packageFile(path.slice(PACKAGE.length)) : join(FOLDER, path);
+}

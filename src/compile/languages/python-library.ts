@@ -1,0 +1,78 @@
+/** Builds the library of an agent in Python while its top level runs, and afterwards. */
+import { createHash, hash } from "node:crypto";
+import { Library } from "../../actors/wasm/index.ts";
+import { PythonCompiler } from "./python-compiler.ts";
+
+/** Source of packages that is compiled although the top level has imported nothing of them. */
+const UNUSED_BYTES_MAX = 8 << 20;
+
+export interface LibraryFiles {
+  /** Modules that the program imports somewhere. */
+  readonly modules: ReadonlyMap<string, Uint8Array>;
+  /** All other files. Modules among them are compiled when they are imported. */
+  readonly data: ReadonlyMap<string, Uint8Array>;
+}
+
+/** Compiles each module when the top level imports it, so a top level that fails does so early. */
+export class LibraryDraft extends Library {
+  readonly #modules: LibraryFiles["modules"];
+  readonly #compiler: PythonCompiler;
+  /** Top folders of the modules that the top level has imported. */
+  readonly #used = new Set<string>();
+
+  /** `earlier` is the library of the agent's newest revision. Unchanged files keep their code. */
+  constructor({ modules, data }: LibraryFiles, interpreter: Uint8Array, earlier?: Uint8Array) {
+    super(hash("sha256", interpreter));
+    this.#modules = modules;
+    this.#compiler = new PythonCompiler(interpreter, this.interpreter);
+    const decoded = earlier && Library.decode(earlier);
+    const known = decoded?.interpreter === this.interpreter ? decoded : undefined;
+    for (const [path, content] of [...data, ...modules]) {
+      if (known?.read("file", path)?.equals(content) === true) this.copy(known, path);
+      else this.add("file", path, content);
+    }
+  }
+
+  override lengthOf(kind: "file" | "code", path: string): number | undefined {
+    if (kind === "code") {
+      this.#used.add(topOf(path));
+      this.#compile(path);
+    }
+    return super.lengthOf(kind, path);
+  }
+
+  /** Compiles the modules that handlers may import, and returns the blob. */
+  finish(): Uint8Array {
+    const packages = Map.groupBy(this.#modules, ([path]) => topOf(path));
+    const sized = [...packages].map(([top, files]) => {
+      const bytes = files.reduce((sum, [, content]) => sum + content.length, 0);
+      return { files, unusedBytes: this.#used.has(top) ? 0 : bytes };
+    });
+    let left = UNUSED_BYTES_MAX;
+    for (const { files, unusedBytes } of sized.sort((a, b) => a.unusedBytes - b.unusedBytes)) {
+      left -= unusedBytes;
+      if (left >= 0) for (const [path] of files) this.#compile(path);
+    }
+    return this.encode();
+  }
+
+  #compile(path: string): void {
+    if (!path.endsWith(".py") || super.lengthOf("code", path) !== undefined) return;
+    const source = this.read("file", path);
+    const code = source && this.#compiler.compile(path, source);
+    if (code !== undefined) this.add("code", path, code);
+  }
+}
+
+/** Returns one hash over paths and contents. */
+export function hashOfFiles(files: Iterable<readonly [string, Uint8Array]>): string {
+  const all = createHash("sha256");
+  for (const [path, content] of [...files].sort(([a], [b]) => (a < b ? -1 : 1))) {
+    all.update(`${path}\0${content.length}\0`).update(content);
+  }
+  return all.digest("hex");
+}
+
+export function topOf(path: string): string {
+  return path.split("/", 1)[0]!;
+}

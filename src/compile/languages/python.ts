@@ -1,0 +1,219 @@
+/** Collects the files of an agent in Python into a program for the CPython module, and a library of its packages. */
+import { existsSync, globSync, readFileSync } from "node:fs";
+import { asset, ROOT } from "../../base/assets.ts";
+import type { Finding } from "../../base/errors.ts";
+import { isBuiltInPackage, PYDANTIC_DEPENDENCIES } from "../../base/bundling/python-built-in.ts";
+import { mayHaveApp, pythonEntry } from "../../base/bundling/python-entry.ts";
+import { isStandardModule } from "../../base/bundling/python-modules.ts";
+import { hashOfFiles, type LibraryFiles, topOf } from "./python-library.ts";
+import {
+  APP_FEATURE,
+  BOTH_FEATURE,
+  LARGE_BODIES_FEATURE,
+  SOCKET_RETRIES_FEATURE,
+} from "../../actors/message/index.ts";
+import { VECTORS_FEATURE } from "../../actors/wasm/index.ts";
+import { checkSourceFiles } from "./source-files.ts";
+
+type ProgramResult =
+  | {
+      readonly kind: "collected";
+      /** The interpreter. */
+      readonly module: Uint8Array;
+      readonly program: Uint8Array;
+      /** Undefined if the program has all files. */
+      readonly library: LibraryFiles | undefined;
+      /** The agent's files in the program as JSON, keyed by path. Tracebacks show their lines. */
+      readonly sourceMap: string;
+      readonly exports: readonly string[];
+    }
+  | { readonly kind: "failed"; readonly findings: readonly Finding[] };
+
+/** Where `npm run python` puts the interpreter, and where a release has it. */
+const INTERPRETERS = [asset(".cache/python/python.wasm"), asset("libexec/python.wasm")];
+const RUNTIME = asset("sdk/python/runtime/");
+/** The runtime reads a library if the program has this file. */
+const LIBRARY_READER = "caxton/library.py";
+/** Only programs that import this module get it, because they need nodes that have its host call. */
+const VECTORS = "caxton/vectors.py";
+const VECTORS_IMPORT =
+  /^[ \t]*(?:(?:from|import)\s[^#\n]*\bcaxton\.vectors|from caxton import\s*(?:\([^)]*|[^#\n]*)\bvectors)\b/m;
+const FILES_MAX = 50_000;
+
+/** Functions with a meaning for the server, by their names in Python. */
+const EXPORTS: Readonly<Record<string, string>> = {
+  export_state: "exportState",
+  import_state: "importState",
+};
+
+const NO_ENTRY: Finding = {
+  at: "source",
+  message: "There is no entry file.",
+  hint: "Write 'async def handle(message, ctx)' or 'app = FastAPI()' in one file. If several files have it, name the right one agent.py.",
+};
+
+/** Matches what installed packages say about themselves. */
+const OF_A_PACKAGE = /\b__(?:version|author|license)__\b|^#.*\b(?:Copyright|SPDX-License)/m;
+const SINGLE_FILE_PACKAGES = ["six.py", "typing_extensions.py"];
+
+/**
+ * `ownFiles` has the paths of the author's files, whose variables an upgrade carries. Earlier clients send none. Without
+ * `dataFiles`, which may be empty, there is no library: some node of the cluster could not read it.
+ */
+export function collectPython(
+  files: ReadonlyMap<string, string>,
+  bytesMax: number,
+  ownFiles: readonly string[] = [],
+  dataFiles?: ReadonlyMap<string, Uint8Array>,
+): ProgramResult {
+  const names = new Map([...(dataFiles?.keys() ?? []), ...files.keys()].map((path) => [path, ""]));
+  const findings = [...checkSourceFiles(names, FILES_MAX), ...hidingFiles(files)];
+  const entry = pythonEntry(files);
+  if (entry === undefined) findings.push(NO_ENTRY);
+  const module = readInterpreter();
+  if (module === undefined) {
+    const message = "This server has no Python yet.";
+    const hint = `Run 'npm run --prefix ${ROOT} python' on the server, once. It takes some minutes. Releases contain Python.`;
+    findings.push({ at: "source", message, hint });
+  }
+  if (findings.length > 0 || entry === undefined || module === undefined) {
+    return { kind: "failed", findings };
+  }
+  const text = files.get(entry)!;
+  const own = ownPaths(files, ownFiles);
+  const library = dataFiles && libraryOf(files, new Set([entry, ...own]), dataFiles);
+  const inProgram = [...files].filter(([path]) => library?.modules.has(path) !== true);
+  const ownList = `OWN = {*${JSON.stringify(own)}}\n`;
+  const hasVectors = [...files.values()].some(
+    (source) => source.includes("caxton") && VECTORS_IMPORT.test(source),
+  );
+  const runtime = runtimeFiles(library).filter(([path]) => hasVectors || path !== VECTORS);
+  const program = packed([
+    [entry, text],
+    ...inProgram,
+    ...runtime,
+    ["caxton/upgrade/own.py", ownList],
+  ]);
+  const modules = [...(library?.modules.values() ?? [])];
+  const bytes = modules.reduce((sum, { length }) => sum + length, program.length);
+  if (bytes > bytesMax) {
+    const message = `The program has ${bytes} bytes; limits.bundleBytesMax is ${bytesMax}.`;
+    const hint = `Import less, or raise the limit in the server's configuration. The largest packages: ${largest(files)}.`;
+    return { kind: "failed", findings: [{ at: entry, message, hint }] };
+  }
+  // Also finds functions that the entry file imports from another file.
+  const exports = Object.keys(EXPORTS).filter((name) =>
+    new RegExp(`^\\S.*\\b${name}\\b`, "m").test(text),
+  );
+  const hasHandle = pythonEntry(new Map([[entry, text]]), true) !== undefined;
+  const features = [
+    LARGE_BODIES_FEATURE,
+    SOCKET_RETRIES_FEATURE,
+    ...(hasHandle ? [] : [APP_FEATURE]),
+  ];
+  if (hasHandle && mayHaveApp(text)) features.push(BOTH_FEATURE);
+  if (hasVectors) features.push(VECTORS_FEATURE);
+  const sourceMap = JSON.stringify(Object.fromEntries(inProgram));
+  return {
+    kind: "collected",
+    module,
+    program,
+    library,
+    sourceMap,
+    exports: [...exports.map((name) => EXPORTS[name]!), ...features],
+  };
+}
+
+/** Returns the paths of the author's files. If the upload does not say, these are all but those of evident packages. */
+function ownPaths(files: ReadonlyMap<string, string>, named: readonly string[]): string[] {
+  const paths = [...files.keys()].sort();
+  const isPackage = (top: string): boolean =>
+    SINGLE_FILE_PACKAGES.includes(top) || OF_A_PACKAGE.test(files.get(`${top}/__init__.py`) ?? "");
+  const guessed = named.length > 0 ? [] : [...new Set(paths.map(topOf))].filter(isPackage);
+  const listed = new Set(named.length > 0 ? [...named, pythonEntry(files)] : paths);
+  return paths.filter((path) => listed.has(path) && !guessed.includes(topOf(path)));
+}
+
+/** Returns the files that stay outside of actors' memory; undefined if there are none. */
+function libraryOf(
+  files: ReadonlyMap<string, string>,
+  own: ReadonlySet<string>,
+  data: ReadonlyMap<string, Uint8Array>,
+): LibraryFiles | undefined {
+  // Earlier clients send the interpreter's packages too. These stay in the program, where the interpreter drops them.
+  const compiled = [...files.keys()].filter((path) => path.endsWith(".so")).map(topOf);
+  const builtIn = new Set(compiled.filter(isBuiltInPackage));
+  if (builtIn.has("pydantic_core")) {
+    for (const top of ["pydantic", ...Object.keys(PYDANTIC_DEPENDENCIES)])
+      builtIn.add(top).add(`${top}.py`);
+  }
+  const installed = [...files].filter(([path]) => !own.has(path) && !builtIn.has(topOf(path)));
+  if (installed.length + data.size === 0) return undefined;
+  return { modules: new Map(installed.map(([path, text]) => [path, Buffer.from(text)])), data };
+}
+
+/** Returns the names and sizes of the largest packages. */
+function largest(files: ReadonlyMap<string, string>): string {
+  const sizes = new Map<string, number>();
+  for (const [path, { length }] of files) {
+    const name = path.split("/")[0]!;
+    sizes.set(name, (sizes.get(name) ?? 0) + length);
+  }
+  const sorted = [...sizes].sort(([, a], [, b]) => b - a).slice(0, 5);
+  return sorted.map(([name, length]) => `${name} (${Math.ceil(length / 1000)} kB)`).join(", ");
+}
+
+/** Finds files that Python, and every package, would import in place of its standard library. */
+function hidingFiles(files: ReadonlyMap<string, string>): Finding[] {
+  const names = new Set(
+    [...files.keys()].filter(isStandardModule).map((path) => path.split("/")[0]!),
+  );
+  return [...names].map((at) => ({
+    at,
+    message: `It hides the module ${at.replace(/\..*/, "")} of Python's standard library.`,
+    hint: "Rename it, and the imports of it.",
+  }));
+}
+
+/** Writes each file after a line with its path and length, as scripts/python/boot.py reads them. The entry is first. */
+function packed(files: readonly (readonly [string, string])[]): Uint8Array {
+  return Buffer.concat(
+    [...new Map(files)].flatMap(([path, text]) => {
+      const content = Buffer.from(text);
+      return [Buffer.from(`${path} ${String(content.length)}\n`), content];
+    }),
+  );
+}
+
+function runtimeFiles(library: LibraryFiles | undefined): [string, string][] {
+  const paths = globSync("**/*.py", { cwd: RUNTIME }).sort();
+  return paths.flatMap((path): [string, string][] => {
+    const text = readFileSync(RUNTIME + path, "utf8");
+    if (path.startsWith("caxton/upgrade/")) return [[path, slimmed(text)]];
+    if (path !== LIBRARY_READER) return [[path, text]];
+    if (library === undefined) return [];
+    // The version of an agent is a hash of its program, and must change with its packages.
+    return [[path, `${text}# ${hashOfFiles([...library.data, ...library.modules])}\n`]];
+  });
+}
+
+const SIGNATURE = /^( *def [^]*?\)) -> .*:$/gm;
+/** Ends before the default, the next parameter or the closing parenthesis. The body of a lambda is no type. */
+const PARAMETER_TYPE =
+  /(?<!lambda .*)(?<=[(,]\s*\**\w+): .*?(?= = |,\s*(?:\**\w+: |[*/][,)]|\)$)|\s*\)$)/g;
+
+/** Each actor would have the docstrings and the annotations in its memory. The lines keep their numbers. */
+export function slimmed(text: string): string {
+  return text
+    .replaceAll(
+      /(?<=^|:\n *)"""[^]*?"""/g,
+      (docstring) => `""${docstring.replaceAll(/[^\n]/g, "")}`,
+    )
+    .replaceAll(SIGNATURE, (_, head: string) => `${head.replaceAll(PARAMETER_TYPE, "")}:`)
+    .replace(/^""/, "from __future__ import annotations");
+}
+
+function readInterpreter(): Uint8Array | undefined {
+  const file = INTERPRETERS.find((path) => existsSync(path));
+  return file === undefined ? undefined : readFileSync(file);
+}

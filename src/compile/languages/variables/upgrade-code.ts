@@ -1,0 +1,64 @@
+/**
+ * Builds the code that exports and imports variables. It runs once in an actor's life, so it lies in the actor's memory only as
+ * compressed bytecode, which is a fifth of its loaded size. sdk/agent/runtime/variables/resident.ts loads it.
+ */
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { deflateRawSync } from "node:zlib";
+import type { Plugin } from "esbuild";
+import { asset, packageFile } from "../../../base/assets.ts";
+import { runBundler } from "../../../base/bundling/bundling.ts";
+import { PROGRAM_FILE, STRIP_SOURCE } from "../../../actors/wasm/index.ts";
+
+const FOLDER = asset("sdk/agent/runtime/variables");
+/** The files that every program has loaded. The code gets their exports as an argument. */
+const RESIDENT = /\/(host|classes|contents|initial|program|uncarried)\.ts$/;
+const ARGUMENT = "__resident";
+
+let module: Promise<string> | undefined;
+
+/** Returns the source of the module "caxton:upgrade-code". */
+export function upgradeCodeModule(): Promise<string> {
+  return (module ??= buildModule());
+}
+
+async function buildModule(): Promise<string> {
+  const { QuickJS } = await import("quickjs-wasi");
+  const texts = await Promise.all(["export.ts", "import.ts"].map(bundlePart));
+  const wasm = await readFile(packageFile("quickjs-wasi/quickjs.wasm"));
+  using engine = await QuickJS.create({ wasm });
+  // Stack traces leave out the first line of the program, because it has no source.
+  const [exporting, importing] = texts.map((text) =>
+    deflateRawSync(engine.compile(text, PROGRAM_FILE, 0, STRIP_SOURCE)).toString("base64"),
+  );
+  return `export const EXPORTING = "${exporting!}", IMPORTING = "${importing!}";`;
+}
+
+async function bundlePart(file: string): Promise<string> {
+  const { text } = await runBundler({
+    stdin: { contents: `export * from "./${file}";` },
+    globalName: "part",
+    minify: true,
+    plugins: [partFiles],
+  });
+  return `(${ARGUMENT}) => { ${text} return part; }`;
+}
+
+const partFiles: Plugin = {
+  name: "part-files",
+  setup(build) {
+    build.onResolve({ filter: /.*/ }, ({ path }) => ({ path, namespace: "part" }));
+    build.onLoad({ filter: /.*/ }, async ({ path }) => {
+      const source = await readFile(join(FOLDER, path), "utf8");
+      if (!RESIDENT.test(path)) return { contents: source, loader: "ts" };
+      const exports = [
+        ...source.matchAll(/^export (?:const|function|class) (\w+)(?: = (\d+);)?/gm),
+      ];
+      const lines = exports.map(
+        ([, name, number]) =>
+          `export const ${name!} = ${number ?? `/* @__PURE__ */ ${ARGUMENT}("${name!}")`};`,
+      );
+      return { contents: lines.join("\n") };
+    });
+  },
+};

@@ -1,0 +1,33 @@
+/**
+ * The main module of a build process. Handles one request at a time until the node kills the process or the node itself
+ * exits.
+ */
+import { rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { ensureError } from "../../base/errors.ts";
+import { HostFailure } from "../../actors/partition/index.ts";
+import { build, type BuildRequest } from "./build.ts";
+import type { BuildAnswer } from "./build-processes.ts";
+
+process.on("message", (request: BuildRequest) => void answer(request));
+
+async function answer(request: BuildRequest): Promise<void> {
+  const answer = await build(request).then(
+    (outcome): BuildAnswer => {
+      const { user, system } = process.cpuUsage();
+      return { kind: "built", outcome, cpuMs: (user + system) / 1000 };
+    },
+    (error: unknown): BuildAnswer => {
+      // A RangeError means that the process is out of memory and can't continue.
+      const cause = error instanceof HostFailure ? error.cause : error;
+      if (cause instanceof RangeError) process.abort();
+      return { kind: "failed", error: ensureError(error).stack ?? String(error) };
+    },
+  );
+  process.send!(answer);
+}
+
+process.on("disconnect", () => {
+  rmSync(tmpdir(), { recursive: true, force: true });
+  process.exit();
+});

@@ -1,0 +1,219 @@
+/**
+ * Builds an upload into code that a node can run. Runs in a build process, because the time and memory of a build grow
+ * with the size of the upload.
+ */
+import { createHash, hash } from "node:crypto";
+import { parse } from "acorn";
+import type { NodeLimits } from "../../base/config/config-schema.ts";
+import type { ErrorCode, Finding } from "../../base/errors.ts";
+import type { DeploySource, DeployStage } from "../../actors/contract/index.ts";
+import type { AgentManifest } from "../../actors/agent/index.ts";
+import { compileAssemblyScript } from "../languages/assemblyscript.ts";
+import { wrapAwaits } from "../languages/awaits.ts";
+import { Insertions } from "../languages/insertions.ts";
+import { collectPython } from "../languages/python.ts";
+import {
+  hashOfFiles,
+  LibraryDraft,
+  type LibraryFiles,
+  topOf,
+} from "../languages/python-library.ts";
+import { compileTypeScript } from "../languages/typescript.ts";
+import { readQuickJs, type RewrittenModule } from "../../actors/wasm/index.ts";
+import { type AgentProgram, type DeployedCode, deployPipeline } from "./pipeline.ts";
+import type { MemoryChoice } from "./program-trial.ts";
+import { keepInterpreter } from "./static-stage.ts";
+
+export interface BuildRequest {
+  readonly source: DeploySource;
+  readonly manifest: AgentManifest;
+  readonly limits: NodeLimits;
+  /** The version that the agent runs now. A build of the same version ends early. */
+  readonly deployedVersion: string | undefined;
+  /** Whether the manifest leaves the memory of a program to the node. */
+  readonly choosesMemory?: boolean;
+  /** Hash of the source that the agent runs with the default memory. "" if an earlier release has stored none. */
+  readonly sourceWithDefault?: string | undefined;
+  /** Whether the agent has revisions that an earlier release has built. */
+  readonly wantsBundles?: boolean;
+  /** True while no node can tell whether an actor has data under a name that the bundler has given a function. */
+  readonly keepsBundlerNames?: boolean;
+  /** Set if all nodes can read a library of Python. `earlier` is that of the agent's newest revision. */
+  readonly library?: { readonly earlier: Uint8Array | undefined } | undefined;
+  /**
+   * A language interpreter that another build process has already rewritten. It is sent only with the first request to
+   * a new process.
+   */
+  readonly interpreter?: Interpreter | undefined;
+}
+
+/** A rewritten language interpreter, which all agents in that language run in. */
+export interface Interpreter {
+  /** Hash of the module before it was rewritten. */
+  readonly plainSha256: string;
+  readonly limits: AgentManifest["limits"];
+  readonly module: RewrittenModule;
+}
+
+export interface BuiltCode {
+  /** The uploaded module, or the result of compiling the uploaded source. */
+  readonly original: Uint8Array;
+  readonly code: DeployedCode;
+  /** Hash of the author's code. Unlike `original`, it does not depend on the runtime or compiler of this release. */
+  readonly sourceSha256: string;
+  /** Forms in which the programs of earlier releases would end with this bundle. Empty unless the request asks for them. */
+  readonly bundles: readonly { readonly bytes: number; readonly sha256: string }[];
+  /** Hashes by which a revision without a library knows this source. */
+  readonly withoutLibrary?: readonly string[];
+  /** See `memoryKeyOf`. A build leaves it out. */
+  readonly memoryKey?: string | undefined;
+}
+
+export type BuildOutcome =
+  | { readonly kind: "unchanged" }
+  | {
+      readonly kind: "built";
+      readonly built: BuiltCode;
+      readonly stages: readonly DeployStage[];
+      /** The manifest of the request, with the memory that the node has chosen. */
+      readonly manifest: AgentManifest;
+    }
+  | {
+      readonly kind: "refused";
+      readonly code: ErrorCode;
+      readonly findings: readonly Finding[];
+    };
+
+/** Runs all steps of a build. Resolves with a refused outcome if the upload is faulty. */
+export async function build(request: BuildRequest): Promise<BuildOutcome> {
+  const { manifest, limits, interpreter } = request;
+  if (interpreter !== undefined) {
+    keepInterpreter(interpreter.plainSha256, interpreter.limits, interpreter.module);
+  }
+  const compiled = await compile(request);
+  if (compiled.kind === "failed") {
+    return { kind: "refused", code: "COMPILE_FAILED", findings: compiled.findings };
+  }
+  const { original, module, program, bundle, files } = compiled;
+  if (versionOf(original, manifest) === request.deployedVersion) return { kind: "unchanged" };
+  const codeSha256 = hash("sha256", bundle ?? contentOf(request.source));
+  const hasData = files !== undefined && files.data.size > 0;
+  const sourceSha256 = hasData ? hash("sha256", codeSha256 + hashOfFiles(files.data)) : codeSha256;
+  const withoutLibrary = files ? hashesWithoutLibrary(request.source, files, codeSha256) : [];
+  const memoryChoice = memoryChoiceOf(request, [sourceSha256, ...withoutLibrary]);
+  const library = files && new LibraryDraft(files, module, request.library?.earlier);
+  const outcome = deployPipeline(
+    module,
+    manifest.limits,
+    { ...limits, memoryChoice },
+    program && { ...program, library },
+  );
+  if (!outcome.passed) {
+    const { code, findings } = outcome.refusal;
+    return { kind: "refused", code, findings };
+  }
+  const forms = bundle !== undefined && request.wantsBundles === true ? earlierForms(bundle) : [];
+  const bundles = forms.map((form) => ({
+    bytes: Buffer.byteLength(form),
+    sha256: hash("sha256", form),
+  }));
+  const code = { ...outcome.code, library: library?.finish() };
+  const built = { original, code, sourceSha256, bundles, withoutLibrary };
+  const { stages, memoryPagesMax } = outcome;
+  const chosen = { ...manifest, limits: { ...manifest.limits, memoryPagesMax } };
+  return { kind: "built", built, stages, manifest: chosen };
+}
+
+/** A source that runs with the default memory keeps it, and so its version. */
+function memoryChoiceOf(request: BuildRequest, sourceSha256s: readonly string[]): MemoryChoice {
+  if (request.choosesMemory !== true) return "fixed";
+  const { sourceWithDefault } = request;
+  return ["", ...sourceSha256s].some((one) => one === sourceWithDefault) ? "needed" : "ample";
+}
+
+/**
+ * Returns the hash of the source and of the source map that an earlier release has stored for these modules. Data of
+ * installed packages belongs to their modules. Data of the author makes it another source.
+ */
+function hashesWithoutLibrary(
+  source: DeploySource,
+  { modules, data }: LibraryFiles,
+  codeSha256: string,
+): string[] {
+  const tops = new Set(
+    [...modules.keys(), ...[...data.keys()].filter((path) => path.endsWith(".py"))].map(topOf),
+  );
+  const isOfPackage = (top: string): boolean => tops.has(top) || top.endsWith(".dist-info");
+  if (source.kind === "module" || ![...data.keys()].map(topOf).every(isOfPackage)) return [];
+  return [codeSha256, hash("sha256", JSON.stringify(Object.fromEntries(source.files)))];
+}
+
+function earlierForms(bundle: string): string[] {
+  const insertions = new Insertions(bundle);
+  try {
+    wrapAwaits(parse(bundle, { ecmaVersion: "latest" }), insertions);
+  } catch {
+    // Earlier releases did not change a bundle that the parser refuses.
+  }
+  return [`${bundle}\n`, `${insertions.apply()}\n`];
+}
+
+function contentOf(source: DeploySource): Uint8Array | string {
+  if (source.kind === "module") return source.bytes;
+  return JSON.stringify([...source.files].sort(([a], [b]) => (a < b ? -1 : 1)));
+}
+
+type Compiled =
+  | {
+      readonly kind: "compiled";
+      readonly original: Uint8Array;
+      readonly module: Uint8Array;
+      readonly program?: AgentProgram;
+      /** The author's part of a program in TypeScript. */
+      readonly bundle?: string;
+      readonly files?: LibraryFiles | undefined;
+    }
+  | { readonly kind: "failed"; readonly findings: readonly Finding[] };
+
+async function compile(request: BuildRequest): Promise<Compiled> {
+  const { source, limits, library, keepsBundlerNames } = request;
+  if (source.kind === "module") {
+    return { kind: "compiled", original: source.bytes, module: source.bytes };
+  }
+  switch (source.language) {
+    case "assemblyscript": {
+      const result = await compileAssemblyScript(source.files);
+      if (result.kind === "failed") return result;
+      return { kind: "compiled", original: result.wasm, module: result.wasm };
+    }
+    case "typescript": {
+      const bundled = await compileTypeScript(
+        source.files,
+        limits.bundleBytesMax,
+        keepsBundlerNames,
+      );
+      if (bundled.kind === "failed") return bundled;
+      const { program: text, sourceMap, bundle } = bundled;
+      const program = { guestKind: "quickjs", text, sourceMap } as const;
+      return { kind: "compiled", original: text, module: readQuickJs(), program, bundle };
+    }
+    case "python": {
+      const dataFiles = library && (source.dataFiles ?? new Map<string, Uint8Array>());
+      const collected = collectPython(
+        source.files,
+        limits.bundleBytesMax,
+        source.ownFiles,
+        dataFiles,
+      );
+      if (collected.kind === "failed") return collected;
+      const { module, program: text, sourceMap, exports } = collected;
+      const program = { guestKind: "python", text, sourceMap, exports } as const;
+      return { kind: "compiled", original: text, module, program, files: collected.library };
+    }
+  }
+}
+
+/** Returns one SHA-256 hash over both the code and the manifest. */
+export function versionOf(original: Uint8Array, manifest: AgentManifest): string {
+  return createHash("sha256").update(original).update(JSON.stringify(manifest)).digest("hex");
+}

@@ -1,0 +1,327 @@
+/**
+ * Checks and rewrites an uploaded module in four stages. Each stage reports all faults that it finds. Runs in a build
+ * process and does not register the agent.
+ */
+import { createHash } from "node:crypto";
+import { systemClock, type Clock } from "../../base/clock.ts";
+import { CaxtonError, type ErrorCode, type Finding } from "../../base/errors.ts";
+import { FEATURE_PREFIX } from "../../actors/message/index.ts";
+import { PAGE_BYTES } from "../../base/size-advice.ts";
+import type { DeployStage, DeployStageName } from "../../actors/contract/index.ts";
+import type { AgentLimits, GuestKind } from "../../actors/agent/index.ts";
+import {
+  encodeDelta,
+  type Library,
+  mapTrace,
+  type ModuleInfo,
+  OPTIONAL_EXPORTS,
+  OPTIONAL_FUNCTIONS,
+  type RewrittenModule,
+  VECTORS_FEATURE,
+  withMemoryLimit,
+} from "../../actors/wasm/index.ts";
+import { PYTHON_PAGES_MORE, type Trial, type TrialLimits, tryProgram } from "./program-trial.ts";
+import { runSandbox } from "./sandbox.ts";
+import {
+  SANDBOX_ALLOC_BYTES,
+  type SandboxObservation,
+  type SandboxRequest,
+} from "./sandbox-protocol.ts";
+import { runStaticStage } from "./static-stage.ts";
+
+export type DeployAgentLimits = Pick<
+  AgentLimits,
+  "memoryPagesMax" | "tableElementsMax" | "callDepthMax" | "fuelPerMessage" | "fuelPerDeployment"
+>;
+
+export interface DeployNodeLimits extends TrialLimits {
+  readonly moduleBytesMax: number;
+}
+
+/** A module that has passed all checks, and the data that a node needs to run the module. */
+export interface DeployedCode {
+  readonly module: RewrittenModule;
+  /** Hash of the module before it was rewritten. */
+  readonly plainSha256: string | undefined;
+  readonly guestKind: GuestKind;
+  /**
+   * The initial memory of instances, encoded as a blob; undefined if each instance runs the module's initialisation.
+   */
+  readonly template: Uint8Array | undefined;
+  /**
+   * Whether the code can export an actor's state for another version, and whether it can import the state from another
+   * version.
+   */
+  readonly exportsState: boolean;
+  readonly importsState: boolean;
+  /** True if the code exports `importTimers`, which takes over the timers that the previous version has set. */
+  readonly importsTimers: boolean;
+  /** See `AgentRevision`. */
+  readonly features?: readonly string[] | undefined;
+  /** Names of the migrations, in order. Undefined unless the code has a runtime that carries variables. */
+  readonly migrations?: readonly string[] | undefined;
+  /** Source map from the program to the author's files; undefined if the agent has no program for an interpreter. */
+  readonly sourceMap: string | undefined;
+  /** The files of a program in Python that stay outside of actors' memory, as a blob. */
+  readonly library?: Uint8Array | undefined;
+}
+
+/** The program of an agent that runs in an interpreter. */
+export interface AgentProgram {
+  readonly guestKind: GuestKind;
+  readonly text: Uint8Array;
+  readonly sourceMap: string;
+  readonly library?: Library | undefined;
+  /** Names that the entry file exports. Undefined if the running program tells them. */
+  readonly exports?: readonly string[];
+}
+
+export type DeployOutcome =
+  | {
+      readonly passed: true;
+      readonly stages: readonly DeployStage[];
+      readonly code: DeployedCode;
+      /** The manifest's limit, or a higher one that the node has chosen. */
+      readonly memoryPagesMax: number;
+    }
+  | {
+      readonly passed: false;
+      /** The stages that ran. The last one failed. */
+      readonly stages: readonly DeployStage[];
+      /** The error for the client that deploys the agent. It contains all findings. */
+      readonly refusal: CaxtonError;
+    };
+
+/** Export names of the functions that export and import an actor's state. The names depend on the kind of guest. */
+const EXPORTING = ["caxton_export_state", "export-state", "exportState"];
+const IMPORTING = ["caxton_import_state", "import-state", "importState"];
+
+/**
+ * Runs all stages. `program` is the agent's program if the module is an interpreter, and undefined if the module is the
+ * agent.
+ */
+export function deployPipeline(
+  bytes: Uint8Array,
+  agent: DeployAgentLimits,
+  node: DeployNodeLimits,
+  program?: AgentProgram,
+  clock: Clock = systemClock,
+): DeployOutcome {
+  const stages: DeployStage[] = [];
+  let sinceMs = clock.monotonicMs();
+  const finish = (
+    stage: DeployStageName,
+    findings: readonly Finding[],
+    facts: Readonly<Record<string, string>>,
+    passed = findings.length === 0,
+  ): boolean => {
+    const nowMs = clock.monotonicMs();
+    stages.push({ stage, passed, durationMs: nowMs - sinceMs, findings, facts });
+    sinceMs = nowMs;
+    return passed;
+  };
+
+  const {
+    findings,
+    module: checked,
+    guestKind,
+  } = runStaticStage(bytes, { ...agent, ...node }, program?.guestKind);
+  finish("static", findings, staticFacts(bytes, checked));
+  if (checked === undefined) {
+    const code = bytes.length > node.moduleBytesMax ? "MODULE_TOO_LARGE" : "INVALID_MODULE";
+    return refuse(stages, code, findings);
+  }
+  const { seen, memoryPagesMax, ...trial } = trialOf(
+    checked,
+    guestKind,
+    { ...agent, ...node },
+    program,
+  );
+  const sandbox = [...sandboxFindings(seen, program), ...trial.findings];
+  if (!finish("sandbox", sandbox, sandboxFacts(seen))) {
+    return refuse(
+      stages,
+      seen.failure === undefined ? "LIMITS_TOO_LOW" : "INVALID_MODULE",
+      sandbox,
+    );
+  }
+  const module = withPages(checked, agent.memoryPagesMax, memoryPagesMax);
+  const contract = contractFindings(seen);
+  if (!finish("contract", contract, contractFacts(module.info, guestKind))) {
+    return refuse(stages, "INVALID_MODULE", contract);
+  }
+  const notes = memoryNotes(agent.memoryPagesMax, memoryPagesMax, seen);
+  finish("resources", notes, resourceFacts(module.info, seen), true);
+  const exported = seen.exports ?? program?.exports ?? module.info.exports.map(({ name }) => name);
+  return {
+    passed: true,
+    stages,
+    memoryPagesMax,
+    code: {
+      module,
+      guestKind,
+      template: templateOf(module, seen),
+      sourceMap: program?.sourceMap,
+      exportsState: EXPORTING.some((name) => exported.includes(name)),
+      importsState: IMPORTING.some((name) => exported.includes(name)),
+      plainSha256: createHash("sha256").update(bytes).digest("hex"),
+      migrations: seen.migrations,
+      importsTimers: exported.includes("importTimers"),
+      features: featuresOf(exported, module.info),
+    },
+  };
+}
+
+function featuresOf(exported: readonly string[], { imports }: ModuleInfo): string[] {
+  const named = exported.filter((name) => name.startsWith(FEATURE_PREFIX));
+  return imports.some(({ name }) => name === "nearest") ? [...named, VECTORS_FEATURE] : named;
+}
+
+/** Changes the limit of an interpreter without rewriting it again. */
+function withPages(
+  { bytes, info }: RewrittenModule,
+  before: number,
+  pagesMax: number,
+): RewrittenModule {
+  if (pagesMax === before) return { bytes, info };
+  const memory = { ...info.memory!, pagesMax };
+  return { bytes: withMemoryLimit(bytes, before, pagesMax), info: { ...info, memory } };
+}
+
+/** Tells the author of a limit that the node has chosen. */
+function memoryNotes(before: number, pagesMax: number, seen: SandboxObservation): Finding[] {
+  if (pagesMax <= before + PYTHON_PAGES_MORE) return [];
+  const message = `is ${pagesMax}, because the manifest sets none and the program starts with ${seen.memoryBytes! / PAGE_BYTES} pages`;
+  return [{ at: "limits.memoryPagesMax", message }];
+}
+
+function trialOf(
+  { bytes, info }: RewrittenModule,
+  guestKind: GuestKind,
+  limits: DeployAgentLimits & DeployNodeLimits,
+  program: AgentProgram | undefined,
+): Trial {
+  // If an actor's memory can't be restored from an image (`replayOnly`), each instance runs the module's initialisation
+  // itself, with the fuel of one message.
+  const fuelLimit = info.replayOnly ? "fuelPerMessage" : "fuelPerDeployment";
+  const { callDepthMax, memoryPagesMax } = limits;
+  const request: SandboxRequest = {
+    ...{ bytes, guestKind, callDepthMax, memoryPagesMax, fuelLimit },
+    program: program?.text,
+    library: program?.library,
+    globals: info.mutableGlobals.map(({ exportName }) => exportName),
+    fuel: limits[fuelLimit],
+  };
+  if (program !== undefined) return tryProgram(request, limits);
+  return { seen: runSandbox(request), memoryPagesMax, findings: [] };
+}
+
+function templateOf(
+  { info, bytes }: RewrittenModule,
+  { template }: SandboxObservation,
+): Uint8Array | undefined {
+  if (info.replayOnly || template === undefined) return undefined;
+  return encodeDelta(template, createHash("sha256").update(bytes).digest("hex"));
+}
+
+function refuse(
+  stages: readonly DeployStage[],
+  code: ErrorCode,
+  findings: readonly Finding[],
+): DeployOutcome {
+  return { passed: false, stages, refusal: new CaxtonError(code, undefined, { findings }) };
+}
+
+function staticFacts(
+  bytes: Uint8Array,
+  module: RewrittenModule | undefined,
+): Readonly<Record<string, string>> {
+  const moduleBytes = String(bytes.length);
+  if (module === undefined) return { moduleBytes };
+  return {
+    moduleBytes,
+    rewrittenBytes: String(module.bytes.length),
+    imports: module.info.imports.map(({ module: from, name }) => `${from}.${name}`).join(", "),
+    exports: module.info.exports.map(({ name }) => name).join(", "),
+  };
+}
+
+const STEP_TEXTS = {
+  compile: "The module can't be compiled",
+  instantiate: "The module can't be instantiated",
+  initialize: "The module's initialisation failed",
+  program: "The program's top level failed",
+  alloc: "caxton_alloc failed",
+  health: "The health check failed",
+  migrations: "The list of migrations is not valid",
+} as const;
+
+function sandboxFindings(
+  { failure }: SandboxObservation,
+  program: AgentProgram | undefined,
+): Finding[] {
+  if (failure === undefined) return [];
+  const { step, reason, hint } = failure;
+  const text =
+    program === undefined ? `${reason}.` : mapTrace(program.guestKind, reason, program.sourceMap);
+  return [{ at: step, message: `${STEP_TEXTS[step]}: ${text}`, hint }];
+}
+
+function sandboxFacts({ fuelInitialize }: SandboxObservation): Readonly<Record<string, string>> {
+  return fuelInitialize === undefined ? {} : { fuelInitialize: String(fuelInitialize) };
+}
+
+function contractFindings(seen: SandboxObservation): Finding[] {
+  const { allocated, health, complaint, memoryBytes } = seen;
+  const findings: Finding[] = [];
+  if (allocated !== undefined && allocated + SANDBOX_ALLOC_BYTES > (memoryBytes ?? 0)) {
+    findings.push({
+      at: "export caxton_alloc",
+      message: `caxton_alloc(${SANDBOX_ALLOC_BYTES}) gave address ${allocated}, which lies outside the ${memoryBytes ?? 0} bytes of memory.`,
+      hint: "Return the address of a buffer inside memory that is at least as long as asked for.",
+    });
+  }
+  if (health !== undefined && health !== 0) {
+    findings.push({
+      at: "export caxton_health",
+      message: `caxton_health answers ${health} before the first message; 0 is healthy.`,
+      hint: "Answer 0 unless the agent really can't work.",
+    });
+  }
+  if (complaint !== undefined) {
+    findings.push({
+      at: "export health",
+      message: `The agent says that it is not healthy: ${complaint}`,
+      hint: "Complain only when the agent really can't work.",
+    });
+  }
+  return findings;
+}
+
+function contractFacts(
+  { exports }: ModuleInfo,
+  guestKind: GuestKind,
+): Readonly<Record<string, string>> {
+  const names = exports.map(({ name }) => name);
+  const known = guestKind === "component" ? OPTIONAL_FUNCTIONS : OPTIONAL_EXPORTS;
+  const optional = Object.keys(known).filter((name) => names.includes(name));
+  return { optionalExports: optional.join(", ") };
+}
+
+function resourceFacts(
+  info: ModuleInfo,
+  { memoryBytes, fuelInitialize, template }: SandboxObservation,
+): Readonly<Record<string, string>> {
+  return {
+    memoryPages: String((memoryBytes ?? 0) / PAGE_BYTES),
+    memoryPagesMax: String(info.memory?.pagesMax ?? 0),
+    tableElements: String(info.tables.reduce((sum, table) => sum + table.min, 0)),
+    functions: String(info.functions),
+    loops: String(info.loops),
+    mutableGlobals: String(info.mutableGlobals.length),
+    fuelInitialize: String(fuelInitialize ?? 0),
+    snapshots: info.replayOnly
+      ? `replay only: ${info.replayOnlyReasons.join(", ")}`
+      : `memory image, ${template?.content.length ?? 0} bytes from the start`,
+  };
+}

@@ -1,0 +1,107 @@
+/**
+ * Runs the top level of a program in TypeScript or Python. If the program exceeds a limit of its manifest, runs it again with
+ * higher ones. This shows all that it needs, so that one answer can name it.
+ */
+import type { Finding } from "../../base/errors.ts";
+import { manifestAdvice, nodeAdvice, PAGE_BYTES, roundUp } from "../../base/size-advice.ts";
+import { withMemoryLimit } from "../../actors/wasm/index.ts";
+import { runSandbox } from "./sandbox.ts";
+import type { SandboxObservation, SandboxRequest } from "./sandbox-protocol.ts";
+
+/**
+ * What to do if the manifest's memory is too small. `fixed`: refuse, because the author has set it. `needed`: raise it.
+ * `ample`: also raise it if the top level leaves little for the actor's own data.
+ */
+export type MemoryChoice = "fixed" | "needed" | "ample";
+
+export interface TrialLimits {
+  readonly memoryChoice?: MemoryChoice | undefined;
+  readonly buildMemoryBytesMax?: number;
+}
+
+export interface Trial {
+  readonly seen: SandboxObservation;
+  /** The limit that actors get. */
+  readonly memoryPagesMax: number;
+  /** Limits that must be raised. */
+  readonly findings: readonly Finding[];
+}
+
+const PAGES_MOST = 16_384;
+const BUILD_BYTES = 1024 ** 3;
+const PAGES_STEP = 256;
+const FUEL_MOST = 1_000_000_000_000;
+/** The second run gets this multiple of the fuel, and at least the default. */
+const FUEL_FACTOR = 4;
+const FUEL_LEAST = 50_000_000_000;
+/** Share of the memory that the top level may take, if the node chooses the limit. */
+const TIGHT_SHARE = 0.75;
+/** The interpreter has grown since earlier releases. Actors that they have filled must still fit after a deployment. */
+export const PYTHON_PAGES_MORE = 64;
+/** A build has the memory of an actor three times: in the instance, as changed pages, and encoded. */
+const COPIES = 3;
+/** Size from which a program gets more memory for compiling. Python needs more for the same text. */
+const LARGE_BYTES = { quickjs: 1 << 20, python: 1 << 18 };
+
+export function tryProgram(request: SandboxRequest, limits: TrialLimits): Trial {
+  const { memoryPagesMax } = request;
+  const { memoryChoice = "fixed", buildMemoryBytesMax = BUILD_BYTES } = limits;
+  const buildPages = Math.floor(buildMemoryBytesMax / COPIES / PAGE_BYTES);
+  const widePages = Math.max(memoryPagesMax, Math.min(buildPages, PAGES_MOST));
+  const wide = (): Uint8Array => withMemoryLimit(request.bytes, memoryPagesMax, widePages);
+  const isLarge =
+    request.program!.length >= LARGE_BYTES[request.guestKind === "python" ? "python" : "quickjs"];
+  // The compiler keeps the program's text and its bytecode at the same time.
+  const compiler = isLarge ? wide() : undefined;
+  const first = runSandbox({ ...request, compiler });
+  const lacks = first.failure?.lacks;
+  // A small program that uses all its fuel has an endless loop, and would only keep its author waiting.
+  if (lacks === undefined || (lacks === "fuel" && !isLarge)) {
+    const isTight = memoryChoice === "ample" && pagesOf(first) > TIGHT_SHARE * memoryPagesMax;
+    const isPython = memoryChoice === "ample" && request.guestKind === "python";
+    const usual = memoryPagesMax + (isPython ? PYTHON_PAGES_MORE : 0);
+    return { seen: first, memoryPagesMax: isTight ? ample(first) : usual, findings: [] };
+  }
+  const fuel = Math.min(Math.max(FUEL_FACTOR * request.fuel, FUEL_LEAST), FUEL_MOST);
+  const seen = runSandbox({
+    ...request,
+    bytes: compiler ?? wide(),
+    memoryPagesMax: widePages,
+    fuel,
+    bytecode: first.bytecode,
+  });
+  if (seen.failure?.lacks === "fuel" && lacks === "fuel") {
+    return { seen: first, memoryPagesMax, findings: [] };
+  }
+  if (seen.failure?.lacks === "memory") {
+    const reason = `it used all its memory, also when it got ${widePages} pages of 64 KiB`;
+    const hint = "Check it for a loop that never ends, or import less.";
+    const more = nodeAdvice({ buildMemoryBytesMax: 2 * buildMemoryBytesMax });
+    const findings = widePages < PAGES_MOST ? [more] : [];
+    return { seen: { failure: { step: "program", reason, hint } }, memoryPagesMax, findings };
+  }
+  const lacksMemory = lacks === "memory" || pagesOf(seen) > memoryPagesMax;
+  const fuelUsed = seen.fuelInitialize ?? 0;
+  const values = {
+    ...(lacksMemory && memoryChoice === "fixed" && { memoryPagesMax: ample(seen) }),
+    ...(fuelUsed > request.fuel && { fuelPerDeployment: Math.min(2 * fuelUsed, FUEL_MOST) }),
+  };
+  const message = [
+    `The program's top level takes ${pagesOf(seen)} pages of memory (the limit is ${memoryPagesMax})`,
+    ...(fuelUsed > request.fuel ? [`${fuelUsed} fuel (the limit is ${request.fuel})`] : []),
+  ].join(" and ");
+  return {
+    seen,
+    memoryPagesMax: lacksMemory ? ample(seen) : memoryPagesMax,
+    findings: Object.keys(values).length > 0 ? [manifestAdvice(message, values)] : [],
+  };
+}
+
+function pagesOf({ memoryBytes = 0 }: SandboxObservation): number {
+  return memoryBytes / PAGE_BYTES;
+}
+
+/** Leaves an actor as much again for its data, and for what packages load with their first call. */
+function ample(seen: SandboxObservation): number {
+  return Math.min(roundUp(2 * pagesOf(seen), PAGES_STEP), PAGES_MOST);
+}

@@ -1,0 +1,116 @@
+/** Makes a build runnable without storing it. */
+import { hash } from "node:crypto";
+import { invariant } from "../base/assert.ts";
+import type { NodeLimits } from "../base/config/config-schema.ts";
+import { namedMemoryPages } from "../base/config/named-memory.ts";
+import {
+  type AgentManifest,
+  type AgentRevision,
+  compileManifest,
+  fullName,
+  SCRIPT_CALL_DEPTH_MAX,
+} from "../actors/agent/index.ts";
+import type { DeployRequest } from "../actors/contract/index.ts";
+import { decodeDelta, type LoadedModule, withStrictGrowth } from "../actors/wasm/index.ts";
+import { BuildProcesses } from "./pipeline/build-processes.ts";
+import { buildRefusal } from "./size-refusals.ts";
+import type { BuiltCode } from "./pipeline/build.ts";
+import type { DeployedCode } from "./pipeline/pipeline.ts";
+
+/** Higher than the id of each stored revision, so that an upgrade to the code is no rollback. */
+const TRIAL_ID = 2 ** 32;
+
+/** Plain data, which another thread can run. */
+export interface TrialCode {
+  readonly revision: AgentRevision;
+  readonly module: LoadedModule;
+}
+
+/** New code, and what a rehearsal must know of its deployment. */
+export interface Trial {
+  readonly code: TrialCode;
+  /** The agent's stable revision and its canary. */
+  readonly current: readonly AgentRevision[];
+  readonly resetsMemory: boolean;
+}
+
+/** Builds an upload outside of a node. Rejects like a deployment. */
+export async function buildAlone(
+  request: Pick<DeployRequest, "manifest" | "source">,
+  limits: NodeLimits,
+): Promise<TrialCode> {
+  const builds = new BuildProcesses(limits);
+  try {
+    const outcome = await builds.run({
+      ...{ source: request.source, manifest: manifestOf(request, limits), limits },
+      ...{ deployedVersion: undefined, library: { earlier: undefined } },
+      choosesMemory: namedMemoryPages(request.manifest) === undefined,
+    });
+    if (outcome.kind === "refused") throw buildRefusal(request, limits, outcome);
+    invariant(outcome.kind === "built", "a build without a deployed version has changed");
+    return await trialCodeOf({
+      ...outcome.built,
+      manifest: outcome.manifest,
+      version: "",
+      hasHeapUpgrades: true,
+    });
+  } finally {
+    await builds.stop();
+  }
+}
+
+export function manifestOf(
+  { manifest, source }: Pick<DeployRequest, "manifest" | "source">,
+  limits: NodeLimits,
+): AgentManifest {
+  const isScript = source.kind === "source" && source.language !== "assemblyscript";
+  return compileManifest(manifest, limits, isScript ? SCRIPT_CALL_DEPTH_MAX : undefined);
+}
+
+export async function trialCodeOf(added: NewVersion): Promise<TrialCode> {
+  const { version, manifest, lineage, memoryKey, code } = added;
+  const { guestKind, exportsState, importsState, importsTimers, migrations, library } = code;
+  const { bytes, info } = code.module;
+  const { replayOnly } = info;
+  const moduleSha256 = hash("sha256", bytes);
+  const revision: AgentRevision = {
+    ...{ id: TRIAL_ID, agent: fullName(manifest), version, manifest, lineage, memoryKey },
+    ...{ guestKind, exportsState, importsState, importsTimers, migrations, replayOnly },
+    moduleSha256,
+    templateSha256: code.template && hash("sha256", code.template),
+    library: library && { sha256: hash("sha256", library), templateKey: templateKeyOfCode(code) },
+    carriesTrace: true,
+    sendsOutside: true,
+    features: code.features,
+    hasHeapUpgrades: added.hasHeapUpgrades,
+    keepsHandler: added.keepsHandler,
+  };
+  const module: LoadedModule = {
+    ...{ bytes, guestKind, replayOnly, library, sourceMap: code.sourceMap },
+    program: guestKind === "quickjs" ? added.original : undefined,
+    module: await WebAssembly.compile(withStrictGrowth(bytes)),
+    globals: info.mutableGlobals.map(({ exportName }) => exportName),
+    template: code.template && decodeDelta(code.template, moduleSha256),
+  };
+  return { revision, module };
+}
+
+export interface NewVersion
+  extends
+    BuiltCode,
+    Pick<
+      AgentRevision,
+      | "version"
+      | "manifest"
+      | "lineage"
+      | "waypoints"
+      | "sendsOutside"
+      | "hasHeapUpgrades"
+      | "keepsHandler"
+    > {}
+
+/** Returns what `templateKeyOf` will return for a revision with this code. A replay must read the same library. */
+export function templateKeyOfCode({ template, module, library }: DeployedCode): string {
+  const key = hash("sha256", template ?? module.bytes);
+  return library === undefined ? key : hash("sha256", key + hash("sha256", library));
+}

@@ -1,0 +1,197 @@
+/**
+ * Reverts and forks actors. The inspector copies the past state, and the actor's partition writes the copy to its log. The
+ * partition refuses a copy if the actor has changed too much meanwhile, or if it has got this copy before. The history tells
+ * these two cases apart.
+ *
+ * No copy outlives a deletion of its source that began before the copy was durable. The marks show such a deletion, and for a
+ * revert the partition does too. A fork is in another partition than its source, so it is checked again after its write.
+ */
+import { randomInt } from "node:crypto";
+import { requireFeature } from "../../base/cluster-version.ts";
+import { CaxtonError, hasCode } from "../../base/errors.ts";
+import type {
+  ActorOperations,
+  CopiedState,
+  ErasureOperations,
+  ForkInput,
+  PastMoment,
+  ReplacementOperations,
+  ReplacementResult,
+  RevertInput,
+  RevertResult,
+} from "../../actors/contract/index.ts";
+import type { AgentRegistry } from "../agents/agent-registry.ts";
+import type { DeletionMarks } from "../../actors/log/index.ts";
+import { agentOf, escapeAddress, plainAddress } from "../../actors/message/index.ts";
+import type {
+  ReplacedActor,
+  ReplacementOrigin,
+  ReplaceOutcome,
+  ReplaceRequest,
+} from "../../actors/partition/index.ts";
+import type { Inspector } from "../../history/index.ts";
+import type { PartitionAccess } from "../../actors/pool/index.ts";
+
+export interface ReplacementPorts {
+  readonly registry: AgentRegistry;
+  readonly partitions: PartitionAccess;
+  readonly actors: ActorOperations;
+  readonly inspector: Inspector;
+  readonly marks: Pick<DeletionMarks, "read">;
+  readonly erasure: Pick<ErasureOperations, "deleteActor">;
+  clusterVersion(): number;
+  nowMs(): number;
+}
+
+interface Prepared {
+  /** Whether a deletion of the source is in flight, or has taken place since before the copy was made. */
+  readonly isSourceDeleted: () => Promise<boolean>;
+  readonly seen: ReplacedActor;
+  readonly copied: CopiedState;
+  readonly request: ReplaceRequest;
+}
+
+export class ReplacementAdmin implements ReplacementOperations {
+  readonly #ports: ReplacementPorts;
+
+  constructor(ports: ReplacementPorts) {
+    this.#ports = ports;
+  }
+
+  async revert({ address: plain, to, dryRun, ifTurn }: RevertInput): Promise<RevertResult> {
+    const { actors, inspector } = this.#ports;
+    const address = await this.#source(plain, "A revert");
+    const prepared = await this.#prepare("revert", address, to, address);
+    const { seen, copied, request } = prepared;
+    const isAsExpected = ifTurn === undefined || ifTurn === seen.turns;
+    // Reads the turns first, so that no revert takes place whose effects can't be listed.
+    const range = { address, turn: copied.turn, newestTurn: ifTurn ?? seen.turns };
+    let taken = await inspector.first("takenBack", range);
+    let turn: number | undefined = seen.turns + 1;
+    if (!isAsExpected) turn = await this.#earlierArrival(request, ifTurn);
+    else if (!dryRun)
+      turn = await this.#write({ ...request, allowsNewTurns: ifTurn === undefined });
+    if (turn === undefined || (ifTurn !== undefined && turn !== ifTurn + 1)) {
+      if (await prepared.isSourceDeleted()) throw deletedMeanwhile(request.origin);
+      const { turns } = await actors.get(plain);
+      const text = `${plainAddress(address)} has changed since turn ${range.newestTurn}. It is at turn ${turns} now.`;
+      throw new CaxtonError("ACTOR_CHANGED", text);
+    }
+    if (turn - 1 !== range.newestTurn) {
+      taken = await inspector.first("takenBack", { ...range, newestTurn: turn - 1 });
+    }
+    const { openHandlers, openAsks } = seen;
+    const actor = await actors.get(plain);
+    return { actor, copied, duplicate: !isAsExpected, ...taken, openHandlers, openAsks };
+  }
+
+  async fork({ address: plain, key, at, release }: ForkInput): Promise<ReplacementResult> {
+    const source = await this.#source(plain, "A fork");
+    const forked = `${agentOf(source)}/${key}`;
+    const { seen, copied, request, isSourceDeleted } = await this.#prepare(
+      "fork",
+      source,
+      at,
+      escapeAddress(forked),
+    );
+    const isQuarantined = copied.timers > 0 && !release;
+    let turn: number | undefined;
+    if (!seen.exists) turn = await this.#write({ ...request, isQuarantined });
+    else if (seen.turns === 1) turn = await this.#earlierArrival(request, 0);
+    if (!seen.exists && turn !== undefined && (await isSourceDeleted())) {
+      await this.#ports.erasure.deleteActor(forked);
+      throw deletedMeanwhile(request.origin);
+    }
+    const actor = await this.#ports.actors.get(forked).catch((error: unknown) => {
+      if (!hasCode(error, "ACTOR_NOT_FOUND")) throw error;
+      throw new CaxtonError("ACTOR_CHANGED", `${agentOf(source)} was deployed during the fork.`);
+    });
+    if (turn === undefined)
+      throw new CaxtonError("ACTOR_EXISTS", `There is already an actor ${forked}.`);
+    return { actor, copied, duplicate: seen.exists };
+  }
+
+  /** Returns the escaped address of an actor whose past can be copied. */
+  async #source(plain: string, feature: string): Promise<string> {
+    const { actors, registry } = this.#ports;
+    requireFeature(this.#ports.clusterVersion(), "revertsAndForks", feature);
+    const { address } = await actors.get(plain);
+    if (!registry.ephemeral().includes(agentOf(address))) return address;
+    const text = `${agentOf(address)} is ephemeral, so its actors have no history.`;
+    throw new CaxtonError("HISTORY_UNAVAILABLE", text);
+  }
+
+  async #prepare(
+    kind: "revert" | "fork",
+    source: string,
+    point: PastMoment,
+    address: string,
+  ): Promise<Prepared> {
+    const ports = this.#ports;
+    const partition = ports.partitions.of(address);
+    const isSourceDeleted = await this.#watchDeletions(source);
+    const seen = await ports.partitions.query<ReplacedActor | undefined>({
+      kind: "replaceable",
+      partition,
+      address,
+    });
+    if (seen === undefined)
+      throw new CaxtonError("AGENT_NOT_FOUND", `No agent ${agentOf(address)} is deployed.`);
+    const { copy, copied } = await ports.inspector.first("copyActor", {
+      ...{ address: source, point, nowMs: ports.nowMs(), seed: randomInt(2 ** 32) },
+      revisions: [seen.target, seen.revision],
+    });
+    const origin = { kind, address: source, turn: copied.turn };
+    if (await isSourceDeleted()) throw deletedMeanwhile(origin);
+    const flags = { allowsNewTurns: false, isQuarantined: false };
+    return {
+      isSourceDeleted,
+      seen,
+      copied,
+      request: { kind: "replace", partition, address, seen, origin, copy, ...flags },
+    };
+  }
+
+  /** A deletion in flight counts, because the history shows the deleted turns until the mark is complete. */
+  async #watchDeletions(address: string): Promise<Prepared["isSourceDeleted"]> {
+    const { marks, partitions } = this.#ports;
+    const partition = partitions.of(address);
+    const before = (await marks.read()).beginningOf(address, partition);
+    return async () => {
+      const now = await marks.read();
+      return now.isPending(address) || now.beginningOf(address, partition) > before;
+    };
+  }
+
+  /** Returns the turn of the replacement, or undefined if the actor has changed. */
+  async #write(request: ReplaceRequest): Promise<number | undefined> {
+    const outcome = await this.#ports.partitions.query<ReplaceOutcome>(request);
+    if (outcome.kind === "refused") throw new CaxtonError(outcome.code, outcome.reason);
+    return outcome.kind === "done"
+      ? outcome.turn
+      : this.#earlierArrival(request, request.seen.turns);
+  }
+
+  /** Returns the first turn after `turn` that is this replacement. */
+  async #earlierArrival(
+    { address, origin }: ReplaceRequest,
+    turn: number,
+  ): Promise<number | undefined> {
+    try {
+      for await (const found of this.#ports.inspector.run("replacementTurns", {
+        address,
+        turn,
+        origin,
+      }))
+        return found;
+    } catch (error) {
+      if (!hasCode(error, "POINT_NOT_FOUND") && !hasCode(error, "HISTORY_UNAVAILABLE")) throw error;
+    }
+    return undefined;
+  }
+}
+
+function deletedMeanwhile({ kind, address }: ReplacementOrigin): CaxtonError {
+  const text = `A deletion of ${plainAddress(address)} has overlapped with the ${kind}, and deleted state is not copied.`;
+  return new CaxtonError("ACTOR_CHANGED", text);
+}

@@ -1,0 +1,49 @@
+/** Notifies the workers of changes in the registry, whether this node or another one has made them. */
+import { sharingRuns } from "../../base/sharing-runs.ts";
+import { type AgentRevision, templateKeyOf } from "../../actors/agent/index.ts";
+import type { WorkerThreads } from "../../actors/pool/index.ts";
+import type { AgentRegistry } from "./agent-registry.ts";
+
+export class AgentAnnouncer {
+  private readonly registry: AgentRegistry;
+  private readonly workers: WorkerThreads;
+
+  constructor(registry: AgentRegistry, workers: WorkerThreads) {
+    this.registry = registry;
+    this.workers = workers;
+  }
+
+  /** Reads the agents that other nodes have deployed or changed, and sends them to the workers. */
+  readonly refresh = sharingRuns(async () => {
+    if (this.registry.isShared) this.announce(await this.registry.refresh());
+  });
+
+  /** Returns the blobs of all revisions. A revision that another node retires meanwhile is found by one of the two reads. */
+  async currentBlobs(): Promise<string[]> {
+    await this.refresh();
+    await this.registry.retired.refresh();
+    return this.registry.blobs();
+  }
+
+  /** Sends new revisions and their modules to every worker. Called before any partition references them. */
+  announce(revisions: readonly AgentRevision[]): void {
+    for (const revision of revisions) {
+      const sha256 = templateKeyOf(revision);
+      this.workers.broadcast({ kind: "module", sha256, module: this.registry.module(sha256) });
+      this.workers.broadcast({ kind: "revision", revision });
+    }
+    this.announceEphemeral();
+  }
+
+  /** Sends the names of the agents whose turns are not logged to every worker. */
+  announceEphemeral(): void {
+    this.workers.broadcast({ kind: "ephemeral", agents: this.registry.ephemeral() });
+  }
+
+  /** Notifies every worker that revisions and modules were deleted. */
+  announceRemoval(): void {
+    const revisions = this.registry.allRevisions().map(({ id }) => id);
+    const modules = [...this.registry.allModules().keys()];
+    this.workers.broadcast({ kind: "retain", revisions, modules });
+  }
+}

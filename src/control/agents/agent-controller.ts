@@ -1,0 +1,155 @@
+/**
+ * Changes agents. Every change writes the agent's record, and then `reconcile` writes what the record says to the log of each
+ * partition. If the node fails in between, AgentUpkeep runs the same function on the nodes that have the partitions.
+ */
+import {
+  type ClusterFeature,
+  requireFeature,
+  SINCE,
+  supports,
+} from "../../base/cluster-version.ts";
+import type { Logger } from "../../base/log/log.ts";
+import type { KernelWatcher } from "../../actors/contract/index.ts";
+import type { AgentShareInfo } from "../../actors/partition/index.ts";
+import type { NodeHealth, PartitionAccess } from "../../actors/pool/index.ts";
+import type { AgentAnnouncer } from "./agent-announcer.ts";
+import { type AgentRecord, fullName } from "../../actors/agent/index.ts";
+import { type AgentRegistry, conflict } from "./agent-registry.ts";
+import { reconcile } from "./reconcile.ts";
+import { rolloutEvent } from "./record-changes.ts";
+
+export interface AgentControllerPorts {
+  readonly registry: AgentRegistry;
+  readonly partitions: PartitionAccess;
+  readonly health: NodeHealth;
+  readonly announcer: AgentAnnouncer;
+  readonly watcher: KernelWatcher | undefined;
+  readonly log: Logger;
+  clusterVersion(): number;
+  nowMs(): number;
+  faultPoint(name: string): void;
+}
+
+export class AgentController {
+  readonly #ports: AgentControllerPorts;
+  #queue: Promise<unknown> = Promise.resolve();
+
+  constructor(ports: AgentControllerPorts) {
+    this.#ports = ports;
+  }
+
+  get clusterVersion(): number {
+    return this.#ports.clusterVersion();
+  }
+
+  /** Runs changes of agents one at a time. Rejects a change if the node can't make it durable. */
+  alone<T>(change: () => Promise<T>): Promise<T> {
+    const result = this.#queue.then(async () => {
+      await this.prepare();
+      return change();
+    });
+    this.#queue = result.catch(() => undefined);
+    return result;
+  }
+
+  /** Rejects if the node can't make a change durable. Reads the changes of other nodes, on which the next change builds. */
+  async prepare(): Promise<void> {
+    const refusal = this.#ports.health.changeRefusal();
+    if (refusal !== undefined) throw refusal;
+    await this.#ports.announcer.refresh();
+  }
+
+  /**
+   * Replaces the record `before`, and resolves with the new one when all partitions follow it. Rejects with AGENT_CONFLICT
+   * if the agent has changed since the caller read `before`. `change` names the fault point.
+   */
+  async save(
+    before: AgentRecord | undefined,
+    record: AgentRecord,
+    change: string,
+  ): Promise<AgentRecord> {
+    const { registry, announcer } = this.#ports;
+    // The storage only compares with what the registry has read last, which may be newer than `before`.
+    if (registry.find(record.namespace, record.name) !== before) throw conflict(fullName(record));
+    await registry.put(record);
+    this.#ports.faultPoint(`${change}.after-record`);
+    this.#report(before, record);
+    announcer.announceEphemeral();
+    await this.reconcile(fullName(record));
+    return record;
+  }
+
+  #report(before: AgentRecord | undefined, record: AgentRecord): void {
+    const { log, watcher } = this.#ports;
+    const event = rolloutEvent(before, record);
+    if (event === undefined) return;
+    const { version, step, steps, reason } = record.rollout ?? before!.rollout!;
+    const { percent } = steps[step]!;
+    const facts = { agent: fullName(record), version, step: step + 1, percent, reason };
+    if (event === "rolled-back") log.warn(facts, "rolled back a rollout");
+    else log.info(facts, `${event} a rollout`);
+    watcher?.rolloutChanged(event);
+  }
+
+  /** Like `save`, for a record that changes which revisions the actors run. It begins a new generation. */
+  retarget(
+    before: AgentRecord | undefined,
+    record: AgentRecord,
+    change: string,
+  ): Promise<AgentRecord> {
+    if (!this.hasGenerations(before)) return this.save(before, record, change);
+    // The time keeps a new agent above a deleted one with its name. The storage's own revisions begin again in a restored backup.
+    const generation = Math.max((before?.generation ?? 0) + 1, Math.floor(this.#ports.nowMs()));
+    return this.save(before, { ...record, generation }, change);
+  }
+
+  /** Whether all nodes can run versions side by side. */
+  hasGenerations(record: AgentRecord | undefined): boolean {
+    return supports(this.#versionFor(record), "rollouts");
+  }
+
+  /** Throws CLUSTER_VERSION_TOO_OLD if the agent can't use the feature yet. `subject` begins the text of the error. */
+  require(record: AgentRecord | undefined, feature: ClusterFeature, subject: string): void {
+    requireFeature(this.#versionFor(record), feature, subject);
+  }
+
+  /** A record with a generation shows that the cluster version has risen, perhaps before this node has heard it. */
+  #versionFor(record: AgentRecord | undefined): number {
+    return Math.max(this.clusterVersion, record?.generation === undefined ? 0 : SINCE.rollouts);
+  }
+
+  async remove(record: AgentRecord): Promise<void> {
+    await this.#ports.registry.remove(record.namespace, record.name);
+    await this.reconcile(fullName(record));
+    this.#ports.announcer.announceEphemeral();
+  }
+
+  /** Resolves when all partitions follow the agent's record, or have deleted the agent if it has none. */
+  async reconcile(agent: string): Promise<void> {
+    const { registry, partitions } = this.#ports;
+    await Promise.all(partitions.ids.map((id) => reconcile(registry, id, partitions, agent)));
+  }
+
+  /** Returns what each partition has of the agent. `isBrief` leaves out the counts that need a pass over all actors. */
+  async sharesOf(agent: string, isBrief = false): Promise<AgentShareInfo[]> {
+    const { partitions } = this.#ports;
+    const found = partitions.ids.map((partition) =>
+      partitions.query<AgentShareInfo[]>({ kind: "agents", partition, isBrief }),
+    );
+    return (await Promise.all(found)).flat().filter(({ name }) => name === agent);
+  }
+
+  /**
+   * Deletes revisions and modules that neither an agent nor a recovery needs any more. The newest checkpoints still
+   * need the version that a deployment has just replaced, so only a later call deletes that version.
+   */
+  removeUnused(): Promise<void> {
+    return this.alone(async () => {
+      const { registry, partitions, announcer } = this.#ports;
+      const settled = await registry.settledRevisions();
+      await announcer.refresh();
+      const referenced = await partitions.queryAll<number[]>("revisions");
+      if (await registry.removeUnused(settled, referenced.flat())) announcer.announceRemoval();
+    });
+  }
+}

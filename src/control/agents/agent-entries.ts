@@ -1,0 +1,57 @@
+/** Compares the changes of an agent in a partition's log with the agent's record. The record decides. */
+import type { AgentShareInfo, Control } from "../../actors/partition/index.ts";
+import { type AgentRecord, revisionsOf } from "../../actors/agent/index.ts";
+
+/** Returns the changes that a partition has to write to its log so that its state matches an agent's record. */
+export function missingEntries(
+  record: AgentRecord,
+  agent: string,
+  share: AgentShareInfo | undefined,
+): Control[] {
+  const controls: Control[] = [];
+  const { revision, generation, canary, restore, resetMemory, status, reason = "" } = record;
+  const isBehind =
+    generation === undefined ? share?.revision !== revision : (share?.generation ?? 0) < generation;
+  if (isBehind) {
+    controls.push({
+      kind: "deploy",
+      agent,
+      revision,
+      resetMemory,
+      atMs: record.deployedAtMs,
+      ...(generation !== undefined && { generation }),
+      ...(canary && { canary }),
+      ...(restore && { restore }),
+    });
+  }
+  if (record.flags !== undefined && (share?.flagGeneration ?? 0) < record.flags.generation) {
+    controls.push({ kind: "flags", agent, ...record.flags });
+  }
+  if (status === "suspended" && share?.suspended !== reason) {
+    controls.push({ kind: "suspend", agent, reason });
+  }
+  if (status === "running" && share?.suspended !== undefined) {
+    controls.push({ kind: "resume", agent });
+  }
+  return controls;
+}
+
+/**
+ * Returns true if the record has been changed again since this change was made. In a cluster, a change may reach a
+ * partition after a later one from another node, and would then undo it.
+ */
+export function isSuperseded(control: Control, record: AgentRecord | undefined): boolean {
+  if (control.kind === "deploy") {
+    if (record?.revision !== control.revision) return true;
+    return control.generation !== record.generation;
+  }
+  if (control.kind === "pin" && control.revision !== undefined) {
+    // A revision that the record no longer lists may have been deleted.
+    return record === undefined || !revisionsOf(record).includes(control.revision);
+  }
+  // A partition ignores older flags itself. Those of a deleted agent must not reach a new one with its name.
+  if (control.kind === "flags") return record?.flags === undefined;
+  if (control.kind === "suspend") return record?.status !== "suspended";
+  if (control.kind === "resume") return record?.status !== "running";
+  return control.kind === "remove" && record !== undefined;
+}

@@ -1,0 +1,71 @@
+/**
+ * Keeps the partitions of this node in line with the records of the agents, and deletes replaced versions.
+ *
+ * A change is written to the agent's record first, and then to the log of every partition. If a node or a worker fails in
+ * between, this class finishes the change. A replaced version can only be deleted later, because recovery needs it until the
+ * partitions have written checkpoints.
+ */
+import type { Tasks } from "../../base/tasks.ts";
+import type { AgentAnnouncer } from "./agent-announcer.ts";
+import type { AgentController } from "./agent-controller.ts";
+import type { AgentRegistry } from "./agent-registry.ts";
+import { reconcile } from "./reconcile.ts";
+import type { PartitionCalls, WorkerPool } from "../../actors/pool/index.ts";
+
+const TASK = "reading the agents";
+const CHECK_MS = 3000;
+
+export interface AgentUpkeepPorts {
+  readonly registry: AgentRegistry;
+  readonly announcer: AgentAnnouncer;
+  readonly controller: Pick<AgentController, "removeUnused">;
+  readonly pool: Pick<WorkerPool, "watch" | "open">;
+  readonly own: PartitionCalls;
+  /** Time between two checkpoints of a partition. */
+  readonly checkpointMs: number;
+  readonly tasks: Tasks;
+}
+
+export class AgentUpkeep {
+  readonly #ports: AgentUpkeepPorts;
+  /** For each open partition, the registry's mark when the two were last compared. */
+  readonly #compared = new Map<number, string>();
+
+  constructor(ports: AgentUpkeepPorts) {
+    this.#ports = ports;
+  }
+
+  start(): void {
+    const { registry, controller, pool, tasks, checkpointMs } = this.#ports;
+    tasks.every(TASK, Math.min(CHECK_MS, checkpointMs), () => this.check());
+    const removeUnused = async (): Promise<void> => {
+      if (registry.hasReplaced) await controller.removeUnused();
+    };
+    tasks.every("deleting replaced versions", checkpointMs, removeUnused, {
+      singleton: true,
+    });
+    pool.watch((open) => {
+      for (const partition of this.#compared.keys()) {
+        if (!open.has(partition)) this.#compared.delete(partition);
+      }
+      if (open.size > this.#compared.size) void tasks.attempt(TASK, () => this.check());
+    });
+  }
+
+  /** Does not wait for the partitions, so that one that can't write does not delay the others. */
+  async check(): Promise<void> {
+    const { registry, announcer, pool, own, tasks } = this.#ports;
+    await announcer.refresh();
+    const { changeMark } = registry;
+    for (const partition of pool.open) {
+      if (this.#compared.get(partition) === changeMark) continue;
+      this.#compared.set(partition, changeMark);
+      const compare = (): Promise<void> =>
+        reconcile(registry, partition, own).catch((error: unknown) => {
+          this.#compared.delete(partition);
+          throw error;
+        });
+      void tasks.attempt(`updating the agents of partition ${partition}`, compare);
+    }
+  }
+}

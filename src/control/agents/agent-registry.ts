@@ -1,0 +1,367 @@
+/**
+ * Stores the deployed agents and their revisions as records, and their modules as blobs.
+ *
+ * 1. A revision never changes, because turns in the log reference it by its id.
+ * 2. An agent's record is changed by compare-and-set, and only after everything that the new record references is
+ *    durable.
+ * 3. No id of a revision is used twice, also not after the revision was deleted.
+ * 4. On storage that several nodes share, a revision is marked while its deployment is in flight, so that no other node deletes it.
+ */
+import { invariant } from "../../base/assert.ts";
+import { maxOf, minOf } from "../../base/collections/long-lists.ts";
+import { CaxtonError, hasCode } from "../../base/errors.ts";
+import { hasAgentsOutside } from "../../base/reserved-share.ts";
+import type { Storage } from "../../storage/index.ts";
+import {
+  AGENT_PREFIX,
+  type AgentRecord,
+  type AgentRevision,
+  blobsOfRevision,
+  DEPLOYING_PREFIX,
+  fullName,
+  NEWEST_ID_KEY,
+  readAgent,
+  readRevision,
+  REVISION_PREFIX,
+  revisionKey,
+  type RevisionRecord,
+  revisionsOf,
+  revisionsOnTheWay,
+  writeAgent,
+  writeRevision,
+} from "../../actors/agent/index.ts";
+import { referencesOfHistory } from "../../actors/log/index.ts";
+import type { Control } from "../../actors/partition/index.ts";
+import { isSuperseded } from "./agent-entries.ts";
+import { type LoadedModule, ModuleCache } from "../../actors/wasm/index.ts";
+import { codeOf, RetiredRevisions } from "./retired-revisions.ts";
+import { type NewVersion, templateKeyOfCode } from "../../compile/index.ts";
+
+interface StoredAgent {
+  readonly value: AgentRecord;
+  /** Revision of the stored record, for compare-and-set. */
+  readonly revision: number;
+}
+
+export class AgentRegistry {
+  private readonly storage: Storage;
+  private readonly agents = new Map<string, StoredAgent>();
+  private readonly revisions = new Map<number, RevisionRecord>();
+  private readonly modules = new ModuleCache((sha256) => this.blob(sha256));
+
+  readonly isShared: boolean;
+  readonly retired: RetiredRevisions;
+  /** Called when a blob has found no space, before it is stored again. */
+  makeSpace = (): Promise<void> => Promise.resolve();
+
+  /** `isShared` says that other nodes change the records too. */
+  constructor(storage: Storage, isShared = false) {
+    this.isShared = isShared;
+    this.storage = storage;
+    this.retired = new RetiredRevisions(storage);
+  }
+
+  /**
+   * Reads all records. Called when the node starts, and again when another node may have changed the records. Returns the
+   * revisions that this registry did not have yet.
+   */
+  async refresh(): Promise<AgentRevision[]> {
+    const known = new Map(this.agents);
+    const agents = await this.storage.records.list(AGENT_PREFIX);
+    const added: RevisionRecord[] = [];
+    for (const { value } of await this.storage.records.list(REVISION_PREFIX)) {
+      const record = readRevision(value);
+      if (!this.revisions.has(record.id) && (await this.tryLoad(record))) added.push(record);
+    }
+    for (const record of added) this.revisions.set(record.id, record);
+    for (const { key, value, revision } of agents) {
+      const name = key.slice(AGENT_PREFIX.length);
+      known.delete(name);
+      // Keeps a newer record that this node has written meanwhile. An unchanged record stays the same object.
+      if (revision <= (this.agents.get(name)?.revision ?? 0)) continue;
+      this.agents.set(name, { value: readAgent(value), revision });
+    }
+    for (const [name, held] of known) if (this.agents.get(name) === held) this.agents.delete(name);
+    return added;
+  }
+
+  /** Loads the module of a revision. Returns false if another node has deleted the revision meanwhile. */
+  private async tryLoad(record: RevisionRecord): Promise<boolean> {
+    try {
+      await this.modules.load(record);
+      return true;
+    } catch (error) {
+      const stored = await this.storage.records.get(revisionKey(record.id));
+      if (stored !== undefined) throw error;
+      return false;
+    }
+  }
+
+  async blob(sha256: string): Promise<Uint8Array> {
+    const bytes = await this.storage.blobs.get(sha256);
+    if (bytes === undefined) {
+      throw new CaxtonError("STORAGE_CORRUPT", `The blob ${sha256} of an agent is missing.`);
+    }
+    return bytes;
+  }
+
+  all(): AgentRecord[] {
+    return [...this.agents.values()].map(({ value }) => value);
+  }
+
+  hasAgentsOutside(namespace: string): boolean {
+    const records = this.agents.values().map(({ value }) => value);
+    return hasAgentsOutside(records, [namespace]);
+  }
+
+  /** A text that changes with each write of an agent's record, also if the record gets an earlier value again. */
+  get changeMark(): string {
+    return [...this.agents].map(([name, { revision }]) => `${name} ${revision}`).join();
+  }
+
+  find(namespace: string, name: string): AgentRecord | undefined {
+    return this.named(`${namespace}/${name}`);
+  }
+
+  named(agent: string): AgentRecord | undefined {
+    return this.agents.get(agent)?.value;
+  }
+
+  get(namespace: string, name: string): AgentRecord {
+    const record = this.find(namespace, name);
+    if (record === undefined) {
+      throw new CaxtonError("AGENT_NOT_FOUND", `No agent ${namespace}/${name} is deployed.`);
+    }
+    return record;
+  }
+
+  /** Throws AGENT_CONFLICT if the agent's record has been changed again since this change was made. */
+  checkChange(agent: string, control: Control): void {
+    if (isSuperseded(control, this.agents.get(agent)?.value)) throw conflict(agent);
+  }
+
+  revision(id: number): RevisionRecord {
+    const revision = this.revisions.get(id);
+    invariant(revision !== undefined, `revision ${String(id)} exists`);
+    return revision;
+  }
+
+  allRevisions(): RevisionRecord[] {
+    return [...this.revisions.values()];
+  }
+
+  allModules(): ReadonlyMap<string, LoadedModule> {
+    return this.modules.all;
+  }
+
+  /**
+   * Returns the ids of the known revisions that no deployment in flight will give to an agent. The caller reads the agents
+   * again before it passes them to `removeUnused`, because a deployment may have ended just now.
+   */
+  async settledRevisions(): Promise<Set<number>> {
+    const known = this.allRevisions();
+    const marks = new Set(
+      (await this.storage.records.list(DEPLOYING_PREFIX)).map(({ key }) => key),
+    );
+    // A deployment can't write the agent's record any more if a later one has.
+    const isSettled = ({ id, agent }: AgentRevision): boolean => {
+      if (!this.isShared || !marks.has(DEPLOYING_PREFIX + id)) return true;
+      const record = this.agents.get(agent)?.value;
+      return record !== undefined && id <= maxOf(revisionsOf(record));
+    };
+    return new Set(known.filter(isSettled).map(({ id }) => id));
+  }
+
+  /**
+   * Deletes the settled revisions that no agent lists and no partition needs, and their modules. `referenced` has the ids of all
+   * revisions that a recovery of the partitions would read. Returns false if there was nothing to delete.
+   * Revisions that kept history references are retired instead, and a later call deletes them.
+   *
+   * A needed revision also protects the agent's other revisions with the same code, because the replay of an actor may
+   * read them.
+   */
+  async removeUnused(
+    settled: ReadonlySet<number>,
+    referenced: readonly number[],
+  ): Promise<boolean> {
+    const used = [...referenced, ...this.all().flatMap(revisionsOf)];
+    const waypoints = this.waypointsFor(used).filter((id) => this.revisions.has(id));
+    const needed = new Set([...used, ...waypoints].map((id) => codeOf(this.revision(id))));
+    // Keeps the newest revision, because earlier releases compute the next id from its id.
+    const newest = maxOf(this.revisions.keys(), 0);
+    const unused = this.allRevisions().filter(
+      (e) => settled.has(e.id) && e.id !== newest && !needed.has(codeOf(e)),
+    );
+    await this.retired.refresh();
+    if (unused.length + this.retired.size === 0) return false;
+    const blobs = new Set(this.blobs());
+    await this.retire(unused);
+    for (const { id } of unused) {
+      await this.storage.records.delete(revisionKey(id), null);
+      this.revisions.delete(id);
+      await this.endDeployment(id);
+    }
+    this.modules.keepOnly(this.allRevisions());
+    for (const sha256 of this.blobs()) blobs.delete(sha256);
+    // Another node may have stored the same blob for its next revision. A cluster leaves the blobs to BlobSweep.
+    for (const sha256 of this.isShared ? [] : blobs) await this.storage.blobs.delete(sha256);
+    return unused.length > 0;
+  }
+
+  /** Returns the revisions that actors of these ones would need on their way to a version that their agent lists. */
+  private waypointsFor(ids: readonly number[]): number[] {
+    const byAgent = Map.groupBy(
+      ids,
+      (id) => this.revisions.get(id)?.agent ?? this.retired.agentOf(id),
+    );
+    const ofAgents = Map.groupBy(this.revisions.values(), ({ agent }) => agent);
+    return this.all().flatMap((record) => {
+      const oldest = minOf(byAgent.get(fullName(record)) ?? []);
+      const all = (ofAgents.get(fullName(record)) ?? []).map(({ id }) => id);
+      return revisionsOf(record).flatMap((id) => revisionsOnTheWay(oldest, this.revision(id), all));
+    });
+  }
+
+  /** Makes the retired revisions those that kept history references, from `unused` and from the ones that are retired already. */
+  private async retire(unused: readonly RevisionRecord[]): Promise<void> {
+    const { revisions: ofHistory } = await referencesOfHistory(this.storage);
+    const ids = [...ofHistory, ...this.waypointsFor(ofHistory)];
+    const loaded = ids.flatMap((id) => this.revisions.get(id) ?? []);
+    const codes = new Set([...loaded.map(codeOf), ...this.retired.codesOf(ids)]);
+    const staying = this.allRevisions().filter((e) => !unused.includes(e));
+    const blobs = new Set(staying.flatMap(blobsOfRevision));
+    for (const e of unused) if (codes.has(codeOf(e))) await this.retired.add(e, blobs);
+    await this.retired.keepOnly(codes);
+  }
+
+  /** Whether there are revisions that no agent lists any more, except the newest one, which is kept. */
+  get hasReplaced(): boolean {
+    const used = new Set(this.all().flatMap(revisionsOf));
+    used.add(maxOf(this.revisions.keys(), 0));
+    return this.revisions.size + this.retired.size > used.size;
+  }
+
+  /** Returns the SHA-256 hashes of all blobs that revisions reference, including retired ones. */
+  blobs(): string[] {
+    return [...this.allRevisions().flatMap(blobsOfRevision), ...this.retired.blobs];
+  }
+
+  /** Returns the loaded module with this key, which is a result of templateKeyOf. */
+  module(key: string): LoadedModule {
+    return this.modules.get(key);
+  }
+
+  isDurable(name: string): boolean {
+    const agent = this.named(name);
+    return agent !== undefined && this.revision(agent.revision).manifest.durability === "durable";
+  }
+
+  /** Returns the names of agents whose turns are not logged. */
+  ephemeral(): string[] {
+    return this.all()
+      .filter((a) => this.revision(a.revision).manifest.durability === "ephemeral")
+      .map(fullName);
+  }
+
+  /** Stores a version of an agent durably as a new revision. The agent does not run it yet. `endDeployment` must follow. */
+  async addVersion(added: NewVersion): Promise<AgentRevision> {
+    const { version, manifest, original, code, lineage, memoryKey, sourceSha256 } = added;
+    const { module, guestKind, template, sourceMap, exportsState, importsState, importsTimers } =
+      code;
+    const originalSha256 = await this.store(original);
+    const moduleSha256 = await this.store(module.bytes);
+    const templateSha256 = template === undefined ? undefined : await this.store(template);
+    const sourceMapSha256 =
+      sourceMap === undefined ? undefined : await this.store(Buffer.from(sourceMap));
+    const fields: Omit<RevisionRecord, "id"> = {
+      agent: `${manifest.namespace}/${manifest.name}`,
+      version,
+      moduleSha256,
+      templateSha256,
+      originalSha256,
+      library: code.library && {
+        sha256: await this.store(code.library),
+        templateKey: templateKeyOfCode(code),
+      },
+      sourceMapSha256,
+      guestKind,
+      exportsState,
+      importsState,
+      importsTimers,
+      features: code.features,
+      migrations: code.migrations,
+      plainSha256: code.plainSha256,
+      sourceSha256,
+      memoryKey,
+      lineage,
+      waypoints: added.waypoints,
+      manifest,
+      replayOnly: module.info.replayOnly,
+      carriesTrace: true,
+      sendsOutside: added.sendsOutside,
+      hasHeapUpgrades: added.hasHeapUpgrades,
+      keepsHandler: added.keepsHandler,
+      globals: module.info.mutableGlobals.map((global) => global.exportName),
+    };
+    for (;;) {
+      const record = { id: await this.reserveId(), ...fields };
+      const { records } = this.storage;
+      if (this.isShared)
+        await records.put(DEPLOYING_PREFIX + record.id, Buffer.from(record.agent), null);
+      // Nodes of earlier releases take ids without a reservation.
+      const written = await records.put(revisionKey(record.id), writeRevision(record), 0);
+      if (written.kind === "written") {
+        await this.modules.load(record);
+        this.revisions.set(record.id, record);
+        return record;
+      }
+      await this.endDeployment(record.id);
+    }
+  }
+
+  private async store(content: Uint8Array): Promise<string> {
+    try {
+      return await this.storage.blobs.put(content);
+    } catch (error) {
+      if (!hasCode(error, "STORAGE_FULL")) throw error;
+      await this.makeSpace();
+      return this.storage.blobs.put(content);
+    }
+  }
+
+  private async reserveId(): Promise<number> {
+    const { records } = this.storage;
+    for (;;) {
+      const held = await records.get(NEWEST_ID_KEY);
+      const newest = Number(Buffer.from(held?.value ?? []).toString());
+      const id = maxOf(this.revisions.keys(), newest) + 1;
+      const written = await records.put(NEWEST_ID_KEY, Buffer.from(`${id}`), held?.revision ?? 0);
+      if (written.kind === "written") return id;
+    }
+  }
+
+  /** Called when the agent's record has the revision, or will never get it. The revision can then be deleted when it is unused. */
+  async endDeployment(revision: number): Promise<void> {
+    if (this.isShared) await this.storage.records.delete(DEPLOYING_PREFIX + revision, null);
+  }
+
+  /** Writes an agent's record. Throws AGENT_CONFLICT if the stored record has changed since this registry read it. */
+  async put(record: AgentRecord): Promise<void> {
+    const name = fullName(record);
+    const revision = this.agents.get(name)?.revision ?? 0;
+    const key = AGENT_PREFIX + name;
+    const written = await this.storage.records.put(key, writeAgent(record), revision);
+    if (written.kind === "conflict") throw conflict(name);
+    this.agents.set(name, { value: record, revision: written.revision });
+  }
+
+  async remove(namespace: string, name: string): Promise<void> {
+    const full = `${namespace}/${name}`;
+    await this.storage.records.delete(AGENT_PREFIX + full, null);
+    this.agents.delete(full);
+  }
+}
+
+export function conflict(name: string): CaxtonError {
+  return new CaxtonError("AGENT_CONFLICT", `${name} was changed by somebody else meanwhile.`);
+}

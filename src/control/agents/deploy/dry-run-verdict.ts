@@ -1,0 +1,229 @@
+/** Turns the results of upgraded copies into the answer of a deployment, or into its refusal. */
+import { nearest } from "../../../base/config/nearest.ts";
+import { CaxtonError, type Finding } from "../../../base/errors.ts";
+import { type AgentRevision, ownerOf, type UpgradeSettings } from "../../../actors/agent/index.ts";
+import type { LostData, UpgradePreview, VariablesReport } from "../../../actors/contract/index.ts";
+import { plainAddress } from "../../../actors/message/index.ts";
+import type { RehearsedActor } from "../../../actors/partition/index.ts";
+import { describeLoss } from "../../../actors/wasm/index.ts";
+
+/** Number of different failures that an answer shows. */
+const FAILURES_MAX = 5;
+
+const PURPOSES = {
+  keep: "To let existing actors keep the data as it is, without the edit",
+  dropOnce: "To delete the data, and take the new code's value",
+  drop: "To delete the data at each deployment, as long as the line stays",
+  caches: "To delete that state, if it is only a cache",
+};
+const TO_FOLLOW =
+  "To give the edited constant its new value in all actors, and let stored references follow it";
+const HINTS: Partial<Record<LostData["reason"], string>> = {
+  gone: "If it has moved into another object, or has another form, move it in a migration: see docs/releases.md.",
+  class:
+    "In TypeScript, export a class that the code declares but no longer uses: the bundler leaves it out. If its static fields or its objects have moved, move them in a migration, which in TypeScript can read them with `select`, and dropOnce the class: see docs/releases.md.",
+  changed:
+    "To combine the data with the edit, convert it in a migration that uses this variable. In TypeScript, read the data of a package's object with `select`: see docs/releases.md.",
+  value:
+    "To keep it, build the value again in a migration, which in TypeScript can read the old memory with `select`, and closures and private fields with `internals`: see docs/releases.md. A renamed function needs a line in spec.upgrade.rename. If the agent has exportState or export_state, add the value there.",
+  unreadable: "The actors can keep their version, with spec.upgrade.existingActors: pin.",
+};
+
+/** Throws if the new code fails for an actor, or would lose its data. */
+export function judgeRehearsal(
+  actors: readonly RehearsedActor[],
+  next: AgentRevision,
+): Omit<UpgradePreview, "keepsMemory"> {
+  const reports = actors.flatMap(({ outcome }) =>
+    outcome.kind === "done" ? (outcome.report ?? []) : [],
+  );
+  const names = (list: (report: VariablesReport) => readonly string[]): string[] => [
+    ...new Set(reports.flatMap(list)),
+  ];
+  const added = names((report) => report.added);
+  // No new code can fix an export. And one actor that is stuck already must not block all later deployments.
+  const stays = ({ outcome, hasFailedBefore }: RehearsedActor): boolean =>
+    hasFailedBefore ||
+    outcome.failsLikeRollback === true ||
+    (outcome.kind === "failed" && outcome.isInExport === true);
+  const deciding = actors.filter((actor) => !stays(actor));
+  refuseFailures(deciding, next);
+  refuseLosses(deciding, added, next);
+  const byProblem = Map.groupBy(
+    actors.filter(stays).flatMap((actor) => distinct(problemsOf(actor), ({ message }) => message)),
+    ({ message }) => message,
+  );
+  const staying = [...byProblem].slice(0, FAILURES_MAX).map(([message, [first, ...others]]) => {
+    const more =
+      others.length > 0 ? `, and so will ${others.length} more of those that were tried` : "";
+    return { name: first!.at, text: `will stay on its version${more}: ${message}` };
+  });
+  const notes = distinct(
+    reports.flatMap((report) => report.notes),
+    ({ name, text }) => `${name} ${text}`,
+  );
+  const kept = names((report) => report.kept);
+  return {
+    actorsTried: actors.length,
+    kept,
+    // After a rollback, only some actors have a variable.
+    added: added.filter((name) => !kept.includes(name)),
+    gone: names((report) => report.gone),
+    migrations: names((report) => report.migrations),
+    notes: [...notes, ...staying],
+  };
+}
+
+function problemsOf(actor: RehearsedActor): Finding[] {
+  const { address, outcome } = actor;
+  const messages = outcome.kind === "failed" ? [outcome.reason] : lossesOf(actor).map(describeLoss);
+  return messages.map((message) => ({ at: plainAddress(address), message }));
+}
+
+/** A promise of a busy actor is probably settled before the actor's real upgrade, and what its handler has begun is finished. */
+function lossesOf({ outcome, isBusy }: RehearsedActor): readonly LostData[] {
+  const lost = outcome.kind === "done" ? (outcome.report?.lost ?? []) : [];
+  return lost.filter(({ reason }) => !isBusy || reason === "gone" || reason === "class");
+}
+
+function refuseFailures(actors: readonly RehearsedActor[], { agent }: AgentRevision): void {
+  const failed = actors.filter(({ outcome }) => outcome.kind === "failed");
+  if (failed.length === 0) return;
+  const findings = distinct(failed.flatMap(problemsOf), ({ message }) => message).slice(
+    0,
+    FAILURES_MAX,
+  );
+  const text = `The new code of ${agent} fails for ${failed.length} of ${actorCount(actors.length)} whose copies were upgraded. Nothing is deployed.`;
+  throw new CaxtonError("UPGRADE_FAILED", text, { findings });
+}
+
+function refuseLosses(
+  actors: readonly RehearsedActor[],
+  added: readonly string[],
+  next: AgentRevision,
+): void {
+  const losing = actors.filter((actor) => lossesOf(actor).length > 0);
+  if (losing.length === 0) return;
+  const all = losing.flatMap((actor) =>
+    lossesOf(actor).map((loss) => ({ ...loss, address: actor.address })),
+  );
+  // Dropping a variable in which another actor has data would delete that.
+  const kept = new Set(
+    actors.flatMap(({ outcome }) => (outcome.kind === "done" && outcome.report?.kept) || []),
+  );
+  const losses = distinct(all, ({ name }) => name).map((loss) =>
+    kept.has(loss.constant!) ? { ...loss, constant: undefined } : loss,
+  );
+  const findings: Finding[] = losses.map((loss) => ({
+    at: plainAddress(loss.address),
+    message: describeLoss(loss),
+    // A detail that asks for a migration needs no hint.
+    ...(loss.reason in HINTS &&
+      !loss.detail?.endsWith("in a migration") && { hint: HINTS[loss.reason]! }),
+  }));
+  const text = `${losing.length} of ${actorCount(actors.length)} of ${next.agent} whose copies were upgraded would lose data. Nothing is deployed.`;
+  throw new CaxtonError("MEMORY_STATE_WOULD_BE_LOST", text, {
+    findings: [...remedies(losses, added, next.manifest.upgrade), ...findings],
+  });
+}
+
+/** Returns the lines for the manifest. Each replaces the line of the same key, so it repeats what that has. */
+function remedies(
+  losses: readonly LostData[],
+  added: readonly string[],
+  settings: UpgradeSettings,
+): Finding[] {
+  const named = (...reasons: LostData["reason"][]): string[] =>
+    losses.filter(({ reason }) => reasons.includes(reason)).map(({ name }) => name);
+  const known = new Map(losses.map(({ name, newName }) => [name, newName]));
+  const missing = named("gone", "class").filter((name) => known.get(name) !== "");
+  const droppable = named("gone", "value", "changed");
+  const findings: Finding[] = [];
+  if (missing.length > 0) {
+    const byNewName = Map.groupBy(missing, (name) => known.get(name));
+    const guesses = missing.map((name) => {
+      const newName = byNewName.get(known.get(name))!.length === 1 ? known.get(name) : undefined;
+      return [name, newName ?? guessName(name, missing, added)] as const;
+    });
+    // A name can't be on both sides, and the lineage remembers the earlier line.
+    const earlier = Object.entries(settings.rename ?? {}).filter(
+      ([from, to]) => !missing.includes(to) && guesses.every(([, guess]) => guess !== from),
+    );
+    const renames = [...new Map([...earlier, ...guesses])];
+    const line = `rename: { ${renames.map((pair) => pair.map(quoted).join(": ")).join(", ")} }`;
+    findings.push({
+      at: "spec.upgrade.rename",
+      message: `has no new name for ${missing.join(", ")}`,
+      hint: missing.every((name) => Object.hasOwn(settings.rename ?? {}, name))
+        ? "A rename acts only in the deployment that adds it. If an earlier one has added it, deploy the old code without the line, and then the new code with it. It can't rename a key of a Map, move a field to another class, or take a name that has data: use a migration then."
+        : `After a rename, ${pasteLine(settings, line)}`,
+    });
+  }
+  // A name in `dropOnce` whose data would be lost has had its deployment.
+  const byKey = (names: readonly string[]): (readonly ["drop" | "dropOnce", string[]])[] => [
+    ...Map.groupBy(names, (name) =>
+      settings.dropOnce?.includes(name) === true ? "drop" : "dropOnce",
+    ),
+  ];
+  const hidden = missing.filter((name) =>
+    losses.some((one) => one.name === name && one.rolledBack),
+  );
+  const keepable = [
+    ...new Set(
+      named("changed").map((name) => /^(globalThis\.[^.]*|.*:[^.]*|[^.]*)/.exec(name)![0]),
+    ),
+    ...missing.filter((name) => name.startsWith("*.") && !hidden.includes(name)),
+    ...losses
+      .filter(({ reason, detail }) => reason === "package" && detail?.includes("the edit changes"))
+      .map(({ name }) => name),
+  ].filter((name) => settings.keep?.includes(name) !== true);
+  const constants = [...new Set(losses.flatMap(({ constant }) => constant ?? []))];
+  const lines: (readonly [keyof typeof PURPOSES, readonly string[], string?])[] = [
+    ["keep", keepable],
+    ["keep", hidden, "To leave the data out of sight for a later version"],
+    ...byKey(constants).map((line) => [...line, TO_FOLLOW] as const),
+    ["caches", named("package")],
+    ...byKey(droppable),
+  ];
+  for (const [key, names, purpose = PURPOSES[key]] of lines) {
+    if (names.length === 0) continue;
+    const line = `${key}: [${[...(settings[key] ?? []), ...names].map(quoted).join(", ")}]`;
+    findings.push({
+      at: `spec.upgrade.${key}`,
+      message: `does not list ${names.join(", ")}`,
+      hint: `${purpose}, ${pasteLine(settings, line)}`,
+    });
+  }
+  return findings;
+}
+
+/** A field such as `Cart.items` can only become another field of `Cart`. */
+function guessName(name: string, missing: readonly string[], added: readonly string[]): string {
+  const owner = ownerOf(name);
+  const ofOwner = (names: readonly string[]): string[] =>
+    names.filter((one) => ownerOf(one) === owner).map((one) => one.slice(owner.length));
+  const candidates = ofOwner(added);
+  const isOnly = ofOwner(missing).length === 1 && candidates.length === 1;
+  return (
+    owner + ((isOnly ? candidates[0] : nearest(name.slice(owner.length), candidates)) ?? "NEW_NAME")
+  );
+}
+
+/** Returns the end of a sentence that tells the author where to put a line of `spec.upgrade`. */
+export function pasteLine(settings: UpgradeSettings, line: string): string {
+  const hasKey = Object.keys(settings).length > 0;
+  return hasKey ? `paste below spec.upgrade:\n${line}` : `paste below spec:\nupgrade: { ${line} }`;
+}
+
+export function actorCount(count: number): string {
+  return count === 1 ? "1 actor" : `${count} actors`;
+}
+
+/** Quotes a name unless YAML reads it as a text. */
+function quoted(name: string): string {
+  return /^(?!(true|false|null)$)[a-z_$][\w$]*$/i.test(name) ? name : JSON.stringify(name);
+}
+
+function distinct<T>(items: readonly T[], keyOf: (item: T) => string): T[] {
+  return [...Map.groupBy(items, keyOf).values()].map(([first]) => first!);
+}

@@ -1,0 +1,103 @@
+/**
+ * Lets actors keep their whole memory when a deployment has the source that they run. The new revision then has the initial
+ * memory of the earlier one, and so its runtime, even if a newer Caxton builds something else from the source.
+ */
+import { hash } from "node:crypto";
+import {
+  type AgentLimits,
+  memoryKeyOf,
+  type RevisionRecord,
+  templateKeyOf,
+} from "../../../actors/agent/index.ts";
+import { decodeDelta, encodeDelta, withMemoryLimit } from "../../../actors/wasm/index.ts";
+import { type BuiltCode, templateKeyOfCode } from "../../../compile/index.ts";
+
+interface Blobs {
+  blob(sha256: string): Promise<Uint8Array>;
+}
+
+/** Limits that are part of a rewritten module. */
+const MODULE_LIMITS = ["memoryPagesMax", "tableElementsMax", "callDepthMax"] as const;
+
+/** Whether new actors of the code begin with the memory of the revision's new actors, in the same module. */
+export function startsLike({ code }: BuiltCode, revision: RevisionRecord): boolean {
+  return templateKeyOfCode(code) === templateKeyOf(revision);
+}
+
+/** Revisions of earlier releases have no hash of their source. Their source is recognised in their blobs. */
+export async function hasSameSource(
+  built: BuiltCode,
+  revision: RevisionRecord,
+  blobs: Blobs,
+): Promise<boolean> {
+  const { original, code, sourceSha256, bundles, withoutLibrary = [] } = built;
+  const known = revision.sourceSha256 ?? revision.sourceMapSha256;
+  if (revision.library === undefined && withoutLibrary.some((one) => one === known)) return true;
+  if (revision.sourceSha256 !== undefined) return revision.sourceSha256 === sourceSha256;
+  if (revision.originalSha256 === hash("sha256", original)) return true;
+  if (code.guestKind === "python")
+    return revision.sourceMapSha256 === hash("sha256", code.sourceMap!);
+  const program = await blobs.blob(revision.originalSha256);
+  return bundles.some(
+    (bundle) => hash("sha256", program.subarray(-bundle.bytes)) === bundle.sha256,
+  );
+}
+
+/** Returns the revision's code with the new limits, or undefined if its actors can't keep their memory under them. */
+export async function withEarlierCode(
+  built: BuiltCode,
+  limits: AgentLimits,
+  earlier: RevisionRecord,
+  blobs: Blobs,
+): Promise<BuiltCode | undefined> {
+  const { info } = built.code.module;
+  const globals = info.mutableGlobals.map(({ exportName }) => exportName);
+  if (globals.join() !== earlier.globals.join()) return undefined;
+  const bytes = await moduleWithLimits(built, limits, earlier, blobs);
+  if (bytes === undefined) return undefined;
+  const read = async (sha256: string | undefined): Promise<Uint8Array | undefined> =>
+    sha256 === undefined ? undefined : blobs.blob(sha256);
+  const [template, sourceMap] = [
+    await read(earlier.templateSha256),
+    await read(earlier.sourceMapSha256),
+  ];
+  const { guestKind, exportsState, importsState, importsTimers = false, migrations } = earlier;
+  return {
+    ...built,
+    original: await blobs.blob(earlier.originalSha256),
+    memoryKey: memoryKeyOf(earlier),
+    code: {
+      module: { bytes, info },
+      template:
+        template && encodeDelta(decodeDelta(template, earlier.moduleSha256), hash("sha256", bytes)),
+      sourceMap: sourceMap && Buffer.from(sourceMap).toString(),
+      library: await read(earlier.library?.sha256),
+      plainSha256: earlier.plainSha256,
+      guestKind,
+      exportsState,
+      importsState,
+      importsTimers,
+      features: earlier.features,
+      migrations,
+    },
+  };
+}
+
+async function moduleWithLimits(
+  { code }: BuiltCode,
+  limits: AgentLimits,
+  earlier: RevisionRecord,
+  blobs: Blobs,
+): Promise<Uint8Array | undefined> {
+  const before = earlier.manifest.limits;
+  const changed = MODULE_LIMITS.filter((name) => limits[name] !== before[name]);
+  // All turns of such actors are replayed with the newest limits.
+  if (earlier.replayOnly && changed.some((name) => limits[name] < before[name])) return undefined;
+  if (changed.length === 0) return blobs.blob(earlier.moduleSha256);
+  if (code.plainSha256 === (earlier.plainSha256 ?? earlier.originalSha256))
+    return code.module.bytes;
+  // The node no longer has the interpreter, so it can't rewrite it.
+  if (changed.some((name) => name !== "memoryPagesMax")) return undefined;
+  const module = await blobs.blob(earlier.moduleSha256);
+  return withMemoryLimit(module, before.memoryPagesMax, limits.memoryPagesMax);
+}

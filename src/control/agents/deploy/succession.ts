@@ -1,0 +1,219 @@
+/** Decides how the existing actors of an agent get to a new version, and refuses a version that would lose their data. */
+import { hash } from "node:crypto";
+import { CaxtonError } from "../../../base/errors.ts";
+import {
+  type AgentManifest,
+  type AgentRevision,
+  givesRequestsToHandler,
+  hasSameMemory,
+  ignoresChoice,
+  lineageAfter,
+  memoryKeyOf,
+  newDropOnce,
+  wayBetween,
+  waypointsAfter,
+} from "../../../actors/agent/index.ts";
+import type { UpgradePreview } from "../../../actors/contract/index.ts";
+import {
+  type AgentShareInfo,
+  HostFailure,
+  type RehearsedActor,
+} from "../../../actors/partition/index.ts";
+import type { PartitionAccess } from "../../../actors/pool/index.ts";
+import type { AgentRegistry } from "../agent-registry.ts";
+import {
+  type BuiltCode,
+  type NewVersion,
+  templateKeyOfCode,
+  versionOf,
+} from "../../../compile/index.ts";
+import { actorCount, judgeRehearsal, pasteLine } from "./dry-run-verdict.ts";
+import { hasSameSource, startsLike, withEarlierCode } from "./same-source.ts";
+
+/** Number of actors of each earlier version whose copies a deployment upgrades, if the partitions have that many. */
+const REHEARSED_ACTORS = 32;
+
+export interface Predecessors {
+  /** The agent's stable revision. Undefined for a new agent. */
+  readonly revision: AgentRevision | undefined;
+  /** The agent in each partition. Empty if the deployment deletes the memory of the actors. */
+  readonly shares: readonly AgentShareInfo[];
+  /** True while the cluster has nodes of earlier releases, which know only `exportState`. */
+  readonly isLimited: boolean;
+}
+
+export class Succession {
+  readonly #registry: AgentRegistry;
+  readonly #partitions: PartitionAccess;
+  readonly #before: Predecessors;
+
+  constructor(registry: AgentRegistry, partitions: PartitionAccess, before: Predecessors) {
+    this.#registry = registry;
+    this.#partitions = partitions;
+    this.#before = before;
+  }
+
+  /** Returns the version to store. It has the code of an earlier revision if that lets actors keep their memory. */
+  async versionFor(built: BuiltCode, manifest: AgentManifest): Promise<NewVersion> {
+    const { revision } = this.#before;
+    const memoryKey = this.#keyForDropOnce(built, manifest);
+    const chosen = memoryKey
+      ? { ...built, memoryKey }
+      : ((await this.#keepingMemory(built, manifest)) ?? built);
+    const version = versionOf(chosen.original, manifest);
+    const keepsHandler = (revision && givesRequestsToHandler(revision)) || undefined;
+    const { migrations } = chosen.code;
+    const { earlier = [] } = this.#registry.find(manifest.namespace, manifest.name) ?? {};
+    const rolledBack = earlier.flatMap((one) => (one.rolledBack === undefined ? [] : one.revision));
+    const lineage =
+      revision &&
+      lineageAfter(revision, version, manifest.upgrade, {
+        spared: this.#spared(revision, chosen),
+        rolledBack: rolledBack.map((id) => this.#registry.revision(id)),
+      });
+    const waypoints =
+      revision && waypointsAfter(revision, { manifest, lineage, migrations }, rolledBack);
+    return { ...chosen, version, manifest, lineage, waypoints, keepsHandler };
+  }
+
+  /** Returns the revisions that have the memory of both the stable one and the new code. */
+  #spared(stable: AgentRevision, { memoryKey, code }: BuiltCode): number[] {
+    if ((memoryKey ?? templateKeyOfCode(code)) !== memoryKeyOf(stable)) return [];
+    const all = this.#registry.allRevisions().filter(({ agent }) => agent === stable.agent);
+    return all.flatMap((one) => (hasSameMemory(one, stable) ? one.id : []));
+  }
+
+  /** A version that adds a name to `dropOnce` gets a key that no other has, so that even the actors that run its source are upgraded. */
+  #keyForDropOnce({ code }: BuiltCode, { upgrade, durability }: AgentManifest): string | undefined {
+    const { revision } = this.#before;
+    const haveVariables = revision?.migrations !== undefined && code.migrations !== undefined;
+    // An upgrade would reset the whole memory of an ephemeral actor.
+    if (!haveVariables || durability === "ephemeral") return undefined;
+    const names = newDropOnce(revision.manifest.upgrade, upgrade);
+    const text = JSON.stringify([templateKeyOfCode(code), revision.id, names]);
+    return names.length > 0 ? hash("sha256", text) : undefined;
+  }
+
+  async #keepingMemory(built: BuiltCode, manifest: AgentManifest): Promise<BuiltCode | undefined> {
+    const { revision, shares, isLimited } = this.#before;
+    if (revision === undefined || shares.every(({ actors }) => actors === 0)) return undefined;
+    for (const id of new Set([revision.id, ...this.#actorsByRevision().keys()])) {
+      const earlier = this.#registry.revision(id);
+      if (startsLike(built, earlier)) return { ...built, memoryKey: earlier.memoryKey };
+      if (ignoresChoice(earlier, manifest)) continue;
+      if (!(await hasSameSource(built, earlier, this.#registry))) continue;
+      const kept = await withEarlierCode(built, manifest.limits, earlier, this.#registry);
+      if (kept !== undefined && (!isLimited || startsLike(kept, earlier))) return kept;
+    }
+    return undefined;
+  }
+
+  /** Counts the actors that have memory and are not pinned. */
+  #actorsByRevision(): Map<number, number> {
+    const counts = new Map<number, number>();
+    for (const { actorsByRevision, pinnedByRevision = [] } of this.#before.shares) {
+      const pinned = new Map(pinnedByRevision);
+      for (const [id, actors] of actorsByRevision) {
+        const free = actors - (pinned.get(id) ?? 0);
+        if (free > 0) counts.set(id, (counts.get(id) ?? 0) + free);
+      }
+    }
+    return counts;
+  }
+
+  /**
+   * Upgrades copies of some actors to a revision that is stored, but not deployed. Rejects if data would be lost, or if the
+   * new code fails. Resolves with undefined if no actor needs an upgrade or keeps its memory.
+   */
+  async check(next: AgentRevision): Promise<UpgradePreview | undefined> {
+    this.#checkDurability(next);
+    const counts = [...this.#actorsByRevision()];
+    const groups = counts.map(([id, actors]) => ({ from: this.#registry.revision(id), actors }));
+    const upgraded = groups.filter(({ from }) => !hasSameMemory(from, next));
+    const keepsMemory = upgraded.length < groups.length;
+    const isPinning = next.manifest.upgrade.existingActors === "pin";
+    if (!keepsMemory && (upgraded.length === 0 || isPinning)) return undefined;
+    if (!isPinning) this.#checkWays(upgraded, next);
+    const mayRehearse = upgraded.length > 0 && !isPinning && !this.#before.isLimited;
+    const rehearsed = mayRehearse ? await this.#rehearse(next) : [];
+    const preview = judgeRehearsal(rehearsed, next);
+    return { ...preview, notes: [...preview.notes, ...this.#linesWithoutEdit(next)], keepsMemory };
+  }
+
+  /** Warns of the new lines of a deployment without an edit, which do not apply to the actors that keep their memory. */
+  #linesWithoutEdit(next: AgentRevision): UpgradePreview["notes"] {
+    const { revision } = this.#before;
+    if (revision === undefined || !hasSameMemory(revision, next)) return [];
+    const [step] = next.lineage?.slice(revision.lineage?.length) ?? [];
+    const start = "does not act on actors that run this code";
+    const rename = `${start}, not even at their next upgrade. To reach them, deploy without the line, and then add it together with an edit`;
+    const drop = `${start}. To delete their data, deploy without the line, and then add dropOnce`;
+    const hasDrop = step?.drop.some((name) => next.manifest.upgrade.drop?.includes(name));
+    return [
+      ...(step?.rename.length ? [{ name: "spec.upgrade.rename", text: rename }] : []),
+      ...(hasDrop ? [{ name: "spec.upgrade.drop", text: drop }] : []),
+    ];
+  }
+
+  #checkDurability({ agent, manifest }: AgentRevision): void {
+    const { revision, shares } = this.#before;
+    const count = shares.reduce((sum, { actors }) => sum + actors, 0);
+    const wasEphemeral = revision?.manifest.durability === "ephemeral";
+    if (!wasEphemeral || manifest.durability === "ephemeral" || count === 0) return;
+    const text = `The memory and key-value state of ${actorCount(count)} of ${agent} would be lost: no log has them.`;
+    const hint = "Deploy with --reset-memory, so that these actors start empty.";
+    const findings = [{ at: "spec.durability", message: "was ephemeral", hint }];
+    throw new CaxtonError("MEMORY_STATE_WOULD_BE_LOST", text, { findings });
+  }
+
+  async #rehearse({ id: revision }: AgentRevision): Promise<RehearsedActor[]> {
+    const partitions = this.#partitions;
+    const used = this.#before.shares.filter(({ actorsByRevision }) => actorsByRevision.length > 0);
+    const actorsMax = Math.ceil(REHEARSED_ACTORS / used.length);
+    const results = partitions.ids.map((partition) =>
+      partitions.query<RehearsedActor[]>({ kind: "rehearse", partition, revision, actorsMax }),
+    );
+    const rehearsed = (await Promise.all(results)).flat();
+    for (const { outcome } of rehearsed) {
+      if (outcome.kind === "failed" && outcome.isOfHost === true)
+        throw new HostFailure(outcome.reason);
+    }
+    return rehearsed;
+  }
+
+  #checkWays(
+    groups: readonly { from: AgentRevision; actors: number }[],
+    next: AgentRevision,
+  ): void {
+    const { isLimited } = this.#before;
+    const stuck = groups.filter(({ from }) => {
+      const way = wayBetween(from, next);
+      return way === undefined || (way === "variables" && isLimited);
+    });
+    if (stuck.length === 0) return;
+    const actors = actorCount(stuck.reduce((sum, group) => sum + group.actors, 0));
+    const reasons = [...new Set(stuck.map(({ from }) => whyNoWay(from, next)))].join(", and ");
+    const pin = pasteLine(next.manifest.upgrade, "existingActors: pin");
+    const keep = isLimited
+      ? "Finish the upgrade of the cluster first."
+      : `To leave these actors on their version, ${pin}`;
+    throw new CaxtonError(
+      "MEMORY_STATE_WOULD_BE_LOST",
+      `The memory of ${actors} of ${next.agent} would be lost: ${reasons}.`,
+      {
+        findings: [
+          { at: "spec.upgrade", message: "does not say what becomes of these actors", hint: keep },
+        ],
+      },
+    );
+  }
+}
+
+function whyNoWay(from: AgentRevision, to: AgentRevision): string {
+  if (wayBetween(from, to) !== undefined)
+    return "variables are carried only from cluster version 3 on";
+  if (from.exportsState === true) return "the new code has no importState";
+  if (from.migrations !== undefined) return "the new code is in another language";
+  const isScript = from.guestKind === "python" || from.guestKind?.startsWith("quickjs") === true;
+  return `the running code has no exportState${isScript ? " and was built by an earlier release" : ""}`;
+}

@@ -1,0 +1,46 @@
+/** How long agents ask for their history to be kept. `defaultMs` is the setting retention.logMs. */
+import { maxOf } from "../../base/collections/long-lists.ts";
+import { CaxtonError } from "../../base/errors.ts";
+import { type AgentManifest, type AgentRecord, newestRevision } from "../../actors/agent/index.ts";
+import type { AgentRegistry } from "./agent-registry.ts";
+
+/** During a rollout, the longer time of the two versions applies. */
+export function keepMsOf(registry: AgentRegistry, agent: AgentRecord, defaultMs: number): number {
+  const times = [agent.revision, newestRevision(agent)].map(
+    (id) => registry.revision(id).manifest.history?.keepMs ?? defaultMs,
+  );
+  return maxOf(times);
+}
+
+/** Agents share the logs, so these are kept for the longest time that one asks for. */
+export function longestKeepMs(registry: AgentRegistry, defaultMs: number): number {
+  const times = registry.all().map((agent) => keepMsOf(registry, agent, defaultMs));
+  return times.length === 0 ? defaultMs : maxOf(times);
+}
+
+/** Returns the longest time that an agent of each namespace asks for. */
+export function keepMsByNamespace(registry: AgentRegistry, defaultMs: number): Map<string, number> {
+  const times = new Map<string, number>();
+  for (const agent of registry.all()) {
+    const keepMs = keepMsOf(registry, agent, defaultMs);
+    times.set(agent.namespace, Math.max(keepMs, times.get(agent.namespace) ?? 0));
+  }
+  return times;
+}
+
+/** Throws if the manifest raises its agent's time beyond `keepMsMax`, which would delay the erasures of other teams. */
+export function checkKeepMs(
+  registry: AgentRegistry,
+  before: AgentRecord | undefined,
+  { history }: AgentManifest,
+  keepMsMax = Infinity,
+): void {
+  const allowedMs = Math.max(keepMsMax, before ? keepMsOf(registry, before, 0) : 0);
+  if ((history?.keepMs ?? 0) <= allowedMs) return;
+  const finding = {
+    at: "spec.history.keepMs",
+    message: `must be at most ${allowedMs}, because a longer history delays the erasures of all namespaces`,
+    hint: "Ask an operator to raise retention.keepMsMax, or to deploy this agent once.",
+  };
+  throw new CaxtonError("INVALID_MANIFEST", undefined, { findings: [finding] });
+}

@@ -1,0 +1,27 @@
+import type { AgentShareInfo } from "../../actors/partition/index.ts";
+import type { PartitionCalls } from "../../actors/pool/index.ts";
+import { missingEntries } from "./agent-entries.ts";
+import { fullName } from "../../actors/agent/index.ts";
+import type { AgentRegistry } from "./agent-registry.ts";
+
+/**
+ * Writes the changes of agents to a partition that their records have and the partition's log lacks. No change of an agent
+ * reaches a partition in another way. `only` limits this to one agent.
+ */
+export async function reconcile(
+  registry: Pick<AgentRegistry, "all">,
+  partition: number,
+  calls: Pick<PartitionCalls, "query" | "control">,
+  only?: string,
+): Promise<void> {
+  const found = await calls.query<AgentShareInfo[]>({ kind: "agents", partition, isBrief: true });
+  const shares = new Map(found.map((share) => [share.name, share]));
+  const records = new Map(registry.all().map((each) => [fullName(each), each]));
+  const agents = only === undefined ? new Set([...records.keys(), ...shares.keys()]) : [only];
+  const controls = [...agents].flatMap((agent) => {
+    const record = records.get(agent);
+    if (record !== undefined) return missingEntries(record, agent, shares.get(agent));
+    return shares.has(agent) ? [{ kind: "remove", agent } as const] : [];
+  });
+  await Promise.all(controls.map((control) => calls.control(partition, control)));
+}

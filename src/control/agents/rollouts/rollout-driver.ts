@@ -1,0 +1,62 @@
+/**
+ * Moves rollouts on, and takes back bad versions. The node that has partition 0 does this.
+ *
+ * Keeps no state that matters: the step is in the agent's record, and the counts are in the partitions. So any node can continue
+ * after a crash, and of two nodes that both drive for a moment, only one can write the record.
+ */
+import type { Tasks } from "../../../base/tasks.ts";
+import type { AgentController } from "../agent-controller.ts";
+import {
+  type AgentRecord,
+  fullName,
+  isRolling,
+  type RollingRecord,
+} from "../../../actors/agent/index.ts";
+import type { AgentRegistry } from "../agent-registry.ts";
+import { passStep, takeBack } from "../record-changes.ts";
+import type { Rollouts } from "./rollouts.ts";
+
+const CHECK_MS = 500;
+
+export interface RolloutDriverPorts {
+  readonly registry: AgentRegistry;
+  readonly controller: AgentController;
+  readonly rollouts: Rollouts;
+  readonly tasks: Tasks;
+  nowMs(): number;
+  faultPoint(name: string): void;
+}
+
+export class RolloutDriver {
+  readonly #ports: RolloutDriverPorts;
+
+  constructor(ports: RolloutDriverPorts) {
+    this.#ports = ports;
+  }
+
+  start(): void {
+    // Does not wait, so that one agent does not delay the others. `Rollouts` holds the steps while the server is paused.
+    const begin = (): void => void this.check();
+    this.#ports.tasks.every("checking rollouts", CHECK_MS, begin, { singleton: true });
+  }
+
+  /** Never rejects. */
+  async check(): Promise<void> {
+    const { registry, tasks } = this.#ports;
+    const drive = (record: RollingRecord): Promise<void> =>
+      tasks.run(`checking the rollout of ${fullName(record)}`, () => this.#drive(record));
+    await Promise.all(registry.all().filter(isRolling).map(drive));
+  }
+
+  async #drive(record: RollingRecord): Promise<void> {
+    const { controller, rollouts } = this.#ports;
+    const { verdict, evidence } = await rollouts.assess(record);
+    if (verdict.kind === "wait") return;
+    this.#ports.faultPoint("rollout.after-verdict");
+    const next = (nowMs: number): AgentRecord =>
+      verdict.kind === "pass"
+        ? passStep(record, evidence.stable, nowMs)
+        : takeBack(record, "rolled-back", verdict.reason, nowMs);
+    await controller.alone(() => controller.retarget(record, next(this.#ports.nowMs()), "rollout"));
+  }
+}

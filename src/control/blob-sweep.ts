@@ -1,0 +1,51 @@
+/**
+ * Deletes blobs that nothing references. Nodes that were killed leave such blobs behind. A node alone on its storage
+ * deletes them when it starts. In a cluster, the leader calls `run` about once an hour.
+ *
+ * A blob is deleted only if nothing referenced it in two runs in a row. So there is time to reference a blob after it was
+ * stored.
+ */
+import type { Logger } from "../base/log/log.ts";
+import type { Storage } from "../storage/index.ts";
+import { referencesOfHistory } from "../actors/log/index.ts";
+import type { PartitionAccess } from "../actors/pool/index.ts";
+
+export interface BlobSweepPorts {
+  readonly storage: Pick<Storage, "blobs" | "records">;
+  readonly partitions: PartitionAccess;
+  readonly log: Logger;
+  /** Returns the SHA-256 hashes of the blobs that agents reference. */
+  agentBlobs(): Promise<readonly string[]>;
+}
+
+export class BlobSweep {
+  private readonly ports: BlobSweepPorts;
+  private unreferenced: ReadonlySet<string> = new Set();
+  /** Position of the blobs at the last run. Blobs that were stored again since then are kept. */
+  private position = 0;
+
+  constructor(ports: BlobSweepPorts) {
+    this.ports = ports;
+  }
+
+  /** Rejects if a partition does not answer, because its blobs are unknown then. Nothing is deleted in this case. */
+  async run(): Promise<void> {
+    const { storage, partitions, log } = this.ports;
+    const { blobs } = storage;
+    const position = await blobs.position();
+    const stored = await blobs.list();
+    const byPartition = await partitions.queryAll<readonly string[]>("blobs");
+    const { blobs: kept } = await referencesOfHistory(storage);
+    const referenced = new Set([
+      ...(await this.ports.agentBlobs()),
+      ...byPartition.flat(),
+      ...kept,
+    ]);
+    const unreferenced = new Set(stored.filter((sha256) => !referenced.has(sha256)));
+    const deleted = this.unreferenced.intersection(unreferenced);
+    for (const sha256 of deleted) await blobs.delete(sha256, this.position);
+    if (deleted.size > 0) log.info({ blobs: deleted.size }, "removed unreferenced blobs");
+    this.unreferenced = unreferenced;
+    this.position = position;
+  }
+}

@@ -1,0 +1,36 @@
+/** Says how long the archive keeps what the storage has deleted. */
+import { type BackupConfig, baseIntervalMs } from "../../base/config/config-backup.ts";
+import type { Config } from "../../base/config/config-schema.ts";
+import { openArchive } from "../../backup/index.ts";
+
+/** Time for the uploads that follow a checkpoint. */
+const UPLOAD_MS = 60_000;
+
+/** Returns 0 if there is no archive. A base without the data must be uploaded first, and an expiry must run afterwards. */
+export function archiveDelayMs(backup: BackupConfig): number {
+  if (backup.url === undefined) return 0;
+  return Math.ceil(backup.keepMs + 2 * baseIntervalMs(backup) + UPLOAD_MS);
+}
+
+/** Returns the `stateFrameNo` of each partition's oldest checkpoint in any timeline, or Infinity. */
+export async function oldestArchived(
+  { backup, egress }: Pick<Config, "backup" | "egress">,
+  partitions: readonly number[],
+): Promise<number[]> {
+  const { url } = backup;
+  const oldest = partitions.map(() => Infinity);
+  if (url === undefined) return oldest;
+  const archive = await openArchive({ ...backup, egress, url });
+  try {
+    for (const timeline of await archive.timelines()) {
+      const reader = archive.reader(timeline);
+      for (const id of partitions) {
+        const [first] = await reader.starts(id);
+        oldest[id] = Math.min(oldest[id]!, first?.stateFrameNo ?? Infinity);
+      }
+    }
+    return oldest;
+  } finally {
+    archive.close();
+  }
+}

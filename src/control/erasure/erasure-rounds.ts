@@ -1,0 +1,207 @@
+/**
+ * Removes the bytes of deleted actors and agents from the storage. One round at a time serves all deletions before it, because
+ * a round rewrites all images and the whole log. Its stages:
+ *
+ * - `flush`: each partition writes a checkpoint. Nothing that is written afterwards has deleted data.
+ * - `renew`: each partition replaces its packs, and writes a checkpoint that needs no older frame.
+ * - `expire`: retention deletes the older checkpoints, packs, frames and excerpts. Then the storage overwrites what it has deleted.
+ *
+ * The node with partition 0 calls `step`. The progress is in a record, and each step can be repeated, so any node can go on.
+ */
+import type { BackupConfig } from "../../base/config/config-backup.ts";
+import type { EgressConfig } from "../../base/config/config-egress.ts";
+import { supports } from "../../base/cluster-version.ts";
+import type { Logger } from "../../base/log/log.ts";
+import type { Storage } from "../../storage/index.ts";
+import {
+  type DeletionMark,
+  type DeletionMarks,
+  type Deletions,
+  type ErasureProgress,
+  type Excerpt,
+  historyRecord,
+  isKeptId,
+  isUnfinished,
+  NO_ROUND,
+  PROGRESS,
+  type Stage,
+  storeRoundKey,
+} from "../../actors/log/index.ts";
+import { sequenceOf } from "../../actors/partition/index.ts";
+import type { PartitionAccess } from "../../actors/pool/index.ts";
+import { oldestArchived } from "./archive-reach.ts";
+
+export interface ErasureRoundsPorts {
+  readonly storage: Pick<Storage, "log" | "blobs" | "records" | "scrubber">;
+  readonly marks: DeletionMarks;
+  readonly partitions: Pick<PartitionAccess, "ids" | "query">;
+  readonly log: Logger;
+  /** Changes when the data is restored, or copied to another engine. The copy may have bytes that a round has removed. */
+  readonly dataId: string;
+  /** Minimum time between the beginnings of two rounds. */
+  readonly spacingMs: number;
+  readonly nowMs: () => number;
+  readonly clusterVersion: () => number;
+  readonly faultPoint: (name: string) => void;
+  readonly backup: BackupConfig;
+  readonly egress: EgressConfig;
+  /** Removes deleted data from streams outside the storage. */
+  readonly eraseStreams: (deletions: Deletions) => Promise<void>;
+}
+
+export class ErasureRounds {
+  readonly #ports: ErasureRoundsPorts;
+  /** The round whose history had expired at the last step. */
+  #expiredRound = 0;
+
+  constructor(ports: ErasureRoundsPorts) {
+    this.#ports = ports;
+  }
+
+  /** Does what is possible now, and returns the progress. `deletions` must have been read before the call. */
+  async step(deletions: Deletions): Promise<ErasureProgress> {
+    const { storage, faultPoint } = this.#ports;
+    let { value: progress = NO_ROUND, revision } = await PROGRESS.read(storage);
+    const save = async (next: ErasureProgress | undefined): Promise<boolean> => {
+      const written = next && (await PROGRESS.write(storage, next, revision));
+      if (written === undefined) return false;
+      [progress, revision] = [next!, written];
+      return true;
+    };
+    const isCopy = progress.round > 0 && progress.dataId !== this.#ports.dataId;
+    if (!isCopy) await this.#dropMarks(deletions, progress, save);
+    // The round of a copy does not wait for the spacing, because the copied round may have no key.
+    const next = await (isCopy
+      ? this.#begin(deletions, { ...progress, beganMs: 0 }, 0)
+      : this.#advance(deletions, progress));
+    if (next !== undefined) faultPoint(`erasure.before-${next.stage.kind}`);
+    await save(next);
+    return progress;
+  }
+
+  async #advance(deletions: Deletions, now: ErasureProgress): Promise<ErasureProgress | undefined> {
+    const { storage, partitions, log } = this.#ports;
+    const { round, stage } = now;
+    switch (stage.kind) {
+      case "done":
+        return this.#begin(deletions, now, round);
+      case "flush": {
+        if ((await this.#renew(now, false)) === undefined) return undefined;
+        const begun = (await storage.scrubber?.begin()) ?? 0;
+        const frames = await Promise.all(partitions.ids.map((id) => storage.log.lastSequence(id)));
+        return { ...now, stage: { kind: "renew", begun, frames } };
+      }
+      case "renew": {
+        const starts = await this.#renew(now, true);
+        return starts && { ...now, stage: { ...stage, kind: "expire", starts } };
+      }
+      case "expire": {
+        // Waits for one more step, because the blobs of a checkpoint are deleted after its frames.
+        const hadExpired = this.#expiredRound === round;
+        this.#expiredRound = (await this.#hasExpired(stage)) ? round : 0;
+        if (!hadExpired || this.#expiredRound === 0) return undefined;
+        await this.#ports.eraseStreams(deletions);
+        if (now.key !== undefined) {
+          await storage.blobs.delete(now.key, stage.begun);
+          // A running backup postpones deletions, and `finish` would store the key and the expired excerpts again.
+          if ((await storage.blobs.get(now.key)) !== undefined) {
+            this.#expiredRound = 0;
+            return undefined;
+          }
+        }
+        await storage.scrubber?.finish(stage.begun);
+        log.info({ round }, "erased the data of deleted actors");
+        return { ...now, key: undefined, stage: { kind: "done" } };
+      }
+    }
+  }
+
+  /** Begins a round for all marks that have none up to `doneRound`. */
+  async #begin(
+    { marks }: Deletions,
+    last: ErasureProgress,
+    doneRound: number,
+  ): Promise<ErasureProgress | undefined> {
+    const { storage, nowMs, spacingMs, dataId, clusterVersion } = this.#ports;
+    const waiting = [...marks].filter(
+      ([id, { atMs, round = Infinity }]) => !isKeptId(id) && atMs > 0 && round > doneRound,
+    );
+    // A restore may have dropped the tombstones for which a copied round began.
+    if (waiting.length === 0 && !isUnfinished(last)) return undefined;
+    if (Math.abs(nowMs() - last.beganMs) < spacingMs) return undefined;
+    const round = last.round + 1;
+    await this.#changeUnchanged(waiting, (mark) => ({ ...mark, round }));
+    const needsKey =
+      storage.scrubber?.leavesLaterBlobs && supports(clusterVersion(), "historyExcerpts");
+    const key = needsKey ? await storeRoundKey(storage, last.key) : last.key;
+    return { ...last, key, dataId, round, beganMs: nowMs(), stage: { kind: "flush" } };
+  }
+
+  /** Changes marks, except those whose actors were deleted again meanwhile. */
+  async #changeUnchanged(
+    seen: readonly (readonly [string, DeletionMark])[],
+    change: (mark: DeletionMark) => DeletionMark | undefined,
+  ): Promise<void> {
+    const times = new Map(seen.map(([id, { atMs }]) => [id, atMs]));
+    await this.#ports.marks.change([...times.keys()], (mark, id) =>
+      mark !== undefined && mark.atMs === times.get(id) ? change(mark) : mark,
+    );
+  }
+
+  /** Returns the renewed checkpoint of each partition. Undefined if one is missing, which its partition then writes. */
+  async #renew(
+    { round, stage }: ErasureProgress,
+    replacesPacks: boolean,
+  ): Promise<number[] | undefined> {
+    const { partitions } = this.#ports;
+    const name = `${round} ${stage.kind}`;
+    const answers = await Promise.all(
+      partitions.ids.map((partition) =>
+        partitions.query<number | undefined>({ kind: "renew", partition, name, replacesPacks }),
+      ),
+    );
+    return answers.every((each) => typeof each === "number") ? answers : undefined;
+  }
+
+  async #hasExpired({ frames, starts }: Extract<Stage, { kind: "expire" }>): Promise<boolean> {
+    const { storage, partitions } = this.#ports;
+    for (const id of partitions.ids) {
+      const { value: kept } = await historyRecord(id).read(storage);
+      if ((kept?.starts[0]?.stateFrameNo ?? Infinity) < starts[id]!) return false;
+      const isOld = (each: Excerpt): boolean => each.isEncrypted ?? each.stateFrameNo < starts[id]!;
+      if (kept?.excerpts?.some(isOld)) return false;
+      if ((await storage.scrubber?.isTrimmed(id, frames[id]!)) === false) return false;
+    }
+    return true;
+  }
+
+  /** Drops the marks that hide nothing any more. */
+  async #dropMarks(
+    { marks }: Deletions,
+    progress: ErasureProgress,
+    save: (next: ErasureProgress) => Promise<boolean>,
+  ): Promise<void> {
+    const doneRound = progress.round - (progress.stage.kind === "done" ? 0 : 1);
+    const erased = [...marks].filter(
+      ([, { round = Infinity, isUnsure }]) => round <= doneRound && !isUnsure,
+    );
+    if (erased.length === 0) return;
+    const { partitions } = this.#ports;
+    // An archive that is down keeps the marks, and does not delay the next round.
+    const oldest = await oldestArchived(this.#ports, partitions.ids).catch(() => [0]);
+    // Messages of the actor are in the logs of all partitions, but only its own shows its past in the archive.
+    const spent = erased.filter(
+      ([, { positions, pending }]) =>
+        pending === undefined &&
+        Object.entries(positions).every(([id, at]) => sequenceOf(at) <= (oldest[Number(id)] ?? 0)),
+    );
+    if (spent.length === 0) return;
+    let { round, atMs } = progress.dropped;
+    for (const [, mark] of spent)
+      [round, atMs] = [Math.max(round, mark.round!), Math.max(atMs, mark.atMs)];
+    if (!(await save({ ...progress, dropped: { round, atMs } }))) return;
+    await this.#changeUnchanged(spent, (mark) =>
+      mark.pending === undefined && !mark.isUnsure ? undefined : mark,
+    );
+  }
+}

@@ -1,0 +1,250 @@
+/**
+ * Deletes actors, marks deleted actors and agents, and has their bytes removed. docs/erasure.md says what goes when.
+ *
+ * Every node erases its own files. The node with partition 0 also completes interrupted marks, and drives the rounds.
+ */
+import { requireFeature, supports } from "../../base/cluster-version.ts";
+import { CaxtonError, hasCode } from "../../base/errors.ts";
+import type { Tasks } from "../../base/tasks.ts";
+import type {
+  ActorOperations,
+  DeadLetter,
+  DeletedActor,
+  ErasureOperations,
+  ErasureTimes,
+  IsDeleted,
+  PastDeletions,
+} from "../../actors/contract/index.ts";
+import { agentOf, escapeAddress } from "../../actors/message/index.ts";
+import type { PartitionAccess } from "../../actors/pool/index.ts";
+import {
+  type DeletionMark,
+  type Deletions,
+  type ErasureProgress,
+  isKeptId,
+  isUnfinished,
+  keptIdOf,
+  markIdOf,
+  readProgress,
+} from "../../actors/log/index.ts";
+import { ErasureRounds, type ErasureRoundsPorts } from "./erasure-rounds.ts";
+import { beginMark, completeMark, type MarkPorts } from "./tombstoned-deletion.ts";
+import { archiveDelayMs } from "./archive-reach.ts";
+import { ErasureDelays } from "./erasure-delays.ts";
+import { eraseNodeFiles, type NodeFilesPorts } from "./node-files.ts";
+
+const CHECK_MS = 3000;
+/** Time after which the node that began a mark counts as lost. */
+const PENDING_MS_MAX = 60_000;
+/** Time that a round may take besides its wait for retention: so many checkpoint intervals, and a fixed part. */
+const WORK_CHECKPOINTS = 10;
+/** Includes three minutes after which NATS servers have compacted the Raft logs of their streams. */
+const WORK_MS = 300_000;
+
+export interface ErasurePorts
+  extends Omit<ErasureRoundsPorts, "spacingMs" | "eraseStreams">, NodeFilesPorts {
+  readonly partitions: PartitionAccess;
+  readonly actors: Pick<ActorOperations, "get">;
+  readonly checkpointMs: number;
+  /** Whether `eraseWith` will be called. No round ends before that. */
+  readonly hasStreams: boolean;
+  readonly isClustered: boolean;
+  /** Time for which the storage keeps history. */
+  readonly keepMs: () => number;
+  readonly isDriver: () => boolean;
+}
+
+export class Erasure implements ErasureOperations {
+  readonly #ports: ErasurePorts;
+  readonly #markPorts: MarkPorts;
+  readonly #rounds: ErasureRounds;
+  readonly #delays: ErasureDelays;
+  readonly #startedMs: number;
+  #eraseStreams: ((isDeleted: IsDeleted) => Promise<void>) | undefined;
+  #nextStepMs = 0;
+  /** The round for which this node has erased its files. */
+  #erasedRound = 0;
+
+  constructor(ports: ErasurePorts) {
+    this.#ports = ports;
+    this.#startedMs = ports.nowMs();
+    this.#markPorts = { ...ports, log: ports.storage.log };
+    this.#delays = new ErasureDelays(ports);
+    this.#rounds = new ErasureRounds({
+      ...ports,
+      spacingMs: WORK_CHECKPOINTS * ports.checkpointMs,
+      eraseStreams: async (deletions) => {
+        if (ports.hasStreams && this.#eraseStreams === undefined)
+          throw new CaxtonError("NOT_READY");
+        await this.#eraseStreams?.((address, timeMs) => deletions.covers(address, timeMs));
+      },
+    });
+  }
+
+  /** Set on the node that drives the rounds, while one is delayed. */
+  get warning(): string | undefined {
+    return this.#delays.warning;
+  }
+
+  async readDeletions(): Promise<PastDeletions> {
+    const { marks, storage } = this.#ports;
+    const deletions = await marks.read();
+    // Read second, because a mark is added to `dropped` before it is removed.
+    const { dropped } = await readProgress(storage);
+    let newestMs = dropped.atMs;
+    for (const [, { atMs }] of deletions.marks) newestMs = Math.max(newestMs, atMs);
+    return {
+      newestMs,
+      covers: (address, timeMs) => timeMs <= dropped.atMs || deletions.covers(address, timeMs),
+    };
+  }
+
+  eraseWith(erase: (isDeleted: IsDeleted) => Promise<void>): void {
+    this.#eraseStreams = erase;
+  }
+
+  async deleteActor(written: string): Promise<DeletedActor> {
+    const { partitions, clusterVersion } = this.#ports;
+    const actor = escapeAddress(written);
+    requireFeature(clusterVersion(), "erasure", "Deleting an actor");
+    const partition = partitions.of(actor);
+    const existed = await this.#ports.actors.get(written).then(
+      () => true,
+      async (error: unknown) => {
+        const isMissing = hasCode(error, "ACTOR_NOT_FOUND") || hasCode(error, "AGENT_NOT_FOUND");
+        if (isMissing && (await this.#hasRemains(actor, partition))) return false;
+        throw error;
+      },
+    );
+    const pending = await beginMark(this.#markPorts, markIdOf(actor), [partition]);
+    await partitions.control(partition, { kind: "delete", actor });
+    this.#ports.faultPoint("erasure.before-mark");
+    if (!(await completeMark(this.#markPorts, markIdOf(actor), pending)))
+      throw trimmedTooEarly(written);
+    return { existed, ...this.#times };
+  }
+
+  /**
+   * Runs `remove`, which writes the entries that delete the agent, and marks the agent. Without `erases`, its dead letters,
+   * traces, log lines and events stay.
+   */
+  async deleteAgent(
+    agent: string,
+    erases: boolean,
+    remove: () => Promise<void>,
+  ): Promise<ErasureTimes> {
+    const { partitions, clusterVersion, log } = this.#ports;
+    if (erases) requireFeature(clusterVersion(), "erasure", "Erasing an agent");
+    const id = erases ? markIdOf(agent) : keptIdOf(agent);
+    // Deleting an agent is a way to free space, so it must work without.
+    const unlessFull = (error: unknown): undefined => {
+      if (!hasCode(error, "STORAGE_FULL")) throw error;
+      log.warn({ agent }, "kept the history of a deleted agent: the storage is full");
+    };
+    const pending = supports(clusterVersion(), "erasure")
+      ? await beginMark(this.#markPorts, id, partitions.ids).catch(unlessFull)
+      : undefined;
+    await remove();
+    if (erases) await partitions.controlAll({ kind: "dead-letters-drop", deletedAgent: agent });
+    const isSure = pending && (await completeMark(this.#markPorts, id, pending).catch(unlessFull));
+    if (erases && isSure === false) throw trimmedTooEarly(agent);
+    return erases && pending ? this.#times : { erasedByMs: 0, archiveErasedByMs: 0 };
+  }
+
+  /** Whether the server still has the past of a deleted agent, or its dead letters, which outlast the history. */
+  async hasRemainsOfAgent(agent: string): Promise<boolean> {
+    const { marks } = await this.#ports.marks.read();
+    if (marks.has(markIdOf(agent)) || marks.has(keptIdOf(agent))) return true;
+    const letters = this.#ports.partitions.ids.map((each) => this.#letters(each, `${agent}/`, 1));
+    return (await Promise.all(letters)).flat().length > 0;
+  }
+
+  /** A deletion may have to wait for a round that has just begun. */
+  get #times(): ErasureTimes {
+    const erasedByMs = Math.ceil(this.#ports.nowMs() + 2 * this.#roundMs);
+    const delayMs = archiveDelayMs(this.#ports.backup);
+    return { erasedByMs, archiveErasedByMs: delayMs === 0 ? 0 : erasedByMs + delayMs };
+  }
+
+  async #hasRemains(address: string, partition: number): Promise<boolean> {
+    const deletions = await this.#ports.marks.read();
+    // An agent that was deleted without erasure has left the traces and log lines of its actors.
+    const ofAgent = [markIdOf, keptIdOf].map((idOf) => deletions.marks.get(idOf(agentOf(address))));
+    const isOfDeleted = ofAgent.some((mark) => mark && (mark.atMs > 0 || mark.pending));
+    if (isOfDeleted || deletions.marks.has(markIdOf(address))) return true;
+    const letters = await this.#letters(partition, address, 1000);
+    return letters.some(({ message }) => message.receiver === address);
+  }
+
+  #letters(partition: number, prefix: string, max: number): Promise<DeadLetter[]> {
+    return this.#ports.partitions.query({ kind: "dead-letters", partition, prefix, after: 0, max });
+  }
+
+  get #roundMs(): number {
+    return this.#ports.keepMs() + WORK_CHECKPOINTS * this.#ports.checkpointMs + WORK_MS;
+  }
+
+  start(tasks: Tasks): void {
+    const intervalMs = Math.min(CHECK_MS, this.#ports.checkpointMs);
+    tasks.every("erasing deleted actors", intervalMs, () => this.check());
+  }
+
+  async check(): Promise<void> {
+    const { storage, marks } = this.#ports;
+    const progress = await readProgress(storage);
+    const deletions = await marks.read();
+    if (progress.round !== this.#erasedRound)
+      await eraseNodeFiles(this.#ports, deletions, progress);
+    this.#erasedRound = progress.round;
+    const hasWork = deletions.marks.size > 0 || isUnfinished(progress);
+    if (hasWork && this.#ports.isDriver()) await this.#drive(deletions, progress);
+    else this.#delays.warning = undefined;
+  }
+
+  async #drive(deletions: Deletions, before: ErasureProgress): Promise<void> {
+    const { nowMs, checkpointMs, isClustered, log } = this.#ports;
+    for (const [id, { pending }] of deletions.marks) {
+      if (
+        pending === undefined ||
+        nowMs() - pending.sinceMs < Math.min(PENDING_MS_MAX, WORK_CHECKPOINTS * checkpointMs)
+      )
+        continue;
+      // After the restart of the only node, all that is made is of a new actor with this address.
+      const hasRestarted = !isClustered && pending.sinceMs < this.#startedMs;
+      const quietFromMs = hasRestarted ? this.#startedMs : nowMs();
+      if (!(await completeMark(this.#markPorts, id, pending, quietFromMs)) && !isKeptId(id))
+        log.warn(
+          { sinceMs: pending.sinceMs },
+          "left an interrupted deletion unfinished: repeat it",
+        );
+    }
+    await this.#dropKeptMarks(deletions);
+    const { round, beganMs } = before;
+    if (nowMs() < this.#nextStepMs && this.#nextStepMs - nowMs() <= checkpointMs) return;
+    // Steps become rarer as a round takes longer, because each may cost checkpoints or reads of the archive.
+    const nextStepMs =
+      nowMs() + (round === 0 ? 0 : Math.min(checkpointMs, (nowMs() - beganMs) / 20));
+    const times = { imagesMs: WORK_CHECKPOINTS * checkpointMs, roundMs: this.#roundMs };
+    await this.#delays.review(before, times);
+    await this.#rounds.step(deletions);
+    // Set last, so that a step that keeps failing also fails each check, and becomes a warning.
+    this.#nextStepMs = nextStepMs;
+  }
+
+  /** Drops the marks of agents that were not erased, when all history before them has expired. */
+  async #dropKeptMarks(deletions: Deletions): Promise<void> {
+    const { marks, nowMs, backup } = this.#ports;
+    const expiredMs = nowMs() - this.#roundMs - archiveDelayMs(backup);
+    const isSpent = (mark: DeletionMark | undefined): boolean =>
+      mark !== undefined && mark.pending === undefined && mark.atMs < expiredMs;
+    const ids = [...deletions.marks].flatMap(([id, mark]) =>
+      isKeptId(id) && isSpent(mark) ? id : [],
+    );
+    await marks.change(ids, (mark) => (isSpent(mark) ? undefined : mark));
+  }
+}
+
+function trimmedTooEarly(name: string): CaxtonError {
+  const text = `${name} was deleted, but not erased: the log was trimmed before that was recorded. Repeat the deletion.`;
+  return new CaxtonError("OVERLOADED", text, { isAfterEffect: true });
+}

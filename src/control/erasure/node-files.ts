@@ -1,0 +1,41 @@
+/** Removes the data of deleted actors from the files that each node has for itself, once for each round of erasure. */
+import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import type { Logger } from "../../base/log/log.ts";
+import type { IsDeleted } from "../../actors/contract/index.ts";
+import type { Deletions, ErasureProgress } from "../../actors/log/index.ts";
+
+export interface NodeFilesPorts {
+  /** The node's `storage.directory`. */
+  readonly directory: string;
+  readonly log: Logger;
+  readonly eraseLines: (isDeleted: IsDeleted) => Promise<void>;
+}
+
+/** `deletions` must have been read after `progress`. */
+export async function eraseNodeFiles(
+  { directory, log, eraseLines }: NodeFilesPorts,
+  deletions: Deletions,
+  { round, dropped }: ErasureProgress,
+): Promise<void> {
+  const path = join(directory, "agent-logs", "erased-round");
+  const last = Number(await readFile(path, "utf8").catch(() => "0"));
+  if (last === round) return;
+  // A node that was down may have missed marks. It can't tell whose lines they meant, and drops all that are as old.
+  const missedMs = last >= dropped.round ? 0 : dropped.atMs;
+  await eraseLines((address, timeMs) => timeMs <= missedMs || deletions.covers(address, timeMs));
+  for (const name of ["before-upgrade", "before-upgrade.unfinished"]) {
+    const removed = rm(join(directory, name), { recursive: true });
+    if (await removed.then(() => true, ifMissing)) {
+      log.warn({ name }, "removed the copy from before an upgrade, which may have deleted actors");
+    }
+  }
+  // Without the file, each start would delete the copy again, also that of a later upgrade. A node on NATS may have no directory.
+  await mkdir(dirname(path), { mode: 0o700 }).catch(() => undefined);
+  await writeFile(path, String(round)).catch(ifMissing);
+}
+
+function ifMissing(error: NodeJS.ErrnoException): false {
+  if (error.code !== "ENOENT") throw error;
+  return false;
+}

@@ -1,0 +1,128 @@
+/**
+ * Gives each deletion in the log its mark. The mark is written as pending before the entry, and completed from the log
+ * afterwards. So any node can complete it if this one is killed in between.
+ */
+import type { Log } from "../../storage/index.ts";
+import {
+  type DeletionMark,
+  type DeletionMarks,
+  deletionsInFrame,
+  LATE_MS_MAX,
+  type LogGap,
+  LoggedErasures,
+  markIdOf,
+  scanInTimeOrder,
+  type ScanRange,
+  withErasure,
+} from "../../actors/log/index.ts";
+import { isDamage } from "../../backup/index.ts";
+
+export type PendingDeletion = NonNullable<DeletionMark["pending"]>;
+
+export interface MarkPorts {
+  readonly log: Log;
+  readonly marks: DeletionMarks;
+  readonly nowMs: () => number;
+}
+
+/** Called before the entries that delete an actor or an agent are written to these partitions. */
+export async function beginMark(
+  { log, marks, nowMs }: MarkPorts,
+  id: string,
+  partitions: readonly number[],
+): Promise<PendingDeletion> {
+  const ends = partitions.map(async (each) => [each, await log.lastSequence(each)] as const);
+  const pending = { sinceMs: nowMs(), after: Object.fromEntries(await Promise.all(ends)) };
+  let kept: PendingDeletion = pending;
+  await marks.change([id], (mark) => {
+    // An interrupted deletion may have left entries, which must still be found.
+    kept = { ...pending, after: mark?.pending?.after ?? pending.after };
+    return { atMs: 0, positions: {}, ...mark, pending: kept };
+  });
+  return kept;
+}
+
+/**
+ * Writes the positions of the entries to the mark. Drops a new mark if the log has none. Resolves with false if entries may have
+ * been trimmed: the deletion then has to be repeated.
+ * Nothing that the deleted actors have made has a time after `quietFromMs`.
+ */
+export async function completeMark(
+  { log, marks, nowMs }: MarkPorts,
+  id: string,
+  pending: PendingDeletion,
+  quietFromMs = nowMs(),
+): Promise<boolean> {
+  const found = await findEntries(log, id, pending);
+  const isUnsure = found.trimmed.some((partition) => !found.positions.has(partition)) || undefined;
+  const atMs = found.timeMs + Math.max(0, Math.min(quietFromMs - found.timeMs, LATE_MS_MAX));
+  await marks.change([id], (mark) => {
+    const other = mark?.pending?.sinceMs === pending.sinceMs ? undefined : mark?.pending;
+    if (found.positions.size === 0) {
+      const kept = {
+        atMs: 0,
+        positions: {},
+        ...mark,
+        pending: other,
+        ...(isUnsure && { isUnsure }),
+      };
+      return kept.atMs === 0 && !other && !kept.isUnsure ? undefined : kept;
+    }
+    const positions = { ...mark?.positions };
+    for (const [partition, position] of found.positions) {
+      positions[partition] = Math.max(position, positions[partition] ?? 0);
+    }
+    const isWhole = Object.keys(pending.after).every((each) => found.positions.has(Number(each)));
+    return {
+      atMs: Math.max(atMs, mark?.atMs ?? 0),
+      positions,
+      pending: other,
+      isUnsure: isWhole ? undefined : (isUnsure ?? mark?.isUnsure),
+    };
+  });
+  await marks.read();
+  return !isUnsure;
+}
+
+/**
+ * Called by each node of a recovered cluster, whose records may lack the marks of erasures in its logs. The past would be shown then,
+ * and no round would remove it.
+ */
+export async function restoreMarks(
+  { log, marks }: Omit<MarkPorts, "nowMs">,
+  partitions: number,
+): Promise<void> {
+  for (let partition = 0; partition < partitions; partition++) {
+    const erasures = new LoggedErasures();
+    try {
+      const ranges = [{ partition, from: 1, to: Infinity }];
+      for await (const { header, frame } of scanInTimeOrder(log, ranges))
+        erasures.add(frame, header);
+    } catch (error) {
+      // A damaged partition must not keep the others from opening.
+      if (!isDamage(error)) throw error;
+    }
+    const { newest } = erasures;
+    const restored = (mark: DeletionMark | undefined, id: string): DeletionMark =>
+      mark?.pending === undefined ? withErasure(mark, newest.get(id)!) : mark;
+    const known = (await marks.read()).marks;
+    const ids = [...newest.keys()].filter((id) => restored(known.get(id), id) !== known.get(id));
+    await marks.change(ids, restored);
+  }
+}
+
+async function findEntries(log: Log, id: string, { after }: PendingDeletion) {
+  const ranges = Object.entries(after).map(([partition, last]) => {
+    return { partition: Number(partition), from: last + 1, to: Infinity };
+  });
+  const found = { positions: new Map<number, number>(), timeMs: 0, trimmed: [] as number[] };
+  const onGap = (_: LogGap, { partition }: ScanRange): void => void found.trimmed.push(partition);
+  for await (const { header, frame } of scanInTimeOrder(log, ranges, onGap)) {
+    for (const { name, position } of deletionsInFrame(frame, header)) {
+      if (!id.startsWith(markIdOf(name))) continue;
+      found.positions.set(header.partition, position);
+      found.timeMs = header.timeMs;
+    }
+  }
+  return found;
+}

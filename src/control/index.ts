@@ -1,0 +1,35 @@
+/**
+ * The control plane: the operations with which operators manage agents, actors, namespaces and quotas. It owns the
+ * records of agents and namespaces, and writes their changes to the logs of the partitions.
+ *
+ * May use backup, history, compile, actors and storage.
+ */
+export { ActorAdmin } from "./actors/actor-admin.ts";
+export { DeadLetterAdmin } from "./actors/dead-letter-admin.ts";
+export { ReplacementAdmin } from "./actors/revert-admin.ts";
+export { AgentAdmin } from "./agents/agent-admin.ts";
+export { AgentAnnouncer } from "./agents/agent-announcer.ts";
+export { AgentController } from "./agents/agent-controller.ts";
+export { AgentUpkeep } from "./agents/agent-reconciler.ts";
+export { AgentRegistry } from "./agents/agent-registry.ts";
+export { Deployer, type DeployerPorts } from "./agents/deploy/deployer.ts";
+export { rehearsalWarnings } from "./agents/deploy/shadow-replay-gate.ts";
+export { FlagAdmin } from "./agents/flags/flag-admin.ts";
+export { keepMsByNamespace, keepMsOf, longestKeepMs } from "./agents/history-retention.ts";
+export { reconcile } from "./agents/reconcile.ts";
+export { ReleaseAdmin } from "./agents/rollouts/release-admin.ts";
+export { RolloutDriver } from "./agents/rollouts/rollout-driver.ts";
+export { Rollouts } from "./agents/rollouts/rollouts.ts";
+export { ScheduleAdmin } from "./agents/schedule-admin.ts";
+export { BlobSweep } from "./blob-sweep.ts";
+export { Erasure } from "./erasure/erasure.ts";
+export { restoreMarks } from "./erasure/tombstoned-deletion.ts";
+export { Rehearser } from "./history/shadow-replay-admin.ts";
+export { PastAdmin } from "./history/time-travel-admin.ts";
+export { LogHistory } from "./history/trace-admin.ts";
+export { NamespaceAdmin } from "./namespaces/namespace-admin.ts";
+export { NamespaceRegistry } from "./namespaces/namespace-registry.ts";
+export { QuotaAdmin } from "./quotas/quota-admin.ts";
+export { AgentLog, openAgentLog } from "./status/agent-log.ts";
+export { NodeAdmin } from "./status/node-admin.ts";
+export { SlowTurns } from "./status/slow-turns.ts";

@@ -1,0 +1,62 @@
+/**
+ * Stores the declared namespaces, and owns this node's copy of them.
+ *
+ * 1. All namespaces are one record, which is changed by compare-and-set.
+ * 2. The record's generation rises with each change. So a partition can ignore a change that arrives after a later one.
+ */
+import { CachedRecord, type Storage } from "../../storage/index.ts";
+import {
+  type DeclaredNamespace,
+  NAMESPACES_KEY,
+  type StoredNamespaces,
+} from "../../actors/agent/index.ts";
+
+export class NamespaceRegistry {
+  readonly #record: CachedRecord<StoredNamespaces>;
+  readonly #listeners = new Set<() => void>();
+  #byName: ReadonlyMap<string, DeclaredNamespace> = new Map();
+  #generation = 0;
+
+  constructor(storage: Pick<Storage, "records">) {
+    this.#record = new CachedRecord(storage, NAMESPACES_KEY, ({ generation, namespaces }) => {
+      this.#generation = generation;
+      this.#byName = new Map(namespaces.map((each) => [each.name, each]));
+      for (const listener of this.#listeners) listener();
+    });
+  }
+
+  /** 0 if no namespace was ever declared. */
+  get generation(): number {
+    return this.#generation;
+  }
+
+  get all(): DeclaredNamespace[] {
+    return [...this.#byName.values()];
+  }
+
+  /** Returns undefined if the namespace is not declared. */
+  find(name: string): DeclaredNamespace | undefined {
+    return this.#byName.get(name);
+  }
+
+  /** Calls the listener after each change, also one of another node. Returns the function that ends the calls. */
+  watch(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /** Reads the changes of other nodes. */
+  refresh(): Promise<void> {
+    return this.#record.refresh();
+  }
+
+  /** Stores what `update` returns, unless that is undefined. Calls it again if another node was faster. */
+  change(nowMs: number, update: () => readonly DeclaredNamespace[] | undefined): Promise<void> {
+    return this.#record.change(() => {
+      const namespaces = update();
+      // The time keeps the generation above that of the partitions if the record comes from an older backup.
+      const generation = Math.max(this.#generation + 1, Math.floor(nowMs));
+      return namespaces && { generation, namespaces };
+    });
+  }
+}

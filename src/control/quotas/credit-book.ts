@@ -1,0 +1,72 @@
+/**
+ * Divides the free space of mailboxes that are filling up among the workers, whose actors may then send only so much
+ * (src/actors/partition/turns/credit-waits.ts). Does no I/O.
+ */
+import type { Backlog, MailGrant, WorkerReport } from "../../actors/partition/index.ts";
+import type { QuotaBook } from "./quota-book.ts";
+
+/** Share of `mailboxBytesMax` from which sends need credit. The rest is for what they send until the first credits arrive. */
+const RATIONED_FROM = 0.25;
+/** Share up to which there is credit. The rest is for the last turn of each worker, which may exceed its credit. */
+const CREDIT_UP_TO = 0.75;
+/** Time for which sends still need credit, so that all that have waited don't arrive at once. */
+const RATIONED_MS = 10_000;
+
+export class CreditBook {
+  /** The time up to which the mailboxes of an agent in a partition are rationed. */
+  readonly #untilMs = new Map<string, number>();
+  /** The reports from which the last round has given credit. */
+  #divided = new Set<WorkerReport>();
+
+  /** Returns the credits for one round. Each worker gets the same ones. A partition stays rationed while it moves. */
+  divide({ reports, reportsByPartition }: QuotaBook, nowMs: number): MailGrant {
+    const divided = this.#divided;
+    this.#divided = new Set(reportsByPartition.values());
+    const backlogs = [...this.#divided].flatMap((report) =>
+      (report.backlogs ?? []).filter(
+        ({ partition }) => reportsByPartition.get(partition) === report,
+      ),
+    );
+    for (const [key, untilMs] of this.#untilMs) if (untilMs < nowMs) this.#untilMs.delete(key);
+    for (const backlog of backlogs) {
+      if (backlog.bytes >= RATIONED_FROM * backlog.bytesMax)
+        this.#untilMs.set(keyOf(backlog), nowMs + RATIONED_MS);
+    }
+    const rationed = backlogs.filter((backlog) => this.#untilMs.has(keyOf(backlog)));
+    const reaches = reachedFrom(new Set(rationed.map(({ agent }) => agent)), reports);
+    const credits = rationed.map(({ agent, partition, bytes, bytesMax }) => {
+      // An old report would give the same space again. Even a new one lacks what was sent with the last credit.
+      const share = divided.has(reportsByPartition.get(partition)!) ? 0 : 0.5 / reports.length;
+      const free = CREDIT_UP_TO * bytesMax - bytes;
+      return {
+        agent,
+        partition,
+        bytes: free * share,
+        isFull: free <= 0,
+        reaches: reaches.get(agent)!,
+      };
+    });
+    return { partitions: [...reportsByPartition.keys()], credits };
+  }
+}
+
+/** Returns for each agent itself and the agents that it may be waiting for, directly or not. */
+function reachedFrom(
+  agents: ReadonlySet<string>,
+  reports: readonly WorkerReport[],
+): Map<string, string[]> {
+  const waits = Map.groupBy(
+    reports.flatMap((report) => report.waits ?? []),
+    ([sender]) => sender,
+  );
+  const reached = (agent: string): string[] => {
+    const found = new Set([agent]);
+    for (const each of found) for (const [, to] of waits.get(each) ?? []) found.add(to);
+    return [...found];
+  };
+  return new Map(agents.values().map((agent) => [agent, reached(agent)]));
+}
+
+function keyOf({ agent, partition }: Backlog): string {
+  return `${partition} ${agent}`;
+}

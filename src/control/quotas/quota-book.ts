@@ -1,0 +1,169 @@
+/**
+ * Divides the quotas among the workers of the cluster, from their reports. No worker has a fixed part: the ones that need a
+ * quota get all of it. Does no I/O.
+ *
+ * Owns the newest report about each partition, and the balance of fuel of each quota.
+ */
+import { sum } from "../../base/collections/long-lists.ts";
+import type { Quota } from "../../actors/agent/index.ts";
+import {
+  type NamedGrant,
+  type ReportedUse,
+  SAVED_FUEL_SECONDS,
+  type WorkerReport,
+} from "../../actors/partition/index.ts";
+
+/** One worker's use of one quota. */
+interface Part {
+  readonly report: WorkerReport;
+  readonly use: ReportedUse;
+  /** The same in the round before, if it is known. */
+  readonly before: ReportedUse | undefined;
+}
+
+interface Covering {
+  readonly report: WorkerReport;
+  readonly uses: ReadonlyMap<string, ReportedUse>;
+  /** Position of the partition in the lists of the uses. */
+  readonly index: number;
+}
+
+export class QuotaBook {
+  /** The newest report that has each partition. So a partition counts while it moves, or while its worker is silent. */
+  private readonly covering = new Map<number, Covering>();
+  /** The newest report of each worker. */
+  private readonly workers = new Map<number, WorkerReport>();
+  /** The uses in the last call of `divide`, by worker and name. */
+  private divided = new Map<number, Map<string, ReportedUse>>();
+  private balances = new Map<string, number>();
+  private dividedAtMs = 0;
+
+  take(report: WorkerReport): void {
+    const { worker, partitions } = report;
+    const uses = byName(report);
+    for (const [index, partition] of partitions.entries()) {
+      this.covering.set(partition, { report, uses, index });
+    }
+    this.workers.set(worker, report);
+    const present = new Set(this.covering.values().map((each) => each.report.worker));
+    for (const known of this.workers.keys()) if (!present.has(known)) this.workers.delete(known);
+  }
+
+  get reports(): WorkerReport[] {
+    return [...this.workers.values()];
+  }
+
+  /** The newest report that has each partition. */
+  get reportsByPartition(): Map<number, WorkerReport> {
+    return new Map(this.covering.entries().map(([partition, { report }]) => [partition, report]));
+  }
+
+  /** Returns a partition through which the report's worker can be reached. */
+  contactOf({ worker, partitions }: WorkerReport): number | undefined {
+    return partitions.find((partition) => this.covering.get(partition)!.report.worker === worker);
+  }
+
+  /** Returns the uses of all workers by name. */
+  parts(): Map<string, Part[]> {
+    const all = this.reports.flatMap((report) =>
+      report.uses.map((use) => ({
+        report,
+        use,
+        before: this.divided.get(report.worker)?.get(use.name),
+      })),
+    );
+    return Map.groupBy(all, ({ use }) => use.name);
+  }
+
+  /** Returns one of the numbers that reports have for each partition, by partition. */
+  byPartition(name: string, key: "actors" | "storedBytes" | "dataBytes" | "heldBytes"): number[] {
+    const values: number[] = [];
+    for (const [partition, { uses, index }] of this.covering) {
+      values[partition] = uses.get(name)?.[key]?.[index] ?? 0;
+    }
+    return Array.from(values, (value: number | undefined) => value ?? 0);
+  }
+
+  /** Books the fuel since the last call, and returns the grants for each worker. */
+  divide(nowMs: number): Map<WorkerReport, NamedGrant[]> {
+    const grants = new Map(this.reports.map((report) => [report, [] as NamedGrant[]]));
+    const balances = new Map<string, number>();
+    for (const [name, parts] of this.parts()) {
+      // A worker that has not heard of a change yet has another quota. It ignores its grant.
+      const { quota } = parts.reduce((a, b) => (isChanged(b) ? b : a)).use;
+      const balance = balanceOf(quota, this.balances.get(name), parts, nowMs - this.dividedAtMs);
+      balances.set(name, balance);
+      const common = {
+        ...{ name, quota, ...fuelShare(quota, balance, parts) },
+        actors: quota.actorsMax === undefined ? [] : this.byPartition(name, "actors"),
+        storedBytes: sum(this.byPartition(name, "storedBytes")),
+        dataBytes: sum(this.byPartition(name, "dataBytes")),
+        heldBytes: sum(this.byPartition(name, "heldBytes")),
+      };
+      const memory = memoryShares(quota, parts);
+      for (const [i, { report, use }] of parts.entries()) {
+        grants.get(report)!.push({ ...common, memoryBytes: memory[i]!, reportedFuel: use.fuel });
+      }
+    }
+    this.divided = new Map(this.reports.map((report) => [report.worker, byName(report)]));
+    [this.balances, this.dividedAtMs] = [balances, nowMs];
+    return grants;
+  }
+}
+
+function byName({ uses }: WorkerReport): Map<string, ReportedUse> {
+  return new Map(uses.map((use) => [use.name, use]));
+}
+
+/** Whether the part is from a report that arrived since the last round. */
+function isChanged({ use, before }: Part): boolean {
+  return use !== before;
+}
+
+/** Returns the fuel that is saved up, or the negative of the fuel that was used over the quota. */
+function balanceOf(
+  { fuelPerSecond = Infinity }: Quota,
+  before: number | undefined,
+  parts: readonly Part[],
+  passedMs: number,
+): number {
+  const savedMax = fuelPerSecond * SAVED_FUEL_SECONDS;
+  if (before === undefined || savedMax === Infinity) return savedMax;
+  const used = sum(parts.map((part) => part.use.fuel - (part.before ?? part.use).fuel));
+  return Math.min(savedMax, Math.min(savedMax, before) + (fuelPerSecond * passedMs) / 1000 - used);
+}
+
+/**
+ * Divides the fuel by the number of workers that had to wait for it. The others get as much, and what they use lowers the
+ * next balance. While none waits, each gets a part of the saved fuel, so that they can't all spend it.
+ */
+function fuelShare({ fuelPerSecond = Infinity }: Quota, balance: number, parts: readonly Part[]) {
+  const { length: waiting } = parts.filter(
+    ({ use, before = use }) => use.waitedForFuelMs > before.waitedForFuelMs,
+  );
+  const takers = Math.max(1, waiting);
+  const fuel = balance / (waiting === 0 && balance > 0 ? parts.length : takers);
+  return { fuel, fuelPerSecond: fuelPerSecond / takers };
+}
+
+/**
+ * Leaves each worker what it uses, as long as that is no more than those get that are short of memory. A worker gets no
+ * memory that another one has not freed yet.
+ */
+function memoryShares({ memoryBytesMax }: Quota, parts: readonly Part[]): number[] {
+  if (memoryBytesMax === undefined) return parts.map(() => Infinity);
+  const wants = parts.map(({ use, before = use }) =>
+    use.memoryShortages > before.memoryShortages ? Infinity : use.memoryBytes,
+  );
+  let left = memoryBytesMax;
+  const fair = wants.map(() => 0);
+  const smallestFirst = [...wants.keys()].sort((a, b) => wants[a]! - wants[b]! || 0);
+  for (const [served, i] of smallestFirst.entries()) {
+    fair[i] = Math.min(wants[i]!, left / (wants.length - served));
+    left -= fair[i];
+  }
+  const free = Math.max(0, memoryBytesMax - sum(parts.map(({ use }) => use.memoryBytes)));
+  return parts.map(({ use }, i) =>
+    Math.min(fair[i]! + left / parts.length, use.memoryBytes + free),
+  );
+}

@@ -1,0 +1,71 @@
+/** Asks each worker of the cluster for its use. A partition that does not answer delays the others only once. */
+import type { Scheduler } from "../../base/scheduler.ts";
+import type { Query, WorkerReport } from "../../actors/partition/index.ts";
+import { QuotaBook } from "./quota-book.ts";
+
+export interface CollectorPorts {
+  query<T>(query: Query): Promise<T>;
+  readonly scheduler: Scheduler;
+}
+
+export class UseCollector {
+  readonly book = new QuotaBook();
+  readonly #ports: CollectorPorts;
+  readonly #options: { readonly isAll: boolean; readonly waitMs: number };
+  /** Partitions whose answers are late. They count when they arrive. */
+  readonly #late = new Set<number>();
+
+  constructor(
+    ports: CollectorPorts,
+    options: { readonly isAll: boolean; readonly waitMs: number },
+  ) {
+    this.#ports = ports;
+    this.#options = options;
+  }
+
+  /** Puts the reports into the book. Asks one partition of each known worker, and then all others. */
+  async collect(partitions: readonly number[]): Promise<void> {
+    const { book } = this;
+    const fresh = new Set<WorkerReport>();
+    const contacts = book.reports.flatMap((report) => book.contactOf(report) ?? []);
+    await this.#ask(
+      contacts.filter((id) => partitions.includes(id)),
+      fresh,
+    );
+    const covered = new Set([
+      ...contacts,
+      ...fresh.values().flatMap((report) => report.partitions),
+    ]);
+    await this.#ask(
+      partitions.filter((id) => !covered.has(id)),
+      fresh,
+    );
+  }
+
+  async #ask(partitions: readonly number[], fresh: Set<WorkerReport>): Promise<void> {
+    const { isAll, waitMs } = this.#options;
+    const answers = partitions
+      .filter((partition) => !this.#late.has(partition))
+      .map(async (partition) => {
+        this.#late.add(partition);
+        const report = await this.#ports
+          .query<WorkerReport | undefined>({
+            kind: "quota-use",
+            partition,
+            isAll,
+            allowsStale: true,
+          })
+          .catch(() => undefined);
+        this.#late.delete(partition);
+        // Nodes of earlier releases don't know the query.
+        if (report === undefined) return;
+        this.book.take(report);
+        fresh.add(report);
+      });
+    if (answers.length === 0) return;
+    const timeout = Promise.withResolvers();
+    const cancel = this.#ports.scheduler.after(waitMs, () => timeout.resolve(undefined));
+    await Promise.race([Promise.all(answers), timeout.promise]);
+    cancel();
+  }
+}

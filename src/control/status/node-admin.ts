@@ -1,0 +1,321 @@
+/**
+ * The API's operations on the node: they return its supervision tree, its status, and the reasons why it is not ready.
+ */
+import { nodeCgroup } from "../../base/cgroup/node-cgroup.ts";
+import { systemClock } from "../../base/clock.ts";
+import { maxOf } from "../../base/collections/long-lists.ts";
+import type { Config, NodeLimits } from "../../base/config/config-schema.ts";
+import { hasCode } from "../../base/errors.ts";
+import type { NodeRates, RatesReport } from "../../base/rates/node-rates.ts";
+import { type TaskLog, taskWarnings } from "../../base/tasks.ts";
+import { VERSION } from "../../base/version.ts";
+import { withTimeout } from "../../base/with-timeout.ts";
+import type { Storage } from "../../storage/index.ts";
+import type {
+  AgentCounts,
+  NodeCounts,
+  NodeOperations,
+  NodeStatus,
+  NotReadyReason,
+  PartitionStatus,
+  ProcessStatus,
+  SupervisorNode,
+} from "../../actors/contract/index.ts";
+import {
+  type Cluster,
+  type NodeHealth,
+  type PartitionCalls,
+  residentBytes,
+  sharedTemplateBytes,
+  type WorkerPool,
+} from "../../actors/pool/index.ts";
+import {
+  type AgentShareInfo,
+  type PartitionCounts,
+  type Query,
+  TURN_METRICS_LENGTH,
+  turnCounts,
+} from "../../actors/partition/index.ts";
+import { CountSums } from "./count-sums.ts";
+import { flagReports } from "../agents/flags/flag-report.ts";
+import { ProcessWatch } from "./process-watch.ts";
+import type { ServerPause } from "../../backup/index.ts";
+
+/**
+ * Maximum time that a status request waits for the answer of one partition. A partition can't answer while its log
+ * can't be written.
+ */
+const PARTITION_TIMEOUT_MS = 2000;
+
+const COUNTED = [
+  "turns",
+  "turnsFailed",
+  "turnsReplayed",
+  "frames",
+  "deadLettersAdded",
+  "deadLettersEvicted",
+] as const satisfies (keyof NodeCounts)[];
+
+export interface NodeAdminOptions {
+  readonly config: Config;
+  readonly storage: Storage;
+  /** Returns the current limits, which a reload of the configuration may change. */
+  readonly limits?: () => NodeLimits;
+  readonly rates?: NodeRates;
+  readonly pause: Pick<ServerPause, "pause">;
+  readonly log: TaskLog;
+  readonly erasure?: { readonly warning: string | undefined };
+}
+
+export class NodeAdmin implements NodeOperations {
+  readonly processWatch = new ProcessWatch();
+  /** The newest difference that a standby has found between its state and the owner's. A warning until the node restarts. */
+  divergence: string | undefined;
+  private readonly config: Config;
+  private readonly storage: Storage;
+  private readonly pool: WorkerPool;
+  private readonly partitions: PartitionCalls;
+  private readonly health: NodeHealth;
+  private readonly limits: () => NodeLimits;
+  private readonly cluster: Pick<Cluster, "unreachable">;
+  private readonly nodeRates: NodeRates | undefined;
+  private readonly pause: NodeAdminOptions["pause"];
+  private readonly erasure: NodeAdminOptions["erasure"];
+  private readonly log: TaskLog;
+  private readonly startedAtMs = systemClock.wallMs();
+  private readonly counts = new CountSums(COUNTED.length);
+  /** Turns of each agent, in the format of `TurnMetrics.values`. */
+  private readonly turns = new Map<string, CountSums>();
+
+  constructor(
+    { config, storage, limits, rates, pause, erasure, log }: NodeAdminOptions,
+    pool: WorkerPool,
+    partitions: PartitionCalls,
+    health: NodeHealth,
+    cluster: Pick<Cluster, "unreachable">,
+  ) {
+    this.config = config;
+    this.pause = pause;
+    this.erasure = erasure;
+    this.log = log;
+    this.storage = storage;
+    this.limits = limits ?? (() => config.limits);
+    this.nodeRates = rates;
+    this.pool = pool;
+    this.partitions = partitions;
+    this.health = health;
+    this.cluster = cluster;
+  }
+
+  async supervisorTree(options: { actorsMax: number }): Promise<SupervisorNode> {
+    const { actorsMax } = options;
+    const partitions = await Promise.all(
+      this.pool.owned.map(async (partition) => ({
+        worker: this.pool.workerOf(partition),
+        tree: await this.partitionTree(partition, actorsMax),
+      })),
+    );
+    const count = Math.min(this.config.workers.count, this.config.partitions.count);
+    const workers = Array.from({ length: count }, (_, worker): SupervisorNode => ({
+      kind: "worker",
+      name: String(worker),
+      status: "running",
+      restarts: this.pool.threads.slots[worker]!.restarts,
+      children: partitions.filter((each) => each.worker === worker).map(({ tree }) => tree),
+      omitted: 0,
+    }));
+    return {
+      kind: "node",
+      name: this.config.node.id,
+      status: this.health.failure === undefined ? "running" : "failed",
+      strategy: "one_for_one",
+      restarts: 0,
+      children: workers,
+      omitted: 0,
+    };
+  }
+
+  private async partitionTree(partition: number, actorsMax: number): Promise<SupervisorNode> {
+    try {
+      return await this.partitions.query({ kind: "supervisor", partition, actorsMax });
+    } catch (error) {
+      // The partition is being recovered, or moves to another node.
+      if (!hasCode(error, "PARTITION_UNAVAILABLE") && !hasCode(error, "PARTITION_FENCED"))
+        throw error;
+      const name = String(partition);
+      return {
+        ...{ kind: "partition", name, status: "recovering" },
+        ...{ restarts: 0, children: [], omitted: 0 },
+      };
+    }
+  }
+
+  async status(): Promise<NodeStatus> {
+    const partitions = await Promise.all(this.pool.owned.map((p) => this.partitionStatus(p)));
+    const usage = this.storage.log.usage();
+    const bytesFree = await this.storage.bytesFree();
+    const notReady = this.notReadyReasons(partitions);
+    const { pause } = this.pause;
+    const paused = pause && `paused until 'caxton backup resume': ${pause.reason}`;
+    return {
+      nodeId: this.config.node.id,
+      version: VERSION,
+      startedAtMs: this.startedAtMs,
+      ready: notReady.length === 0,
+      notReady,
+      warnings: [
+        this.nodeRates?.alert,
+        paused,
+        this.erasure?.warning,
+        this.divergence,
+        ...taskWarnings(this.log),
+      ].filter((text) => text !== undefined),
+      workers: Math.min(this.config.workers.count, this.config.partitions.count),
+      partitions,
+      counts: nodeCounts(this.counts.sums),
+      storage: {
+        engine: this.storage.engine,
+        directory: this.config.storage.directory,
+        bytes: usage.bytes,
+        bytesMax: Math.min(usage.bytesMax, usage.bytes + bytesFree),
+        fsyncs: usage.fsyncs,
+        commits: usage.commits,
+        full: this.health.isStorageFull,
+        cleanStart: this.storage.opening.clean,
+        durability: this.storage.durability.profile,
+        durabilityVerified: this.storage.durability.isVerified,
+      },
+      limits: { ...this.limits() },
+      process: processStatus(),
+      peaks: this.processWatch.peaks(),
+      history: this.pool.retention.usage,
+      pause,
+    };
+  }
+
+  rates(): RatesReport | undefined {
+    return this.nodeRates?.report();
+  }
+
+  async agentCounts(): Promise<AgentCounts[] | undefined> {
+    const byAgent = new Map<string, AgentShareInfo[]>();
+    const read = async (partition: number): Promise<boolean> => {
+      const shares = await this.ask<AgentShareInfo[]>({ kind: "agents", partition });
+      for (const share of shares ?? []) {
+        const { name, turnMetrics } = share;
+        byAgent.set(name, [...(byAgent.get(name) ?? []), share]);
+        if (!this.turns.has(name)) this.turns.set(name, new CountSums(TURN_METRICS_LENGTH));
+        if (turnMetrics !== undefined) this.turns.get(name)!.add(partition, turnMetrics);
+      }
+      return shares !== undefined;
+    };
+    const answered = await Promise.all(this.pool.owned.map(read));
+    if (answered.length > 0 && !answered.includes(true)) return undefined;
+    // Without partitions, the node does not know which agents were deleted.
+    for (const name of answered.length > 0 ? this.turns.keys() : []) {
+      if (!byAgent.has(name)) this.turns.delete(name);
+    }
+    return [...this.turns]
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([agent, { sums }]) => {
+        const shares = byAgent.get(agent) ?? [];
+        return {
+          agent,
+          isSuspended: shares.some((share) => share.suspended !== undefined),
+          canaryPercent: maxOf(
+            shares.map((share) => share.canaryPercent ?? 0),
+            0,
+          ),
+          actors: shares.reduce((sum, share) => sum + share.actors, 0),
+          memoryBytes: shares.reduce((sum, share) => sum + share.memoryBytes, 0),
+          ...turnCounts(sums),
+          flags: flagReports(shares),
+        };
+      });
+  }
+
+  private notReadyReasons(partitions: readonly PartitionStatus[]): NotReadyReason[] {
+    const reasons: NotReadyReason[] = [];
+    const add = (component: NotReadyReason["component"], reason: string): void => {
+      reasons.push({ component, reason });
+    };
+    const { failure, outage } = this.health;
+    if (failure !== undefined) {
+      const component = failure.code.startsWith("STORAGE_") ? "storage" : "node";
+      add(component, `${failure.code}: ${failure.message}`);
+    }
+    if (this.health.isStopping) add("node", "the node is stopping");
+    if (this.health.isStorageFull) add("storage", `STORAGE_FULL: ${this.health.whyStorageFull}`);
+    if (this.health.isCopyIncomplete) {
+      add("storage", "storage: the node's copy of the data is not complete yet");
+    }
+    if (outage !== undefined) add("storage", `storage: ${outage}`);
+    if (outage !== undefined) return reasons;
+    const silent = partitions
+      .filter(({ ready, partition }) => !ready && this.pool.isReady(partition))
+      .map(({ partition }) => partition);
+    const unreachable = this.cluster.unreachable();
+    if (unreachable.length > 0)
+      add("partitions", `partitions recovering: ${unreachable.join(", ")}`);
+    if (silent.length > 0 && reasons.length === 0) {
+      add("partitions", `partitions not responding: ${silent.join(", ")}`);
+    }
+    return reasons;
+  }
+
+  private async partitionStatus(partition: number): Promise<PartitionStatus> {
+    const worker = this.pool.workerOf(partition);
+    const answer = await this.ask<PartitionCounts>({ kind: "status", partition });
+    if (answer === undefined) return { ...noCounts(partition), worker, ready: false };
+    const counts = Float64Array.from(COUNTED, (name) => answer.sinceOpened[name]);
+    this.counts.add(partition, counts);
+    return { ...answer, worker, ready: true };
+  }
+
+  /**
+   * Sends a query to a partition of this node. Resolves with undefined if the partition can't answer now. The answer may be
+   * stale: status and metrics describe this node, and are read often.
+   */
+  private async ask<T>(query: Query): Promise<T | undefined> {
+    const { health } = this;
+    const isStuck = health.isStorageFull || health.outage !== undefined;
+    if (health.failure !== undefined || !this.pool.isReady(query.partition) || isStuck) {
+      return undefined;
+    }
+    const answer = this.partitions.query<T>({ ...query, allowsStale: true }).catch(() => undefined);
+    return withTimeout(PARTITION_TIMEOUT_MS, answer);
+  }
+}
+
+function processStatus(): ProcessStatus {
+  const { heapUsed } = process.memoryUsage();
+  const { user, system } = process.cpuUsage();
+  const cgroups = nodeCgroup()?.usage();
+  const memory = {
+    rssBytes: residentBytes(),
+    heapBytes: heapUsed,
+    sharedTemplateBytes: sharedTemplateBytes(),
+  };
+  return { ...memory, cpuSeconds: (user + system) / 1e6, cgroups };
+}
+
+function noCounts(partition: number): PartitionCounts {
+  return {
+    partition,
+    epoch: 0,
+    frame: 0,
+    actors: 0,
+    pendingMessages: 0,
+    deadLetters: 0,
+    turns: 0,
+    turnsFailed: 0,
+    turnsReplayed: 0,
+    recoveredPending: 0,
+    sinceOpened: nodeCounts(new Float64Array(COUNTED.length)),
+  };
+}
+
+function nodeCounts(values: Float64Array): NodeCounts {
+  const entries = COUNTED.map((name, i) => [name, values[i]!] as const);
+  return Object.fromEntries(entries) as Record<keyof NodeCounts, number>;
+}

@@ -1,0 +1,180 @@
+/** The job that reads a stretch of a partition's history once, and divides it among the namespaces. */
+import { sum } from "../../base/collections/long-lists.ts";
+import { EntryCursor, namesRevision } from "../../storage/frame-entries.ts";
+import {
+  type ExcerptPart,
+  type ExcerptParts,
+  type ExcerptRequest,
+  type FoundFrame,
+  readLog,
+} from "../../actors/log/index.ts";
+import {
+  offsetOf,
+  type PartitionState,
+  type PendingMessage,
+  sequenceOf,
+} from "../../actors/partition/index.ts";
+import { type CursorPorts, recoveryAt, revisionsIn } from "../rebuild/partition-cursor.ts";
+import { noLongerKept } from "../rebuild/past-code.ts";
+import type { ExcerptEntry, ExcerptFrame } from "./excerpt-format.ts";
+import { actorsOf, rulesEntryOf } from "./namespace-state.ts";
+import { PartBuilder } from "./part-builder.ts";
+import { ALL, type SortedEntry, SortingRecovery } from "./sorting-recovery.ts";
+
+const NONE = Buffer.alloc(0);
+
+type EntryPosition = Omit<ExcerptEntry, "bytes" | "deliveries">;
+
+export async function* excerpts(
+  { ports }: { readonly ports: CursorPorts },
+  request: ExcerptRequest,
+): AsyncGenerator<ExcerptParts> {
+  const { partition, start, lastFrameNo } = request;
+  const { source, code } = ports;
+  const recovery = await recoveryAt(SortingRecovery, ports, partition, start.sha256);
+  const division = new Division(ports, recovery, request);
+  const range = { partition, from: start.stateFrameNo + 1, to: lastFrameNo };
+  for await (const read of readLog(source.log, range)) {
+    if (read.isGap) throw noLongerKept(`A frame of partition ${partition}`);
+    if (namesRevision(read.frame)) for (const id of revisionsIn(read.frame)) await code.fetch(id);
+    division.apply(read);
+  }
+  yield await division.finish();
+}
+
+class Division {
+  readonly #recovery: SortingRecovery;
+  readonly #request: ExcerptRequest;
+  readonly #builders = new Map<string, PartBuilder>();
+  /** Namespaces that get no part, unless they receive a message. */
+  readonly #absent = new Set<string>();
+  readonly #written = new Map<string, number>();
+  readonly #overBudget: string[] = [];
+  /** Sum of the builders' sizes. */
+  #bytes = 0;
+  #lastMs = 0;
+
+  constructor(ports: CursorPorts, recovery: SortingRecovery, request: ExcerptRequest) {
+    [this.#recovery, this.#request] = [recovery, request];
+    for (const [namespace, needs] of request.wanted) {
+      const builder = new PartBuilder(ports, recovery.state, namespace, needs !== "entries");
+      this.#builders.set(namespace, builder);
+      this.#grown(namespace, builder.bytes);
+      if (needs === "any" && actorsOf(recovery.state, namespace).length === 0)
+        this.#absent.add(namespace);
+    }
+  }
+
+  apply({ sequence: frameNo, frame: bytes, header }: FoundFrame): void {
+    const recovery = this.#recovery;
+    const { state } = recovery;
+    if (!recovery.beginFrame(frameNo, bytes, header)) return;
+    this.#lastMs = header.timeMs;
+    const frame: ExcerptFrame = { ...state.time, frameNo, timeMs: header.timeMs };
+    for (const entries = new EntryCursor(bytes, header); ;) {
+      const [from, { lastSeq, namespaces }, { lastNowMs }] = [entries.offset, state, state.time];
+      const sorted = recovery.sortNext(entries);
+      if (sorted === undefined) break;
+      const position = { frame, from, to: entries.offset, lastSeq, lastNowMs };
+      if (state.namespaces === namespaces) this.#divide(sorted, position, bytes);
+      else this.#divideRules(namespaces, position);
+    }
+    recovery.endFrame();
+  }
+
+  async finish(): Promise<ExcerptParts> {
+    const [parts, inexact] = [new Map<string, ExcerptPart>(), [] as string[]];
+    for (const [namespace, builder] of this.#builders) {
+      if (this.#isAbsent(namespace)) continue;
+      const part = await builder.finish();
+      if (part === undefined) inexact.push(namespace);
+      else parts.set(namespace, part);
+    }
+    const overBudget = this.#overBudget.filter((namespace) => !this.#isAbsent(namespace));
+    return { parts, inexact, overBudget, written: this.#written, lastMs: this.#lastMs };
+  }
+
+  /** A fork creates an actor without a message. */
+  #isAbsent(namespace: string): boolean {
+    return this.#absent.has(namespace) && actorsOf(this.#recovery.state, namespace).length === 0;
+  }
+
+  #divide(
+    { owner, handled, deliveries }: SortedEntry,
+    position: EntryPosition,
+    frame: Buffer,
+  ): void {
+    const bytes = frame.subarray(position.from, position.to);
+    if (owner === ALL) {
+      for (const namespace of this.#builders.keys())
+        this.#add(namespace, { ...position, bytes, deliveries: [] });
+    } else if (owner !== undefined) {
+      this.#count(owner, bytes.length);
+      const builder = this.#builders.get(owner);
+      if (builder !== undefined) {
+        if (handled !== undefined) this.#noteOlder(builder, handled);
+        const numbered = deliveries.map((each) => {
+          return { ...each, seq: each.receiver === owner ? each.seq : 0, envelope: NONE };
+        });
+        this.#add(owner, { ...position, bytes, deliveries: numbered });
+      }
+    }
+    if (deliveries.length === 0) return;
+    for (const [receiver, own] of Map.groupBy(deliveries, (each) => each.receiver)) {
+      if (receiver === undefined) continue;
+      this.#absent.delete(receiver);
+      if (receiver === owner) continue;
+      this.#count(receiver, sum(own.map(({ envelope }) => envelope.length)));
+      this.#add(receiver, { ...position, bytes: NONE, deliveries: own });
+    }
+  }
+
+  /** Gives each namespace whose rules have changed an entry with only these. A copy of all rules for each would grow with the square. */
+  #divideRules(before: PartitionState["namespaces"], position: EntryPosition): void {
+    const { state } = this.#recovery;
+    for (const namespace of this.#builders.keys()) {
+      const [old, now] = [before.get(namespace), state.namespaces.get(namespace)];
+      if (JSON.stringify(old) === JSON.stringify(now)) continue;
+      this.#add(namespace, { ...position, bytes: rulesEntryOf(state, namespace), deliveries: [] });
+    }
+  }
+
+  #count(namespace: string, bytes: number): void {
+    this.#written.set(namespace, (this.#written.get(namespace) ?? 0) + bytes);
+  }
+
+  #add(namespace: string, entry: ExcerptEntry): void {
+    const builder = this.#builders.get(namespace);
+    if (builder === undefined) return;
+    const before = builder.bytes;
+    builder.entries.entry(entry);
+    this.#grown(namespace, builder.bytes - before);
+  }
+
+  /** Drops the part if it has become too large, and then the largest parts until all are within their budget. */
+  #grown(namespace: string, bytes: number): void {
+    const { partBytesMax, totalBytesMax } = this.#request;
+    this.#bytes += bytes;
+    if (this.#builders.get(namespace)!.bytes > partBytesMax) this.#drop(namespace);
+    while (this.#bytes > totalBytesMax) {
+      const [largest] = this.#builders
+        .entries()
+        .reduce((a, b) => (b[1].bytes > a[1].bytes ? b : a));
+      this.#overBudget.push(largest);
+      this.#drop(largest);
+    }
+  }
+
+  #drop(namespace: string): void {
+    this.#bytes -= this.#builders.get(namespace)!.bytes;
+    this.#builders.delete(namespace);
+  }
+
+  /** A replay reads a message from the log, also one that the checkpoint has. Below the log floor, it reads a moved copy. */
+  #noteOlder({ olderRanges }: PartBuilder, { logPosition, length }: PendingMessage): void {
+    const sequence = sequenceOf(logPosition);
+    if (sequence > this.#request.start.stateFrameNo || sequence < this.#recovery.state.logFloor)
+      return;
+    olderRanges.push({ sequence, offset: offsetOf(logPosition), length });
+  }
+}

@@ -1,0 +1,82 @@
+/** Offers a `PastSource` of the main thread to the inspector's thread. */
+import { copyableBlob } from "../../base/large-bytes.ts";
+import type { FrameRange, LogRecord } from "../../storage/index.ts";
+import type { PastSource } from "../rebuild/source.ts";
+import type { ThreadCalls, ThreadFunctions } from "../../base/thread-calls.ts";
+
+/** Size from which a group of frames is sent. The main thread copies it in well under a millisecond. */
+const GROUP_BYTES = 512 * 1024;
+
+interface FrameGroup {
+  readonly sequences: readonly number[];
+  readonly lengths: readonly number[];
+  readonly bytes: Uint8Array;
+}
+
+/** Returns the functions that the main thread offers. */
+export function servedSource(source: PastSource): ThreadFunctions {
+  // A view would be sent with the whole buffer to which it belongs.
+  const own = (bytes: Uint8Array): Uint8Array => new Uint8Array(bytes);
+  return {
+    starts: (partition: number, namespace?: string) => source.starts(partition, namespace),
+    revision: (id: number) => source.revision(id),
+    scan: (partition: number, from: number) => grouped(source.log.scan(partition, from)),
+    readRanges: async (partition: number, ranges: readonly FrameRange[]) =>
+      (await source.log.readRanges(partition, ranges)).map(own),
+    blob: async (sha256: string) => copyableBlob(await source.blobs.get(sha256)),
+    blobRange: async (sha256: string, offset: number, length: number) => {
+      const bytes = await source.blobs.readRange(sha256, offset, length);
+      return bytes && own(bytes);
+    },
+  };
+}
+
+export function remoteSource(main: ThreadCalls): PastSource {
+  return {
+    starts: (partition, namespace) => main.call("starts", partition, namespace),
+    revision: (id) => main.call("revision", id),
+    log: {
+      scan: (partition, from) => ungrouped(main.iterate("scan", [partition, from])),
+      readRanges: (partition, ranges) => main.call("readRanges", partition, ranges),
+    },
+    blobs: {
+      get: (sha256) => main.call("blob", sha256),
+      readRange: (sha256, offset, length) => main.call("blobRange", sha256, offset, length),
+    },
+  };
+}
+
+async function* grouped(records: AsyncIterable<LogRecord>): AsyncGenerator<FrameGroup> {
+  let group: LogRecord[] = [];
+  let bytes = 0;
+  const take = (): FrameGroup => {
+    const frames = group.map(({ frame }) => frame);
+    const sequences = group.map(({ sequence }) => sequence);
+    [group, bytes] = [[], 0];
+    return { sequences, lengths: frames.map(({ length }) => length), bytes: Buffer.concat(frames) };
+  };
+  for await (const record of records) {
+    group.push(record);
+    bytes += record.frame.length;
+    if (bytes >= GROUP_BYTES) yield take();
+  }
+  yield take();
+}
+
+async function* ungrouped(groups: AsyncGenerator<FrameGroup>): AsyncGenerator<LogRecord> {
+  try {
+    for (let next = await groups.next(); next.done !== true;) {
+      const { sequences, lengths, bytes } = next.value;
+      // The main thread reads the next group while this one is applied.
+      const ahead = groups.next();
+      ahead.catch(() => undefined);
+      let at = 0;
+      for (const [i, sequence] of sequences.entries()) {
+        yield { sequence, frame: bytes.subarray(at, (at += lengths[i]!)) };
+      }
+      next = await ahead;
+    }
+  } finally {
+    await groups.return(undefined);
+  }
+}

@@ -1,0 +1,130 @@
+/** One actor at a past moment. It can move forward through the actor's history, but not back. */
+import { invariant } from "../../base/assert.ts";
+import { CaxtonError } from "../../base/errors.ts";
+import type { HistoryReach, PastMoment } from "../../actors/contract/index.ts";
+import { plainAddress } from "../../actors/message/index.ts";
+import type { Actor, PartitionState } from "../../actors/partition/index.ts";
+import type { WasmInstance } from "../../actors/wasm/index.ts";
+import type { CursorLimit, PartitionCursor } from "./partition-cursor.ts";
+import { type MemoryPorts, PastMemory, type Rerun } from "./past-memory.ts";
+import type { LoggedStep } from "./steps.ts";
+
+/** Number of times that one operation starts again because the history was trimmed while it ran. */
+export const RETRIES_MAX = 3;
+
+/** Opens the actor from the starts that are kept now. Rethrows `error` unless that is HISTORY_UNAVAILABLE and a start was deleted. */
+export type Reopen = (error: unknown, point: PastMoment) => Promise<ActorPast>;
+
+export class ActorPast {
+  /** The escaped address. */
+  readonly address: string;
+  readonly reach: HistoryReach;
+  /** The entry that has just been applied. Undefined if the moment was not chosen by an entry of the actor. */
+  step: LoggedStep | undefined;
+  #cursor: PartitionCursor;
+  #memory: PastMemory;
+  #reopen: Reopen | undefined;
+
+  constructor(
+    address: string,
+    reach: HistoryReach,
+    cursor: PartitionCursor,
+    ports: MemoryPorts,
+    reopen?: Reopen,
+  ) {
+    this.#reopen = reopen;
+    this.address = address;
+    this.reach = reach;
+    this.#cursor = cursor;
+    this.#memory = new PastMemory(ports, cursor);
+  }
+
+  /** The state of the partition at this moment. It may lack other namespaces. The caller must not change it. */
+  get partition(): PartitionState {
+    return this.#cursor.state;
+  }
+
+  /** Undefined if the actor does not exist at this moment. May be another object after `next`, `rerun` or `memory`. */
+  get actor(): Actor | undefined {
+    return this.partition.actorByAddress(this.address);
+  }
+
+  /** Number of the actor's newest turn. Turns are numbered from 1; resets and upgrades don't change the count. */
+  get turn(): number {
+    return this.actor?.turnsTotal ?? 0;
+  }
+
+  get timeMs(): number {
+    return this.#cursor.timeMs;
+  }
+
+  /** Place in the partition's log. `Past.open` can return to it. */
+  get position(): number {
+    return this.#cursor.position;
+  }
+
+  /**
+   * Moves to the actor's next step, or to the next one that `isWanted` accepts. Runs no guest code. Returns undefined at the
+   * limit or at the end of the log.
+   */
+  async next(
+    limit: CursorLimit = {},
+    isWanted?: (step: LoggedStep) => boolean,
+  ): Promise<LoggedStep | undefined> {
+    return (this.step = await this.#cursor.advance(limit, this.address, isWanted));
+  }
+
+  /** Moves to the actor's next turn, which may be a revert. Returns false at the end of the log. */
+  async nextTurn(): Promise<boolean> {
+    const { turn } = this;
+    return (await this.next({}, () => this.turn !== turn)) !== undefined;
+  }
+
+  /** Runs the present step again, which must be a turn or a failed turn. */
+  rerun(): Promise<Rerun> {
+    const { step } = this;
+    if (step?.kind === "failed")
+      return this.#retry(() => this.#memory.rerunFailed(this.existing(), step));
+    invariant(step?.kind === "turn", "the step is a turn");
+    return this.#retry(() => this.#memory.rerunNewest(this.existing()));
+  }
+
+  /** Returns the actor's instance at this moment. Later turns run in it, so the caller must not change it. */
+  memory(): Promise<WasmInstance> {
+    return this.#retry(() => this.#memory.load(this.existing()));
+  }
+
+  /**
+   * Moves to the same moment from a kept start if the work fails, and runs it again. The snapshots and frames that the state
+   * references are deleted with the start at which the cursor began.
+   */
+  async #retry<T>(work: () => Promise<T>, triesLeft = RETRIES_MAX): Promise<T> {
+    try {
+      return await work();
+    } catch (error) {
+      if (triesLeft === 0 || this.#reopen === undefined) throw error;
+      const other = await this.#reopen(error, { kind: "position", position: this.position });
+      await this.close();
+      // An excerpt lacks the frames of other namespaces, and so their times.
+      other.#cursor.timeMs = this.timeMs;
+      this.#cursor = other.#cursor;
+      this.#memory = other.#memory;
+      this.#reopen = other.#reopen;
+      return this.#retry(work, triesLeft - 1);
+    }
+  }
+
+  /** Returns the actor, or throws ACTOR_NOT_FOUND. */
+  existing(): Actor {
+    const { actor, address } = this;
+    if (actor !== undefined) return actor;
+    const text = `There is no actor ${plainAddress(address)} at that point.`;
+    throw new CaxtonError("ACTOR_NOT_FOUND", text);
+  }
+
+  /** Frees the memory, and ends the scan of the log. */
+  async close(): Promise<void> {
+    this.#memory.release();
+    await this.#cursor.close();
+  }
+}

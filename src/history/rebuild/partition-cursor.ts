@@ -1,0 +1,280 @@
+/**
+ * A copy of a partition's state that moves forward through the log, entry by entry. It uses the code of recovery, and runs no
+ * guest code. Where only an excerpt is left of the log, it moves through that.
+ */
+import { asBuffer } from "../../base/bytes.ts";
+import { CaxtonError, hasCode } from "../../base/errors.ts";
+import { readFrameHeader } from "../../storage/frame-codec.ts";
+import {
+  EntryCursor,
+  IGNORED_ENTRIES,
+  namesRevision,
+  visitEntries,
+} from "../../storage/frame-entries.ts";
+import { plainAddress } from "../../actors/message/index.ts";
+import {
+  decodeControl,
+  logPosition,
+  type PartitionRecovery,
+  type PartitionState,
+} from "../../actors/partition/index.ts";
+import { ExcerptWalk } from "../excerpts/excerpt-walk.ts";
+import { noLongerKept, type PastCode } from "./past-code.ts";
+import { PastFrames } from "./past-frames.ts";
+import type { HistoryStart, PastSource } from "./source.ts";
+import { type LoggedStep, StepRecovery } from "./steps.ts";
+
+/** Number of bytes after which a cursor begins again at the next start. Only checkpoints free what a state has collected. */
+const WALKED_BYTES_MAX = 64 * 1024 * 1024;
+
+export interface CursorPorts {
+  readonly source: PastSource;
+  readonly code: PastCode;
+  readonly partitions: number;
+  readonly incarnation: number;
+  /** Ends the job between two pieces of work. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The cursor stops before the first entry that is beyond one of these. */
+export interface CursorLimit {
+  readonly timeMs?: number;
+  readonly position?: number;
+  /** Called before each entry, and at the end of each frame. */
+  readonly stopsBefore?: (frame: Buffer, offset: number) => boolean;
+}
+
+export class PartitionCursor {
+  readonly partition: number;
+  /** Time of the frame with the newest applied entry. */
+  timeMs = 0;
+  frames!: PastFrames;
+  /** Takes the place of `frames` while the cursor is in an excerpt. */
+  excerpt: ExcerptWalk | undefined;
+  /** Size of the frames since the start. */
+  walkedBytes = 0;
+  /** Set before `begin` to compare the digests in the log with the state. */
+  onDivergence: ((reason: string) => void) | undefined;
+  readonly #ports: CursorPorts;
+  readonly #namespace: string | undefined;
+  #starts: readonly HistoryStart[];
+  #recovery!: StepRecovery;
+  #frameNo = 0;
+  /** The entries of the frame `#frameNo`, until all are applied. */
+  #entries: EntryCursor | undefined;
+  /** The next frame, if a limit has kept it from being applied. */
+  #ahead: Buffer | undefined;
+
+  /** With `namespace`, the starts may be its excerpts. */
+  constructor(
+    ports: CursorPorts,
+    partition: number,
+    starts: readonly HistoryStart[],
+    namespace?: string,
+  ) {
+    this.#namespace = namespace;
+    this.#ports = ports;
+    this.partition = partition;
+    this.#starts = starts;
+  }
+
+  /** The state is another object after the cursor has passed a start. */
+  get state(): PartitionState {
+    return this.#recovery.state;
+  }
+
+  /** Position in the log before which all entries are applied. */
+  get position(): number {
+    if (this.excerpt !== undefined) return this.excerpt.position;
+    const entries = this.#entries;
+    return entries ? logPosition(this.#frameNo, entries.offset) : logPosition(this.#frameNo + 1, 0);
+  }
+
+  /** Moves to a start. Called first. */
+  async begin({ sha256, stateFrameNo, timeMs, excerpt }: HistoryStart): Promise<void> {
+    const [ports, id] = [this.#ports, this.partition];
+    const { source, partitions, incarnation } = ports;
+    const walk =
+      excerpt && (await ExcerptWalk.open(excerpt, { id, partitions, incarnation }, ports));
+    this.#recovery = walk?.recovery ?? (await recoveryAt(StepRecovery, ports, id, sha256));
+    this.#recovery.onDivergence = this.onDivergence;
+    this.excerpt = walk;
+    await this.close();
+    this.frames = new PastFrames(source.log, this.partition, stateFrameNo + 1);
+    this.timeMs = timeMs;
+    this.#frameNo = stateFrameNo;
+    this.walkedBytes = 0;
+    this.#entries = this.#ahead = undefined;
+  }
+
+  /**
+   * Applies entries up to one that concerns the actor `watched` and that `isWanted` accepts, and returns it. Returns undefined
+   * at the limit, or at the end of the log.
+   */
+  async advance(
+    limit: CursorLimit,
+    watched?: string,
+    isWanted: (step: LoggedStep) => boolean = () => true,
+  ): Promise<LoggedStep | undefined> {
+    const { timeMs = Infinity, position = Infinity, stopsBefore } = limit;
+    while (this.position < position) {
+      if (this.excerpt !== undefined) {
+        const { recovery } = this.excerpt;
+        recovery.watched = watched;
+        if (!(await this.#stepInExcerpt(this.excerpt, timeMs, position))) return undefined;
+        const { step } = recovery;
+        recovery.step = undefined;
+        if (step !== undefined && isWanted(step)) return step;
+        continue;
+      }
+      if (this.#entries === undefined && !(await this.#beginFrame(timeMs, watched)))
+        return undefined;
+      const recovery = this.#recovery;
+      const entries = this.#entries;
+      if (entries === undefined) continue;
+      recovery.watched = watched;
+      const end = position - logPosition(this.#frameNo, 0);
+      for (;;) {
+        if (entries.offset >= end || stopsBefore?.(entries.frame, entries.offset)) return undefined;
+        if (!recovery.applyNext(entries)) break;
+        const { step } = recovery;
+        recovery.step = undefined;
+        if (step !== undefined && isWanted(step)) return step;
+      }
+      recovery.endFrame();
+      this.#entries = undefined;
+    }
+    return undefined;
+  }
+
+  /** Applies the next entry of the excerpt, or moves to the start at its end. Returns false at one of the limits. */
+  async #stepInExcerpt(walk: ExcerptWalk, untilMs: number, position: number): Promise<boolean> {
+    const { ahead, excerpt } = walk;
+    if (ahead.timeMs > untilMs) return false;
+    if (ahead.position >= position) {
+      walk.position = position;
+      return false;
+    }
+    this.timeMs = ahead.timeMs;
+    if (!ahead.isEnd) walk.applyNext();
+    else {
+      this.#ports.signal?.throwIfAborted();
+      const next = this.#starts.find(({ stateFrameNo }) => stateFrameNo === excerpt.lastFrameNo);
+      try {
+        // The caller may have begun with an excerpt from an older list than `#starts`.
+        if (next === undefined) throw noLongerKept("A checkpoint");
+        await this.begin({ ...next, timeMs: this.timeMs });
+      } catch (error) {
+        const tried = next === undefined ? [] : [next];
+        if (!(await this.#followExcerpt(excerpt.lastFrameNo, error, tried))) throw error;
+      }
+    }
+    return true;
+  }
+
+  /**
+   * Called when the history after a frame can't be read. If an excerpt has replaced it since the starts were listed, moves to the
+   * same moment in that excerpt, and returns true. While the history is at its bound, most long walks need this.
+   * An excerpt among the starts `tried` is not read again.
+   */
+  async #followExcerpt(
+    frameNo: number,
+    error: unknown,
+    tried: readonly HistoryStart[] = this.#starts,
+  ): Promise<boolean> {
+    if (this.#namespace === undefined || !hasCode(error, "HISTORY_UNAVAILABLE")) return false;
+    const starts = await this.#ports.source.starts(this.partition, this.#namespace);
+    const [before, now] = [tried, starts].map((some) =>
+      some.find(
+        ({ stateFrameNo, excerpt }) =>
+          stateFrameNo <= frameNo && frameNo < (excerpt?.lastFrameNo ?? 0),
+      ),
+    );
+    if (now === undefined || now.sha256 === before?.sha256) return false;
+    this.#starts = starts;
+    try {
+      await this.begin(now);
+    } catch (again) {
+      return this.#followExcerpt(frameNo, again);
+    }
+    await this.advance({ position: logPosition(frameNo + 1, 0) });
+    return true;
+  }
+
+  /** Returns false if the log has no further frame up to this time. May return true without a frame. */
+  async #beginFrame(untilMs: number, watched: string | undefined): Promise<boolean> {
+    this.#ports.signal?.throwIfAborted();
+    if (this.walkedBytes > WALKED_BYTES_MAX) {
+      const start = this.#starts.find(({ stateFrameNo }) => stateFrameNo === this.#frameNo);
+      if (start !== undefined) await this.begin({ ...start, timeMs: this.timeMs });
+      if (this.excerpt !== undefined) return true;
+    }
+    try {
+      this.#ahead ??= await this.frames.next();
+    } catch (error) {
+      if (await this.#followExcerpt(this.#frameNo, error)) return true;
+      if (watched === undefined || !hasCode(error, "HISTORY_UNAVAILABLE")) throw error;
+      await this.#passGap(watched, error);
+      return true;
+    }
+    const frame = this.#ahead;
+    if (frame === undefined) return false;
+    const header = readFrameHeader(frame);
+    if (header.timeMs > untilMs) return false;
+    if (namesRevision(frame)) for (const id of revisionsIn(frame)) await this.#ports.code.fetch(id);
+    this.#ahead = undefined;
+    this.walkedBytes += frame.length;
+    if (!this.#recovery.beginFrame(++this.#frameNo, frame, header)) return true;
+    this.#entries = new EntryCursor(frame, header);
+    this.timeMs = header.timeMs;
+    return true;
+  }
+
+  /** Moves to the start after missing frames. Rejects if the actor had turns in them. */
+  async #passGap(address: string, missing: Error): Promise<void> {
+    const start = this.#starts.find(({ stateFrameNo }) => stateFrameNo > this.#frameNo);
+    if (start === undefined) throw missing;
+    const turn = (): number => this.state.actorByAddress(address)?.turnsTotal ?? 0;
+    const before = turn();
+    await this.begin({ ...start, timeMs: this.timeMs });
+    if (turn() === before) return;
+    const text = `The history of ${plainAddress(address)} has a gap after turn ${before}.`;
+    throw new CaxtonError("HISTORY_UNAVAILABLE", `${text} It goes on after turn ${turn()}.`);
+  }
+
+  /** Ends the scan of the log. The state and the frames stay readable. */
+  async close(): Promise<void> {
+    await (this.frames as PastFrames | undefined)?.close();
+  }
+}
+
+/** Returns a recovery that has begun with a checkpoint, or with the empty state. */
+export async function recoveryAt<R extends PartitionRecovery>(
+  Recovery: new (...of: ConstructorParameters<typeof PartitionRecovery>) => R,
+  { source, code, partitions, incarnation }: CursorPorts,
+  id: number,
+  sha256: string | undefined,
+): Promise<R> {
+  const content = sha256 === undefined ? undefined : await source.blobs.get(sha256);
+  if (sha256 !== undefined && content === undefined) throw noLongerKept("A checkpoint");
+  return code.withRevisions(() => {
+    const recovery = new Recovery({ id, partitions, incarnation }, code.revision);
+    recovery.state.keepsClientIds = false;
+    if (sha256 !== undefined) recovery.begin(sha256, asBuffer(content!));
+    return recovery;
+  });
+}
+
+export function revisionsIn(frame: Buffer): number[] {
+  const ids: number[] = [];
+  visitEntries(frame, readFrameHeader(frame), {
+    ...IGNORED_ENTRIES,
+    upgrade: ({ revision }) => ids.push(revision),
+    control: (json) => {
+      const control = decodeControl(json);
+      if ("revision" in control && control.revision !== undefined) ids.push(control.revision);
+      if (control.kind === "deploy" && control.canary) ids.push(control.canary.revision);
+    },
+  });
+  return ids;
+}

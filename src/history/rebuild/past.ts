@@ -1,0 +1,161 @@
+/**
+ * Rebuilds past moments of actors from stored data. It works on copies: it writes nothing, sends nothing, and needs no
+ * running partition. Each job has a `Past` of its own, and closes it.
+ */
+import { setImmediate as yieldThread } from "node:timers/promises";
+import { systemClock } from "../../base/clock.ts";
+import type { NodeLimits } from "../../base/config/config-schema.ts";
+import { CaxtonError, hasCode } from "../../base/errors.ts";
+import type { PastMoment } from "../../actors/contract/index.ts";
+import {
+  EffectRing,
+  hashAddressText,
+  namespaceOf,
+  partitionOf,
+} from "../../actors/message/index.ts";
+import { type Actor, TurnBatch } from "../../actors/partition/index.ts";
+import { WasmExecutor } from "../../actors/wasm/index.ts";
+import { ActorPast, RETRIES_MAX } from "./actor-past.ts";
+import { type CursorPorts, PartitionCursor } from "./partition-cursor.ts";
+import type { PastCode } from "./past-code.ts";
+import type { MemoryPorts } from "./past-memory.ts";
+import { type HistoryBounds, Seek } from "./seek.ts";
+import type { HistoryStart, PastSource } from "./source.ts";
+
+/** A job has few instances at a time. The bytes also bound its garbage. */
+const LIVE_INSTANCES = { actorsMax: 256, bytesMax: 512 * 1024 * 1024 };
+
+export interface PastPorts extends CursorPorts {
+  readonly limits: NodeLimits;
+  /** Secret key for the tokens of events, which replays must make again. */
+  readonly eventKey: string;
+  bounds(address: string): Promise<HistoryBounds>;
+  /** Lets other jobs of the thread run. */
+  readonly giveWay?: () => Promise<void>;
+}
+
+export class Past {
+  readonly ports: PastPorts;
+  readonly code: PastCode;
+  readonly executor: WasmExecutor;
+  readonly #cursors = new Set<PartitionCursor>();
+
+  constructor(ports: PastPorts) {
+    const { code, eventKey, limits } = ports;
+    this.ports = ports;
+    this.code = code;
+    const nothing = (): void => undefined;
+    const host = {
+      revision: code.revision,
+      findRevision: (id: number) => code.findLoaded(id),
+      module: (key: string) => code.modules.get(key),
+      leaving: nothing,
+      schedulePump: nothing,
+    };
+    const batch = new TurnBatch(new EffectRing());
+    const options = { askChainMax: limits.askChainMax, eventKey, liveInstances: LIVE_INSTANCES };
+    this.executor = new WasmExecutor(batch, systemClock, host, options);
+    this.executor.turn.isInspecting = true;
+  }
+
+  /**
+   * Returns an actor at a point of its history. `address` is escaped. Rejects with HISTORY_UNAVAILABLE if the point is older
+   * than the history, and with POINT_NOT_FOUND if the actor has no such turn or message.
+   */
+  async open(address: string, point: PastMoment, triesLeft = RETRIES_MAX): Promise<ActorPast> {
+    const { source, partitions } = this.ports;
+    const partition = partitionOf(hashAddressText(address), partitions);
+    const namespace = namespaceOf(address);
+    const [{ cursor, starts }, bounds] = await Promise.all([
+      this.#cursor(partition, namespace),
+      this.ports.bounds(address),
+    ]);
+    const seek = new Seek(cursor, starts, address, bounds);
+    const ports = this.#memoryPorts((...part) => source.blobs.readRange(...part));
+    const reopen = async (
+      error: unknown,
+      at: PastMoment,
+      tries = RETRIES_MAX,
+    ): Promise<ActorPast> => {
+      if (!hasCode(error, "HISTORY_UNAVAILABLE")) throw error;
+      // The start that was chosen may have been deleted meanwhile.
+      const kept = new Set((await source.starts(partition, namespace)).map(({ sha256 }) => sha256));
+      if (starts.every(({ sha256 }) => kept.has(sha256))) throw error;
+      const other = await this.open(address, at, tries);
+      // A gap in the log takes a cursor beyond the moment.
+      if (at.kind === "position" && other.position !== at.position) throw error;
+      // Frees the states of a long job's earlier cursors. The caller closes this one.
+      this.#cursors.delete(cursor);
+      return other;
+    };
+    const past = new ActorPast(address, { timeMs: seek.earliestMs }, cursor, ports, reopen);
+    try {
+      past.step = await seek.to(point);
+      return past;
+    } catch (error) {
+      await past.close();
+      if (triesLeft === 0) throw error;
+      return reopen(error, point, triesLeft - 1);
+    }
+  }
+
+  /**
+   * Yields all actors of an agent as they are now, one partition after the other. Each is closed when the next is asked for, and
+   * can't move. Its reach is that of its partition.
+   */
+  async *present(agent: string): AsyncGenerator<ActorPast, undefined> {
+    const ports = this.#memoryPorts(wholePacks(this.ports.source));
+    for (let partition = 0; partition < this.ports.partitions; partition++) {
+      const { cursor, starts } = await this.#cursor(partition);
+      await cursor.begin(starts.at(-1)!);
+      await cursor.advance({});
+      const actors = [...(cursor.state.agents.get(agent)?.actors ?? [])];
+      for (const { address } of actors.toSorted((a, b) => packOf(a) - packOf(b))) {
+        const past = new ActorPast(address, { timeMs: starts[0]!.timeMs }, cursor, ports);
+        yield past;
+        await past.close();
+        this.ports.signal?.throwIfAborted();
+      }
+      this.#cursors.delete(cursor);
+    }
+  }
+
+  /** Lets other jobs run. Rejects if the job was cancelled. Jobs call it in long loops that yield nothing. */
+  async pause(): Promise<void> {
+    await (this.ports.giveWay ?? yieldThread)();
+    this.ports.signal?.throwIfAborted();
+  }
+
+  async close(): Promise<void> {
+    await Promise.allSettled([...this.#cursors].map((cursor) => cursor.close()));
+    this.#cursors.clear();
+  }
+
+  async #cursor(
+    partition: number,
+    namespace?: string,
+  ): Promise<{ cursor: PartitionCursor; starts: readonly HistoryStart[] }> {
+    const starts = await this.ports.source.starts(partition, namespace);
+    if (starts.length === 0) {
+      throw new CaxtonError("HISTORY_UNAVAILABLE", `Partition ${partition} has no history.`);
+    }
+    const cursor = new PartitionCursor(this.ports, partition, starts, namespace);
+    this.#cursors.add(cursor);
+    return { cursor, starts };
+  }
+
+  #memoryPorts(readPack: MemoryPorts["readPack"]): MemoryPorts {
+    return { executor: this.executor, code: this.code, readPack, pause: () => this.pause() };
+  }
+}
+
+const packOf = ({ image }: Actor): number => image?.ref.pack.number ?? 0;
+
+/** Reads parts of packs by reading each pack once. For callers that need most images of a pack, one after the other. */
+function wholePacks({ blobs }: PastSource): MemoryPorts["readPack"] {
+  let newest: { sha256: string; content: Uint8Array | undefined } | undefined;
+  return async (sha256, offset, length) => {
+    if (newest?.sha256 !== sha256) newest = { sha256, content: await blobs.get(sha256) };
+    return newest.content?.subarray(offset, offset + length);
+  };
+}

@@ -1,0 +1,157 @@
+/** Finds a point of an actor's history in the log of its partition. */
+import { CaxtonError } from "../../base/errors.ts";
+import type { PastMoment } from "../../actors/contract/index.ts";
+import { envelopeParts, plainAddress } from "../../actors/message/index.ts";
+import { logPosition } from "../../actors/partition/index.ts";
+import type { CursorLimit, PartitionCursor } from "./partition-cursor.ts";
+import type { HistoryStart } from "./source.ts";
+import type { LoggedStep } from "./steps.ts";
+
+/** The part of the log that must not be shown for an actor: all before this position, and all before this time. */
+export interface HistoryBounds {
+  readonly position: number;
+  readonly timeMs: number;
+}
+
+const positionOf = ({ stateFrameNo }: HistoryStart): number => logPosition(stateFrameNo + 1, 0);
+
+const KNOWN_STARTS_MAX = 1000;
+/** An actor's turns in a checkpoint, or -1 without the actor. Reading a checkpoint takes long, and the next job asks the same. */
+const turnsAtStarts = new Map<string, number>();
+
+export class Seek {
+  /** Time of the oldest moment that can be shown. */
+  readonly earliestMs: number;
+  readonly #cursor: PartitionCursor;
+  readonly #address: string;
+  readonly #bounds: HistoryBounds;
+  /** Only the first one can be before the bounds. */
+  readonly #starts: readonly HistoryStart[];
+
+  constructor(
+    cursor: PartitionCursor,
+    starts: readonly HistoryStart[],
+    address: string,
+    bounds: HistoryBounds,
+  ) {
+    const first = starts.findLastIndex(
+      (start) => positionOf(start) <= bounds.position || start.timeMs < bounds.timeMs,
+    );
+    this.#starts = starts.slice(Math.max(0, first));
+    this.earliestMs = Math.max(starts[0]!.timeMs, bounds.timeMs);
+    this.#cursor = cursor;
+    this.#address = address;
+    this.#bounds = bounds;
+  }
+
+  /** Moves the cursor. Returns the actor's step at the point, if one has chosen the point. */
+  async to(point: PastMoment): Promise<LoggedStep | undefined> {
+    const starts = this.#starts;
+    switch (point.kind) {
+      case "now":
+        await this.#cursor.begin(starts.at(-1)!);
+        return this.#cursor.advance({});
+      case "earliest":
+        await this.#begin(0);
+        return undefined;
+      case "time":
+        if (point.timeMs < this.earliestMs)
+          throw this.#tooOld(new Date(point.timeMs).toISOString());
+        await this.#begin(starts.findLastIndex(({ timeMs }) => timeMs <= point.timeMs));
+        return this.#pass(point);
+      case "position":
+        return this.#toPosition(point.position);
+      case "turn":
+        return this.#toTurn(point.turn);
+      case "message":
+        return this.#toMessage(point.id);
+    }
+  }
+
+  /** Moves the cursor to a start, and from there to the bounds. */
+  async #begin(index: number): Promise<void> {
+    const { position, timeMs } = this.#bounds;
+    await this.#cursor.begin(this.#starts[Math.max(0, index)]!);
+    if (index > 0) return;
+    await this.#pass({ position });
+    if (timeMs > this.#cursor.timeMs) await this.#pass({ timeMs: timeMs - 1 });
+  }
+
+  /** Names the actor, so that a gap without its turns does not stop the cursor. */
+  #pass(limit: CursorLimit): Promise<LoggedStep | undefined> {
+    return this.#cursor.advance(limit, this.#address, () => false);
+  }
+
+  get #turn(): number {
+    return this.#cursor.state.actorByAddress(this.#address)?.turnsTotal ?? 0;
+  }
+
+  async #toPosition(position: number): Promise<LoggedStep | undefined> {
+    const cursor = this.#cursor;
+    await this.#begin(this.#starts.findLastIndex((start) => positionOf(start) <= position));
+    if (cursor.position > position) throw this.#tooOld("That point");
+    return cursor.advance({ position }, this.#address, () => cursor.position === position);
+  }
+
+  async #toTurn(turn: number): Promise<LoggedStep | undefined> {
+    // Looks for the newest start before the turn. Most questions are about recent turns, so the newest two are tried first.
+    const newest = this.#starts.length - 1;
+    let [low, high, begun] = [0, newest, -1];
+    while (low < high) {
+      const middle = high >= newest - 1 ? high : Math.ceil((low + high) / 2);
+      const key = `${this.#starts[middle]!.sha256} ${this.#address}`;
+      if (!turnsAtStarts.has(key)) {
+        await this.#begin((begun = middle));
+        if (turnsAtStarts.size >= KNOWN_STARTS_MAX) turnsAtStarts.clear();
+        turnsAtStarts.set(key, this.#cursor.state.actorByAddress(this.#address)?.turnsTotal ?? -1);
+      }
+      if (turnsAtStarts.get(key)! < turn) low = middle;
+      else high = middle - 1;
+    }
+    if (begun !== low) await this.#begin(low);
+    const reached = this.#turn;
+    if (reached > turn) throw this.#tooOld(`Turn ${turn}`, `, after turn ${reached}`);
+    if (reached === turn) return undefined;
+    const step = await this.#cursor.advance({}, this.#address, () => this.#turn === turn);
+    if (step !== undefined) return step;
+    throw this.#notFound(`has no turn ${turn}. Its newest one is turn ${this.#turn}`);
+  }
+
+  async #toMessage(id: string): Promise<LoggedStep | undefined> {
+    const cursor = this.#cursor;
+    for (let index = this.#starts.length - 1; index >= 0; index--) {
+      await this.#begin(index);
+      const next = this.#starts[index + 1];
+      let last: number | undefined;
+      await cursor.advance(
+        { position: next ? positionOf(next) : Infinity },
+        this.#address,
+        (step) => {
+          if ("root" in step && idOf(step.root) === id) last = cursor.position;
+          return false;
+        },
+      );
+      if (last !== undefined) return this.#toPosition(last);
+    }
+    throw this.#notFound(`has handled no message with the id ${id} since ${this.#earliest}`);
+  }
+
+  get #earliest(): string {
+    return new Date(this.earliestMs).toISOString();
+  }
+
+  #tooOld(point: string, detail = ""): CaxtonError {
+    const history = `the history of ${plainAddress(this.#address)}`;
+    const text = `${point} is older than ${history}, which begins at ${this.#earliest}${detail}.`;
+    return new CaxtonError("HISTORY_UNAVAILABLE", text);
+  }
+
+  #notFound(text: string): CaxtonError {
+    return new CaxtonError("POINT_NOT_FOUND", `${plainAddress(this.#address)} ${text}.`);
+  }
+}
+
+function idOf(envelope: Buffer): string {
+  const { id, sender } = envelopeParts(envelope, 0);
+  return envelope.toString("utf8", id, sender);
+}

@@ -1,0 +1,124 @@
+/** The entries of the log that concern one actor, and the recovery that picks them out. */
+import type { FailureFields, TurnFields, UpgradeFields } from "../../storage/frame-codec.ts";
+import type { StepNotice } from "../../actors/contract/index.ts";
+import { envelopeFlags, FLAG_CANCEL } from "../../actors/message/index.ts";
+import {
+  type Actor,
+  type Control,
+  decodeControl,
+  type MessageReference,
+  PartitionRecovery,
+  type PendingMessage,
+  type Replacement,
+  type ReplacementOrigin,
+} from "../../actors/partition/index.ts";
+
+interface Handling {
+  /** Envelope of the message. */
+  readonly message: Buffer;
+  /** Envelope of the message that began the handler. It is `message` unless an open handler continues. */
+  readonly root: Buffer;
+  /** Set if the message is a cancel message of the node, which has two purposes. */
+  readonly notice: StepNotice | undefined;
+}
+
+export type LoggedStep =
+  | (Handling & {
+      readonly kind: "turn";
+      readonly fields: TurnFields;
+      /** The effects as the log has them. Long HTTP requests are cut. */
+      readonly effects: Buffer;
+    })
+  /** A failed turn changes nothing, and has no number of its own. */
+  | (Handling & {
+      readonly kind: "failed";
+      readonly failure: FailureFields;
+      readonly pending: PendingMessage;
+    })
+  | (Handling & { readonly kind: "dead-letter"; readonly failure: FailureFields })
+  /** With `origin`, a revert or a fork. It counts as a turn. */
+  | {
+      readonly kind: "upgrade";
+      readonly fields: UpgradeFields;
+      readonly origin?: ReplacementOrigin;
+    }
+  /** Names the actor, or has changed its revision or removed it. */
+  | { readonly kind: "control"; readonly control: Control };
+
+export class StepRecovery extends PartitionRecovery {
+  /** Address of the actor whose entries are picked out. Undefined for none, which is faster. */
+  watched: string | undefined;
+  /** Set when an entry has concerned the watched actor. The caller clears it. */
+  step: LoggedStep | undefined;
+  /** The number of turns that an actor had when it last imported a state. */
+  readonly #importedAt = new WeakMap<Actor, number>();
+
+  /** Returns undefined if the message is not for the watched actor. */
+  #handling(reference: MessageReference): Handling | undefined {
+    if (this.watched === undefined) return undefined;
+    const { actor, message: pending } = this.take(reference);
+    if (actor?.address !== this.watched) return undefined;
+    const message = pending.bytes.subarray(pending.offset, pending.offset + pending.length);
+    const root = actor.handlers.get(pending.rootSeq)?.root.envelope ?? message;
+    if ((envelopeFlags(message, 0) & FLAG_CANCEL) === 0)
+      return { message, root, notice: undefined };
+    const followsImport = this.#importedAt.get(actor) === actor.turnsTotal;
+    return { message, root, notice: followsImport ? "import-timers" : "end-handlers" };
+  }
+
+  #imported(address: string): void {
+    const actor = this.state.actorByAddress(address);
+    if (actor !== undefined) this.#importedAt.set(actor, actor.turnsTotal);
+  }
+
+  #actor(): Actor | undefined {
+    return this.watched === undefined ? undefined : this.state.actorByAddress(this.watched);
+  }
+
+  override turn(fields: TurnFields, frame: Buffer, from: number, to: number): void {
+    const handling = this.#handling({
+      seq: fields.consumedSeq,
+      messagePosition: fields.messagePosition,
+    });
+    super.turn(fields, frame, from, to);
+    if (handling === undefined) return;
+    this.step = { kind: "turn", ...handling, fields, effects: frame.subarray(from, to) };
+  }
+
+  override turnFailed(failure: FailureFields): void {
+    const handling = this.#handling(failure);
+    super.turnFailed(failure);
+    if (handling === undefined) return;
+    this.step = { kind: "failed", ...handling, failure, pending: this.take(failure).message };
+  }
+
+  override deadLetter(failure: FailureFields, entry: number): void {
+    const handling = this.#handling(failure);
+    super.deadLetter(failure, entry);
+    if (handling !== undefined) this.step = { kind: "dead-letter", ...handling, failure };
+  }
+
+  override upgrade(...entry: Parameters<PartitionRecovery["upgrade"]>): void {
+    super.upgrade(...entry);
+    const [fields, address] = entry;
+    this.#imported(address);
+    if (address === this.watched && fields.bytesLeft === 0)
+      this.step ??= { kind: "upgrade", fields };
+  }
+
+  override replace(address: string, fields: UpgradeFields, replacement: Replacement): void {
+    super.replace(address, fields, replacement);
+    this.#imported(address);
+    if (address === this.watched)
+      this.step = { kind: "upgrade", fields, origin: replacement.origin };
+  }
+
+  override control(json: string): void {
+    const before = this.#actor()?.revision;
+    super.control(json);
+    if (before === undefined) return;
+    const control = decodeControl(json);
+    const isNamed = "actor" in control && control.actor === this.watched;
+    if (isNamed || this.#actor()?.revision !== before) this.step = { kind: "control", control };
+  }
+}

@@ -1,0 +1,197 @@
+/**
+ * Checks stored history: that each start and its packs can be read, that the frames after it can be applied and give the state that
+ * the owner had, and on request that each turn has the logged effects when it runs again.
+ */
+import type { VerifyItem, VerifyRequest } from "../../base/backup-verification.ts";
+import { supports } from "../../base/cluster-version.ts";
+import { type ErrorCode, CaxtonError, hasCode } from "../../base/errors.ts";
+import { ENTRY_CHECKPOINT, ENTRY_CONTROL, ENTRY_UPGRADE } from "../../storage/frame-codec.ts";
+import { IGNORED_ENTRIES, visitEntryAt } from "../../storage/frame-entries.ts";
+import {
+  type Actor,
+  ActorImages,
+  decodeControl,
+  logPosition,
+} from "../../actors/partition/index.ts";
+import { PartitionCursor } from "./partition-cursor.ts";
+import { PastMemory } from "./past-memory.ts";
+import type { Past } from "./past.ts";
+import type { HistoryStart } from "./source.ts";
+
+/** Bytes of frames after which their turns are run. The cursor still has that many in memory. */
+const ROUND_BYTES = 32 * 1024 * 1024;
+/** Faults after which the check goes on with the next start. */
+const DAMAGE = new Set<ErrorCode>(["ARCHIVE_DAMAGED", "STORAGE_CORRUPT", "HISTORY_UNAVAILABLE"]);
+
+export async function* verify(past: Past, request: VerifyRequest): AsyncGenerator<VerifyItem> {
+  const checkedPacks = new Set<string>();
+  for (let partition = 0; partition < past.ports.partitions; partition++) {
+    const all = await past.ports.source.starts(partition);
+    const starts = all.slice(
+      Math.max(
+        0,
+        all.findLastIndex(({ timeMs }) => timeMs <= request.sinceMs),
+      ),
+    );
+    for (const [i, start] of starts.entries()) {
+      const check = new SpanCheck(past, partition, request.replay);
+      try {
+        await check.begin(start, checkedPacks);
+        const next = starts[i + 1];
+        yield* check.run(logPosition((next?.stateFrameNo ?? Infinity) + 1, 0));
+        if (next !== undefined) await check.reachDigest();
+      } catch (thrown) {
+        if (!(thrown instanceof CaxtonError) || !DAMAGE.has(thrown.code)) throw thrown;
+        yield { kind: "fault", partition, code: thrown.code, reason: thrown.message };
+      } finally {
+        await check.cursor.close();
+      }
+    }
+  }
+}
+
+/** Checks the frames from one start to the next. */
+class SpanCheck {
+  readonly cursor: PartitionCursor;
+  readonly #past: Past;
+  readonly #replay: boolean;
+  /** Packs with the images that were taken after replays, so that no turn runs twice. */
+  readonly #packs = new Map<string, Uint8Array>();
+  readonly #diverged = new Set<Actor>();
+
+  constructor(past: Past, partition: number, replay: boolean) {
+    this.cursor = new PartitionCursor(past.ports, partition, []);
+    this.cursor.onDivergence = (reason) => {
+      throw new CaxtonError("STORAGE_CORRUPT", reason);
+    };
+    this.#past = past;
+    this.#replay = replay;
+  }
+
+  async begin(start: HistoryStart, checkedPacks: Set<string>): Promise<void> {
+    await this.cursor.begin(start);
+    const { state } = this.cursor;
+    for (const { sha256 } of state.images.unused(new Map())) {
+      if (checkedPacks.has(sha256!)) continue;
+      if ((await this.#past.ports.source.blobs.get(sha256!)) === undefined) {
+        throw new CaxtonError("STORAGE_CORRUPT", `The blob ${sha256} with images is missing.`);
+      }
+      checkedPacks.add(sha256!);
+    }
+  }
+
+  async *run(position: number): AsyncGenerator<VerifyItem> {
+    const { cursor } = this;
+    const { state, partition } = cursor;
+    for (let isMore = true; isMore;) {
+      const [turnsBefore, bytesMax] = [state.turns, cursor.walkedBytes + ROUND_BYTES];
+      let losing: Actor[];
+      do {
+        losing = [];
+        isMore = false;
+        const stopsBefore = (frame: Buffer, offset: number): boolean => {
+          isMore = cursor.walkedBytes > bytesMax;
+          if (!isMore && this.#replay) losing = this.#losingTurns(frame, offset);
+          return isMore || losing.length > 0;
+        };
+        await cursor.advance({ position, stopsBefore });
+        yield* this.#runTurns(losing);
+      } while (losing.length > 0);
+      if (this.#replay) yield* this.#runTurns([...state.actors].filter(this.#hasTurns));
+      this.#forget();
+      for (const id of state.revisions.ids) await this.#past.code.load(id);
+      yield { kind: "checked", partition, turns: state.turns - turnsBefore };
+    }
+  }
+
+  /**
+   * Goes on to the digest of the next checkpoint, which follows its start by a few frames. The next span begins with the owner's
+   * state, so only this one can show that the frames before that start give a different state.
+   */
+  async reachDigest(): Promise<void> {
+    if (!supports(this.cursor.state.clusterVersion, "stateDigests")) return;
+    await this.cursor.advance({ stopsBefore: (frame, at) => frame[at] === ENTRY_CHECKPOINT });
+  }
+
+  /** Whether the actor has turns that have not run. Without images, all turns of an actor would run again each time. */
+  readonly #hasTurns = (actor: Actor): boolean =>
+    actor.isDirty && this.#ranUntil.get(actor) !== actor.turns.newest && !this.#diverged.has(actor);
+  readonly #ranUntil = new WeakMap<Actor, number>();
+
+  /** Returns the actors whose turns the entry may drop, as an upgrade, a reset or a deletion does. */
+  #losingTurns(frame: Buffer, offset: number): Actor[] {
+    if (frame[offset] !== ENTRY_CONTROL && frame[offset] !== ENTRY_UPGRADE) return [];
+    const { state } = this.cursor;
+    let actors: (Actor | undefined)[] = [];
+    visitEntryAt(frame, offset, {
+      ...IGNORED_ENTRIES,
+      upgrade: (_, address) => (actors = [state.actorByAddress(address)]),
+      control: (json) => {
+        const control = decodeControl(json);
+        if ("actor" in control) actors = [state.actorByAddress(control.actor)];
+        else if (control.kind === "deploy" || control.kind === "remove") {
+          actors = [...(state.agents.get(control.agent)?.actors ?? [])];
+        }
+      },
+    });
+    return actors.filter((actor) => actor !== undefined).filter(this.#hasTurns);
+  }
+
+  async *#runTurns(actors: readonly Actor[]): AsyncGenerator<VerifyItem> {
+    const { cursor } = this;
+    const { executor, code, ports } = this.#past;
+    const readPack = async (sha256: string, offset: number, length: number) =>
+      this.#packs.get(sha256)?.subarray(offset, offset + length) ??
+      ports.source.blobs.readRange(sha256, offset, length);
+    const memory = new PastMemory(
+      { executor, code, readPack, pause: () => this.#past.pause() },
+      cursor,
+    );
+    const images = this.#images();
+    for (const actor of actors) {
+      this.#ranUntil.set(actor, actor.turns.newest);
+      try {
+        await memory.load(actor);
+        images.take(actor);
+      } catch (thrown) {
+        if (!hasCode(thrown, "REPLAY_DIVERGED") && !hasCode(thrown, "SNAPSHOT_DAMAGED"))
+          throw thrown;
+        this.#diverged.add(actor);
+        yield {
+          kind: "fault",
+          partition: cursor.partition,
+          code: thrown.code,
+          reason: thrown.message,
+        };
+      }
+    }
+    memory.release();
+    images.flush();
+  }
+
+  #images(): ActorImages {
+    const { state, partition } = this.cursor;
+    return new ActorImages(state, { partition, incarnation: 0, epoch: 0 }, this.#past.executor, {
+      store: (content, stored) => {
+        const name = `taken ${state.images.newest}`;
+        this.#packs.set(name, Uint8Array.from(content));
+        stored(name);
+      },
+      canStore: () => true,
+      fetch: () => undefined,
+    });
+  }
+
+  /** Frees the packs and the positions of turns that no replay needs any more. */
+  #forget(): void {
+    const { actors } = this.cursor.state;
+    const used = new Set<string | undefined>();
+    let oldestTurn = Infinity;
+    for (const { image, turns } of this.#replay ? actors.withSaved() : []) {
+      used.add(image?.ref.pack.sha256);
+      oldestTurn = Math.min(oldestTurn, turns.numbers()[0] ?? Infinity);
+    }
+    for (const name of this.#packs.keys()) if (!used.has(name)) this.#packs.delete(name);
+    if (this.#replay) actors.forgetTurns(oldestTurn);
+  }
+}

@@ -1,0 +1,123 @@
+/**
+ * One run of a script in a scratch instance. The code that was loaded into the instance takes requests as JSON through the
+ * function for exports: `evaluate` and `list` keep values, and `show` returns one of them.
+ */
+import * as z from "zod";
+import type { NodeLimits } from "../../base/config/config-schema.ts";
+import type { AgentManifest } from "../../actors/agent/index.ts";
+import type { ScriptResult, ShownValue, Variable } from "../../actors/contract/index.ts";
+import { explainFailure, mapTrace, trap, type WasmInstance } from "../../actors/wasm/index.ts";
+
+export type ScriptFailure = Extract<ScriptResult, { kind: "failed" }>;
+
+/** Fuel of the node's own steps, such as writing a value. They are bounded by the length of the result. */
+export const OWN_FUEL = 50_000_000_000;
+/** Length up to which each variable is shown, however many there are. */
+const SHARE_MIN = 100;
+/** Length for objects of packages, such as clients and schemas, whose insides would bury the author's data. */
+const PACKAGE_LENGTH_MAX = 200;
+/** Allowance for the closing brackets and the marks of cuts. */
+const OVERRUN_MAX = 10_000;
+
+const OUT_OF_MEMORY = /^(InternalError: )?out of memory|^null \(or out of memory|^MemoryError\b/m;
+const TOO_DEEP = /^RangeError: Maximum call stack|^RecursionError\b/m;
+
+/**
+ * The error in the syntax, or whether the value is true, with the value if it is simple. Conditions run thousands of times, and
+ * loading the code for `show` takes longer than most of them.
+ */
+const evaluatedSchema = z
+  .string()
+  .or(z.tuple([z.boolean(), z.boolean().or(z.number()).nullable()]));
+/** Name, file, and whether the value is an object of a package that the top level has made. */
+const listSchema = z.array(z.tuple([z.string(), z.string(), z.boolean()]));
+
+export class ScriptRun {
+  readonly instance: WasmInstance;
+  private readonly limits: NodeLimits;
+  private fuel = OWN_FUEL;
+
+  constructor(instance: WasmInstance, limits: NodeLimits) {
+    this.instance = instance;
+    this.limits = limits;
+  }
+
+  evaluate(request: { expression?: string; address: string; key: string }): ScriptResult {
+    const text = this.ask({ kind: "evaluate", ...request }, this.limits.scriptFuelMax);
+    const answer = evaluatedSchema.parse(JSON.parse(text));
+    if (typeof answer === "string")
+      trap("SCRIPT_INVALID", `this is no expression in Python: ${answer}`);
+    const [isTruthy, simple] = answer;
+    const shown =
+      simple === null
+        ? this.show(0, this.limits.scriptResultLengthMax)
+        : { json: String(simple), isCut: false };
+    return { kind: "value", isTruthy, ...shown };
+  }
+
+  /** Shares the length among the variables, so that a large one does not hide the others. */
+  variables(): Variable[] {
+    const { scriptResultLengthMax } = this.limits;
+    const names = listSchema.parse(JSON.parse(this.ask({ kind: "list" })));
+    const share = Math.max(SHARE_MIN, Math.floor(scriptResultLengthMax / names.length));
+    const first = names.map(([name, file, isOfPackage], i) => {
+      const shown = this.show(i, isOfPackage ? Math.min(share, PACKAGE_LENGTH_MAX) : share);
+      return { variable: { name, file, ...shown }, isDone: isOfPackage || !shown.isCut };
+    });
+    const done = first.filter(({ isDone }) => isDone);
+    const used = done.reduce((length, { variable }) => length + variable.json.length, 0);
+    const larger = Math.floor((scriptResultLengthMax - used) / (first.length - done.length));
+    return first.map(({ variable, isDone }, i) =>
+      isDone || larger <= share ? variable : { ...variable, ...this.show(i, larger) },
+    );
+  }
+
+  /** Converts what a call into the instance has just thrown. */
+  failure(thrown: unknown, agentLimits: AgentManifest["limits"]): ScriptFailure {
+    const { code, reason } = explainFailure(thrown, agentLimits, this.instance, "");
+    if (code.startsWith("SCRIPT_")) return { kind: "failed", code, reason };
+    const limit =
+      code === "FUEL_EXHAUSTED"
+        ? `used all of its ${this.fuel} fuel (limits.scriptFuelMax)`
+        : OUT_OF_MEMORY.test(reason)
+          ? `needs more than ${this.limits.scriptMemoryBytesMax} bytes beyond the actor's limit (limits.scriptMemoryBytesMax)`
+          : code === "CALL_DEPTH_EXCEEDED" || TOO_DEEP.test(reason)
+            ? "nests too many calls"
+            : undefined;
+    if (limit !== undefined)
+      return { kind: "failed", code: "SCRIPT_LIMIT_EXCEEDED", reason: `the script ${limit}` };
+    const { guestKind, sourceMap = NO_SOURCES } = this.instance.loaded;
+    return {
+      kind: "failed",
+      code: "SCRIPT_FAILED",
+      reason: mapTrace(guestKind, reason, sourceMap),
+    };
+  }
+
+  private show(index: number, lengthMax: number): ShownValue {
+    const answer = this.ask({ kind: "show", index, lengthMax });
+    const json = answer.slice(1);
+    // The program and the expression can replace the functions that write the answer. Python counts a surrogate pair once.
+    if (json.length > 6 * lengthMax + OVERRUN_MAX || !isJson(json))
+      trap("SCRIPT_FAILED", "the value can't be shown, because built-in functions were replaced");
+    return { json, isCut: answer.startsWith("1") };
+  }
+
+  private ask(request: object, fuel = OWN_FUEL): string {
+    const { instance } = this;
+    instance.begin(BigInt((this.fuel = fuel)));
+    return instance.adapter.exportState(Buffer.from(JSON.stringify(request)))?.toString() ?? "";
+  }
+}
+
+/** The source map for compiled agents. It removes all frames from a stack trace. */
+const NO_SOURCES = '{"version":3,"sources":[],"names":[],"mappings":""}';
+
+function isJson(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}

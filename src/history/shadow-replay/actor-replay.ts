@@ -1,0 +1,143 @@
+/** Compares new code with the history of one actor. When a scene ends, the next one starts from the actor's real state. */
+import { type AgentRevision, hasSameMemory, wayBetween } from "../../actors/agent/index.ts";
+import type { Trial } from "../../compile/index.ts";
+import type { ActorPast } from "../rebuild/actor-past.ts";
+import { type HistoryEvent, type LoggedTurn, startAt } from "./logged-turns.ts";
+import { Scene, type SceneStart } from "./replay-session.ts";
+import { CarryFailure, type Stage } from "./replay-sandbox.ts";
+import type { Tally, TurnPlace } from "./tally.ts";
+import { verdictOf } from "./verdict.ts";
+
+/** Number of failed attempts to carry an actor's state after which no further one is made. */
+const CARRY_FAILURES_MAX = 3;
+const BUSY = "the actor has open handlers or calls, which new code can't take over";
+
+export interface RehearsalPorts {
+  readonly stage: Stage;
+  readonly trial: Trial;
+  readonly tally: Tally;
+  /** Whether turns of this revision are compared. */
+  counts(revision: AgentRevision): boolean;
+}
+
+export class ActorRehearsal {
+  readonly #ports: RehearsalPorts;
+  readonly #cursor: ActorPast;
+  /** The next turn starts a scene from here, or can't for this reason. */
+  #start: SceneStart | string = BUSY;
+  #scene: Scene | undefined;
+  /** Whether a finding says why turns are not compared now. */
+  #isInterrupted = false;
+  #hasTurns = false;
+  #lacksMemory = false;
+  #carryFailures = 0;
+
+  constructor(ports: RehearsalPorts, cursor: ActorPast) {
+    this.#ports = ports;
+    this.#cursor = cursor;
+  }
+
+  async take(event: HistoryEvent): Promise<void> {
+    if (event.kind === "turn") await this.#compare(event);
+    else if (event.kind === "replaced") this.endScene();
+    else await this.#prepare();
+  }
+
+  async #prepare(): Promise<void> {
+    const { actor } = this.#cursor;
+    if (this.#scene !== undefined || this.#carryFailures >= CARRY_FAILURES_MAX) return;
+    if (actor?.hasMemory === true && !this.#ports.counts(actor.revision)) return;
+    this.#start = await this.#capture().catch((error: unknown) => this.#failed(error));
+  }
+
+  endScene(): void {
+    this.#scene?.end();
+    this.#scene = undefined;
+    if (typeof this.#start !== "string") this.#start = BUSY;
+  }
+
+  async #capture(): Promise<SceneStart> {
+    const cursor = this.#cursor;
+    const { stage, trial } = this.#ports;
+    const start = startAt(cursor);
+    const { actor } = cursor;
+    if (actor?.hasMemory !== true) return start;
+    const from = actor.revision;
+    const isSame = hasSameMemory(from, trial.code.revision);
+    const way = wayBetween(from, trial.code.revision);
+    if (!isSame && (trial.resetsMemory || way === undefined)) {
+      if (!this.#lacksMemory) this.#ports.tally.counts.actorsWithoutMemory++;
+      this.#lacksMemory = true;
+      return start;
+    }
+    if (from.replayOnly) throw new CarryFailure("the memory of its module can't be copied");
+    const memory = await cursor.memory();
+    if (isSame) return { ...start, image: memory.image() };
+    const carried = stage.carry(actor, memory, trial.code, cursor.timeMs);
+    if (carried !== undefined) return { ...start, carried };
+    const ways = { [way!]: stage.export(actor, memory, way!, cursor.timeMs) };
+    return { ...start, exported: { from, ways } };
+  }
+
+  #failed(error: unknown): string {
+    if (!(error instanceof CarryFailure)) throw error;
+    this.#carryFailures++;
+    return `the new code can't take the actor's state: ${error.message}`;
+  }
+
+  async #compare(event: HistoryEvent & { kind: "turn" }): Promise<void> {
+    const { counts } = this.#ports.tally;
+    const { address } = this.#cursor;
+    const place = { address, turn: event.turn, envelope: event.input.envelope };
+    if (!this.#hasTurns) counts.actors++;
+    this.#hasTurns = true;
+    const scene = this.#sceneFor(event);
+    if (typeof scene === "string") this.#skip(place, scene);
+    else this.#play(scene, await event.read(), place);
+  }
+
+  #play(scene: Scene, logged: LoggedTurn, place: TurnPlace): void {
+    const { tally } = this.#ports;
+    const { counts } = tally;
+    const { outcome, fuel = 0, end } = scene.play(logged);
+    if (outcome === undefined) {
+      this.#skip(place, end!);
+      return;
+    }
+    if (this.#isInterrupted) counts.restarts++;
+    this.#isInterrupted = false;
+    counts.turnsCompared++;
+    if (!outcome.isUndone && !logged.isUndone) {
+      counts.fuelBefore += logged.fuel;
+      counts.fuelAfter += fuel;
+    }
+    const verdict = verdictOf(logged.outcome, outcome);
+    if (verdict !== undefined) tally.add(place, verdict);
+    if (end !== undefined) this.#interrupt(place, end);
+  }
+
+  /** Returns why there is no scene, if there is none. */
+  #sceneFor({ revision, input }: HistoryEvent & { kind: "turn" }): Scene | string {
+    const { stage, trial } = this.#ports;
+    if (!this.#ports.counts(revision)) return "the turn ran on an earlier version";
+    const start = this.#start;
+    if (this.#scene !== undefined) return this.#scene;
+    if (typeof start === "string") return start;
+    try {
+      return (this.#scene = new Scene(stage, trial.code, start, input));
+    } catch (error) {
+      return (this.#start = this.#failed(error));
+    }
+  }
+
+  #skip(place: TurnPlace, reason: string): void {
+    this.#ports.tally.counts.turnsNotCompared++;
+    this.#interrupt(place, reason);
+  }
+
+  #interrupt(place: TurnPlace, reason: string): void {
+    if (!this.#isInterrupted) this.#ports.tally.ended(place, reason);
+    this.#isInterrupted = true;
+    this.endScene();
+  }
+}

@@ -1,0 +1,78 @@
+/** Runs a file of `caxton actor export` against code, in the process of a test. It needs no server and no storage. */
+import type { NodeLimits } from "../../base/config/config-schema.ts";
+import { lineageAfter } from "../../actors/agent/index.ts";
+import type { DeployRequest, RecordingResult } from "../../actors/contract/index.ts";
+import { buildAlone, type TrialCode } from "../../compile/index.ts";
+import {
+  readRecording,
+  type RecordedScene,
+  type RecordedTurn,
+  writeRecording,
+} from "./recording-file.ts";
+import { Scene } from "./replay-session.ts";
+import { CarryFailure, Stage } from "./replay-sandbox.ts";
+import { Tally } from "./tally.ts";
+import { type Behaviour, verdictOf } from "./verdict.ts";
+
+const SUCCESS: Behaviour = { effects: [], failure: undefined };
+
+export async function testRecording(
+  text: string,
+  request: Pick<DeployRequest, "manifest" | "source">,
+  limits: NodeLimits,
+): Promise<RecordingResult> {
+  const recording = readRecording(text);
+  const code = await buildAlone(request, limits);
+  // Tokens of events are no difference, so any key will do.
+  const stage = new Stage({ ...limits, eventKey: "test" });
+  const tally = new Tally();
+  const scenes = recording.scenes.map((scene) => ({
+    ...scene,
+    turns: play(stage, code, scene, tally),
+  }));
+  const isComplete = scenes.every(({ turns }) => turns.length > 0);
+  const accepted = isComplete ? writeRecording({ ...recording, scenes }) : undefined;
+  return { report: tally.report(true), accepted };
+}
+
+/** Returns the turns that have run, each with its behaviour as the expected one. */
+function play(
+  stage: Stage,
+  { revision, module }: TrialCode,
+  { start, turns }: RecordedScene,
+  tally: Tally,
+): RecordedTurn[] {
+  const { address, exported } = start;
+  const lineage = exported && lineageAfter(exported.from, "", revision.manifest.upgrade);
+  const placeOf = ({ turn, input }: RecordedTurn) => ({ address, turn, envelope: input.envelope });
+  const played: RecordedTurn[] = [];
+  let scene: Scene | undefined;
+  try {
+    scene = new Scene(
+      stage,
+      { revision: { ...revision, lineage }, module },
+      start,
+      turns[0]!.input,
+    );
+    for (const turn of turns) {
+      const { outcome, end } = scene.play(turn);
+      if (outcome !== undefined) {
+        const isAny = turn.expect === "success" && outcome.failure === undefined;
+        const expected: Behaviour = turn.expect === "success" ? SUCCESS : turn.expect;
+        const verdict = isAny ? undefined : verdictOf(expected, outcome);
+        if (verdict !== undefined) tally.add(placeOf(turn), verdict);
+        played.push({ ...turn, expect: outcome });
+      }
+      if (end === undefined) continue;
+      if (played.length < turns.length) tally.ended(placeOf(turn), end);
+      break;
+    }
+  } catch (error) {
+    if (!(error instanceof CarryFailure)) throw error;
+    tally.ended(placeOf(turns[0]!), `the code can't take the recorded state: ${error.message}`);
+  }
+  scene?.end();
+  tally.counts.turnsCompared += played.length;
+  tally.counts.turnsNotCompared += turns.length - played.length;
+  return played;
+}

@@ -1,0 +1,217 @@
+/**
+ * Gives logged inputs to new code, from one start on, for as long as the log has the answers that the code waits for.
+ *
+ * 1. A logged reply or timer goes to the wait of the new code that has the same text, from the same turn. Equal ones are
+ *    matched in order. Their numbers don't count, because they depend on other actors of the partition.
+ * 2. No answer is invented, and no answer is given to a call that differs from the logged one.
+ */
+import { wayBetween } from "../../actors/agent/index.ts";
+import type { TrialCode } from "../../compile/index.ts";
+import { encodeEnvelope, envelopeFlags, FLAG_CANCEL } from "../../actors/message/index.ts";
+import type { MemoryImage } from "../../actors/wasm/index.ts";
+import { CarryFailure, type ExportingCode, type Stage, type UpgradeWay } from "./replay-sandbox.ts";
+import { type OpenWait, StandIn, type TurnInput } from "./shadow-actor.ts";
+import {
+  emptyOutcome,
+  type StartedWait,
+  TIMER_CANCELLED,
+  timerKey,
+  type TurnOutcome,
+  type Wait,
+  waitKeyOf,
+} from "./turn-outcome.ts";
+
+/** An actor at a point at which it has no open handlers and no open asks. */
+export interface SceneStart {
+  readonly address: string;
+  readonly state: ReadonlyMap<string, Buffer>;
+  readonly timers: readonly { id: bigint; rootSeq: number; everyMs: number }[];
+  /** The whole memory, if the new code can continue with it. */
+  readonly image?: MemoryImage | undefined;
+  /** The state of an upgrade to the new code, if the host has carried it. */
+  readonly carried?: Buffer | undefined;
+  /** Undefined, like the two above, if the new code starts with the memory of a new actor. */
+  readonly exported?:
+    | { readonly from: ExportingCode; readonly ways: { [Way in UpgradeWay]?: Buffer | undefined } }
+    | undefined;
+}
+
+/** The input of a logged turn, and what later inputs refer to. */
+export interface SceneTurn {
+  readonly input: TurnInput;
+  readonly waits: readonly Wait[];
+  readonly cancels: readonly string[];
+  /** True if the logged turn has failed, so that its handler has ended. */
+  readonly isUndone: boolean;
+}
+
+export interface PlayedTurn {
+  /** Undefined if the scene has ended before the turn. */
+  readonly outcome?: TurnOutcome;
+  readonly fuel?: number;
+  /** Why no further turn can be compared. */
+  readonly end?: string | undefined;
+}
+
+export class Scene {
+  readonly #standIn: StandIn;
+  /** For each wait of the log, the wait of the new code. Null if the new code has not started it. */
+  readonly #matches = new Map<string, { key: string; wait: OpenWait } | null>();
+  /** Keys of the new code's timers that never fire in the log. */
+  readonly #unlogged = new Set<string>();
+  /** Keys of the timers that the log has cancelled. Such a timer may have fired just before. */
+  readonly #cancelled = new Set<string>();
+  /** Timers that the new code has set at the start, and that the actor did not have then. By their keys. */
+  readonly #extra = new Map<string, StartedWait>();
+  #hasCommitted = false;
+
+  /** Throws CarryFailure if the code can't take the state. `first` is the input of the first turn. */
+  constructor(stage: Stage, code: TrialCode, start: SceneStart, first: TurnInput) {
+    const { address, state, image, carried, exported } = start;
+    const actor = stage.actorFor(address, code, state);
+    this.#standIn = new StandIn(stage, actor);
+    if (image !== undefined) stage.executor.memories.recreate(actor, actor.revision, image);
+    if (carried !== undefined)
+      stage.executor.upgrades.importState(actor, {
+        ...first,
+        revision: actor.revision.id,
+        state: carried,
+      });
+    if (exported !== undefined) {
+      const way = wayBetween(exported.from, code.revision);
+      const bytes = way && exported.ways[way];
+      if (bytes === undefined) throw new CarryFailure("the code has no way to take this state");
+      try {
+        stage.import(actor, exported.from, way!, bytes, first.nowMs);
+      } catch (error) {
+        this.end();
+        throw error;
+      }
+    }
+    if (image !== undefined || !actor.hasPromises) this.#keepTimers(start);
+    else if ((carried ?? exported) !== undefined) this.#startTimers(start, first);
+  }
+
+  #keepTimers({ timers }: SceneStart): void {
+    for (const { id, rootSeq, everyMs } of timers) {
+      const [key, wait] = [timerKey(id), { id, rootSeq, timer: { dueMs: Infinity, everyMs } }];
+      this.#standIn.wait(key, wait);
+      this.#matches.set(key, { key, wait });
+    }
+  }
+
+  /** Lets a program set the timers of its top level and of `importTimers`, which stand for those of the old code. */
+  #startTimers({ address, timers }: SceneStart, first: TurnInput): void {
+    const fields = { flags: FLAG_CANCEL, id: "", sender: address, receiver: address };
+    const envelope = encodeEnvelope({ ...fields, content: Buffer.alloc(0) });
+    const { waits } = this.#standIn.run({ ...first, envelope, seq: 0, rootSeq: 0 });
+    const byInterval = (id: bigint, everyMs = -1): Wait => ({
+      key: timerKey(id),
+      digest: String(everyMs),
+    });
+    const logged = timers.filter(({ rootSeq }) => rootSeq === 0);
+    const unmatched = this.#match(
+      logged.map(({ id, everyMs }) => byInterval(id, everyMs)),
+      waits.map(({ id, timer }) => byInterval(id, timer?.everyMs)),
+    );
+    for (const wait of waits) if (unmatched.has(wait.key)) this.#extra.set(wait.key, wait);
+    // The log may still fire the others. The scene ends there, because the new code has lost them.
+    for (const [key, match] of this.#matches) if (match === null) this.#matches.delete(key);
+  }
+
+  play(turn: SceneTurn): PlayedTurn {
+    const standIn = this.#standIn;
+    const key = waitKeyOf(turn.input.envelope);
+    const obstacle = this.#obstacle(turn.input, key);
+    if (obstacle !== undefined) return { end: obstacle };
+    const match = key === undefined ? undefined : this.#matches.get(key);
+    const isAwaited = !match || standIn.waits.has(match.key) || this.#cancelled.has(key!);
+    const isRun = match !== null && isAwaited;
+    const outcome = isRun ? standIn.run(turn.input, match?.wait) : emptyOutcome();
+    if (key?.startsWith("ask") === true && !turn.isUndone) this.#matches.delete(key);
+    this.#alignExtraTimers(turn, outcome);
+    const unmatched = this.#match(turn.waits, outcome.waits);
+    for (const cancelled of turn.cancels) this.#cancel(cancelled, outcome);
+    const call = outcome.waits.find((wait) => wait.timer === undefined && unmatched.has(wait.key));
+    const end = call
+      ? `the log has no answer to the call "${call.effect.name}", which is new or different`
+      : this.#endAfterFailure(turn, outcome, key !== undefined);
+    return { outcome, fuel: isRun ? standIn.fuel : 0, end };
+  }
+
+  end(): void {
+    this.#standIn.end();
+  }
+
+  /** Keeps the timers that only the start of the scene has set from showing as differences of the code. */
+  #alignExtraTimers(turn: SceneTurn, outcome: TurnOutcome): void {
+    if (!this.#hasCommitted && !outcome.isUndone) {
+      // An actor that has just been upgraded sets the timers of its top level in its next turn, before all other effects.
+      const missing = Map.groupBy(turn.waits, ({ digest }) => digest);
+      for (const { digest } of outcome.waits) missing.get(digest)?.pop();
+      const late = [...this.#extra.values()].filter(({ digest }) => missing.get(digest)?.pop());
+      for (const { key } of late) this.#extra.delete(key);
+      for (const wait of late.toReversed()) {
+        outcome.waits.unshift(wait);
+        outcome.effects.unshift(wait.effect);
+      }
+    }
+    this.#hasCommitted ||= !turn.isUndone;
+    // Cancellations are the last effects.
+    for (const key of outcome.cancels) if (this.#extra.delete(key)) outcome.effects.pop();
+  }
+
+  #obstacle({ envelope, nowMs }: TurnInput, key: string | undefined): string | undefined {
+    const { actor, waits } = this.#standIn;
+    for (const timer of this.#unlogged) {
+      const dueMs = waits.get(timer)?.timer?.dueMs;
+      if (dueMs === undefined) this.#unlogged.delete(timer);
+      else if (dueMs < nowMs) return "a timer of the new code is due, which the log does not have";
+    }
+    if (key !== undefined) {
+      if (this.#matches.has(key)) return undefined;
+      return "the input belongs to a timer or a call from before the start, which the new code does not have";
+    }
+    const isCancel = (envelopeFlags(envelope, 0) & FLAG_CANCEL) !== 0;
+    if (isCancel || actor.handlers.size === 0 || actor.revision.manifest.reentrant)
+      return undefined;
+    return "a handler of the new code still waits, and the log has no answer for it";
+  }
+
+  #endAfterFailure(turn: SceneTurn, outcome: TurnOutcome, isAnswer: boolean): string | undefined {
+    const { actor } = this.#standIn;
+    if (outcome.isUndone && actor.revision.replayOnly)
+      return "the memory of this module can't be restored after a failure";
+    if (outcome.isUndone && !turn.isUndone && (isAnswer || turn.waits.length > 0))
+      return "the handler has failed, and the log goes on with it";
+    if (turn.isUndone && !outcome.isUndone && actor.handlers.has(turn.input.rootSeq))
+      return "the handler goes on, and it has failed in the log";
+    return undefined;
+  }
+
+  /** Returns the keys of the new code's waits that the log does not have. */
+  #match(logged: readonly Wait[], own: readonly Wait[]): Set<string> {
+    const free = Map.groupBy(own, ({ digest }) => digest);
+    const unmatched = new Set(own.map(({ key }) => key));
+    for (const { key, digest } of logged) {
+      const found = free.get(digest)?.shift();
+      const wait = found && this.#standIn.waits.get(found.key);
+      this.#matches.set(key, wait ? { key: found.key, wait } : null);
+      this.#cancelled.delete(key);
+      if (found === undefined) continue;
+      unmatched.delete(found.key);
+      this.#unlogged.delete(found.key);
+    }
+    for (const key of unmatched) if (key.startsWith("timer")) this.#unlogged.add(key);
+    return unmatched;
+  }
+
+  #cancel(key: string, outcome: TurnOutcome): void {
+    const match = this.#matches.get(key);
+    this.#cancelled.add(key);
+    if (match) this.#unlogged.add(match.key);
+    // A program can't cancel a timer that it did not get from the old code. That is no difference of the code.
+    const isLost = match === undefined && this.#standIn.actor.hasPromises;
+    if (isLost && !outcome.isUndone) outcome.effects.push(TIMER_CANCELLED);
+  }
+}

@@ -1,0 +1,155 @@
+/** Jobs that scan the log and rebuild no actor: traces, and the changes of key-value state. */
+import { systemClock } from "../../base/clock.ts";
+import { hasCode } from "../../base/errors.ts";
+import type { StateChange, Trace, TraceRoot, TraceSearch } from "../../actors/contract/index.ts";
+import {
+  type DeletionMark,
+  Deletions,
+  type LogGap,
+  scanInTimeOrder,
+  type ScannedFrame,
+  type ScanRange,
+} from "../../actors/log/index.ts";
+import { MessageTrace } from "./message-trace.ts";
+import { type Search, searchBackwards } from "./search-backwards.ts";
+import { type LoggedRestore, StateHistory } from "./state-history.ts";
+import { keysThatDiffer } from "../../actors/partition/index.ts";
+import type { Past } from "../rebuild/past.ts";
+import { Pace } from "../views/pace.ts";
+
+/** The frames of a partition that the storage has. A scan that began in the archive would seldom reach the present in time. */
+export interface StoredRange {
+  readonly partition: number;
+  readonly first: number;
+  readonly last: number;
+}
+
+/** Position of a state change: its frame, and its index among the changes in that frame. */
+export interface ChangeOffset {
+  readonly frame: number;
+  readonly ordinal: number;
+}
+
+interface TraceRequest extends TraceSearch {
+  readonly root: TraceRoot;
+  /** Has each partition at the index of its number. */
+  readonly ranges: readonly StoredRange[];
+  readonly marks: ReadonlyMap<string, DeletionMark>;
+}
+
+export async function* trace(past: Past, request: TraceRequest): AsyncGenerator<Trace> {
+  const { root, ranges, scopes } = request;
+  const endMs = systemClock.monotonicMs() + request.timeoutMs;
+  const deletions = new Deletions(request.marks);
+  const options = { root, scopes, deletions, partitions: ranges.length };
+  const search: Search = async (wanted, seen) => {
+    const fill = async (pass: MessageTrace): Promise<Trace> => {
+      const { events } = pass;
+      let complete = true;
+      const skipped = (): void => void (complete = false);
+      for await (const frame of storedFrames(past, ranges, wanted, skipped)) {
+        seen?.(frame);
+        pass.add(frame);
+        if (pass.isFull || systemClock.monotonicMs() > endMs) return { events, complete: false };
+      }
+      return { events, complete };
+    };
+    const first = new MessageTrace(options);
+    const found = await fill(first);
+    return found.complete && first.needsSecondPass ? fill(new MessageTrace(options, first)) : found;
+  };
+  yield await (request.isNewestFirst
+    ? searchBackwards(ranges, search, root.id)
+    : search(ranges.map(wholeLog)));
+}
+
+interface StateChangesRequest {
+  readonly address: string;
+  readonly prefix: string;
+  readonly pageSize: number;
+  readonly after: ChangeOffset;
+  readonly range: StoredRange;
+}
+
+export async function* stateChanges(
+  past: Past,
+  { address, prefix, pageSize, after, range }: StateChangesRequest,
+): AsyncGenerator<{ items: StateChange[]; next: ChangeOffset | undefined }> {
+  const found: { change: StateChange; offset: ChangeOffset }[] = [];
+  let [frame, ordinal] = [0, 0];
+  const { position } = await past.ports.bounds(address);
+  const logged: (StateChange | LoggedRestore)[] = [];
+  const begin = (): StateHistory =>
+    new StateHistory(address, prefix, position, (each) => {
+      if (each.frame >= after.frame) logged.push(each);
+    });
+  let history = begin();
+  // The list then begins after the gap, like the reach that the caller reads afterwards.
+  const skipped = (): void => {
+    found.length = 0;
+    history = begin();
+  };
+  for await (const scanned of storedFrames(past, [range], [wholeLog(range)], skipped)) {
+    history.add(scanned);
+    for (const each of logged.splice(0)) {
+      const changes = "position" in each ? await restoredState(past, address, each) : [each];
+      for (const change of changes.filter(({ key }) => key.startsWith(prefix))) {
+        ordinal = change.frame === frame ? ordinal + 1 : 0;
+        frame = change.frame;
+        if (frame > after.frame || ordinal > after.ordinal)
+          found.push({ change, offset: { frame, ordinal } });
+      }
+    }
+    if (found.length > pageSize) break;
+  }
+  const items = found.slice(0, pageSize).map(({ change }) => change);
+  yield { items, next: found.length > pageSize ? found[pageSize - 1]?.offset : undefined };
+}
+
+/** Returns the changes that a restore has made. There are none to show if it is older than the oldest checkpoint. */
+async function restoredState(
+  past: Past,
+  address: string,
+  { position, ...logged }: LoggedRestore,
+): Promise<StateChange[]> {
+  const before = await past
+    .open(address, { kind: "position", position })
+    .catch((error: unknown) => {
+      if (!hasCode(error, "HISTORY_UNAVAILABLE")) throw error;
+    });
+  if (before === undefined) return [];
+  await before.close();
+  const { state, restorePoint } = before.existing();
+  const restored = restorePoint!.saved.state;
+  return keysThatDiffer(state, restored).map((storedKey) => {
+    const [key, value] = [Buffer.from(storedKey, "latin1").toString(), restored.get(storedKey)];
+    const cause = { messageId: "", sender: "restore", performative: "" };
+    return { key, value: value && Uint8Array.from(value), ...logged, ...cause };
+  });
+}
+
+function wholeLog({ partition }: StoredRange): ScanRange {
+  return { partition, from: 1, to: Infinity };
+}
+
+/** `wanted` has a range for each of `stored`, in the same order. `skipped` is called if a trim overtakes the scan. */
+async function* storedFrames(
+  past: Past,
+  stored: readonly StoredRange[],
+  wanted: readonly ScanRange[],
+  skipped: () => void,
+): AsyncGenerator<ScannedFrame> {
+  const pace = new Pace(past);
+  const ranges = wanted.map(({ partition, from, to }, i) => ({
+    partition,
+    from: Math.max(from, stored[i]!.first),
+    to,
+  }));
+  const onGap = ({ first }: LogGap, { from }: ScanRange): void => {
+    if (first > from) skipped();
+  };
+  for await (const frame of scanInTimeOrder(past.ports.source.log, ranges, onGap)) {
+    yield frame;
+    await pace.isDue();
+  }
+}

@@ -1,0 +1,295 @@
+/**
+ * Builds a trace from the log: which messages were sent, when they were handled, and what their handlers did.
+ * Its job calls `add` with the frames of all partitions, in the order in which they were sealed.
+ *
+ * Owns the messages of the trace, and the keys of all messages that their handlers have caused.
+ * 1. A message belongs to the trace if it matches `root`, or if the handler of another message in the trace caused it.
+ *    A handler causes a message by sending it, by setting a timer that fires, or by an ask that gets no reply in time.
+ * 2. Frames that were sealed in the same millisecond may come in the wrong order. A message can then come before the
+ *    handler that caused it, and the trace misses this message. In this case `needsSecondPass` is true, and a second
+ *    trace over the same log finds the message.
+ */
+import {
+  ACCEPTED_DISCARDED,
+  SOURCE_CLIENT,
+  SOURCE_MASK,
+  SOURCE_SYSTEM,
+  SOURCE_TIMER,
+} from "../../storage/frame-codec.ts";
+import type { FailureFields, FrameHeader, TurnFields } from "../../storage/frame-codec.ts";
+import { IGNORED_ENTRIES, visitEntries } from "../../storage/frame-entries.ts";
+import type { EntryVisitor } from "../../storage/frame-entries.ts";
+import type {
+  AddressScope,
+  TracedEffect,
+  TraceEvent,
+  TraceFailure,
+  TraceRoot,
+} from "../../actors/contract/index.ts";
+import type { Deletions, ScannedFrame } from "../../actors/log/index.ts";
+import {
+  arrivesHere,
+  AT_CORRELATION,
+  decodeMessage,
+  effectOffsets,
+  envelopeFlags,
+  envelopeParts,
+  findExtension,
+  findHeader,
+  FLAG_REPLY,
+  type Message,
+  plainAddress,
+  sentMessageAt,
+  sentMessages,
+  TAG_CONVERSATION_ID,
+} from "../../actors/message/index.ts";
+import { tracedEffect } from "../views/logged-effects.ts";
+import { logPosition } from "../../actors/partition/index.ts";
+
+const TRACE_ID_LENGTH = 32;
+const EVENTS_MAX = 1000;
+/** Total size of the contents that a trace has whole. With the cut ones, it fits into the 4 MiB that gRPC clients accept by default. */
+const WHOLE_BYTES_MAX = 2 * 1024 * 1024;
+const CUT_CONTENT_BYTES = 1024;
+/** Number of messages from which the trace follows no more roots that its caller can't see. */
+const HIDDEN_MESSAGES_MAX = 100_000;
+
+export interface TraceOptions {
+  readonly root: TraceRoot;
+  readonly scopes: readonly AddressScope[];
+  readonly partitions: number;
+  readonly deletions: Deletions;
+}
+
+interface TracedMessage {
+  readonly id: string;
+  readonly receiver: string;
+}
+
+export class MessageTrace {
+  readonly events: TraceEvent[] = [];
+  private readonly root: TraceRoot;
+  private readonly scopes: readonly AddressScope[];
+  private readonly rootBytes: Buffer;
+  private readonly partitions: number;
+  private readonly deletions: Deletions;
+  /** For each partition, the messages of the trace, keyed by their position in the log. */
+  private readonly messages: Map<number, TracedMessage>[];
+  /**
+   * Messages that handlers in the trace have caused. The key is the result of `messageId` or `ownKey` for the new
+   * message. The value is the id of the message that was handled.
+   */
+  private readonly causes: Map<string, string>;
+  /** Keys of the trace's messages that were found in the log. A key is the result of `messageId` or `ownKey`. */
+  private readonly arrived = new Set<string>();
+  /** Messages of the trace by `identityOf`. Clients may give the same id to messages outside the trace. */
+  private readonly identities = new Set<string>();
+  /** Ids of asks by `ownKey`. The response to an HTTP call and a missed deadline name only the number of their ask. */
+  private readonly asks = new Map<string, string | undefined>();
+  private header: FrameHeader | undefined;
+  private wholeBytes = 0;
+
+  constructor({ root, scopes, partitions, deletions }: TraceOptions, firstPass?: MessageTrace) {
+    this.scopes = scopes;
+    this.deletions = deletions;
+    this.root = root;
+    this.rootBytes = Buffer.from(root.id, "utf8");
+    this.partitions = partitions;
+    this.messages = Array.from({ length: partitions }, () => new Map<number, TracedMessage>());
+    this.causes = new Map(firstPass?.causes);
+  }
+
+  get isFull(): boolean {
+    return this.events.length >= EVENTS_MAX;
+  }
+
+  get needsSecondPass(): boolean {
+    for (const key of this.causes.keys()) if (!this.arrived.has(key)) return true;
+    return false;
+  }
+
+  add({ header, frame }: ScannedFrame): void {
+    this.header = header;
+    visitEntries(frame, header, this.visitor);
+  }
+
+  private readonly visitor: EntryVisitor = {
+    ...IGNORED_ENTRIES,
+    accepted: (flags, _source, _incarnation, _n, frame, offset) => {
+      if ((flags & ACCEPTED_DISCARDED) !== 0) return;
+      const source = flags & SOURCE_MASK;
+      const isOwn = source === SOURCE_TIMER || source === SOURCE_SYSTEM;
+      // A client that replies settles an event (`ctx.event`). The id of this message is the token of the event.
+      const settlesEvent =
+        source === SOURCE_CLIENT && (envelopeFlags(frame, offset) & FLAG_REPLY) !== 0;
+      const key = isOwn || settlesEvent ? ownKey(frame, offset) : messageId(frame, offset);
+      this.arrive(frame, offset, key);
+    },
+    turn: (turn, frame, from, to) => {
+      this.turn(turn, frame, from, to);
+    },
+    systemSend: (_sendNo, frame, offset) => {
+      const { inReplyTo = "", id, sender, receiver } = decodeMessage(frame, offset);
+      const answered = identityOf({ id: inReplyTo, sender: receiver, receiver: sender });
+      if (this.identities.has(answered)) this.causes.set(id, inReplyTo);
+      this.arriveIfHere(frame, offset);
+    },
+    moved: (_seq, frame, offset) => {
+      if (!this.arrived.has(messageId(frame, offset))) return;
+      const message = decodeMessage(frame, offset);
+      if (this.identities.has(identityOf(message))) this.remember(frame, offset, message.id);
+    },
+    turnFailed: (failed) => {
+      const base = this.eventBaseAt(failed.messagePosition);
+      if (base === undefined) return;
+      const failure = failureOf(failed);
+      this.record({ kind: "failed", ...base, failure, retryAtMs: failed.atMs });
+    },
+    deadLetter: (letter) => {
+      const base = this.eventBaseAt(letter.messagePosition);
+      if (base === undefined) return;
+      this.record({ kind: "dead-lettered", ...base, failure: failureOf(letter) });
+    },
+  };
+
+  private turn(turn: TurnFields, frame: Buffer, from: number, to: number): void {
+    const base = this.eventBaseAt(turn.messagePosition);
+    if (base !== undefined) this.handled(base, turn, frame, from, to);
+    for (const message of sentMessages(frame, from, to)) this.arriveIfHere(frame, message);
+  }
+
+  private record(event: TraceEvent): void {
+    if (this.shows(event.receiver)) this.events.push(event);
+  }
+
+  private shows(party: string): boolean {
+    const plain = party.includes("/") ? plainAddress(party) : party;
+    return this.scopes.some(({ address, isPrefix }) =>
+      isPrefix ? plain.startsWith(address) : plain === address,
+    );
+  }
+
+  private handled(
+    base: ReturnType<MessageTrace["eventBase"]>,
+    { open }: TurnFields,
+    frame: Buffer,
+    from: number,
+    to: number,
+  ): void {
+    const { messageId: cause, receiver } = base;
+    const effects: TracedEffect[] = [];
+    for (const at of effectOffsets(frame, from, to)) {
+      const effect = tracedEffect(frame, at);
+      if (effect === undefined) continue;
+      effects.push(effect);
+      if (effect.messageId !== undefined) this.causes.set(effect.messageId, cause);
+      if (effect.kind === "timer-set") this.causes.set(`${receiver} ${effect.name}`, cause);
+      if (effect.kind === "ask") {
+        const number = frame.readBigUInt64LE(sentMessageAt(frame, at)! + AT_CORRELATION);
+        this.causes.set(`${receiver} ${number}`, cause);
+        this.asks.set(`${receiver} ${number}`, effect.messageId);
+      }
+    }
+    this.record({
+      kind: "handled",
+      ...base,
+      effects,
+      open,
+      position: logPosition(base.frame, to),
+    });
+  }
+
+  private arriveIfHere(frame: Buffer, offset: number): void {
+    if (arrivesHere(frame, offset, this.header!.partition, this.partitions)) {
+      this.arrive(frame, offset, messageId(frame, offset));
+    }
+  }
+
+  private arrive(frame: Buffer, offset: number, key: string): void {
+    const causeId = this.causes.get(key);
+    if (causeId === undefined && !this.isRoot(frame, offset, key)) return;
+    const decoded = decodeMessage(frame, offset);
+    const isShown = this.shows(decoded.receiver) || this.shows(decoded.sender);
+    if (!isShown && causeId === undefined && this.arrived.size >= HIDDEN_MESSAGES_MAX) return;
+    this.arrived.add(key);
+    if (this.deletions.hides(decoded, this.header!, logPosition(this.header!.frameNo, offset)))
+      return;
+    const { id } = decoded;
+    this.identities.add(identityOf(decoded));
+    this.remember(frame, offset, id);
+    if (!isShown) return;
+    const contentBytes = decoded.content.length;
+    const isWhole = this.wholeBytes + contentBytes <= WHOLE_BYTES_MAX;
+    if (isWhole) this.wholeBytes += contentBytes;
+    // A copy, because a view would cross the threads with its whole frame.
+    const content = new Uint8Array(
+      decoded.content.subarray(0, isWhole ? contentBytes : CUT_CONTENT_BYTES),
+    );
+    const inReplyTo = this.asks.get(key);
+    const message: Message = { ...(inReplyTo !== undefined && { inReplyTo }), ...decoded, content };
+    const base = this.eventBase({ id, receiver: message.receiver });
+    this.events.push({ kind: "arrived", ...base, message, contentBytes, causeId });
+  }
+
+  private isRoot(frame: Buffer, offset: number, key: string): boolean {
+    const { kind, id } = this.root;
+    if (kind === "message") return key === id;
+    if (kind === "any" && (key === id || this.isOfTrace(frame, offset))) return true;
+    const { extensions, content } = envelopeParts(frame, offset);
+    const conversation = findExtension(frame, extensions, content, TAG_CONVERSATION_ID);
+    return conversation?.equals(this.rootBytes) ?? false;
+  }
+
+  private isOfTrace(frame: Buffer, offset: number): boolean {
+    const { id } = this.root;
+    return (
+      id.length === TRACE_ID_LENGTH &&
+      findHeader(frame, offset, "traceparent")?.split("-")[1] === id
+    );
+  }
+
+  private remember(frame: Buffer, offset: number, id: string): void {
+    const { partition, frameNo } = this.header!;
+    const parts = envelopeParts(frame, offset);
+    const receiver = frame.toString("utf8", parts.receiver, parts.extensions);
+    this.messages[partition]!.set(logPosition(frameNo, offset), { id, receiver });
+  }
+
+  /**
+   * Returns the common fields of a trace event for the message at this log position. Returns undefined if the message
+   * does not belong to the trace.
+   */
+  private eventBaseAt(position: number): ReturnType<MessageTrace["eventBase"]> | undefined {
+    const message = this.messages[this.header!.partition]!.get(position);
+    return message === undefined ? undefined : this.eventBase(message);
+  }
+
+  /** Returns the fields that all trace events have, for a message and the current frame. */
+  private eventBase({ id, receiver }: TracedMessage) {
+    const { partition, frameNo, timeMs } = this.header!;
+    return { atMs: timeMs, partition, frame: frameNo, messageId: id, receiver };
+  }
+}
+
+function identityOf({ id, sender, receiver }: Pick<Message, "id" | "sender" | "receiver">): string {
+  return [id, sender, receiver].join("\0");
+}
+
+function messageId(frame: Buffer, offset: number): string {
+  const { id, sender } = envelopeParts(frame, offset);
+  return frame.toString("utf8", id, sender);
+}
+
+/**
+ * Returns the key of a message for a timer or an ask of its receiver. It has the number of the timer or ask, because the
+ * message has no id that the receiver knows.
+ */
+function ownKey(frame: Buffer, offset: number): string {
+  const { receiver, extensions } = envelopeParts(frame, offset);
+  const number = frame.readBigUInt64LE(offset + AT_CORRELATION);
+  return `${frame.toString("utf8", receiver, extensions)} ${number}`;
+}
+
+function failureOf({ code, reason, attempts }: FailureFields): TraceFailure {
+  return { code, reason, attempts };
+}

@@ -1,0 +1,150 @@
+/**
+ * The state of a partition as the release 4974169 defined it: plain data, which the migration reads, brings up to date and
+ * writes again. It shares nothing with today's state, whose rules may change. All times are those of the wall clock.
+ */
+import type { ClientMessage, ClientOutcome } from "../actors/partition/index.ts";
+
+export interface OldMessage {
+  readonly seq: number;
+  readonly flags: number;
+  position: number;
+  /** `seq` of the handler that awaits the message, or 0. */
+  readonly rootSeq: number;
+  attempts: number;
+  crashMarkers: number;
+  readonly envelope: Buffer;
+}
+
+export interface OldHandler {
+  readonly root: Pick<OldMessage, "seq" | "flags" | "position" | "envelope">;
+  replied: boolean;
+}
+
+export interface OldAgent {
+  readonly name: string;
+  revision: number;
+  drainUntilMs: number;
+  suspended: string | undefined;
+  handled: number;
+  failed: number;
+  /** Bytes in the mailboxes of its actors. */
+  pendingBytes: number;
+}
+
+export type OldPhase =
+  | { readonly kind: "idle" }
+  | { readonly kind: "backoff"; readonly retryAtMs: number }
+  | { readonly kind: "quarantined"; readonly code: string; readonly reason: string };
+
+export interface OldPack {
+  readonly sha256: string;
+  readonly length: number;
+}
+
+export interface OldTimer {
+  readonly rootSeq: number;
+  readonly dueMs: number;
+  readonly payload: Buffer;
+}
+
+export interface OldActor {
+  readonly address: string;
+  readonly agent: OldAgent;
+  revision: number;
+  phase: OldPhase;
+  turnsTotal: number;
+  restartsTotal: number;
+  image: { readonly pack: OldPack; readonly offset: number; readonly length: number } | undefined;
+  readonly state: Map<string, Buffer>;
+  baseState: Map<string, Buffer> | undefined;
+  /** The turns after the image: position of the entry, position and length of its message. */
+  turns: (readonly [number, number, number])[];
+  readonly handlers: Map<number, OldHandler>;
+  /** Both queues are in the order of arrival, by `seq`. */
+  readonly inbox: Map<number, OldMessage>;
+  readonly answers: Map<number, OldMessage>;
+  readonly timers: Map<bigint, OldTimer>;
+}
+
+export interface OldAsk {
+  readonly actor: OldActor;
+  readonly rootSeq: number;
+  readonly deadlineMs: number;
+}
+
+export interface OldClientId {
+  readonly acceptedAtMs: number;
+  readonly frame: number;
+  readonly wantsReply: boolean;
+  outcome: ClientOutcome | undefined;
+  /** Key and digest as they are today. Undefined until the message is found. */
+  message: ClientMessage | undefined;
+}
+
+export interface OldDeadLetter {
+  readonly seq: number;
+  readonly position: number;
+  readonly attempts: number;
+  readonly atMs: number;
+  readonly code: string;
+  readonly reason: string;
+  readonly envelope: Buffer;
+}
+
+export interface OldOutbox {
+  readonly acknowledged: number;
+  /** Position and length of each message. */
+  readonly entries: (readonly [number, number])[];
+}
+
+export class OldState {
+  readonly partition: number;
+  /** The newest frame that the state includes. */
+  readonly frame = { number: 0, crc: 0, epoch: 0 };
+  logFloor = 1;
+  nowMs = 0;
+  lastSeq = 0;
+  nextSendNo = 1;
+  turns = 0;
+  turnsFailed = 0;
+  deadLettersEvicted = 0;
+  readonly cursors = new Map<number, number>();
+  readonly stream = { incarnation: 0, upTo: 0, upToS: 0, waiting: new Set<number>() };
+  readonly outboxes = new Map<number, OldOutbox>();
+  readonly agents = new Map<string, OldAgent>();
+  readonly actors = new Map<string, OldActor>();
+  readonly asks = new Map<number, OldAsk>();
+  /** By the bytes of the id as latin1. An id was unique for the whole partition. */
+  readonly clientIds = new Map<string, OldClientId>();
+  readonly deadLetters = new Map<number, OldDeadLetter>();
+  readonly undelivered = new Map<number, { readonly code: string; readonly message: OldMessage }>();
+
+  constructor(partition: number) {
+    this.partition = partition;
+  }
+
+  addActor(address: string, agent: OldAgent): OldActor {
+    const actor: OldActor = {
+      address,
+      agent,
+      revision: agent.revision,
+      phase: { kind: "idle" },
+      turnsTotal: 0,
+      restartsTotal: 0,
+      image: undefined,
+      state: new Map(),
+      baseState: undefined,
+      turns: [],
+      handlers: new Map(),
+      inbox: new Map(),
+      answers: new Map(),
+      timers: new Map(),
+    };
+    this.actors.set(address, actor);
+    return actor;
+  }
+
+  actorsOf(agent: OldAgent): OldActor[] {
+    return [...this.actors.values()].filter((actor) => actor.agent === agent);
+  }
+}

@@ -1,0 +1,67 @@
+/** Entry point of the thread on which past moments are rebuilt. */
+import { getPriority, setPriority } from "node:os";
+import { platform } from "node:process";
+import { setTimeout as sleep, setImmediate as yieldThread } from "node:timers/promises";
+import { parentPort, workerData } from "node:worker_threads";
+import { invariant } from "../base/assert.ts";
+import { systemClock } from "../base/clock.ts";
+import { JobShares } from "../base/job-shares.ts";
+import {
+  HISTORY_JOBS,
+  type HistoryBounds,
+  type InspectorStart,
+  type JobName,
+  type Jobs,
+  Past,
+  PastCode,
+  remoteSource,
+} from "../history/index.ts";
+import { ThreadCalls } from "../base/thread-calls.ts";
+import { latestCut } from "../backup/index.ts";
+
+const JOBS: Jobs = { ...HISTORY_JOBS, latestCut };
+
+/** Number of modules from which the next job loads its own, so that old ones are freed. */
+const MODULES_MAX = 8;
+/** A job that has not paused for longer has probably waited for its caller or for the storage. */
+const USED_MS_MAX = 100;
+
+invariant(parentPort !== null, "this file runs in a worker thread");
+const start = workerData as InspectorStart;
+// Requests, turns and writes to the disk run first, but a busy core still gives this thread a tenth of its time. On Linux, this
+// sets the priority of this thread alone.
+if (platform === "linux" && start.keepsUp !== true) setPriority(Math.min(19, getPriority() + 10));
+const main = new ThreadCalls(parentPort, { run });
+const source = remoteSource(main);
+const bounds = (address: string): Promise<HistoryBounds> => main.call("bounds", address);
+let code = new PastCode(source);
+
+const jobs = new JobShares();
+
+async function* run(
+  name: JobName,
+  request: never,
+  owner: string,
+  signal: AbortSignal,
+): AsyncGenerator {
+  if (code.modules.all.size >= MODULES_MAX) code = new PastCode(source);
+  const past = new Past({ ...start, source, code, bounds, signal, giveWay: givingWay(owner) });
+  jobs.add(owner);
+  try {
+    yield* JOBS[name](past, request);
+  } finally {
+    jobs.remove(owner);
+    await past.close();
+  }
+}
+
+/** Returns the pause of a job. While other owners have jobs, it leaves the thread to them for as long as its owner has used it. */
+function givingWay(owner: string): () => Promise<void> {
+  let resumedMs = systemClock.monotonicMs();
+  return async () => {
+    const own = jobs.countOf(owner);
+    const usedMs = Math.min(USED_MS_MAX, systemClock.monotonicMs() - resumedMs);
+    await (own < jobs.size && usedMs >= 1 ? sleep(usedMs * own) : yieldThread());
+    resumedMs = systemClock.monotonicMs();
+  };
+}

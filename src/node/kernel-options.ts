@@ -1,0 +1,42 @@
+/** The configuration of a kernel, and the services that it uses. */
+import type { Config, NodeLimits, RetentionConfig } from "../base/config/config-schema.ts";
+import type { Logger } from "../base/log/log.ts";
+import type { NodeRates } from "../base/rates/node-rates.ts";
+import type { SpanSink } from "../base/tracing/trace.ts";
+import type { Storage, StorageAvailability } from "../storage/index.ts";
+import type { KernelWatcher, WaitingMessages } from "../actors/contract/index.ts";
+import type { AgentRefusal } from "../actors/message/index.ts";
+import type { Cluster, PartitionHost } from "../actors/pool/index.ts";
+
+export interface KernelOptions {
+  readonly storage: Storage;
+  /** Knows whether the storage servers are reachable. May be left out for embedded storage, which has no servers. */
+  readonly availability?: StorageAvailability;
+  readonly config: Config;
+  /** Returns the current retention settings, which a reload of the configuration may change. */
+  readonly retention?: () => RetentionConfig;
+  /** Returns the current limits, which a reload of the configuration may change. */
+  readonly limits?: () => NodeLimits;
+  /** The rates that this node shares with others. If undefined, the kernel counts its HTTP calls by itself. */
+  readonly rates?: NodeRates;
+  readonly log: Logger;
+  readonly watcher?: KernelWatcher;
+  /** Called when an agent was refused a message or a secret, for the audit log. */
+  readonly onRefusal?: (refusal: AgentRefusal) => void;
+  /**
+   * Name of the event consumer that is expected to connect. The log keeps the events that this consumer has not
+   * received yet, even before the consumer connects.
+   */
+  readonly expectedConsumer?: string | undefined;
+  /** The streams whose waiting messages backups copy. Undefined with embedded storage. */
+  readonly waiting?: WaitingMessages | undefined;
+  /** Receives the tracing spans of turns. If undefined, no spans are created. */
+  readonly spans?: SpanSink | undefined;
+  /** Called at named points in the code, so that tests can kill the process there. */
+  readonly faultPoint?: (name: string) => void;
+  /**
+   * Connects the node to its cluster. The node then starts without partitions and gets them from the cluster. If
+   * undefined, the node owns all partitions.
+   */
+  readonly join?: ((host: PartitionHost) => Cluster) | undefined;
+}

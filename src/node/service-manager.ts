@@ -1,0 +1,48 @@
+/**
+ * Reports the state of the process to systemd. Uses the program systemd-notify, because Node.js can't write to datagram
+ * sockets. Does nothing if systemd did not start the process.
+ */
+import { execFile } from "node:child_process";
+import type { Logger } from "../base/log/log.ts";
+
+export type ServiceState =
+  | "READY=1"
+  | "STOPPING=1"
+  | "RELOADING=1"
+  | "WATCHDOG=1"
+  | `EXTEND_TIMEOUT_USEC=${number}`;
+
+export async function notifyServiceManager(state: ServiceState, log: Logger): Promise<void> {
+  if (process.env["NOTIFY_SOCKET"] === undefined) return;
+  const args = state === "RELOADING=1" ? [state, monotonicTime()] : [state];
+  await new Promise<void>((resolve) => {
+    execFile("systemd-notify", args, (error) => {
+      if (error !== null) log.warn({ err: error, state }, "systemd not notified");
+      resolve();
+    });
+  });
+}
+
+/**
+ * Sends regular signals to systemd's watchdog. If the main thread hangs for WatchdogSec, the signals stop and systemd
+ * ends the process.
+ */
+export function feedWatchdog(log: Logger): void {
+  const { WATCHDOG_USEC: limitUs, WATCHDOG_PID: pid = String(process.pid) } = process.env;
+  if (limitUs === undefined || pid !== String(process.pid)) return;
+  const feed = (): void => void notifyServiceManager("WATCHDOG=1", log);
+  // Sends three signals within the time limit, so that one late or lost signal does no harm.
+  setInterval(feed, Number(limitUs) / 3000).unref();
+}
+
+/** Keeps systemd from ending the start until `work` is done. Copying a cluster's data may take longer than TimeoutStartSec. */
+export function withoutStartTimeout<T>(work: Promise<T>, log: Logger): Promise<T> {
+  const extend = (): void => void notifyServiceManager("EXTEND_TIMEOUT_USEC=60000000", log);
+  const timer = setInterval(extend, 10_000).unref();
+  return work.finally(() => clearInterval(timer));
+}
+
+/** Returns the current time in the form that systemd requires with a reload. */
+function monotonicTime(): string {
+  return `MONOTONIC_USEC=${process.hrtime.bigint() / 1000n}`;
+}

@@ -1,0 +1,39 @@
+/** Starts the kernel of a node. */
+import { LOSS_ACCEPTED_RECORD, StorageHold } from "../storage/index.ts";
+import { AgentRegistry, NamespaceRegistry, openAgentLog, restoreMarks } from "../control/index.ts";
+import type { KernelOptions } from "./kernel-options.ts";
+import { DeletionMarks, nodeIdentity, withinFrames } from "../actors/log/index.ts";
+import { migrateOldData } from "../legacy/index.ts";
+import { LocalKernel, type RunningKernel } from "./node-kernel.ts";
+import { fitStores } from "../backup/index.ts";
+
+/** Recovers the node's partitions. Resolves when the node accepts messages. */
+export async function startKernel(options: KernelOptions): Promise<RunningKernel> {
+  const hold = new StorageHold(options.storage);
+  const { storage } = hold;
+  const config = withinFrames(options.config, storage.log.frameBytesMax);
+  const identity = await nodeIdentity(storage, config.partitions.count);
+  const marks = new DeletionMarks(storage);
+  if (await storage.records.get(LOSS_ACCEPTED_RECORD)) {
+    await fitStores(storage, identity, options.log);
+    await restoreMarks({ log: storage.log, marks }, identity.partitions);
+  }
+  const registry = new AgentRegistry(storage, options.join !== undefined);
+  const namespaces = new NamespaceRegistry(storage);
+  await Promise.all([registry.refresh(), registry.retired.refresh(), namespaces.refresh()]);
+  // The release that wrote such data had no clusters.
+  if (!config.cluster.enabled) {
+    const { incarnation } = identity;
+    await migrateOldData({ ...options, incarnation, revision: (id) => registry.revision(id) });
+  }
+  const agentLogs = await openAgentLog(options, registry, marks);
+  const data = { registry, namespaces, identity, marks, hold };
+  const kernel = new LocalKernel({ ...options, storage, config }, data, agentLogs);
+  try {
+    await kernel.start();
+  } catch (error) {
+    await kernel.stop();
+    throw error;
+  }
+  return kernel;
+}

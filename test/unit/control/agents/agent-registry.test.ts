@@ -1,0 +1,58 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { AgentRegistry } from "../../../../src/control/agents/agent-registry.ts";
+import { openEmbeddedStorage } from "../../../../src/storage/index.ts";
+
+test("reads revisions that were stored before manifests had rules for HTTP calls", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "caxton-registry-"));
+  const storage = await openEmbeddedStorage({ directory, sizeBytesMax: 16 * 1024 * 1024 });
+  try {
+    const emptyModule = Uint8Array.of(0, 0x61, 0x73, 0x6d, 1, 0, 0, 0);
+    const moduleSha256 = await storage.blobs.put(emptyModule);
+    const manifest = { name: "old", limits: { fuelPerMessage: 5 } };
+    const record = { id: 1, agent: "default/old", moduleSha256, manifest };
+    const bytes = Buffer.from(JSON.stringify(record));
+    await storage.records.put("environments/0000000001", bytes, 0);
+    const registry = new AgentRegistry(storage);
+    await registry.refresh();
+    expect(registry.revision(1).manifest).toEqual({
+      name: "old",
+      limits: { fuelPerMessage: 5, fuelPerDeployment: 5 },
+      egress: [],
+      schedules: [],
+      http: [],
+    });
+  } finally {
+    await storage.close();
+    rmSync(directory, { recursive: true });
+  }
+});
+
+test("who changes an agent that somebody else has changed meanwhile is refused", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "caxton-registry-"));
+  const storage = await openEmbeddedStorage({ directory, sizeBytesMax: 16 * 1024 * 1024 });
+  try {
+    const [one, other] = [new AgentRegistry(storage), new AgentRegistry(storage)];
+    const record = {
+      namespace: "default",
+      name: "shared",
+      revision: 1,
+      resetMemory: false,
+      reason: undefined,
+      deployedAtMs: 1,
+      language: "wasm",
+      moduleBytes: 1,
+    };
+    await one.put({ ...record, status: "running" });
+    await other.refresh();
+    await other.put({ ...record, status: "suspended" });
+    const late = one.put({ ...record, status: "running" });
+    await expect(late).rejects.toMatchObject({ code: "AGENT_CONFLICT" });
+    expect(one.find("default", "shared")).toMatchObject({ status: "running" });
+  } finally {
+    await storage.close();
+    rmSync(directory, { recursive: true });
+  }
+});
