@@ -85,7 +85,8 @@ class Progress {
     if (line === this.#last) return;
     if (shape(line) === shape(this.#last) && performance.now() - this.#printedAtMs < REPEAT_MS)
       return;
-    [this.#last, this.#printedAtMs] = [line, performance.now()];
+    this.#last = line;
+    this.#printedAtMs = performance.now();
     note(line);
   }
 }

@@ -133,7 +133,8 @@ export class Exchange<C extends WrittenCall> {
   /** `error` is undefined if the limits have not arrived in time. */
   #end(error: ServiceError | undefined): void {
     if (this.#isEnded) return;
-    [this.#isEnded, this.isClosed] = [true, true];
+    this.#isEnded = true;
+    this.isClosed = true;
     clearInterval(this.#timer);
     this.#stream.cancel();
     const calls = [...this.#unanswered.values()];

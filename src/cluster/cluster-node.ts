@@ -85,7 +85,8 @@ export class ClusterNode implements Cluster {
 
   constructor(options: ClusterOptions, host: PartitionHost) {
     const { config, scheduler, clock, seed, watcher } = options;
-    [this.#options, this.#host] = [options, host];
+    this.#options = options;
+    this.#host = host;
     const [members, self] = [this.#members, (this.#self = config.node.id)];
     const random = (this.#random = new SeededRandom(seed));
     const processId = (this.#processId = random.nextUint32());

@@ -35,7 +35,8 @@ export class CutLinks {
     const ends = alive.filter((node) => cutFrom(node, alive).length > 0);
     if (ends.length === 0) {
       if (this.#isLogged) log.info({}, "found all links between nodes working");
-      [this.#dueMs, this.#isLogged] = [undefined, false];
+      this.#dueMs = undefined;
+      this.#isLogged = false;
       return;
     }
     if (nowMs < (this.#dueMs ??= nowMs + LASTING_MS)) return;

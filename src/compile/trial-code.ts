@@ -42,8 +42,11 @@ export async function buildAlone(
   const builds = new BuildProcesses(limits);
   try {
     const outcome = await builds.run({
-      ...{ source: request.source, manifest: manifestOf(request, limits), limits },
-      ...{ deployedVersion: undefined, library: { earlier: undefined } },
+      source: request.source,
+      manifest: manifestOf(request, limits),
+      limits,
+      deployedVersion: undefined,
+      library: { earlier: undefined },
       choosesMemory: namedMemoryPages(request.manifest) === undefined,
     });
     if (outcome.kind === "refused") throw buildRefusal(request, limits, outcome);
@@ -74,8 +77,18 @@ export async function trialCodeOf(added: NewVersion): Promise<TrialCode> {
   const { replayOnly } = info;
   const moduleSha256 = hash("sha256", bytes);
   const revision: AgentRevision = {
-    ...{ id: TRIAL_ID, agent: fullName(manifest), version, manifest, lineage, memoryKey },
-    ...{ guestKind, exportsState, importsState, importsTimers, migrations, replayOnly },
+    id: TRIAL_ID,
+    agent: fullName(manifest),
+    version,
+    manifest,
+    lineage,
+    memoryKey,
+    guestKind,
+    exportsState,
+    importsState,
+    importsTimers,
+    migrations,
+    replayOnly,
     moduleSha256,
     templateSha256: code.template && hash("sha256", code.template),
     library: library && { sha256: hash("sha256", library), templateKey: templateKeyOfCode(code) },
@@ -86,7 +99,11 @@ export async function trialCodeOf(added: NewVersion): Promise<TrialCode> {
     keepsHandler: added.keepsHandler,
   };
   const module: LoadedModule = {
-    ...{ bytes, guestKind, replayOnly, library, sourceMap: code.sourceMap },
+    bytes,
+    guestKind,
+    replayOnly,
+    library,
+    sourceMap: code.sourceMap,
     program: guestKind === "quickjs" ? added.original : undefined,
     module: await WebAssembly.compile(withStrictGrowth(bytes)),
     globals: info.mutableGlobals.map(({ exportName }) => exportName),

@@ -92,7 +92,9 @@ export class LocalKernel implements RunningKernel {
   constructor(options: KernelOptions, data: KernelData, agentLogs: AgentLog) {
     const { config, log, storage, watcher, faultPoint = () => undefined } = options;
     const { registry, namespaces } = data;
-    [this.#options, this.#data, this.agentLogs] = [options, data, agentLogs];
+    this.#options = options;
+    this.#data = data;
+    this.agentLogs = agentLogs;
     const builds = (this.#builds = new BuildProcesses(config.limits));
     this.#runtime = new NodeRuntime(options, data, {
       kernel: () => ({ node: this.node, agentLogs: { part: (request) => this.#logPart(request) } }),
@@ -137,8 +139,10 @@ export class LocalKernel implements RunningKernel {
       isLogged: (address) => registry.isDurable(agentOf(address)),
     };
     this.outputs = this.#createOutputs(partitions);
-    [this.tasks, this.events] = [tasks, this.#runtime.events];
-    [this.secrets, this.archive] = [this.#runtime.secrets, this.#runtime.archiver];
+    this.tasks = tasks;
+    this.events = this.#runtime.events;
+    this.secrets = this.#runtime.secrets;
+    this.archive = this.#runtime.archiver;
     this.releases = new ReleaseAdmin({ ...changes, actors: this.actors });
     const inspector = (this.#inspector = openInspector(options, data));
     this.past = new PastAdmin({ inspector, registry, announcer, agents });
@@ -227,7 +231,12 @@ export class LocalKernel implements RunningKernel {
     const { registry, marks } = this.#data;
     const { pool, tasks } = this.#runtime;
     return new Erasure({
-      ...{ storage, marks, partitions, log, faultPoint, actors: this.actors },
+      storage,
+      marks,
+      partitions,
+      log,
+      faultPoint,
+      actors: this.actors,
       directory: config.storage.directory,
       checkpointMs: config.snapshots.intervalMs,
       hasStreams: expectedConsumer !== undefined,

@@ -111,7 +111,8 @@ export class NodeRuntime {
     const { config, log, storage, expectedConsumer, join } = options;
     const { registry, identity, hold } = data;
     const partitions = config.partitions.count;
-    [this.#options, this.#ports] = [options, ports];
+    this.#options = options;
+    this.#ports = ports;
     this.#failing.promise.catch(() => undefined);
     const tasks = (this.tasks = this.#createTasks());
     const availability = options.availability ?? new StorageAvailability();
@@ -226,7 +227,10 @@ export class NodeRuntime {
   #createPause({ identity }: KernelData): ServerPause {
     const { storage, log } = this.#options;
     return new ServerPause({
-      ...{ storage, identity, log, clock: systemClock },
+      storage,
+      identity,
+      log,
+      clock: systemClock,
       changed: (restore) => {
         this.pool.threads.set({ kind: "after-restore", restore });
         this.#httpRequests.afterRestore(restore);
@@ -268,14 +272,12 @@ export class NodeRuntime {
     const { url } = config.backup;
     if (url === undefined) return undefined;
     return new Archiver({
-      ...{
-        config: { ...config.backup, egress: config.egress, url },
-        storage,
-        waiting,
-        identity,
-        log,
-        faultPoint,
-      },
+      config: { ...config.backup, egress: config.egress, url },
+      storage,
+      waiting,
+      identity,
+      log,
+      faultPoint,
       nowMs: () => Math.floor(systemClock.wallMs()),
       open: () => this.pool.open,
       newestFrame: (partition) => this.appender.newestFrame(partition),
@@ -312,7 +314,10 @@ export class NodeRuntime {
     const { config, log, retention: settings, faultPoint = () => undefined } = this.#options;
     const purgeDelayMs = config.cluster.peers === "" ? 0 : PURGE_DELAY_MS;
     const retention = new LogRetention({
-      ...{ ...TIME, storage, faultPoint, tasks: this.tasks },
+      ...TIME,
+      storage,
+      faultPoint,
+      tasks: this.tasks,
       policy: () => {
         const { logMs, logBytesMax: bytesMax } = settings?.() ?? config.retention;
         const keepsStates = supports(this.pool.clusterVersion, "history");
@@ -326,7 +331,9 @@ export class NodeRuntime {
       revisionIds: () => [...registry.allRevisions().map(({ id }) => id), ...registry.retired.ids],
       retiredBytes: (id) => registry.retired.bytesOf(id),
       shares: {
-        ...{ storage, log, faultPoint },
+        storage,
+        log,
+        faultPoint,
         keepMsByNamespace: () =>
           keepMsByNamespace(registry, (settings?.() ?? config.retention).logMs),
         keepsExcerpts: () => supports(this.pool.clusterVersion, "historyExcerpts"),

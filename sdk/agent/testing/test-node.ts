@@ -99,7 +99,10 @@ class LocalNode implements TestNode {
     const { message } = await this.#now.call((client) => client.ask(to, content, options));
     const { sender, performative, contentType, headers } = message;
     return Object.assign(contentOf(message.content), {
-      ...{ sender, performative, contentType, headers },
+      sender,
+      performative,
+      contentType,
+      headers,
     });
   }
 

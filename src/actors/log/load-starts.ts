@@ -73,8 +73,13 @@ function fromOldestFrame(
   newest: DurableCheckpoint | undefined,
 ): KeptStarts {
   const first: KeptStart = {
-    ...{ stateFrameNo: sequence - 1, sha256: undefined, isWhole: newest === undefined },
-    ...{ timeMs, logFloor: sequence, logBytes: 0, revisions: [] },
+    stateFrameNo: sequence - 1,
+    sha256: undefined,
+    isWhole: newest === undefined,
+    timeMs,
+    logFloor: sequence,
+    logBytes: 0,
+    revisions: [],
   };
   const kept = new KeptStarts({ starts: [first], blobs: [] }, []);
   if (newest === undefined) return kept;

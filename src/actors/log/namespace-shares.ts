@@ -48,7 +48,9 @@ export class NamespaceShares {
   #waitingFromBytes: number | undefined;
 
   constructor(ports: SharePorts, host: ShareHost) {
-    [this.#ports, this.#host, this.#maker] = [ports, host, new ExcerptMaker(ports)];
+    this.#ports = ports;
+    this.#host = host;
+    this.#maker = new ExcerptMaker(ports);
   }
 
   /** Drops the excerpts that are too old, or for which a record has no space. */

@@ -24,7 +24,8 @@ export class FoundFrame {
   #header: FrameHeader | undefined;
 
   constructor({ sequence, frame }: LogRecord) {
-    [this.sequence, this.frame] = [sequence, asBuffer(frame)];
+    this.sequence = sequence;
+    this.frame = asBuffer(frame);
   }
 
   /** Decoded on demand, because that checks the whole frame, and some callers only copy it. */

@@ -196,7 +196,8 @@ export class Exchange {
   #write(): void {
     const [answers, bytes] = [this.#answers, this.#answerBytes];
     if (answers.length === 0) return;
-    [this.#answers, this.#answerBytes] = [[], 0];
+    this.#answers = [];
+    this.#answerBytes = 0;
     this.#stream.write({ answers, limits: undefined }, () => {
       // The handler of "close" subtracts all that is left.
       if (this.#stream.destroyed) return;

@@ -134,7 +134,8 @@ export class DeadLetters {
     const isFull = bytes + maxPayloadOf(ports.connection) >= bytesMaxOf(info);
     if (isFull && first - 1 > this.evictedUpTo)
       ports.log.error({ stream, upTo: first - 1 }, "evicted the oldest dead letters of NATS");
-    [this.evictedUpTo, this.reported] = [first - 1, stored];
+    this.evictedUpTo = first - 1;
+    this.reported = stored;
   }
 
   /** Publishes an error to the subject that the message names, if any. */

@@ -30,13 +30,15 @@ export function replacementMethods(
       const { counts, effects, newestTurn, undoTurn, undoAtMs, openHandlers, openAsks } = result;
       return {
         ...encodeResult(result),
-        ...{ newestTurn, undoTurn, undoAtMs, openHandlers, openAsks },
-        ...{
-          sends: counts.send,
-          replies: counts.reply,
-          events: counts.event,
-          httpCalls: counts.http,
-        },
+        newestTurn,
+        undoTurn,
+        undoAtMs,
+        openHandlers,
+        openAsks,
+        sends: counts.send,
+        replies: counts.reply,
+        events: counts.event,
+        httpCalls: counts.http,
         effects: effects.map((effect) => ({ ...effect, kind: KINDS[effect.kind] })),
       };
     },

@@ -81,7 +81,9 @@ async function createToken(
   const asked = lifetimeMs === 0 ? Infinity : createdAtMs + lifetimeMs;
   const endMs = Math.min(asked, endOfTokensBy(gate, caller));
   const token: StoredToken = {
-    ...{ name, sha256: sha256Of(secret), createdAtMs },
+    name,
+    sha256: sha256Of(secret),
+    createdAtMs,
     expiresAtMs: endMs === Infinity ? undefined : endMs,
     ...roleFor(api, request),
   };

@@ -86,7 +86,11 @@ export class RouteAsker {
     };
     const exchange: Exchange = {
       ...routeCall,
-      ...{ target, reader: undefined, asking: undefined, close, isClosed: false },
+      target,
+      reader: undefined,
+      asking: undefined,
+      close,
+      isClosed: false,
     };
     try {
       return await pipeline.run(routeCall.access, routeCall.call, async () => {
@@ -202,7 +206,10 @@ export class RouteAsker {
     if (exchange.isClosed) throw new CaxtonError("ASK_TIMEOUT");
     const { kernel, config } = this.#api;
     return (exchange.reader = new StreamReader({
-      ...{ from, takesBareEvents, outputs: kernel.outputs, actor: exchange.message.receiver },
+      from,
+      takesBareEvents,
+      outputs: kernel.outputs,
+      actor: exchange.message.receiver,
       bytesMax: config.current.limits.subscriberBytesMax,
     }));
   }
@@ -225,7 +232,10 @@ function streamedAnswer(exchange: Exchange, head: StreamHead): StreamedAnswer {
   const { status, headers } = headOf({ contentType: head.contentType, headers: given }, target);
   const id = reader.isResumable && { "caxton-stream": reader.from.stream };
   return {
-    ...{ status, reader, access, call },
+    status,
+    reader,
+    access,
+    call,
     headers: { ...STREAM_HEADERS, ...headers, ...id },
     streamMs: streamMsOf(target.route),
     done: () => exchange.close(),

@@ -33,7 +33,8 @@ export class ArchiveObjects {
   readonly keys: readonly ArchiveKey[];
 
   constructor(bucket: Bucket, keys: readonly ArchiveKey[]) {
-    [this.bucket, this.keys] = [bucket, keys];
+    this.bucket = bucket;
+    this.keys = keys;
   }
 
   /** The same bucket, for the objects that say whose archive it is. They have no users' data, and outlive all keys. */

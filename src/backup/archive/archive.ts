@@ -30,7 +30,8 @@ export class Archive {
   readonly objects: ArchiveObjects;
 
   constructor(url: string, objects: ArchiveObjects) {
-    [this.url, this.objects] = [url, objects];
+    this.url = url;
+    this.objects = objects;
   }
 
   /** Returns the timelines, oldest first. Rejects with ARCHIVE_NOT_FOUND if there is none. */

@@ -91,7 +91,9 @@ class TimelineExpiry {
   readonly #horizonMs: number;
 
   constructor(index: TimelineIndex, run: ExpiryRun) {
-    [this.#index, this.#run, this.#horizonMs] = [index, run, run.nowMs - run.keepMs];
+    this.#index = index;
+    this.#run = run;
+    this.#horizonMs = run.nowMs - run.keepMs;
   }
 
   async run(): Promise<void> {

@@ -6,7 +6,8 @@ export class RecentlyUsed<T> {
   #size = 0;
 
   constructor(sizeMax: number, sizeOf: (value: T) => number = () => 1) {
-    [this.#sizeMax, this.#sizeOf] = [sizeMax, sizeOf];
+    this.#sizeMax = sizeMax;
+    this.#sizeOf = sizeOf;
   }
 
   async get(key: string, load: () => Promise<T>): Promise<T> {

@@ -42,7 +42,9 @@ export class S3Bucket implements Bucket {
   constructor(bucket: string, prefix: string, location: ArchiveLocation) {
     const { s3: config, egress, retriesReads = false } = location;
     const { endpoint, accessKeyId, secretAccessKeyFile, timeoutMs } = config;
-    [this.#bucket, this.#prefix, this.#timeoutMs] = [bucket, prefix, timeoutMs];
+    this.#bucket = bucket;
+    this.#prefix = prefix;
+    this.#timeoutMs = timeoutMs;
     this.#retriesReads = retriesReads;
     // A restore may run with a node's settings on a machine that lacks the CA file of its agents.
     const caFile =

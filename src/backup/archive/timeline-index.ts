@@ -45,7 +45,8 @@ export class TimelineIndex {
   readonly #damaged = new Map<string, { readonly atMs: number; readonly error: CaxtonError }>();
 
   constructor(objects: ArchiveObjects, timeline: Timeline) {
-    [this.objects, this.timeline] = [objects, timeline];
+    this.objects = objects;
+    this.timeline = timeline;
     this.tracks = [RECORDS_TRACK, ...Array(timeline.partitions).keys()];
   }
 

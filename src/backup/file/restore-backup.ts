@@ -78,7 +78,9 @@ class RestoredFrames {
   readonly #existing: Map<number, number>;
 
   private constructor(to: Storage, existing: Map<number, number>) {
-    [this.#log, this.#window, this.#existing] = [to.log, new AppendWindow(to), existing];
+    this.#log = to.log;
+    this.#window = new AppendWindow(to);
+    this.#existing = existing;
   }
 
   static async open(to: Storage, partitions: number): Promise<RestoredFrames> {

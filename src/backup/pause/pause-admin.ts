@@ -28,7 +28,9 @@ export class PauseAdmin implements PauseOperations {
 
   constructor(pause: ServerPause, partitions: PartitionAccess, registry: Agents, clock: Clock) {
     this.#registry = registry;
-    [this.#pause, this.#partitions, this.#clock] = [pause, partitions, clock];
+    this.#pause = pause;
+    this.#partitions = partitions;
+    this.#clock = clock;
   }
 
   async report(erasuresPage?: number): Promise<PauseReport> {

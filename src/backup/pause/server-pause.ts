@@ -64,7 +64,8 @@ export class ServerPause {
     } else if (this.pause !== undefined) {
       log.info(resumed, "resumed timers, schedules, HTTP calls and events");
     }
-    [this.pause, this.restore] = [pause, restore];
+    this.pause = pause;
+    this.restore = restore;
     this.#ports.changed(restore);
   });
 

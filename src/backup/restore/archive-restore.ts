@@ -57,7 +57,10 @@ export class ArchiveRestore {
     this.#endDamage = endDamage;
     this.#archive = archive;
     this.#timelines = timelines;
-    [this.timeline, this.#span, this.#toMs, this.#wish] = [timeline, span, toMs, wish];
+    this.timeline = timeline;
+    this.#span = span;
+    this.#toMs = toMs;
+    this.#wish = wish;
     this.#index = new TimelineIndex(archive.objects, timeline);
     this.#reader = new ArchiveReader(this.#index);
     const created = timelines.map(({ createdAtMs, damage }) => createdAtMs + (damage ? 1000 : 0));
@@ -135,8 +138,12 @@ export class ArchiveRestore {
     const { partitions, incarnation } = this.timeline;
     const { progress } = this.#wish;
     return {
-      ...{ source: this.#reader, code: new PastCode(this.#reader) },
-      ...{ partitions, incarnation, toMs, nearMs: toMs },
+      source: this.#reader,
+      code: new PastCode(this.#reader),
+      partitions,
+      incarnation,
+      toMs,
+      nearMs: toMs,
       idleUntilMs: (partition, { frameNo, wallMs }) =>
         this.#index.idleUntilMs(partition, frameNo, Math.max(0, wallMs), toMs),
       progress: (done) => progress(done, partitions),

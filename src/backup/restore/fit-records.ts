@@ -84,7 +84,11 @@ function withVersionOf(logged: LoggedAgent, other: AgentRecord): AgentRecord {
   const { revision, generation, canary } = logged;
   const { namespace, name, status, reason, origin, earlier = [] } = other;
   return {
-    ...{ namespace, name, status, reason, origin },
+    namespace,
+    name,
+    status,
+    reason,
+    origin,
     ...keptOf(earlier.find((each) => each.revision === revision) ?? other),
     revision,
     resetMemory: false,

@@ -139,8 +139,11 @@ async function fallBack(log: Log, fallback: Fallback): Promise<boolean> {
   const [before, { epoch }] = [readFrameHeader(valid), readFrameHeader(last)];
   const { frame } = new FrameWriter(FRAME_HEADER_BYTES).seal({
     ...before,
-    ...{ flags: 0, epoch, frameNo: lastFrameNo + 1 },
-    ...{ previousCrc: before.payloadCrc, checkpointFrameNo },
+    flags: 0,
+    epoch,
+    frameNo: lastFrameNo + 1,
+    previousCrc: before.payloadCrc,
+    checkpointFrameNo,
   });
   while ((await log.lastSequence(partition)) === lastFrameNo) {
     const outcome = await log.append(partition, lastFrameNo, frame, epoch, "all");
@@ -202,7 +205,8 @@ async function planRecords(
   }
   const revisions = new Map(stored.map(({ key, revision }) => [key, revision]));
   const records = [...wanted].map(([key, value]) => ({
-    ...{ key, value },
+    key,
+    value,
     revision: revisions.get(key) ?? 0,
   }));
   return { records, undeployed };

@@ -114,7 +114,9 @@ class EndsReader {
   #dependencies: Dependencies | undefined;
 
   constructor(request: EndsRequest, partition: number, start: HistoryStart) {
-    [this.#request, this.#partition, this.#start] = [request, partition, start];
+    this.#request = request;
+    this.#partition = partition;
+    this.#start = start;
     this.#recovery = this.#newRecovery();
   }
 

@@ -37,8 +37,12 @@ export async function unlistedAgents(
     if (revision === undefined) throw missing(`The revision ${id} of ${agent}`);
     const { namespace, name } = revision.manifest;
     const record: AgentRecord = {
-      ...{ namespace, name, revision: id, resetMemory: false },
-      ...{ status: "running", reason: undefined },
+      namespace,
+      name,
+      revision: id,
+      resetMemory: false,
+      status: "running",
+      reason: undefined,
       // A generation is the time of its deployment, unless a clock went back.
       deployedAtMs: generation,
       language: LANGUAGES[revision.guestKind],

@@ -15,8 +15,18 @@ const OFFSET =
 /** The names of RFC 5322, with their hours ahead of UTC. Other abbreviations stand for several zones. */
 const ZONE_HOURS: ReadonlyMap<string, number> = new Map(
   Object.entries({
-    ...{ Z: 0, UT: 0, UTC: 0, GMT: 0 },
-    ...{ EST: -5, EDT: -4, CST: -6, CDT: -5, MST: -7, MDT: -6, PST: -8, PDT: -7 },
+    Z: 0,
+    UT: 0,
+    UTC: 0,
+    GMT: 0,
+    EST: -5,
+    EDT: -4,
+    CST: -6,
+    CDT: -5,
+    MST: -7,
+    MDT: -6,
+    PST: -8,
+    PDT: -7,
   }),
 );
 

@@ -34,7 +34,9 @@ export class LedgerExchange {
   #isStopped = false;
 
   constructor(rates: Rates, ledger: Ledger, scheduler: Scheduler) {
-    [this.#rates, this.#ledger, this.#scheduler] = [rates, ledger, scheduler];
+    this.#rates = rates;
+    this.#ledger = ledger;
+    this.#scheduler = scheduler;
     void this.#report();
   }
 
@@ -57,7 +59,8 @@ export class LedgerExchange {
   }
 
   async #report(): Promise<void> {
-    [this.#cancel, this.#hasUse] = [undefined, false];
+    this.#cancel = undefined;
+    this.#hasUse = false;
     const uses = this.#rates.takeUnreported(USES_MAX);
     const late = Promise.withResolvers<never>();
     const cancelTimeout = this.#scheduler.after(ANSWER_MS_MAX, () => {

@@ -45,7 +45,8 @@ export class NodeRates {
   }
 
   constructor(log: Logger, redis?: RedisLedger) {
-    [this.#log, this.#redis] = [log, redis];
+    this.#log = log;
+    this.#redis = redis;
     this.#tasks = new Tasks(log);
     this.#exchange = redis && new LedgerExchange(this.buckets, redis, systemScheduler);
   }

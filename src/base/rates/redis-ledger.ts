@@ -79,7 +79,9 @@ export class RedisLedger implements Ledger {
   }
 
   private constructor(redis: Scripted, prefix: string, node: string) {
-    [this.#redis, this.#prefix, this.#node] = [redis, prefix, node];
+    this.#redis = redis;
+    this.#prefix = prefix;
+    this.#node = node;
     redis.on("error", ({ message }: Error) => (this.#connectionFailure = message));
     redis.on("ready", () => (this.#connectionFailure = "the connection was closed"));
     this.#attempted = redis.connect().catch(() => undefined);

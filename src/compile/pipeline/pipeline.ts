@@ -206,7 +206,11 @@ function trialOf(
   const fuelLimit = info.replayOnly ? "fuelPerMessage" : "fuelPerDeployment";
   const { callDepthMax, memoryPagesMax } = limits;
   const request: SandboxRequest = {
-    ...{ bytes, guestKind, callDepthMax, memoryPagesMax, fuelLimit },
+    bytes,
+    guestKind,
+    callDepthMax,
+    memoryPagesMax,
+    fuelLimit,
     program: program?.text,
     library: program?.library,
     globals: info.mutableGlobals.map(({ exportName }) => exportName),

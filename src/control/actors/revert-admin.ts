@@ -138,7 +138,10 @@ export class ReplacementAdmin implements ReplacementOperations {
     if (seen === undefined)
       throw new CaxtonError("AGENT_NOT_FOUND", `No agent ${agentOf(address)} is deployed.`);
     const { copy, copied } = await ports.inspector.first("copyActor", {
-      ...{ address: source, point, nowMs: ports.nowMs(), seed: randomInt(2 ** 32) },
+      address: source,
+      point,
+      nowMs: ports.nowMs(),
+      seed: randomInt(2 ** 32),
       revisions: [seen.target, seen.revision],
     });
     const origin = { kind, address: source, turn: copied.turn };

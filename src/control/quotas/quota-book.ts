@@ -94,7 +94,9 @@ export class QuotaBook {
       const balance = balanceOf(quota, this.balances.get(name), parts, nowMs - this.dividedAtMs);
       balances.set(name, balance);
       const common = {
-        ...{ name, quota, ...fuelShare(quota, balance, parts) },
+        name,
+        quota,
+        ...fuelShare(quota, balance, parts),
         actors: quota.actorsMax === undefined ? [] : this.byPartition(name, "actors"),
         storedBytes: sum(this.byPartition(name, "storedBytes")),
         dataBytes: sum(this.byPartition(name, "dataBytes")),
@@ -106,7 +108,8 @@ export class QuotaBook {
       }
     }
     this.divided = new Map(this.reports.map((report) => [report.worker, byName(report)]));
-    [this.balances, this.dividedAtMs] = [balances, nowMs];
+    this.balances = balances;
+    this.dividedAtMs = nowMs;
     return grants;
   }
 }

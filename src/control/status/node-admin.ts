@@ -144,8 +144,12 @@ export class NodeAdmin implements NodeOperations {
         throw error;
       const name = String(partition);
       return {
-        ...{ kind: "partition", name, status: "recovering" },
-        ...{ restarts: 0, children: [], omitted: 0 },
+        kind: "partition",
+        name,
+        status: "recovering",
+        restarts: 0,
+        children: [],
+        omitted: 0,
       };
     }
   }

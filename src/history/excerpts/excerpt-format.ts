@@ -135,8 +135,10 @@ export function itemsIn(blob: Buffer): Buffer[] {
 
 export function readExcerpt(chunks: readonly Buffer[]): ExcerptContent {
   const content: ExcerptContent = {
-    ...{ state: Buffer.alloc(0), entries: [] },
-    ...{ packPieces: new Map(), logPieces: new Map() },
+    state: Buffer.alloc(0),
+    entries: [],
+    packPieces: new Map(),
+    logPieces: new Map(),
   };
   let frame: ExcerptFrame | undefined;
   for (const items of chunks) {

@@ -23,7 +23,9 @@ export class ExcerptWalk {
   #next = 0;
 
   private constructor(excerpt: Excerpt, content: ExcerptContent, recovery: ExcerptRecovery) {
-    [this.excerpt, this.#content, this.recovery] = [excerpt, content, recovery];
+    this.excerpt = excerpt;
+    this.#content = content;
+    this.recovery = recovery;
     this.position = logPosition(excerpt.stateFrameNo + 1, 0);
     recovery.beginWith(content.state);
     for (const [at, bytes] of content.logPieces) this.#keep(sequenceOf(at), offsetOf(at), bytes);

@@ -55,7 +55,8 @@ class Division {
   #lastMs = 0;
 
   constructor(ports: CursorPorts, recovery: SortingRecovery, request: ExcerptRequest) {
-    [this.#recovery, this.#request] = [recovery, request];
+    this.#recovery = recovery;
+    this.#request = request;
     for (const [namespace, needs] of request.wanted) {
       const builder = new PartBuilder(ports, recovery.state, namespace, needs !== "entries");
       this.#builders.set(namespace, builder);

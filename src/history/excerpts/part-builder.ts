@@ -34,7 +34,9 @@ export class PartBuilder {
 
   /** Called at the beginning of the stretch. Without `hasState`, the part continues an excerpt. */
   constructor(ports: CursorPorts, whole: PartitionState, namespace: string, hasState: boolean) {
-    [this.#ports, this.#whole, this.#namespace] = [ports, whole, namespace];
+    this.#ports = ports;
+    this.#whole = whole;
+    this.#namespace = namespace;
     this.#first = checkpointOf(whole, namespace, whole.time);
     this.#hasState = hasState;
     for (const actor of hasState ? actorsOf(whole, namespace) : []) {

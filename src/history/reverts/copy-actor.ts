@@ -55,12 +55,10 @@ export async function* copyActor(
   const copy = { ...memory, importsTimers, state, timers: kept, atMs };
   checkSize(copy, request.address, past.ports.limits.actorCopyBytesMax);
   const copied = {
-    ...{
-      turn,
-      atMs,
-      upgradedFrom:
-        isUpgraded && version !== past.code.revision(copy.revision).version ? version : undefined,
-    },
+    turn,
+    atMs,
+    upgradedFrom:
+      isUpgraded && version !== past.code.revision(copy.revision).version ? version : undefined,
     stateKeys: state.size,
     timers: timers.length,
     overdueTimers: timers.filter(({ dueAtMs }) => dueAtMs <= request.nowMs).length,

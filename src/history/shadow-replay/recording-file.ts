@@ -68,7 +68,10 @@ const logSchema = z.object({
     envelope: bytes.refine(
       (one) => one.length >= ENVELOPE_HEADER_BYTES && envelopeParts(one, 0).end === one.length,
     ),
-    ...{ seq: z.number(), rootSeq: z.number(), nowMs: z.number(), seed: z.number() },
+    seq: z.number(),
+    rootSeq: z.number(),
+    nowMs: z.number(),
+    seed: z.number(),
     sendNo: z.number(),
     variants: z.array(z.object({ flag: z.string(), variant: z.string() })).readonly(),
   }),
@@ -142,7 +145,9 @@ const fileSchema = z.strictObject({
 export function writeRecording({ actor, scenes }: Recording): string {
   const written = scenes.map(({ start, turns }) => ({
     turns: turns.map(({ turn, about, expect, ...log }) => ({
-      ...{ turn, input: about, expect: plainExpectation(expect) },
+      turn,
+      input: about,
+      expect: plainExpectation(expect),
       log: pack(logSchema, log),
     })),
     start: pack(startSchema, plainStart(start)),

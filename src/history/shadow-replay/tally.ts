@@ -27,9 +27,17 @@ export interface TurnPlace {
 
 export class Tally {
   readonly counts: Omit<RehearsalReport, "done" | "outOfTime" | "reachMs" | "findings"> = {
-    ...{ actors: 0, turnsCompared: 0, turnsNotCompared: 0, actorsWithoutMemory: 0 },
-    ...{ newFailures: 0, fixedFailures: 0, differentTurns: 0, ends: 0, restarts: 0 },
-    ...{ fuelBefore: 0, fuelAfter: 0 },
+    actors: 0,
+    turnsCompared: 0,
+    turnsNotCompared: 0,
+    actorsWithoutMemory: 0,
+    newFailures: 0,
+    fixedFailures: 0,
+    differentTurns: 0,
+    ends: 0,
+    restarts: 0,
+    fuelBefore: 0,
+    fuelAfter: 0,
   };
   readonly findings: RehearsalFinding[] = [];
   reachMs = 0;

@@ -54,13 +54,15 @@ class Tail implements ScanRange {
   #frames = 1;
 
   constructor(partition: number, end: number) {
-    [this.partition, this.#end] = [partition, end];
+    this.partition = partition;
+    this.#end = end;
     this.widen();
   }
 
   widen(): void {
     this.#frames *= WIDENING;
-    [this.from, this.fromMs] = [Math.max(1, this.#end + 1 - this.#frames), 0];
+    this.from = Math.max(1, this.#end + 1 - this.#frames);
+    this.fromMs = 0;
   }
 
   see({ previous, header }: ScannedFrame): void {

@@ -120,8 +120,14 @@ export async function* watch(past: Past, request: WatchRequest): AsyncGenerator<
   const copy = yield* rangeStart(past, range, since);
   const [evaluate, views, pace] = [evaluator(past), new StepViews(past, copy), new Pace(past)];
   const end: WatchEnd = {
-    ...{ kind: "end", reach: range.reach, startTurn: copy.turn, lastTurn: copy.turn },
-    ...{ trueAtStart: false, evaluated: 0, failed: 0, failedVersions: [] },
+    kind: "end",
+    reach: range.reach,
+    startTurn: copy.turn,
+    lastTurn: copy.turn,
+    trueAtStart: false,
+    evaluated: 0,
+    failed: 0,
+    failedVersions: [],
   };
   if (condition !== undefined && copy.turn > 0)
     end.trueAtStart = isTrue(await evaluate(copy, condition));

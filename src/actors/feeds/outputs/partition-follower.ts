@@ -125,7 +125,8 @@ export class PartitionFollower {
     if (fresh === undefined) for (const member of live.members) this.#behind.add(member);
     for (const scan of this.#scans) hold(scan, fresh);
     for (const output of fresh ?? []) live.deliver(output);
-    [this.#frame, live.position] = [to, endOfFrame(to)];
+    this.#frame = to;
+    live.position = endOfFrame(to);
     this.#startScan();
   }
 

@@ -35,7 +35,8 @@ export class Renewal {
   ): number | undefined {
     if (name !== this.#moment.name) {
       this.#moment = { name, frameNo, newestPack: replacesPacks ? newestPack : 0 };
-      [this.#hasBegun, this.#renewedAt] = [false, undefined];
+      this.#hasBegun = false;
+      this.#renewedAt = undefined;
     }
     return this.#renewedAt;
   }

@@ -25,7 +25,9 @@ export class ActorIndex {
     if (this.#all.has(actor)) this.#added.push(actor);
     else this.#removed++;
     if (2 * (this.#added.length + this.#removed) <= this.#sorted.length) return;
-    [this.#sorted, this.#added, this.#removed] = [undefined, [], 0];
+    this.#sorted = undefined;
+    this.#added = [];
+    this.#removed = 0;
   }
 
   /** Yields the actors from this address on. The set must not change meanwhile. */

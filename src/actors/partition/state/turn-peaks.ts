@@ -17,7 +17,8 @@ export class TurnPeaks implements Peaks {
   #fuelInSecond = 0;
 
   constructor(revision: number, wallMs: number) {
-    [this.revision, this.sinceMs] = [revision, wallMs];
+    this.revision = revision;
+    this.sinceMs = wallMs;
   }
 
   /** Called for each turn, before its message leaves the mailbox. */

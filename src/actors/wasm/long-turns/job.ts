@@ -53,10 +53,17 @@ export function jobOf(turn: LongTurn): LongTurnJob {
     ([key, value]) => [key, copyOf(value, 0, value.length)] as const,
   );
   return {
-    ...{ revision, nowMs, seed, sendNo, idPrefix },
+    revision,
+    nowMs,
+    seed,
+    sendNo,
+    idPrefix,
     message: { seq, flags, bytes: copyOf(bytes, offset, length), logPosition, rootSeq },
     actor: {
-      ...{ address, hash, stateBytes, timersFired },
+      address,
+      hash,
+      stateBytes,
+      timersFired,
       state: new Map(state),
       handlers: [...actor.handlers.values()].map(({ root, replied }) => ({ root, replied })),
       asks: [...actor.asks.keys()],

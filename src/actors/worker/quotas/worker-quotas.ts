@@ -207,8 +207,14 @@ export class WorkerQuotas {
     const fuelPerSecond =
       ((fuel - (since.fuel.get(meter) ?? 0)) * 1000) / (this.nowMs - since.atMs);
     return {
-      ...{ name, quota, fuel, fuelPerSecond, memoryBytes, memoryShortages },
-      ...{ waitedForFuelMs, waitedForMemoryMs },
+      name,
+      quota,
+      fuel,
+      fuelPerSecond,
+      memoryBytes,
+      memoryShortages,
+      waitedForFuelMs,
+      waitedForMemoryMs,
       actors: states.map(() => 0),
       dataBytes: states.map(() => 0),
       heldBytes: states.map(() => 0),

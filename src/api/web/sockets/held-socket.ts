@@ -169,7 +169,8 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
   /** Called after the handshake. `greeting` is the first frame for a client of the subprotocol. */
   attach(connection: WebSocket, greeting: wire.Frame): void {
     const early = this.facts.isResumable ? [greeting, ...this.#early!] : this.#early!;
-    [this.#connection, this.#early] = [connection, undefined];
+    this.#connection = connection;
+    this.#early = undefined;
     connection.on("message", (data, isBinary) => this.#received(data as Buffer, isBinary));
     connection.on("pong", () => (this.#awaitsPong = false));
     // The package answers each ping, also of a client that reads nothing.
@@ -290,7 +291,8 @@ export class HeldSocket implements OutputReader, OpenCall, IntakePorts {
       this.lose();
       return;
     }
-    [this.#pingedAtMs, this.#awaitsPong] = [nowMs, true];
+    this.#pingedAtMs = nowMs;
+    this.#awaitsPong = true;
     connection.ping();
     // Pages don't see pings. The position spares the next resumption the log until now.
     if (!this.facts.isResumable) return;

@@ -28,7 +28,8 @@ export class ArchiveThread {
   #isStopped = false;
 
   constructor(location: ArchiveLocation, faultPoint: (name: string) => void) {
-    [this.#location, this.#faultPoint] = [location, faultPoint];
+    this.#location = location;
+    this.#faultPoint = faultPoint;
   }
 
   /** Takes over the buffers in `transfer`. */

@@ -41,7 +41,8 @@ export class ArchiveWriter {
   #archive: Archive | undefined;
 
   constructor(location: ArchiveLocation, faultPoint: (name: string) => void) {
-    [this.#location, this.#faultPoint] = [location, faultPoint];
+    this.#location = location;
+    this.#faultPoint = faultPoint;
   }
 
   /** Reads the keys again, and takes an empty archive for this server. Returns the server that the archive belongs to. */

@@ -80,7 +80,8 @@ export class FrameBlocks {
   take(): FrameBlock[] {
     const blocks = this.#blocks;
     this.#wasBusy = this.bytes > BLOCK_BYTES / 2;
-    [this.#blocks, this.bytes] = [[], 0];
+    this.#blocks = [];
+    this.bytes = 0;
     return blocks.map(({ memory, first, last, lastAt, length }) => ({
       track: this.#track,
       first,

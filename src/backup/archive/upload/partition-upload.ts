@@ -57,8 +57,11 @@ export class PartitionUpload {
     writer: TimelineWriter,
     ports: PartitionUploadPorts,
   ) {
-    [this.partition, this.#writer, this.#ports] = [partition, writer, ports];
-    [this.end, this.#base] = [archived?.end, archived?.base];
+    this.partition = partition;
+    this.#writer = writer;
+    this.#ports = ports;
+    this.end = archived?.end;
+    this.#base = archived?.base;
   }
 
   /** Number of the lowest frame that the uploads still need. The last archived frame stays, so that a start can compare it. */
@@ -137,7 +140,8 @@ export class PartitionUpload {
         gapMs: 0,
       });
     } finally {
-      [this.#baseFloor, this.pinned] = [Infinity, []];
+      this.#baseFloor = Infinity;
+      this.pinned = [];
     }
   }
 

@@ -36,7 +36,8 @@ export class RecordWatch {
 
   constructor(records: Storage["records"], nowMs: () => number, streams?: StreamsWatch) {
     this.streams = streams;
-    [this.#records, this.#nowMs] = [records, nowMs];
+    this.#records = records;
+    this.#nowMs = nowMs;
     this.#endWatch = records.watch?.((key) => this.#written!.add(key));
     this.#written = this.#endWatch && new Set();
   }
@@ -89,7 +90,8 @@ export class RecordWatch {
     }
     if (this.#pendingBytes < PENDING_BYTES_MAX) return;
     const values = new Map(this.pending.flatMap((each) => [...each.values]));
-    [this.pending, this.#pendingBytes] = [[{ afterMs: this.pending[0]!.afterMs, values }], 0];
+    this.pending = [{ afterMs: this.pending[0]!.afterMs, values }];
+    this.#pendingBytes = 0;
   }
 
   /** Returns the records that may have changed. A deleted one is undefined. */

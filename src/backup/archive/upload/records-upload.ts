@@ -35,8 +35,10 @@ export class RecordsUpload {
     watch: RecordWatch,
     writer: TimelineWriter,
   ) {
-    [this.#watch, this.#writer] = [watch, writer];
-    [this.#lastFrameNo, this.#base] = [archived?.end.frameNo ?? 0, archived?.base];
+    this.#watch = watch;
+    this.#writer = writer;
+    this.#lastFrameNo = archived?.end.frameNo ?? 0;
+    this.#base = archived?.base;
     const observation = archived?.end.observation;
     this.#inherited = observation === undefined ? [] : [frameOf({ observation })];
     watch.streams?.inherit(observation);
@@ -76,7 +78,8 @@ export class RecordsUpload {
     const known = this.#revisions;
     if (frames.length > 0) this.#revisions = undefined;
     const stored = (): void => {
-      [this.#revisions, this.#lastFrameNo] = [known, frameNo];
+      this.#revisions = known;
+      this.#lastFrameNo = frameNo;
       watch.stored(pending);
       watch.streams?.stored(ofStreams);
     };

@@ -49,7 +49,8 @@ export class TimelineWriter {
   #lastMs = 0;
 
   constructor(timeline: Timeline, ports: TimelineWriterPorts) {
-    [this.timeline, this.#ports] = [timeline, ports];
+    this.timeline = timeline;
+    this.#ports = ports;
   }
 
   /** Called with the times in the names of other writers, whose clocks may be ahead. */

@@ -38,8 +38,10 @@ export class UploadSession {
   #records: { readonly watch: RecordWatch; readonly upload: RecordsUpload } | undefined;
 
   constructor({ timeline, firstNumber }: ClaimedTimeline, ports: SessionPorts) {
-    [this.#firstNumber, this.sinceMs] = [firstNumber, ports.nowMs()];
-    [this.timeline, this.#ports] = [timeline, ports];
+    this.#firstNumber = firstNumber;
+    this.sinceMs = ports.nowMs();
+    this.timeline = timeline;
+    this.#ports = ports;
     this.#writer = new TimelineWriter(timeline, ports);
   }
 

@@ -209,7 +209,11 @@ export class Deployer {
     const stable = before && registry.revision(before.revision);
     const hasDefault = stable?.manifest.limits.memoryPagesMax === manifest.limits.memoryPagesMax;
     const outcome = await builds.run({
-      ...{ source, manifest, limits, deployedVersion, wantsBundles },
+      source,
+      manifest,
+      limits,
+      deployedVersion,
+      wantsBundles,
       library: await this.libraryFor(before),
       keepsBundlerNames: !supports(this.ports.controller.clusterVersion, "upgradedMemories"),
       choosesMemory: namedMemoryPages(request.manifest) === undefined,

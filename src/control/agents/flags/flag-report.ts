@@ -83,7 +83,11 @@ function totalsOf(
     sum(({ totals }) => totals[i]),
   );
   return {
-    ...{ actors: sum(({ actors }) => actors), messages, failures, fuel, modelTokens },
+    actors: sum(({ actors }) => actors),
+    messages,
+    failures,
+    fuel,
+    modelTokens,
     outcomes: outcomes.map((name) => ({
       name,
       count: sum((sums, one) => sums.outcomes[one.outcomes.indexOf(name)]?.count),

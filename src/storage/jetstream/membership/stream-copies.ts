@@ -83,7 +83,10 @@ async function withServer(
 ): Promise<void> {
   await using stack = new AsyncDisposableStack();
   const server = await ManagedNatsServer.start({
-    ...{ directory, log, binary: await findNatsServer(env), clientPassword: undefined },
+    directory,
+    log,
+    binary: await findNatsServer(env),
+    clientPassword: undefined,
     nats: { durability: "fast", port: 0 },
     // The member keeps space free already.
     bytesKeptFree: 0,
