@@ -15,14 +15,14 @@ export function openInspector(
   { keepsUp = false } = {},
 ): Inspector {
   const { config, storage, retention = () => config.retention } = options;
-  const { registry, identity, marks } = data;
+  const { registry, identity, tombstones } = data;
   const { partitions, incarnation, eventKey } = identity;
   const stored = storedSource(storage);
   const archived = withArchive(stored, options, identity);
   const bounds = async (address: string): Promise<HistoryBounds> => {
     const partition = partitionOf(hashAddressText(address), partitions);
     // The entry that deletes the actor is hidden too, because the state before it is the deleted one.
-    const position = (await marks.read()).beginningOf(address, partition) + 1;
+    const position = (await tombstones.read()).beginningOf(address, partition) + 1;
     const agent = registry.named(agentOf(address));
     const keepMs = agent === undefined ? 0 : keepMsOf(registry, agent, retention().logMs);
     const archivedMs = archived === undefined ? 0 : config.backup.keepMs;

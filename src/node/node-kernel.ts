@@ -10,23 +10,23 @@ import {
   AgentAdmin,
   AgentController,
   type AgentLog,
-  AgentUpkeep,
+  AgentReconciler,
   BlobSweep,
   DeadLetterAdmin,
   Deployer,
   type DeployerPorts,
   Erasure,
   FlagAdmin,
-  LogHistory,
+  TraceAdmin,
   longestKeepMs,
   NamespaceAdmin,
   NodeAdmin,
-  PastAdmin,
+  TimeTravelAdmin,
   QuotaAdmin,
   reconcile,
-  Rehearser,
+  ShadowReplayAdmin,
   ReleaseAdmin,
-  ReplacementAdmin,
+  RevertAdmin,
   RolloutDriver,
   Rollouts,
   ScheduleAdmin,
@@ -51,7 +51,7 @@ import { openInspector } from "./node-inspector.ts";
 import { PartitionAccess } from "../actors/pool/index.ts";
 import type { FromWorker } from "../actors/worker/index.ts";
 
-const MARKS_WAIT_MS = 500;
+const TOMBSTONES_WAIT_MS = 500;
 
 export type RunningKernel = NodeKernel & { stop(): Promise<void> };
 
@@ -63,15 +63,15 @@ export class LocalKernel implements RunningKernel {
   readonly agentLogs: AgentLog;
   readonly messages: MessageOperations;
   readonly outputs: Outputs;
-  readonly history: LogHistory;
-  readonly past: PastAdmin;
-  readonly rehearsals: Rehearser;
+  readonly history: TraceAdmin;
+  readonly past: TimeTravelAdmin;
+  readonly rehearsals: ShadowReplayAdmin;
   readonly tasks: Tasks;
   readonly events: NodeKernel["events"];
   readonly secrets: NodeKernel["secrets"];
   readonly actors: ActorAdmin;
   readonly erasure: Erasure;
-  readonly replacements: ReplacementAdmin;
+  readonly replacements: RevertAdmin;
   readonly deadLetters: DeadLetterAdmin;
   readonly schedules: ScheduleAdmin;
   readonly flags: FlagAdmin;
@@ -83,7 +83,7 @@ export class LocalKernel implements RunningKernel {
   readonly #data: KernelData;
   readonly #runtime: NodeRuntime;
   readonly #builds: BuildProcesses;
-  readonly #upkeep: AgentUpkeep;
+  readonly #reconciler: AgentReconciler;
   readonly #rolloutDriver: RolloutDriver;
   readonly #subscriptions: Subscriptions;
   readonly #inspector: Inspector;
@@ -124,7 +124,12 @@ export class LocalKernel implements RunningKernel {
     this.namespaces = new NamespaceAdmin({ ...changes, namespaces, pool, own, bytesMax });
     const isDriver = tasks.runsSingletons;
     this.quotas = new QuotaAdmin({ partitions, own, pool, isDriver });
-    this.#upkeep = new AgentUpkeep({ ...changes, pool, own, checkpointMs: snapshots.intervalMs });
+    this.#reconciler = new AgentReconciler({
+      ...changes,
+      pool,
+      own,
+      checkpointMs: snapshots.intervalMs,
+    });
     this.#rolloutDriver = new RolloutDriver(changes);
     this.#slowTurns = new SlowTurns(log, systemClock);
     const subscriptions = (this.#subscriptions = this.#createSubscriptions());
@@ -145,11 +150,11 @@ export class LocalKernel implements RunningKernel {
     this.archive = this.#runtime.archiver;
     this.releases = new ReleaseAdmin({ ...changes, actors: this.actors });
     const inspector = (this.#inspector = openInspector(options, data));
-    this.past = new PastAdmin({ inspector, registry, announcer, agents });
-    this.rehearsals = new Rehearser(inspector, deployer, limits.rehearsalMsMax);
-    const reading = { actors: this.actors, inspector, marks: data.marks };
-    this.history = new LogHistory({ ...reading, log: storage.log, partitions: partitions.ids });
-    this.replacements = new ReplacementAdmin({ ...shared, ...reading, erasure, clusterVersion });
+    this.past = new TimeTravelAdmin({ inspector, registry, announcer, agents });
+    this.rehearsals = new ShadowReplayAdmin(inspector, deployer, limits.rehearsalMsMax);
+    const reading = { actors: this.actors, inspector, tombstones: data.tombstones };
+    this.history = new TraceAdmin({ ...reading, log: storage.log, partitions: partitions.ids });
+    this.replacements = new RevertAdmin({ ...shared, ...reading, erasure, clusterVersion });
     this.deadLetters = new DeadLetterAdmin(partitions);
     this.flags = new FlagAdmin({ ...shared, controller });
     this.schedules = new ScheduleAdmin(partitions, systemClock);
@@ -194,7 +199,7 @@ export class LocalKernel implements RunningKernel {
     return new Subscriptions({
       log: storage.log,
       partitions,
-      marks: this.#data.marks,
+      tombstones: this.#data.tombstones,
       incarnation: positionIdentityOf(this.#data.identity),
       clock: systemClock,
       durable: () => cluster.durable(partitions),
@@ -213,7 +218,7 @@ export class LocalKernel implements RunningKernel {
       clock: systemClock,
       scheduler: systemScheduler,
       partitions,
-      marks: this.#data.marks,
+      tombstones: this.#data.tombstones,
       recent: this.#runtime.outputs,
       key: `outputs ${positionIdentityOf(identity)} ${identity.eventKey}`,
     });
@@ -228,11 +233,11 @@ export class LocalKernel implements RunningKernel {
       expectedConsumer,
       faultPoint = () => undefined,
     } = this.#options;
-    const { registry, marks } = this.#data;
+    const { registry, tombstones } = this.#data;
     const { pool, tasks } = this.#runtime;
     return new Erasure({
       storage,
-      marks,
+      tombstones,
       partitions,
       log,
       faultPoint,
@@ -256,8 +261,8 @@ export class LocalKernel implements RunningKernel {
   async #logPart(request: AgentLogRequest): Promise<AgentLogPart | undefined> {
     if (request.after === 0)
       await withTimeout(
-        MARKS_WAIT_MS,
-        this.#data.marks.read().catch(() => undefined),
+        TOMBSTONES_WAIT_MS,
+        this.#data.tombstones.read().catch(() => undefined),
       );
     return this.agentLogs.part(request);
   }
@@ -271,7 +276,7 @@ export class LocalKernel implements RunningKernel {
     this.namespaces.start();
     this.#runtime.runSchedules();
     this.node.processWatch.start(tasks);
-    this.#upkeep.start();
+    this.#reconciler.start();
     this.erasure.start(tasks);
     this.#rolloutDriver.start();
     this.quotas.keeper.start(tasks);

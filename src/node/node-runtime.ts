@@ -27,7 +27,7 @@ import {
 } from "../control/index.ts";
 import { HttpGateway, type SecretSharing, SecretStore } from "../actors/egress/index.ts";
 import {
-  type DeletionMarks,
+  type TombstoneStore,
   LogAppender,
   LogRetention,
   PURGE_DELAY_MS,
@@ -66,7 +66,7 @@ export interface KernelData {
   readonly registry: AgentRegistry;
   readonly namespaces: NamespaceRegistry;
   readonly identity: NodeIdentity;
-  readonly marks: DeletionMarks;
+  readonly tombstones: TombstoneStore;
   readonly hold: StorageHold;
 }
 

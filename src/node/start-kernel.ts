@@ -1,8 +1,13 @@
 /** Starts the kernel of a node. */
 import { LOSS_ACCEPTED_RECORD, StorageHold } from "../storage/index.ts";
-import { AgentRegistry, NamespaceRegistry, openAgentLog, restoreMarks } from "../control/index.ts";
+import {
+  AgentRegistry,
+  NamespaceRegistry,
+  openAgentLog,
+  restoreTombstones,
+} from "../control/index.ts";
 import type { KernelOptions } from "./kernel-options.ts";
-import { DeletionMarks, nodeIdentity, withinFrames } from "../actors/log/index.ts";
+import { TombstoneStore, nodeIdentity, withinFrames } from "../actors/log/index.ts";
 import { migrateOldData } from "../legacy/index.ts";
 import { LocalKernel, type RunningKernel } from "./node-kernel.ts";
 import { fitStores } from "../backup/index.ts";
@@ -13,10 +18,10 @@ export async function startKernel(options: KernelOptions): Promise<RunningKernel
   const { storage } = hold;
   const config = withinFrames(options.config, storage.log.frameBytesMax);
   const identity = await nodeIdentity(storage, config.partitions.count);
-  const marks = new DeletionMarks(storage);
+  const tombstones = new TombstoneStore(storage);
   if (await storage.records.get(LOSS_ACCEPTED_RECORD)) {
     await fitStores(storage, identity, options.log);
-    await restoreMarks({ log: storage.log, marks }, identity.partitions);
+    await restoreTombstones({ log: storage.log, tombstones }, identity.partitions);
   }
   const registry = new AgentRegistry(storage, options.join !== undefined);
   const namespaces = new NamespaceRegistry(storage);
@@ -26,8 +31,8 @@ export async function startKernel(options: KernelOptions): Promise<RunningKernel
     const { incarnation } = identity;
     await migrateOldData({ ...options, incarnation, revision: (id) => registry.revision(id) });
   }
-  const agentLogs = await openAgentLog(options, registry, marks);
-  const data = { registry, namespaces, identity, marks, hold };
+  const agentLogs = await openAgentLog(options, registry, tombstones);
+  const data = { registry, namespaces, identity, tombstones, hold };
   const kernel = new LocalKernel({ ...options, storage, config }, data, agentLogs);
   try {
     await kernel.start();

@@ -5,7 +5,12 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { type BaseHead, type BatchHead, RECORDS_TRACK } from "../../src/backup/archive/layout.ts";
 import type { Archive } from "../../src/backup/archive/archive.ts";
-import { DeletionMarks, Deletions, markIdOf, marksIn } from "../../src/actors/log/tombstones.ts";
+import {
+  TombstoneStore,
+  Deletions,
+  tombstoneIdOf,
+  tombstonesIn,
+} from "../../src/actors/log/tombstones.ts";
 import { logPosition } from "../../src/actors/partition/state/turn-index.ts";
 import { TIMELINE_PARENT } from "../../src/backup/archive/timeline-records.ts";
 import { decodeJson, encodeJson, NODE_RECORD, RECOVERED_RECORD } from "../../src/storage/index.ts";
@@ -322,7 +327,7 @@ test("begins a timeline in an encrypted archive only with its key, or with the l
 /** Returns the tombstones that a restore writes, and the later changes that it finds. */
 async function restoreOf(archive: Archive, toMs: number) {
   const { restore, records } = await readRestore(archive, toMs);
-  return { marks: marksIn(records), later: await restore.laterChanges(() => undefined) };
+  return { marks: tombstonesIn(records), later: await restore.laterChanges(() => undefined) };
 }
 
 describe("while the archive is down", () => {
@@ -339,7 +344,7 @@ describe("while the archive is down", () => {
     for (const key of ["once", "twice"]) await erase(key);
     await node.kernel.agents.delete("default", "other");
     const stored = await node.storage.records.list("");
-    const wanted = marksIn(stored.map(({ key, value }) => [key, value]));
+    const wanted = tombstonesIn(stored.map(({ key, value }) => [key, value]));
     await count(node, "twice", 1);
     const duringMs = Date.now();
     await until(() => Date.now() > duringMs);
@@ -351,7 +356,7 @@ describe("while the archive is down", () => {
     const positionsOf = (all: typeof marks) =>
       new Map([...all].map(([id, { positions }]) => [id, positions]));
     expect(positionsOf(marks)).toEqual(positionsOf(wanted));
-    const once = markIdOf("default/counter/once");
+    const once = tombstoneIdOf("default/counter/once");
     expect(marks.get(once)!.atMs).toBe(wanted.get(once)!.atMs);
     const deletions = new Deletions(marks);
     const hiddenAt = (timeMs: number) =>
@@ -368,7 +373,10 @@ describe("while the archive is down", () => {
     const node = await start(folder, ["partitions.count=1"]);
     // Changes of the records that were joined in a long outage have the time of the first one.
     const tombstone = { atMs: Date.now(), positions: { 0: logPosition(1000, 0) } };
-    await new DeletionMarks(node.storage).change([markIdOf("default/counter/a")], () => tombstone);
+    await new TombstoneStore(node.storage).change(
+      [tombstoneIdOf("default/counter/a")],
+      () => tombstone,
+    );
     const { toMs } = (await (await caughtUp(archive)).span())!;
     expect((await restoreOf(archive, toMs)).marks).toEqual(new Map());
   });

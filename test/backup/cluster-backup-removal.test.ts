@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ClusterBackup } from "../../src/backup/file/cluster-backup.ts";
-import { markIdOf, marksIn } from "../../src/actors/log/tombstones.ts";
+import { tombstoneIdOf, tombstonesIn } from "../../src/actors/log/tombstones.ts";
 import { Inspector } from "../../src/history/inspector/inspector.ts";
 import { storedSource } from "../../src/history/rebuild/stored-source.ts";
 import { verifyBackup } from "../../src/base/backup-format.ts";
@@ -79,6 +79,6 @@ test("has the tombstones of the erasures before its cut, and of those just after
   const copied = new Map<string, Uint8Array>();
   for await (const { head, body } of (await verifyBackup(file)).entries())
     if (head.kind === "record") copied.set(head.key, body);
-  const ids = ["a", "early"].map((key) => markIdOf(`default/adder/${key}`));
-  expect(new Set(marksIn(copied).keys())).toEqual(new Set(ids));
+  const ids = ["a", "early"].map((key) => tombstoneIdOf(`default/adder/${key}`));
+  expect(new Set(tombstonesIn(copied).keys())).toEqual(new Set(ids));
 });

@@ -73,8 +73,9 @@ test.concurrent("the embedded engine and the archive have no byte of deleted act
   expect(filesWith("KEPT-b", join(directory, "agent-logs"))).toHaveLength(1);
   expect((await client.ask("default/notes/b", "read")).text).toBe("notes: KEPT-b");
   // The marks are dropped too.
-  const marks = () => filesWith('"positions"', directory).filter((path) => path === "records.db");
-  await expect.poll(marks, POLL).toEqual([]);
+  const tombstones = () =>
+    filesWith('"positions"', directory).filter((path) => path === "records.db");
+  await expect.poll(tombstones, POLL).toEqual([]);
 });
 
 test.concurrent("the files of NATS have no byte of deleted actors left", async ({

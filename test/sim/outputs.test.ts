@@ -49,8 +49,8 @@ class World {
       return answer as T;
     };
     const log = { scan: (_: number, from: number) => this.scan(from) } as unknown as Log;
-    const marks = { read: () => Promise.resolve(new Deletions()) };
-    const ports = { clock, scheduler, log, marks, recent: this.recent, key: "k" };
+    const tombstones = { read: () => Promise.resolve(new Deletions()) };
+    const ports = { clock, scheduler, log, tombstones, recent: this.recent, key: "k" };
     this.nodes = [1, 2].map(() => new Outputs({ ...ports, partitions: { of: () => 0, query } }));
     this.commit();
   }

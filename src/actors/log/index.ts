@@ -37,12 +37,12 @@ export {
 export { nodeIdentity, positionIdentityOf, sendNoMinOf } from "./node-identity.ts";
 export { FoundFrame, type LogGap, readLog, type ScanRange } from "./read-log.ts";
 export {
-  type DeletionMark,
-  DeletionMarks,
   Deletions,
   isKeptId,
   keptIdOf,
-  markIdOf,
-  marksIn,
   replaceTombstones,
+  type Tombstone,
+  tombstoneIdOf,
+  tombstonesIn,
+  TombstoneStore,
 } from "./tombstones.ts";

@@ -9,7 +9,7 @@ import {
 import { decodeControl, deletedBy } from "../partition/control.ts";
 import { receiverOf } from "../partition/intake/admission.ts";
 import { logPosition } from "../partition/state/turn-index.ts";
-import { type DeletionMark, markIdOf } from "./tombstones.ts";
+import { type Tombstone, tombstoneIdOf } from "./tombstones.ts";
 
 /** Log lines and relayed messages get their times up to so long after the turn that has made them. */
 export const LATE_MS_MAX = 1000;
@@ -50,7 +50,7 @@ export class LoggedErasures {
     // `namesRevision` is true for every frame with a control entry.
     if (timeMs > this.#coveredMs && !namesRevision(frame)) return;
     const reuse = (name: string): void => {
-      const erasure = this.newest.get(markIdOf(name));
+      const erasure = this.newest.get(tombstoneIdOf(name));
       if (erasure) erasure.atMs = Math.max(erasure.timeMs, Math.min(erasure.atMs, timeMs - 1));
     };
     const visitor: EntryVisitor = {
@@ -66,7 +66,12 @@ export class LoggedErasures {
         if (name === undefined || control.kind === "remove") return;
         this.#coveredMs = timeMs + LATE_MS_MAX;
         const position = logPosition(frameNo, entry);
-        this.newest.set(markIdOf(name), { partition, position, timeMs, atMs: this.#coveredMs });
+        this.newest.set(tombstoneIdOf(name), {
+          partition,
+          position,
+          timeMs,
+          atMs: this.#coveredMs,
+        });
       },
     };
     visitEntries(frame, header, visitor);
@@ -75,9 +80,9 @@ export class LoggedErasures {
 
 /** Returns the same tombstone if it has the erasure. Otherwise returns a new one, which needs another round of erasure. */
 export function withErasure(
-  tombstone: DeletionMark | undefined,
+  tombstone: Tombstone | undefined,
   { partition, position, atMs }: LoggedErasure,
-): DeletionMark {
+): Tombstone {
   if (tombstone !== undefined && position <= (tombstone.positions[partition] ?? 0))
     return tombstone;
   return {

@@ -24,7 +24,7 @@ const KEPT_SUFFIX = "-kept";
 /** Numbers by partition. */
 export type ByPartition = Readonly<Record<number, number>>;
 
-export interface DeletionMark {
+export interface Tombstone {
   /** Time of the newest deletion. 0 if none is known to be in the log. Such a tombstone hides nothing, and gets no round. */
   readonly atMs: number;
   /** Log positions of the entries of the newest deletion. */
@@ -39,10 +39,10 @@ export interface DeletionMark {
   readonly isRepeat?: true | undefined;
 }
 
-type Bucket = Record<string, DeletionMark>;
+type Bucket = Record<string, Tombstone>;
 
 /** `name` is an escaped address, or an agent as `namespace/name`. */
-export function markIdOf(name: string): string {
+export function tombstoneIdOf(name: string): string {
   return hash("sha256", name).slice(0, ID_LENGTH);
 }
 
@@ -50,7 +50,7 @@ export function markIdOf(name: string): string {
  * Returns the id for the deletion of an agent that is not erased. Such a mark gets no round, and only `beginningOf` reads it.
  */
 export function keptIdOf(agent: string): string {
-  return markIdOf(agent) + KEPT_SUFFIX;
+  return tombstoneIdOf(agent) + KEPT_SUFFIX;
 }
 
 export function isKeptId(id: string): boolean {
@@ -58,9 +58,9 @@ export function isKeptId(id: string): boolean {
 }
 
 /** Returns the marks among the values of records. */
-export function marksIn(
+export function tombstonesIn(
   records: Iterable<readonly [string, Uint8Array]>,
-): Map<string, DeletionMark> {
+): Map<string, Tombstone> {
   const buckets = [...records].filter(([key]) => key.startsWith(PREFIX));
   return new Map(buckets.flatMap(([, value]) => Object.entries(decodeJson<Bucket>(value))));
 }
@@ -68,7 +68,7 @@ export function marksIn(
 /** Replaces all tombstones among the values of records. */
 export function replaceTombstones(
   records: Map<string, Uint8Array>,
-  tombstones: ReadonlyMap<string, DeletionMark>,
+  tombstones: ReadonlyMap<string, Tombstone>,
 ): void {
   for (const key of records.keys()) if (key.startsWith(PREFIX)) records.set(key, encodeJson({}));
   for (const [key, bucket] of Map.groupBy(tombstones, ([id]) => keyOf(id)))
@@ -79,24 +79,25 @@ function keyOf(id: string): RecordKey {
   return `${PREFIX}${id.slice(0, 2)}`;
 }
 
-/** Tombstones by their ids. */
-export interface Tombstones extends Iterable<[string, DeletionMark]> {
+/** A read-only view of the stored tombstones. */
+export interface TombstonesById extends Iterable<[string, Tombstone]> {
   readonly size: number;
   has(id: string): boolean;
-  get(id: string): DeletionMark | undefined;
+  get(id: string): Tombstone | undefined;
 }
 
 /** Keeps the tombstones of each record apart, so that a deletion costs only the parsing of its own record. */
-class ParsedRecords implements Tombstones {
+class ParsedRecords implements TombstonesById {
   readonly size: number = 0;
-  readonly #byKey = new Map<string, { revision: number; marks: Map<string, DeletionMark> }>();
+  readonly #byKey = new Map<string, { revision: number; tombstones: Map<string, Tombstone> }>();
 
   constructor(records: readonly StoredRecord[], before: ParsedRecords | undefined) {
     for (const { key, value, revision } of records) {
       const known = before && before.#byKey.get(key);
-      const marks = known?.revision === revision ? known.marks : marksIn([[key, value]]);
-      this.#byKey.set(key, { revision, marks });
-      this.size += marks.size;
+      const tombstones =
+        known?.revision === revision ? known.tombstones : tombstonesIn([[key, value]]);
+      this.#byKey.set(key, { revision, tombstones });
+      this.size += tombstones.size;
     }
   }
 
@@ -104,27 +105,29 @@ class ParsedRecords implements Tombstones {
     return this.get(id) !== undefined;
   }
 
-  get(id: string): DeletionMark | undefined {
-    return this.#byKey.get(keyOf(id))?.marks.get(id);
+  get(id: string): Tombstone | undefined {
+    return this.#byKey.get(keyOf(id))?.tombstones.get(id);
   }
 
-  [Symbol.iterator](): Iterator<[string, DeletionMark]> {
-    return this.#byKey.values().flatMap(({ marks }) => marks);
+  [Symbol.iterator](): Iterator<[string, Tombstone]> {
+    return this.#byKey.values().flatMap(({ tombstones }) => tombstones);
   }
 }
 
 /** The marks of one moment. All addresses are escaped. */
 export class Deletions {
-  readonly marks: Tombstones;
+  readonly tombstones: TombstonesById;
 
-  constructor(marks: Tombstones = new Map()) {
-    this.marks = marks;
+  constructor(tombstones: TombstonesById = new Map()) {
+    this.tombstones = tombstones;
   }
 
   /** Returns the marks of the actor and of its agent. */
-  of(address: string): DeletionMark[] {
-    if (this.marks.size === 0 || !address.includes("/")) return [];
-    return [address, agentOf(address)].flatMap((name) => this.marks.get(markIdOf(name)) ?? []);
+  of(address: string): Tombstone[] {
+    if (this.tombstones.size === 0 || !address.includes("/")) return [];
+    return [address, agentOf(address)].flatMap(
+      (name) => this.tombstones.get(tombstoneIdOf(name)) ?? [],
+    );
   }
 
   /** Returns the position of the actor's newest deletion in its partition, or 0. */
@@ -137,14 +140,14 @@ export class Deletions {
 
   /** Like `positionOf`, also for deletions that erase nothing. Earlier turns are those of another actor with this address. */
   beginningOf(address: string, partition: number): number {
-    const kept = this.marks.get(keptIdOf(agentOf(address)))?.positions[partition] ?? 0;
+    const kept = this.tombstones.get(keptIdOf(agentOf(address)))?.positions[partition] ?? 0;
     return Math.max(kept, this.positionOf(address, partition));
   }
 
   /** Whether a deletion of the actor or of its agent is being logged. `beginningOf` may not include it yet. */
   isPending(address: string): boolean {
-    const kept = this.marks.get(keptIdOf(agentOf(address)));
-    return [...this.of(address), kept].some((mark) => mark?.pending !== undefined);
+    const kept = this.tombstones.get(keptIdOf(agentOf(address)));
+    return [...this.of(address), kept].some((tombstone) => tombstone?.pending !== undefined);
   }
 
   /** Whether something that the actor did at this time is deleted. For data that has no position in the actor's log. */
@@ -164,7 +167,7 @@ export class Deletions {
   }
 }
 
-export class DeletionMarks {
+export class TombstoneStore {
   readonly #storage: Pick<Storage, "records">;
   /** The last result of `read`, and the revisions of the records that it was made from. */
   #last = { revisions: "", parsed: new ParsedRecords([], undefined), deletions: new Deletions() };
@@ -196,10 +199,10 @@ export class DeletionMarks {
   /** Replaces marks durably. `change` returns undefined to drop a mark, and is called again after a concurrent write. */
   async change(
     ids: readonly string[],
-    change: (mark: DeletionMark | undefined, id: string) => DeletionMark | undefined,
+    change: (tombstone: Tombstone | undefined, id: string) => Tombstone | undefined,
   ): Promise<void> {
     for (const [key, own] of Map.groupBy(ids, keyOf)) {
-      const record = new JsonRecord<Record<string, DeletionMark | undefined>>(key);
+      const record = new JsonRecord<Record<string, Tombstone | undefined>>(key);
       await record.update(this.#storage, (bucket = {}) => {
         for (const id of own) bucket[id] = change(bucket[id], id);
         return bucket;

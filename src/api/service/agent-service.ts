@@ -1,5 +1,5 @@
 import { sourceBytes } from "../../compile/index.ts";
-import { rehearsalWarnings } from "../../control/index.ts";
+import { shadowReplayWarnings } from "../../control/index.ts";
 import { type AgentManifest, issuersOf, rolloutWarnings } from "../../actors/agent/index.ts";
 import type { DeployRequest, DeploySource } from "../../actors/contract/index.ts";
 import { CaxtonError, type Finding } from "../../base/errors.ts";
@@ -131,7 +131,7 @@ async function deploy(
     ...result.warnings,
     ...issuerWarnings(api, deployed),
     ...rolloutWarnings(deployed, stable),
-    ...rehearsalWarnings(result.rehearsal),
+    ...shadowReplayWarnings(result.rehearsal),
   ];
   return {
     agent: encodeAgent(result.agent),

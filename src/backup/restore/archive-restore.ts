@@ -8,10 +8,10 @@ import { ArchiveReader } from "../archive/archive-reader.ts";
 import type { Timeline, TimelineParent } from "../archive/layout.ts";
 import { type ArchiveSpan, TimelineIndex } from "../archive/timeline-index.ts";
 import { TIMELINE_PARENT_KEY } from "../archive/timeline-records.ts";
-import { type DeletionMark, marksIn } from "../../actors/log/index.ts";
+import { type Tombstone, tombstonesIn } from "../../actors/log/index.ts";
 import { copyEntries } from "../streams-copy.ts";
 import { PastCode } from "../../history/index.ts";
-import { findStreams, type StreamsWish } from "./archived-streams.ts";
+import { findStreams, type StreamsRequest } from "./archived-streams.ts";
 import { chooseTimeline, isoTime, type SpannedTimeline } from "./choose-timeline.ts";
 import { cutEntries } from "./cut-entries.ts";
 import { type Cut, type CutRequest, endsOf, findCut } from "./find-cut.ts";
@@ -30,7 +30,7 @@ const EARLIER_LISTINGS_MS = [1000, 10_000];
 /** Number of earlier times that are tried to name one that works. */
 const SUGGESTIONS_MAX = 3;
 
-export interface RestoreWish extends StreamsWish {
+export interface RestoreOptions extends StreamsRequest {
   readonly timeline: string | undefined;
   /** Called with the number of partitions that were read to find the cut, and the number of all. */
   readonly progress: (done: number, of: number) => void;
@@ -44,15 +44,19 @@ export class ArchiveRestore {
   readonly #reader: ArchiveReader;
   readonly #span: ArchiveSpan;
   readonly #toMs: number;
-  readonly #wish: RestoreWish;
+  readonly #wish: RestoreOptions;
   readonly #endDamage: CaxtonError | undefined;
   readonly #archive: Archive;
   readonly #timelines: readonly SpannedTimeline[];
-  readonly #tombstones = new Map<string, DeletionMark>();
+  readonly #tombstones = new Map<string, Tombstone>();
   #cut: Cut;
   #streamsUntilMs: number | undefined;
 
-  private constructor(archive: Archive, timelines: readonly SpannedTimeline[], wish: RestoreWish) {
+  private constructor(
+    archive: Archive,
+    timelines: readonly SpannedTimeline[],
+    wish: RestoreOptions,
+  ) {
     const { timeline, span, toMs, endDamage } = chooseTimeline(timelines, wish);
     this.#endDamage = endDamage;
     this.#archive = archive;
@@ -68,7 +72,7 @@ export class ArchiveRestore {
     this.#cut = { partitions: [], reachedMs: toMs, damage: undefined };
   }
 
-  static async open(archive: Archive, wish: RestoreWish): Promise<ArchiveRestore> {
+  static async open(archive: Archive, wish: RestoreOptions): Promise<ArchiveRestore> {
     const timelines: SpannedTimeline[] = [];
     for (const timeline of await archive.timelines()) {
       const index = new TimelineIndex(archive.objects, timeline);
@@ -103,7 +107,7 @@ export class ArchiveRestore {
       for await (const entry of this.#entriesAt(this.#toMs, false)) {
         const { head, body } = entry;
         if (head.kind === "record")
-          for (const [id, tombstone] of marksIn([[head.key, body]]))
+          for (const [id, tombstone] of tombstonesIn([[head.key, body]]))
             this.#tombstones.set(id, tombstone);
         yield entry;
       }

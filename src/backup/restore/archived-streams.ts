@@ -29,7 +29,7 @@ export interface StreamsAtCut {
   readonly currentUntilMs: number;
 }
 
-export interface StreamsWish {
+export interface StreamsRequest {
   /** Undefined for the end of the timeline. */
   readonly toMs: number | undefined;
   /** Leaves out the messages that waited in the streams of NATS. */
@@ -56,7 +56,7 @@ interface Copies {
 export async function findStreams(
   reader: Reader,
   cut: Cut,
-  { toMs, dropsWaiting = false, acceptsOldCopy = false }: StreamsWish,
+  { toMs, dropsWaiting = false, acceptsOldCopy = false }: StreamsRequest,
 ): Promise<StreamsAtCut | undefined> {
   const { reachedMs } = cut;
   const bases = await reader.recordBases();

@@ -6,9 +6,9 @@
  * late a one: they wait in memory while the archive is down, and if the node stops, only the next base has them.
  */
 import {
-  type DeletionMark,
+  type Tombstone,
   type LoggedErasures,
-  marksIn,
+  tombstonesIn,
   replaceTombstones,
   withErasure,
 } from "../../actors/log/index.ts";
@@ -29,13 +29,13 @@ export function fitTombstones(
   ends: readonly number[],
   dropsLater = false,
 ): void {
-  const tombstones = new Map<string, DeletionMark>();
-  for (const [id, tombstone] of marksIn(records)) {
+  const tombstones = new Map<string, Tombstone>();
+  for (const [id, tombstone] of tombstonesIn(records)) {
     const beyond = areBeyond(tombstone, ends);
     const isLater = beyond.length > 0 && !beyond.includes(false);
     if (!isLater || !dropsLater) tombstones.set(id, withinLogs(tombstone, ends));
   }
-  for (const [id, listed] of listings.flatMap((each) => [...marksIn(each)])) {
+  for (const [id, listed] of listings.flatMap((each) => [...tombstonesIn(each)])) {
     const { atMs, positions, isRepeat } = listed;
     const known = tombstones.get(id);
     const isNewer = Object.entries(positions).some(
@@ -51,7 +51,7 @@ export function fitTombstones(
 }
 
 /** Moves positions back to the ends of the logs, because the server writes other frames after them. */
-function withinLogs(tombstone: DeletionMark, ends: readonly number[]): DeletionMark {
+function withinLogs(tombstone: Tombstone, ends: readonly number[]): Tombstone {
   const positions = { ...tombstone.positions };
   for (const [partition, end] of ends.entries()) {
     if (sequenceOf(positions[partition] ?? 0) > end) positions[partition] = logPosition(end + 1, 0);
@@ -60,6 +60,6 @@ function withinLogs(tombstone: DeletionMark, ends: readonly number[]): DeletionM
 }
 
 /** Returns for each entry of the deletion whether it follows the cut. */
-function areBeyond({ positions }: DeletionMark, ends: readonly number[]): boolean[] {
+function areBeyond({ positions }: Tombstone, ends: readonly number[]): boolean[] {
   return Object.entries(positions).map(([key, at]) => sequenceOf(at) > ends[Number(key)]!);
 }

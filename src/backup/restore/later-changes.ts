@@ -6,11 +6,11 @@ import type { Archive } from "../archive/archive.ts";
 import { ArchiveReader } from "../archive/archive-reader.ts";
 import { TimelineIndex } from "../archive/timeline-index.ts";
 import {
-  type DeletionMark,
+  type Tombstone,
   deletionsInFrame,
   isKeptId,
-  markIdOf,
-  marksIn,
+  tombstoneIdOf,
+  tombstonesIn,
 } from "../../actors/log/index.ts";
 import { sequenceOf } from "../../actors/partition/index.ts";
 import { listedIds } from "./later-erasures.ts";
@@ -42,7 +42,7 @@ export interface RestoredMoment {
   /** Number of the last restored frame of each partition. */
   readonly ends: readonly number[];
   /** The restored tombstones, by id. */
-  readonly tombstones: ReadonlyMap<string, DeletionMark>;
+  readonly tombstones: ReadonlyMap<string, Tombstone>;
   /** Yields the names of the restored actors and agents. Reads all restored frames again. */
   names(): AsyncIterable<Iterable<string>>;
 }
@@ -101,7 +101,7 @@ async function addRestoredNames(
   if (unnamed.size === 0) return;
   for await (const restored of moment.names()) {
     for (const name of restored) {
-      const id = markIdOf(name);
+      const id = tombstoneIdOf(name);
       if (unnamed.delete(id)) names.set(id, name);
       if (unnamed.size === 0) return;
     }
@@ -136,12 +136,12 @@ function* laterTombstones(
   forkMs: number,
 ): Generator<[id: string, partition: number, frameNo: number]> {
   const listed = listedIds(records);
-  for (const [id, mark] of marksIn(records)) {
+  for (const [id, tombstone] of tombstonesIn(records)) {
     // Skips the repeat of an erasure that the moment has had. An actor with that address is a new one.
     const hasFirst = (tombstones.get(id)?.atMs ?? 0) > forkMs;
-    if (!continues && hasFirst && (mark.isRepeat === true || listed.has(id))) continue;
-    const later = Object.entries(mark.positions).find(([partition, position]) =>
-      continues ? sequenceOf(position) > ends[Number(partition)]! : mark.atMs > atMs,
+    if (!continues && hasFirst && (tombstone.isRepeat === true || listed.has(id))) continue;
+    const later = Object.entries(tombstone.positions).find(([partition, position]) =>
+      continues ? sequenceOf(position) > ends[Number(partition)]! : tombstone.atMs > atMs,
     );
     if (later !== undefined && !isKeptId(id)) yield [id, Number(later[0]), sequenceOf(later[1])];
   }
@@ -158,7 +158,7 @@ async function erasedIn(
     for await (const record of log.scan(partition, frameNo)) {
       const frame = asBuffer(record.frame);
       const deletions = deletionsInFrame(frame, readFrameHeader(frame));
-      return deletions.find(({ name }) => markIdOf(name) === id)?.name;
+      return deletions.find(({ name }) => tombstoneIdOf(name) === id)?.name;
     }
   } catch (error) {
     undefinedIfDamaged(error);

@@ -12,7 +12,12 @@ import {
   type Storage,
 } from "../../storage/index.ts";
 import type { LaterErasures, Pause } from "../../actors/contract/index.ts";
-import { DeletionMarks, markIdOf, marksIn, replaceTombstones } from "../../actors/log/index.ts";
+import {
+  TombstoneStore,
+  tombstoneIdOf,
+  tombstonesIn,
+  replaceTombstones,
+} from "../../actors/log/index.ts";
 
 const PREFIX = "restore/erasures/" satisfies RecordKey;
 /** Keeps a record below 256 KiB. */
@@ -26,11 +31,11 @@ export function addLaterErasures(records: Map<string, Uint8Array>, names: readon
   const inherited = new Set<string>();
   if (pause !== undefined) {
     const { atMs } = decodeJson<Pause>(pause);
-    const tombstones = marksIn(records);
+    const tombstones = tombstonesIn(records);
     for (const name of listedNames(records)) {
-      const tombstone = tombstones.get(markIdOf(name));
+      const tombstone = tombstones.get(tombstoneIdOf(name));
       if (tombstone === undefined || tombstone.atMs < atMs) inherited.add(name);
-      else tombstones.set(markIdOf(name), { ...tombstone, isRepeat: true });
+      else tombstones.set(tombstoneIdOf(name), { ...tombstone, isRepeat: true });
     }
     replaceTombstones(records, tombstones);
   }
@@ -57,18 +62,18 @@ function listedNames(records: Iterable<readonly [string, Uint8Array]>): string[]
 
 /** Returns the ids of the tombstones of the listed names. */
 export function listedIds(records: Iterable<readonly [string, Uint8Array]>): Set<string> {
-  return new Set(listedNames(records).map(markIdOf));
+  return new Set(listedNames(records).map(tombstoneIdOf));
 }
 
 /** Notes in the tombstones which erasures were repeats. Deletes the last page first, so that the rest stays readable after a crash. */
 export async function dropLaterErasures(storage: WithRecords): Promise<void> {
   const pages = await storage.records.list(PREFIX);
   const listed = listedIds(pages.map(({ key, value }) => [key, value]));
-  const marks = new DeletionMarks(storage);
-  const repeats = Array.from((await marks.read()).marks, ([id]) => id).filter((id) =>
+  const tombstones = new TombstoneStore(storage);
+  const repeats = Array.from((await tombstones.read()).tombstones, ([id]) => id).filter((id) =>
     listed.has(id),
   );
-  await marks.change(repeats, (mark) => mark && { ...mark, isRepeat: true });
+  await tombstones.change(repeats, (tombstone) => tombstone && { ...tombstone, isRepeat: true });
   for (let page = pages.length - 1; page >= 0; page--) {
     await storage.records.delete(`${PREFIX}${page}`, null);
   }

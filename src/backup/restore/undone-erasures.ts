@@ -1,10 +1,10 @@
 /** Finds the erasures that a recovery from one node undoes: its records have them, and its logs end before them. */
 import type { Stores } from "../../storage/index.ts";
 import {
-  DeletionMarks,
+  TombstoneStore,
   type Deletions,
   isKeptId,
-  markIdOf,
+  tombstoneIdOf,
   readProgress,
 } from "../../actors/log/index.ts";
 import { plainAddress } from "../../actors/message/index.ts";
@@ -27,7 +27,7 @@ export class UndoneErasures {
   readonly #droppedMs: number;
 
   static async read(stores: Stores): Promise<UndoneErasures> {
-    const deletions = await new DeletionMarks(stores).read();
+    const deletions = await new TombstoneStore(stores).read();
     return new UndoneErasures(deletions, (await readProgress(stores)).dropped.atMs);
   }
 
@@ -43,12 +43,12 @@ export class UndoneErasures {
     if (frameNo > 0 && wallMs < this.#droppedMs)
       this.unnamed.push({ partition, fromMs: wallMs, toMs: this.#droppedMs });
     const later = new Set<string>();
-    for (const [id, { positions }] of this.#deletions.marks) {
+    for (const [id, { positions }] of this.#deletions.tombstones) {
       if (!isKeptId(id) && sequenceOf(positions[partition] ?? 0) > frameNo) later.add(id);
     }
     if (later.size === 0) return;
     for (const name of namesIn(state)) {
-      if (later.has(markIdOf(name))) this.names.add(plainAddress(name));
+      if (later.has(tombstoneIdOf(name))) this.names.add(plainAddress(name));
     }
   }
 }

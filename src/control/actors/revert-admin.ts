@@ -21,7 +21,7 @@ import type {
   RevertResult,
 } from "../../actors/contract/index.ts";
 import type { AgentRegistry } from "../agents/agent-registry.ts";
-import type { DeletionMarks } from "../../actors/log/index.ts";
+import type { TombstoneStore } from "../../actors/log/index.ts";
 import { agentOf, escapeAddress, plainAddress } from "../../actors/message/index.ts";
 import type {
   ReplacedActor,
@@ -32,12 +32,12 @@ import type {
 import type { Inspector } from "../../history/index.ts";
 import type { PartitionAccess } from "../../actors/pool/index.ts";
 
-export interface ReplacementPorts {
+export interface RevertAdminPorts {
   readonly registry: AgentRegistry;
   readonly partitions: PartitionAccess;
   readonly actors: ActorOperations;
   readonly inspector: Inspector;
-  readonly marks: Pick<DeletionMarks, "read">;
+  readonly tombstones: Pick<TombstoneStore, "read">;
   readonly erasure: Pick<ErasureOperations, "deleteActor">;
   clusterVersion(): number;
   nowMs(): number;
@@ -51,10 +51,10 @@ interface Prepared {
   readonly request: ReplaceRequest;
 }
 
-export class ReplacementAdmin implements ReplacementOperations {
-  readonly #ports: ReplacementPorts;
+export class RevertAdmin implements ReplacementOperations {
+  readonly #ports: RevertAdminPorts;
 
-  constructor(ports: ReplacementPorts) {
+  constructor(ports: RevertAdminPorts) {
     this.#ports = ports;
   }
 
@@ -157,11 +157,11 @@ export class ReplacementAdmin implements ReplacementOperations {
 
   /** A deletion in flight counts, because the history shows the deleted turns until the mark is complete. */
   async #watchDeletions(address: string): Promise<Prepared["isSourceDeleted"]> {
-    const { marks, partitions } = this.#ports;
+    const { tombstones, partitions } = this.#ports;
     const partition = partitions.of(address);
-    const before = (await marks.read()).beginningOf(address, partition);
+    const before = (await tombstones.read()).beginningOf(address, partition);
     return async () => {
-      const now = await marks.read();
+      const now = await tombstones.read();
       return now.isPending(address) || now.beginningOf(address, partition) > before;
     };
   }

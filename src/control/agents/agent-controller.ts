@@ -1,6 +1,6 @@
 /**
  * Changes agents. Every change writes the agent's record, and then `reconcile` writes what the record says to the log of each
- * partition. If the node fails in between, AgentUpkeep runs the same function on the nodes that have the partitions.
+ * partition. If the node fails in between, AgentReconciler runs the same function on the nodes that have the partitions.
  */
 import {
   type ClusterFeature,

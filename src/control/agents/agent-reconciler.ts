@@ -15,7 +15,7 @@ import type { PartitionCalls, WorkerPool } from "../../actors/pool/index.ts";
 const TASK = "reading the agents";
 const CHECK_MS = 3000;
 
-export interface AgentUpkeepPorts {
+export interface AgentReconcilerPorts {
   readonly registry: AgentRegistry;
   readonly announcer: AgentAnnouncer;
   readonly controller: Pick<AgentController, "removeUnused">;
@@ -26,12 +26,12 @@ export interface AgentUpkeepPorts {
   readonly tasks: Tasks;
 }
 
-export class AgentUpkeep {
-  readonly #ports: AgentUpkeepPorts;
+export class AgentReconciler {
+  readonly #ports: AgentReconcilerPorts;
   /** For each open partition, the registry's mark when the two were last compared. */
   readonly #compared = new Map<number, string>();
 
-  constructor(ports: AgentUpkeepPorts) {
+  constructor(ports: AgentReconcilerPorts) {
     this.#ports = ports;
   }
 
@@ -56,10 +56,10 @@ export class AgentUpkeep {
   async check(): Promise<void> {
     const { registry, announcer, pool, own, tasks } = this.#ports;
     await announcer.refresh();
-    const { changeMark } = registry;
+    const { changeTombstone } = registry;
     for (const partition of pool.open) {
-      if (this.#compared.get(partition) === changeMark) continue;
-      this.#compared.set(partition, changeMark);
+      if (this.#compared.get(partition) === changeTombstone) continue;
+      this.#compared.set(partition, changeTombstone);
       const compare = (): Promise<void> =>
         reconcile(registry, partition, own).catch((error: unknown) => {
           this.#compared.delete(partition);

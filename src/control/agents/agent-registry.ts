@@ -115,7 +115,7 @@ export class AgentRegistry {
   }
 
   /** A text that changes with each write of an agent's record, also if the record gets an earlier value again. */
-  get changeMark(): string {
+  get changeTombstone(): string {
     return [...this.agents].map(([name, { revision }]) => `${name} ${revision}`).join();
   }
 
@@ -160,12 +160,12 @@ export class AgentRegistry {
    */
   async settledRevisions(): Promise<Set<number>> {
     const known = this.allRevisions();
-    const marks = new Set(
+    const tombstones = new Set(
       (await this.storage.records.list(DEPLOYING_PREFIX)).map(({ key }) => key),
     );
     // A deployment can't write the agent's record any more if a later one has.
     const isSettled = ({ id, agent }: AgentRevision): boolean => {
-      if (!this.isShared || !marks.has(DEPLOYING_PREFIX + id)) return true;
+      if (!this.isShared || !tombstones.has(DEPLOYING_PREFIX + id)) return true;
       const record = this.agents.get(agent)?.value;
       return record !== undefined && id <= maxOf(revisionsOf(record));
     };

@@ -14,8 +14,8 @@ import { supports } from "../../base/cluster-version.ts";
 import type { Logger } from "../../base/log/log.ts";
 import type { Storage } from "../../storage/index.ts";
 import {
-  type DeletionMark,
-  type DeletionMarks,
+  type Tombstone,
+  type TombstoneStore,
   type Deletions,
   type ErasureProgress,
   type Excerpt,
@@ -33,7 +33,7 @@ import { oldestArchived } from "./archive-reach.ts";
 
 export interface ErasureRoundsPorts {
   readonly storage: Pick<Storage, "log" | "blobs" | "records" | "scrubber">;
-  readonly marks: DeletionMarks;
+  readonly tombstones: TombstoneStore;
   readonly partitions: Pick<PartitionAccess, "ids" | "query">;
   readonly log: Logger;
   /** Changes when the data is restored, or copied to another engine. The copy may have bytes that a round has removed. */
@@ -69,7 +69,7 @@ export class ErasureRounds {
       return true;
     };
     const isCopy = progress.round > 0 && progress.dataId !== this.#ports.dataId;
-    if (!isCopy) await this.#dropMarks(deletions, progress, save);
+    if (!isCopy) await this.#dropTombstones(deletions, progress, save);
     // The round of a copy does not wait for the spacing, because the copied round may have no key.
     const next = await (isCopy
       ? this.#begin(deletions, { ...progress, beganMs: 0 }, 0)
@@ -118,19 +118,19 @@ export class ErasureRounds {
 
   /** Begins a round for all marks that have none up to `doneRound`. */
   async #begin(
-    { marks }: Deletions,
+    { tombstones }: Deletions,
     last: ErasureProgress,
     doneRound: number,
   ): Promise<ErasureProgress | undefined> {
     const { storage, nowMs, spacingMs, dataId, clusterVersion } = this.#ports;
-    const waiting = [...marks].filter(
+    const waiting = [...tombstones].filter(
       ([id, { atMs, round = Infinity }]) => !isKeptId(id) && atMs > 0 && round > doneRound,
     );
     // A restore may have dropped the tombstones for which a copied round began.
     if (waiting.length === 0 && !isUnfinished(last)) return undefined;
     if (Math.abs(nowMs() - last.beganMs) < spacingMs) return undefined;
     const round = last.round + 1;
-    await this.#changeUnchanged(waiting, (mark) => ({ ...mark, round }));
+    await this.#changeUnchanged(waiting, (tombstone) => ({ ...tombstone, round }));
     const needsKey =
       storage.scrubber?.leavesLaterBlobs && supports(clusterVersion(), "historyExcerpts");
     const key = needsKey ? await storeRoundKey(storage, last.key) : last.key;
@@ -139,12 +139,12 @@ export class ErasureRounds {
 
   /** Changes marks, except those whose actors were deleted again meanwhile. */
   async #changeUnchanged(
-    seen: readonly (readonly [string, DeletionMark])[],
-    change: (mark: DeletionMark) => DeletionMark | undefined,
+    seen: readonly (readonly [string, Tombstone])[],
+    change: (tombstone: Tombstone) => Tombstone | undefined,
   ): Promise<void> {
     const times = new Map(seen.map(([id, { atMs }]) => [id, atMs]));
-    await this.#ports.marks.change([...times.keys()], (mark, id) =>
-      mark !== undefined && mark.atMs === times.get(id) ? change(mark) : mark,
+    await this.#ports.tombstones.change([...times.keys()], (tombstone, id) =>
+      tombstone !== undefined && tombstone.atMs === times.get(id) ? change(tombstone) : tombstone,
     );
   }
 
@@ -176,13 +176,13 @@ export class ErasureRounds {
   }
 
   /** Drops the marks that hide nothing any more. */
-  async #dropMarks(
-    { marks }: Deletions,
+  async #dropTombstones(
+    { tombstones }: Deletions,
     progress: ErasureProgress,
     save: (next: ErasureProgress) => Promise<boolean>,
   ): Promise<void> {
     const doneRound = progress.round - (progress.stage.kind === "done" ? 0 : 1);
-    const erased = [...marks].filter(
+    const erased = [...tombstones].filter(
       ([, { round = Infinity, isUnsure }]) => round <= doneRound && !isUnsure,
     );
     if (erased.length === 0) return;
@@ -197,11 +197,11 @@ export class ErasureRounds {
     );
     if (spent.length === 0) return;
     let { round, atMs } = progress.dropped;
-    for (const [, mark] of spent)
-      [round, atMs] = [Math.max(round, mark.round!), Math.max(atMs, mark.atMs)];
+    for (const [, tombstone] of spent)
+      [round, atMs] = [Math.max(round, tombstone.round!), Math.max(atMs, tombstone.atMs)];
     if (!(await save({ ...progress, dropped: { round, atMs } }))) return;
-    await this.#changeUnchanged(spent, (mark) =>
-      mark.pending === undefined && !mark.isUnsure ? undefined : mark,
+    await this.#changeUnchanged(spent, (tombstone) =>
+      tombstone.pending === undefined && !tombstone.isUnsure ? undefined : tombstone,
     );
   }
 }

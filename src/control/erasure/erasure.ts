@@ -18,17 +18,17 @@ import type {
 import { agentOf, escapeAddress } from "../../actors/message/index.ts";
 import type { PartitionAccess } from "../../actors/pool/index.ts";
 import {
-  type DeletionMark,
+  type Tombstone,
   type Deletions,
   type ErasureProgress,
   isKeptId,
   isUnfinished,
   keptIdOf,
-  markIdOf,
+  tombstoneIdOf,
   readProgress,
 } from "../../actors/log/index.ts";
 import { ErasureRounds, type ErasureRoundsPorts } from "./erasure-rounds.ts";
-import { beginMark, completeMark, type MarkPorts } from "./tombstoned-deletion.ts";
+import { beginTombstone, completeTombstone, type TombstonePorts } from "./tombstoned-deletion.ts";
 import { archiveDelayMs } from "./archive-reach.ts";
 import { ErasureDelays } from "./erasure-delays.ts";
 import { eraseNodeFiles, type NodeFilesPorts } from "./node-files.ts";
@@ -56,7 +56,7 @@ export interface ErasurePorts
 
 export class Erasure implements ErasureOperations {
   readonly #ports: ErasurePorts;
-  readonly #markPorts: MarkPorts;
+  readonly #tombstonePorts: TombstonePorts;
   readonly #rounds: ErasureRounds;
   readonly #delays: ErasureDelays;
   readonly #startedMs: number;
@@ -68,7 +68,7 @@ export class Erasure implements ErasureOperations {
   constructor(ports: ErasurePorts) {
     this.#ports = ports;
     this.#startedMs = ports.nowMs();
-    this.#markPorts = { ...ports, log: ports.storage.log };
+    this.#tombstonePorts = { ...ports, log: ports.storage.log };
     this.#delays = new ErasureDelays(ports);
     this.#rounds = new ErasureRounds({
       ...ports,
@@ -87,12 +87,12 @@ export class Erasure implements ErasureOperations {
   }
 
   async readDeletions(): Promise<PastDeletions> {
-    const { marks, storage } = this.#ports;
-    const deletions = await marks.read();
+    const { tombstones, storage } = this.#ports;
+    const deletions = await tombstones.read();
     // Read second, because a mark is added to `dropped` before it is removed.
     const { dropped } = await readProgress(storage);
     let newestMs = dropped.atMs;
-    for (const [, { atMs }] of deletions.marks) newestMs = Math.max(newestMs, atMs);
+    for (const [, { atMs }] of deletions.tombstones) newestMs = Math.max(newestMs, atMs);
     return {
       newestMs,
       covers: (address, timeMs) => timeMs <= dropped.atMs || deletions.covers(address, timeMs),
@@ -116,10 +116,10 @@ export class Erasure implements ErasureOperations {
         throw error;
       },
     );
-    const pending = await beginMark(this.#markPorts, markIdOf(actor), [partition]);
+    const pending = await beginTombstone(this.#tombstonePorts, tombstoneIdOf(actor), [partition]);
     await partitions.control(partition, { kind: "delete", actor });
     this.#ports.faultPoint("erasure.before-mark");
-    if (!(await completeMark(this.#markPorts, markIdOf(actor), pending)))
+    if (!(await completeTombstone(this.#tombstonePorts, tombstoneIdOf(actor), pending)))
       throw trimmedTooEarly(written);
     return { existed, ...this.#times };
   }
@@ -135,26 +135,27 @@ export class Erasure implements ErasureOperations {
   ): Promise<ErasureTimes> {
     const { partitions, clusterVersion, log } = this.#ports;
     if (erases) requireFeature(clusterVersion(), "erasure", "Erasing an agent");
-    const id = erases ? markIdOf(agent) : keptIdOf(agent);
+    const id = erases ? tombstoneIdOf(agent) : keptIdOf(agent);
     // Deleting an agent is a way to free space, so it must work without.
     const unlessFull = (error: unknown): undefined => {
       if (!hasCode(error, "STORAGE_FULL")) throw error;
       log.warn({ agent }, "kept the history of a deleted agent: the storage is full");
     };
     const pending = supports(clusterVersion(), "erasure")
-      ? await beginMark(this.#markPorts, id, partitions.ids).catch(unlessFull)
+      ? await beginTombstone(this.#tombstonePorts, id, partitions.ids).catch(unlessFull)
       : undefined;
     await remove();
     if (erases) await partitions.controlAll({ kind: "dead-letters-drop", deletedAgent: agent });
-    const isSure = pending && (await completeMark(this.#markPorts, id, pending).catch(unlessFull));
+    const isSure =
+      pending && (await completeTombstone(this.#tombstonePorts, id, pending).catch(unlessFull));
     if (erases && isSure === false) throw trimmedTooEarly(agent);
     return erases && pending ? this.#times : { erasedByMs: 0, archiveErasedByMs: 0 };
   }
 
   /** Whether the server still has the past of a deleted agent, or its dead letters, which outlast the history. */
   async hasRemainsOfAgent(agent: string): Promise<boolean> {
-    const { marks } = await this.#ports.marks.read();
-    if (marks.has(markIdOf(agent)) || marks.has(keptIdOf(agent))) return true;
+    const { tombstones } = await this.#ports.tombstones.read();
+    if (tombstones.has(tombstoneIdOf(agent)) || tombstones.has(keptIdOf(agent))) return true;
     const letters = this.#ports.partitions.ids.map((each) => this.#letters(each, `${agent}/`, 1));
     return (await Promise.all(letters)).flat().length > 0;
   }
@@ -167,11 +168,15 @@ export class Erasure implements ErasureOperations {
   }
 
   async #hasRemains(address: string, partition: number): Promise<boolean> {
-    const deletions = await this.#ports.marks.read();
+    const deletions = await this.#ports.tombstones.read();
     // An agent that was deleted without erasure has left the traces and log lines of its actors.
-    const ofAgent = [markIdOf, keptIdOf].map((idOf) => deletions.marks.get(idOf(agentOf(address))));
-    const isOfDeleted = ofAgent.some((mark) => mark && (mark.atMs > 0 || mark.pending));
-    if (isOfDeleted || deletions.marks.has(markIdOf(address))) return true;
+    const ofAgent = [tombstoneIdOf, keptIdOf].map((idOf) =>
+      deletions.tombstones.get(idOf(agentOf(address))),
+    );
+    const isOfDeleted = ofAgent.some(
+      (tombstone) => tombstone && (tombstone.atMs > 0 || tombstone.pending),
+    );
+    if (isOfDeleted || deletions.tombstones.has(tombstoneIdOf(address))) return true;
     const letters = await this.#letters(partition, address, 1000);
     return letters.some(({ message }) => message.receiver === address);
   }
@@ -190,20 +195,20 @@ export class Erasure implements ErasureOperations {
   }
 
   async check(): Promise<void> {
-    const { storage, marks } = this.#ports;
+    const { storage, tombstones } = this.#ports;
     const progress = await readProgress(storage);
-    const deletions = await marks.read();
+    const deletions = await tombstones.read();
     if (progress.round !== this.#erasedRound)
       await eraseNodeFiles(this.#ports, deletions, progress);
     this.#erasedRound = progress.round;
-    const hasWork = deletions.marks.size > 0 || isUnfinished(progress);
+    const hasWork = deletions.tombstones.size > 0 || isUnfinished(progress);
     if (hasWork && this.#ports.isDriver()) await this.#drive(deletions, progress);
     else this.#delays.warning = undefined;
   }
 
   async #drive(deletions: Deletions, before: ErasureProgress): Promise<void> {
     const { nowMs, checkpointMs, isClustered, log } = this.#ports;
-    for (const [id, { pending }] of deletions.marks) {
+    for (const [id, { pending }] of deletions.tombstones) {
       if (
         pending === undefined ||
         nowMs() - pending.sinceMs < Math.min(PENDING_MS_MAX, WORK_CHECKPOINTS * checkpointMs)
@@ -212,13 +217,16 @@ export class Erasure implements ErasureOperations {
       // After the restart of the only node, all that is made is of a new actor with this address.
       const hasRestarted = !isClustered && pending.sinceMs < this.#startedMs;
       const quietFromMs = hasRestarted ? this.#startedMs : nowMs();
-      if (!(await completeMark(this.#markPorts, id, pending, quietFromMs)) && !isKeptId(id))
+      if (
+        !(await completeTombstone(this.#tombstonePorts, id, pending, quietFromMs)) &&
+        !isKeptId(id)
+      )
         log.warn(
           { sinceMs: pending.sinceMs },
           "left an interrupted deletion unfinished: repeat it",
         );
     }
-    await this.#dropKeptMarks(deletions);
+    await this.#dropKeptTombstones(deletions);
     const { round, beganMs } = before;
     if (nowMs() < this.#nextStepMs && this.#nextStepMs - nowMs() <= checkpointMs) return;
     // Steps become rarer as a round takes longer, because each may cost checkpoints or reads of the archive.
@@ -232,15 +240,15 @@ export class Erasure implements ErasureOperations {
   }
 
   /** Drops the marks of agents that were not erased, when all history before them has expired. */
-  async #dropKeptMarks(deletions: Deletions): Promise<void> {
-    const { marks, nowMs, backup } = this.#ports;
+  async #dropKeptTombstones(deletions: Deletions): Promise<void> {
+    const { tombstones, nowMs, backup } = this.#ports;
     const expiredMs = nowMs() - this.#roundMs - archiveDelayMs(backup);
-    const isSpent = (mark: DeletionMark | undefined): boolean =>
-      mark !== undefined && mark.pending === undefined && mark.atMs < expiredMs;
-    const ids = [...deletions.marks].flatMap(([id, mark]) =>
-      isKeptId(id) && isSpent(mark) ? id : [],
+    const isSpent = (tombstone: Tombstone | undefined): boolean =>
+      tombstone !== undefined && tombstone.pending === undefined && tombstone.atMs < expiredMs;
+    const ids = [...deletions.tombstones].flatMap(([id, tombstone]) =>
+      isKeptId(id) && isSpent(tombstone) ? id : [],
     );
-    await marks.change(ids, (mark) => (isSpent(mark) ? undefined : mark));
+    await tombstones.change(ids, (tombstone) => (isSpent(tombstone) ? undefined : tombstone));
   }
 }
 

@@ -4,40 +4,40 @@
  */
 import type { Log } from "../../storage/index.ts";
 import {
-  type DeletionMark,
-  type DeletionMarks,
+  type Tombstone,
+  type TombstoneStore,
   deletionsInFrame,
   LATE_MS_MAX,
   type LogGap,
   LoggedErasures,
-  markIdOf,
+  tombstoneIdOf,
   scanInTimeOrder,
   type ScanRange,
   withErasure,
 } from "../../actors/log/index.ts";
 import { isDamage } from "../../backup/index.ts";
 
-export type PendingDeletion = NonNullable<DeletionMark["pending"]>;
+export type PendingDeletion = NonNullable<Tombstone["pending"]>;
 
-export interface MarkPorts {
+export interface TombstonePorts {
   readonly log: Log;
-  readonly marks: DeletionMarks;
+  readonly tombstones: TombstoneStore;
   readonly nowMs: () => number;
 }
 
 /** Called before the entries that delete an actor or an agent are written to these partitions. */
-export async function beginMark(
-  { log, marks, nowMs }: MarkPorts,
+export async function beginTombstone(
+  { log, tombstones, nowMs }: TombstonePorts,
   id: string,
   partitions: readonly number[],
 ): Promise<PendingDeletion> {
   const ends = partitions.map(async (each) => [each, await log.lastSequence(each)] as const);
   const pending = { sinceMs: nowMs(), after: Object.fromEntries(await Promise.all(ends)) };
   let kept: PendingDeletion = pending;
-  await marks.change([id], (mark) => {
+  await tombstones.change([id], (tombstone) => {
     // An interrupted deletion may have left entries, which must still be found.
-    kept = { ...pending, after: mark?.pending?.after ?? pending.after };
-    return { atMs: 0, positions: {}, ...mark, pending: kept };
+    kept = { ...pending, after: tombstone?.pending?.after ?? pending.after };
+    return { atMs: 0, positions: {}, ...tombstone, pending: kept };
   });
   return kept;
 }
@@ -47,8 +47,8 @@ export async function beginMark(
  * been trimmed: the deletion then has to be repeated.
  * Nothing that the deleted actors have made has a time after `quietFromMs`.
  */
-export async function completeMark(
-  { log, marks, nowMs }: MarkPorts,
+export async function completeTombstone(
+  { log, tombstones, nowMs }: TombstonePorts,
   id: string,
   pending: PendingDeletion,
   quietFromMs = nowMs(),
@@ -56,31 +56,31 @@ export async function completeMark(
   const found = await findEntries(log, id, pending);
   const isUnsure = found.trimmed.some((partition) => !found.positions.has(partition)) || undefined;
   const atMs = found.timeMs + Math.max(0, Math.min(quietFromMs - found.timeMs, LATE_MS_MAX));
-  await marks.change([id], (mark) => {
-    const other = mark?.pending?.sinceMs === pending.sinceMs ? undefined : mark?.pending;
+  await tombstones.change([id], (tombstone) => {
+    const other = tombstone?.pending?.sinceMs === pending.sinceMs ? undefined : tombstone?.pending;
     if (found.positions.size === 0) {
       const kept = {
         atMs: 0,
         positions: {},
-        ...mark,
+        ...tombstone,
         pending: other,
         ...(isUnsure && { isUnsure }),
       };
       return kept.atMs === 0 && !other && !kept.isUnsure ? undefined : kept;
     }
-    const positions = { ...mark?.positions };
+    const positions = { ...tombstone?.positions };
     for (const [partition, position] of found.positions) {
       positions[partition] = Math.max(position, positions[partition] ?? 0);
     }
     const isWhole = Object.keys(pending.after).every((each) => found.positions.has(Number(each)));
     return {
-      atMs: Math.max(atMs, mark?.atMs ?? 0),
+      atMs: Math.max(atMs, tombstone?.atMs ?? 0),
       positions,
       pending: other,
-      isUnsure: isWhole ? undefined : (isUnsure ?? mark?.isUnsure),
+      isUnsure: isWhole ? undefined : (isUnsure ?? tombstone?.isUnsure),
     };
   });
-  await marks.read();
+  await tombstones.read();
   return !isUnsure;
 }
 
@@ -88,8 +88,8 @@ export async function completeMark(
  * Called by each node of a recovered cluster, whose records may lack the marks of erasures in its logs. The past would be shown then,
  * and no round would remove it.
  */
-export async function restoreMarks(
-  { log, marks }: Omit<MarkPorts, "nowMs">,
+export async function restoreTombstones(
+  { log, tombstones }: Omit<TombstonePorts, "nowMs">,
   partitions: number,
 ): Promise<void> {
   for (let partition = 0; partition < partitions; partition++) {
@@ -103,11 +103,11 @@ export async function restoreMarks(
       if (!isDamage(error)) throw error;
     }
     const { newest } = erasures;
-    const restored = (mark: DeletionMark | undefined, id: string): DeletionMark =>
-      mark?.pending === undefined ? withErasure(mark, newest.get(id)!) : mark;
-    const known = (await marks.read()).marks;
+    const restored = (tombstone: Tombstone | undefined, id: string): Tombstone =>
+      tombstone?.pending === undefined ? withErasure(tombstone, newest.get(id)!) : tombstone;
+    const known = (await tombstones.read()).tombstones;
     const ids = [...newest.keys()].filter((id) => restored(known.get(id), id) !== known.get(id));
-    await marks.change(ids, restored);
+    await tombstones.change(ids, restored);
   }
 }
 
@@ -119,7 +119,7 @@ async function findEntries(log: Log, id: string, { after }: PendingDeletion) {
   const onGap = (_: LogGap, { partition }: ScanRange): void => void found.trimmed.push(partition);
   for await (const { header, frame } of scanInTimeOrder(log, ranges, onGap)) {
     for (const { name, position } of deletionsInFrame(frame, header)) {
-      if (!id.startsWith(markIdOf(name))) continue;
+      if (!id.startsWith(tombstoneIdOf(name))) continue;
       found.positions.set(header.partition, position);
       found.timeMs = header.timeMs;
     }

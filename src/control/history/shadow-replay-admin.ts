@@ -11,7 +11,7 @@ import type { Deployer } from "../agents/deploy/deployer.ts";
 import type { Trial } from "../../compile/index.ts";
 import { type Inspector, Tally } from "../../history/index.ts";
 
-export class Rehearser implements RehearsalOperations {
+export class ShadowReplayAdmin implements RehearsalOperations {
   readonly #inspector: Inspector;
   readonly #deployer: Pick<Deployer, "trial">;
   readonly #sampleMsMax: number;

@@ -20,17 +20,17 @@ import type { AgentRegistry } from "../agents/agent-registry.ts";
 import { formatAddress, parsePlainAddress } from "../../actors/message/index.ts";
 import type { Inspector } from "../../history/index.ts";
 
-export interface PastAdminPorts {
+export interface TimeTravelAdminPorts {
   readonly inspector: Inspector;
   readonly registry: AgentRegistry;
   readonly announcer: AgentAnnouncer;
   readonly agents: Pick<AgentOperations, "get">;
 }
 
-export class PastAdmin implements PastOperations {
-  readonly #ports: PastAdminPorts;
+export class TimeTravelAdmin implements PastOperations {
+  readonly #ports: TimeTravelAdminPorts;
 
-  constructor(ports: PastAdminPorts) {
+  constructor(ports: TimeTravelAdminPorts) {
     this.#ports = ports;
   }
 

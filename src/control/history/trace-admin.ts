@@ -13,30 +13,35 @@ import type {
   TraceRoot,
   TraceSearch,
 } from "../../actors/contract/index.ts";
-import { type DeletionMarks, oldestFrame } from "../../actors/log/index.ts";
+import { type TombstoneStore, oldestFrame } from "../../actors/log/index.ts";
 import type { ChangeOffset, Inspector, StoredRange } from "../../history/index.ts";
 
 const FIRST_FRAME = 1;
 
-export interface LogHistoryPorts {
+export interface TraceAdminPorts {
   readonly log: Log;
   readonly partitions: readonly number[];
   readonly actors: Pick<ActorOperations, "get">;
-  readonly marks: DeletionMarks;
+  readonly tombstones: TombstoneStore;
   readonly inspector: Inspector;
 }
 
-export class LogHistory implements HistoryOperations {
-  readonly #ports: LogHistoryPorts;
+export class TraceAdmin implements HistoryOperations {
+  readonly #ports: TraceAdminPorts;
 
-  constructor(ports: LogHistoryPorts) {
+  constructor(ports: TraceAdminPorts) {
     this.#ports = ports;
   }
 
   async trace(root: TraceRoot, search: TraceSearch): Promise<Trace & LogReach> {
-    const { partitions, marks, inspector } = this.#ports;
+    const { partitions, tombstones, inspector } = this.#ports;
     const ranges = await Promise.all(partitions.map((partition) => this.#rangeOf(partition)));
-    const request = { ...search, root, ranges, marks: new Map((await marks.read()).marks) };
+    const request = {
+      ...search,
+      root,
+      ranges,
+      tombstones: new Map((await tombstones.read()).tombstones),
+    };
     const trace = await inspector.first("trace", request);
     return { ...trace, reachMs: await this.#reachMs(partitions) };
   }

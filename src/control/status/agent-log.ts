@@ -35,7 +35,7 @@ import { Queue } from "../../base/collections/queue.ts";
 import { LineFiles } from "../../storage/index.ts";
 import { agentOf, splitAgent } from "../../actors/message/index.ts";
 import type { AgentRegistry } from "../agents/agent-registry.ts";
-import type { DeletionMarks } from "../../actors/log/index.ts";
+import type { TombstoneStore } from "../../actors/log/index.ts";
 import { Subscribers } from "../../actors/feeds/index.ts";
 import type { AgentLogParts } from "../../actors/pool/index.ts";
 import type { PostedLogLine } from "../../actors/worker/index.ts";
@@ -222,11 +222,11 @@ interface OpenOptions {
 export async function openAgentLog(
   options: OpenOptions,
   registry: AgentRegistry,
-  marks: DeletionMarks,
+  tombstones: TombstoneStore,
 ): Promise<AgentLog> {
-  await marks.read();
+  await tombstones.read();
   return new AgentLog({
-    isDeleted: (address, timeMs) => marks.known.covers(address, timeMs),
+    isDeleted: (address, timeMs) => tombstones.known.covers(address, timeMs),
     registry,
     log: options.log,
     bytesMax: options.config.limits.agentLogBytesMax,

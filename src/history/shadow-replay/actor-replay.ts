@@ -3,8 +3,8 @@ import { type AgentRevision, hasSameMemory, wayBetween } from "../../actors/agen
 import type { Trial } from "../../compile/index.ts";
 import type { ActorPast } from "../rebuild/actor-past.ts";
 import { type HistoryEvent, type LoggedTurn, startAt } from "./logged-turns.ts";
-import { Scene, type SceneStart } from "./replay-session.ts";
-import { CarryFailure, type Stage } from "./replay-sandbox.ts";
+import { ReplaySession, type SessionStart } from "./replay-session.ts";
+import { CarryFailure, type ReplaySandbox } from "./replay-sandbox.ts";
 import type { Tally, TurnPlace } from "./tally.ts";
 import { verdictOf } from "./verdict.ts";
 
@@ -13,19 +13,19 @@ const CARRY_FAILURES_MAX = 3;
 const BUSY = "the actor has open handlers or calls, which new code can't take over";
 
 export interface RehearsalPorts {
-  readonly stage: Stage;
+  readonly sandbox: ReplaySandbox;
   readonly trial: Trial;
   readonly tally: Tally;
   /** Whether turns of this revision are compared. */
   counts(revision: AgentRevision): boolean;
 }
 
-export class ActorRehearsal {
+export class ActorReplay {
   readonly #ports: RehearsalPorts;
   readonly #cursor: ActorPast;
   /** The next turn starts a scene from here, or can't for this reason. */
-  #start: SceneStart | string = BUSY;
-  #scene: Scene | undefined;
+  #start: SessionStart | string = BUSY;
+  #session: ReplaySession | undefined;
   /** Whether a finding says why turns are not compared now. */
   #isInterrupted = false;
   #hasTurns = false;
@@ -45,20 +45,20 @@ export class ActorRehearsal {
 
   async #prepare(): Promise<void> {
     const { actor } = this.#cursor;
-    if (this.#scene !== undefined || this.#carryFailures >= CARRY_FAILURES_MAX) return;
+    if (this.#session !== undefined || this.#carryFailures >= CARRY_FAILURES_MAX) return;
     if (actor?.hasMemory === true && !this.#ports.counts(actor.revision)) return;
     this.#start = await this.#capture().catch((error: unknown) => this.#failed(error));
   }
 
   endScene(): void {
-    this.#scene?.end();
-    this.#scene = undefined;
+    this.#session?.end();
+    this.#session = undefined;
     if (typeof this.#start !== "string") this.#start = BUSY;
   }
 
-  async #capture(): Promise<SceneStart> {
+  async #capture(): Promise<SessionStart> {
     const cursor = this.#cursor;
-    const { stage, trial } = this.#ports;
+    const { sandbox, trial } = this.#ports;
     const start = startAt(cursor);
     const { actor } = cursor;
     if (actor?.hasMemory !== true) return start;
@@ -73,9 +73,9 @@ export class ActorRehearsal {
     if (from.replayOnly) throw new CarryFailure("the memory of its module can't be copied");
     const memory = await cursor.memory();
     if (isSame) return { ...start, image: memory.image() };
-    const carried = stage.carry(actor, memory, trial.code, cursor.timeMs);
+    const carried = sandbox.carry(actor, memory, trial.code, cursor.timeMs);
     if (carried !== undefined) return { ...start, carried };
-    const ways = { [way!]: stage.export(actor, memory, way!, cursor.timeMs) };
+    const ways = { [way!]: sandbox.export(actor, memory, way!, cursor.timeMs) };
     return { ...start, exported: { from, ways } };
   }
 
@@ -91,15 +91,15 @@ export class ActorRehearsal {
     const place = { address, turn: event.turn, envelope: event.input.envelope };
     if (!this.#hasTurns) counts.actors++;
     this.#hasTurns = true;
-    const scene = this.#sceneFor(event);
-    if (typeof scene === "string") this.#skip(place, scene);
-    else this.#play(scene, await event.read(), place);
+    const session = this.#sceneFor(event);
+    if (typeof session === "string") this.#skip(place, session);
+    else this.#play(session, await event.read(), place);
   }
 
-  #play(scene: Scene, logged: LoggedTurn, place: TurnPlace): void {
+  #play(session: ReplaySession, logged: LoggedTurn, place: TurnPlace): void {
     const { tally } = this.#ports;
     const { counts } = tally;
-    const { outcome, fuel = 0, end } = scene.play(logged);
+    const { outcome, fuel = 0, end } = session.play(logged);
     if (outcome === undefined) {
       this.#skip(place, end!);
       return;
@@ -117,14 +117,14 @@ export class ActorRehearsal {
   }
 
   /** Returns why there is no scene, if there is none. */
-  #sceneFor({ revision, input }: HistoryEvent & { kind: "turn" }): Scene | string {
-    const { stage, trial } = this.#ports;
+  #sceneFor({ revision, input }: HistoryEvent & { kind: "turn" }): ReplaySession | string {
+    const { sandbox, trial } = this.#ports;
     if (!this.#ports.counts(revision)) return "the turn ran on an earlier version";
     const start = this.#start;
-    if (this.#scene !== undefined) return this.#scene;
+    if (this.#session !== undefined) return this.#session;
     if (typeof start === "string") return start;
     try {
-      return (this.#scene = new Scene(stage, trial.code, start, input));
+      return (this.#session = new ReplaySession(sandbox, trial.code, start, input));
     } catch (error) {
       return (this.#start = this.#failed(error));
     }

@@ -6,7 +6,7 @@ import type { ActorPast } from "../rebuild/actor-past.ts";
 import type { Past } from "../rebuild/past.ts";
 import type { LoggedStep } from "../rebuild/steps.ts";
 import { openNear, rangeEnd, rangeStart } from "../views/step-range.ts";
-import type { SceneStart, SceneTurn } from "./replay-session.ts";
+import type { SessionStart, SessionTurn } from "./replay-session.ts";
 import type { TurnInput } from "./shadow-actor.ts";
 import { emptyOutcome, outcomeOfEffects, type TurnOutcome } from "./turn-outcome.ts";
 
@@ -15,7 +15,7 @@ const HANDLER_TURNS_MAX = 1000;
 /** Failures that depend on the load of the node, which a copy does not have. */
 const OF_THE_NODE = /QUOTA|MAILBOX_FULL/;
 
-export interface LoggedTurn extends SceneTurn {
+export interface LoggedTurn extends SessionTurn {
   readonly outcome: TurnOutcome;
   readonly fuel: number;
 }
@@ -101,7 +101,7 @@ async function* eventsOf(
     } else if (step.kind === "dead-letter") {
       if (attempt?.input.seq === step.failure.seq) yield attempt;
       attempt = undefined;
-    } else if (memoryMarks(cursor.actor).some((mark, i) => mark !== memory[i])) {
+    } else if (memoryMarks(cursor.actor).some((tombstone, i) => tombstone !== memory[i])) {
       attempt = undefined;
       yield { kind: "replaced" };
     }
@@ -147,7 +147,7 @@ function inputOf(actor: Actor, message: Buffer): Pick<TurnInput, "envelope" | "v
 }
 
 /** Returns the start of a scene at the cursor, without the actor's memory. */
-export function startAt({ address, actor }: ActorPast): SceneStart {
+export function startAt({ address, actor }: ActorPast): SessionStart {
   const timers = [...(actor?.timers.values() ?? [])];
   return {
     address,

@@ -7,8 +7,8 @@ import type { ActorPast } from "../rebuild/actor-past.ts";
 import type { Past } from "../rebuild/past.ts";
 import { type LoggedTurn, openRange, startAt } from "./logged-turns.ts";
 import { type RecordedScene, type RecordedTurn, writeRecording } from "./recording-file.ts";
-import type { SceneStart } from "./replay-session.ts";
-import { CarryFailure, Stage } from "./replay-sandbox.ts";
+import type { SessionStart } from "./replay-session.ts";
+import { CarryFailure, ReplaySandbox } from "./replay-sandbox.ts";
 import { inputText } from "./turn-outcome.ts";
 
 /** Limits that docs/limits.md names. */
@@ -18,7 +18,7 @@ const PART_LENGTH = 256 * 1024;
 const PROGRESS_TURNS = 200;
 
 export async function* record(past: Past, range: TurnRange): AsyncGenerator<ExportActorResponse> {
-  const stage = new Stage({ ...past.ports.limits, eventKey: past.ports.eventKey });
+  const sandbox = new ReplaySandbox({ ...past.ports.limits, eventKey: past.ports.eventKey });
   const { cursor, events } = await openRange(past, range, NEWEST_TURNS);
   const scenes: RecordedScene[] = [];
   const facts = { turns: 0, failures: 0, turnsLeftOut: 0, lacksMemory: false };
@@ -27,7 +27,7 @@ export async function* record(past: Past, range: TurnRange): AsyncGenerator<Expo
     if (event.kind === "replaced") scene = undefined;
     else if (event.kind === "calm") {
       if (scene !== undefined) continue;
-      scenes.push((scene = { start: await startOf(stage, cursor), turns: [] }));
+      scenes.push((scene = { start: await startOf(sandbox, cursor), turns: [] }));
       facts.lacksMemory ||= cursor.actor?.hasMemory === true && !scene.start.exported;
     } else if (scene === undefined) facts.turnsLeftOut++;
     else {
@@ -72,7 +72,7 @@ function recorded(turn: number, logged: LoggedTurn, hasFailed: boolean): Recorde
 }
 
 /** Exports the memory in each way that the code has, because the code of the test may later have either. */
-async function startOf(stage: Stage, cursor: ActorPast): Promise<SceneStart> {
+async function startOf(sandbox: ReplaySandbox, cursor: ActorPast): Promise<SessionStart> {
   const { actor, timeMs } = cursor;
   const start = startAt(cursor);
   if (actor?.hasMemory !== true || actor.revision.replayOnly) return start;
@@ -81,10 +81,10 @@ async function startOf(stage: Stage, cursor: ActorPast): Promise<SceneStart> {
     ...(from.exportsState === true ? (["hooks"] as const) : []),
     ...(from.migrations === undefined ? [] : (["variables"] as const)),
   ];
-  const ways: NonNullable<SceneStart["exported"]>["ways"] = {};
+  const ways: NonNullable<SessionStart["exported"]>["ways"] = {};
   for (const way of possible) {
     try {
-      ways[way] = stage.export(actor, await cursor.memory(), way, timeMs);
+      ways[way] = sandbox.export(actor, await cursor.memory(), way, timeMs);
     } catch (error) {
       if (!(error instanceof CarryFailure)) throw error;
       if (way !== possible[0]) continue;

@@ -8,7 +8,7 @@ import * as z from "zod";
 import { CaxtonError } from "../../base/errors.ts";
 import { RECORDING_BYTES_MAX } from "../../actors/contract/index.ts";
 import { ENVELOPE_HEADER_BYTES, envelopeParts } from "../../actors/message/index.ts";
-import type { SceneStart, SceneTurn } from "./replay-session.ts";
+import type { SessionStart, SessionTurn } from "./replay-session.ts";
 import type { Behaviour } from "./verdict.ts";
 
 const FORMAT = 1;
@@ -20,7 +20,7 @@ const HEADER = `# A test for 'caxton agent test'. It has real messages and the m
 
 export type Expectation = "success" | Behaviour;
 
-export interface RecordedTurn extends SceneTurn {
+export interface RecordedTurn extends SessionTurn {
   readonly turn: number;
   /** Only for readers. */
   readonly about: string;
@@ -28,7 +28,7 @@ export interface RecordedTurn extends SceneTurn {
 }
 
 export interface RecordedScene {
-  readonly start: SceneStart;
+  readonly start: SessionStart;
   readonly turns: RecordedTurn[];
 }
 
@@ -163,7 +163,7 @@ function plainExpectation(expect: Expectation): unknown {
   return { fails: expect.failure.code, ...(list.length > 0 && { effects: list }) };
 }
 
-function plainStart(start: SceneStart): z.output<typeof startSchema> {
+function plainStart(start: SessionStart): z.output<typeof startSchema> {
   const plain = { address: start.address, state: [...start.state], timers: [...start.timers] };
   if (start.exported === undefined) return plain;
   const { from, ways } = start.exported;
@@ -192,7 +192,7 @@ function exportedOf({
   drop,
   ways,
   ...code
-}: NonNullable<z.output<typeof startSchema>["exported"]>): SceneStart["exported"] {
+}: NonNullable<z.output<typeof startSchema>["exported"]>): SessionStart["exported"] {
   return { from: { ...code, id: 0, manifest: { upgrade: { rename, drop } } }, ways };
 }
 

@@ -9,8 +9,8 @@ import {
   type RecordedTurn,
   writeRecording,
 } from "./recording-file.ts";
-import { Scene } from "./replay-session.ts";
-import { CarryFailure, Stage } from "./replay-sandbox.ts";
+import { ReplaySession } from "./replay-session.ts";
+import { CarryFailure, ReplaySandbox } from "./replay-sandbox.ts";
 import { Tally } from "./tally.ts";
 import { type Behaviour, verdictOf } from "./verdict.ts";
 
@@ -24,11 +24,11 @@ export async function testRecording(
   const recording = readRecording(text);
   const code = await buildAlone(request, limits);
   // Tokens of events are no difference, so any key will do.
-  const stage = new Stage({ ...limits, eventKey: "test" });
+  const sandbox = new ReplaySandbox({ ...limits, eventKey: "test" });
   const tally = new Tally();
   const scenes = recording.scenes.map((scene) => ({
     ...scene,
-    turns: play(stage, code, scene, tally),
+    turns: play(sandbox, code, scene, tally),
   }));
   const isComplete = scenes.every(({ turns }) => turns.length > 0);
   const accepted = isComplete ? writeRecording({ ...recording, scenes }) : undefined;
@@ -37,7 +37,7 @@ export async function testRecording(
 
 /** Returns the turns that have run, each with its behaviour as the expected one. */
 function play(
-  stage: Stage,
+  sandbox: ReplaySandbox,
   { revision, module }: TrialCode,
   { start, turns }: RecordedScene,
   tally: Tally,
@@ -46,10 +46,10 @@ function play(
   const lineage = exported && lineageAfter(exported.from, "", revision.manifest.upgrade);
   const placeOf = ({ turn, input }: RecordedTurn) => ({ address, turn, envelope: input.envelope });
   const played: RecordedTurn[] = [];
-  let scene: Scene | undefined;
+  let scene: ReplaySession | undefined;
   try {
-    scene = new Scene(
-      stage,
+    scene = new ReplaySession(
+      sandbox,
       { revision: { ...revision, lineage }, module },
       start,
       turns[0]!.input,

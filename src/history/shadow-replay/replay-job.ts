@@ -7,16 +7,16 @@ import { type AgentRevision, hasSameMemory } from "../../actors/agent/index.ts";
 import type { RehearsalSample, TurnRange } from "../../actors/contract/index.ts";
 import type { Trial } from "../../compile/index.ts";
 import type { Past } from "../rebuild/past.ts";
-import { ActorRehearsal, type RehearsalPorts } from "./actor-replay.ts";
+import { ActorReplay, type RehearsalPorts } from "./actor-replay.ts";
 import { openRange } from "./logged-turns.ts";
-import { Stage } from "./replay-sandbox.ts";
+import { ReplaySandbox } from "./replay-sandbox.ts";
 import { Tally } from "./tally.ts";
 
 const PROGRESS_MS = 200;
 /** A sample tries this many actors for each one that it wants, because the history may have no turns of an actor. */
 const TRIES_PER_ACTOR = 4;
 
-export interface RehearsalJob {
+export interface ShadowReplayJob {
   readonly trial: Trial;
   readonly scope: TurnRange | RehearsalSample;
 }
@@ -24,11 +24,11 @@ export interface RehearsalJob {
 /** Each report has all results so far. */
 export async function* rehearse(
   past: Past,
-  { trial, scope }: RehearsalJob,
+  { trial, scope }: ShadowReplayJob,
 ): AsyncGenerator<RehearsalReport> {
   const { limits, eventKey } = past.ports;
   const tally = new Tally();
-  const shared = { trial, tally, stage: new Stage({ ...limits, eventKey }) };
+  const shared = { trial, tally, sandbox: new ReplaySandbox({ ...limits, eventKey }) };
   const work =
     "address" in scope
       ? rehearseActor(past, { ...shared, counts: () => true }, scope, Infinity)
@@ -61,7 +61,7 @@ async function* rehearseActor(
   newest: number,
 ): AsyncGenerator<undefined> {
   const { cursor, events } = await openRange(past, range, newest);
-  const rehearsal = new ActorRehearsal(ports, cursor);
+  const rehearsal = new ActorReplay(ports, cursor);
   ports.tally.reachMs = Math.max(ports.tally.reachMs, cursor.reach.timeMs);
   try {
     for await (const event of events) {

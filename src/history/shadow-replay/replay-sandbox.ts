@@ -34,7 +34,7 @@ export type UpgradeWay = NonNullable<ReturnType<typeof wayBetween>>;
 /** The facts about a code that an import of its state needs. */
 export type ExportingCode = Descendant & Pick<AgentRevision, "guestKind" | "exportsState">;
 
-export interface StageSettings {
+export interface SandboxSettings {
   readonly askChainMax: number;
   readonly eventKey: string;
 }
@@ -42,13 +42,13 @@ export interface StageSettings {
 /** An export or an import has failed. The message says why. */
 export class CarryFailure extends Error {}
 
-export class Stage {
+export class ReplaySandbox {
   readonly batch: TurnBatch;
   readonly executor: WasmExecutor;
   readonly #revisions = new Map<number, AgentRevision>();
   readonly #modules = new Map<string, LoadedModule>();
 
-  constructor({ askChainMax, eventKey }: StageSettings) {
+  constructor({ askChainMax, eventKey }: SandboxSettings) {
     this.batch = new TurnBatch(new EffectRing());
     const host = {
       revision: (id: number) => this.#revisions.get(id)!,

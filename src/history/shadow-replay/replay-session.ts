@@ -9,8 +9,13 @@ import { wayBetween } from "../../actors/agent/index.ts";
 import type { TrialCode } from "../../compile/index.ts";
 import { encodeEnvelope, envelopeFlags, FLAG_CANCEL } from "../../actors/message/index.ts";
 import type { MemoryImage } from "../../actors/wasm/index.ts";
-import { CarryFailure, type ExportingCode, type Stage, type UpgradeWay } from "./replay-sandbox.ts";
-import { type OpenWait, StandIn, type TurnInput } from "./shadow-actor.ts";
+import {
+  CarryFailure,
+  type ExportingCode,
+  type ReplaySandbox,
+  type UpgradeWay,
+} from "./replay-sandbox.ts";
+import { type OpenWait, ShadowActor, type TurnInput } from "./shadow-actor.ts";
 import {
   emptyOutcome,
   type StartedWait,
@@ -22,7 +27,7 @@ import {
 } from "./turn-outcome.ts";
 
 /** An actor at a point at which it has no open handlers and no open asks. */
-export interface SceneStart {
+export interface SessionStart {
   readonly address: string;
   readonly state: ReadonlyMap<string, Buffer>;
   readonly timers: readonly { id: bigint; rootSeq: number; everyMs: number }[];
@@ -37,7 +42,7 @@ export interface SceneStart {
 }
 
 /** The input of a logged turn, and what later inputs refer to. */
-export interface SceneTurn {
+export interface SessionTurn {
   readonly input: TurnInput;
   readonly waits: readonly Wait[];
   readonly cancels: readonly string[];
@@ -53,8 +58,8 @@ export interface PlayedTurn {
   readonly end?: string | undefined;
 }
 
-export class Scene {
-  readonly #standIn: StandIn;
+export class ReplaySession {
+  readonly #standIn: ShadowActor;
   /** For each wait of the log, the wait of the new code. Null if the new code has not started it. */
   readonly #matches = new Map<string, { key: string; wait: OpenWait } | null>();
   /** Keys of the new code's timers that never fire in the log. */
@@ -66,13 +71,13 @@ export class Scene {
   #hasCommitted = false;
 
   /** Throws CarryFailure if the code can't take the state. `first` is the input of the first turn. */
-  constructor(stage: Stage, code: TrialCode, start: SceneStart, first: TurnInput) {
+  constructor(sandbox: ReplaySandbox, code: TrialCode, start: SessionStart, first: TurnInput) {
     const { address, state, image, carried, exported } = start;
-    const actor = stage.actorFor(address, code, state);
-    this.#standIn = new StandIn(stage, actor);
-    if (image !== undefined) stage.executor.memories.recreate(actor, actor.revision, image);
+    const actor = sandbox.actorFor(address, code, state);
+    this.#standIn = new ShadowActor(sandbox, actor);
+    if (image !== undefined) sandbox.executor.memories.recreate(actor, actor.revision, image);
     if (carried !== undefined)
-      stage.executor.upgrades.importState(actor, {
+      sandbox.executor.upgrades.importState(actor, {
         ...first,
         revision: actor.revision.id,
         state: carried,
@@ -82,7 +87,7 @@ export class Scene {
       const bytes = way && exported.ways[way];
       if (bytes === undefined) throw new CarryFailure("the code has no way to take this state");
       try {
-        stage.import(actor, exported.from, way!, bytes, first.nowMs);
+        sandbox.import(actor, exported.from, way!, bytes, first.nowMs);
       } catch (error) {
         this.end();
         throw error;
@@ -92,7 +97,7 @@ export class Scene {
     else if ((carried ?? exported) !== undefined) this.#startTimers(start, first);
   }
 
-  #keepTimers({ timers }: SceneStart): void {
+  #keepTimers({ timers }: SessionStart): void {
     for (const { id, rootSeq, everyMs } of timers) {
       const [key, wait] = [timerKey(id), { id, rootSeq, timer: { dueMs: Infinity, everyMs } }];
       this.#standIn.wait(key, wait);
@@ -101,7 +106,7 @@ export class Scene {
   }
 
   /** Lets a program set the timers of its top level and of `importTimers`, which stand for those of the old code. */
-  #startTimers({ address, timers }: SceneStart, first: TurnInput): void {
+  #startTimers({ address, timers }: SessionStart, first: TurnInput): void {
     const fields = { flags: FLAG_CANCEL, id: "", sender: address, receiver: address };
     const envelope = encodeEnvelope({ ...fields, content: Buffer.alloc(0) });
     const { waits } = this.#standIn.run({ ...first, envelope, seq: 0, rootSeq: 0 });
@@ -119,7 +124,7 @@ export class Scene {
     for (const [key, match] of this.#matches) if (match === null) this.#matches.delete(key);
   }
 
-  play(turn: SceneTurn): PlayedTurn {
+  play(turn: SessionTurn): PlayedTurn {
     const standIn = this.#standIn;
     const key = waitKeyOf(turn.input.envelope);
     const obstacle = this.#obstacle(turn.input, key);
@@ -144,7 +149,7 @@ export class Scene {
   }
 
   /** Keeps the timers that only the start of the scene has set from showing as differences of the code. */
-  #alignExtraTimers(turn: SceneTurn, outcome: TurnOutcome): void {
+  #alignExtraTimers(turn: SessionTurn, outcome: TurnOutcome): void {
     if (!this.#hasCommitted && !outcome.isUndone) {
       // An actor that has just been upgraded sets the timers of its top level in its next turn, before all other effects.
       const missing = Map.groupBy(turn.waits, ({ digest }) => digest);
@@ -178,7 +183,7 @@ export class Scene {
     return "a handler of the new code still waits, and the log has no answer for it";
   }
 
-  #endAfterFailure(turn: SceneTurn, outcome: TurnOutcome, isAnswer: boolean): string | undefined {
+  #endAfterFailure(turn: SessionTurn, outcome: TurnOutcome, isAnswer: boolean): string | undefined {
     const { actor } = this.#standIn;
     if (outcome.isUndone && actor.revision.replayOnly)
       return "the memory of this module can't be restored after a failure";

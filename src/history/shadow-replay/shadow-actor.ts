@@ -15,7 +15,7 @@ import {
   TURN_LEFT_OPEN,
   type Variant,
 } from "../../actors/partition/index.ts";
-import type { Stage } from "./replay-sandbox.ts";
+import type { ReplaySandbox } from "./replay-sandbox.ts";
 import {
   emptyOutcome,
   outcomeOfEffects,
@@ -43,20 +43,20 @@ export interface OpenWait extends Pick<StartedWait, "id" | "rootSeq"> {
   readonly timer?: { readonly dueMs: number; readonly everyMs: number } | undefined;
 }
 
-export class StandIn {
+export class ShadowActor {
   readonly actor: Actor;
   /** By their keys. */
   readonly waits = new Map<string, OpenWait>();
   /** Fuel of the newest turn. */
   fuel = 0;
-  readonly #stage: Stage;
+  readonly #sandbox: ReplaySandbox;
   readonly #handlers = new Map<number, Handler>();
   /** Variants of the flags that the manifest declares. They count for flags that the logged turns did not have. */
   readonly #declared: readonly Variant[];
   #nextSendNo = 0;
 
-  constructor(stage: Stage, actor: Actor) {
-    this.#stage = stage;
+  constructor(sandbox: ReplaySandbox, actor: Actor) {
+    this.#sandbox = sandbox;
     this.actor = actor;
     actor.handlers = this.#handlers;
     actor.flags = new ActorFlags();
@@ -69,7 +69,7 @@ export class StandIn {
   /** Runs a turn. With `wait`, the input goes to this ask or timer instead of the one that it names. */
   run(input: TurnInput, wait?: OpenWait): TurnOutcome {
     const { actor } = this;
-    const { batch, executor } = this.#stage;
+    const { batch, executor } = this.#sandbox;
     const message = this.#deliver(input, wait);
     const handler = replayedHandler(this.#handlers, message);
     // The logged number gives unchanged code the same tokens of events. It is raised if the code has sent more.
@@ -117,7 +117,7 @@ export class StandIn {
   }
 
   end(): void {
-    this.#stage.executor.drop(this.actor);
+    this.#sandbox.executor.drop(this.actor);
   }
 
   #deliver({ envelope, seq, rootSeq, nowMs }: TurnInput, wait?: OpenWait): PendingMessage {

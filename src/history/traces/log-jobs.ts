@@ -3,7 +3,7 @@ import { systemClock } from "../../base/clock.ts";
 import { hasCode } from "../../base/errors.ts";
 import type { StateChange, Trace, TraceRoot, TraceSearch } from "../../actors/contract/index.ts";
 import {
-  type DeletionMark,
+  type Tombstone,
   Deletions,
   type LogGap,
   scanInTimeOrder,
@@ -34,13 +34,13 @@ interface TraceRequest extends TraceSearch {
   readonly root: TraceRoot;
   /** Has each partition at the index of its number. */
   readonly ranges: readonly StoredRange[];
-  readonly marks: ReadonlyMap<string, DeletionMark>;
+  readonly tombstones: ReadonlyMap<string, Tombstone>;
 }
 
 export async function* trace(past: Past, request: TraceRequest): AsyncGenerator<Trace> {
   const { root, ranges, scopes } = request;
   const endMs = systemClock.monotonicMs() + request.timeoutMs;
-  const deletions = new Deletions(request.marks);
+  const deletions = new Deletions(request.tombstones);
   const options = { root, scopes, deletions, partitions: ranges.length };
   const search: Search = async (wanted, seen) => {
     const fill = async (pass: MessageTrace): Promise<Trace> => {

@@ -25,7 +25,12 @@ test.each([
   ["while it reads is not complete", 3, false],
 ])("a trace whose log is trimmed %s", async (_, missing, complete) => {
   const { past, range } = pastWithout(missing);
-  const request = { root: { id: "id-4" }, ranges: [range], marks: new Map(), timeoutMs: 60_000 };
+  const request = {
+    root: { id: "id-4" },
+    ranges: [range],
+    tombstones: new Map(),
+    timeoutMs: 60_000,
+  };
   const { value } = await trace(past, request as unknown as Parameters<typeof trace>[1]).next();
   expect(value).toMatchObject({ complete });
 });

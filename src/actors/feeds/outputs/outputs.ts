@@ -12,7 +12,10 @@ const HOLDER_BYTES = 9;
 const MAC_BYTES = 9;
 const RADIX = 36;
 
-export interface OutputsPorts extends Pick<FollowerPorts, "log" | "marks" | "clock" | "scheduler"> {
+export interface OutputsPorts extends Pick<
+  FollowerPorts,
+  "log" | "tombstones" | "clock" | "scheduler"
+> {
   readonly partitions: Pick<PartitionAccess, "of" | "query">;
   readonly recent: Pick<RecentOutputs, "holders">;
   /** The same on all nodes, and another one after a restore. Without a signature, strangers could make a node read its whole log. */

@@ -10,7 +10,7 @@ import type { Clock } from "../../../base/clock.ts";
 import { asCaxtonError, CaxtonError, ensureError, ERRORS } from "../../../base/errors.ts";
 import { pause, type Scheduler } from "../../../base/scheduler.ts";
 import type { Log } from "../../../storage/index.ts";
-import type { DeletionMarks } from "../../log/tombstones.ts";
+import type { TombstoneStore } from "../../log/tombstones.ts";
 import { scanInTimeOrder } from "../../log/log-scan.ts";
 import type { LogGap } from "../../log/read-log.ts";
 import { sequenceOf } from "../../partition/state/turn-index.ts";
@@ -29,7 +29,7 @@ const HELD_BYTES_MAX = 4 * 1024 * 1024;
 export interface FollowerPorts {
   readonly partition: number;
   readonly log: Log;
-  readonly marks: Pick<DeletionMarks, "read">;
+  readonly tombstones: Pick<TombstoneStore, "read">;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   /** Asks the partition's owner. See `OutputsQuery`. */
@@ -162,7 +162,7 @@ export class PartitionFollower {
     const { partition, log } = this.#ports;
     const { group } = scan;
     const to = this.#frame!;
-    const deletions = await this.#ports.marks.read();
+    const deletions = await this.#ports.tombstones.read();
     const deleted = group.members.filter(
       (each) => positionOf(each) < deletions.positionOf(each.actor, partition),
     );

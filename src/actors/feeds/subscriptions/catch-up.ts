@@ -6,7 +6,7 @@ import { setTimeout as wait } from "node:timers/promises";
 import { CaxtonError } from "../../../base/errors.ts";
 import type { Log } from "../../../storage/index.ts";
 import { logPosition } from "../../partition/state/turn-index.ts";
-import type { DeletionMarks } from "../../log/tombstones.ts";
+import type { TombstoneStore } from "../../log/tombstones.ts";
 import { type ScannedFrame, scanInTimeOrder } from "../../log/log-scan.ts";
 import type { ScanRange } from "../../log/read-log.ts";
 import { committedMessages } from "../../message/frame-messages.ts";
@@ -26,7 +26,7 @@ const LAG_MS_MAX = 2000;
 export interface CatchUpPorts {
   readonly log: Log;
   readonly partitions: number;
-  readonly marks: DeletionMarks;
+  readonly tombstones: TombstoneStore;
   /**
    * Returns, for each partition, the number of the newest frame that live subscribers got. Returns undefined until this
    * is known for all partitions.
@@ -52,7 +52,7 @@ export async function catchUp(
   cursor: LogCursor,
   ports: CatchUpPorts,
 ): Promise<void> {
-  await ports.marks.read();
+  await ports.tombstones.read();
   let overdue: Promise<"overdue"> | undefined;
   while (!ports.hasLeft()) {
     const published = ports.published();
@@ -132,7 +132,7 @@ async function deliverFrame(
     cursor.messages = i + 1;
     const message = decodeMessage(frame, messages[i]!.offset);
     const position = logPosition(frameNo, messages[i]!.offset);
-    if (ports.marks.known.hides(message, header, position)) continue;
+    if (ports.tombstones.known.hides(message, header, position)) continue;
     const event = { message, partition, frame: frameNo, resumeToken: ports.tokenOf(cursor) };
     if (ports.matches(event)) await deliver(subscriber, event, ports);
     if (ports.hasLeft()) return;

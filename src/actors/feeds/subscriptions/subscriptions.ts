@@ -12,7 +12,7 @@ import type { Clock } from "../../../base/clock.ts";
 import { CaxtonError, ensureError } from "../../../base/errors.ts";
 import type { Log } from "../../../storage/index.ts";
 import { catchUp } from "./catch-up.ts";
-import type { DeletionMarks } from "../../log/tombstones.ts";
+import type { TombstoneStore } from "../../log/tombstones.ts";
 import { decodeResumeToken, encodeResumeToken } from "./resume-token.ts";
 import { Subscribers } from "./subscribers.ts";
 import { partitionOfReceiver } from "../../message/address.ts";
@@ -38,7 +38,7 @@ export interface SubscriptionPorts {
   readonly log: Log;
   readonly partitions: number;
   readonly incarnation: number;
-  readonly marks: DeletionMarks;
+  readonly tombstones: TombstoneStore;
   readonly clock: Clock;
   /** Calls the watcher for the frames of all partitions, until the returned function is called. */
   watch(watcher: FrameWatcher): () => void;
@@ -112,7 +112,7 @@ export class Subscriptions implements FrameWatcher {
   }
 
   private resume(subscriber: MessageSubscriber, token: string): void {
-    const { log, partitions, incarnation, marks } = this.ports;
+    const { log, partitions, incarnation, tombstones } = this.ports;
     const cursor = decodeResumeToken(token, partitions, incarnation);
     if (this.catchingUp.size >= CATCHING_UP_MAX) {
       const why = `${CATCHING_UP_MAX} subscribers are catching up already.`;
@@ -122,7 +122,7 @@ export class Subscriptions implements FrameWatcher {
     const caughtUp = catchUp(subscriber, cursor, {
       log,
       partitions,
-      marks,
+      tombstones,
       published: () => this.publishedFrames(),
       changed: () => new Promise((resolve) => this.waiting.push(resolve)),
       missed: (frames) => this.began(frames),

@@ -45,7 +45,7 @@ export class TimelineWriter {
   readonly #ports: TimelineWriterPorts;
   readonly #id = randomBytes(8).toString("hex");
   /** Names of the batches without frames, which only say that the ends have advanced. */
-  readonly #marks: string[] = [];
+  readonly #tombstones: string[] = [];
   #lastMs = 0;
 
   constructor(timeline: Timeline, ports: TimelineWriterPorts) {
@@ -72,7 +72,7 @@ export class TimelineWriter {
     const name = batchName(this.nextMs(), this.#id);
     await this.#writeFrames(name, blocks, ends);
     if (blocks.length > 0) return;
-    if (this.#marks.push(name) > MARKS_KEPT) await this.#delete(this.#marks.shift()!);
+    if (this.#tombstones.push(name) > MARKS_KEPT) await this.#delete(this.#tombstones.shift()!);
   }
 
   /** Uploads the blobs that are not among `uploaded`, or that the archive has lost. Returns those that the storage no longer has. */

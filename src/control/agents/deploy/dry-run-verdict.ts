@@ -30,7 +30,7 @@ const HINTS: Partial<Record<LostData["reason"], string>> = {
 };
 
 /** Throws if the new code fails for an actor, or would lose its data. */
-export function judgeRehearsal(
+export function judgeDryRun(
   actors: readonly RehearsedActor[],
   next: AgentRevision,
 ): Omit<UpgradePreview, "keepsMemory"> {

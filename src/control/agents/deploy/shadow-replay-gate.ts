@@ -6,7 +6,7 @@ import { type AgentManifest, fullName } from "../../../actors/agent/index.ts";
 import { actorCount } from "./dry-run-verdict.ts";
 
 /** Says when a rehearsal has let a deployment pass on less evidence than the manifest asks for. */
-export function rehearsalWarnings(report: RehearsalReport | undefined): Finding[] {
+export function shadowReplayWarnings(report: RehearsalReport | undefined): Finding[] {
   const at = "spec.upgrade.rehearse";
   if (report?.outOfTime === true) {
     const message = `has compared only ${report.turnsCompared} turns, because its time was over`;

@@ -27,7 +27,7 @@ import {
   templateKeyOfCode,
   versionOf,
 } from "../../../compile/index.ts";
-import { actorCount, judgeRehearsal, pasteLine } from "./dry-run-verdict.ts";
+import { actorCount, judgeDryRun, pasteLine } from "./dry-run-verdict.ts";
 import { hasSameSource, startsLike, withEarlierCode } from "./same-source.ts";
 
 /** Number of actors of each earlier version whose copies a deployment upgrades, if the partitions have that many. */
@@ -136,7 +136,7 @@ export class Succession {
     if (!isPinning) this.#checkWays(upgraded, next);
     const mayRehearse = upgraded.length > 0 && !isPinning && !this.#before.isLimited;
     const rehearsed = mayRehearse ? await this.#rehearse(next) : [];
-    const preview = judgeRehearsal(rehearsed, next);
+    const preview = judgeDryRun(rehearsed, next);
     return { ...preview, notes: [...preview.notes, ...this.#linesWithoutEdit(next)], keepsMemory };
   }
 

@@ -2,7 +2,7 @@
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { hashAddressText, partitionOf } from "../../../../src/actors/message/address.ts";
-import { DeletionMarks } from "../../../../src/actors/log/tombstones.ts";
+import { TombstoneStore } from "../../../../src/actors/log/tombstones.ts";
 import { recordsInMemory } from "../../../support/records-in-memory.ts";
 import { Subscriptions } from "../../../../src/actors/feeds/subscriptions/subscriptions.ts";
 import type { MessageEvent, MessageSubscriber } from "../../../../src/actors/contract/watch.ts";
@@ -39,7 +39,7 @@ class Partitions {
     } as unknown as Log,
     partitions: PARTITIONS,
     incarnation: 7,
-    marks: new DeletionMarks({ records: recordsInMemory() }),
+    tombstones: new TombstoneStore({ records: recordsInMemory() }),
     durable: () => (this.members ? undefined : this.logs.map((log) => log.length)),
     durableAsOfNow: () => this.members?.durableAsOfNow(),
     watch: (watcher) => {

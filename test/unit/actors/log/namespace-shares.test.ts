@@ -5,7 +5,7 @@ import {
   ErasureRounds,
   type ErasureRoundsPorts,
 } from "../../../../src/control/erasure/erasure-rounds.ts";
-import { DeletionMarks, markIdOf } from "../../../../src/actors/log/tombstones.ts";
+import { TombstoneStore, tombstoneIdOf } from "../../../../src/actors/log/tombstones.ts";
 import { type ExcerptRequest, listedSizeOf } from "../../../../src/actors/log/excerpts.ts";
 import { historyRecord, referencesOfHistory } from "../../../../src/actors/log/kept-starts.ts";
 import type { LogRetention } from "../../../../src/actors/log/log-retention.ts";
@@ -291,16 +291,16 @@ test("drops an excerpt whose blob a restored storage lacks, with the older ones"
 test("a round of erasure waits for the excerpts from before it", async () => {
   await crowd(10, 20);
   const storage = { records: scene.records, log: { lastSequence: async () => 20 } };
-  const marks = new DeletionMarks(storage);
-  await marks.change([markIdOf("pay/bank/a")], () => ({ atMs: 1, positions: { 0: 1 } }));
+  const tombstones = new TombstoneStore(storage);
+  await tombstones.change([tombstoneIdOf("pay/bank/a")], () => ({ atMs: 1, positions: { 0: 1 } }));
   const rounds = new ErasureRounds({
-    ...{ storage, marks, dataId: "data", backup: {}, spacingMs: 0, nowMs: () => 1 },
+    ...{ storage, tombstones, dataId: "data", backup: {}, spacingMs: 0, nowMs: () => 1 },
     ...{ partitions: { ids: [0], query: async () => 20 }, log: pino({ level: "silent" }) },
     ...{ faultPoint: () => undefined, eraseStreams: async () => undefined },
   } as unknown as ErasureRoundsPorts);
   const stage = async () => {
-    for (let i = 0; i < 6; i++) await rounds.step(await marks.read());
-    return (await rounds.step(await marks.read())).stage.kind;
+    for (let i = 0; i < 6; i++) await rounds.step(await tombstones.read());
+    return (await rounds.step(await tombstones.read())).stage.kind;
   };
   expect(await stage()).toBe("expire");
   await retention.release();

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { missingEntries } from "../../../../src/control/agents/agent-entries.ts";
 import { type AgentRecord, writeAgent } from "../../../../src/actors/agent/agent-records.ts";
-import { markIdOf, marksIn } from "../../../../src/actors/log/tombstones.ts";
+import { tombstoneIdOf, tombstonesIn } from "../../../../src/actors/log/tombstones.ts";
 import type { AgentShareInfo } from "../../../../src/actors/partition/queries.ts";
 import { logPosition } from "../../../../src/actors/partition/state/turn-index.ts";
 import { fitRecords } from "../../../../src/backup/restore/fit-records.ts";
@@ -88,7 +88,7 @@ test("takes the namespaces of the cut, and moves cursors of events back to it", 
 });
 
 function recordOf(name: string, tombstone: object): [string, Uint8Array] {
-  const id = markIdOf(name);
+  const id = tombstoneIdOf(name);
   return [`erasure/marks/${id.slice(0, 2)}`, encodeJson({ [id]: tombstone })];
 }
 
@@ -97,7 +97,7 @@ test("takes the tombstones of erasures before the cut's frames from later record
   const listing = new Map([recordOf("a/b/old", inFrame(2)), recordOf("a/b/later", inFrame(8))]);
   const records = new Map<string, Uint8Array>();
   fitTombstones(records, [listing], [], [7]);
-  expect([...marksIn(records)]).toEqual([[markIdOf("a/b/old"), inFrame(2)]]);
+  expect([...tombstonesIn(records)]).toEqual([[tombstoneIdOf("a/b/old"), inFrame(2)]]);
 });
 
 test("takes a name off the list of a paused server that has erased it again", () => {
@@ -108,6 +108,8 @@ test("takes a name off the list of a paused server that has erased it again", ()
     recordOf("a/b/earlier", { atMs: 99, positions: {} }),
   ]);
   addLaterErasures(records, ["a/b/new"]);
-  expect([...listedIds(records)]).toEqual(["a/b/earlier", "a/b/never", "a/b/new"].map(markIdOf));
-  expect(marksIn(records).get(markIdOf("a/b/again"))).toMatchObject({ isRepeat: true });
+  expect([...listedIds(records)]).toEqual(
+    ["a/b/earlier", "a/b/never", "a/b/new"].map(tombstoneIdOf),
+  );
+  expect(tombstonesIn(records).get(tombstoneIdOf("a/b/again"))).toMatchObject({ isRepeat: true });
 });

@@ -10,9 +10,9 @@ import {
   type ErasureRoundsPorts,
 } from "../../../../src/control/erasure/erasure-rounds.ts";
 import {
-  type DeletionMark,
-  DeletionMarks,
-  marksIn,
+  type Tombstone,
+  TombstoneStore,
+  tombstonesIn,
 } from "../../../../src/actors/log/tombstones.ts";
 import { partitionOfReceiver } from "../../../../src/actors/message/address.ts";
 import { fitStores, planFit } from "../../../../src/backup/restore/fit-stores.ts";
@@ -325,14 +325,14 @@ test.each<[string, () => Partial<Moment>, number]>([
   ["it waits for frames that a log lacks", () => ({}), 1000],
 ])("repeats a round of erasure if %s", async (_, lag, ahead) => {
   const { storage, layout } = await survivor({ ...three, ...lag() });
-  const marks = new DeletionMarks(storage);
-  await marks.change(["gone"], () => ({ atMs: 1, positions: {} }));
+  const tombstones = new TombstoneStore(storage);
+  await tombstones.change(["gone"], () => ({ atMs: 1, positions: {} }));
   const rounds = new ErasureRounds({
-    ...{ storage, marks, log, dataId: "data", spacingMs: 0, nowMs: Date.now },
+    ...{ storage, tombstones, log, dataId: "data", spacingMs: 0, nowMs: Date.now },
     partitions: { ids: [0, 1], query: async () => three.frames.length + ahead },
     faultPoint: () => undefined,
   } as unknown as ErasureRoundsPorts);
-  const step = async () => rounds.step(await marks.read());
+  const step = async () => rounds.step(await tombstones.read());
   await step();
   await step();
   expect(await step()).toMatchObject({ round: 1, stage: { kind: "expire" } });
@@ -354,7 +354,7 @@ test("keeps the tombstones of erasures that the logs lack, and moves them to the
   const saved = await nodeWith(survivingEntries(storage, layout, () => undefined));
   await fitStores(storage, layout, log);
   for (const each of [saved.storage, storage]) {
-    const deletions = await new DeletionMarks(each).read();
+    const deletions = await new TombstoneStore(each).read();
     const position = deletions.positionOf(`default/${actorOf("a")}`, 0);
     expect(position).toBe(logPosition(newA.frames.length + 1, 0));
   }
@@ -388,11 +388,11 @@ test("repeats a round of erasure although its tombstones are gone", async () => 
 test("restores the tombstones that the records lack", async () => {
   const { storage, totals } = await survivor({ ...erased, records: withoutB.records });
   await totals();
-  const positionsIn = (marks: Iterable<[string, DeletionMark]>) =>
-    new Map([...marks].map(([id, { positions }]) => [id, positions]));
-  const wanted = positionsIn(marksIn(erased.records));
+  const positionsIn = (tombstones: Iterable<[string, Tombstone]>) =>
+    new Map([...tombstones].map(([id, { positions }]) => [id, positions]));
+  const wanted = positionsIn(tombstonesIn(erased.records));
   expect(wanted.size).toBe(3);
-  expect(positionsIn((await new DeletionMarks(storage).read()).marks)).toEqual(wanted);
+  expect(positionsIn((await new TombstoneStore(storage).read()).tombstones)).toEqual(wanted);
 });
 
 test("gives an agent's record the version that the log has", async () => {

@@ -2,8 +2,8 @@ import { setImmediate as untilIdle } from "node:timers/promises";
 import { pino } from "pino";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
 import {
-  AgentUpkeep,
-  type AgentUpkeepPorts,
+  AgentReconciler,
+  type AgentReconcilerPorts,
 } from "../../../../src/control/agents/agent-reconciler.ts";
 import { AgentRegistry } from "../../../../src/control/agents/agent-registry.ts";
 import type { Control } from "../../../../src/actors/partition/control.ts";
@@ -24,7 +24,7 @@ const RUNNING = {
 } as const;
 
 let registry: AgentRegistry;
-let upkeep: AgentUpkeep;
+let reconciler: AgentReconciler;
 /** The agent in the only partition. */
 let share: { name: string; revision: number; suspended?: string };
 let isReachable: boolean;
@@ -61,8 +61,8 @@ beforeEach(async () => {
   const tasks = new Tasks(pino({ level: "silent" }));
   onTestFinished(() => tasks.stop());
   const ports = { registry, announcer, pool, own, tasks, checkpointMs: 3_600_000 };
-  upkeep = new AgentUpkeep(ports as unknown as AgentUpkeepPorts);
-  upkeep.start();
+  reconciler = new AgentReconciler(ports as unknown as AgentReconcilerPorts);
+  reconciler.start();
 });
 
 test("compares an opened partition with the agents until that succeeds", async () => {
@@ -71,8 +71,8 @@ test("compares an opened partition with the agents until that succeeds", async (
   await setOpen([0]);
   expect(queries).toBe(1);
   isReachable = true;
-  await upkeep.check().then(untilIdle);
-  await upkeep.check().then(untilIdle);
+  await reconciler.check().then(untilIdle);
+  await reconciler.check().then(untilIdle);
   expect(written).toEqual(["resume"]);
   expect(queries).toBe(2);
 });
@@ -91,6 +91,6 @@ test("notices a change of an agent that was reverted between two checks", async 
   share.suspended = "maintenance";
   // The node that resumes the agent fails before it has notified the partition.
   await registry.put(RUNNING);
-  await upkeep.check().then(untilIdle);
+  await reconciler.check().then(untilIdle);
   expect(written).toEqual(["resume"]);
 });

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import type { AgentRevision } from "../../../../src/actors/agent/agent-revision.ts";
 import type { VariablesReport } from "../../../../src/actors/contract/upgrades.ts";
-import { judgeRehearsal } from "../../../../src/control/agents/deploy/dry-run-verdict.ts";
+import { judgeDryRun } from "../../../../src/control/agents/deploy/dry-run-verdict.ts";
 import type { RehearsedActor } from "../../../../src/actors/partition/turns/rehearsals.ts";
 
 function judge(...reports: Partial<VariablesReport>[]) {
@@ -12,7 +12,7 @@ function judge(...reports: Partial<VariablesReport>[]) {
     outcome: { kind: "done", report: { ...empty, ...report } },
   }));
   const next = { agent: "default/desk", manifest: { upgrade: {} } };
-  return judgeRehearsal(actors as unknown as RehearsedActor[], next as AgentRevision);
+  return judgeDryRun(actors as unknown as RehearsedActor[], next as AgentRevision);
 }
 
 test.each([

@@ -8,13 +8,16 @@ import {
   ErasureRounds,
   type ErasureRoundsPorts,
 } from "../../../../src/control/erasure/erasure-rounds.ts";
-import { beginMark, completeMark } from "../../../../src/control/erasure/tombstoned-deletion.ts";
+import {
+  beginTombstone,
+  completeTombstone,
+} from "../../../../src/control/erasure/tombstoned-deletion.ts";
 import { NO_ROUND, PROGRESS, readProgress } from "../../../../src/actors/log/erasure-progress.ts";
 import {
-  type DeletionMark,
-  DeletionMarks,
+  type Tombstone,
+  TombstoneStore,
   keptIdOf,
-  markIdOf,
+  tombstoneIdOf,
 } from "../../../../src/actors/log/tombstones.ts";
 import type { Storage } from "../../../../src/storage/index.ts";
 import { StorageHold } from "../../../../src/storage/storage-hold.ts";
@@ -26,16 +29,16 @@ import { fixtureModule } from "../../../support/wire.ts";
 const HOUR_MS = 3_600_000;
 
 /** A node without log lines, whose storage has one mark. */
-async function nodeWith(id: string, mark: DeletionMark = { atMs: HOUR_MS, positions: { 0: 1 } }) {
+async function nodeWith(id: string, mark: Tombstone = { atMs: HOUR_MS, positions: { 0: 1 } }) {
   const directory = mkdtempSync(join(tmpdir(), "caxton-erasure-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const copy = join(directory, "before-upgrade");
   mkdirSync(copy);
   const storage = { records: recordsInMemory() };
-  const marks = new DeletionMarks(storage);
-  await marks.change([id], () => mark);
+  const tombstones = new TombstoneStore(storage);
+  await tombstones.change([id], () => mark);
   const ports = {
-    ...{ storage, marks, directory, dataId: "data", backup: {}, checkpointMs: 1000 },
+    ...{ storage, tombstones, directory, dataId: "data", backup: {}, checkpointMs: 1000 },
     partitions: {
       ids: [0],
       query: ({ kind }: Query) => Promise.resolve(kind === "renewal-obstacles" ? [] : undefined),
@@ -48,16 +51,16 @@ async function nodeWith(id: string, mark: DeletionMark = { atMs: HOUR_MS, positi
   };
   const startAt = (hours: number) =>
     new Erasure({ ...ports, nowMs: () => hours * HOUR_MS } as unknown as ErasurePorts).check();
-  return { storage, marks, copy, ports, startAt };
+  return { storage, tombstones, copy, ports, startAt };
 }
 
 test("an agent that was deleted without erasure begins no round, and its mark expires with the history", async () => {
-  const { storage, marks, copy, startAt } = await nodeWith(keptIdOf("default/notes"));
+  const { storage, tombstones, copy, startAt } = await nodeWith(keptIdOf("default/notes"));
   await startAt(1);
   await startAt(2);
-  expect((await marks.read()).beginningOf("default/notes/a", 0)).toBe(1);
+  expect((await tombstones.read()).beginningOf("default/notes/a", 0)).toBe(1);
   await startAt(3);
-  expect((await marks.read()).marks.size).toBe(0);
+  expect((await tombstones.read()).tombstones.size).toBe(0);
   expect((await readProgress(storage)).round).toBe(0);
   expect(existsSync(copy)).toBe(true);
 });
@@ -66,7 +69,7 @@ test("a deleted agent can be erased as long as it has dead letters", async () =>
   const driver = new ShardDriver([]);
   driver.relay(1, 1, "default/notes/a", "secret");
   driver.settle();
-  const { ports } = await nodeWith(markIdOf("default/other"));
+  const { ports } = await nodeWith(tombstoneIdOf("default/other"));
   const partitions = { ids: [0], query: (query: Query) => Promise.resolve(driver.query(query)) };
   const erasure = new Erasure({ ...ports, partitions, nowMs: () => 0 } as unknown as ErasurePorts);
   expect(await erasure.hasRemainsOfAgent("default/notes")).toBe(true);
@@ -74,7 +77,7 @@ test("a deleted agent can be erased as long as it has dead letters", async () =>
 });
 
 test("a round removes the copy from before an upgrade, but not that of a later upgrade", async () => {
-  const { copy, startAt } = await nodeWith(markIdOf("default/notes/a"));
+  const { copy, startAt } = await nodeWith(tombstoneIdOf("default/notes/a"));
   await startAt(1);
   await startAt(2);
   expect(existsSync(copy)).toBe(false);
@@ -93,19 +96,19 @@ test.each([
   driver.settle();
   const frames = driver.log.get(0)!.map((frame, at) => ({ frame, sequence: at + 1 }));
   const pending = { sinceMs: driver.nowMs, after: { 0: 0 } };
-  const node = await nodeWith(markIdOf(actor), { atMs: 0, positions: {}, pending });
+  const node = await nodeWith(tombstoneIdOf(actor), { atMs: 0, positions: {}, pending });
   const storage = { ...node.storage, log: { scan: () => frames } };
   let nowMs = driver.nowMs + 300;
   const ports = { ...node.ports, storage, isClustered, nowMs: () => nowMs };
   const erasure = new Erasure(ports as unknown as ErasurePorts);
   nowMs += HOUR_MS;
   await erasure.check();
-  expect((await node.marks.read()).of(actor)).toMatchObject([{ atMs: driver.nowMs + lateMs }]);
+  expect((await node.tombstones.read()).of(actor)).toMatchObject([{ atMs: driver.nowMs + lateMs }]);
 });
 
 test("a deletion in each second begins a round only after the spacing, and each deletion gets one", async () => {
   const storage = { records: recordsInMemory(), log: { lastSequence: () => Promise.resolve(1) } };
-  const marks = new DeletionMarks(storage);
+  const tombstones = new TombstoneStore(storage);
   let nowMs = HOUR_MS;
   const rewrites: number[] = [];
   // The worst case: no history is kept, and each stage is done at once.
@@ -114,22 +117,22 @@ test("a deletion in each second begins a round only after the spacing, and each 
     return Promise.resolve(1);
   };
   const rounds = new ErasureRounds({
-    ...{ storage, marks, dataId: "data", backup: {}, spacingMs: 20_000, nowMs: () => nowMs },
+    ...{ storage, tombstones, dataId: "data", backup: {}, spacingMs: 20_000, nowMs: () => nowMs },
     ...{ partitions: { ids: [0], query }, log: pino({ level: "silent" }) },
     ...{ faultPoint: () => undefined, eraseStreams: () => Promise.resolve() },
   } as unknown as ErasureRoundsPorts);
   for (let second = 0; second < 80; second++, nowMs += 1000) {
-    const deleted = second < 60 ? [markIdOf(`default/notes/${second}`)] : [];
-    await marks.change(deleted, () => ({ atMs: nowMs, positions: { 0: 1 } }));
-    await rounds.step(await marks.read());
+    const deleted = second < 60 ? [tombstoneIdOf(`default/notes/${second}`)] : [];
+    await tombstones.change(deleted, () => ({ atMs: nowMs, positions: { 0: 1 } }));
+    await rounds.step(await tombstones.read());
   }
   expect(rewrites.map((atMs) => atMs - rewrites[0]!)).toEqual([0, 20_000, 40_000, 60_000]);
-  expect((await marks.read()).marks.size).toBe(0);
+  expect((await tombstones.read()).tombstones.size).toBe(0);
 });
 
 test("a copied round is repeated also if the restore has dropped its tombstones", async () => {
   const storage = { records: recordsInMemory() };
-  const marks = new DeletionMarks(storage);
+  const tombstones = new TombstoneStore(storage);
   await PROGRESS.write(
     storage,
     { ...NO_ROUND, round: 1, dataId: "old", stage: { kind: "flush" } },
@@ -137,13 +140,13 @@ test("a copied round is repeated also if the restore has dropped its tombstones"
   );
   const ports = {
     storage,
-    marks,
+    tombstones,
     dataId: "new",
     spacingMs: 0,
     nowMs: () => HOUR_MS,
     faultPoint: () => undefined,
   };
-  await new ErasureRounds(ports as unknown as ErasureRoundsPorts).step(await marks.read());
+  await new ErasureRounds(ports as unknown as ErasureRoundsPorts).step(await tombstones.read());
   expect(await readProgress(storage)).toMatchObject({ round: 2, dataId: "new" });
 });
 
@@ -158,12 +161,18 @@ test("a round does not end while a backup postpones the deletion of its key", as
   const { storage } = hold;
   const stage = { kind: "expire", begun: 1, frames: [1], starts: [1] } as const;
   await PROGRESS.write(storage, { ...NO_ROUND, round: 1, dataId: "data", key: "key", stage }, 0);
-  const marks = new DeletionMarks(storage);
+  const tombstones = new TombstoneStore(storage);
   const rounds = new ErasureRounds({
-    ...{ storage, marks, dataId: "data", partitions: { ids: [0] }, log: pino({ level: "silent" }) },
+    ...{
+      storage,
+      tombstones,
+      dataId: "data",
+      partitions: { ids: [0] },
+      log: pino({ level: "silent" }),
+    },
     ...{ faultPoint: () => undefined, eraseStreams: () => Promise.resolve() },
   } as unknown as ErasureRoundsPorts);
-  const step = async () => (await rounds.step(await marks.read())).stage.kind;
+  const step = async () => (await rounds.step(await tombstones.read())).stage.kind;
 
   const backup = hold.hold();
   for (let i = 0; i < 4; i++) expect(await step()).toBe("expire");
@@ -173,12 +182,12 @@ test("a round does not end while a backup postpones the deletion of its key", as
 });
 
 test("a deletion parses only the tombstones of its own record, and leaves an earlier reading as it was", async () => {
-  const marks = new DeletionMarks({ records: recordsInMemory() });
-  const ids = Array.from({ length: 2000 }, (_, n) => markIdOf(`default/notes/${n}`));
-  await marks.change(ids, () => ({ atMs: 1, positions: {} }));
-  const before = (await marks.read()).marks;
-  await marks.change([ids[0]!], () => undefined);
-  const after = (await marks.read()).marks;
+  const tombstones = new TombstoneStore({ records: recordsInMemory() });
+  const ids = Array.from({ length: 2000 }, (_, n) => tombstoneIdOf(`default/notes/${n}`));
+  await tombstones.change(ids, () => ({ atMs: 1, positions: {} }));
+  const before = (await tombstones.read()).tombstones;
+  await tombstones.change([ids[0]!], () => undefined);
+  const after = (await tombstones.read()).tombstones;
   expect([before.size, before.has(ids[0]!), after.size, after.has(ids[0]!)]).toEqual([
     2000,
     true,
@@ -207,24 +216,28 @@ test.each([
         .map((frame, at) => ({ frame, sequence: at + 1 }))
         .slice(Math.max(from - 1, isTrimmed ? frames.length - 1 : 0)),
   } as unknown as Storage["log"];
-  const marks = new DeletionMarks({ records: recordsInMemory() });
-  const ports = { log, marks, nowMs: () => driver.nowMs };
-  const pending = await beginMark(ports, markIdOf(actor), [0]);
+  const tombstones = new TombstoneStore({ records: recordsInMemory() });
+  const ports = { log, tombstones, nowMs: () => driver.nowMs };
+  const pending = await beginTombstone(ports, tombstoneIdOf(actor), [0]);
   driver.ask(actor, "1");
   driver.checkpoint();
-  expect(await completeMark(ports, markIdOf(actor), pending)).toBe(!isTrimmed);
+  expect(await completeTombstone(ports, tombstoneIdOf(actor), pending)).toBe(!isTrimmed);
   // A repeat that does not reach the log changes nothing.
-  await completeMark(ports, markIdOf(actor), await beginMark(ports, markIdOf(actor), [0]));
-  expect((await marks.read()).of(actor)).toEqual(expected);
+  await completeTombstone(
+    ports,
+    tombstoneIdOf(actor),
+    await beginTombstone(ports, tombstoneIdOf(actor), [0]),
+  );
+  expect((await tombstones.read()).of(actor)).toEqual(expected);
 });
 
 test("a tombstone without positions erases nothing, and waits for the deletion to be repeated", async () => {
-  const { storage, marks, copy, startAt } = await nodeWith(markIdOf("default/notes/a"), {
+  const { storage, tombstones, copy, startAt } = await nodeWith(tombstoneIdOf("default/notes/a"), {
     atMs: 0,
     positions: {},
   });
   for (const hours of [1, 2, 100]) await startAt(hours);
-  expect((await marks.read()).marks.size).toBe(1);
+  expect((await tombstones.read()).tombstones.size).toBe(1);
   expect((await readProgress(storage)).round).toBe(0);
   expect(existsSync(copy)).toBe(true);
 });
