@@ -1,6 +1,6 @@
 /** An outside event that was accepted is handled, or becomes a dead letter. */
 import { expect, test } from "vitest";
-import type { DeadLetter } from "../../src/actors/contract/kernel.ts";
+import type { DeadLetter } from "../../src/actors/contract/actors.ts";
 import { lettersIn, ShardDriver } from "../support/shard-driver.ts";
 import { deployFiles } from "./probes.ts";
 

@@ -6,7 +6,7 @@ import { pino } from "pino";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { counterAddress, countWords } from "../../examples/wordcount/splitter/words.ts";
 import { cutChunks, wordsOnly } from "../../examples/wordcount/text.ts";
-import type { DeploySource } from "../../src/actors/contract/kernel.ts";
+import type { DeploySource } from "../../src/actors/contract/deployments.ts";
 import type { RunningKernel } from "../../src/node/node-kernel.ts";
 import { startKernel } from "../../src/node/start-kernel.ts";
 import { loadConfig } from "../../src/base/config/config.ts";

@@ -4,7 +4,7 @@
  * The router reads only the receiver, the id and the timeout of a message. So the content of its input is the whole
  * envelope here, and its result is the answer of the partition as it is.
  */
-import type { AskInput } from "../../src/actors/contract/kernel.ts";
+import type { AskInput } from "../../src/actors/contract/messages.ts";
 import type { PartitionCalls } from "../../src/actors/pool/cluster-port.ts";
 import type { SendTicket } from "../../src/actors/partition/state/routed-sends.ts";
 import { partitionOfReceiver } from "../../src/actors/message/address.ts";

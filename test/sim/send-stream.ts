@@ -6,10 +6,10 @@
  * 3. A power loss of the servers may remove the newest messages. Later messages reuse their numbers.
  */
 import { hashAddressText, partitionOf } from "../../src/actors/message/address.ts";
-import type { StreamPosition } from "../../src/actors/contract/kernel.ts";
+import type { StreamPosition } from "../../src/actors/contract/ingress.ts";
 import { FLAG_CLIENT } from "../../src/actors/message/envelope-codes.ts";
 import { encodeEnvelope } from "../../src/actors/message/envelope.ts";
-import type { FromWorker } from "../../src/actors/worker/worker-protocol.ts";
+import type { FromWorker } from "../../src/actors/worker/from-worker.ts";
 import { Packer } from "../../src/actors/worker/packed-bytes.ts";
 import type { SeededRandom } from "../../src/base/random.ts";
 import { EPHEMERAL } from "./agents.ts";

@@ -6,7 +6,8 @@
 import type { ClientSubmission } from "../../src/actors/partition/intake/client-intake.ts";
 import type { ClientResult } from "../../src/actors/partition/state/client-result.ts";
 import { SubmissionRows, unpackResults } from "../../src/actors/worker/client-rows.ts";
-import type { ClientResults, ToWorker } from "../../src/actors/worker/worker-protocol.ts";
+import type { ClientResults } from "../../src/actors/worker/from-worker.ts";
+import type { ToWorker } from "../../src/actors/worker/to-worker.ts";
 import { hasCode } from "../../src/base/errors.ts";
 import type { Coverage } from "./coverage.ts";
 

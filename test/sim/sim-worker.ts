@@ -6,7 +6,9 @@
 import type { ThreadListener, WorkerThread } from "../../src/actors/pool/workers/worker-thread.ts";
 import type { PartitionProcessor } from "../../src/actors/partition/processor.ts";
 import { Shard } from "../../src/actors/worker/shard.ts";
-import type { FromWorker, ToWorker, WorkerStart } from "../../src/actors/worker/worker-protocol.ts";
+import type { WorkerStart } from "../../src/actors/worker/worker-protocol.ts";
+import type { FromWorker } from "../../src/actors/worker/from-worker.ts";
+import type { ToWorker } from "../../src/actors/worker/to-worker.ts";
 import type { Clock } from "../../src/base/clock.ts";
 import { CaxtonError, ensureError } from "../../src/base/errors.ts";
 import type { SeededRandom } from "../../src/base/random.ts";

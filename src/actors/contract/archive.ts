@@ -1,4 +1,4 @@
-/** The state of the archive, as the kernel reports it. */
+/** Backup files, and the state of the archive. */
 import type { GetBackupStatusResponse } from "../../gen/caxton/v1/backup.ts";
 
 /** The uploads of one node since its start. */
@@ -15,4 +15,9 @@ export interface ArchiveOperations {
   /** Reads the archive. If it does not answer, the result has no timelines and the error. */
   status(): Promise<GetBackupStatusResponse>;
   readonly progress: ArchiveProgress;
+}
+
+export interface BackupOperations {
+  /** Reads a consistent copy of all durable data while the node keeps working. Only one backup can run at a time. */
+  read(): AsyncGenerator<Buffer, void, undefined>;
 }

@@ -1,5 +1,5 @@
 /** Traces of messages and changes of state, as the API reads them from the log. */
-import type { Page, PageRequest } from "./kernel.ts";
+import type { Page, PageRequest } from "./pages.ts";
 import type { Message } from "../message/message.ts";
 
 /** Selects the messages from which a trace starts: all messages of a conversation, or one message. */

@@ -4,8 +4,39 @@
  * May use agent, egress and message.
  */
 export type { Activity, ActorWait, AgentActivity, KeptCounts } from "./activity.ts";
-export type { ArchiveOperations, ArchiveProgress } from "./archive.ts";
+export type {
+  ActorFilter,
+  ActorInfo,
+  ActorOperations,
+  ActorStatus,
+  DeadLetter,
+  DeadLetterOperations,
+  ListedSocket,
+  StateEntry,
+} from "./actors.ts";
+export type {
+  AgentFilter,
+  AgentInfo,
+  AgentOperations,
+  OutdatedActors,
+  OutdatedReason,
+  ScheduleInfo,
+  ScheduleName,
+  ScheduleOperations,
+} from "./agents.ts";
+export type { ArchiveOperations, ArchiveProgress, BackupOperations } from "./archive.ts";
 export type { AgentCounts, Distribution, NodeCounts } from "./counts.ts";
+export {
+  type DeployImpact,
+  type DeployRequest,
+  type DeployResult,
+  type DeploySource,
+  type DeployStage,
+  type DeployStageName,
+  type Difference,
+  SOURCE_LANGUAGES,
+  type SourceLanguage,
+} from "./deployments.ts";
 export type {
   DeletedActor,
   ErasureOperations,
@@ -29,67 +60,36 @@ export type {
   TraceRoot,
   TraceSearch,
 } from "./history.ts";
+export type { Ingress, IngressListener, Stall, StallLimits, StreamOffset } from "./ingress.ts";
 export { type KernelWatcher, NO_WATCHER } from "./kernel-watcher.ts";
+export type { NodeKernel } from "./kernel.ts";
 export {
-  type ActorFilter,
-  type ActorInfo,
-  type ActorOperations,
-  type ActorStatus,
-  type AgentFilter,
-  type AgentInfo,
-  type AgentLogOperations,
-  type AgentOperations,
   ASK_TIMEOUT_DEFAULT_MS,
   type AskInput,
   type AskResult,
-  type BackupOperations,
-  type DeadLetter,
-  type DeadLetterOperations,
-  type DeployImpact,
-  type DeployRequest,
-  type DeployResult,
-  type DeploySource,
-  type DeployStage,
-  type DeployStageName,
-  type Difference,
-  type FilteredPageRequest,
-  type Ingress,
-  type IngressListener,
-  type ListedSocket,
   type MessageOperations,
-  NODE_COMPONENTS,
-  type NodeKernel,
-  type NodeOperations,
-  type NodeStatus,
-  type NotReadyReason,
-  type OutdatedActors,
-  type OutdatedReason,
-  type Page,
-  type PageRequest,
-  type PartitionStatus,
-  type ProcessStatus,
-  type ScheduleInfo,
-  type ScheduleName,
-  type ScheduleOperations,
   type SendInput,
   type SendResult,
-  SOURCE_LANGUAGES,
-  type SourceLanguage,
-  type Stall,
-  type StallLimits,
-  type StateEntry,
-  type StreamOffset,
-  type SupervisorNode,
   UNNAMED_CLIENT,
-} from "./kernel.ts";
+} from "./messages.ts";
 export type {
   NamespaceChange,
   NamespaceInfo,
   NamespaceOperations,
   NamespaceRequest,
 } from "./namespaces.ts";
+export {
+  NODE_COMPONENTS,
+  type NodeOperations,
+  type NodeStatus,
+  type NotReadyReason,
+  type PartitionStatus,
+  type ProcessStatus,
+  type SupervisorNode,
+} from "./node.ts";
 export type { ObservedAgent, Peaks, ProcessPeaks } from "./observations.ts";
 export type { Following, Output, OutputOperations, OutputReader } from "./outputs.ts";
+export type { FilteredPageRequest, Page, PageRequest } from "./pages.ts";
 export type {
   ContentsRequest,
   EffectView,
@@ -172,6 +172,7 @@ export type {
 export {
   type AgentLogFilter,
   type AgentLogLine,
+  type AgentLogOperations,
   type AgentLogPart,
   type AgentLogRequest,
   type AgentLogSubscriber,

@@ -1,7 +1,7 @@
 /** Rehearsals: code that is not deployed gets the logged inputs of real actors. See docs/debugging.md. */
 import type { ExportActorResponse } from "../../gen/caxton/v1/history.ts";
 import type { RehearsalReport } from "../../gen/caxton/v1/rehearsal.ts";
-import type { DeployRequest } from "./kernel.ts";
+import type { DeployRequest } from "./deployments.ts";
 import type { PastMoment } from "./past.ts";
 
 /** An effect of a turn as text, without ids and numbers that differ in each run. */

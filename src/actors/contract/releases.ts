@@ -1,6 +1,7 @@
 /** The operations on the versions of agents: rollbacks, rollouts and pins. */
 import type { AgentVersion, Rollout } from "../../gen/caxton/v1/release.ts";
-import type { ActorInfo, OutdatedReason } from "./kernel.ts";
+import type { ActorInfo } from "./actors.ts";
+import type { OutdatedReason } from "./agents.ts";
 import type { RolloutState } from "../agent/agent-records.ts";
 
 export interface AgentName {

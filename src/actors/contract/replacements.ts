@@ -1,5 +1,5 @@
 /** Reverts and forks, which give an actor the memory, the key-value state and the timers of a past turn. */
-import type { ActorInfo } from "./kernel.ts";
+import type { ActorInfo } from "./actors.ts";
 import type { PastMoment } from "./past.ts";
 
 /** An effect that has left the actor, so that no revert takes it back. */

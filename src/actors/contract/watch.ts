@@ -96,3 +96,10 @@ const LINE_BYTES = 128;
 export function lineBytes({ address, text }: AgentLogLine): number {
   return LINE_BYTES + Buffer.byteLength(address) + Buffer.byteLength(text);
 }
+
+export interface AgentLogOperations {
+  /** Returns the newest log lines that match the filter, oldest first. `tail` is the maximum number of lines. */
+  read(filter: AgentLogFilter, tail: number): readonly AgentLogLine[];
+  /** Delivers new log lines to the subscriber. Returns the function that ends the subscription. */
+  subscribe(subscriber: AgentLogSubscriber): () => void;
+}

@@ -32,7 +32,7 @@ import type {
 import { decideAppend, decideFromLog, OpenedEpochs } from "./append-protocol.ts";
 import type { AppendDecision } from "./append-protocol.ts";
 import { PartitionContended } from "./restart-recovery.ts";
-import type { PostedFrame } from "../worker/worker-protocol.ts";
+import type { PostedFrame } from "../worker/from-worker.ts";
 
 const FULL_RETRY_MS = 100;
 const UNKNOWN_RETRY_MS_MIN = 20;

@@ -23,7 +23,7 @@ import type {
   CheckpointReport,
   DurableCheckpoint,
 } from "../partition/checkpoint/durable-checkpoint.ts";
-import type { PartitionRecovered } from "../worker/worker-protocol.ts";
+import type { PartitionRecovered } from "../worker/from-worker.ts";
 import { bytesOf, listedSizeOf } from "./excerpts.ts";
 import { BLOBS_MAX, historyRecord, type HistoryRecord, type KeptStarts } from "./kept-starts.ts";
 import { loadStarts } from "./load-starts.ts";

@@ -9,7 +9,7 @@ import type { CaxtonError } from "../../base/errors.ts";
 import { PartitionContended } from "./restart-recovery.ts";
 import { newestCheckpoint, type StoredCheckpoint } from "./newest-checkpoint.ts";
 import { RecoveryRange } from "./recovery-range.ts";
-import type { ToWorker } from "../worker/worker-protocol.ts";
+import type { ToWorker } from "../worker/to-worker.ts";
 
 const BATCH_BYTES = 4 * 1024 * 1024;
 

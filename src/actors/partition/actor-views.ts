@@ -1,7 +1,7 @@
 /** Describes actors for queries: one, a page of them, or what one waits for. */
 import { DATE_MS_MAX } from "../../base/timer-delay.ts";
 import type { ActorWait } from "../contract/activity.ts";
-import type { ActorInfo, ActorStatus } from "../contract/kernel.ts";
+import type { ActorInfo, ActorStatus } from "../contract/actors.ts";
 import { envelopeParts } from "../message/envelope.ts";
 import { pendingRestore } from "./state/pending-restore.ts";
 import type { PartitionProcessor } from "./processor.ts";

@@ -8,16 +8,10 @@ import { hashAddressText } from "../message/address.ts";
 import { TAG_REPLY_WITH } from "../message/envelope-codes.ts";
 import { decodeMessage, envelopeParts, findExtension } from "../message/envelope.ts";
 import type { Peaks } from "../contract/observations.ts";
-import type {
-  DeadLetter,
-  OutdatedActors,
-  OutdatedReason,
-  PartitionStatus,
-  StallLimits,
-  StateEntry,
-  StreamPosition,
-  SupervisorNode,
-} from "../contract/kernel.ts";
+import type { PartitionStatus, SupervisorNode } from "../contract/node.ts";
+import type { DeadLetter, StateEntry } from "../contract/actors.ts";
+import type { OutdatedActors, OutdatedReason } from "../contract/agents.ts";
+import type { StallLimits, StreamPosition } from "../contract/ingress.ts";
 import type { RestoredActors } from "../contract/releases.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import type { KeptCounts } from "../contract/activity.ts";

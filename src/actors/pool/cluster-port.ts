@@ -11,13 +11,8 @@ import type { Control } from "../partition/control.ts";
 import type { SendTicket } from "../partition/state/routed-sends.ts";
 import type { Query } from "../partition/queries.ts";
 import type { RefetchRelays, RelayAcknowledged, RelayMessages } from "../worker/worker-protocol.ts";
-import type {
-  AskInput,
-  AskResult,
-  NodeOperations,
-  SendInput,
-  SendResult,
-} from "../contract/kernel.ts";
+import type { NodeOperations } from "../contract/node.ts";
+import type { AskInput, AskResult, SendInput, SendResult } from "../contract/messages.ts";
 import type { AgentLogPart, AgentLogRequest } from "../contract/watch.ts";
 
 /** Messages that partitions send to each other. */

@@ -25,7 +25,7 @@ import type { LogAppender } from "../log/log-appender.ts";
 import { checkLogEnd } from "../log/lost-log-ends.ts";
 import { PartitionReader, type ReaderPorts } from "../log/partition-reader.ts";
 import { PartitionContended, RestartRecovery } from "../log/restart-recovery.ts";
-import type { PartitionRecovered, RecoveryFailed } from "../worker/worker-protocol.ts";
+import type { PartitionRecovered, RecoveryFailed } from "../worker/from-worker.ts";
 import type { Cluster, Role } from "./cluster-port.ts";
 import type { WorkerBlobs } from "./workers/worker-blobs.ts";
 import type { Worker, WorkerSlot } from "./workers/worker-slot.ts";

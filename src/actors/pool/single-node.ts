@@ -10,7 +10,7 @@ import { asCaxtonError, type CaxtonError } from "../../base/errors.ts";
 import type { Storage } from "../../storage/index.ts";
 import type { LogAppender } from "../log/log-appender.ts";
 import type { LogEndEvidence } from "../log/lost-log-ends.ts";
-import type { PartitionRecovered } from "../worker/worker-protocol.ts";
+import type { PartitionRecovered } from "../worker/from-worker.ts";
 import type { Cluster, PartitionCalls } from "./cluster-port.ts";
 import type { WorkerBlobs } from "./workers/worker-blobs.ts";
 import type { WorkerPool } from "./worker-pool.ts";

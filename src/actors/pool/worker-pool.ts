@@ -12,7 +12,8 @@ import { CaxtonError } from "../../base/errors.ts";
 import type { LogRetention } from "../log/log-retention.ts";
 import type { LogSpace } from "../log/log-space.ts";
 import type { LogEnd } from "../log/lost-log-ends.ts";
-import type { FromWorker, PartitionRecovered, ToWorker } from "../worker/worker-protocol.ts";
+import type { FromWorker, PartitionRecovered } from "../worker/from-worker.ts";
+import type { ToWorker } from "../worker/to-worker.ts";
 import type {
   BetweenPartitions,
   Cluster,

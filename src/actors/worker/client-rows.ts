@@ -7,7 +7,8 @@ import type { ErrorCode } from "../../base/errors.ts";
 import type { ClientSubmission } from "../partition/intake/client-intake.ts";
 import type { ClientResult } from "../partition/state/client-result.ts";
 import { Packer } from "./packed-bytes.ts";
-import type { ClientResults, SubmitMessages } from "./worker-protocol.ts";
+import type { ClientResults } from "./from-worker.ts";
+import type { SubmitMessages } from "./to-worker.ts";
 
 /** Partition, request id, flags, length of the envelope, and the three numbers of the ticket. */
 const SUBMISSION_ROW = 7;

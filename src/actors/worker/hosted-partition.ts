@@ -24,7 +24,8 @@ import type { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
 import { StreamIntake } from "../partition/intake/stream-intake.ts";
 import { OutboxCatchUp } from "../partition/outbox-catch-up.ts";
 import type { ShardOutput } from "./shard-output.ts";
-import type { PartitionRecovered, WorkerStart } from "./worker-protocol.ts";
+import type { WorkerStart } from "./worker-protocol.ts";
+import type { PartitionRecovered } from "./from-worker.ts";
 
 export interface HostedPartition {
   readonly processor: PartitionProcessor;

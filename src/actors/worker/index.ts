@@ -4,12 +4,12 @@
  * May use wasm and the folders below it.
  */
 export { EntryReplay, nextChunk, revisionOfEntry } from "./entry-replay.ts";
-export { Packer } from "./packed-bytes.ts";
 export type {
   CommittedMessages,
   FromWorker,
   PostedFrame,
   PostedLogLine,
   PostedSlowTurn,
-  RelayMessages,
-} from "./worker-protocol.ts";
+} from "./from-worker.ts";
+export { Packer } from "./packed-bytes.ts";
+export type { RelayMessages } from "./worker-protocol.ts";

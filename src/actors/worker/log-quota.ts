@@ -3,7 +3,7 @@
  * because the main thread gets the lines of all agents and a backlog would fill its memory.
  */
 import { agentOf } from "../message/address.ts";
-import type { PostedLogLine } from "./worker-protocol.ts";
+import type { PostedLogLine } from "./from-worker.ts";
 
 /** Limit for all agents of a worker together, as a multiple of the limit for one agent. */
 const TOGETHER = 4;

@@ -2,7 +2,7 @@
 import { asBuffer } from "../../base/bytes.ts";
 import { eachSubmission } from "./client-rows.ts";
 import type { HostedPartition } from "./hosted-partition.ts";
-import type { StreamMessages, SubmitMessages } from "./worker-protocol.ts";
+import type { StreamMessages, SubmitMessages } from "./to-worker.ts";
 
 type Partitions = ReadonlyMap<number, HostedPartition>;
 

@@ -5,12 +5,9 @@ import { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
 import type { TurnExecutor } from "../partition/turns/turn-batch.ts";
 import type { Replayer } from "./replayer.ts";
 import type { Post } from "./shard-output.ts";
-import {
-  failureOf,
-  type LoadFrames,
-  type RecoveryStep,
-  type WorkerStart,
-} from "./worker-protocol.ts";
+import type { WorkerStart } from "./worker-protocol.ts";
+import { failureOf } from "./from-worker.ts";
+import type { LoadFrames, RecoveryStep } from "./to-worker.ts";
 
 export interface RecoveriesPorts {
   readonly post: Post;

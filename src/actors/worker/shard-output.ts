@@ -21,18 +21,18 @@ import { envelopeParts } from "../message/envelope.ts";
 import { traceOf } from "../partition/turns/message-trace.ts";
 import { packResults } from "./client-rows.ts";
 import { Packer } from "./packed-bytes.ts";
+import type { PackedRelay } from "./worker-protocol.ts";
 import type {
   CommittedMessages,
   FromWorker,
   HttpEnded,
   HttpRequested,
-  PackedRelay,
+  PostedFrame,
   PostedLogLine,
   PostedRefused,
   PostedSettled,
   PostedSlowTurn,
-  PostedFrame,
-} from "./worker-protocol.ts";
+} from "./from-worker.ts";
 import { hasFlags } from "../partition/state/flags/agent-flags.ts";
 
 export type Post = (message: FromWorker, transfer: readonly ArrayBuffer[]) => void;

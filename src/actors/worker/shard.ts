@@ -43,7 +43,8 @@ import { TurnTraces } from "./turn-traces.ts";
 import { TurnBatch, type TurnExecutor } from "../partition/turns/turn-batch.ts";
 import { EffectRing } from "../message/effects.ts";
 import type { LoadedModule } from "../wasm/loaded-module.ts";
-import type { OpenPartition, RecoveryStep, ToWorker, WorkerStart } from "./worker-protocol.ts";
+import type { WorkerStart } from "./worker-protocol.ts";
+import type { OpenPartition, RecoveryStep, ToWorker } from "./to-worker.ts";
 import type { AfterRestore } from "../message/old-work.ts";
 
 /** Size of the buffer for a batch's effects, as a multiple of the maximum size of one turn's effects. */

@@ -9,7 +9,9 @@ import { Shard } from "./shard.ts";
 import { LongTurnThread } from "../wasm/long-turns/long-turn-thread.ts";
 import { SharedTemplates } from "../wasm/sharing/shared-templates.ts";
 import { WasmExecutor } from "../wasm/wasm-executor.ts";
-import { failureOf, type FromWorker, type ToWorker, type WorkerStart } from "./worker-protocol.ts";
+import type { WorkerStart } from "./worker-protocol.ts";
+import { failureOf, type FromWorker } from "./from-worker.ts";
+import type { ToWorker } from "./to-worker.ts";
 
 invariant(parentPort !== null, "this file runs in a worker thread");
 const port = parentPort;

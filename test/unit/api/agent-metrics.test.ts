@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from "vitest";
 import type { AgentCounts, Distribution } from "../../../src/actors/contract/counts.ts";
-import type { NodeStatus } from "../../../src/actors/contract/kernel.ts";
+import type { NodeStatus } from "../../../src/actors/contract/node.ts";
 import { ApiMetrics } from "../../../src/api/index.ts";
 
 const metrics = new ApiMetrics();

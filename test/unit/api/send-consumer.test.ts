@@ -2,7 +2,7 @@
 import type { ConsumerMessages, JetStreamClient, JsMsg } from "@nats-io/jetstream";
 import { pino } from "pino";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import type { Ingress, StreamPosition } from "../../../src/actors/contract/kernel.ts";
+import type { Ingress, StreamPosition } from "../../../src/actors/contract/ingress.ts";
 import type { DeadLetters } from "../../../src/api/nats/dead-letters.ts";
 import { SendConsumer } from "../../../src/api/nats/send-consumer.ts";
 import type { SendStream } from "../../../src/api/nats/send-stream.ts";

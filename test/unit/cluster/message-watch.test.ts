@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { MessageFeed } from "../../../src/actors/pool/calls/message-feed.ts";
-import type { CommittedMessages } from "../../../src/actors/worker/worker-protocol.ts";
+import type { CommittedMessages } from "../../../src/actors/worker/from-worker.ts";
 import { systemClock } from "../../../src/base/clock.ts";
 import { MessageWatch, type MessageWatchPorts } from "../../../src/cluster/message-watch.ts";
 

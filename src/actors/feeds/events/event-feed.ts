@@ -19,7 +19,7 @@ import type { Storage } from "../../../storage/index.ts";
 import type { EventConsumer, EventOperations } from "../../contract/events.ts";
 import { cursorOf, findUndelivered } from "./event-cursors.ts";
 import { PartitionEvents } from "./partition-events.ts";
-import type { PostedFrame } from "../../worker/worker-protocol.ts";
+import type { PostedFrame } from "../../worker/from-worker.ts";
 
 const SAVE_MS = 1000;
 

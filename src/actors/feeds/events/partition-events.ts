@@ -20,7 +20,7 @@ import type { LogGap } from "../../log/read-log.ts";
 import { scanInTimeOrder } from "../../log/log-scan.ts";
 import { offsetOf, sequenceOf } from "../../partition/state/turn-index.ts";
 import { AT_RECEIVER_BYTES, ENVELOPE_HEADER_BYTES, envelopeParts } from "../../message/envelope.ts";
-import type { PostedFrame } from "../../worker/worker-protocol.ts";
+import type { PostedFrame } from "../../worker/from-worker.ts";
 
 const QUEUED_BYTES_MAX = 4 * 1024 * 1024;
 const RETRY_MS = 500;

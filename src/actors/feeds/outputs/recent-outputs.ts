@@ -9,7 +9,7 @@ import type { Clock } from "../../../base/clock.ts";
 import type { Scheduler } from "../../../base/scheduler.ts";
 import { sequenceOf } from "../../partition/state/turn-index.ts";
 import { unavailable } from "../../pool/unavailable.ts";
-import type { PostedFrame } from "../../worker/worker-protocol.ts";
+import type { PostedFrame } from "../../worker/from-worker.ts";
 import { endOfFrame, type LoggedOutput, outputsOf } from "./frame-outputs.ts";
 
 /** Time after which a request is answered without outputs. */

@@ -18,7 +18,7 @@ import { Subscribers } from "./subscribers.ts";
 import { partitionOfReceiver } from "../../message/address.ts";
 import { decodeMessage } from "../../message/envelope.ts";
 import type { MessageEvent, MessageFilter, MessageSubscriber } from "../../contract/watch.ts";
-import type { CommittedMessages } from "../../worker/worker-protocol.ts";
+import type { CommittedMessages } from "../../worker/from-worker.ts";
 import type { FrameWatcher, PartitionFrames } from "../../pool/calls/message-feed.ts";
 
 /**

@@ -4,7 +4,7 @@
  *
  * Turns and a shrinking backlog show progress. A waiting message proves nothing: other senders may take all space that becomes free.
  */
-import type { Stall, StallLimits } from "../../contract/kernel.ts";
+import type { Stall, StallLimits } from "../../contract/ingress.ts";
 import { agentOf } from "../../message/address.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import type { Actor } from "../state/actor.ts";

@@ -15,7 +15,7 @@ import { ACCEPTED_OVERHEAD_BYTES, ACCEPTED_REMEMBERED } from "../../../storage/f
 import { receiverOf, type Refusal, refusalOf, reuseOf } from "./admission.ts";
 import { ExpiredIds } from "./expired-ids.ts";
 import { isStuckReceiver, Stalls } from "./stalls.ts";
-import type { StallLimits, StreamOffset } from "../../contract/kernel.ts";
+import type { StallLimits, StreamOffset } from "../../contract/ingress.ts";
 import { type ClientMessage, clientMessageOf, isErased } from "../state/client-message.ts";
 import { isMailboxCode } from "../state/quota-use.ts";
 import { CONTROL_OVERHEAD_BYTES, type PartitionProcessor } from "../processor.ts";

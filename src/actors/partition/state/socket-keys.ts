@@ -4,7 +4,7 @@
  * Part of the partition's state. Owns the number of each socket's newest accepted message, for as long as the socket has its key.
  * The SDKs store a number too, but a failed turn undoes that.
  */
-import type { ListedSocket } from "../../contract/kernel.ts";
+import type { ListedSocket } from "../../contract/actors.ts";
 import { plainAddress } from "../../message/address.ts";
 import { findHeader } from "../../message/envelope.ts";
 import {

@@ -3,7 +3,7 @@
  * these functions wherever a wait ends without its event. An event that stays in the mailbox is ignored by the agent's code.
  */
 import { supports } from "../../../base/cluster-version.ts";
-import { UNNAMED_CLIENT } from "../../contract/kernel.ts";
+import { UNNAMED_CLIENT } from "../../contract/messages.ts";
 import { FLAG_REPLY } from "../../message/envelope-codes.ts";
 import { envelopeParts } from "../../message/envelope.ts";
 import type { Actor } from "./actor.ts";

@@ -8,17 +8,18 @@ import type { Workers } from "../worker-pool.ts";
 import { Batches } from "../../../base/collections/batches.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import type {
-  SendInput,
   Ingress,
   IngressListener,
-  StreamOffset,
   StallLimits,
+  StreamOffset,
   StreamPosition,
-} from "../../contract/kernel.ts";
+} from "../../contract/ingress.ts";
+import type { SendInput } from "../../contract/messages.ts";
 import type { PartitionCalls } from "../cluster-port.ts";
 import type { LocalPartitions } from "./local-partitions.ts";
 import { Packer } from "../../worker/packed-bytes.ts";
-import type { Abandonment, PackedStreamed, StreamSettled } from "../../worker/worker-protocol.ts";
+import type { StreamSettled } from "../../worker/from-worker.ts";
+import type { Abandonment, PackedStreamed } from "../../worker/to-worker.ts";
 
 export interface IngressRouterPorts {
   /** Calls to the partitions of this node. */

@@ -33,7 +33,7 @@ import {
   type SendInput,
   type SendResult,
   UNNAMED_CLIENT,
-} from "../../contract/kernel.ts";
+} from "../../contract/messages.ts";
 import type { Control } from "../../partition/control.ts";
 import type { RecentOutputs } from "../../feeds/outputs/recent-outputs.ts";
 import type { SendTicket } from "../../partition/state/routed-sends.ts";
@@ -47,7 +47,7 @@ import {
   encodeEnvelope,
 } from "../../message/envelope.ts";
 import { SubmissionRows, unpackResults } from "../../worker/client-rows.ts";
-import type { ClientResults } from "../../worker/worker-protocol.ts";
+import type { ClientResults } from "../../worker/from-worker.ts";
 
 const RETRY_AFTER_MS = 100;
 const DESTINATIONS_MAX = 10_000;

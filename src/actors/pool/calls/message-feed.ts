@@ -4,7 +4,7 @@
  *
  * Owns the watchers and, for each partition of this node, the number of the newest frame that was passed on.
  */
-import type { CommittedMessages, ObservationStarted } from "../../worker/worker-protocol.ts";
+import type { CommittedMessages, ObservationStarted } from "../../worker/from-worker.ts";
 
 /** For some partitions, the number of a frame. */
 export type PartitionFrames = readonly (readonly [partition: number, frame: number])[];

@@ -3,7 +3,8 @@ import { pushAll } from "../../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import { hashAddressText, partitionOf } from "../../message/address.ts";
 import type { PartitionCalls, PartitionQuery } from "../cluster-port.ts";
-import type { AgentFilter, FilteredPageRequest, Page } from "../../contract/kernel.ts";
+import type { AgentFilter } from "../../contract/agents.ts";
+import type { FilteredPageRequest, Page } from "../../contract/pages.ts";
 import type { Control } from "../../partition/control.ts";
 import type { AddressFilter } from "../../partition/actor-views.ts";
 

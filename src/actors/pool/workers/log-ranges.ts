@@ -1,7 +1,8 @@
 /** Reads parts of log frames for a worker. */
 import type { FrameRange, Log } from "../../../storage/index.ts";
 import { Packer } from "../../worker/packed-bytes.ts";
-import type { LogRanges, ReadLog } from "../../worker/worker-protocol.ts";
+import type { ReadLog } from "../../worker/from-worker.ts";
+import type { LogRanges } from "../../worker/to-worker.ts";
 
 export async function readRanges(log: Log, request: ReadLog): Promise<LogRanges> {
   return pack(request, await log.readRanges(request.partition, rangesOf(request)));

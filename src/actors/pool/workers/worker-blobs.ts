@@ -15,7 +15,8 @@ import { referencesOfHistory } from "../../log/kept-starts.ts";
 import type { LogRetention } from "../../log/log-retention.ts";
 import type { KernelWatcher } from "../../contract/kernel-watcher.ts";
 import type { Storage } from "../../../storage/index.ts";
-import type { FromWorker, PartitionRecovered, ToWorker } from "../../worker/worker-protocol.ts";
+import type { FromWorker, PartitionRecovered } from "../../worker/from-worker.ts";
+import type { ToWorker } from "../../worker/to-worker.ts";
 
 const RETRY_MS = 1000;
 

@@ -1,7 +1,7 @@
 /** A worker's place in the pool, which outlives its threads, and the thread that fills it. */
 import type { InFlight } from "../../../base/collections/in-flight.ts";
 import { HANG_WORDS } from "../../worker/step-report.ts";
-import type { ToWorker } from "../../worker/worker-protocol.ts";
+import type { ToWorker } from "../../worker/to-worker.ts";
 import type { WatchedSlot } from "./hang-watchdog.ts";
 import type { WorkerThread } from "./worker-thread.ts";
 

@@ -19,7 +19,7 @@ import type {
   PartitionRecovered,
   PostedFrame,
   ReadLog,
-} from "../../worker/worker-protocol.ts";
+} from "../../worker/from-worker.ts";
 import { emptyRanges, readRanges } from "./log-ranges.ts";
 import type { PartitionLife } from "../partition-life.ts";
 import type { BlobRequest, WorkerBlobs } from "./worker-blobs.ts";

@@ -3,7 +3,9 @@ import { type ResourceLimits, Worker } from "node:worker_threads";
 import { entryFile } from "../../../base/assets.ts";
 import { CaxtonError, ensureError } from "../../../base/errors.ts";
 import { GUEST_STACK_MEGABYTES } from "../../wasm/rewrite/bounds.ts";
-import type { FromWorker, ToWorker, WorkerStart } from "../../worker/worker-protocol.ts";
+import type { WorkerStart } from "../../worker/worker-protocol.ts";
+import type { FromWorker } from "../../worker/from-worker.ts";
+import type { ToWorker } from "../../worker/to-worker.ts";
 
 export interface WorkerThread extends Pick<Worker, "cpuUsage" | "terminate"> {
   postMessage(message: ToWorker, transfer: readonly ArrayBuffer[]): void;

@@ -3,7 +3,7 @@ import { historyRecord } from "../../../../src/actors/log/kept-starts.ts";
 import { type HistoryPolicy, LogRetention } from "../../../../src/actors/log/log-retention.ts";
 import type { SharePorts } from "../../../../src/actors/log/namespace-shares.ts";
 import type { CheckpointReport } from "../../../../src/actors/partition/checkpoint/durable-checkpoint.ts";
-import type { PartitionRecovered } from "../../../../src/actors/worker/worker-protocol.ts";
+import type { PartitionRecovered } from "../../../../src/actors/worker/from-worker.ts";
 import { CaxtonError } from "../../../../src/base/errors.ts";
 import { systemScheduler } from "../../../../src/base/scheduler.ts";
 import { Tasks } from "../../../../src/base/tasks.ts";

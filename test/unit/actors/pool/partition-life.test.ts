@@ -8,7 +8,7 @@ import {
   type PartitionLifePorts,
 } from "../../../../src/actors/pool/partition-life.ts";
 import { createSlot, type Worker } from "../../../../src/actors/pool/workers/worker-slot.ts";
-import type { ToWorker } from "../../../../src/actors/worker/worker-protocol.ts";
+import type { ToWorker } from "../../../../src/actors/worker/to-worker.ts";
 import { InFlight } from "../../../../src/base/collections/in-flight.ts";
 import { asCaxtonError, CaxtonError } from "../../../../src/base/errors.ts";
 

@@ -10,7 +10,7 @@ import { PastCode } from "../../../../../src/history/rebuild/past-code.ts";
 import { Past } from "../../../../../src/history/rebuild/past.ts";
 import { verify } from "../../../../../src/history/rebuild/verification.ts";
 import { Recoveries } from "../../../../../src/actors/worker/recoveries.ts";
-import type { FromWorker } from "../../../../../src/actors/worker/worker-protocol.ts";
+import type { FromWorker } from "../../../../../src/actors/worker/from-worker.ts";
 import { checkpointOf } from "../../../../../src/storage/frame-entries.ts";
 import { freeBytes } from "../../../../../src/base/bytes.ts";
 import type { NodeLimits } from "../../../../../src/base/config/config-schema.ts";

@@ -1,0 +1,98 @@
+/** The operations on actors, their key-value state and their dead letters. */
+import type { ActorWait } from "./activity.ts";
+import type { Message } from "../message/message.ts";
+import type { ErrorCode } from "../../base/errors.ts";
+import type { Stall, StallLimits } from "./ingress.ts";
+import type { FilteredPageRequest, Page, PageRequest } from "./pages.ts";
+import type { AgentFilter } from "./agents.ts";
+
+export type ActorStatus = "idle" | "ready" | "open" | "backoff" | "quarantined" | "recovering";
+
+export interface ActorInfo {
+  readonly address: string;
+  readonly partition: number;
+  readonly status: ActorStatus;
+  /** Reason for a quarantine, or for a wait for credit. */
+  readonly reason?: string;
+  /** Agent version that the actor runs. After a deployment, this is an older version until the actor is upgraded. */
+  readonly version: string;
+  /** Nodes of earlier releases lack this field. */
+  readonly isPinned?: boolean;
+  /** Reason why the actor could not be upgraded, if its upgrade has failed. */
+  readonly upgradeFailure?: string | undefined;
+  /** Set if the actor has to be upgraded, but has work in progress. */
+  readonly upgradeWaitsFor?: "open-handler" | "timers" | undefined;
+  /** Frame of the newest turn, or 0 if the actor's image includes it. Nodes of earlier releases lack this field. */
+  readonly turnFrame?: number;
+  /** Time until which a rollback can restore the state that the actor had before its last upgrade. */
+  readonly restorableUntilMs?: number | undefined;
+  /** Set if a rollback has yet to restore the actor. */
+  readonly pendingRestore?: "due" | "at-unpin" | undefined;
+  /** Number of turns that were committed since the actor was created. */
+  readonly turns: number;
+  readonly mailboxMessages: number;
+  readonly stateKeys: number;
+  readonly stateBytes: number;
+  readonly timers: number;
+  /** Number of failed attempts at the message that the actor handles next. */
+  readonly attempts: number;
+  readonly restarts: number;
+  readonly memoryBytes: number;
+  /** Number of the newest frame whose changes this answer includes. */
+  readonly frame: number;
+}
+
+export interface StateEntry {
+  readonly key: string;
+  readonly value: Uint8Array;
+  /** Number of the newest frame whose changes this answer includes. */
+  readonly frame: number;
+}
+
+export interface DeadLetter {
+  readonly id: string;
+  readonly message: Message;
+  readonly code: ErrorCode;
+  readonly reason: string;
+  readonly attempts: number;
+  readonly atMs: number;
+  readonly partition: number;
+}
+
+export interface ActorFilter extends AgentFilter {
+  readonly status?: ActorStatus;
+  readonly hasFailedUpgrade?: boolean;
+  /** Start of the keys. Needs `namespace` and `agent`. */
+  readonly keyPrefix?: string;
+  /** Orders all actors by address. Otherwise the partitions follow each other, which is faster for large pages. */
+  readonly isSorted?: boolean;
+}
+
+export interface ActorOperations {
+  list(filter: ActorFilter, page: FilteredPageRequest<ActorInfo>): Promise<Page<ActorInfo>>;
+  get(address: string): Promise<ActorInfo>;
+  waits(address: string): Promise<ActorWait[]>;
+  /** Called every second while a message of a NATS stream waits for the actor, with its escaped address. Undefined if it makes progress, or its node can't tell. */
+  stall(address: string, limits: StallLimits): Promise<Stall | undefined>;
+  release(address: string): Promise<ActorInfo>;
+  reset(address: string): Promise<ActorInfo>;
+  getState(address: string, key: string): Promise<StateEntry>;
+  listState(address: string, prefix: string, page: PageRequest): Promise<Page<StateEntry>>;
+  /** Returns the WebSockets that the actors of a partition list as open, of one process or of all. Wakes no actor. */
+  sockets(partition: number, process?: string, allowsStale?: boolean): Promise<ListedSocket[]>;
+}
+
+export interface ListedSocket {
+  readonly actor: string;
+  readonly id: string;
+  /** See SOCKET_HOLDER_HEADER. */
+  readonly holder: string;
+}
+
+export interface DeadLetterOperations {
+  list(filter: AgentFilter, page: FilteredPageRequest<DeadLetter>): Promise<Page<DeadLetter>>;
+  get(id: string): Promise<DeadLetter>;
+  /** Puts the message of a dead letter into its receiver's mailbox again. */
+  retry(id: string): Promise<void>;
+  drop(id: string): Promise<void>;
+}

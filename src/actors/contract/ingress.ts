@@ -1,0 +1,97 @@
+/** The intake of messages from the NATS stream that clients publish to. */
+import type { CaxtonError } from "../../base/errors.ts";
+import type { SendInput } from "./messages.ts";
+
+/** Gets calls from the kernel about messages that the kernel received through an `Ingress`. */
+export interface IngressListener {
+  /**
+   * Called when messages need no further processing and their outcome is durable. The messages can then be deleted from
+   * the stream. `accepted` is the number of messages that were accepted as new.
+   */
+  settled(partition: number, settled: readonly number[], accepted: number): void;
+  /** Called when a message will never be accepted. The listener stores a dead letter and then calls `deadLettered`. */
+  refused(partition: number, n: number, error: CaxtonError): void;
+  /**
+   * Called when partitions have lost their messages in flight. The listener must read these messages from the stream
+   * again, starting at the position that `Ingress.position` returns.
+   */
+  lost(partitions: readonly number[]): void;
+}
+
+/** A partition's position in the NATS stream that clients publish to. */
+export interface StreamPosition {
+  /** Identifies the stream. 0 if the partition has not received a message from any stream yet. */
+  readonly incarnation: number;
+  /** Number of the newest message that the partition has seen. */
+  readonly upTo: number;
+  /**
+   * Latest time at which the stream stored one of the messages that the partition has seen, in seconds since 1970. 0 if
+   * unknown.
+   */
+  readonly upToS: number;
+  /** Number up to which all messages are settled, so that they need no further processing. */
+  readonly floor: number;
+}
+
+/** Identifies a message in the NATS stream that clients publish to. */
+export interface StreamOffset {
+  /** Sequence number of the message in the stream. */
+  readonly n: number;
+  /** Time at which the stream stored the message, in seconds since 1970. */
+  readonly storedS: number;
+}
+
+/** State of a receiver that makes no progress. "stopped" means suspended or quarantined. "busy" becomes "hung" with time. */
+export type Stall = "stopped" | "busy" | "hung";
+
+export interface StallLimits {
+  /** Time after which a suspended or quarantined receiver is stuck. */
+  readonly stoppedMs: number;
+  /** Time without progress after which any other receiver is stuck. */
+  readonly hungMs: number;
+}
+
+/**
+ * Receives the messages of the NATS stream that clients publish to. The gateway that reads the stream calls these
+ * methods. A partition ignores messages that it has already seen, so the gateway may deliver a message more than once.
+ */
+export interface Ingress {
+  /**
+   * Returns the position of a partition of this node. Rejects while the partition is recovered, because it would drop the
+   * messages that the gateway reads from this position on.
+   */
+  position(partition: number): Promise<StreamPosition>;
+  /** Returns the position, or an earlier one, of a partition that may be on another node. */
+  knownPosition(partition: number): Promise<StreamPosition>;
+  /**
+   * Called when the stream was replaced (and has another `incarnation`) or lost its newest messages. The partition then
+   * treats all messages numbered above `last` as new, and drops the messages in flight. Resolves when this change is
+   * durable. `isRestored` says that the new stream has the messages of the old one up to `last`.
+   */
+  rewind(
+    partition: number,
+    incarnation: number,
+    last: number,
+    isRestored?: boolean,
+  ): Promise<StreamPosition>;
+  /**
+   * Delivers a message to a partition. Called in the order of the stream. `chosenId` says that the client chose the
+   * message's id, so that another message with the same id is a duplicate. Throws if the message is invalid. The caller
+   * must then call `refuse`.
+   */
+  ingest(partition: number, offset: StreamOffset, input: SendInput, chosenId: boolean): void;
+  /**
+   * Records that a message is invalid, so that later messages may overtake it. The listener's `refused` follows, or its
+   * `settled` if the partition has accepted the message earlier.
+   */
+  refuse(partition: number, offset: StreamOffset): void;
+  /**
+   * Records that a refused message needs no further processing. Called when the dead letter of the message is durable.
+   */
+  deadLettered(partition: number, n: number): void;
+  /**
+   * Checks all receivers for which messages wait, and refuses the messages up to number `upTo` of the stuck ones. Called every
+   * second for the partition of each consumer's oldest message.
+   */
+  abandon(partition: number, upTo: number, limits: StallLimits): void;
+}

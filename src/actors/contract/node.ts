@@ -1,0 +1,103 @@
+/** The status of a node and of its partitions. */
+import type { CgroupUsage } from "../../base/cgroup/cgroup-usage.ts";
+import type { RatesReport } from "../../base/rates/node-rates.ts";
+import type { ProcessPeaks } from "./observations.ts";
+import type { AgentCounts, NodeCounts } from "./counts.ts";
+import type { HistoryUsage } from "./history.ts";
+import type { Pause } from "./pause.ts";
+
+export interface SupervisorNode {
+  readonly kind: "cluster" | "node" | "worker" | "partition" | "agent" | "actor";
+  readonly name: string;
+  readonly status: string;
+  readonly strategy?: string;
+  readonly restarts: number;
+  readonly children: readonly SupervisorNode[];
+  /** Number of children that were left out of the list. */
+  readonly omitted: number;
+}
+
+export interface PartitionStatus {
+  readonly partition: number;
+  readonly worker: number;
+  readonly ready: boolean;
+  readonly epoch: number;
+  readonly frame: number;
+  readonly actors: number;
+  readonly pendingMessages: number;
+  readonly deadLetters: number;
+  readonly turns: number;
+  readonly turnsFailed: number;
+  /** Number of turns that were run again to rebuild the memory of actors, since the process started. */
+  readonly turnsReplayed: number;
+  /** Number of unhandled messages at the time of the partition's recovery. */
+  readonly recoveredPending: number;
+  readonly sinceOpened: NodeCounts;
+}
+
+/** Parts of a node whose state can make the node refuse messages. */
+export const NODE_COMPONENTS = ["node", "storage", "partitions"] as const;
+
+export interface NotReadyReason {
+  readonly component: (typeof NODE_COMPONENTS)[number];
+  readonly reason: string;
+}
+
+/** Memory and processor time of the server's process, with all its threads. */
+export interface ProcessStatus {
+  /** Counts the pages that actors share once. */
+  readonly rssBytes: number;
+  readonly sharedTemplateBytes: number;
+  readonly heapBytes: number;
+  /** Processor time since the process started. */
+  readonly cpuSeconds: number;
+  /** Undefined if the node has no child cgroups. */
+  readonly cgroups?: readonly CgroupUsage[] | undefined;
+}
+
+export interface NodeStatus {
+  readonly nodeId: string;
+  readonly version: string;
+  readonly startedAtMs: number;
+  readonly ready: boolean;
+  /** Reasons why the node is not ready. Empty if the node is ready. */
+  readonly notReady: readonly NotReadyReason[];
+  /** Faults that leave the node ready. Nodes of earlier releases don't report them. */
+  readonly warnings?: readonly string[];
+  /** Missing for nodes of earlier releases. */
+  readonly peaks?: ProcessPeaks;
+  readonly history?: HistoryUsage;
+  /** Set while the server is paused after a restore. */
+  readonly pause?: Pause | undefined;
+  readonly workers: number;
+  readonly partitions: readonly PartitionStatus[];
+  readonly counts: NodeCounts;
+  readonly storage: {
+    readonly engine: string;
+    readonly directory: string;
+    readonly bytes: number;
+    readonly bytesMax: number;
+    readonly fsyncs: number;
+    readonly commits: number;
+    readonly full: boolean;
+    /** Whether the storage was closed properly before the node started. */
+    readonly cleanStart: boolean;
+    readonly durability: "durable" | "fast";
+    /** Whether the node could check how the storage servers are configured. */
+    readonly durabilityVerified: boolean;
+  };
+  /** The current value of every setting below `limits`, by name. */
+  readonly limits: Readonly<Record<string, number>>;
+  readonly process: ProcessStatus;
+}
+
+export interface NodeOperations {
+  supervisorTree(options: { actorsMax: number }): Promise<SupervisorNode>;
+  status(): Promise<NodeStatus>;
+  /**
+   * Returns the counts of all agents on this node, by name. Unlike `AgentInfo`, they leave out the other nodes. Undefined if no
+   * partition can answer now.
+   */
+  agentCounts(): Promise<AgentCounts[] | undefined>;
+  rates(): RatesReport | undefined;
+}

@@ -1,0 +1,300 @@
+/** The messages from a worker to the main thread. worker-protocol.ts has the rules. */
+import type {
+  CheckpointReport,
+  DurableCheckpoint,
+} from "../partition/checkpoint/durable-checkpoint.ts";
+import type { AgentRefusal } from "../message/agent-refusal.ts";
+import type { Packed } from "./packed-bytes.ts";
+import { CaxtonError, ensureError, type ErrorCode } from "../../base/errors.ts";
+import type { Span } from "../../base/tracing/trace.ts";
+import type { SealedFrame } from "../partition/frames/frame-pipeline.ts";
+import type { SentTo } from "../partition/state/outbox.ts";
+import type { RefetchRelays, RelayAcknowledged, RelayMessages } from "./worker-protocol.ts";
+
+export type FromWorker =
+  | PartitionRecovered
+  | RecoveryFailed
+  | StateDiverged
+  | PartitionOpened
+  | PartitionClosed
+  | AppendGroup
+  | ClientResults
+  | StreamSettled
+  | RelayMessages
+  | RelayAcknowledged
+  | RefetchRelays
+  | ReadLog
+  | StoreBlob
+  | FetchBlob
+  | TrimLog
+  | HttpRequested
+  | HttpEnded
+  | Answer
+  | EscalateFailure
+  | ActorsActivated
+  | ActorUpgraded
+  | AgentLogLines
+  | ObservationStarted
+  | SlowTurns
+  | { readonly kind: "refusals"; readonly refusals: readonly AgentRefusal[] }
+  | EndedSpans
+  | CommittedMessages
+  | WorkerFailed;
+
+/** Answer to `log-end`, sent when the partition's state is in memory. */
+export interface PartitionRecovered {
+  readonly kind: "recovered";
+  readonly partition: number;
+  /** Number of messages that wait to be handled. */
+  readonly pending: number;
+  /** Number of the last frame in the partition's log. */
+  readonly lastFrameNo: number;
+  /** Number of the last message accepted from each source partition. */
+  readonly cursors: readonly (readonly [source: number, n: number])[];
+  readonly sent: readonly SentTo[];
+  /** SHA-256 hashes of the blobs that the partition needs. */
+  readonly blobs: readonly string[];
+  /** The newest checkpoint, and the size of the frames after it. */
+  readonly checkpoint?: DurableCheckpoint;
+  readonly logBytes: number;
+}
+
+/** Answer to a checkpoint or frames that can't be applied. The partition must be closed and recovered from scratch. */
+export interface RecoveryFailed extends Failure {
+  readonly kind: "recovery-failed";
+  readonly partition: number;
+}
+
+/** Reports that a standby's state differs from the digest that the owner has logged. */
+interface StateDiverged {
+  readonly kind: "diverged";
+  readonly reason: string;
+}
+
+/** Answer to `open`, sent when the partition's epoch frame is durable. */
+interface PartitionOpened {
+  readonly kind: "opened";
+  readonly partition: number;
+}
+
+/** Answer to `close`. The partition can now be recovered again, in this worker or in another process. */
+interface PartitionClosed {
+  readonly kind: "closed";
+  readonly partition: number;
+}
+
+export interface PostedFrame extends Omit<SealedFrame, "frame" | "results" | "requests"> {
+  readonly frame: Uint8Array;
+}
+
+/**
+ * Frames that the main thread appends to the log together, after earlier frames of the same partitions. The main thread
+ * answers with `committed`.
+ */
+export interface AppendGroup {
+  readonly kind: "group";
+  readonly group: number;
+  readonly frames: readonly PostedFrame[];
+  /** Answers that the main thread sends to clients when all frames of the group are durable. */
+  readonly results: ClientResults | undefined;
+  /** Requests that the main thread makes or ends when all frames of the group are durable. */
+  readonly requests: readonly (HttpRequested | HttpEnded)[];
+  /** Published to subscribers once the group is durable. */
+  readonly messages: readonly CommittedMessages[];
+}
+
+/**
+ * Answers to clients. If they belong to a group of frames, the main thread sends them when this group is durable, and
+ * otherwise at once. client-rows.ts writes and reads them.
+ */
+export interface ClientResults {
+  readonly kind: "results";
+  readonly rows: readonly number[];
+  readonly texts: readonly string[];
+  readonly bytes: Uint8Array<ArrayBuffer>;
+}
+
+export interface PostedSettled {
+  readonly partition: number;
+  /** Numbers of messages that need no further processing. */
+  readonly settled: readonly number[];
+  /** Number of messages in `settled` that were accepted. */
+  readonly accepted: number;
+}
+
+export interface PostedRefused {
+  readonly partition: number;
+  readonly n: number;
+  readonly code: ErrorCode;
+  readonly reason: string;
+}
+
+/** Outcomes of messages from the NATS stream that clients publish to. */
+export interface StreamSettled {
+  readonly kind: "streamed";
+  readonly settled: readonly PostedSettled[];
+  readonly refused: readonly PostedRefused[];
+}
+
+/** Requests ranges of a partition's log. The main thread answers with `ranges`. */
+export interface ReadLog {
+  readonly kind: "read";
+  readonly requestId: number;
+  readonly partition: number;
+  /** Three numbers for each range: the sequence of the frame, the offset in the frame, and the length. */
+  readonly ranges: Float64Array;
+}
+
+/** Requests that a blob is stored. The main thread answers with `stored` when the blob is durable. */
+interface StoreBlob {
+  readonly kind: "store";
+  readonly requestId: number;
+  readonly content: Uint8Array;
+  /** See `LoadCheckpoint.bytes`. */
+  readonly bytes: number;
+}
+
+/** Requests a part of a blob. The main thread answers with `fetched`. */
+interface FetchBlob extends Packed {
+  readonly kind: "fetch";
+  readonly requestId: number;
+  readonly partition: number;
+  readonly sha256: string;
+}
+
+/** Reports a durable checkpoint. The partition no longer needs the frames below its floor, nor the blobs in `blobs`. */
+interface TrimLog {
+  readonly kind: "trim";
+  readonly partition: number;
+  readonly checkpoint: CheckpointReport;
+  readonly blobs: readonly string[];
+}
+
+/**
+ * Asks the main thread to make an HTTP request for an actor. The main thread answers with `http-responded`. Sent with
+ * the frame that makes the request durable, and again after each recovery and each change of its agent, until `http-ended`.
+ */
+export interface HttpRequested {
+  readonly kind: "http-request";
+  readonly partition: number;
+  /** Number of the actor's ask. */
+  readonly ask: number;
+  /** Id of the agent revision that the actor runs. */
+  readonly revision: number;
+  readonly isEphemeral: boolean;
+  /** Whether the agent has flags, for whose variants the tokens of models are counted. */
+  readonly hasFlags: boolean;
+  /** Whether the request must wait, because the agent is suspended or the actor is quarantined. */
+  readonly isPaused: boolean;
+  /** Whether the request, which must not be repeated, may have left before a crash. */
+  readonly mayHaveLeft: boolean;
+  /** Envelope of the ask. Its content is the request. */
+  readonly envelope: Uint8Array;
+}
+
+/** Reports that the response to an HTTP request is durable, or that the actor no longer waits for it. */
+export interface HttpEnded {
+  readonly kind: "http-ended";
+  readonly partition: number;
+  readonly ask: number;
+}
+
+/** Answer to `control` or `query`. */
+interface Answer {
+  readonly kind: "answer";
+  readonly requestId: number;
+  readonly value: unknown;
+}
+
+/** Requests that an agent is suspended in all partitions, because it has crashed the server too often. */
+interface EscalateFailure {
+  readonly kind: "escalate";
+  readonly agent: string;
+  readonly reason: string;
+}
+
+/** Reports for several actors how long it took to restore their memory. */
+interface ActorsActivated {
+  readonly kind: "activated";
+  readonly tookMs: readonly number[];
+}
+
+interface ActorUpgraded {
+  readonly kind: "upgraded";
+}
+
+export interface PostedLogLine {
+  readonly address: string;
+  readonly level: number;
+  readonly text: string;
+  /** Whether the turn that wrote the line failed, so that its effects were dropped. */
+  readonly rolledBack: boolean;
+  /** Trace id of the message that the turn handled. */
+  readonly traceId?: string;
+}
+
+interface AgentLogLines {
+  readonly kind: "logs";
+  readonly lines: readonly PostedLogLine[];
+}
+
+/**
+ * Answer to `observe`. `frames` has the newest committed frame of each partition. The messages of later frames will be
+ * sent.
+ */
+export interface ObservationStarted {
+  readonly kind: "observing";
+  readonly observation: number;
+  readonly frames: readonly (readonly [partition: number, frame: number])[];
+}
+
+export interface PostedSlowTurn {
+  /** Name of the agent, in the form `namespace/name`. */
+  readonly agent: string;
+  readonly actor: string;
+  /** Id of the message that the turn handled. */
+  readonly message: string;
+  readonly fuel: number;
+  readonly tookMs: number;
+  readonly traceId?: string;
+}
+
+interface SlowTurns {
+  readonly kind: "slow";
+  readonly turns: readonly PostedSlowTurn[];
+}
+
+interface EndedSpans {
+  readonly kind: "spans";
+  readonly spans: readonly Span[];
+}
+
+/**
+ * Messages that arrived with a frame, for subscribers. They are in the group of the frame, or follow when it is committed if the
+ * observation began in the meantime.
+ */
+export interface CommittedMessages {
+  readonly kind: "messages";
+  readonly observation: number;
+  readonly partition: number;
+  readonly frame: number;
+  readonly messages: readonly Packed[];
+  readonly bytes: Uint8Array<ArrayBuffer>;
+}
+
+/** Reports that the worker can't continue. */
+interface WorkerFailed extends Failure {
+  readonly kind: "failed";
+}
+
+/** Describes an error to the main thread. */
+interface Failure {
+  readonly code: ErrorCode;
+  readonly reason: string;
+}
+
+export function failureOf(thrown: unknown): Failure {
+  const error = ensureError(thrown);
+  const code = error instanceof CaxtonError ? error.code : "INTERNAL";
+  return { code, reason: code === "INTERNAL" ? (error.stack ?? error.message) : error.message };
+}

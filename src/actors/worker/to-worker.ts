@@ -1,0 +1,240 @@
+/** The messages from the main thread to a worker. worker-protocol.ts has the rules. */
+import type { StallLimits } from "../contract/ingress.ts";
+import type { Packed } from "./packed-bytes.ts";
+import type { Control, SkipLost } from "../partition/control.ts";
+import type { StreamedMessage } from "../partition/intake/stream-intake.ts";
+import type { HttpResult } from "../partition/mail/http-mail.ts";
+import type { Query } from "../partition/queries.ts";
+import type { Announcement } from "./announced-agents.ts";
+import type { AfterRestore } from "../message/old-work.ts";
+import type { RefetchRelays, RelayAcknowledged, RelayMessages } from "./worker-protocol.ts";
+
+/**
+ * A message from the NATS stream that clients publish to. The length is 0 if the main thread has refused the message.
+ */
+export interface PackedStreamed extends Packed, Omit<StreamedMessage, "envelope"> {
+  readonly partition: number;
+}
+
+export type ToWorker =
+  | Announcement
+  | RaiseClusterVersion
+  | { readonly kind: "after-restore"; readonly restore: AfterRestore }
+  | ReleaseMemory
+  | RecoveryStep
+  | OpenPartition
+  | PausePartition
+  | ResumePartition
+  | ClosePartition
+  | SubmitMessages
+  | StreamMessages
+  | ForgetRequest
+  | GroupCommitted
+  | RelayMessages
+  | RelayAcknowledged
+  | RefetchRelays
+  | ProbeOutboxes
+  | RequestCheckpoint
+  | LogRanges
+  | BlobStored
+  | BlobFetched
+  | HttpResponded
+  | HttpPiped
+  | ControlPartition
+  | QueryPartition
+  | ObserveFrames;
+
+/** Allows the formats of this cluster version. Each partition logs the version before it writes such a format. */
+interface RaiseClusterVersion {
+  readonly kind: "cluster-version";
+  readonly version: number;
+}
+
+/** Asks the worker to unload idle actors, because the process is short of memory. */
+interface ReleaseMemory {
+  readonly kind: "relieve";
+}
+
+/** Data from which a worker recovers a partition. The worker answers with `recovery-failed` if it can't use the data. */
+export type RecoveryStep = LoadCheckpoint | LoadFrames | LogEndReached;
+
+/** The checkpoint that a partition's recovery starts from. */
+interface LoadCheckpoint {
+  readonly kind: "checkpoint";
+  readonly partition: number;
+  readonly sha256: string;
+  readonly content: Uint8Array;
+  /** The length of `content`. A view of 4 GiB or more arrives shorter, although its whole buffer is transferred. */
+  readonly bytes?: number;
+}
+
+/** Frames of the log after the checkpoint, in order. */
+export interface LoadFrames {
+  readonly kind: "frames";
+  readonly partition: number;
+  readonly frames: readonly { readonly sequence: number; readonly frame: Uint8Array }[];
+  /** True to keep no frames in memory for the replay of actors. It may take long until this node owns the partition. */
+  readonly isStandby: boolean;
+}
+
+/** Tells the worker that no more frames follow. The worker answers with `recovered`. */
+interface LogEndReached {
+  readonly kind: "log-end";
+  readonly partition: number;
+  /**
+   * How far the wall clock of each known node is ahead of the clock of this node. Without it, a difference
+   * between two clocks would count as time that has passed, and timers would fire too early or too late.
+   */
+  readonly clocksAheadMs: readonly number[];
+}
+
+/** Starts a new epoch of the partition. The worker answers with `opened` when the epoch frame is durable. */
+export interface OpenPartition {
+  readonly kind: "open";
+  readonly partition: number;
+  /** Whether the previous process stopped cleanly. */
+  readonly wasClean: boolean;
+  /** Whether the log is full. If it is, the partition writes only checkpoints until it gets `resume`. */
+  readonly isLogFull: boolean;
+  /** Entry for the epoch frame, if the operator has accepted the loss of frames. */
+  readonly skip?: SkipLost | undefined;
+}
+
+/**
+ * Pauses a partition because the log is full. The partition writes the results of work in progress, but starts no new
+ * work.
+ */
+interface PausePartition {
+  readonly kind: "pause";
+  readonly partition: number;
+}
+
+interface ResumePartition {
+  readonly kind: "resume";
+  readonly partition: number;
+}
+
+/**
+ * Discards a partition. Changes whose frame is not durable are lost, so their senders have to repeat them. The worker
+ * answers with `closed`.
+ */
+interface ClosePartition {
+  readonly kind: "close";
+  readonly partition: number;
+}
+
+/** Messages from clients. client-rows.ts writes and reads them. */
+export interface SubmitMessages {
+  readonly kind: "submit";
+  readonly rows: readonly number[];
+  readonly bytes: Uint8Array<ArrayBuffer>;
+}
+
+export interface StreamMessages {
+  readonly kind: "stream";
+  readonly messages: readonly PackedStreamed[];
+  readonly bytes: Uint8Array;
+  /** Refused messages whose dead letters are durable. */
+  readonly disposed: readonly { readonly partition: number; readonly n: number }[];
+  readonly abandoned: readonly Abandonment[];
+}
+
+/** See `Ingress.abandon`. */
+export interface Abandonment {
+  readonly partition: number;
+  readonly upTo: number;
+  readonly limits: StallLimits;
+}
+
+/** Tells the worker that a client no longer waits for an answer. */
+interface ForgetRequest {
+  readonly kind: "forget";
+  readonly partition: number;
+  readonly requestId: number;
+}
+
+/** Tells the worker that all frames of a group are durable. */
+interface GroupCommitted {
+  readonly kind: "committed";
+  readonly group: number;
+}
+
+/**
+ * Tells all partitions to send a message again to each partition that has acknowledged nothing for a while, because
+ * messages between nodes can get lost.
+ */
+interface ProbeOutboxes {
+  readonly kind: "probe-outboxes";
+}
+
+/** Requests a checkpoint of a partition, because the partition's oldest frame keeps a shared log from being trimmed. */
+interface RequestCheckpoint {
+  readonly kind: "request-checkpoint";
+  readonly partition: number;
+}
+
+/** Answer to `read`, with the bytes of the requested log ranges. */
+export interface LogRanges {
+  readonly kind: "ranges";
+  readonly requestId: number;
+  readonly bytes: Uint8Array<ArrayBuffer>;
+  readonly lengths: readonly number[];
+}
+
+/** Answer to `store`, sent when the blob is durable. */
+interface BlobStored {
+  readonly kind: "stored";
+  readonly requestId: number;
+  readonly sha256: string;
+}
+
+/** Answer to `fetch`, with the requested part of the blob. */
+interface BlobFetched {
+  readonly kind: "fetched";
+  readonly requestId: number;
+  /** Undefined if the blob does not exist. */
+  readonly bytes: Uint8Array | undefined;
+}
+
+/** Answer to `http-request`. Ignored if the actor no longer waits for it. */
+interface HttpResponded {
+  readonly kind: "http-responded";
+  readonly partition: number;
+  readonly ask: number;
+  readonly result: HttpResult;
+}
+
+/**
+ * A piece of an HTTP response for the client that waits for the handler's reply. The actor gets the whole with
+ * `http-responded`.
+ */
+interface HttpPiped {
+  readonly kind: "http-piped";
+  readonly partition: number;
+  readonly ask: number;
+  readonly bytes: Uint8Array;
+}
+
+/** Changes a partition's state. The worker sends `answer` when the change is durable. */
+interface ControlPartition {
+  readonly kind: "control";
+  readonly requestId: number;
+  readonly partition: number;
+  readonly control: Control;
+}
+
+/** Queries a partition's state. The worker sends `answer` when the state in the answer is durable. */
+interface QueryPartition {
+  readonly kind: "query";
+  readonly requestId: number;
+  readonly query: Query;
+}
+
+/**
+ * Tells the worker to send the messages of committed frames from now on, marked with this observation number. With
+ * number 0, the worker stops sending them.
+ */
+interface ObserveFrames {
+  readonly kind: "observe";
+  readonly observation: number;
+}
