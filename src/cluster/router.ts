@@ -13,7 +13,12 @@ import {
   type SendInput,
   type SendResult,
 } from "../actors/contract/index.ts";
-import type { BetweenPartitions, PartitionCalls, PartitionQuery } from "../actors/pool/index.ts";
+import type {
+  BetweenPartitions,
+  PartitionAnswers,
+  PartitionCalls,
+  PartitionQuery,
+} from "../actors/pool/index.ts";
 import {
   type Control,
   FIRST_NUMBERS,
@@ -118,8 +123,15 @@ export class Router implements PartitionCalls {
     return asked.duplicate && repeat.mayHaveEffect ? { ...asked, isRepeatedByNode: true } : asked;
   }
 
-  async query<T>(query: PartitionQuery): Promise<T> {
-    return (await this.call("query", query.partition, CALL_MS_MAX, () => query)) as T;
+  async query<K extends keyof PartitionAnswers>(
+    query: PartitionQuery<K>,
+  ): Promise<PartitionAnswers[K]> {
+    return (await this.call(
+      "query",
+      query.partition,
+      CALL_MS_MAX,
+      () => query,
+    )) as PartitionAnswers[K];
   }
 
   async control(partition: number, control: Control): Promise<void> {

@@ -34,7 +34,7 @@ export class BlobSweep {
     const { blobs } = storage;
     const position = await blobs.position();
     const stored = await blobs.list();
-    const byPartition = await partitions.queryAll<readonly string[]>("blobs");
+    const byPartition = await partitions.queryAll("blobs");
     const { blobs: kept } = await referencesOfHistory(storage);
     const referenced = new Set([
       ...(await this.ports.agentBlobs()),

@@ -3,7 +3,7 @@ import type { PartitionProcessor } from "../../src/actors/partition/processor.ts
 
 export function isIdle({ state, frames }: PartitionProcessor): boolean {
   return (
-    state.pending === 0 &&
+    state.counters.pending === 0 &&
     state.asks.size === 0 &&
     !frames.hasWaiting &&
     frames.stateFrameNo === frames.committedFrameNo &&
@@ -27,7 +27,7 @@ export function describe({ id, state, frames }: PartitionProcessor): string {
     );
   const outboxes = [...state.outboxes].map(([to, { length }]) => `${to}: ${length}`).join(", ");
   return [
-    `partition ${id}: pending ${state.pending} asks ${state.asks.size} deferred ${frames.hasWaiting} frame ${frames.stateFrameNo} committed ${frames.committedFrameNo} outboxes {${outboxes}}`,
+    `partition ${id}: pending ${state.counters.pending} asks ${state.asks.size} deferred ${frames.hasWaiting} frame ${frames.stateFrameNo} committed ${frames.committedFrameNo} outboxes {${outboxes}}`,
     ...actors,
   ].join("\n");
 }

@@ -4,8 +4,6 @@ import { hashAddressText, partitionOf } from "../../src/actors/message/address.t
 import { packMemory } from "../../src/actors/partition/replacement/replacement.ts";
 import type {
   ActorCopy,
-  ReplacedActor,
-  ReplaceOutcome,
   ReplaceRequest,
 } from "../../src/actors/partition/replacement/replacements.ts";
 import type { Actor } from "../../src/actors/partition/state/actor.ts";
@@ -76,7 +74,7 @@ export class Reverter {
   async #replace(partition: number, address: string, past: Remembered): Promise<void> {
     const { random, coverage } = this.#ports;
     const node = this.#ports.at(partition)!;
-    const seen = await node.query<ReplacedActor | undefined>({
+    const seen = await node.query({
       kind: "replaceable",
       partition,
       address,
@@ -92,7 +90,7 @@ export class Reverter {
       copy: { ...past.copy, revision: pick(random, [seen.revision, seen.target]) },
     };
     const requests = random.chance(0.3) ? [request, request] : [request];
-    const outcomes = await Promise.all(requests.map((each) => node.query<ReplaceOutcome>(each)));
+    const outcomes = await Promise.all(requests.map((each) => node.query(each)));
     const done = outcomes.filter((outcome) => outcome.kind === "done");
     promise(done.length <= 1, () => `a repeated ${kind} of ${address} took effect twice`);
     if (done.length < outcomes.length) coverage.hit("revert or fork refused");

@@ -2,7 +2,7 @@
  * The part of a simulated process that makes it a member of a cluster: the real `ClusterNode`, with the election, the
  * placement, the router and the transport. It runs the partitions of the process, like src/node/node-kernel.ts.
  */
-import type { Query } from "../../src/actors/partition/queries.ts";
+import type { Query } from "../../src/actors/partition/query-protocol.ts";
 import type { NatsConnection } from "@nats-io/transport-node";
 import type {
   BetweenPartitions,
@@ -130,7 +130,7 @@ export class SimMember {
       own: {
         send: (input, ticket) => this.requests.serve(input, ticket),
         ask: (input) => this.requests.serve(input),
-        query: (query) => node.query(query as Query),
+        query: (query) => node.query(query as Query) as Promise<never>,
         control: (partition, control) => node.control(partition, control),
         deliver: (message) => {
           this.deliver(message);

@@ -15,7 +15,7 @@ import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
 import { NO_WATCHER } from "../../src/actors/contract/kernel-watcher.ts";
 import type { Control } from "../../src/actors/partition/control.ts";
 import type { PartitionProcessor } from "../../src/actors/partition/processor.ts";
-import type { Query } from "../../src/actors/partition/queries.ts";
+import type { Query, QueryAnswers, QueryKind } from "../../src/actors/partition/query-protocol.ts";
 import type { FromWorker } from "../../src/actors/worker/from-worker.ts";
 import type { ToWorker } from "../../src/actors/worker/to-worker.ts";
 import type { ClusterOperations } from "../../src/cluster/index.ts";
@@ -256,7 +256,8 @@ export class SimNode implements Writer {
     new QuotaKeeper({
       ...{ clock, scheduler, isDriver: () => pool.isReady(0) },
       partitions: Array.from({ length: this.ports.swarm.partitions }, (_, id) => id),
-      query: (query) => (this.member?.forKernel.calls ?? this).query(query),
+      query: (query) =>
+        this.member?.forKernel.calls.query(query) ?? (this.query(query as Query) as Promise<never>),
     }).start(new Tasks(this.log, { clock, scheduler }));
   }
 
@@ -358,7 +359,7 @@ export class SimNode implements Writer {
     });
   }
 
-  query<T>(query: Query): Promise<T> {
+  query<K extends QueryKind>(query: Query & { kind: K }): Promise<QueryAnswers[K]> {
     if (query.kind === "rehearse") this.refreshAgents();
     return this.pool.request(query.partition, (requestId) => {
       return { kind: "query", requestId, query };

@@ -9,7 +9,7 @@ import { hashAddressText, partitionOf, splitAgent } from "../../src/actors/messa
 import { compileManifest } from "../../src/actors/agent/manifest.ts";
 import type { AgentManifest } from "../../src/actors/agent/manifest.ts";
 import type { Control } from "../../src/actors/partition/control.ts";
-import type { Query } from "../../src/actors/partition/queries.ts";
+import type { Query } from "../../src/actors/partition/query-protocol.ts";
 import type { SendTicket } from "../../src/actors/partition/state/routed-sends.ts";
 import { actorCountsBytes } from "../../src/actors/worker/quotas/actor-counts.ts";
 import { SubmissionRows, unpackResults } from "../../src/actors/worker/client-rows.ts";

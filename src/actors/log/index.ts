@@ -27,7 +27,7 @@ export { LogAppender } from "./log-appender.ts";
 export { LogRetention, PURGE_DELAY_MS } from "./log-retention.ts";
 export { scanInTimeOrder, type ScannedFrame } from "./log-scan.ts";
 export { deletionsInFrame, LATE_MS_MAX, LoggedErasures, withErasure } from "./logged-deletions.ts";
-export type { LogEnd, LogEndEvidence } from "./lost-log-ends.ts";
+export type { LogEndEvidence } from "./lost-log-ends.ts";
 export {
   checkpointAsOf,
   frameAt,

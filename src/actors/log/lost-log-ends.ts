@@ -12,17 +12,9 @@ import { CaxtonError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import type { Log } from "../../storage/index.ts";
 import type { SkipLost } from "../partition/control.ts";
-import type { SentTo } from "../partition/state/outbox.ts";
+import type { LogEnd } from "../partition/state/outbox.ts";
 import { sendNoMinOf } from "./node-identity.ts";
 import { PartitionContended } from "./restart-recovery.ts";
-
-/** The messages that a partition has exchanged with other partitions. */
-export interface LogEnd {
-  readonly partition: number;
-  /** Number of the newest message received, by source partition. */
-  readonly cursors: readonly (readonly [number, number])[];
-  readonly sent: readonly SentTo[];
-}
 
 /** Facts from outside a log. They may be old, but must have been durable before the partition is opened. */
 export interface LogEndEvidence {

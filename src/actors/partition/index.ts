@@ -11,16 +11,16 @@ export { CHECKPOINT_MAGIC, writeCheckpoint } from "./checkpoint/checkpoint-write
 export { type MessageReference, PartitionRecovery } from "./checkpoint/recovery.ts";
 export type { Located } from "./checkpoint/skipped-retries.ts";
 export { type Control, decodeControl, deletedBy, encodeControl } from "./control.ts";
-export { receiverOf, type Refusal } from "./intake/admission.ts";
+export { receiverOf } from "./intake/admission.ts";
 export { isStuckReceiver } from "./intake/stalls.ts";
-export {
-  type AgentShareInfo,
-  OUTDATED_EXAMPLES_MAX,
-  type PartitionActivity,
-  type PartitionCounts,
-  type Query,
-  type ScheduleShare,
-} from "./queries.ts";
+export { OUTDATED_EXAMPLES_MAX } from "./queries.ts";
+export type {
+  AgentShareInfo,
+  PartitionActivity,
+  PartitionCounts,
+  RetriableLetter,
+  ScheduleShare,
+} from "./query-protocol.ts";
 export type { Backlog, NamedGrant, ReportedUse, WorkerReport } from "./quota-reports.ts";
 export {
   keysThatDiffer,
@@ -34,7 +34,6 @@ export type {
   ActorCopy,
   CopiedTimer,
   ReplacedActor,
-  ReplaceOutcome,
   ReplaceRequest,
 } from "./replacement/replacements.ts";
 export { Actor, type ActorImage, dueMsOfCopy, Handler } from "./state/actor.ts";
@@ -60,6 +59,7 @@ export { dictionariesOf, type PackRange, readImage } from "./state/image-compres
 export type { MailGrant } from "./state/mail-credits.ts";
 export { SAVED_FUEL_SECONDS } from "./state/meter.ts";
 export type { NamespacesControl } from "./state/namespace-rules.ts";
+export type { LogEnd } from "./state/outbox.ts";
 export type { LoggedTime } from "./state/partition-clock.ts";
 export {
   type Delivery,

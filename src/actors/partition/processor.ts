@@ -109,7 +109,7 @@ export class PartitionProcessor {
     this.id = identity.id;
     this.state = state;
     this.ports = ports;
-    this.recoveredPending = state.pending;
+    this.recoveredPending = state.counters.pending;
     ports.reviewQuotas(state);
     this.clock = new PartitionClock(ports.clock, state.time);
     this.frames = new FramePipeline(
@@ -143,7 +143,8 @@ export class PartitionProcessor {
   }
 
   private totals(): NodeCounts {
-    const { turns, turnsFailed, deadLetters } = this.state;
+    const { turns, turnsFailed } = this.state.counters;
+    const { deadLetters } = this.state;
     return {
       turns,
       turnsFailed,

@@ -1,24 +1,17 @@
 /**
- * Answers queries about a partition's state. The worker's loop (shard.ts) sends an answer when the state that the
+ * Answers queries about a partition's state. The worker sends an answer when the state that the
  * answer shows is durable.
  */
 import { scheduledActor } from "../agent/scheduled-message.ts";
-import type { Schedule } from "../agent/schedules.ts";
 import { hashAddressText } from "../message/address.ts";
 import { TAG_REPLY_WITH } from "../message/envelope-codes.ts";
 import { decodeMessage, envelopeParts, findExtension } from "../message/envelope.ts";
-import type { Peaks } from "../contract/observations.ts";
-import type { PartitionStatus, SupervisorNode } from "../contract/node.ts";
+import type { SupervisorNode } from "../contract/node.ts";
 import type { DeadLetter, StateEntry } from "../contract/actors.ts";
-import type { OutdatedActors, OutdatedReason } from "../contract/agents.ts";
-import type { StallLimits, StreamPosition } from "../contract/ingress.ts";
-import type { RestoredActors } from "../contract/releases.ts";
+import type { OutdatedReason } from "../contract/agents.ts";
 import type { ErrorCode } from "../../base/errors.ts";
-import type { KeptCounts } from "../contract/activity.ts";
 import {
   actorInfo,
-  type ActorsQuery,
-  type AddressFilter,
   listActors,
   selects,
   statusOf,
@@ -28,165 +21,26 @@ import {
 import { hasUnfinishedRun } from "./apply-schedule.ts";
 import { futileRetryRefusal } from "./intake/retry-admission.ts";
 import { retryRefusal } from "./mail/over-quota.ts";
-import type { QuotaQuery } from "./quota-reports.ts";
-import type { ReplacementQuery } from "./replacement/replacements.ts";
 import type { Actor } from "./state/actor.ts";
-import type { ScheduleProgress } from "./state/agent-share.ts";
 import type { DeadLetterRecord } from "./state/dead-letter-store.ts";
-import type { UsageCounts } from "../agent/canary.ts";
 import { sentOf } from "./state/outbox.ts";
 import type { PartitionProcessor } from "./processor.ts";
 import { flagGenerationOf } from "./state/flags/agent-flags.ts";
-import type { FlagCounts } from "./state/flags/flag-test.ts";
 import { countTimeout } from "./turns/turn-usage.ts";
 import { waitingWork } from "./waiting-work.ts";
-
-export type Query = Question & {
-  /**
-   * Lets a node answer without confirming that it still owns the partition, which saves a request to the storage. Only for
-   * callers to which an outdated answer does no harm.
-   */
-  readonly allowsStale?: boolean;
-};
-
-/** Requests a checkpoint that needs nothing older (see checkpoint/renewal.ts). Needs cluster version 6. */
-export interface RenewalQuery {
-  readonly kind: "renew";
-  readonly partition: number;
-  /** The first query with this name sets the moment. */
-  readonly name: string;
-  readonly replacesPacks: boolean;
-}
-
-type Question =
-  | RenewalQuery
-  | { readonly kind: "renewal-obstacles"; readonly partition: number }
-  | QuotaQuery
-  | ReplacementQuery
-  | { readonly kind: "actor"; readonly partition: number; readonly address: string }
-  /** Asks whether the actor has an open handler that has not replied to the message with this `replyWith`. Needs cluster version 5. */
-  | {
-      readonly kind: "answers";
-      readonly partition: number;
-      readonly address: string;
-      readonly stream: string;
-    }
-  /** Requests a `ListedSocket` for each WebSocket whose holder begins with `process`. Needs cluster version 5. */
-  | { readonly kind: "sockets"; readonly partition: number; readonly process: string }
-  | ActorsQuery
-  /** Requests an `ActorWait` for each thing that the actor waits for. Nodes of earlier releases answer with undefined. */
-  | { readonly kind: "waits"; readonly partition: number; readonly address: string }
-  /** Requests the actor's `Stall`. Nodes of earlier releases answer with undefined. */
-  | {
-      readonly kind: "stall";
-      readonly partition: number;
-      readonly address: string;
-      readonly limits: StallLimits;
-    }
-  /** Counts for a rollout that a caller has got no reply of the actor in time. Nodes of earlier releases ignore it. */
-  | { readonly kind: "timed-out"; readonly partition: number; readonly address: string }
-  /** Requests a `PartitionActivity`. Nodes of earlier releases answer with undefined. */
-  | { readonly kind: "activity"; readonly partition: number }
-  | {
-      readonly kind: "state";
-      readonly partition: number;
-      readonly address: string;
-      readonly key: string;
-    }
-  | {
-      readonly kind: "states";
-      readonly partition: number;
-      readonly address: string;
-      readonly prefix: string;
-      readonly after: string;
-      readonly max: number;
-    }
-  | (AddressFilter & {
-      readonly kind: "dead-letters";
-      readonly partition: number;
-      readonly after: number;
-      readonly max: number;
-    })
-  | { readonly kind: "dead-letter"; readonly partition: number; readonly seq: number }
-  /** Requests an `AgentShareInfo` for each agent. `isBrief` leaves out the counts that need a pass over all actors. */
-  | { readonly kind: "agents"; readonly partition: number; readonly isBrief?: boolean }
-  /** Requests a `RehearsedActor` for each actor that was tried with the revision (see turns/rehearsals.ts). */
-  | {
-      readonly kind: "rehearse";
-      readonly partition: number;
-      readonly revision: number;
-      readonly actorsMax: number;
-    }
-  /** Requests a `ScheduleShare` for each schedule whose actor is in the partition. */
-  | { readonly kind: "schedules"; readonly partition: number }
-  /** Requests the ids of the agent revisions that a recovery of the partition would need. */
-  | { readonly kind: "revisions"; readonly partition: number }
-  /** Requests the SHA-256 hashes of the blobs that the partition needs. */
-  | { readonly kind: "blobs"; readonly partition: number }
-  /** Requests the numbers of the messages that the partition has exchanged with other partitions. */
-  | { readonly kind: "log-end"; readonly partition: number }
-  /** Requests a `StreamPosition`: the partition's position in the stream that clients publish to. */
-  | { readonly kind: "stream"; readonly partition: number }
-  /** Requests the `WaitingWork` of a paused server. Needs cluster version 6. */
-  | { readonly kind: "waiting"; readonly partition: number }
-  | { readonly kind: "status"; readonly partition: number }
-  | { readonly kind: "supervisor"; readonly partition: number; readonly actorsMax: number };
-
-/** Facts about an agent's actors in one partition. */
-export interface AgentShareInfo {
-  readonly name: string;
-  readonly actors: number;
-  /** Counts the actors that have memory, by the agent revision that the memory belongs to. */
-  readonly actorsByRevision: readonly (readonly [revision: number, actors: number])[];
-  /** Counts the pinned actors among these. Nodes of earlier releases lack this field, `generation` and `usage`. */
-  readonly pinnedByRevision?: readonly (readonly [revision: number, actors: number])[];
-  readonly generation?: number;
-  readonly canaryPercent?: number | undefined;
-  /** Counts of a rollout's two versions, since this generation began or the partition was opened. */
-  readonly usage?: { readonly stable: UsageCounts; readonly canary: UsageCounts };
-  /** Missing unless the newest deployment was a restore, and after a checkpoint was loaded. */
-  readonly restore?: RestoredActors | undefined;
-  readonly boundsWayBack?: boolean;
-  readonly openHandlers: number;
-  readonly outdated: readonly OutdatedActors[];
-  readonly messagesHandled: number;
-  readonly messagesFailed: number;
-  readonly suspended: string | undefined;
-  readonly revision: number;
-  /** Total size of the live instances' linear memory. */
-  readonly memoryBytes: number;
-  /** Histograms of the agent's turns, in the format of `TurnMetrics.values`. */
-  readonly turnMetrics: Float64Array | undefined;
-  /** Of the stable revision. Missing before its first turn, and from nodes of earlier releases. */
-  readonly peaks?: Peaks | undefined;
-  readonly flagGeneration?: number;
-  /** Missing in a brief answer. */
-  readonly flags?: readonly FlagCounts[] | undefined;
-}
-
-export interface PartitionActivity {
-  /** Leaves out the agents that the partition has never run. */
-  readonly agents: readonly (KeptCounts &
-    Pick<AgentShareInfo, "name" | "turnMetrics"> & { readonly sent: readonly CountOfAgent[] })[];
-  readonly deadLetters: readonly CountOfAgent[];
-}
-
-type CountOfAgent = readonly [agent: string, count: number];
-
-/** A schedule and its progress. */
-export interface ScheduleShare extends ScheduleProgress {
-  /** Name of the agent, in the form `namespace/name`. */
-  readonly agent: string;
-  readonly isAgentSuspended: boolean;
-  readonly schedule: Schedule;
-  /** Whether a run would overlap the previous one. Always false with `overlap: queue`, which spares the search. */
-  readonly isBusy: boolean;
-}
+import type {
+  AgentShareInfo,
+  CommandKind,
+  PartitionActivity,
+  PartitionCounts,
+  Query,
+  QueryAnswers,
+  QueryKind,
+  ScheduleShare,
+} from "./query-protocol.ts";
 
 /** Maximum number of addresses that are listed for each group of outdated actors. */
 export const OUTDATED_EXAMPLES_MAX = 3;
-
-export type PartitionCounts = Omit<PartitionStatus, "worker" | "ready">;
 
 // The partition keeps the UTF-8 bytes of state keys as latin1 strings: one character for each byte.
 
@@ -198,92 +52,88 @@ function keyOf(storedKey: string): string {
   return Buffer.from(storedKey, "latin1").toString("utf8");
 }
 
-type StateQuery = Exclude<
-  Query,
-  {
-    kind:
-      | "blobs"
-      | "renew"
-      | "renewal-obstacles"
-      | "rehearse"
-      | "stall"
-      | (QuotaQuery | ReplacementQuery)["kind"];
-  }
->;
+/** The kinds that need more than the partition's processor. The worker answers them itself. */
+export type WorkerQueryKind =
+  | Exclude<CommandKind, "timed-out">
+  | "blobs"
+  | "quota-use"
+  | "rehearse"
+  | "renewal-obstacles"
+  | "replaceable"
+  | "stall";
 
-export function answerQuery(processor: PartitionProcessor, query: StateQuery): unknown {
-  const { state } = processor;
-  switch (query.kind) {
-    case "actor": {
-      const actor = state.actorByAddress(query.address);
-      return actor && actorInfo(processor, actor);
-    }
-    case "waiting":
-      return waitingWork(processor);
-    case "answers":
-      return isAnswering(state.actorByAddress(query.address), query.stream);
-    case "sockets":
-      return state.socketKeys.list((address) => state.actorByAddress(address), query.process);
-    case "actors":
-      return listActors(processor, query);
-    case "waits":
-      return waitsOf(processor, state.actorByAddress(query.address));
-    case "timed-out":
-      countTimeout(state.actorByAddress(query.address));
-      return undefined;
-    case "activity":
-      return activityOf(processor);
-    case "state": {
-      const value = state.actorByAddress(query.address)?.state.get(storedKeyOf(query.key));
-      return value === undefined ? undefined : stateEntry(processor, query.key, value);
-    }
-    case "states": {
-      const [prefix, after] = [storedKeyOf(query.prefix), storedKeyOf(query.after)];
-      return [...(state.actorByAddress(query.address)?.state ?? [])]
-        .filter(([key]) => key > after && key.startsWith(prefix))
-        .sort(([a], [b]) => (a < b ? -1 : 1))
-        .slice(0, query.max)
-        .map(([key, value]) => stateEntry(processor, keyOf(key), value));
-    }
-    case "dead-letters":
-      return deadLetterPage(processor, query);
-    case "dead-letter": {
-      const record = state.deadLetters.get(query.seq);
-      return (
-        record && {
-          ...deadLetter(processor, record),
-          retryRefusal:
-            futileRetryRefusal(processor, record.envelope) ?? retryRefusal(state, record.envelope),
-        }
-      );
-    }
-    case "agents":
-      return agentShares(processor, query.isBrief);
-    case "schedules":
-      return scheduleShares(processor);
-    case "revisions":
-      return state.revisions.ids;
-    case "log-end":
-      return { partition: state.id, cursors: [...state.cursors], sent: sentOf(state) };
-    case "stream": {
-      const { incarnation, upTo, upToS, floor } = state.stream;
-      return { incarnation, upTo, upToS, floor } satisfies StreamPosition;
-    }
-    case "status":
-      return partitionCounts(processor);
-    case "supervisor":
-      return supervisorNode(processor, query.actorsMax);
-  }
+type StateKind = Exclude<QueryKind, WorkerQueryKind>;
+
+const ANSWERS: {
+  [K in StateKind]: (processor: PartitionProcessor, query: Query<K>) => QueryAnswers[K];
+} = {
+  actor: (processor, { address }) => {
+    const actor = processor.state.actorByAddress(address);
+    return actor && actorInfo(processor, actor);
+  },
+  waiting: waitingWork,
+  answers: ({ state }, { address, stream }) => isAnswering(state.actorByAddress(address), stream),
+  sockets: ({ state }, { process }) =>
+    state.socketKeys.list((address) => state.actorByAddress(address), process),
+  actors: listActors,
+  waits: (processor, { address }) => waitsOf(processor, processor.state.actorByAddress(address)),
+  "timed-out": ({ state }, { address }) => {
+    countTimeout(state.actorByAddress(address));
+  },
+  activity: activityOf,
+  state: (processor, query) => {
+    const value = processor.state.actorByAddress(query.address)?.state.get(storedKeyOf(query.key));
+    return value === undefined ? undefined : stateEntry(processor, query.key, value);
+  },
+  states: (processor, query) => {
+    const [prefix, after] = [storedKeyOf(query.prefix), storedKeyOf(query.after)];
+    return [...(processor.state.actorByAddress(query.address)?.state ?? [])]
+      .filter(([key]) => key > after && key.startsWith(prefix))
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .slice(0, query.max)
+      .map(([key, value]) => stateEntry(processor, keyOf(key), value));
+  },
+  "dead-letters": deadLetterPage,
+  "dead-letter": (processor, { seq }) => {
+    const { state } = processor;
+    const record = state.deadLetters.get(seq);
+    return (
+      record && {
+        ...deadLetter(processor, record),
+        retryRefusal:
+          futileRetryRefusal(processor, record.envelope) ?? retryRefusal(state, record.envelope),
+      }
+    );
+  },
+  agents: (processor, { isBrief }) => agentShares(processor, isBrief),
+  schedules: scheduleShares,
+  revisions: ({ state }) => state.revisions.ids,
+  "log-end": ({ state }) => ({
+    partition: state.id,
+    cursors: [...state.cursors],
+    sent: sentOf(state),
+  }),
+  stream: ({ state }) => {
+    const { incarnation, upTo, upToS, floor } = state.stream;
+    return { incarnation, upTo, upToS, floor };
+  },
+  status: partitionCounts,
+  supervisor: (processor, { actorsMax }) => supervisorNode(processor, actorsMax),
+};
+
+/** Returns undefined for a kind that only a later release knows. */
+export function answerQuery<K extends StateKind>(
+  processor: PartitionProcessor,
+  query: Query<K>,
+): QueryAnswers[K] | undefined {
+  return query.kind in ANSWERS ? ANSWERS[query.kind](processor, query) : undefined;
 }
 
 function stateEntry(processor: PartitionProcessor, key: string, value: Buffer): StateEntry {
   return { key, value: Uint8Array.from(value), frame: processor.frames.stateFrameNo };
 }
 
-function deadLetterPage(
-  processor: PartitionProcessor,
-  query: Extract<Query, { kind: "dead-letters" }>,
-): DeadLetter[] {
+function deadLetterPage(processor: PartitionProcessor, query: Query<"dead-letters">): DeadLetter[] {
   // A message that was tried again, or whose handler was open, fails after later ones.
   return [...processor.state.deadLetters.values()]
     .filter(({ seq }) => seq > query.after)
@@ -425,10 +275,10 @@ function partitionCounts(processor: PartitionProcessor): PartitionCounts {
     epoch: processor.frames.epoch,
     frame: processor.frames.committedFrameNo,
     actors: state.actors.size,
-    pendingMessages: state.pending,
+    pendingMessages: state.counters.pending,
     deadLetters: state.deadLetters.size,
-    turns: state.turns,
-    turnsFailed: state.turnsFailed,
+    turns: state.counters.turns,
+    turnsFailed: state.counters.turnsFailed,
     turnsReplayed: processor.turnsReplayed,
     recoveredPending: processor.recoveredPending,
     sinceOpened: processor.counts,

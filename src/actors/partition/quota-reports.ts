@@ -4,18 +4,13 @@ import type { MailGrant } from "./state/mail-credits.ts";
 import type { Grant } from "./state/meter.ts";
 
 /** Both concern the whole worker that has the partition. They are answered at once, and change nothing that is logged. */
-export type QuotaQuery =
-  /** Requests a `WorkerReport`. Without `isAll`, it has only the agents and namespaces that have a quota. */
-  | { readonly kind: "quota-use"; readonly partition: number; readonly isAll: boolean }
-  | {
-      readonly kind: "quota-grants";
-      readonly partition: number;
-      /** Another worker ignores the grants. */
-      readonly worker: number;
-      readonly grants: readonly NamedGrant[];
-      /** Earlier releases send none. */
-      readonly mail?: MailGrant;
-    };
+export interface QuotaGrants {
+  /** Another worker ignores the grants. */
+  readonly worker: number;
+  readonly grants: readonly NamedGrant[];
+  /** Earlier releases send none. */
+  readonly mail?: MailGrant;
+}
 
 export interface NamedGrant extends Grant {
   readonly name: string;

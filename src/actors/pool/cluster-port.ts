@@ -4,12 +4,13 @@
  */
 import type { CaxtonError } from "../../base/errors.ts";
 import type { Tasks } from "../../base/tasks.ts";
-import type { LogEnd, LogEndEvidence } from "../log/lost-log-ends.ts";
+import type { LogEndEvidence } from "../log/lost-log-ends.ts";
+import type { LogEnd } from "../partition/state/outbox.ts";
 import type { FrameWatcher, PartitionFrames } from "./calls/message-feed.ts";
-import type { OutputsQuery } from "../feeds/outputs/recent-outputs.ts";
+import type { OutputsAnswer, OutputsQuery } from "../feeds/outputs/recent-outputs.ts";
 import type { Control } from "../partition/control.ts";
 import type { SendTicket } from "../partition/state/routed-sends.ts";
-import type { Query } from "../partition/queries.ts";
+import type { Query, QueryAnswers } from "../partition/query-protocol.ts";
 import type { RefetchRelays, RelayAcknowledged, RelayMessages } from "../worker/worker-protocol.ts";
 import type { NodeOperations } from "../contract/node.ts";
 import type { AskInput, AskResult, SendInput, SendResult } from "../contract/messages.ts";
@@ -19,7 +20,14 @@ import type { AgentLogPart, AgentLogRequest } from "../contract/watch.ts";
 export type BetweenPartitions = RelayMessages | RelayAcknowledged | RefetchRelays;
 
 /** A question to the owner of a partition. Its worker answers a `Query`. */
-export type PartitionQuery = Query | OutputsQuery;
+export type PartitionQuery<K extends keyof PartitionAnswers = keyof PartitionAnswers> = (
+  | Query
+  | OutputsQuery
+) & { readonly kind: K };
+
+export interface PartitionAnswers extends QueryAnswers {
+  outputs: OutputsAnswer;
+}
 
 /**
  * Calls to partitions. The calls of a node reach only its own partitions, and fail with PARTITION_UNAVAILABLE for all
@@ -29,7 +37,7 @@ export interface PartitionCalls {
   /** With a `ticket`, the id is the router's own, and the partition recognises a repeat by the ticket. */
   send(input: SendInput, ticket?: SendTicket): Promise<SendResult>;
   ask(input: AskInput): Promise<AskResult>;
-  query<T>(query: PartitionQuery): Promise<T>;
+  query<K extends keyof PartitionAnswers>(query: PartitionQuery<K>): Promise<PartitionAnswers[K]>;
   control(partition: number, control: Control): Promise<void>;
   /**
    * Passes on messages from one partition to another. They may get lost. The receiving partition notices the gap, and

@@ -16,6 +16,7 @@ export type {
   BetweenPartitions,
   Cluster,
   HostedPartitions,
+  PartitionAnswers,
   PartitionCalls,
   PartitionHost,
   PartitionQuery,

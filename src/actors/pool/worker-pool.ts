@@ -11,7 +11,7 @@ import { maxOf, minOf } from "../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { LogRetention } from "../log/log-retention.ts";
 import type { LogSpace } from "../log/log-space.ts";
-import type { LogEnd } from "../log/lost-log-ends.ts";
+import type { LogEnd } from "../partition/state/outbox.ts";
 import type { FromWorker, PartitionRecovered } from "../worker/from-worker.ts";
 import type { ToWorker } from "../worker/to-worker.ts";
 import type {

@@ -126,7 +126,7 @@ export function recoveredOf(
   return {
     kind: "recovered",
     partition: processor.id,
-    pending: state.pending,
+    pending: state.counters.pending,
     lastFrameNo: frames.committedFrameNo,
     cursors: [...state.cursors],
     sent: sentOf(state),

@@ -59,7 +59,7 @@ export class Recoveries {
     const { partitions, incarnation } = this.#start;
     const { executor, revision } = this.#ports;
     const recovery = new PartitionRecovery({ id, partitions, incarnation }, revision);
-    recovery.state.mapTrace = (...trace) => executor.mapTrace(...trace);
+    recovery.state.local.mapTrace = (...trace) => executor.mapTrace(...trace);
     this.#recoveries.set(id, recovery);
   }
 

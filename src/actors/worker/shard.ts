@@ -11,7 +11,6 @@ import { invariant } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { AnnouncedAgents } from "./announced-agents.ts";
 import type { Clock } from "../../base/clock.ts";
-import { FIRST_CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import { EFFECTS_BYTES_MAX } from "../../base/config/limit-bounds.ts";
 import { SeededRandom } from "../../base/random.ts";
 import type { Scheduler } from "../../base/scheduler.ts";
@@ -21,16 +20,13 @@ import { isEventToken } from "../message/event-token.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import { FrameGroups } from "./frame-groups.ts";
 import { StepReport } from "./step-report.ts";
-import { type HostedPartition, hostPartition, recoveredOf } from "./hosted-partition.ts";
-import { type Actor, IDLE } from "../partition/state/actor.ts";
+import type { HostedPartition } from "./hosted-partition.ts";
+import type { Actor } from "../partition/state/actor.ts";
 import { FairShares } from "../partition/turns/fair-shares.ts";
 import { MailboxLevels } from "../partition/state/mailbox-levels.ts";
 import type { PartitionPorts } from "../partition/processor.ts";
-import type { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
 import type { Moment } from "../partition/state/pending-message.ts";
-import { onOwnClock } from "../partition/state/partition-clock.ts";
 import { suspectLock } from "../partition/crash-suspects.ts";
-import { answerQuery, type Query } from "../partition/queries.ts";
 import { httpEnded, httpRequested, type Post, ShardOutput } from "./shard-output.ts";
 import { Replayer, type ReplayPorts } from "./replayer.ts";
 import { Recoveries } from "./recoveries.ts";
@@ -44,8 +40,10 @@ import { TurnBatch, type TurnExecutor } from "../partition/turns/turn-batch.ts";
 import { EffectRing } from "../message/effects.ts";
 import type { LoadedModule } from "../wasm/loaded-module.ts";
 import type { WorkerStart } from "./worker-protocol.ts";
-import type { OpenPartition, RecoveryStep, ToWorker } from "./to-worker.ts";
+import type { RecoveryStep, ToWorker } from "./to-worker.ts";
 import type { AfterRestore } from "../message/old-work.ts";
+import { PartitionPhases } from "./partition-phases.ts";
+import { dispatchQuery, type QueryPorts } from "./dispatch-query.ts";
 
 /** Size of the buffer for a batch's effects, as a multiple of the maximum size of one turn's effects. */
 const RING_TURNS = 8;
@@ -83,19 +81,17 @@ export class Shard {
   private readonly quotas: WorkerQuotas;
   private readonly partitions = new Map<number, HostedPartition>();
   private readonly recoveries: Recoveries;
-  /** Partitions that wait until their replays in progress have ended. Their memory is freed then. */
-  private readonly closing = new Map<number, HostedPartition>();
+  private readonly phases: PartitionPhases;
+  private readonly queryPorts: QueryPorts;
   private readonly batch: TurnBatch;
   private readonly executor: TurnExecutor;
   private readonly replayer: Replayer;
-  private readonly partitionPorts: PartitionPorts;
   private readonly output: ShardOutput;
   private readonly relays: Relays;
   private readonly traces: TurnTraces | undefined;
   private readonly groups: FrameGroups;
   private pumpScheduled = false;
   private cancelTick: () => void = () => undefined;
-  private clusterVersion = FIRST_CLUSTER_VERSION;
   private afterRestore: AfterRestore | undefined;
   /** Undefined if the clock was not read since the last input, round or batch. */
   private moment: Moment | undefined;
@@ -125,13 +121,6 @@ export class Shard {
       },
     };
     this.replayer = new Replayer(replayPorts, start.liveInstances, start.replayBytesMax);
-    this.recoveries = new Recoveries(start, {
-      post: ports.post,
-      executor: this.executor,
-      replayer: this.replayer,
-      revision: (id) => this.revision(id),
-      finished: (recovery, clocksAheadMs) => this.finishRecovery(recovery, clocksAheadMs),
-    });
     const span = (ended: Span): void => output.span(ended);
     this.traces = start.tracing ? new TurnTraces({ clock: ports.clock, span }) : undefined;
     this.planner = new BatchPlanner(shares);
@@ -140,7 +129,24 @@ export class Shard {
       this.executor.drop(actor);
     };
     this.quotas = new WorkerQuotas(start, { ...ports, partitions, unload });
-    this.partitionPorts = this.portsOfPartitions();
+    const { replayer, quotas } = this;
+    const partitionPorts = this.portsOfPartitions();
+    this.phases = new PartitionPhases(start, {
+      partitions,
+      partitionPorts,
+      output,
+      relays,
+      replayer,
+      post: ports.post,
+    });
+    this.recoveries = new Recoveries(start, {
+      post: ports.post,
+      executor: this.executor,
+      replayer: this.replayer,
+      revision: (id) => this.revision(id),
+      finished: (recovery, clocksAheadMs) => this.phases.finishRecovery(recovery, clocksAheadMs),
+    });
+    this.queryPorts = { quotas, partition: (id) => this.partition(id) };
     this.scheduleSweep();
   }
 
@@ -240,20 +246,21 @@ export class Shard {
     this.moment = undefined;
     switch (message.kind) {
       case "open":
-        this.open(this.partition(message.partition), message);
+        this.phases.open(this.partition(message.partition), message);
         return;
       case "cluster-version":
-        this.clusterVersion = message.version;
-        for (const each of this.partitions.values()) this.raiseClusterVersion(each);
+        this.phases.setClusterVersion(message.version);
         return;
       case "pause":
-        this.pause(this.partition(message.partition));
+        this.phases.pause(this.partition(message.partition));
         return;
       case "resume":
-        this.resume(this.partition(message.partition));
+        this.phases.resume(this.partition(message.partition));
         return;
       case "close":
-        this.close(message.partition);
+        this.recoveries.close(message.partition);
+        this.quotas.closed(message.partition);
+        this.phases.close(message.partition);
         return;
       case "submit":
         offerSubmitted(this.partitions, message);
@@ -305,144 +312,15 @@ export class Shard {
         });
         return;
       case "query":
-        this.query(message.requestId, message.query);
+        dispatchQuery(this.queryPorts, message.query, (value) =>
+          this.answer(message.requestId, value),
+        );
         return;
     }
   }
 
-  private query(requestId: number, query: Query): void {
-    if (query.kind === "quota-use" || query.kind === "quota-grants") {
-      this.answer(requestId, this.quotas.answer(query));
-      return;
-    }
-    const { processor, checkpointer, stream, phase } = this.partition(query.partition);
-    if (query.kind === "stall") {
-      this.answer(
-        requestId,
-        phase === "open" ? stream.stalls.check(query.address, query.limits) : undefined,
-      );
-      return;
-    }
-    if (query.kind === "replaceable" || query.kind === "replace") {
-      processor.replacements.answer(query, (value) => this.answer(requestId, value));
-      return;
-    }
-    if (query.kind === "rehearse") {
-      processor.rehearsals.start(this.revision(query.revision), query.actorsMax, (results) => {
-        this.answer(requestId, results);
-      });
-      return;
-    }
-    if (query.kind === "renew" || query.kind === "renewal-obstacles") {
-      const isRenew = query.kind === "renew";
-      this.answer(requestId, isRenew ? checkpointer.renew(query) : checkpointer.renewalObstacles);
-      return;
-    }
-    const value = query.kind === "blobs" ? checkpointer.blobs : answerQuery(processor, query);
-    processor.frames.afterCommit(() => {
-      this.answer(requestId, value);
-    });
-  }
-
   private answer(requestId: number, value: unknown): void {
     this.ports.post({ kind: "answer", requestId, value }, []);
-  }
-
-  // --- Recovery -----------------------------------------------------------------------------------------
-
-  private finishRecovery(recovery: PartitionRecovery, clocksAheadMs: readonly number[]): void {
-    const { id, time } = recovery.state;
-    time.wallMs = onOwnClock(time.wallMs, clocksAheadMs, this.ports.clock.wallMs());
-    const hosted = hostPartition(recovery, this.start, {
-      partition: this.partitionPorts,
-      output: this.output,
-      relays: this.relays,
-      trim: (partition, checkpoint, blobs) => {
-        this.ports.post({ kind: "trim", partition, checkpoint, blobs }, []);
-      },
-      warm: (partition, actor) => {
-        this.replayer.addBackground(partition, [actor]);
-      },
-    });
-    this.partitions.set(id, hosted);
-    this.ports.post(recoveredOf(hosted, recovery), []);
-  }
-
-  /** Starts this owner's epoch. The partition starts to work when its epoch frame is durable. */
-  private open(partition: HostedPartition, { wasClean, isLogFull, skip }: OpenPartition): void {
-    invariant(partition.phase === "recovered", "a partition is opened once");
-    partition.phase = "opening";
-    partition.wasClean = wasClean;
-    // The storage was rebuilt by a release that knows this entry, so no older node reads it.
-    if (skip !== undefined) partition.processor.control(skip);
-    partition.processor.frames.startEpoch(() => {
-      // First, because the main thread then handles what the partition requests when it takes up work.
-      this.ports.post({ kind: "opened", partition: partition.processor.id }, []);
-      if (isLogFull) {
-        partition.phase = "making-space";
-        partition.checkpointer.request();
-      } else this.takeUpWork(partition);
-    });
-  }
-
-  private pause(partition: HostedPartition): void {
-    if (partition.phase === "open") partition.phase = "paused";
-  }
-
-  private resume(partition: HostedPartition): void {
-    if (partition.phase === "making-space") this.takeUpWork(partition);
-    else if (partition.phase === "paused") partition.phase = "open";
-    this.raiseClusterVersion(partition);
-  }
-
-  private raiseClusterVersion({ processor, phase }: HostedPartition): void {
-    const version = this.clusterVersion;
-    if (phase !== "open" || processor.state.clusterVersion >= version) return;
-    processor.control({ kind: "cluster-version", version });
-  }
-
-  /**
-   * Closes a partition. Nothing is sent or written for it any more. Its actors become idle, so that their replays in
-   * progress end.
-   */
-  private close(id: number): void {
-    this.recoveries.close(id);
-    this.quotas.closed(id);
-    const partition = this.partitions.get(id);
-    if (partition === undefined) {
-      this.replayer.forget(id);
-      this.ports.post({ kind: "closed", partition: id }, []);
-      return;
-    }
-    this.partitions.delete(id);
-    this.closing.set(id, partition);
-    partition.catchUp.close();
-    for (const written of partition.processor.frames.unsaved) this.shares.saved(written);
-    for (const actor of partition.processor.state.actors.withSaved()) actor.phase = IDLE;
-    this.replayer.close(id);
-  }
-
-  private finishClosing(): void {
-    for (const [id, { processor }] of this.closing) {
-      if (this.replayer.isUsing(id)) continue;
-      this.closing.delete(id);
-      for (const actor of processor.state.actors.withSaved()) this.executor.drop(actor);
-      this.partitionPorts.suspects.release(id);
-      this.partitionPorts.mailboxLevels.clear(id);
-      this.ports.post({ kind: "closed", partition: id }, []);
-    }
-  }
-
-  private takeUpWork(partition: HostedPartition): void {
-    const { processor, catchUp, wasClean } = partition;
-    partition.phase = "open";
-    processor.resume(wasClean);
-    this.raiseClusterVersion(partition);
-    for (const destination of processor.state.outboxes.keys()) {
-      catchUp.resendFrom(destination, processor.state.outbox(destination).firstN);
-    }
-    const behind = [...processor.state.actors].filter((actor) => actor.turns.length > 0);
-    this.replayer.addBackground(partition, behind);
   }
 
   /**
@@ -487,7 +365,7 @@ export class Shard {
     this.runBatch();
     this.steps.begin();
     this.replayer.step();
-    this.finishClosing();
+    this.phases.finishClosing();
     this.quotas.memory.step();
     for (const { processor, phase } of this.partitions.values()) {
       if (phase === "open") processor.ownerLimits.step();

@@ -4,7 +4,7 @@ import type { Packed } from "./packed-bytes.ts";
 import type { Control, SkipLost } from "../partition/control.ts";
 import type { StreamedMessage } from "../partition/intake/stream-intake.ts";
 import type { HttpResult } from "../partition/mail/http-mail.ts";
-import type { Query } from "../partition/queries.ts";
+import type { Query } from "../partition/query-protocol.ts";
 import type { Announcement } from "./announced-agents.ts";
 import type { AfterRestore } from "../message/old-work.ts";
 import type { RefetchRelays, RelayAcknowledged, RelayMessages } from "./worker-protocol.ts";

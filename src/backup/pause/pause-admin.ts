@@ -10,7 +10,6 @@ import {
   type WaitingWork,
 } from "../../actors/contract/index.ts";
 import { doubtUntilMs, plainAddress } from "../../actors/message/index.ts";
-import type { ScheduleShare } from "../../actors/partition/index.ts";
 import type { PartitionAccess } from "../../actors/pool/index.ts";
 import type { ServerPause } from "./server-pause.ts";
 
@@ -61,8 +60,8 @@ export class PauseAdmin implements PauseOperations {
   }
 
   async #waiting(): Promise<WaitingWork> {
-    const parts = await this.#partitions.queryAll<WaitingWork>("waiting");
-    const schedules = await this.#partitions.queryAll<ScheduleShare[]>("schedules");
+    const parts = await this.#partitions.queryAll("waiting");
+    const schedules = await this.#partitions.queryAll("schedules");
     const due = schedules.flat().filter(({ schedule, doneMs, isPaused }) => {
       const nextMs = new Calendar(schedule.cron, schedule.timezone).next(doneMs);
       return !isPaused && nextMs <= this.#clock.wallMs();

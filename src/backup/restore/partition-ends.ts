@@ -165,7 +165,7 @@ class EndsReader {
     const { partitions, incarnation, code } = this.#request;
     const identity = { id: this.#partition, partitions, incarnation };
     const recovery = new PartitionRecovery(identity, code.revision);
-    recovery.state.keepsClientIds = false;
+    recovery.state.local.keepsClientIds = false;
     return recovery;
   }
 

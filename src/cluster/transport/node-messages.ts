@@ -15,8 +15,7 @@ import type {
   PartitionQuery,
 } from "../../actors/pool/index.ts";
 import type { CommittedMessages } from "../../actors/worker/index.ts";
-import type { Control, SendTicket } from "../../actors/partition/index.ts";
-import type { LogEnd } from "../../actors/log/index.ts";
+import type { Control, LogEnd, SendTicket } from "../../actors/partition/index.ts";
 import type { CaxtonError } from "../../base/errors.ts";
 import type { RatesReport } from "../../base/rates/node-rates.ts";
 import type { NodeReport } from "../membership/members.ts";

@@ -47,7 +47,7 @@ export class ActorAdmin implements ActorOperations {
 
   async waits(address: string): Promise<ActorWait[]> {
     const query = { kind: "waits", ...this.locate(address) } as const;
-    return (await this.partitions.query<ActorWait[] | undefined>(query)) ?? [];
+    return (await this.partitions.query(query)) ?? [];
   }
 
   stall(address: string, limits: StallLimits): Promise<Stall | undefined> {
@@ -60,7 +60,7 @@ export class ActorAdmin implements ActorOperations {
   }
 
   async get(address: string): Promise<ActorInfo> {
-    const actor = await this.partitions.query<ActorInfo | undefined>({
+    const actor = await this.partitions.query({
       kind: "actor",
       ...this.locate(address),
     });
@@ -93,7 +93,7 @@ export class ActorAdmin implements ActorOperations {
   }
 
   async getState(address: string, key: string): Promise<StateEntry> {
-    const entry = await this.partitions.query<StateEntry | undefined>({
+    const entry = await this.partitions.query({
       kind: "state",
       ...this.locate(address),
       key,
@@ -106,7 +106,7 @@ export class ActorAdmin implements ActorOperations {
 
   async listState(address: string, prefix: string, page: PageRequest): Promise<Page<StateEntry>> {
     const after = Buffer.from(page.pageToken ?? NO_PAGE_TOKEN, "base64url").toString("utf8");
-    const items = await this.partitions.query<StateEntry[]>({
+    const items = await this.partitions.query({
       kind: "states",
       ...this.locate(address),
       prefix,

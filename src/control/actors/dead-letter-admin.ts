@@ -7,8 +7,8 @@ import type {
   FilteredPageRequest,
   Page,
 } from "../../actors/contract/index.ts";
-import type { Refusal } from "../../actors/partition/index.ts";
 import { addressFilter, type PartitionAccess } from "../../actors/pool/index.ts";
+import type { RetriableLetter } from "../../actors/partition/index.ts";
 
 const SOCKET_HINT =
   "The dead letter stays. If the agent needs its content, send that as an ordinary message, and drop the dead letter.";
@@ -53,13 +53,13 @@ export class DeadLetterAdmin implements DeadLetterOperations {
     return this.dispose(id, "dead-letter-drop");
   }
 
-  async get(id: string): Promise<DeadLetter & { readonly retryRefusal?: Refusal }> {
+  async get(id: string): Promise<RetriableLetter> {
     const match = /^(\d{1,5})-(\d{1,15})$/.exec(id);
     const partition = Number(match?.[1] ?? -1);
     const seq = Number(match?.[2]);
     const letter =
       partition >= 0 && partition < this.partitions.count
-        ? await this.partitions.query<DeadLetter | undefined>({
+        ? await this.partitions.query({
             kind: "dead-letter",
             partition,
             seq,
@@ -76,7 +76,7 @@ export class DeadLetterAdmin implements DeadLetterOperations {
   }
 }
 
-function checkRetry({ retryRefusal }: { readonly retryRefusal?: Refusal }): void {
+function checkRetry({ retryRefusal }: Partial<RetriableLetter>): void {
   if (retryRefusal === undefined) return;
   const { code, reason } = retryRefusal;
   throw new CaxtonError(code, reason, code === "SOCKET_EXPIRED" ? { hint: SOCKET_HINT } : {});

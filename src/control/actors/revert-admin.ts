@@ -26,7 +26,6 @@ import { agentOf, escapeAddress, plainAddress } from "../../actors/message/index
 import type {
   ReplacedActor,
   ReplacementOrigin,
-  ReplaceOutcome,
   ReplaceRequest,
 } from "../../actors/partition/index.ts";
 import type { Inspector } from "../../history/index.ts";
@@ -130,7 +129,7 @@ export class RevertAdmin implements ReplacementOperations {
     const ports = this.#ports;
     const partition = ports.partitions.of(address);
     const isSourceDeleted = await this.#watchDeletions(source);
-    const seen = await ports.partitions.query<ReplacedActor | undefined>({
+    const seen = await ports.partitions.query({
       kind: "replaceable",
       partition,
       address,
@@ -168,7 +167,7 @@ export class RevertAdmin implements ReplacementOperations {
 
   /** Returns the turn of the replacement, or undefined if the actor has changed. */
   async #write(request: ReplaceRequest): Promise<number | undefined> {
-    const outcome = await this.#ports.partitions.query<ReplaceOutcome>(request);
+    const outcome = await this.#ports.partitions.query(request);
     if (outcome.kind === "refused") throw new CaxtonError(outcome.code, outcome.reason);
     return outcome.kind === "done"
       ? outcome.turn

@@ -20,7 +20,7 @@ export async function readActivity(
   const answers = await Promise.all(
     partitions.ids.map((partition) => {
       const query = { kind: "activity", partition, allowsStale: true } as const;
-      const answer = partitions.query<PartitionActivity | undefined>(query).catch(() => undefined);
+      const answer = partitions.query(query).catch(() => undefined);
       return withTimeout(ANSWER_MS_MAX, answer);
     }),
   );

@@ -98,7 +98,7 @@ export class AgentAdmin implements AgentOperations {
 
   async list(namespace: string | undefined): Promise<AgentInfo[]> {
     await this.announcer.refresh();
-    const shares = (await this.partitions.queryAll<AgentShareInfo[]>("agents")).flat();
+    const shares = (await this.partitions.queryAll("agents")).flat();
     const records = this.registry
       .all()
       .filter((record) => namespace === undefined || record.namespace === namespace)
@@ -119,7 +119,7 @@ export class AgentAdmin implements AgentOperations {
 
   async observed(namespace?: string, name?: string): Promise<ObservedAgent[]> {
     await this.announcer.refresh();
-    const shares = (await this.partitions.queryAll<AgentShareInfo[]>("agents")).flat();
+    const shares = (await this.partitions.queryAll("agents")).flat();
     if (namespace !== undefined && name !== undefined) this.registry.get(namespace, name);
     const byAgent = Map.groupBy(shares, (share) => share.name);
     return this.manifests()

@@ -134,7 +134,7 @@ export class AgentController {
   async sharesOf(agent: string, isBrief = false): Promise<AgentShareInfo[]> {
     const { partitions } = this.#ports;
     const found = partitions.ids.map((partition) =>
-      partitions.query<AgentShareInfo[]>({ kind: "agents", partition, isBrief }),
+      partitions.query({ kind: "agents", partition, isBrief }),
     );
     return (await Promise.all(found)).flat().filter(({ name }) => name === agent);
   }
@@ -148,7 +148,7 @@ export class AgentController {
       const { registry, partitions, announcer } = this.#ports;
       const settled = await registry.settledRevisions();
       await announcer.refresh();
-      const referenced = await partitions.queryAll<number[]>("revisions");
+      const referenced = await partitions.queryAll("revisions");
       if (await registry.removeUnused(settled, referenced.flat())) announcer.announceRemoval();
     });
   }

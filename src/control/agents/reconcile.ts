@@ -1,4 +1,3 @@
-import type { AgentShareInfo } from "../../actors/partition/index.ts";
 import type { PartitionCalls } from "../../actors/pool/index.ts";
 import { missingEntries } from "./agent-entries.ts";
 import { fullName } from "../../actors/agent/index.ts";
@@ -14,7 +13,7 @@ export async function reconcile(
   calls: Pick<PartitionCalls, "query" | "control">,
   only?: string,
 ): Promise<void> {
-  const found = await calls.query<AgentShareInfo[]>({ kind: "agents", partition, isBrief: true });
+  const found = await calls.query({ kind: "agents", partition, isBrief: true });
   const shares = new Map(found.map((share) => [share.name, share]));
   const records = new Map(registry.all().map((each) => [fullName(each), each]));
   const agents = only === undefined ? new Set([...records.keys(), ...shares.keys()]) : [only];

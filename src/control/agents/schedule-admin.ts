@@ -22,7 +22,7 @@ export class ScheduleAdmin implements ScheduleOperations {
   }
 
   async list(filter: AgentFilter): Promise<ScheduleInfo[]> {
-    const shares = (await this.partitions.queryAll<ScheduleShare[]>("schedules")).flat();
+    const shares = (await this.partitions.queryAll("schedules")).flat();
     return shares
       .map((share) => this.describe(share))
       .filter(({ namespace }) => [undefined, namespace].includes(filter.namespace))

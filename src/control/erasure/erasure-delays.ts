@@ -45,9 +45,7 @@ export class ErasureDelays {
   async #obstacles(): Promise<string[]> {
     const { partitions } = this.#ports;
     const answers = await Promise.allSettled(
-      partitions.ids.map((partition) =>
-        partitions.query<string[]>({ kind: "renewal-obstacles", partition }),
-      ),
+      partitions.ids.map((partition) => partitions.query({ kind: "renewal-obstacles", partition })),
     );
     const found = answers.flatMap((each) => (each.status === "fulfilled" ? each.value : []));
     return found.map((address) => plainAddress(address));

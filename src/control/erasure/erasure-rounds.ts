@@ -157,7 +157,7 @@ export class ErasureRounds {
     const name = `${round} ${stage.kind}`;
     const answers = await Promise.all(
       partitions.ids.map((partition) =>
-        partitions.query<number | undefined>({ kind: "renew", partition, name, replacesPacks }),
+        partitions.query({ kind: "renew", partition, name, replacesPacks }),
       ),
     );
     return answers.every((each) => typeof each === "number") ? answers : undefined;

@@ -1,10 +1,10 @@
 /** Asks each worker of the cluster for its use. A partition that does not answer delays the others only once. */
 import type { Scheduler } from "../../base/scheduler.ts";
-import type { Query, WorkerReport } from "../../actors/partition/index.ts";
+import type { WorkerReport } from "../../actors/partition/index.ts";
 import { QuotaBook } from "./quota-book.ts";
+import type { PartitionCalls } from "../../actors/pool/index.ts";
 
-export interface CollectorPorts {
-  query<T>(query: Query): Promise<T>;
+export interface CollectorPorts extends Pick<PartitionCalls, "query"> {
   readonly scheduler: Scheduler;
 }
 
@@ -49,7 +49,7 @@ export class UseCollector {
       .map(async (partition) => {
         this.#late.add(partition);
         const report = await this.#ports
-          .query<WorkerReport | undefined>({
+          .query({
             kind: "quota-use",
             partition,
             isAll,

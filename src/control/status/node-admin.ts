@@ -24,7 +24,9 @@ import type {
 import {
   type Cluster,
   type NodeHealth,
+  type PartitionAnswers,
   type PartitionCalls,
+  type PartitionQuery,
   residentBytes,
   sharedTemplateBytes,
   type WorkerPool,
@@ -32,7 +34,6 @@ import {
 import {
   type AgentShareInfo,
   type PartitionCounts,
-  type Query,
   TURN_METRICS_LENGTH,
   turnCounts,
 } from "../../actors/partition/index.ts";
@@ -204,7 +205,7 @@ export class NodeAdmin implements NodeOperations {
   async agentCounts(): Promise<AgentCounts[] | undefined> {
     const byAgent = new Map<string, AgentShareInfo[]>();
     const read = async (partition: number): Promise<boolean> => {
-      const shares = await this.ask<AgentShareInfo[]>({ kind: "agents", partition });
+      const shares = await this.ask({ kind: "agents", partition });
       for (const share of shares ?? []) {
         const { name, turnMetrics } = share;
         byAgent.set(name, [...(byAgent.get(name) ?? []), share]);
@@ -269,7 +270,7 @@ export class NodeAdmin implements NodeOperations {
 
   private async partitionStatus(partition: number): Promise<PartitionStatus> {
     const worker = this.pool.workerOf(partition);
-    const answer = await this.ask<PartitionCounts>({ kind: "status", partition });
+    const answer = await this.ask({ kind: "status", partition });
     if (answer === undefined) return { ...noCounts(partition), worker, ready: false };
     const counts = Float64Array.from(COUNTED, (name) => answer.sinceOpened[name]);
     this.counts.add(partition, counts);
@@ -280,13 +281,15 @@ export class NodeAdmin implements NodeOperations {
    * Sends a query to a partition of this node. Resolves with undefined if the partition can't answer now. The answer may be
    * stale: status and metrics describe this node, and are read often.
    */
-  private async ask<T>(query: Query): Promise<T | undefined> {
+  private async ask<K extends "agents" | "status">(
+    query: PartitionQuery<K>,
+  ): Promise<PartitionAnswers[K] | undefined> {
     const { health } = this;
     const isStuck = health.isStorageFull || health.outage !== undefined;
     if (health.failure !== undefined || !this.pool.isReady(query.partition) || isStuck) {
       return undefined;
     }
-    const answer = this.partitions.query<T>({ ...query, allowsStale: true }).catch(() => undefined);
+    const answer = this.partitions.query<K>({ ...query, allowsStale: true }).catch(() => undefined);
     return withTimeout(PARTITION_TIMEOUT_MS, answer);
   }
 }

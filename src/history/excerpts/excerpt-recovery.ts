@@ -13,7 +13,7 @@ export class ExcerptRecovery extends StepRecovery {
   #deliveries: Iterator<ExcerptDelivery, undefined> = [].values();
 
   beginWith(checkpoint: Buffer): void {
-    this.state.keepsClientIds = false;
+    this.state.local.keepsClientIds = false;
     this.begin("", checkpoint);
   }
 

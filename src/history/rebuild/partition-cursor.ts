@@ -259,7 +259,7 @@ export async function recoveryAt<R extends PartitionRecovery>(
   if (sha256 !== undefined && content === undefined) throw noLongerKept("A checkpoint");
   return code.withRevisions(() => {
     const recovery = new Recovery({ id, partitions, incarnation }, code.revision);
-    recovery.state.keepsClientIds = false;
+    recovery.state.local.keepsClientIds = false;
     if (sha256 !== undefined) recovery.begin(sha256, asBuffer(content!));
     return recovery;
   });

@@ -84,7 +84,7 @@ class SpanCheck {
     const { cursor } = this;
     const { state, partition } = cursor;
     for (let isMore = true; isMore;) {
-      const [turnsBefore, bytesMax] = [state.turns, cursor.walkedBytes + ROUND_BYTES];
+      const [turnsBefore, bytesMax] = [state.counters.turns, cursor.walkedBytes + ROUND_BYTES];
       let losing: Actor[];
       do {
         losing = [];
@@ -100,7 +100,7 @@ class SpanCheck {
       if (this.#replay) yield* this.#runTurns([...state.actors].filter(this.#hasTurns));
       this.#forget();
       for (const id of state.revisions.ids) await this.#past.code.load(id);
-      yield { kind: "checked", partition, turns: state.turns - turnsBefore };
+      yield { kind: "checked", partition, turns: state.counters.turns - turnsBefore };
     }
   }
 

@@ -122,6 +122,7 @@ test("waits longer for the dry run of an upgrade than for other queries", async 
   const request = (_to: string, _kind: string, _query: unknown, timeoutMs: number) =>
     Promise.resolve(timeoutMs);
   const router = routerWith({ partitions: [{ owner: "other" }] }, request, {});
-  const timeoutOf = (kind: string) => router.query<number>({ kind, partition: 0 } as never);
+  const timeoutOf = (kind: string) =>
+    router.query({ kind, partition: 0 } as never) as Promise<number>;
   expect(await timeoutOf("rehearse")).toBeGreaterThan(10 * (await timeoutOf("list")));
 });

@@ -77,7 +77,7 @@ class CheckpointReader {
     reader.list(() => {
       const [namespace, count, newestSeconds] = [reader.latin1(), reader.u32(), reader.u32()];
       const stored = reader.block();
-      if (!state.keepsClientIds) return;
+      if (!state.local.keepsClientIds) return;
       const slots = Buffer.from(stored);
       state.clients.webhooks.receipts.blocks.push({ namespace, slots, count, newestSeconds });
     });
@@ -116,8 +116,8 @@ class CheckpointReader {
     state.time.pausedMs = reader.f64();
     state.lastSeq = reader.f64();
     state.nextSendNo = reader.f64();
-    state.turns = reader.f64();
-    state.turnsFailed = reader.f64();
+    state.counters.turns = reader.f64();
+    state.counters.turnsFailed = reader.f64();
     state.deadLetters.evicted = reader.f64();
     reader.list(() => state.cursors.set(reader.u32(), reader.f64()));
     state.stream.incarnation = reader.u32();
@@ -283,7 +283,7 @@ class CheckpointReader {
       this.optional(() => state.setSettings(JSON.parse(reader.utf8()) as StateSettings));
     }
     reader.list(() => {
-      if (state.keepsClientIds) this.client();
+      if (state.local.keepsClientIds) this.client();
       else this.skipClient();
     });
     reader.list(() => {

@@ -219,8 +219,8 @@ class CheckpointWriter {
       state.time.pausedMs,
       state.lastSeq,
       state.nextSendNo,
-      state.turns,
-      state.turnsFailed,
+      state.counters.turns,
+      state.counters.turnsFailed,
       state.deadLetters.evicted,
     ];
     for (const number of numbers) writer.f64(number);

@@ -18,7 +18,7 @@ import { writeCheckpoint } from "./checkpoint-writer.ts";
 import { type CheckpointReport, durableCheckpoint } from "./durable-checkpoint.ts";
 import { digestOf } from "./state-digest.ts";
 import { encodeControl } from "../control.ts";
-import type { RenewalQuery } from "../queries.ts";
+import type { Query } from "../query-protocol.ts";
 import { Renewal } from "./renewal.ts";
 import type { GradualContent } from "./gradual-writer.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
@@ -124,7 +124,7 @@ export class Checkpointer {
     this.frameBefore = recovered.hasChanges ? 0 : frames.frameNo;
     this.limitSize(recovered.checkpointBytes);
     // The log may have deletions after that checkpoint, and refused messages cause no new one.
-    this.isRequested = state.sizeRefusal !== undefined;
+    this.isRequested = state.local.sizeRefusal !== undefined;
   }
 
   /** Refuses growth while the newest checkpoint is large, because backups can't hold one of 4 GiB. */
@@ -132,7 +132,7 @@ export class Checkpointer {
     const { state, config } = this;
     const reason = `The checkpoint of partition ${state.id} has ${bytes} bytes, and snapshots.checkpointBytesMax is ${config.checkpointBytesMax}.`;
     const isFull = bytes >= config.checkpointBytesMax;
-    state.sizeRefusal = isFull ? { code: "STORAGE_QUOTA_EXCEEDED", reason } : undefined;
+    state.local.sizeRefusal = isFull ? { code: "STORAGE_QUOTA_EXCEEDED", reason } : undefined;
   }
 
   /** Hashes of the blobs that must be kept: the newest checkpoint and all durable blobs of actor images. */
@@ -147,7 +147,7 @@ export class Checkpointer {
   }
 
   /** See `Renewal.ask`. Requests the checkpoint that is missing. */
-  renew(query: RenewalQuery): number | undefined {
+  renew(query: Query<"renew">): number | undefined {
     const renewedAt = this.renewal.ask(query, this.frames.stateFrameNo, this.state.images.newest);
     if (renewedAt === undefined && this.phase.kind === "idle") this.request();
     return renewedAt;
@@ -180,7 +180,7 @@ export class Checkpointer {
   }
 
   private get hasLongReplay(): boolean {
-    if (this.state.longestReplay < this.config.actorTurnsMax) return false;
+    if (this.state.counters.longestReplay < this.config.actorTurnsMax) return false;
     return this.frames.sealedBytes - this.bytesBefore >= this.storedBytes * EARLY_LOG_SHARE;
   }
 
@@ -188,7 +188,7 @@ export class Checkpointer {
     const { turnsMax, logBytesMax } = this.config;
     return (
       this.isRequested ||
-      this.state.turns - this.turnsBefore >= turnsMax ||
+      this.state.counters.turns - this.turnsBefore >= turnsMax ||
       this.frames.sealedBytes - this.bytesBefore >= logBytesMax
     );
   }
@@ -226,7 +226,7 @@ export class Checkpointer {
   private begin(): void {
     this.isRequested = false;
     this.ports.dropExpiredRestorePoints();
-    this.turnsBefore = this.state.turns;
+    this.turnsBefore = this.state.counters.turns;
     this.bytesBefore = this.frames.sealedBytes;
     this.sinceMs = this.ports.nowMs();
     this.frameBefore = this.frames.stateFrameNo;
@@ -333,7 +333,7 @@ export class Checkpointer {
     this.state.revisions.checkpointed();
     const added = [...packs.keys()].filter((pack) => !this.references.packs.has(pack));
     this.storedBytes = added.reduce((sum, { length }) => sum + length, report.blobs[0]![1]);
-    this.state.longestReplay = 0;
+    this.state.counters.longestReplay = 0;
     this.references = { sha256: report.sha256, packs };
     this.renewal.done({ ...report, packs: packs.keys() });
     this.checkpoints++;

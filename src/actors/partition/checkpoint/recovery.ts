@@ -100,7 +100,7 @@ export class PartitionRecovery implements EntryVisitor {
     this.lastCrc = log.lastCrc;
     this.epoch = log.epoch;
     this.checkpointSha256 = sha256;
-    this.turnsBefore = this.state.turns;
+    this.turnsBefore = this.state.counters.turns;
     const { time, logFloor, images, revisions } = this.state;
     const timeMs = Math.max(time.wallMs, time.lastNowMs);
     const fields = {
@@ -214,7 +214,7 @@ export class PartitionRecovery implements EntryVisitor {
     }
     if (kind === SOURCE_STREAM) this.state.stream.done(n, source);
     if ((flags & ACCEPTED_DISCARDED) !== 0) return;
-    if ((flags & ACCEPTED_REMEMBERED) !== 0 && this.state.keepsClientIds) {
+    if ((flags & ACCEPTED_REMEMBERED) !== 0 && this.state.local.keepsClientIds) {
       const message = clientMessageOf(frame, offset, this.state);
       this.state.rememberClient(message, this.state.servedMs, this.lastFrameNo);
     }

@@ -5,7 +5,7 @@
  *
  * Nothing here is durable: the next owner of the partition begins again.
  */
-import type { RenewalQuery } from "../queries.ts";
+import type { Query } from "../query-protocol.ts";
 import type { Actor } from "../state/actor.ts";
 import type { Pack } from "../state/image-packs.ts";
 import { sequenceOf } from "../state/turn-index.ts";
@@ -29,7 +29,7 @@ export class Renewal {
 
   /** Returns the `stateFrameNo` of the first checkpoint that needs nothing older. Undefined if another one must be written. */
   ask(
-    { name, replacesPacks }: RenewalQuery,
+    { name, replacesPacks }: Query<"renew">,
     frameNo: number,
     newestPack: number,
   ): number | undefined {

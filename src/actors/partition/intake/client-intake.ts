@@ -98,7 +98,7 @@ export class ClientIntake {
       },
       refuse: ({ requestId }, refusal) => answer({ kind: "refused", requestId, ...refusal }),
     });
-    processor.state.completed = (key, outcome) => {
+    processor.state.local.completed = (key, outcome) => {
       this.completed(key, outcome);
     };
   }

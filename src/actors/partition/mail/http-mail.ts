@@ -49,7 +49,7 @@ export class HttpMail {
     this.frames = frames;
     this.ports = ports;
     this.mail = mail;
-    state.requestEnded = (ask) => {
+    state.local.requestEnded = (ask) => {
       if (ask.actor.agent.isEphemeral) ports.httpEnded(state.id, ask);
       // The open frame has the entry that ends the request.
       else frames.openFrame.requests.push(ask);

@@ -12,7 +12,7 @@ import type { QuotaCode, QuotaRefusal } from "../state/quota-use.ts";
 
 /** Returns the flag for the entry or the effect that has the message, or 0 if no quota refuses it. */
 export function overQuotaFlag(state: PartitionState, bytes: Buffer, offset: number): number {
-  const isLimited = state.limitsNewActors || state.sizeRefusal !== undefined;
+  const isLimited = state.local.limitsNewActors || state.local.sizeRefusal !== undefined;
   if (!isLimited || !supports(state.clusterVersion, "quotas")) return 0;
   const { actor, share } = receiverAt(state, bytes, offset);
   const refusal = actor === undefined ? share && newActorRefusal(share, state) : undefined;

@@ -28,13 +28,6 @@ import {
 /** `rootSeq` of a timer whose handler has ended. Its real number could be that of a later handler in another partition. */
 const ENDED_HANDLER = -1;
 
-/** Both need cluster version 6. */
-export type ReplacementQuery =
-  /** Requests a `ReplacedActor`, or undefined if the agent is not deployed. */
-  | { readonly kind: "replaceable"; readonly partition: number; readonly address: string }
-  /** Changes the actor, and requests a `ReplaceOutcome`. */
-  | ReplaceRequest;
-
 /** The present state of an actor that is about to be replaced. One that does not exist has no turns. */
 export interface ReplacedActor {
   readonly exists: boolean;
@@ -103,19 +96,15 @@ export class Replacements {
   }
 
   /** Calls `done` when the state in the answer is durable. */
-  answer(query: ReplacementQuery, done: (value: unknown) => void): void {
+  replace(query: ReplaceRequest, done: (outcome: ReplaceOutcome) => void): void {
     const host = this.#host;
-    const answer = (value: unknown): void => host.frames.afterCommit(() => done(value));
-    if (query.kind === "replaceable") {
-      answer(this.#describe(query.address));
-      return;
-    }
+    const answer = (outcome: ReplaceOutcome): void => host.frames.afterCommit(() => done(outcome));
     host.enable("revertsAndForks");
     // An entry that waits for space may add another one about the same message. That one must come before the parts too.
     host.frames.whenSpace(0, () => host.frames.whenSpace(0, () => this.#write(query, answer)));
   }
 
-  #describe(address: string): ReplacedActor | undefined {
+  describe(address: string): ReplacedActor | undefined {
     const { state, frames } = this.#host;
     const actor = state.actorByAddress(address);
     const hash = hashAddressText(address);
@@ -141,7 +130,7 @@ export class Replacements {
   }
 
   #isAsSeen({ address, seen, allowsNewTurns, origin, copy }: ReplaceRequest): boolean {
-    const now = this.#describe(address);
+    const now = this.describe(address);
     if (now === undefined || now.exists !== (origin.kind === "revert")) return false;
     // A new epoch does not know whether the actor was deleted and created again.
     if (now.exists && (now.epoch !== seen.epoch || now.serial !== seen.serial)) return false;

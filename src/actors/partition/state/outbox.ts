@@ -107,3 +107,11 @@ export function sentOf({ outboxes }: PartitionState): SentTo[] {
     newestN,
   }));
 }
+
+/** The messages that a partition has exchanged with other partitions. */
+export interface LogEnd {
+  readonly partition: number;
+  /** Number of the newest message received, by source partition. */
+  readonly cursors: readonly (readonly [number, number])[];
+  readonly sent: readonly SentTo[];
+}

@@ -1,9 +1,9 @@
 /**
- * All state of a partition. The state changes only through the methods of this class, each of which corresponds to one
+ * The logged state of a partition. It changes only through the methods of this class, each of which corresponds to one
  * log entry. Live processing calls these methods while it writes entries, and recovery calls them while it reads
  * entries.
  *
- * 1. The same entries in the same order always give the same state, on any node. The state reads no setting of its node.
+ * 1. The same entries in the same order always give the same state, on any node. The settings of a node are apart from it, in `local`.
  * 2. All messages are numbered (`seq`) in the order of acceptance. Messages that are not logged get numbers from a
  *    separate range.
  * 3. The cursor of a source partition is the number of the last accepted message from this partition. It advances by
@@ -50,7 +50,7 @@ import { FLAG_RETRIED, isAwaited, PendingMessage } from "./pending-message.ts";
 import { ImagePacks } from "./image-packs.ts";
 import { Outbox } from "./outbox.ts";
 import type { LoggedTime } from "./partition-clock.ts";
-import type { QuotaCode, QuotaRefusal } from "./quota-use.ts";
+import type { QuotaCode } from "./quota-use.ts";
 import { keepRestorePoint } from "./restore-point.ts";
 import type { IndexedTurn } from "./turn-index.ts";
 import { keepEvents } from "./unhandled-events.ts";
@@ -61,6 +61,7 @@ import { StreamCursor } from "./stream-cursor.ts";
 import { enterFlags } from "./flags/actor-flags.ts";
 import { countFlagFailure, countFlagTurn } from "./flags/flag-counting.ts";
 import { isMarkedAsOld, markAsOld } from "../../message/old-work.ts";
+import { LocalSettings, PartitionCounters } from "./unlogged-state.ts";
 
 /**
  * Result of a delivery. An `enqueued` message is in its receiver's mailbox. An `undeliverable` message needs a log
@@ -109,10 +110,6 @@ export class PartitionState {
   /** The declared namespaces. Each change replaces the map. */
   namespaces: ReadonlyMap<string, NamespaceRules> = new Map();
   namespaceGeneration = 0;
-  /** Whether a quota may refuse new actors. Only used in live processing. */
-  limitsNewActors = false;
-  /** Set while the newest checkpoint has `snapshots.checkpointBytesMax`. Only used in live processing. */
-  sizeRefusal: QuotaRefusal | undefined = undefined;
   readonly revisions = new RevisionReferences();
   readonly clients = new ClientIds();
   readonly deadLetters = new DeadLetterStore();
@@ -137,27 +134,13 @@ export class PartitionState {
   /** Formats that the partition may write. The value is logged, so recovery and replay may depend on it. */
   clusterVersion = FIRST_CLUSTER_VERSION;
   readonly time: LoggedTime = { lastNowMs: 0, entryMs: 0, elapsedMs: 0, wallMs: 0, pausedMs: 0 };
-  pending = 0;
   /** Undeliverable messages that have no log entry with the reason yet, by `seq`. */
   private readonly orphans = new Map<number, Undeliverable>();
   /** `seq` of the newest logged message. */
   lastSeq = 0;
   private lastUnloggedSeq = UNLOGGED_SEQ_FIRST;
-  turns = 0;
-  turnsFailed = 0;
-  /** Most turns that a replay of one actor would run, of the actors that had a turn since the last checkpoint. */
-  longestReplay = 0;
-  /** False in copies that only show the past. Ids of clients change nothing else, and take long to rebuild. */
-  keepsClientIds = true;
-  /**
-   * Called when the outcome of a client's ask is known. Live processing then answers the client when the frame with
-   * this outcome is durable.
-   */
-  completed: ((key: string, outcome: ClientOutcome) => void) | undefined;
-  /** Maps stack traces in the reason of a failed handler to the author's files. */
-  mapTrace: (revision: AgentRevision, reason: string) => string = (_, reason) => reason;
-  /** Called when an actor no longer waits for the response to an HTTP request. Only used in live processing. */
-  requestEnded: ((ask: PendingAsk) => void) | undefined;
+  readonly counters = new PartitionCounters();
+  readonly local = new LocalSettings();
 
   constructor(identity: PartitionIdentity) {
     this.id = identity.id;
@@ -241,7 +224,7 @@ export class PartitionState {
     const parts = envelopeParts(bytes, offset);
     const hash = hashAddress(bytes, parts.receiver, parts.extensions - parts.receiver);
     const found = this.actors.find(hash, bytes, parts.receiver, parts.extensions - parts.receiver);
-    if (found !== undefined && (flags & FLAG_CLIENT) !== 0 && this.keepsClientIds)
+    if (found !== undefined && (flags & FLAG_CLIENT) !== 0 && this.local.keepsClientIds)
       this.socketKeys.accepted(found, bytes, offset);
     // An operator of the receiver's team has retried the message, which counts as permission.
     if (!isRetried && !isCallerAllowed(this, flags, bytes, parts, found?.agent)) {
@@ -299,7 +282,7 @@ export class PartitionState {
   private count(actor: Actor, { flags, length }: PendingMessage): void {
     actor.agent.pendingBytes += length;
     if ((flags & FLAG_TIMER) !== 0) actor.timersFired++;
-    this.pending++;
+    this.counters.pending++;
   }
 
   restoreUndelivered(message: PendingMessage, code: Undeliverable["code"]): void {
@@ -390,7 +373,7 @@ export class PartitionState {
     invariant(message !== undefined && message.seq === seq, "messages are consumed in order");
     actor.agent.pendingBytes -= message.length;
     if ((message.flags & FLAG_TIMER) !== 0) actor.timersFired--;
-    this.pending--;
+    this.counters.pending--;
     message.consumed = true;
     actor.creditWait = undefined;
     return message;
@@ -449,7 +432,7 @@ export class PartitionState {
     if (ask.request === undefined) return;
     ask.actor.agent.openBytes -= ask.request.envelope.length;
     if (ask.request.isShort) ask.actor.shortRequests--;
-    this.requestEnded?.(ask);
+    this.local.requestEnded?.(ask);
   }
 
   /** Records whether an HTTP request may have left. Does nothing if the actor no longer waits for the response. */
@@ -541,14 +524,14 @@ export class PartitionState {
 
   /** Completes a client's ask with a reply or a failure. Does nothing if the message is not an ask from a client. */
   completeClient(root: RootMessage, outcome: ClientOutcome, frame?: number): void {
-    if (!isClientAsk(root.flags) || !this.keepsClientIds) return;
+    if (!isClientAsk(root.flags) || !this.local.keepsClientIds) return;
     const key = this.clients.complete(
       clientKeyOf(root.envelope, 0, this),
       outcome,
       this.servedMs,
       frame,
     );
-    this.completed?.(key, outcome);
+    this.local.completed?.(key, outcome);
   }
 
   /**
@@ -557,15 +540,16 @@ export class PartitionState {
    */
   postponeClient(root: RootMessage, outcome: ClientOutcome): void {
     if (!isClientAsk(root.flags)) return;
-    this.completed?.(clientKeyOf(root.envelope, 0, this), outcome);
+    this.local.completed?.(clientKeyOf(root.envelope, 0, this), outcome);
   }
 
   turnDone(actor: Actor, message: PendingMessage): void {
-    this.turns++;
+    this.counters.turns++;
     actor.turnsTotal++;
     actor.agent.messagesHandled++;
     const { length } = actor.turns;
-    if (length > this.longestReplay && !actor.revision.replayOnly) this.longestReplay = length;
+    if (length > this.counters.longestReplay && !actor.revision.replayOnly)
+      this.counters.longestReplay = length;
     countFlagTurn(actor, message);
   }
 
@@ -574,7 +558,7 @@ export class PartitionState {
     message.attempts = attempts;
     message.crashMarkers = 0;
     actor.agent.messagesFailed++;
-    this.turnsFailed++;
+    this.counters.turnsFailed++;
     countFlagFailure(actor);
   }
 

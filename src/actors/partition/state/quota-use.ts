@@ -14,7 +14,7 @@ export interface QuotaRefusal {
 
 /** The part of a partition's state that limits all of its durable agents. */
 export interface PartitionSize {
-  readonly sizeRefusal: QuotaRefusal | undefined;
+  readonly local: { readonly sizeRefusal: QuotaRefusal | undefined };
 }
 
 export function isQuotaCode(code: string): code is QuotaCode {
@@ -84,7 +84,7 @@ export function growthRefusal(
 
 /** Returns a refusal if the agent may add nothing to the checkpoints of the partition. */
 export function sizeRefusal(agent: AgentShare, partition: PartitionSize): QuotaRefusal | undefined {
-  return agent.isEphemeral ? undefined : partition.sizeRefusal;
+  return agent.isEphemeral ? undefined : partition.local.sizeRefusal;
 }
 
 /** Returns a refusal if images and key-value state fill a quota of the agent. */

@@ -201,7 +201,7 @@ function applyEnd(
   countFlagFailure(actor);
   const reasonAt = at + EFFECT_HANDLER_HEADER_BYTES;
   const reasonEnd = reasonAt + uint32At(bytes, at + EFFECT_AT_NUMBER);
-  const reason = state.mapTrace(actor.revision, bytes.toString("utf8", reasonAt, reasonEnd));
+  const reason = state.local.mapTrace(actor.revision, bytes.toString("utf8", reasonAt, reasonEnd));
   const code = how === HANDLER_REFUSED ? "AGENT_REFUSED" : "AGENT_FAILED";
   return failHandler(state, actor, handler, { code, reason }, 1, nowMs);
 }

@@ -126,5 +126,5 @@ export class IngressRouter implements Ingress {
 
 function positionOf(partition: number, partitions: PartitionCalls): Promise<StreamPosition> {
   // A stale position is an earlier one: the stream is trimmed later, or messages are read again and ignored.
-  return partitions.query<StreamPosition>({ kind: "stream", partition, allowsStale: true });
+  return partitions.query({ kind: "stream", partition, allowsStale: true });
 }

@@ -7,7 +7,12 @@
  * 3. A partition answers a query when everything in the answer is durable, and a change when the change is durable.
  * 4. The answer to a query includes every change that any node acknowledged before the query, unless it sets `allowsStale`.
  */
-import type { BetweenPartitions, PartitionCalls, PartitionQuery } from "../cluster-port.ts";
+import type {
+  BetweenPartitions,
+  PartitionAnswers,
+  PartitionCalls,
+  PartitionQuery,
+} from "../cluster-port.ts";
 import type { NodeHealth } from "../health/node-health.ts";
 import type { OwnershipCheck } from "./ownership-check.ts";
 import { unavailable } from "../unavailable.ts";
@@ -132,7 +137,11 @@ export class LocalPartitions implements PartitionCalls {
     return this.submit(input, input.timeoutMs ?? ASK_TIMEOUT_DEFAULT_MS) as Promise<AskResult>;
   }
 
-  async query<T>(query: PartitionQuery): Promise<T> {
+  query<K extends keyof PartitionAnswers>(query: PartitionQuery<K>): Promise<PartitionAnswers[K]> {
+    return this.answer(query) as Promise<PartitionAnswers[K]>;
+  }
+
+  private async answer(query: PartitionQuery): Promise<unknown> {
     const { health } = this.ports;
     const refusal = query.kind === "replace" ? health.changeRefusal() : health.queryRefusal();
     if (refusal !== undefined) throw refusal;
@@ -143,17 +152,17 @@ export class LocalPartitions implements PartitionCalls {
     if (query.kind === "outputs") {
       // An outdated owner has no wrong outputs, but a follower that does not wait wants the newest.
       if (!query.waits) await ownership?.confirm(partition);
-      return (await this.ports.outputs.answer(query)) as T;
+      return this.ports.outputs.answer(query);
     }
     // The check comes first. After the answer, it could pass because this node has opened the partition again meanwhile.
     if (query.allowsStale !== true) await ownership?.confirm(partition);
-    const answer = pool.request<T>(partition, (requestId) => ({ kind: "query", requestId, query }));
+    const answer = pool.request(partition, (requestId) => ({ kind: "query", requestId, query }));
     if (query.kind !== "revisions") return answer;
     // A partition drops revisions at a checkpoint, and its record of history lists them only later. The sweep must see them between.
     const needed = (await answer) as number[];
     const unlisted = await pool.retention.unlistedRevisions(partition);
     if (unlisted === undefined) throw unavailable(partition);
-    return [...needed, ...unlisted] as T;
+    return [...needed, ...unlisted];
   }
 
   async control(partition: number, control: Control): Promise<void> {

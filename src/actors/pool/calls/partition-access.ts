@@ -2,7 +2,7 @@
 import { pushAll } from "../../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import { hashAddressText, partitionOf } from "../../message/address.ts";
-import type { PartitionCalls, PartitionQuery } from "../cluster-port.ts";
+import type { PartitionAnswers, PartitionCalls, PartitionQuery } from "../cluster-port.ts";
 import type { AgentFilter } from "../../contract/agents.ts";
 import type { FilteredPageRequest, Page } from "../../contract/pages.ts";
 import type { Control } from "../../partition/control.ts";
@@ -11,6 +11,8 @@ import type { AddressFilter } from "../../partition/actor-views.ts";
 const NO_PAGE_TOKEN = "";
 /** Number of items that are read at once if only some of them may be shown. */
 const FILTERED_BATCH = 1000;
+
+type WithoutFields = "agents" | "blobs" | "revisions" | "schedules" | "status" | "waiting";
 
 export class PartitionAccess {
   readonly count: number;
@@ -29,14 +31,14 @@ export class PartitionAccess {
     return partitionOf(hashAddressText(address), this.count);
   }
 
-  query<T>(query: PartitionQuery): Promise<T> {
-    return this.calls.query<T>(query);
+  query<K extends keyof PartitionAnswers>(query: PartitionQuery<K>): Promise<PartitionAnswers[K]> {
+    return this.calls.query(query);
   }
 
-  queryAll<T>(
-    kind: "agents" | "blobs" | "revisions" | "schedules" | "status" | "waiting",
-  ): Promise<T[]> {
-    return Promise.all(this.ids.map((partition) => this.query<T>({ kind, partition })));
+  queryAll<K extends WithoutFields>(kind: K): Promise<PartitionAnswers[K][]> {
+    return Promise.all(
+      this.ids.map((partition) => this.query({ kind, partition } as PartitionQuery<K>)),
+    );
   }
 
   control(partition: number, control: Control): Promise<void> {

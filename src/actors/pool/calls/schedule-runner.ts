@@ -11,7 +11,7 @@ import { sharingRuns } from "../../../base/sharing-runs.ts";
 import type { Tasks } from "../../../base/tasks.ts";
 import { Calendar } from "../../agent/calendar.ts";
 import type { Schedule } from "../../agent/schedules.ts";
-import type { ScheduleShare } from "../../partition/queries.ts";
+import type { ScheduleShare } from "../../partition/query-protocol.ts";
 import type { PartitionCalls } from "../cluster-port.ts";
 
 /** Time until the next attempt, after a failure or while a run waits for the previous one. */
@@ -105,7 +105,7 @@ class PartitionSchedules {
     const { partition } = this;
     // A stale answer does no harm: each run is a frame, which only the owner can append.
     const query = { kind: "schedules", partition, allowsStale: true } as const;
-    const shares = await own.query<ScheduleShare[]>(query);
+    const shares = await own.query(query);
     const active = shares.filter((share) => !share.isPaused && !share.isAgentSuspended);
     const nextMs = minOf(await Promise.all(active.map((share) => this.advance(share))));
     if (nextMs === Infinity) return Infinity;

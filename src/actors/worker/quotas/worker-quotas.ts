@@ -12,7 +12,7 @@ import type { Quota } from "../../agent/quota.ts";
 import type {
   Backlog,
   NamedGrant,
-  QuotaQuery,
+  QuotaGrants,
   ReportedUse,
   WorkerReport,
 } from "../../partition/quota-reports.ts";
@@ -70,13 +70,13 @@ export class WorkerQuotas {
       for (const { name } of share.meters)
         counts.set(name, (counts.get(name) ?? 0) + share.actors.size);
     }
-    state.limitsNewActors = false;
+    state.local.limitsNewActors = false;
     for (const [name, meter] of this.meters) {
       const { quota = NO_QUOTA } =
         state.agents.get(name)?.revision.manifest ?? state.namespaces.get(name) ?? {};
       if (quota !== meter.quota) this.setQuota(meter, quota);
       if (meter.actors !== undefined) meter.actors[state.id] = counts.get(name) ?? 0;
-      state.limitsNewActors ||= (quota.actorsMax ?? quota.storedBytesMax) !== undefined;
+      state.local.limitsNewActors ||= (quota.actorsMax ?? quota.storedBytesMax) !== undefined;
     }
   }
 
@@ -139,13 +139,16 @@ export class WorkerQuotas {
     return soonest;
   }
 
-  answer(query: QuotaQuery): WorkerReport | undefined {
+  use(isAll: boolean): WorkerReport {
     this.advance();
-    if (query.kind === "quota-use") return this.report(query.isAll);
-    if (query.worker !== this.ports.seed) return undefined;
-    for (const grant of query.grants) this.take(grant);
-    if (query.mail !== undefined) this.credits.take(query.mail);
-    return undefined;
+    return this.report(isAll);
+  }
+
+  takeGrants({ worker, grants, mail }: QuotaGrants): void {
+    this.advance();
+    if (worker !== this.ports.seed) return;
+    for (const grant of grants) this.take(grant);
+    if (mail !== undefined) this.credits.take(mail);
   }
 
   private take(grant: NamedGrant): void {

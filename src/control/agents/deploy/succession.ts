@@ -171,7 +171,7 @@ export class Succession {
     const used = this.#before.shares.filter(({ actorsByRevision }) => actorsByRevision.length > 0);
     const actorsMax = Math.ceil(REHEARSED_ACTORS / used.length);
     const results = partitions.ids.map((partition) =>
-      partitions.query<RehearsedActor[]>({ kind: "rehearse", partition, revision, actorsMax }),
+      partitions.query({ kind: "rehearse", partition, revision, actorsMax }),
     );
     const rehearsed = (await Promise.all(results)).flat();
     for (const { outcome } of rehearsed) {

@@ -10,7 +10,6 @@ import {
   rolloutFindings,
 } from "../../../actors/agent/index.ts";
 import type { RolloutInfo } from "../../../actors/contract/index.ts";
-import type { AgentShareInfo } from "../../../actors/partition/index.ts";
 import type { PartitionAccess } from "../../../actors/pool/index.ts";
 import type { AgentController } from "../agent-controller.ts";
 import type { AgentRegistry } from "../agent-registry.ts";
@@ -85,7 +84,7 @@ export class Rollouts {
     const { rollbackIf } = registry.revision(rollout.to.revision).manifest.upgrade;
     const answers = await Promise.allSettled(
       partitions.ids.map((partition) =>
-        partitions.query<AgentShareInfo[]>({ kind: "agents", partition, isBrief: true }),
+        partitions.query({ kind: "agents", partition, isBrief: true }),
       ),
     );
     const shares = answers

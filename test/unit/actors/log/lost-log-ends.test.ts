@@ -1,6 +1,7 @@
 import { pino } from "pino";
 import { expect, test } from "vitest";
-import { checkLogEnd, type LogEnd } from "../../../../src/actors/log/lost-log-ends.ts";
+import { checkLogEnd } from "../../../../src/actors/log/lost-log-ends.ts";
+import type { LogEnd } from "../../../../src/actors/partition/state/outbox.ts";
 import { PartitionContended } from "../../../../src/actors/log/restart-recovery.ts";
 
 const LAST_FRAME = 7;

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { flagReports } from "../../../../src/control/agents/flags/flag-report.ts";
 import type { FlagRule } from "../../../../src/actors/agent/flags.ts";
-import type { AgentShareInfo } from "../../../../src/actors/partition/queries.ts";
+import type { AgentShareInfo } from "../../../../src/actors/partition/query-protocol.ts";
 import { compileAssemblyScript } from "../../../../src/compile/languages/assemblyscript.ts";
 import { ShardDriver } from "../../../support/shard-driver.ts";
 

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { ScheduleRunner } from "../../../../src/actors/pool/calls/schedule-runner.ts";
-import type { ScheduleShare } from "../../../../src/actors/partition/queries.ts";
+import type { ScheduleShare } from "../../../../src/actors/partition/query-protocol.ts";
 import { CLUSTER_VERSION } from "../../../../src/base/cluster-version.ts";
 import { createLogger } from "../../../../src/base/log/log.ts";
 import { Tasks } from "../../../../src/base/tasks.ts";
@@ -63,7 +63,7 @@ class Scheduled {
     const { driver } = this;
     const runner = new ScheduleRunner({
       own: {
-        query: async <T>(query: Parameters<ShardDriver["query"]>[0]) => driver.query(query) as T,
+        query: async (query) => driver.query(query as never) as never,
         control: async (_partition, control) => {
           driver.control(control);
           driver.settle();

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { missingEntries } from "../../../../src/control/agents/agent-entries.ts";
 import { type AgentRecord, writeAgent } from "../../../../src/actors/agent/agent-records.ts";
 import { tombstoneIdOf, tombstonesIn } from "../../../../src/actors/log/tombstones.ts";
-import type { AgentShareInfo } from "../../../../src/actors/partition/queries.ts";
+import type { AgentShareInfo } from "../../../../src/actors/partition/query-protocol.ts";
 import { logPosition } from "../../../../src/actors/partition/state/turn-index.ts";
 import { fitRecords } from "../../../../src/backup/restore/fit-records.ts";
 import { fitTombstones } from "../../../../src/backup/restore/fit-tombstones.ts";

@@ -22,7 +22,7 @@ import {
 import type { Storage } from "../../../../src/storage/index.ts";
 import { StorageHold } from "../../../../src/storage/storage-hold.ts";
 import { recordsInMemory } from "../../../support/records-in-memory.ts";
-import type { Query } from "../../../../src/actors/partition/queries.ts";
+import type { Query } from "../../../../src/actors/partition/query-protocol.ts";
 import { ShardDriver } from "../../../support/shard-driver.ts";
 import { fixtureModule } from "../../../support/wire.ts";
 

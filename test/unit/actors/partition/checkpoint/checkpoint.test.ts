@@ -145,7 +145,7 @@ describe("a checkpoint", () => {
   test("gives, once read, the same bytes again, without the base state beside an image", () => {
     const state = new PartitionState(IDENTITY);
     expect(readCheckpoint(state, committed, revision)).toEqual(LOG);
-    expect(state.pending).toBe(2);
+    expect(state.counters.pending).toBe(2);
     const again = writeCheckpoint(state, LOG).content.copy(Infinity)!;
     const expected = stateWithEverything();
     expected.actorByAddress("default/agent/k")!.baseState = undefined;

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import type { AgentShareInfo } from "../../../../../src/actors/partition/queries.ts";
+import type { AgentShareInfo } from "../../../../../src/actors/partition/query-protocol.ts";
 import { CLUSTER_VERSION } from "../../../../../src/base/cluster-version.ts";
 import { ShardDriver } from "../../../../support/shard-driver.ts";
 

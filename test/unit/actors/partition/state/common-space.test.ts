@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { hashAddressText, partitionOf } from "../../../../../src/actors/message/address.ts";
 import { encodeEnvelope } from "../../../../../src/actors/message/envelope.ts";
-import type { AgentShareInfo } from "../../../../../src/actors/partition/queries.ts";
+import type { AgentShareInfo } from "../../../../../src/actors/partition/query-protocol.ts";
 import { DeadLetterStore } from "../../../../../src/actors/partition/state/dead-letter-store.ts";
 import { clientIdsWith } from "../../../../support/client-ids.ts";
 import { ShardDriver } from "../../../../support/shard-driver.ts";

@@ -33,7 +33,7 @@ test("bytes that a partition keeps for long share their memory with no other byt
     new AgentShare("default/a", { id: 1, ...names, manifest, replayOnly: false }),
   );
   const kept: Record<string, Buffer> = {};
-  state.completed = (_, outcome) => {
+  state.local.completed = (_, outcome) => {
     if (outcome.kind === "reply") kept["reply"] = outcome.envelope;
   };
   const fields = {

@@ -1,0 +1,157 @@
+/** The requests that the owner of a partition answers, each with the type of its answer. They pass between threads and nodes. */
+import type { Schedule } from "../agent/schedules.ts";
+import type { Peaks } from "../contract/observations.ts";
+import type { PartitionStatus, SupervisorNode } from "../contract/node.ts";
+import type { ActorInfo, DeadLetter, ListedSocket, StateEntry } from "../contract/actors.ts";
+import type { OutdatedActors } from "../contract/agents.ts";
+import type { Stall, StallLimits, StreamPosition } from "../contract/ingress.ts";
+import type { RestoredActors } from "../contract/releases.ts";
+import type { ActorWait, KeptCounts } from "../contract/activity.ts";
+import type { ActorsQuery, AddressFilter } from "./actor-views.ts";
+import type { QuotaGrants, WorkerReport } from "./quota-reports.ts";
+import type { ReplacedActor, ReplaceOutcome, ReplaceRequest } from "./replacement/replacements.ts";
+import type { ScheduleProgress } from "./state/agent-share.ts";
+import type { UsageCounts } from "../agent/canary.ts";
+import type { LogEnd } from "./state/outbox.ts";
+import type { FlagCounts } from "./state/flags/flag-test.ts";
+import type { WaitingWork } from "../contract/pause.ts";
+import type { RehearsedActor } from "./turns/rehearsals.ts";
+import type { Refusal } from "./intake/admission.ts";
+
+interface OfActor {
+  readonly address: string;
+}
+
+/** Requests that only read, by kind: the fields of each request, and its answer. */
+interface Reads {
+  actor: [OfActor, ActorInfo | undefined];
+  actors: [ActorsQuery, ActorInfo[]];
+  /** Whether the actor has an open handler that has not replied to the message with this `replyWith`. Needs cluster version 5. */
+  answers: [OfActor & { readonly stream: string }, boolean];
+  /** The WebSockets whose holder begins with `process`. Needs cluster version 5. */
+  sockets: [{ readonly process: string }, ListedSocket[]];
+  /** Nodes of earlier releases answer the next three kinds with undefined. */
+  waits: [OfActor, ActorWait[] | undefined];
+  stall: [OfActor & { readonly limits: StallLimits }, Stall | undefined];
+  activity: [unknown, PartitionActivity | undefined];
+  state: [OfActor & { readonly key: string }, StateEntry | undefined];
+  states: [
+    OfActor & { readonly prefix: string; readonly after: string; readonly max: number },
+    StateEntry[],
+  ];
+  "dead-letters": [AddressFilter & { readonly after: number; readonly max: number }, DeadLetter[]];
+  "dead-letter": [{ readonly seq: number }, RetriableLetter | undefined];
+  /** `isBrief` leaves out the counts that need a pass over all actors. */
+  agents: [{ readonly isBrief?: boolean }, AgentShareInfo[]];
+  /** The dry run of an upgrade to the revision, on copies of actors (see turns/rehearsals.ts). */
+  rehearse: [{ readonly revision: number; readonly actorsMax: number }, readonly RehearsedActor[]];
+  /** The present state of an actor that is about to be reverted. Undefined if its agent is not deployed. */
+  replaceable: [OfActor, ReplacedActor | undefined];
+  /** The schedules whose actors are in the partition. */
+  schedules: [unknown, ScheduleShare[]];
+  /** The ids of the agent revisions that a recovery of the partition would need. */
+  revisions: [unknown, readonly number[]];
+  /** The SHA-256 hashes of the blobs that the partition needs. */
+  blobs: [unknown, readonly string[]];
+  "renewal-obstacles": [unknown, string[]];
+  "log-end": [unknown, LogEnd];
+  stream: [unknown, StreamPosition];
+  /** The work that waits while the server is paused. Needs cluster version 6. */
+  waiting: [unknown, WaitingWork];
+  status: [unknown, PartitionCounts];
+  supervisor: [{ readonly actorsMax: number }, SupervisorNode];
+  /** The use of the partition's worker. Without `isAll`, only of the agents and namespaces that have a quota. */
+  "quota-use": [{ readonly isAll: boolean }, WorkerReport | undefined];
+}
+
+/** Requests that change something. They are sent as queries, because nodes of earlier releases expect them there. */
+interface Commands {
+  /** Reverts or forks an actor. */
+  replace: [ReplaceRequest, ReplaceOutcome];
+  /**
+   * Requests a checkpoint that needs nothing older (see checkpoint/renewal.ts). The first request with this name sets the
+   * moment. Needs cluster version 6.
+   */
+  renew: [{ readonly name: string; readonly replacesPacks: boolean }, number | undefined];
+  /** Counts for a rollout that a caller has got no reply of the actor in time. Nodes of earlier releases ignore it. */
+  "timed-out": [OfActor, undefined];
+  "quota-grants": [QuotaGrants, undefined];
+}
+
+type Requests = Reads & Commands;
+
+export type QueryKind = keyof Requests;
+
+export type CommandKind = keyof Commands;
+
+export type Query<K extends QueryKind = QueryKind> = {
+  [Kind in K]: Requests[Kind][0] & {
+    readonly kind: Kind;
+    readonly partition: number;
+    /**
+     * Lets a node answer without confirming that it still owns the partition, which saves a request to the storage. Only for
+     * callers to which an outdated answer does no harm.
+     */
+    readonly allowsStale?: boolean;
+  };
+}[K];
+
+export type QueryAnswers = { [K in QueryKind]: Requests[K][1] };
+
+export interface RetriableLetter extends DeadLetter {
+  /** Set if a retry would be refused. */
+  readonly retryRefusal: Refusal | undefined;
+}
+
+/** Facts about an agent's actors in one partition. */
+export interface AgentShareInfo {
+  readonly name: string;
+  readonly actors: number;
+  /** Counts the actors that have memory, by the agent revision that the memory belongs to. */
+  readonly actorsByRevision: readonly (readonly [revision: number, actors: number])[];
+  /** Counts the pinned actors among these. Nodes of earlier releases lack this field, `generation` and `usage`. */
+  readonly pinnedByRevision?: readonly (readonly [revision: number, actors: number])[];
+  readonly generation?: number;
+  readonly canaryPercent?: number | undefined;
+  /** Counts of a rollout's two versions, since this generation began or the partition was opened. */
+  readonly usage?: { readonly stable: UsageCounts; readonly canary: UsageCounts };
+  /** Missing unless the newest deployment was a restore, and after a checkpoint was loaded. */
+  readonly restore?: RestoredActors | undefined;
+  readonly boundsWayBack?: boolean;
+  readonly openHandlers: number;
+  readonly outdated: readonly OutdatedActors[];
+  readonly messagesHandled: number;
+  readonly messagesFailed: number;
+  readonly suspended: string | undefined;
+  readonly revision: number;
+  /** Total size of the live instances' linear memory. */
+  readonly memoryBytes: number;
+  /** Histograms of the agent's turns, in the format of `TurnMetrics.values`. */
+  readonly turnMetrics: Float64Array | undefined;
+  /** Of the stable revision. Missing before its first turn, and from nodes of earlier releases. */
+  readonly peaks?: Peaks | undefined;
+  readonly flagGeneration?: number;
+  /** Missing in a brief answer. */
+  readonly flags?: readonly FlagCounts[] | undefined;
+}
+
+export interface PartitionActivity {
+  /** Leaves out the agents that the partition has never run. */
+  readonly agents: readonly (KeptCounts &
+    Pick<AgentShareInfo, "name" | "turnMetrics"> & { readonly sent: readonly CountOfAgent[] })[];
+  readonly deadLetters: readonly CountOfAgent[];
+}
+
+type CountOfAgent = readonly [agent: string, count: number];
+
+/** A schedule and its progress. */
+export interface ScheduleShare extends ScheduleProgress {
+  /** Name of the agent, in the form `namespace/name`. */
+  readonly agent: string;
+  readonly isAgentSuspended: boolean;
+  readonly schedule: Schedule;
+  /** Whether a run would overlap the previous one. Always false with `overlap: queue`, which spares the search. */
+  readonly isBusy: boolean;
+}
+
+export type PartitionCounts = Omit<PartitionStatus, "worker" | "ready">;

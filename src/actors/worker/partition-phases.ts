@@ -1,0 +1,136 @@
+/** Takes the partitions of a worker through their phases (see hosted-partition.ts), from the end of a recovery until they are closed. */
+import { invariant } from "../../base/assert.ts";
+import { FIRST_CLUSTER_VERSION } from "../../base/cluster-version.ts";
+import { type HostedPartition, hostPartition, recoveredOf } from "./hosted-partition.ts";
+import { IDLE } from "../partition/state/actor.ts";
+import type { PartitionPorts } from "../partition/processor.ts";
+import type { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
+import { onOwnClock } from "../partition/state/partition-clock.ts";
+import type { Post, ShardOutput } from "./shard-output.ts";
+import type { Replayer } from "./replayer.ts";
+import type { Relays } from "./relays.ts";
+import type { WorkerStart } from "./worker-protocol.ts";
+import type { OpenPartition } from "./to-worker.ts";
+
+export interface PartitionPhasesPorts {
+  /** The worker's partitions. Only this class adds and removes them. */
+  readonly partitions: Map<number, HostedPartition>;
+  readonly partitionPorts: PartitionPorts;
+  readonly output: ShardOutput;
+  readonly relays: Relays;
+  readonly replayer: Replayer;
+  readonly post: Post;
+}
+
+export class PartitionPhases {
+  private readonly start: WorkerStart;
+  private readonly ports: PartitionPhasesPorts;
+  /** Partitions that wait until their replays in progress have ended. Their memory is freed then. */
+  private readonly closing = new Map<number, HostedPartition>();
+  private clusterVersion = FIRST_CLUSTER_VERSION;
+
+  constructor(start: WorkerStart, ports: PartitionPhasesPorts) {
+    this.start = start;
+    this.ports = ports;
+  }
+
+  setClusterVersion(version: number): void {
+    this.clusterVersion = version;
+    for (const partition of this.ports.partitions.values()) this.raiseClusterVersion(partition);
+  }
+
+  finishRecovery(recovery: PartitionRecovery, clocksAheadMs: readonly number[]): void {
+    const { id, time } = recovery.state;
+    time.wallMs = onOwnClock(time.wallMs, clocksAheadMs, this.ports.partitionPorts.clock.wallMs());
+    const hosted = hostPartition(recovery, this.start, {
+      partition: this.ports.partitionPorts,
+      output: this.ports.output,
+      relays: this.ports.relays,
+      trim: (partition, checkpoint, blobs) => {
+        this.ports.post({ kind: "trim", partition, checkpoint, blobs }, []);
+      },
+      warm: (partition, actor) => {
+        this.ports.replayer.addBackground(partition, [actor]);
+      },
+    });
+    this.ports.partitions.set(id, hosted);
+    this.ports.post(recoveredOf(hosted, recovery), []);
+  }
+
+  /** Starts this owner's epoch. The partition starts to work when its epoch frame is durable. */
+  open(partition: HostedPartition, { wasClean, isLogFull, skip }: OpenPartition): void {
+    invariant(partition.phase === "recovered", "a partition is opened once");
+    partition.phase = "opening";
+    partition.wasClean = wasClean;
+    // The storage was rebuilt by a release that knows this entry, so no older node reads it.
+    if (skip !== undefined) partition.processor.control(skip);
+    partition.processor.frames.startEpoch(() => {
+      // First, because the main thread then handles what the partition requests when it takes up work.
+      this.ports.post({ kind: "opened", partition: partition.processor.id }, []);
+      if (isLogFull) {
+        partition.phase = "making-space";
+        partition.checkpointer.request();
+      } else this.takeUpWork(partition);
+    });
+  }
+
+  pause(partition: HostedPartition): void {
+    if (partition.phase === "open") partition.phase = "paused";
+  }
+
+  resume(partition: HostedPartition): void {
+    if (partition.phase === "making-space") this.takeUpWork(partition);
+    else if (partition.phase === "paused") partition.phase = "open";
+    this.raiseClusterVersion(partition);
+  }
+
+  private raiseClusterVersion({ processor, phase }: HostedPartition): void {
+    const version = this.clusterVersion;
+    if (phase !== "open" || processor.state.clusterVersion >= version) return;
+    processor.control({ kind: "cluster-version", version });
+  }
+
+  /**
+   * Closes a partition. Nothing is sent or written for it any more. Its actors become idle, so that their replays in
+   * progress end.
+   */
+  close(id: number): void {
+    const partition = this.ports.partitions.get(id);
+    if (partition === undefined) {
+      this.ports.replayer.forget(id);
+      this.ports.post({ kind: "closed", partition: id }, []);
+      return;
+    }
+    this.ports.partitions.delete(id);
+    this.closing.set(id, partition);
+    partition.catchUp.close();
+    for (const written of partition.processor.frames.unsaved)
+      this.ports.partitionPorts.shares.saved(written);
+    for (const actor of partition.processor.state.actors.withSaved()) actor.phase = IDLE;
+    this.ports.replayer.close(id);
+  }
+
+  finishClosing(): void {
+    for (const [id, { processor }] of this.closing) {
+      if (this.ports.replayer.isUsing(id)) continue;
+      this.closing.delete(id);
+      for (const actor of processor.state.actors.withSaved())
+        this.ports.partitionPorts.executor.drop(actor);
+      this.ports.partitionPorts.suspects.release(id);
+      this.ports.partitionPorts.mailboxLevels.clear(id);
+      this.ports.post({ kind: "closed", partition: id }, []);
+    }
+  }
+
+  private takeUpWork(partition: HostedPartition): void {
+    const { processor, catchUp, wasClean } = partition;
+    partition.phase = "open";
+    processor.resume(wasClean);
+    this.raiseClusterVersion(partition);
+    for (const destination of processor.state.outboxes.keys()) {
+      catchUp.resendFrom(destination, processor.state.outbox(destination).firstN);
+    }
+    const behind = [...processor.state.actors].filter((actor) => actor.turns.length > 0);
+    this.ports.replayer.addBackground(partition, behind);
+  }
+}
