@@ -157,9 +157,9 @@ export default defineConfig({
       rules: { "max-lines": "off" },
     },
     {
-      // Wiring reads best as one list.
+      // Wiring reads best as one list, and a dispatch as one line for each case.
       files: ["src/node/**"],
-      rules: { "max-lines-per-function": "off" },
+      rules: { "max-lines-per-function": "off", "typescript/no-confusing-void-expression": "off" },
     },
     {
       files: ["test/**", "bench/**"],

@@ -12,7 +12,7 @@ export { AgentAnnouncer } from "./agents/agent-announcer.ts";
 export { AgentController } from "./agents/agent-controller.ts";
 export { AgentReconciler } from "./agents/agent-reconciler.ts";
 export { AgentRegistry } from "./agents/agent-registry.ts";
-export { Deployer, type DeployerPorts } from "./agents/deploy/deployer.ts";
+export { Deployer } from "./agents/deploy/deployer.ts";
 export { shadowReplayWarnings } from "./agents/deploy/shadow-replay-gate.ts";
 export { FlagAdmin } from "./agents/flags/flag-admin.ts";
 export { keepMsByNamespace, keepMsOf, longestKeepMs } from "./agents/history-retention.ts";

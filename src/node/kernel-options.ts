@@ -1,12 +1,14 @@
-/** The configuration of a kernel, and the services that it uses. */
+/** The configuration of a kernel, the services that it uses, and the stored data that it starts from. */
 import type { Config, NodeLimits, RetentionConfig } from "../base/config/config-schema.ts";
 import type { Logger } from "../base/log/log.ts";
 import type { NodeRates } from "../base/rates/node-rates.ts";
 import type { SpanSink } from "../base/tracing/trace.ts";
-import type { Storage, StorageAvailability } from "../storage/index.ts";
+import type { NodeIdentity, Storage, StorageAvailability, StorageHold } from "../storage/index.ts";
 import type { KernelWatcher, WaitingMessages } from "../actors/contract/index.ts";
 import type { AgentRefusal } from "../actors/message/index.ts";
 import type { Cluster, PartitionHost } from "../actors/pool/index.ts";
+import type { AgentRegistry, NamespaceRegistry } from "../control/index.ts";
+import type { TombstoneStore } from "../actors/log/index.ts";
 
 export interface KernelOptions {
   readonly storage: Storage;
@@ -39,4 +41,13 @@ export interface KernelOptions {
    * undefined, the node owns all partitions.
    */
   readonly join?: ((host: PartitionHost) => Cluster) | undefined;
+}
+
+/** The stored data that a kernel starts from. */
+export interface KernelData {
+  readonly registry: AgentRegistry;
+  readonly namespaces: NamespaceRegistry;
+  readonly identity: NodeIdentity;
+  readonly tombstones: TombstoneStore;
+  readonly hold: StorageHold;
 }

@@ -4,9 +4,8 @@ import { systemScheduler } from "../base/scheduler.ts";
 import type { NodeIdentity } from "../storage/index.ts";
 import { type Archive, ArchivedSource, openArchive, OWN_TIMELINE } from "../backup/index.ts";
 import { keepMsOf } from "../control/index.ts";
-import type { KernelOptions } from "./kernel-options.ts";
+import type { KernelData, KernelOptions } from "./kernel-options.ts";
 import { agentOf, hashAddressText, partitionOf } from "../actors/message/index.ts";
-import type { KernelData } from "./node-runtime.ts";
 import { type HistoryBounds, Inspector, type PastSource, storedSource } from "../history/index.ts";
 
 export function openInspector(

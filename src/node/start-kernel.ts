@@ -9,7 +9,7 @@ import {
 import type { KernelOptions } from "./kernel-options.ts";
 import { TombstoneStore, nodeIdentity, withinFrames } from "../actors/log/index.ts";
 import { migrateOldData } from "../legacy/index.ts";
-import { LocalKernel, type RunningKernel } from "./node-kernel.ts";
+import { createKernel, type RunningKernel } from "./node-kernel.ts";
 import { fitStores } from "../backup/index.ts";
 
 /** Recovers the node's partitions. Resolves when the node accepts messages. */
@@ -33,7 +33,7 @@ export async function startKernel(options: KernelOptions): Promise<RunningKernel
   }
   const agentLogs = await openAgentLog(options, registry, tombstones);
   const data = { registry, namespaces, identity, tombstones, hold };
-  const kernel = new LocalKernel({ ...options, storage, config }, data, agentLogs);
+  const kernel = createKernel({ ...options, storage, config }, data, agentLogs);
   try {
     await kernel.start();
   } catch (error) {

@@ -67,7 +67,6 @@ export {
   ASK_TIMEOUT_DEFAULT_MS,
   type AskInput,
   type AskResult,
-  type MessageOperations,
   type SendInput,
   type SendResult,
   UNNAMED_CLIENT,
