@@ -1,4 +1,4 @@
-/** Refusals of deployments that are too large for the node. Each has all limits that the upload needs. */
+/** Errors for deployments that are too large for the node. Each error lists all limits that must be raised. */
 import type { NodeLimits } from "../base/config/config-schema.ts";
 import { namedMemoryPages } from "../base/config/named-memory.ts";
 import { CaxtonError } from "../base/errors.ts";
@@ -31,7 +31,7 @@ export function buildRefusal(
 ): CaxtonError {
   const isNamed = (setting: keyof NodeLimits): boolean =>
     findings.some(({ message }) => message.includes(`limits.${setting}`));
-  // A build that was ended does not show how much more it needs.
+  // A killed build does not show how much more it needs, so the advice is at least four times the limit.
   const least = {
     ...(isNamed("buildCpuMsMax") && { buildCpuMsMax: 4 * limits.buildCpuMsMax }),
     ...(isNamed("buildMemoryBytesMax") && { buildMemoryBytesMax: 4 * limits.buildMemoryBytesMax }),

@@ -17,16 +17,16 @@ import { buildRefusal } from "./size-refusals.ts";
 import type { BuiltCode } from "./pipeline/build.ts";
 import type { DeployedCode } from "./pipeline/pipeline.ts";
 
-/** Higher than the id of each stored revision, so that an upgrade to the code is no rollback. */
+/** Higher than any stored revision id, so that an upgrade to this code does not count as a rollback. */
 const TRIAL_ID = 2 ** 32;
 
-/** Plain data, which another thread can run. */
+/** Code that is built but not deployed. It is plain data, so it can be sent to another thread. */
 export interface TrialCode {
   readonly revision: AgentRevision;
   readonly module: LoadedModule;
 }
 
-/** New code, and what a rehearsal must know of its deployment. */
+/** New code, and the details of its deployment that a shadow replay needs. */
 export interface Trial {
   readonly code: TrialCode;
   /** The agent's stable revision and its canary. */
@@ -34,7 +34,7 @@ export interface Trial {
   readonly resetsMemory: boolean;
 }
 
-/** Builds an upload outside of a node. Rejects like a deployment. */
+/** Builds an upload without a node. Rejects with the same errors as a deployment. */
 export async function buildAlone(
   request: Pick<DeployRequest, "manifest" | "source">,
   limits: NodeLimits,
@@ -126,7 +126,7 @@ export interface NewVersion
       | "keepsHandler"
     > {}
 
-/** Returns what `templateKeyOf` will return for a revision with this code. A replay must read the same library. */
+/** Predicts `templateKeyOf` for a revision with this code. Includes the library, as a replay must read the same one. */
 export function templateKeyOfCode({ template, module, library }: DeployedCode): string {
   const key = hash("sha256", template ?? module.bytes);
   return library === undefined ? key : hash("sha256", key + hash("sha256", library));

@@ -1,5 +1,5 @@
 /**
- * Migrates the data of the first release when a node starts on it. Its copy of that release's rules must never change.
+ * Migrates the first release's data when a node starts on it. This copy of that release's rules must never change.
  *
  * May use actors and storage.
  */

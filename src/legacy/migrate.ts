@@ -2,9 +2,9 @@
  * Migrates the data of the release 4974169 when a node starts on it.
  *
  * 1. Nothing is changed before a complete copy of the data is durable. That release can start on the copy.
- * 2. Nothing is rewritten. Each partition gets a checkpoint in a newer format, and one frame that references it. Replays and
- *    histories still read the older frames and images, but no recovery does.
- * 3. A partition is migrated if its newest frame is not of version 2. So after a kill, the next start does the rest.
+ * 2. Nothing is rewritten. Each partition gets a checkpoint in a newer format, and one frame that references it.
+ *    Replays and histories still read the older frames and snapshots, but recovery does not.
+ * 3. A partition counts as migrated once its newest frame is not of version 2. So a killed migration resumes later.
  */
 import { asBuffer } from "../base/bytes.ts";
 import { systemClock } from "../base/clock.ts";
@@ -118,7 +118,7 @@ async function recover(options: MigrationOptions, partition: number): Promise<Ol
   return state;
 }
 
-/** Completes the ids of a checkpoint, which say neither who sent the message, nor to whom, from a frame before it. */
+/** Completes a checkpoint's client message ids, which lack sender and receiver, from a frame before the checkpoint. */
 function findAccepted({ clientIds }: OldState, sequence: number, frame: Buffer): void {
   visitEntries(frame, readFrameHeader(frame), {
     ...IGNORED_ENTRIES,
@@ -130,7 +130,7 @@ function findAccepted({ clientIds }: OldState, sequence: number, frame: Buffer):
   });
 }
 
-/** Gives their keys to the unanswered asks whose frames are trimmed. Otherwise their replies would not find them. */
+/** Sets the keys of unanswered asks whose frames are trimmed. Their replies could not be matched to them otherwise. */
 function findPending({ actors, undelivered, clientIds }: OldState): void {
   const messages = [...actors.values()].flatMap(({ inbox, handlers }) => [
     ...inbox.values(),

@@ -48,7 +48,7 @@ export class OldMail {
     }
   }
 
-  /** Keeps the envelope, so the caller must not change it. */
+  /** Takes ownership of the envelope, so the caller must not change it. */
   deliver(envelope: Buffer, position: number): void {
     const { state } = this;
     const flags = envelopeFlags(envelope, 0);

@@ -1,6 +1,6 @@
 /**
- * Applies frames of version 2 to an old state, as the recovery of the release 4974169 did. Today's recovery can't: it
- * accepts other messages, so they would get other numbers than those in the log. These rules must never change.
+ * Applies version 2 frames to an old state, as the recovery of release 4974169 did. Today's recovery can't: it accepts
+ * different messages, so their sequence numbers would not match the log. These rules must never change.
  */
 import { invariant } from "../base/assert.ts";
 import { ownCopyOf } from "../base/bytes.ts";
@@ -98,7 +98,7 @@ export class OldRecovery implements EntryVisitor {
     const envelope = envelopeAt(frame, offset);
     if ((flags & ACCEPTED_REMEMBERED) !== 0) {
       const [id, message] = [idOf(envelope), clientMessageOf(envelope, 0)];
-      // Keeps the ids in the order of their acceptance.
+      // Deletes first, to keep the map in the order in which the ids were accepted.
       state.clientIds.delete(id);
       state.clientIds.set(id, {
         acceptedAtMs: state.nowMs,
@@ -123,7 +123,7 @@ export class OldRecovery implements EntryVisitor {
     if (actor.phase.kind === "backoff") actor.phase = { kind: "idle" };
     state.nowMs = Math.max(state.nowMs, turn.nowMs);
     const handler = actor.handlers.get(message.rootSeq) ?? { root: message, replied: false };
-    // Opens or closes the handler before the effects, because it decides about the messages that the actor sends to itself.
+    // Opens or closes the handler before applying effects, because that affects messages the actor sends to itself.
     if (turn.open) actor.handlers.set(handler.root.seq, handler);
     else actor.handlers.delete(handler.root.seq);
     let sendNo = turn.sendNoBase;

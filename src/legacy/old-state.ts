@@ -1,6 +1,6 @@
 /**
- * The state of a partition as the release 4974169 defined it: plain data, which the migration reads, brings up to date and
- * writes again. It shares nothing with today's state, whose rules may change. All times are those of the wall clock.
+ * The state of a partition as release 4974169 defined it: plain data, which the migration reads, brings up to date and
+ * writes again. It shares nothing with today's state, whose rules may change. All times are wall clock times.
  */
 import type { ClientMessage, ClientOutcome } from "../actors/partition/index.ts";
 
@@ -57,7 +57,7 @@ export interface OldActor {
   image: { readonly pack: OldPack; readonly offset: number; readonly length: number } | undefined;
   readonly state: Map<string, Buffer>;
   baseState: Map<string, Buffer> | undefined;
-  /** The turns after the image: position of the entry, position and length of its message. */
+  /** The turns since the snapshot, each as: entry position, message position, message length. */
   turns: (readonly [number, number, number])[];
   readonly handlers: Map<number, OldHandler>;
   /** Both queues are in the order of arrival, by `seq`. */
@@ -77,7 +77,7 @@ export interface OldClientId {
   readonly frame: number;
   readonly wantsReply: boolean;
   outcome: ClientOutcome | undefined;
-  /** Key and digest as they are today. Undefined until the message is found. */
+  /** Key and digest in today's format. Undefined until the message is found. */
   message: ClientMessage | undefined;
 }
 
@@ -114,7 +114,7 @@ export class OldState {
   readonly agents = new Map<string, OldAgent>();
   readonly actors = new Map<string, OldActor>();
   readonly asks = new Map<number, OldAsk>();
-  /** By the bytes of the id as latin1. An id was unique for the whole partition. */
+  /** Keyed by the id's bytes as Latin-1. In that release, an id was unique within the whole partition. */
   readonly clientIds = new Map<string, OldClientId>();
   readonly deadLetters = new Map<number, OldDeadLetter>();
   readonly undelivered = new Map<number, { readonly code: string; readonly message: OldMessage }>();

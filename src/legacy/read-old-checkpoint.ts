@@ -87,7 +87,7 @@ function readActor(actor: OldActor, reader: BinaryReader, packs: readonly OldPac
   actor.phase = readPhase(reader);
   actor.turnsTotal = reader.f64();
   actor.restartsTotal = reader.f64();
-  // Skips the times of restarts. They were those of failed turns, which no longer suspend an agent.
+  // Skips the restart times. They recorded failed turns, which no longer suspend an agent.
   reader.list(() => reader.f64());
   if (reader.u8() === 1) {
     actor.image = { pack: packs[reader.u32()]!, offset: reader.u32(), length: reader.u32() };
@@ -97,7 +97,7 @@ function readActor(actor: OldActor, reader: BinaryReader, packs: readonly OldPac
   actor.turns = reader.list(() => [reader.f64(), reader.f64(), reader.u32()] as const);
   for (const [seq, { root, replied }] of readHandlers(reader, false)) {
     const { flags, logPosition: position, envelope } = root;
-    // The content was not kept. The header must agree, because the message may become a dead letter.
+    // The content was not stored. Fixes the header's lengths to match, because the message may become a dead letter.
     envelope.writeUInt32LE(envelope.length, AT_TOTAL);
     envelope.writeUInt32LE(0, AT_CONTENT_BYTES);
     actor.handlers.set(seq, { root: { seq, flags, position, envelope }, replied });

@@ -1,8 +1,8 @@
 /**
  * Writes an old state as a checkpoint of version 4, which all later releases read.
  *
- * The partition's elapsed time begins at the wall clock of the newest frame, without any time in which no node ran. So
- * the times of timers, deadlines and ids need no conversion.
+ * The partition's elapsed time starts at the wall clock time of the newest frame, with zero downtime. So the times of
+ * timers, deadlines and ids need no conversion.
  */
 import { BinaryWriter, envelopeParts } from "../actors/message/index.ts";
 import {
@@ -15,7 +15,7 @@ import type { OldActor, OldClientId, OldMessage, OldPack, OldState } from "./old
 
 const VERSION = 4;
 
-/** `actors` are those to keep: all that are not ephemeral. */
+/** `actors` are the actors to keep, which are all but the ephemeral ones. */
 export function writeCheckpoint4(state: OldState, actors: readonly OldActor[]): Buffer {
   const writer = new BinaryWriter();
   for (const value of [CHECKPOINT_MAGIC, VERSION, state.partition]) writer.u32(value);
@@ -157,7 +157,7 @@ function writeClientId(writer: BinaryWriter, id: string, entry: OldClientId): vo
   if (outcome?.kind === "failure") writeFailure(writer, outcome);
 }
 
-/** Returns the key of the ask that a reply answers: the reply goes from its receiver to its client. */
+/** Returns the key of the ask that a reply answers. The reply's sender and receiver are the ask's actor and client. */
 function keyOfReply(reply: Buffer, id: string): string {
   const { sender, receiver, extensions } = envelopeParts(reply, 0);
   const actor = reply.toString("latin1", sender, receiver);
@@ -168,7 +168,7 @@ function writeFailure(
   writer: BinaryWriter,
   { code, reason }: { readonly code: string; readonly reason: string },
 ): void {
-  // Today, only fuel ends a long turn.
+  // TURN_TIMEOUT no longer exists: today, only running out of fuel ends a long turn.
   writer.latin1(code === "TURN_TIMEOUT" ? "FUEL_EXHAUSTED" : code);
   writer.utf8(reason);
 }

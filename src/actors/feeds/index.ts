@@ -1,5 +1,5 @@
 /**
- * Delivers what actors have committed to readers outside: events, subscriptions to messages, and the output for
+ * Delivers what actors have committed to external readers: events, subscriptions to messages, and the output for
  * streamed responses and WebSockets.
  *
  * May use all other folders of actors.

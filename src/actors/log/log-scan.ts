@@ -17,7 +17,7 @@ export interface ScannedFrame {
   readonly previous: number;
 }
 
-/** Yields the valid frames of the range, as far as the log still has them. */
+/** Yields the valid frames of the range that the log still has. */
 async function* scan(
   log: Pick<Log, "scan">,
   range: ScanRange,

@@ -1,4 +1,4 @@
-/** Finds the deletions in frames, and makes tombstones of them. */
+/** Finds the deletions in frames, and builds tombstones from them. */
 import type { FrameHeader } from "../../storage/frame-codec.ts";
 import {
   type EntryVisitor,
@@ -11,7 +11,7 @@ import { receiverOf } from "../partition/intake/admission.ts";
 import { logPosition } from "../partition/state/turn-index.ts";
 import { type Tombstone, tombstoneIdOf } from "./tombstones.ts";
 
-/** Log lines and relayed messages get their times up to so long after the turn that has made them. */
+/** The timestamps of log lines and relayed messages can be up to this much later than the turn that produced them. */
 export const LATE_MS_MAX = 1000;
 
 export interface LoggedDeletion {
@@ -33,7 +33,7 @@ interface LoggedErasure {
   readonly partition: number;
   readonly position: number;
   readonly timeMs: number;
-  /** The time for the tombstone. It must not cover a new actor or agent with the same name. */
+  /** The time for the tombstone. It must be before the creation of a new actor or agent with the same name. */
   atMs: number;
 }
 
@@ -41,7 +41,7 @@ interface LoggedErasure {
 export class LoggedErasures {
   /** By the id of the tombstone. */
   readonly newest = new Map<string, LoggedErasure>();
-  /** No tombstone covers a later time, so later messages need no hashing. */
+  /** The latest time that any tombstone covers. The receivers of later messages need not be hashed and looked up. */
   #coveredMs = 0;
 
   /** Called with each frame that is not superseded, oldest first. */
@@ -62,7 +62,7 @@ export class LoggedErasures {
         const control = decodeControl(json);
         const name = deletedBy(control);
         if (control.kind === "deploy") reuse(control.agent);
-        // Another entry follows the removal of an agent if the agent is erased.
+        // A "remove" entry erases nothing. If the agent is erased, a separate entry follows.
         if (name === undefined || control.kind === "remove") return;
         this.#coveredMs = timeMs + LATE_MS_MAX;
         const position = logPosition(frameNo, entry);
@@ -78,7 +78,7 @@ export class LoggedErasures {
   }
 }
 
-/** Returns the same tombstone if it has the erasure. Otherwise returns a new one, which needs another round of erasure. */
+/** Returns `tombstone` if it already covers the erasure. Otherwise returns a new one, which needs an erasure round. */
 export function withErasure(
   tombstone: Tombstone | undefined,
   { partition, position, atMs }: LoggedErasure,

@@ -1,8 +1,8 @@
 /**
- * Records which actors and agents were deleted, and up to where. Readers of the log hide all that is older than such a mark.
+ * Records which actors and agents were deleted, and up to which log position. Readers of the log hide all older data.
  *
- * A mark has the hash of its name, never the name. The marks are spread over 256 records, because the JetStream engine keeps a
- * message for each key that ever existed, and limits the size of a record.
+ * A tombstone contains only the hash of the deleted name. Tombstones are sharded over 256 records, because the
+ * JetStream engine keeps a message for each key that ever existed, and limits the size of a record.
  */
 import { hash } from "node:crypto";
 import { maxOf } from "../../base/collections/long-lists.ts";
@@ -21,21 +21,20 @@ const PREFIX = "erasure/marks/";
 const ID_LENGTH = 32;
 const KEPT_SUFFIX = "-kept";
 
-/** Numbers by partition. */
 export type ByPartition = Readonly<Record<number, number>>;
 
 export interface Tombstone {
-  /** Time of the newest deletion. 0 if none is known to be in the log. Such a tombstone hides nothing, and gets no round. */
+  /** Time of the newest deletion. If none is known to be logged, 0: the tombstone then hides and erases nothing. */
   readonly atMs: number;
   /** Log positions of the entries of the newest deletion. */
   readonly positions: ByPartition;
-  /** Set while a deletion is being logged. Its entries come after the frames `after`. */
+  /** Set while a deletion is being logged. Its log entries come after the frame numbers in `after`. */
   readonly pending?: { readonly sinceMs: number; readonly after: ByPartition } | undefined;
-  /** Set if the entry of a deletion may have been trimmed before it was found. No round drops the tombstone, so that a repeat is accepted. */
+  /** Set if a deletion's entry may have been trimmed unseen. The tombstone then stays, so a retry is accepted. */
   readonly isUnsure?: true | undefined;
-  /** Number of the round that removes the bytes (see src/control/erasure/erasure-rounds.ts). Undefined until one has begun. */
+  /** The erasure round that removes the data, once it has begun. See src/control/erasure/erasure-rounds.ts. */
   readonly round?: number | undefined;
-  /** Set if the newest deletion repeats one that a restore had undone (see src/backup/restore/later-erasures.ts). */
+  /** Set if the newest deletion reapplies one that a restore had undone. See src/backup/restore/later-erasures.ts. */
   readonly isRepeat?: true | undefined;
 }
 
@@ -47,7 +46,8 @@ export function tombstoneIdOf(name: string): string {
 }
 
 /**
- * Returns the id for the deletion of an agent that is not erased. Such a mark gets no round, and only `beginningOf` reads it.
+ * Returns the tombstone id for an agent that is deleted but not erased. Such a tombstone starts no erasure round, and
+ * hides no messages. Only `beginningOf` and `isPending` read it.
  */
 export function keptIdOf(agent: string): string {
   return tombstoneIdOf(agent) + KEPT_SUFFIX;
@@ -57,7 +57,7 @@ export function isKeptId(id: string): boolean {
   return id.endsWith(KEPT_SUFFIX);
 }
 
-/** Returns the marks among the values of records. */
+/** Extracts the tombstones from stored records, given as key and value. */
 export function tombstonesIn(
   records: Iterable<readonly [string, Uint8Array]>,
 ): Map<string, Tombstone> {
@@ -65,7 +65,7 @@ export function tombstonesIn(
   return new Map(buckets.flatMap(([, value]) => Object.entries(decodeJson<Bucket>(value))));
 }
 
-/** Replaces all tombstones among the values of records. */
+/** Replaces all tombstones in a map of stored records. */
 export function replaceTombstones(
   records: Map<string, Uint8Array>,
   tombstones: ReadonlyMap<string, Tombstone>,
@@ -86,7 +86,7 @@ export interface TombstonesById extends Iterable<[string, Tombstone]> {
   get(id: string): Tombstone | undefined;
 }
 
-/** Keeps the tombstones of each record apart, so that a deletion costs only the parsing of its own record. */
+/** Caches the parsed tombstones per record, so that a deletion causes only its own record to be parsed again. */
 class ParsedRecords implements TombstonesById {
   readonly size: number = 0;
   readonly #byKey = new Map<string, { revision: number; tombstones: Map<string, Tombstone> }>();
@@ -114,7 +114,7 @@ class ParsedRecords implements TombstonesById {
   }
 }
 
-/** The marks of one moment. All addresses are escaped. */
+/** The tombstones at one point in time, with lookups by actor. All addresses are escaped. */
 export class Deletions {
   readonly tombstones: TombstonesById;
 
@@ -122,7 +122,7 @@ export class Deletions {
     this.tombstones = tombstones;
   }
 
-  /** Returns the marks of the actor and of its agent. */
+  /** Returns the tombstones of the actor and of its agent. */
   of(address: string): Tombstone[] {
     if (this.tombstones.size === 0 || !address.includes("/")) return [];
     return [address, agentOf(address)].flatMap(
@@ -138,7 +138,7 @@ export class Deletions {
     );
   }
 
-  /** Like `positionOf`, also for deletions that erase nothing. Earlier turns are those of another actor with this address. */
+  /** Like `positionOf`, but includes deletions without erasure. Earlier turns are a former actor's. */
   beginningOf(address: string, partition: number): number {
     const kept = this.tombstones.get(keptIdOf(agentOf(address)))?.positions[partition] ?? 0;
     return Math.max(kept, this.positionOf(address, partition));
@@ -150,7 +150,7 @@ export class Deletions {
     return [...this.of(address), kept].some((tombstone) => tombstone?.pending !== undefined);
   }
 
-  /** Whether something that the actor did at this time is deleted. For data that has no position in the actor's log. */
+  /** Whether the actor's data from this time is deleted. For data that has no position in the actor's log. */
   covers(address: string, timeMs: number): boolean {
     return this.of(address).some(({ atMs }) => timeMs <= atMs);
   }
@@ -176,7 +176,7 @@ export class TombstoneStore {
     this.#storage = storage;
   }
 
-  /** The deletions at the last `read`. A node reads them every few seconds, and after its own changes. */
+  /** The result of the last `read`. A node reads the tombstones every few seconds, and after its own changes. */
   get known(): Deletions {
     return this.#last.deletions;
   }
@@ -196,7 +196,7 @@ export class TombstoneStore {
     }
   });
 
-  /** Replaces marks durably. `change` returns undefined to drop a mark, and is called again after a concurrent write. */
+  /** Updates tombstones durably. `change` returns undefined to drop one, and is called again after a write conflict. */
   async change(
     ids: readonly string[],
     change: (tombstone: Tombstone | undefined, id: string) => Tombstone | undefined,

@@ -1,6 +1,6 @@
 /**
- * Puts the agent runtime before the bundle of an agent. The result is one program for QuickJS. The runtime contains only
- * the web globals and locales that the agent uses.
+ * Prepends the agent runtime to an agent's bundle. The result is one program for QuickJS. The runtime contains only the
+ * web globals and locales that the agent uses.
  */
 import { readFile } from "node:fs/promises";
 import { join, posix } from "node:path";
@@ -26,11 +26,11 @@ export interface LinkedProgram {
 }
 
 const FOLDER = asset("sdk/agent/runtime");
-/** Marks the name of a package. Its path would make the program depend on where Caxton is installed. */
+/** Prefix for a package's module name. Its real path would make the program depend on where Caxton is installed. */
 const PACKAGE = "node_modules/";
 const SOURCE_MAP = /\n\/\/# sourceMappingURL=data:application\/json;base64,([\w+/=]+)\s*$/;
 
-/** Runtimes by their entry and locales. Most agents use the same few web globals. */
+/** Cache of bundled runtimes, by entry source and locales. Most agents use the same few web globals. */
 const runtimes = new Map<string, Promise<string>>();
 const RUNTIMES_MAX = 16;
 
@@ -53,7 +53,7 @@ export async function withRuntime(
   };
 }
 
-/** Inserts the calls by which the runtime follows the program's awaits and reaches its variables. */
+/** Instruments the bundle with calls that let the runtime track its awaits and access its variables. */
 function connected(
   code: string,
   sourceMap: MapOfBundle,
@@ -69,7 +69,7 @@ function connected(
   }
   const insertions = new Insertions(code);
   if (hasOwners) wrapAwaits(program, insertions);
-  // The state that `exportState` returns may have such names too, and no node reads it.
+  // The state from `exportState` may contain names that the bundler chose, and no node can inspect that state.
   const restoresNames = !keepsBundlerNames && !/^ +exportState: \(\) => /m.test(code);
   declareVariables(program, insertions, sourceMap, restoresNames);
   return insertions.apply();
@@ -93,10 +93,10 @@ function readSourceMap(base64: string): MapOfBundle {
   }
 }
 
-/** `hasOwners` says that the program has global functions whose work belongs to a handler. */
+/** `hasOwners` is true if the program uses globals, such as `fetch`, whose work is attributed to a handler. */
 function runtimeFor(code: string, files: readonly string[], hasOwners: boolean): Promise<string> {
   const globals = files.map((file) => `import "${file}";`);
-  // Comes first, because the package for streams keeps the method `then` that it finds.
+  // Must be loaded first, because the streams package captures the `then` method when it loads.
   if (hasOwners) globals.unshift('export * from "caxton:owners.ts";');
   if (code.includes(VECTORS_MODULE)) globals.push('export * as vectors from "caxton:vectors.ts";');
   const entry = `export * from "caxton:index.ts"; export { digest, hmac } from "caxton:digest.ts"; export { serve } from "caxton:serve.ts"; export { program } from "caxton:variables/program.ts"; ${globals.join(" ")}`;

@@ -43,8 +43,7 @@ function toFinding({ message, range }: Diagnostic, input: CompileInput): Finding
   const file = range?.source?.normalizedPath;
   const source = input.files.get(file ?? "");
   if (source === undefined || range === null) {
-    // The error is in the generated entry module. This means that the author's onMessage is missing or has the wrong
-    // type.
+    // An error in the generated entry module means that the author's onMessage is missing or has the wrong type.
     return {
       at: input.entry,
       message,

@@ -1,17 +1,17 @@
-/** Wraps the operands of `await`, so that the runtime knows for which handler code continues (sdk/agent/runtime/owners.ts). */
+/** Wraps `await` operands, so that the runtime knows which handler resumes. See sdk/agent/runtime/owners.ts. */
 import type { Program } from "acorn";
 import { simple } from "acorn-walk";
 import { RUNTIME_VARIABLE } from "../../base/bundling/bundling.ts";
 import type { Insertions } from "./insertions.ts";
 
-/** Letters that programs don't use as names. Longer names would shift the columns in stack traces further. */
+/** Single letters that programs don't use as names. Longer names would shift the columns in stack traces further. */
 const AWAITED = "\u01c1";
 const ITERATED = "\u01c2";
 
 /** Declares the functions that wrapped programs call. */
 export const WRAPPERS = `var { awaited: ${AWAITED}, iterated: ${ITERATED} } = ${RUNTIME_VARIABLE};\n`;
 
-/** Async functions stay async functions, which some packages check. */
+/** Only wraps operands, so async functions stay native async functions, which some packages check for. */
 export function wrapAwaits(program: Program, insertions: Insertions): void {
   simple(program, {
     AwaitExpression: ({ start, end }) => {

@@ -1,4 +1,4 @@
-/** Collects texts to insert into a program. No text has a line break, so the lines of stack traces stay right. */
+/** Collects texts to insert into a program. No text has a line break, so line numbers in stack traces stay correct. */
 import { type Node, tokenizer, tokTypes } from "acorn";
 
 export class Insertions {
@@ -23,7 +23,7 @@ export class Insertions {
     return pieces.join("") + this.code.slice(texts.at(-1)?.[0] ?? start, end);
   }
 
-  /** Returns a copy of an expression in one line. The bundler has ended all statements with semicolons. */
+  /** Returns a copy of an expression on one line. That is safe because the bundler ends all statements with ";". */
   copyOf({ start, end }: Node): string {
     const text = `(${this.apply(start, end)})`;
     if (!text.includes("\n")) return text;

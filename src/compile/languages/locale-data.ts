@@ -158,10 +158,7 @@ function dateOptions(fields: string): Options {
   };
 }
 
-/**
- * Returns the name of a date or time field in a pattern. Examples are `d`, `dd` if the locale writes two digits, and
- * `MMMM` for the full name of a month.
- */
+/** Returns a field's symbol in a pattern, such as `d`, `dd` for two digits, or `MMMM` for the full name of a month. */
 function fieldOf(type: string, value: string, { month, dateStyle }: Options): string {
   const isNumber = /^\d+$/.test(value);
   const isLong = month === "long" || dateStyle === "full" || dateStyle === "long";

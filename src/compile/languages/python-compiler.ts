@@ -1,11 +1,11 @@
 /**
- * Compiles single modules for the library of an agent in Python. It runs no code of the agent, so it uses the interpreter
- * without the counter of fuel. The limits of the build process apply.
+ * Compiles single modules for the library of a Python agent. No agent code runs, so the interpreter is used without
+ * fuel metering. The limits of the build process apply.
  */
 import { type GuestMemory, HOST_EXPORT, PythonGuest } from "../../actors/wasm/index.ts";
 import { sandboxHost } from "../pipeline/sandbox-imports.ts";
 
-/** Takes the place of the runtime, and replaces the function that compiles whole programs. */
+/** A stub that is loaded instead of the agent runtime. It replaces the function that compiles whole programs. */
 const PROGRAM = `
 import gc, marshal, warnings, _caxton
 
@@ -18,7 +18,7 @@ warnings.simplefilter("ignore")
 _caxton.serve(1, compile_module)
 `;
 
-/** The interpreter of the last build. It keeps the machine code that V8 has optimised meanwhile. */
+/** The interpreter of the last build. Reusing it keeps the machine code that V8 has optimised. */
 let last: { readonly sha256: string; readonly module: WebAssembly.Module } | undefined;
 
 export class PythonCompiler {
@@ -31,13 +31,13 @@ export class PythonCompiler {
     this.#sha256 = sha256;
   }
 
-  /** Returns the marshalled code; undefined if the source has an error, which an import of the module then reports. */
+  /** Returns the marshalled code, or undefined if the source has an error. Importing the module then reports it. */
   compile(path: string, source: Uint8Array): Uint8Array | undefined {
     const guest = (this.#guest ??= this.#start());
     try {
       return guest.compile(Buffer.concat([Buffer.from(`${path}\0`), source]));
     } catch {
-      // An exception has left the interpreter in the middle of a call.
+      // Discards the interpreter, because the exception left it in the middle of a call.
       this.#guest = undefined;
       return undefined;
     }

@@ -1,9 +1,9 @@
-/** Builds the library of an agent in Python while its top level runs, and afterwards. */
+/** Builds the library of a Python agent, during and after the run of its top-level code. */
 import { createHash, hash } from "node:crypto";
 import { Library } from "../../actors/wasm/index.ts";
 import { PythonCompiler } from "./python-compiler.ts";
 
-/** Source of packages that is compiled although the top level has imported nothing of them. */
+/** Maximum source size that is precompiled for packages that the top level has not imported. */
 const UNUSED_BYTES_MAX = 8 << 20;
 
 export interface LibraryFiles {
@@ -13,14 +13,14 @@ export interface LibraryFiles {
   readonly data: ReadonlyMap<string, Uint8Array>;
 }
 
-/** Compiles each module when the top level imports it, so a top level that fails does so early. */
+/** Compiles each module only when the top level imports it, so that a faulty top level fails fast. */
 export class LibraryDraft extends Library {
   readonly #modules: LibraryFiles["modules"];
   readonly #compiler: PythonCompiler;
-  /** Top folders of the modules that the top level has imported. */
+  /** Top-level folders of the modules that were imported during startup. */
   readonly #used = new Set<string>();
 
-  /** `earlier` is the library of the agent's newest revision. Unchanged files keep their code. */
+  /** `earlier` is the library of the agent's newest revision. Its compiled code is reused for unchanged files. */
   constructor({ modules, data }: LibraryFiles, interpreter: Uint8Array, earlier?: Uint8Array) {
     super(hash("sha256", interpreter));
     this.#modules = modules;

@@ -1,4 +1,4 @@
-/** Collects the files of an agent in Python into a program for the CPython module, and a library of its packages. */
+/** Collects the files of a Python agent into a program for the CPython module, and a library of its packages. */
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { asset, ROOT } from "../../base/assets.ts";
 import type { Finding } from "../../base/errors.ts";
@@ -21,7 +21,7 @@ type ProgramResult =
       /** The interpreter. */
       readonly module: Uint8Array;
       readonly program: Uint8Array;
-      /** Undefined if the program has all files. */
+      /** Undefined if the program contains all files. */
       readonly library: LibraryFiles | undefined;
       /** The agent's files in the program as JSON, keyed by path. Tracebacks show their lines. */
       readonly sourceMap: string;
@@ -34,13 +34,13 @@ const INTERPRETERS = [asset(".cache/python/python.wasm"), asset("libexec/python.
 const RUNTIME = asset("sdk/python/runtime/");
 /** The runtime reads a library if the program has this file. */
 const LIBRARY_READER = "caxton/library.py";
-/** Only programs that import this module get it, because they need nodes that have its host call. */
+/** Included only in programs that import it, because it requires nodes that support its host call. */
 const VECTORS = "caxton/vectors.py";
 const VECTORS_IMPORT =
   /^[ \t]*(?:(?:from|import)\s[^#\n]*\bcaxton\.vectors|from caxton import\s*(?:\([^)]*|[^#\n]*)\bvectors)\b/m;
 const FILES_MAX = 50_000;
 
-/** Functions with a meaning for the server, by their names in Python. */
+/** Maps the Python names of the functions that the server calls to their export names. */
 const EXPORTS: Readonly<Record<string, string>> = {
   export_state: "exportState",
   import_state: "importState",
@@ -52,13 +52,13 @@ const NO_ENTRY: Finding = {
   hint: "Write 'async def handle(message, ctx)' or 'app = FastAPI()' in one file. If several files have it, name the right one agent.py.",
 };
 
-/** Matches what installed packages say about themselves. */
+/** Matches metadata that is typical of an installed package. */
 const OF_A_PACKAGE = /\b__(?:version|author|license)__\b|^#.*\b(?:Copyright|SPDX-License)/m;
 const SINGLE_FILE_PACKAGES = ["six.py", "typing_extensions.py"];
 
 /**
- * `ownFiles` has the paths of the author's files, whose variables an upgrade carries. Earlier clients send none. Without
- * `dataFiles`, which may be empty, there is no library: some node of the cluster could not read it.
+ * `ownFiles` lists the author's files, whose variables an upgrade preserves. Older clients don't send it. If
+ * `dataFiles` is undefined (not just empty), no library is built, because some node of the cluster could not read it.
  */
 export function collectPython(
   files: ReadonlyMap<string, string>,
@@ -124,7 +124,7 @@ export function collectPython(
   };
 }
 
-/** Returns the paths of the author's files. If the upload does not say, these are all but those of evident packages. */
+/** Returns the paths of the author's files. If the upload lists none, takes all that don't look like packages. */
 function ownPaths(files: ReadonlyMap<string, string>, named: readonly string[]): string[] {
   const paths = [...files.keys()].sort();
   const isPackage = (top: string): boolean =>
@@ -140,7 +140,7 @@ function libraryOf(
   own: ReadonlySet<string>,
   data: ReadonlyMap<string, Uint8Array>,
 ): LibraryFiles | undefined {
-  // Earlier clients send the interpreter's packages too. These stay in the program, where the interpreter drops them.
+  // Older clients also send the interpreter's built-in packages. These stay in the program; the interpreter drops them.
   const compiled = [...files.keys()].filter((path) => path.endsWith(".so")).map(topOf);
   const builtIn = new Set(compiled.filter(isBuiltInPackage));
   if (builtIn.has("pydantic_core")) {
@@ -163,7 +163,7 @@ function largest(files: ReadonlyMap<string, string>): string {
   return sorted.map(([name, length]) => `${name} (${Math.ceil(length / 1000)} kB)`).join(", ");
 }
 
-/** Finds files that Python, and every package, would import in place of its standard library. */
+/** Finds files that would shadow a module of Python's standard library, also for every package. */
 function hidingFiles(files: ReadonlyMap<string, string>): Finding[] {
   const names = new Set(
     [...files.keys()].filter(isStandardModule).map((path) => path.split("/")[0]!),
@@ -198,11 +198,11 @@ function runtimeFiles(library: LibraryFiles | undefined): [string, string][] {
 }
 
 const SIGNATURE = /^( *def [^]*?\)) -> .*:$/gm;
-/** Ends before the default, the next parameter or the closing parenthesis. The body of a lambda is no type. */
+/** Matches a parameter's annotation, up to its default, the next parameter or ")". Skips the colon of a lambda. */
 const PARAMETER_TYPE =
   /(?<!lambda .*)(?<=[(,]\s*\**\w+): .*?(?= = |,\s*(?:\**\w+: |[*/][,)]|\)$)|\s*\)$)/g;
 
-/** Each actor would have the docstrings and the annotations in its memory. The lines keep their numbers. */
+/** Strips docstrings and annotations, which would take memory in every actor. Preserves line numbers. */
 export function slimmed(text: string): string {
   return text
     .replaceAll(

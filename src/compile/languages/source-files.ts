@@ -1,7 +1,4 @@
-/**
- * Checks uploaded source files. Valid files can be written to a folder, and a build reads no files outside of that
- * folder.
- */
+/** Checks that uploaded source files can be written to a folder, and that a build reads nothing outside of it. */
 import { posix } from "node:path";
 import type { Finding } from "../../base/errors.ts";
 
@@ -58,7 +55,7 @@ function foldersOf(path: string): string[] {
   return names.slice(1).map((_, i) => names.slice(0, i + 1).join("/"));
 }
 
-/** Returns true if a package.json names an entry point outside of the agent's folder. */
+/** Returns true if a package.json has an entry point outside of the agent's folder. */
 function leadsOut(path: string, text: string): boolean {
   const named: string[] = [];
   try {

@@ -21,8 +21,8 @@ declare const Temporal: {
 
 const FIRST_YEAR = 1970;
 /**
- * The last year in the table. Later years use the clock changes of an earlier year whose dates fall on the same weekdays.
- * Until 2100, weekdays repeat every 28 years.
+ * The last year in the table. Later years use the clock changes of an earlier year whose dates fall on the same
+ * weekdays. Until 2100, weekdays repeat every 28 years.
  */
 const LAST_YEAR = 2037;
 const NANOSECONDS_PER_MINUTE = 60e9;

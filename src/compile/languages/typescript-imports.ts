@@ -12,8 +12,7 @@ export function onlyFilesIn(folder: string): Plugin {
     setup(build) {
       build.onResolve({ filter: /^[^.]|\.\./ }, (args) => resolveInside(build, folder, args));
       build.onLoad({ filter: /.*/, namespace: "file" }, ({ path }) =>
-        // Refuses files outside of the folder. Only computed imports, such as `import(name)`, can lead to such files
-        // here.
+        // Rejects files outside of the folder. Only computed imports, such as `import(name)`, get this far.
         isInside(folder, path) ? undefined : { errors: [{ text: "Could not resolve import()" }] },
       );
     },
@@ -33,7 +32,7 @@ async function resolveInside(
   const isPackage = !isAbsolute(path) && !path.split("/").includes("..");
   if (!isPackage || (path.includes(":") && !path.startsWith("node:"))) return missing;
   const found = await build.resolve(path, { importer, resolveDir, kind, pluginData: ASKED });
-  // Accepts a module without an absolute path. A package's "browser" field has disabled such a module.
+  // A path that is not absolute is accepted: it is a module that a package's "browser" field has disabled.
   const isOwn = !isAbsolute(found.path) || isInside(folder, found.path);
   return found.errors.length > 0 || isOwn ? undefined : missing;
 }

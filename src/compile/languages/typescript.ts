@@ -1,4 +1,4 @@
-/** Turns the files of an agent in TypeScript or JavaScript into one program for QuickJS. */
+/** Bundles the files of a TypeScript or JavaScript agent into one program for QuickJS. */
 import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -34,7 +34,7 @@ export async function compileTypeScript(
   if (entry === undefined) findings.push(NO_ENTRY);
   if (findings.length > 0 || entry === undefined) return { kind: "failed", findings };
   const only = files.size === 1 ? files.get(entry)! : "";
-  // The CLI has bundled its agents already.
+  // An upload from the CLI is already bundled.
   const bundle = only.startsWith(BUNDLE_MARK) ? only : await bundleFiles(files, entry);
   if (typeof bundle !== "string") return { kind: "failed", findings: bundle };
   const linked = await withRuntime(bundle, keepsBundlerNames);

@@ -1,7 +1,4 @@
-/**
- * The main module of a build process. Handles one request at a time until the node kills the process or the node itself
- * exits.
- */
+/** The main module of a build process. Handles one request at a time, until it is killed or the node exits. */
 import { rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { ensureError } from "../../base/errors.ts";

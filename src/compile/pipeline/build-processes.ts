@@ -7,8 +7,8 @@
  *    process is killed, only the build in this process fails.
  * 3. An idle process is kept for the next build for a while, because starting a process takes longer than most builds.
  *    A process that has used much of its CPU time is replaced.
- * 4. Builds are killed when the cgroup that they share with the node is nearly full. The kernel might choose the node, whose
- *    shared pages it counts once for each actor, and Kubernetes has it kill the whole container.
+ * 4. Builds are killed when the cgroup that they share with the node is nearly full. Otherwise the OOM killer might
+ *    pick the node, whose shared pages it counts once per actor, and under Kubernetes it kills the whole container.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync } from "node:fs";
@@ -36,16 +36,13 @@ export type BuildAnswer =
 type BuildLimits = Pick<NodeLimits, "buildsMax" | "buildCpuMsMax" | "buildMemoryBytesMax">;
 
 const IDLE_MS = 60_000;
-/** Time between two checks of the memory that is left while a build runs. */
+/** Interval at which the free memory is checked while a build runs. */
 const MEMORY_CHECK_MS = 20;
 /** Maximum number of builds that wait for a process. Each of them keeps its upload in memory. */
 const WAITING_MAX = 20;
-/** Maximum share of its CPU time limit that a process may have used to get another build. */
+/** A process is reused only if it has used at most this fraction of its CPU time limit. */
 const USED_SHARE_MAX = 0.1;
-/**
- * Memory that Node.js reserves but does not use. The operating system counts this memory, so it is added to the memory
- * limit.
- */
+/** Memory that Node.js reserves but does not use. The operating system counts it, so it is added to the limit. */
 const UNUSED_KIB = 640 * 1024;
 /** Maximum running time of a build, as a multiple of its CPU time limit. A build that runs longer is killed. */
 const STUCK_FACTOR = 10;
@@ -74,23 +71,17 @@ export class BuildProcesses {
   readonly #waiting: (() => void)[] = [];
   readonly #idle: BuildProcess[] = [];
   readonly #all = new Set<BuildProcess>();
-  /**
-   * The language interpreter that the last build used. It is sent to new processes, so that they need not prepare the
-   * interpreter themselves.
-   */
+  /** The last build's rewritten language interpreter. It is sent to new processes, which then need not rewrite it. */
   #interpreter: Interpreter | undefined;
   #running = 0;
 
-  /** `root` is the folder that has `proc` and `sys`. */
+  /** `root` is the folder that contains `proc` and `sys`. */
   constructor(limits: BuildLimits, root = "/") {
     this.#limits = limits;
     this.#root = root;
   }
 
-  /**
-   * Runs a build, after waiting if too many builds are running. Resolves with a refused outcome if the upload is
-   * faulty.
-   */
+  /** Runs a build as soon as a process is free. Resolves with a refused outcome if the upload is invalid. */
   async run(request: BuildRequest): Promise<BuildOutcome> {
     await this.#turn();
     try {
@@ -112,7 +103,7 @@ export class BuildProcesses {
     }
   }
 
-  /** Ends the processes that wait for another build. Called when memory is short. */
+  /** Kills the idle processes. Called when memory is low. */
   endIdle(): void {
     for (const process of this.#idle) void process.end();
   }
@@ -122,10 +113,10 @@ export class BuildProcesses {
   }
 
   #watchMemory(process: BuildProcess): NodeJS.Timeout {
-    // With child cgroups, the last folder is that of the node alone.
+    // If builds have their own cgroups, the last folder is the node's own cgroup, which they don't share.
     const shared = ownFolders("memory", this.#root).slice(0, nodeCgroup() ? -1 : undefined);
     return setInterval(() => {
-      // The memory of a process that is ending may be enough.
+      // Waits while a process is exiting, because that may free enough memory.
       if (this.#all.values().some(({ isEnding }) => isEnding)) return;
       const limit = shared.map((folder) => nearlyReachedLimit(folder, this.#root)).find(Boolean);
       if (limit === undefined) return;
@@ -237,7 +228,7 @@ class BuildProcess {
     return this.#isEnding;
   }
 
-  /** Kills the process, because the server has nearly reached this limit of its memory. */
+  /** Kills the process because the server has nearly reached its memory limit of `bytes`. */
   endAtLimit(bytes: number): void {
     this.#reachedBytes = bytes;
     void this.end();
@@ -283,7 +274,7 @@ function killGroup(pid: number): void {
   try {
     process.kill(-pid, "SIGKILL");
   } catch (error) {
-    // The process has just ended, and its exit is still to be reported. macOS answers EPERM until it is reaped.
+    // The process has just exited, and the exit event is still to come. macOS returns EPERM until it is reaped.
     const { code } = error as NodeJS.ErrnoException;
     if (code !== "ESRCH" && code !== "EPERM") throw error;
   }
@@ -293,9 +284,9 @@ function start(limits: BuildLimits, folder: string, cgroup: BuildCgroup | undefi
   const memoryKib = String(UNUSED_KIB + Math.ceil(limits.buildMemoryBytesMax / 1024));
   const cpuS = String(Math.ceil(limits.buildCpuMsMax / 1000));
   const flags = ["--no-warnings", "--stack-size=7600"];
-  // A release has a library of its own for Node.js.
+  // Passes on LD_LIBRARY_PATH, because a release ships its own shared library for Node.js.
   const { NODE_COMPILE_CACHE, LD_LIBRARY_PATH } = process.env;
-  // Has glibc return freed buffers, which would otherwise count against the limit.
+  // Makes glibc return freed buffers to the operating system. They would otherwise count against the limit.
   const malloc = { MALLOC_ARENA_MAX: "1", MALLOC_MMAP_THRESHOLD_: "131072" };
   const program = [process.execPath, ...flags, entryFile("build")];
   const words = ["caxton-build", memoryKib, cpuS, cgroup?.joinFile ?? ""];

@@ -30,20 +30,17 @@ export interface BuildRequest {
   readonly limits: NodeLimits;
   /** The version that the agent runs now. A build of the same version ends early. */
   readonly deployedVersion: string | undefined;
-  /** Whether the manifest leaves the memory of a program to the node. */
+  /** True if the manifest sets no memory limit, so that the node chooses one. */
   readonly choosesMemory?: boolean;
-  /** Hash of the source that the agent runs with the default memory. "" if an earlier release has stored none. */
+  /** Hash of the deployed source, if the agent has the default memory limit. "" if an older release stored none. */
   readonly sourceWithDefault?: string | undefined;
-  /** Whether the agent has revisions that an earlier release has built. */
+  /** Whether to return `BuiltCode.bundles`. True if the agent has revisions that an earlier release built. */
   readonly wantsBundles?: boolean;
-  /** True while no node can tell whether an actor has data under a name that the bundler has given a function. */
+  /** Keeps the bundler's function names. True while nodes can't tell whether actors have data under those names. */
   readonly keepsBundlerNames?: boolean;
-  /** Set if all nodes can read a library of Python. `earlier` is that of the agent's newest revision. */
+  /** Set if all nodes can read Python libraries. `earlier` is the library of the agent's newest revision. */
   readonly library?: { readonly earlier: Uint8Array | undefined } | undefined;
-  /**
-   * A language interpreter that another build process has already rewritten. It is sent only with the first request to
-   * a new process.
-   */
+  /** An interpreter that another build process has already rewritten. Sent only with a process's first request. */
   readonly interpreter?: Interpreter | undefined;
 }
 
@@ -61,11 +58,11 @@ export interface BuiltCode {
   readonly code: DeployedCode;
   /** Hash of the author's code. Unlike `original`, it does not depend on the runtime or compiler of this release. */
   readonly sourceSha256: string;
-  /** Forms in which the programs of earlier releases would end with this bundle. Empty unless the request asks for them. */
+  /** The forms of this bundle that a program built by an earlier release would end with. See `wantsBundles`. */
   readonly bundles: readonly { readonly bytes: number; readonly sha256: string }[];
-  /** Hashes by which a revision without a library knows this source. */
+  /** The hashes that a revision without a Python library would have stored for this source. */
   readonly withoutLibrary?: readonly string[];
-  /** See `memoryKeyOf`. A build leaves it out. */
+  /** See `memoryKeyOf`. Set after the build. */
   readonly memoryKey?: string | undefined;
 }
 
@@ -124,7 +121,7 @@ export async function build(request: BuildRequest): Promise<BuildOutcome> {
   return { kind: "built", built, stages, manifest: chosen };
 }
 
-/** A source that runs with the default memory keeps it, and so its version. */
+/** An unchanged source that runs with the default memory limit keeps that limit, so its version does not change. */
 function memoryChoiceOf(request: BuildRequest, sourceSha256s: readonly string[]): MemoryChoice {
   if (request.choosesMemory !== true) return "fixed";
   const { sourceWithDefault } = request;
@@ -132,8 +129,8 @@ function memoryChoiceOf(request: BuildRequest, sourceSha256s: readonly string[])
 }
 
 /**
- * Returns the hash of the source and of the source map that an earlier release has stored for these modules. Data of
- * installed packages belongs to their modules. Data of the author makes it another source.
+ * Returns the hashes of the source and of the source map that an earlier release would have stored for these modules.
+ * Data files of installed packages don't count. If the author has data files, the source differs, and none is returned.
  */
 function hashesWithoutLibrary(
   source: DeploySource,
@@ -153,7 +150,7 @@ function earlierForms(bundle: string): string[] {
   try {
     wrapAwaits(parse(bundle, { ecmaVersion: "latest" }), insertions);
   } catch {
-    // Earlier releases did not change a bundle that the parser refuses.
+    // Earlier releases left a bundle unchanged if it could not be parsed.
   }
   return [`${bundle}\n`, `${insertions.apply()}\n`];
 }

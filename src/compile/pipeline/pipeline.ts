@@ -44,25 +44,20 @@ export interface DeployedCode {
   /** Hash of the module before it was rewritten. */
   readonly plainSha256: string | undefined;
   readonly guestKind: GuestKind;
-  /**
-   * The initial memory of instances, encoded as a blob; undefined if each instance runs the module's initialisation.
-   */
+  /** The initial memory of instances, as a blob. Undefined if each instance runs the module's initialisation. */
   readonly template: Uint8Array | undefined;
-  /**
-   * Whether the code can export an actor's state for another version, and whether it can import the state from another
-   * version.
-   */
+  /** Whether the code can export an actor's state for another version, and import it from another version. */
   readonly exportsState: boolean;
   readonly importsState: boolean;
   /** True if the code exports `importTimers`, which takes over the timers that the previous version has set. */
   readonly importsTimers: boolean;
   /** See `AgentRevision`. */
   readonly features?: readonly string[] | undefined;
-  /** Names of the migrations, in order. Undefined unless the code has a runtime that carries variables. */
+  /** Names of the migrations, in order. Undefined unless the code's runtime can transfer variables in an upgrade. */
   readonly migrations?: readonly string[] | undefined;
   /** Source map from the program to the author's files; undefined if the agent has no program for an interpreter. */
   readonly sourceMap: string | undefined;
-  /** The files of a program in Python that stay outside of actors' memory, as a blob. */
+  /** The files of a Python program that stay outside of actors' memory, as a blob. */
   readonly library?: Uint8Array | undefined;
 }
 
@@ -72,7 +67,7 @@ export interface AgentProgram {
   readonly text: Uint8Array;
   readonly sourceMap: string;
   readonly library?: Library | undefined;
-  /** Names that the entry file exports. Undefined if the running program tells them. */
+  /** Names that the entry file exports. Undefined if the running program reports them. */
   readonly exports?: readonly string[];
 }
 
@@ -96,10 +91,7 @@ export type DeployOutcome =
 const EXPORTING = ["caxton_export_state", "export-state", "exportState"];
 const IMPORTING = ["caxton_import_state", "import-state", "importState"];
 
-/**
- * Runs all stages. `program` is the agent's program if the module is an interpreter, and undefined if the module is the
- * agent.
- */
+/** Runs all stages. If the module is an interpreter, `program` is the agent's program for it. */
 export function deployPipeline(
   bytes: Uint8Array,
   agent: DeployAgentLimits,
@@ -177,7 +169,7 @@ function featuresOf(exported: readonly string[], { imports }: ModuleInfo): strin
   return imports.some(({ name }) => name === "nearest") ? [...named, VECTORS_FEATURE] : named;
 }
 
-/** Changes the limit of an interpreter without rewriting it again. */
+/** Changes an interpreter's memory limit without rewriting the module again. */
 function withPages(
   { bytes, info }: RewrittenModule,
   before: number,
@@ -188,7 +180,7 @@ function withPages(
   return { bytes: withMemoryLimit(bytes, before, pagesMax), info: { ...info, memory } };
 }
 
-/** Tells the author of a limit that the node has chosen. */
+/** Returns a note for the author if the node has raised the memory limit. */
 function memoryNotes(before: number, pagesMax: number, seen: SandboxObservation): Finding[] {
   if (pagesMax <= before + PYTHON_PAGES_MORE) return [];
   const message = `is ${pagesMax}, because the manifest sets none and the program starts with ${seen.memoryBytes! / PAGE_BYTES} pages`;
@@ -201,8 +193,8 @@ function trialOf(
   limits: DeployAgentLimits & DeployNodeLimits,
   program: AgentProgram | undefined,
 ): Trial {
-  // If an actor's memory can't be restored from an image (`replayOnly`), each instance runs the module's initialisation
-  // itself, with the fuel of one message.
+  // If an actor's memory can't be restored from a snapshot (`replayOnly`), each instance runs the module's
+  // initialisation itself, with the fuel of one message.
   const fuelLimit = info.replayOnly ? "fuelPerMessage" : "fuelPerDeployment";
   const { callDepthMax, memoryPagesMax } = limits;
   const request: SandboxRequest = {

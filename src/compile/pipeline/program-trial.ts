@@ -1,6 +1,6 @@
 /**
- * Runs the top level of a program in TypeScript or Python. If the program exceeds a limit of its manifest, runs it again with
- * higher ones. This shows all that it needs, so that one answer can name it.
+ * Runs the top level of a TypeScript or Python program. If the program exceeds a limit of its manifest, runs it again
+ * with higher limits, so that a single error can report all the limits that it needs.
  */
 import type { Finding } from "../../base/errors.ts";
 import { manifestAdvice, nodeAdvice, PAGE_BYTES, roundUp } from "../../base/size-advice.ts";
@@ -34,13 +34,13 @@ const FUEL_MOST = 1_000_000_000_000;
 /** The second run gets this multiple of the fuel, and at least the default. */
 const FUEL_FACTOR = 4;
 const FUEL_LEAST = 50_000_000_000;
-/** Share of the memory that the top level may take, if the node chooses the limit. */
+/** If the node chooses the memory limit, it raises the limit when the top level uses more than this fraction. */
 const TIGHT_SHARE = 0.75;
-/** The interpreter has grown since earlier releases. Actors that they have filled must still fit after a deployment. */
+/** The interpreter has grown since earlier releases. These extra pages let their full actors fit after an upgrade. */
 export const PYTHON_PAGES_MORE = 64;
-/** A build has the memory of an actor three times: in the instance, as changed pages, and encoded. */
+/** A build holds an actor's memory three times: in the instance, as changed pages, and encoded. */
 const COPIES = 3;
-/** Size from which a program gets more memory for compiling. Python needs more for the same text. */
+/** Programs of at least this size get more memory for compiling. Python needs more for the same amount of text. */
 const LARGE_BYTES = { quickjs: 1 << 20, python: 1 << 18 };
 
 export function tryProgram(request: SandboxRequest, limits: TrialLimits): Trial {
@@ -55,7 +55,7 @@ export function tryProgram(request: SandboxRequest, limits: TrialLimits): Trial 
   const compiler = isLarge ? wide() : undefined;
   const first = runSandbox({ ...request, compiler });
   const lacks = first.failure?.lacks;
-  // A small program that uses all its fuel has an endless loop, and would only keep its author waiting.
+  // A small program that runs out of fuel has an endless loop. A second run would only keep its author waiting.
   if (lacks === undefined || (lacks === "fuel" && !isLarge)) {
     const isTight = memoryChoice === "ample" && pagesOf(first) > TIGHT_SHARE * memoryPagesMax;
     const isPython = memoryChoice === "ample" && request.guestKind === "python";
@@ -101,7 +101,7 @@ function pagesOf({ memoryBytes = 0 }: SandboxObservation): number {
   return memoryBytes / PAGE_BYTES;
 }
 
-/** Leaves an actor as much again for its data, and for what packages load with their first call. */
+/** Returns twice the memory in use, which leaves space for the actor's data and for what packages load lazily. */
 function ample(seen: SandboxObservation): number {
   return Math.min(roundUp(2 * pagesOf(seen), PAGES_STEP), PAGES_MOST);
 }

@@ -13,7 +13,7 @@ export interface SandboxRequest {
   readonly library?: Library | undefined;
   /** The module that compiles the program; undefined if the module in `bytes` compiles it. */
   readonly compiler?: Uint8Array | undefined;
-  /** The program, as an earlier run has compiled it. */
+  /** The compiled program from an earlier run. */
   readonly bytecode?: Uint8Array | undefined;
   readonly fuel: number;
   /** Name of the limit in the manifest from which `fuel` is taken. */

@@ -188,7 +188,7 @@ class Sandbox {
     if (request.program !== undefined) {
       const isSyntax = /^(Syntax|Indentation|Tab)Error:/.test(error.message);
       const hint = "The top level runs once, at deployment: without a message, state or effects.";
-      // Packages report a failed allocation in their own ways, and compiled ones trap.
+      // Nearly full memory counts as exhausted, because packages report failed allocations in their own ways, or trap.
       const isFull =
         (instance?.memoryBytes ?? 0) > FULL_SHARE * request.memoryPagesMax * PAGE_BYTES;
       const lacks = isFull && !isSyntax ? "memory" : undefined;

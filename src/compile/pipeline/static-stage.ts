@@ -58,8 +58,8 @@ export function runStaticStage(
 }
 
 /**
- * Cache of rewritten interpreters. Most agents have the same limits, and rewriting an interpreter takes longer than the
- * rest of a deployment. The key has the hash of the plain module, because `npm run python` replaces it under a running node.
+ * Cache of rewritten interpreters. Most agents have the same limits, and rewriting takes longer than the rest of a
+ * deployment. The key includes the module's hash, because `npm run python` can replace it while the node runs.
  */
 const interpreters = new Map<string, RewrittenModule>();
 const INTERPRETERS_MAX = 4;
@@ -110,10 +110,7 @@ function layerOf(bytes: Uint8Array): number {
   return bytes[6]! | (bytes[7]! << 8);
 }
 
-/**
- * Checks the module's size and header. If this check fails, no other check runs, because its findings would be
- * meaningless.
- */
+/** Checks the module's size and header. If this fails, no other check runs: its findings would be meaningless. */
 function checkHeader(bytes: Uint8Array, bytesMax: number): Finding | undefined {
   const at = "module";
   if (bytes.length > bytesMax) {
@@ -200,7 +197,7 @@ function checkExports(model: ModuleModel, abi: ModuleAbi): Finding[] {
   return findings;
 }
 
-/** Global variables of C++ would lose their values. */
+/** WASI commands are rejected, because C++ global variables would lose their values between calls. */
 const COMMAND: Finding = {
   at: "export _start",
   message:

@@ -5,7 +5,7 @@ import { CaxtonError } from "../../base/errors.ts";
 import { BinaryReader, BinaryWriter } from "../../actors/message/index.ts";
 
 const MAGIC = 0x31455843; // "CXE1"
-/** Random bytes make each blob unique, so a former owner of the partition can't delete one that the next has listed. */
+/** A nonce makes each blob unique, so a former partition owner can't delete a blob that the new owner references. */
 const NONCE_BYTES = 16;
 
 const STATE = 1;
@@ -23,14 +23,14 @@ export interface ExcerptFrame {
   readonly pausedMs: number;
 }
 
-/** A message that an entry has delivered within the partition. */
+/** A message that a log entry delivered within the partition. */
 export interface ExcerptDelivery {
-  /** 0 if the message is not for the namespace. */
+  /** The message's sequence number, or 0 if the message is for another namespace. */
   readonly seq: number;
   readonly flags: number;
   /** Offset of the message in its frame. */
   readonly offset: number;
-  /** Empty if the entry's own bytes have the message. */
+  /** Empty if the entry's own bytes contain the message. */
   readonly envelope: Buffer;
 }
 
@@ -39,20 +39,20 @@ export interface ExcerptEntry {
   /** Offsets of the entry in its frame. */
   readonly from: number;
   readonly to: number;
-  /** Values of the partition before the entry, which other namespaces change too. */
+  /** Partition-wide values before the entry. They are stored because other namespaces change them too. */
   readonly lastSeq: number;
   readonly lastNowMs: number;
-  /** Empty if only the deliveries concern the namespace. */
+  /** The encoded entry. Empty if only its deliveries concern the namespace. */
   readonly bytes: Buffer;
   readonly deliveries: readonly ExcerptDelivery[];
 }
 
 export interface ExcerptContent {
-  /** A checkpoint with the namespace alone. */
+  /** A checkpoint that contains only this namespace. */
   state: Buffer;
-  /** Ranges of packs, by `packKey`. */
+  /** Byte ranges of snapshot packs, by `packKey`. */
   readonly packPieces: Map<string, Buffer>;
-  /** Ranges of frames before the state, by their position. */
+  /** Byte ranges of frames that are older than `state`, by log position. */
   readonly logPieces: Map<number, Buffer>;
   readonly entries: ExcerptEntry[];
 }
@@ -112,7 +112,7 @@ export class ExcerptWriter {
   }
 }
 
-/** Returns no bytes for no items. */
+/** Compresses items into a chunk. Returns an empty buffer if there are no items. */
 export function chunkOf(items: Buffer): Buffer {
   if (items.length === 0) return Buffer.alloc(0);
   const writer = new BinaryWriter();

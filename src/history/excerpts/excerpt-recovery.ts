@@ -1,10 +1,10 @@
-/** Applies the entries of an excerpt to its state. Messages get the numbers and the positions that they had in the whole partition. */
+/** Applies an excerpt's entries to its state. Messages keep their sequence numbers and positions from the full log. */
 import { visitEntryAt } from "../../storage/frame-entries.ts";
 import { type Delivery, logPosition } from "../../actors/partition/index.ts";
 import { StepRecovery } from "../rebuild/steps.ts";
 import type { ExcerptDelivery, ExcerptEntry } from "./excerpt-format.ts";
 
-/** Stands for the header of a frame, in which the decoder looks for an older format. */
+/** A dummy frame header. The entry decoder reads the header to detect an older format. */
 const NO_HEADER = Buffer.alloc(8);
 
 export class ExcerptRecovery extends StepRecovery {

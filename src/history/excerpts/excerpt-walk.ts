@@ -1,4 +1,4 @@
-/** Moves through an excerpt as a cursor moves through the log, and has the bytes that replays of its actors read. */
+/** Iterates over an excerpt like a cursor over the log, and serves the bytes that replays of its actors read. */
 import type { FrameRange } from "../../storage/index.ts";
 import { type Excerpt, readProtected } from "../../actors/log/index.ts";
 import {
@@ -18,7 +18,7 @@ export class ExcerptWalk {
   /** Position in the log before which all entries are applied. */
   position: number;
   readonly #content: ExcerptContent;
-  /** The kept ranges of the log, by frame and offset. */
+  /** The byte ranges of the log that the excerpt contains, by frame and offset. */
   readonly #pieces = new Map<number, Map<number, Buffer>>();
   #next = 0;
 
@@ -47,7 +47,7 @@ export class ExcerptWalk {
     return new ExcerptWalk(excerpt, content, new ExcerptRecovery(identity, code.revision));
   }
 
-  /** Position and time of the next entry. After the last one, those of the excerpt's end. */
+  /** Position and time of the next entry, or of the excerpt's end after the last entry. */
   get ahead(): { position: number; timeMs: number; isEnd: boolean } {
     const entry = this.#content.entries[this.#next];
     const { lastFrameNo, lastMs } = this.excerpt;

@@ -1,4 +1,4 @@
-/** The job that reads a stretch of a partition's history once, and divides it among the namespaces. */
+/** The job that reads a range of a partition's log once, and splits it into one excerpt part per namespace. */
 import { sum } from "../../base/collections/long-lists.ts";
 import { EntryCursor, namesRevision } from "../../storage/frame-entries.ts";
 import {
@@ -46,7 +46,7 @@ class Division {
   readonly #recovery: SortingRecovery;
   readonly #request: ExcerptRequest;
   readonly #builders = new Map<string, PartBuilder>();
-  /** Namespaces that get no part, unless they receive a message. */
+  /** Namespaces without actors in the partition. They get no part unless they receive a message. */
   readonly #absent = new Set<string>();
   readonly #written = new Map<string, number>();
   readonly #overBudget: string[] = [];
@@ -95,7 +95,7 @@ class Division {
     return { parts, inexact, overBudget, written: this.#written, lastMs: this.#lastMs };
   }
 
-  /** A fork creates an actor without a message. */
+  /** Checks the actors again, because a fork creates an actor without delivering a message. */
   #isAbsent(namespace: string): boolean {
     return this.#absent.has(namespace) && actorsOf(this.#recovery.state, namespace).length === 0;
   }
@@ -130,7 +130,7 @@ class Division {
     }
   }
 
-  /** Gives each namespace whose rules have changed an entry with only these. A copy of all rules for each would grow with the square. */
+  /** Writes each namespace only its own changed rules. Copying all rules into each part would take quadratic space. */
   #divideRules(before: PartitionState["namespaces"], position: EntryPosition): void {
     const { state } = this.#recovery;
     for (const namespace of this.#builders.keys()) {
@@ -152,7 +152,7 @@ class Division {
     this.#grown(namespace, builder.bytes - before);
   }
 
-  /** Drops the part if it has become too large, and then the largest parts until all are within their budget. */
+  /** Counts a part's growth. Drops the part if it is too large, then the largest parts until the total fits. */
   #grown(namespace: string, bytes: number): void {
     const { partBytesMax, totalBytesMax } = this.#request;
     this.#bytes += bytes;
@@ -171,7 +171,7 @@ class Division {
     this.#builders.delete(namespace);
   }
 
-  /** A replay reads a message from the log, also one that the checkpoint has. Below the log floor, it reads a moved copy. */
+  /** Notes a message from before the checkpoint: replays read it from the log (below the log floor, a moved copy). */
   #noteOlder({ olderRanges }: PartBuilder, { logPosition, length }: PendingMessage): void {
     const sequence = sequenceOf(logPosition);
     if (sequence > this.#request.start.stateFrameNo || sequence < this.#recovery.state.logFloor)

@@ -1,4 +1,4 @@
-/** One namespace's part of a partition's state. Namespaces affect each other only by messages, so the part can move on by itself. */
+/** Extracts one namespace from a partition's state. Namespaces interact only by messages, so each can replay alone. */
 import { ENTRY_CONTROL } from "../../storage/frame-codec.ts";
 import { BinaryWriter, envelopeParts, namespaceOf } from "../../actors/message/index.ts";
 import {
@@ -16,7 +16,7 @@ export function receiverNamespace(bytes: Buffer, offset: number): string {
   return namespaceOf(bytes.toString("latin1", receiver, extensions));
 }
 
-/** A message that its receiver does not allow leaves nothing there. So it must not use up the receiver's share. */
+/** Whether the receiver disallows the caller. Such a message leaves no state, so it must not use up its share. */
 export function isUnwanted({ code }: Undeliverable): boolean {
   return code === "CALLER_NOT_ALLOWED";
 }
@@ -26,13 +26,13 @@ export function actorsOf(state: PartitionState, namespace: string): Actor[] {
   return shares.flatMap(({ actors }) => [...actors]);
 }
 
-/** Only the receiver's rules decide about a message, so a part needs no others. */
+/** Returns only the namespace's own rules, because only the receiver's rules decide whether a message is allowed. */
 function rulesOf({ namespaces }: PartitionState, namespace: string): NamespacesControl["rules"] {
   const rules = namespaces.get(namespace);
   return rules === undefined ? [] : [[namespace, rules]];
 }
 
-/** Returns a log entry that sets the rules of the namespace alone. */
+/** Returns a log entry that sets only this namespace's rules. */
 export function rulesEntryOf(state: PartitionState, namespace: string): Buffer {
   const [generation, rules] = [state.namespaceGeneration, rulesOf(state, namespace)];
   const writer = new BinaryWriter();
@@ -41,7 +41,7 @@ export function rulesEntryOf(state: PartitionState, namespace: string): Buffer {
   return writer.finish();
 }
 
-/** Returns a checkpoint that has the namespace alone. Equal parts of two states give equal bytes. */
+/** Returns a checkpoint of only this namespace. The encoding is deterministic: equal state gives equal bytes. */
 export function checkpointOf(state: PartitionState, namespace: string, time: LoggedTime): Buffer {
   const part = new PartitionState({ id: state.id, partitions: state.partitions, incarnation: 0 });
   part.clusterVersion = state.clusterVersion;

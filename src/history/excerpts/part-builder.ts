@@ -1,4 +1,4 @@
-/** Collects one namespace's part of a stretch of history, and checks it against the whole partition. */
+/** Builds one namespace's excerpt part for a range of the log, and verifies it against the whole partition. */
 import { InvariantError } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { pushAll, sum } from "../../base/collections/long-lists.ts";
@@ -21,18 +21,18 @@ const RANGES_PER_READ = 256;
 
 export class PartBuilder {
   readonly entries = new ExcerptWriter();
-  /** Ranges of the frames before the stretch that replays read. */
+  /** Byte ranges that replays read from frames older than this part. */
   readonly olderRanges: FrameRange[] = [];
   readonly #ports: CursorPorts;
   readonly #namespace: string;
-  /** The state of the whole partition, which the caller moves through the stretch. */
+  /** The state of the whole partition. The caller advances it through the log range. */
   readonly #whole: PartitionState;
   readonly #first: Buffer;
   readonly #hasState: boolean;
   readonly #images: (PackRange & { readonly sha256: string })[] = [];
   readonly #firstBytes: number;
 
-  /** Called at the beginning of the stretch. Without `hasState`, the part continues an excerpt. */
+  /** Called at the start of the log range. If `hasState` is false, the part continues an existing excerpt. */
   constructor(ports: CursorPorts, whole: PartitionState, namespace: string, hasState: boolean) {
     this.#ports = ports;
     this.#whole = whole;
@@ -52,7 +52,7 @@ export class PartBuilder {
     return this.#firstBytes + this.entries.length;
   }
 
-  /** Called at the end of the stretch. Returns undefined if the part does not lead to the state that the whole log has led to. */
+  /** Called at the end of the log range. Returns undefined if the part replays to a different state than the log. */
   async finish(): Promise<ExcerptPart | undefined> {
     const revisions = this.#verify();
     if (revisions === undefined) return undefined;
@@ -76,7 +76,7 @@ export class PartBuilder {
     }
   }
 
-  /** Returns the revisions that the part needs. */
+  /** Replays the part. Returns the revisions that it needs, or undefined if it does not reproduce the state. */
   #verify(): number[] | undefined {
     const { code, partitions, incarnation } = this.#ports;
     const [whole, needed] = [this.#whole, new Set<number>()];
@@ -96,7 +96,7 @@ export class PartBuilder {
     return last(recovery.state).equals(last(whole)) ? [...needed] : undefined;
   }
 
-  /** An image that can't be read is left out, so that it costs only the past of its own actor. */
+  /** Copies the actors' snapshots. Skips an unreadable one, so that only that actor's history is lost. */
   async #copyImages(writer: ExcerptWriter): Promise<void> {
     const copied = new Set<string>();
     const copy = async (sha256: string, { offset, length }: PackRange): Promise<void> => {

@@ -1,4 +1,4 @@
-/** A recovery that says which namespaces each entry concerns. */
+/** A partition recovery that also reports which namespaces each log entry concerns. */
 import type { UpgradeFields } from "../../storage/frame-codec.ts";
 import type { EntryCursor } from "../../storage/frame-entries.ts";
 import { namespaceOf } from "../../actors/message/index.ts";
@@ -20,9 +20,9 @@ export const ALL = "*";
 export interface SortedEntry {
   /** The namespace that needs the entry's bytes, if there is one. */
   owner: string | undefined;
-  /** The message that the entry has handled. */
+  /** The message that the entry handled. */
   handled: PendingMessage | undefined;
-  /** The messages that it has delivered, with the namespaces that need them. */
+  /** The messages that the entry delivered, each with the namespace that needs it. */
   readonly deliveries: (ExcerptDelivery & { readonly receiver: string | undefined })[];
 }
 
@@ -35,7 +35,7 @@ export class SortingRecovery extends PartitionRecovery {
     for (const each of this.state.undelivered()) this.#receiverOf(each);
   }
 
-  /** Applies the next entry of the frame that has begun. Returns undefined if there is none. */
+  /** Applies and classifies the next entry of the current frame. Returns undefined at the end of the frame. */
   sortNext(entries: EntryCursor): SortedEntry | undefined {
     this.#entry = { owner: undefined, handled: undefined, deliveries: [] };
     return this.applyNext(entries) ? this.#entry : undefined;
@@ -64,7 +64,7 @@ export class SortingRecovery extends PartitionRecovery {
     return undefined;
   }
 
-  /** Each entry about a message finds it here. */
+  /** Every entry about a message looks the message up here, so this is where the entry's owner is set. */
   protected override pending(seq: number): Located {
     const located = super.pending(seq);
     const { actor, message } = located;
@@ -114,7 +114,7 @@ export class SortingRecovery extends PartitionRecovery {
       case "cluster-version":
       case "settings":
         return ALL;
-      // The caller divides this entry, which has the rules of all namespaces.
+      // A "namespaces" entry has the rules of all namespaces. The caller splits it.
       case "namespaces":
       case "digest":
       case "clock-set":

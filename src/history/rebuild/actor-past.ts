@@ -1,4 +1,4 @@
-/** One actor at a past moment. It can move forward through the actor's history, but not back. */
+/** One actor at a past moment. It can move forward through the actor's history, but not backward. */
 import { invariant } from "../../base/assert.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { HistoryReach, PastMoment } from "../../actors/contract/index.ts";
@@ -9,10 +9,10 @@ import type { CursorLimit, PartitionCursor } from "./partition-cursor.ts";
 import { type MemoryPorts, PastMemory, type Rerun } from "./past-memory.ts";
 import type { LoggedStep } from "./steps.ts";
 
-/** Number of times that one operation starts again because the history was trimmed while it ran. */
+/** Maximum number of retries of an operation that failed because the history was trimmed while it ran. */
 export const RETRIES_MAX = 3;
 
-/** Opens the actor from the starts that are kept now. Rethrows `error` unless that is HISTORY_UNAVAILABLE and a start was deleted. */
+/** Reopens the actor if `error` is HISTORY_UNAVAILABLE and a retained checkpoint was deleted. Otherwise rethrows. */
 export type Reopen = (error: unknown, point: PastMoment) => Promise<ActorPast>;
 
 export class ActorPast {
@@ -44,7 +44,7 @@ export class ActorPast {
     return this.#cursor.state;
   }
 
-  /** Undefined if the actor does not exist at this moment. May be another object after `next`, `rerun` or `memory`. */
+  /** Undefined if the actor does not exist at this moment. `next`, `rerun` and `memory` may replace the object. */
   get actor(): Actor | undefined {
     return this.partition.actorByAddress(this.address);
   }
@@ -58,14 +58,14 @@ export class ActorPast {
     return this.#cursor.timeMs;
   }
 
-  /** Place in the partition's log. `Past.open` can return to it. */
+  /** Position in the partition's log. `Past.open` accepts it to return to this moment. */
   get position(): number {
     return this.#cursor.position;
   }
 
   /**
-   * Moves to the actor's next step, or to the next one that `isWanted` accepts. Runs no guest code. Returns undefined at the
-   * limit or at the end of the log.
+   * Moves to the actor's next step, or to the next one that `isWanted` accepts. Runs no guest code. Returns undefined
+   * at the limit or at the end of the log.
    */
   async next(
     limit: CursorLimit = {},
@@ -80,7 +80,7 @@ export class ActorPast {
     return (await this.next({}, () => this.turn !== turn)) !== undefined;
   }
 
-  /** Runs the present step again, which must be a turn or a failed turn. */
+  /** Replays the current step, which must be a turn or a failed turn. */
   rerun(): Promise<Rerun> {
     const { step } = this;
     if (step?.kind === "failed")
@@ -95,8 +95,8 @@ export class ActorPast {
   }
 
   /**
-   * Moves to the same moment from a kept start if the work fails, and runs it again. The snapshots and frames that the state
-   * references are deleted with the start at which the cursor began.
+   * If `work` fails, reopens the same moment from a checkpoint that is still retained, and retries. Retention may
+   * delete the checkpoint at which the cursor began, and with it the snapshots and frames that its state references.
    */
   async #retry<T>(work: () => Promise<T>, triesLeft = RETRIES_MAX): Promise<T> {
     try {
@@ -105,7 +105,7 @@ export class ActorPast {
       if (triesLeft === 0 || this.#reopen === undefined) throw error;
       const other = await this.#reopen(error, { kind: "position", position: this.position });
       await this.close();
-      // An excerpt lacks the frames of other namespaces, and so their times.
+      // Keeps the current time: an excerpt lacks the frames of other namespaces, so its time may be earlier.
       other.#cursor.timeMs = this.timeMs;
       this.#cursor = other.#cursor;
       this.#memory = other.#memory;

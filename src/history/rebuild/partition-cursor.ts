@@ -1,6 +1,6 @@
 /**
- * A copy of a partition's state that moves forward through the log, entry by entry. It uses the code of recovery, and runs no
- * guest code. Where only an excerpt is left of the log, it moves through that.
+ * A copy of a partition's state that advances through the log, entry by entry. It reuses the recovery code, and runs no
+ * guest code. Where the log is trimmed and only an excerpt remains, it reads the excerpt.
  */
 import { asBuffer } from "../../base/bytes.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
@@ -24,7 +24,7 @@ import { PastFrames } from "./past-frames.ts";
 import type { HistoryStart, PastSource } from "./source.ts";
 import { type LoggedStep, StepRecovery } from "./steps.ts";
 
-/** Number of bytes after which a cursor begins again at the next start. Only checkpoints free what a state has collected. */
+/** Bytes after which a cursor reloads from the next checkpoint. Only that frees the memory its state has collected. */
 const WALKED_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface CursorPorts {
@@ -32,11 +32,11 @@ export interface CursorPorts {
   readonly code: PastCode;
   readonly partitions: number;
   readonly incarnation: number;
-  /** Ends the job between two pieces of work. */
+  /** Cancels the job. Checked between units of work. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The cursor stops before the first entry that is beyond one of these. */
+/** The cursor stops before the first entry that exceeds any of these limits. */
 export interface CursorLimit {
   readonly timeMs?: number;
   readonly position?: number;
@@ -49,9 +49,9 @@ export class PartitionCursor {
   /** Time of the frame with the newest applied entry. */
   timeMs = 0;
   frames!: PastFrames;
-  /** Takes the place of `frames` while the cursor is in an excerpt. */
+  /** Used instead of `frames` while the cursor is in an excerpt. */
   excerpt: ExcerptWalk | undefined;
-  /** Size of the frames since the start. */
+  /** Total size of the frames read since the last `begin`. */
   walkedBytes = 0;
   /** Set before `begin` to compare the digests in the log with the state. */
   onDivergence: ((reason: string) => void) | undefined;
@@ -60,12 +60,12 @@ export class PartitionCursor {
   #starts: readonly HistoryStart[];
   #recovery!: StepRecovery;
   #frameNo = 0;
-  /** The entries of the frame `#frameNo`, until all are applied. */
+  /** The remaining entries of the frame `#frameNo`. Undefined once all are applied. */
   #entries: EntryCursor | undefined;
-  /** The next frame, if a limit has kept it from being applied. */
+  /** The next frame, if it was read but a limit stopped the cursor before it. */
   #ahead: Buffer | undefined;
 
-  /** With `namespace`, the starts may be its excerpts. */
+  /** If `namespace` is given, `starts` may include that namespace's excerpts. */
   constructor(
     ports: CursorPorts,
     partition: number,
@@ -78,7 +78,7 @@ export class PartitionCursor {
     this.#starts = starts;
   }
 
-  /** The state is another object after the cursor has passed a start. */
+  /** Don't cache the result: the cursor may replace the state object when it passes a retained checkpoint. */
   get state(): PartitionState {
     return this.#recovery.state;
   }
@@ -90,7 +90,7 @@ export class PartitionCursor {
     return entries ? logPosition(this.#frameNo, entries.offset) : logPosition(this.#frameNo + 1, 0);
   }
 
-  /** Moves to a start. Called first. */
+  /** Loads a retained checkpoint or an excerpt, and moves there. Must be called first. */
   async begin({ sha256, stateFrameNo, timeMs, excerpt }: HistoryStart): Promise<void> {
     const [ports, id] = [this.#ports, this.partition];
     const { source, partitions, incarnation } = ports;
@@ -108,8 +108,8 @@ export class PartitionCursor {
   }
 
   /**
-   * Applies entries up to one that concerns the actor `watched` and that `isWanted` accepts, and returns it. Returns undefined
-   * at the limit, or at the end of the log.
+   * Applies entries up to the next step of the actor `watched` that `isWanted` accepts, and returns that step. Returns
+   * undefined at the limit, or at the end of the log.
    */
   async advance(
     limit: CursorLimit,
@@ -147,7 +147,7 @@ export class PartitionCursor {
     return undefined;
   }
 
-  /** Applies the next entry of the excerpt, or moves to the start at its end. Returns false at one of the limits. */
+  /** Applies the excerpt's next entry, or at its end loads the next excerpt or checkpoint. False at a limit. */
   async #stepInExcerpt(walk: ExcerptWalk, untilMs: number, position: number): Promise<boolean> {
     const { ahead, excerpt } = walk;
     if (ahead.timeMs > untilMs) return false;
@@ -173,9 +173,9 @@ export class PartitionCursor {
   }
 
   /**
-   * Called when the history after a frame can't be read. If an excerpt has replaced it since the starts were listed, moves to the
-   * same moment in that excerpt, and returns true. While the history is at its bound, most long walks need this.
-   * An excerpt among the starts `tried` is not read again.
+   * Called when the history after `frameNo` can't be read. If an excerpt has replaced those frames since `#starts` was
+   * listed, moves to the same moment in that excerpt, and returns true. Most long scans need this while the history is
+   * at its retention limit. An excerpt that is in `tried` is not read again.
    */
   async #followExcerpt(
     frameNo: number,
@@ -201,7 +201,7 @@ export class PartitionCursor {
     return true;
   }
 
-  /** Returns false if the log has no further frame up to this time. May return true without a frame. */
+  /** Returns false if the log has no more frames up to `untilMs`. May return true without beginning a frame. */
   async #beginFrame(untilMs: number, watched: string | undefined): Promise<boolean> {
     this.#ports.signal?.throwIfAborted();
     if (this.walkedBytes > WALKED_BYTES_MAX) {
@@ -230,7 +230,7 @@ export class PartitionCursor {
     return true;
   }
 
-  /** Moves to the start after missing frames. Rejects if the actor had turns in them. */
+  /** Skips a gap in the log by loading the next retained checkpoint. Rejects if the actor had turns in the gap. */
   async #passGap(address: string, missing: Error): Promise<void> {
     const start = this.#starts.find(({ stateFrameNo }) => stateFrameNo > this.#frameNo);
     if (start === undefined) throw missing;
@@ -248,7 +248,7 @@ export class PartitionCursor {
   }
 }
 
-/** Returns a recovery that has begun with a checkpoint, or with the empty state. */
+/** Returns a recovery that starts from the checkpoint `sha256`, or from the empty state if that is undefined. */
 export async function recoveryAt<R extends PartitionRecovery>(
   Recovery: new (...of: ConstructorParameters<typeof PartitionRecovery>) => R,
   { source, code, partitions, incarnation }: CursorPorts,

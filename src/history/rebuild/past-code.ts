@@ -13,7 +13,7 @@ class RevisionNotFetched extends Error {
   }
 }
 
-/** Returns the error for data that the source has listed, and has deleted since. */
+/** Returns the error for data that was deleted after the source listed it. */
 export function noLongerKept(what: string): CaxtonError {
   return new CaxtonError("HISTORY_UNAVAILABLE", `${what} is no longer kept.`);
 }
@@ -59,7 +59,7 @@ export class PastCode {
     return this.modules.get(templateKeyOf(revision));
   }
 
-  /** Repeats `work`, which must start from scratch each time, until all revisions that it asks for are fetched. */
+  /** Retries `work` until every revision that it asks for is fetched. `work` must start from scratch each time. */
   async withRevisions<T>(work: () => T): Promise<T> {
     for (;;) {
       try {

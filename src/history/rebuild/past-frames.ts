@@ -5,7 +5,7 @@ import type { FrameRange, LogRecord } from "../../storage/index.ts";
 import { noLongerKept } from "./past-code.ts";
 import type { PastSource } from "./source.ts";
 
-/** More than lies between two checkpoints by default. Older frames are read from the source again. */
+/** Cache size. By default, two checkpoints are closer than this. Evicted frames are read from the source again. */
 const KEPT_BYTES_MAX = 96 * 1024 * 1024;
 /** Estimated memory that a frame needs in addition to its bytes. */
 const FRAME_OVERHEAD_BYTES = 128;

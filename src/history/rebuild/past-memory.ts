@@ -1,6 +1,4 @@
-/**
- * Rebuilds the memory of an actor in a copy of its partition. When the copy has moved on, only the new turns run.
- */
+/** Rebuilds an actor's memory in a copy of its partition. After the copy advances, only the new turns are replayed. */
 import { asBuffer } from "../../base/bytes.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import {
@@ -22,15 +20,15 @@ import { noLongerKept, type PastCode } from "./past-code.ts";
 import type { PastSource } from "./source.ts";
 import type { LoggedStep } from "./steps.ts";
 
-/** The result of running a turn again. */
+/** The result of replaying a turn. */
 export interface Rerun {
-  /** All effects, in the format of the log, with whole HTTP requests. Empty for a failed turn. */
+  /** All effects in the log's format, with HTTP requests untruncated. Empty for a failed turn. */
   readonly effects: Buffer;
   readonly logs: readonly Pick<LogLine, "level" | "text">[];
   readonly fuel: number;
-  /** The failure with its whole reason. Undefined if the code has not failed this time. */
+  /** The failure, with its untruncated reason. Undefined if the code did not fail in this replay. */
   readonly failure?: TurnFailure | undefined;
-  /** False for a failed turn whose clock and random numbers an earlier release has not logged. */
+  /** False for a failed turn that an earlier release logged without its clock and random seed. */
   readonly isExact: boolean;
 }
 
@@ -38,11 +36,11 @@ export interface MemoryPorts {
   readonly executor: WasmExecutor;
   readonly code: PastCode;
   readonly readPack: PastSource["blobs"]["readRange"];
-  /** Lets other work run. Rejects if nobody waits for the result any more. */
+  /** Yields to other work. Rejects if the job was cancelled. */
   pause(): Promise<void>;
 }
 
-/** The source of the memory that the executor has built so far. */
+/** The snapshot and the turns from which the executor has built the current memory. */
 interface Built {
   readonly actor: Actor;
   readonly turns: TurnIndex;
@@ -65,7 +63,7 @@ export class PastMemory {
     this.#cursor = cursor;
   }
 
-  /** Returns the actor's instance after all of its turns. Rejects with REPLAY_DIVERGED if a turn has other effects. */
+  /** Returns the actor's instance after all its turns. Rejects with REPLAY_DIVERGED if a turn's effects differ. */
   async load(actor: Actor): Promise<WasmInstance> {
     const { executor, code } = this.#ports;
     await code.load(actor.revision.id);
@@ -87,7 +85,7 @@ export class PastMemory {
     return this.#newestRun!;
   }
 
-  /** Runs a failed turn as the node has run it, with all limits, and then undoes it. */
+  /** Replays a failed turn as the node ran it, with all limits, and then rolls it back. */
   async rerunFailed(actor: Actor, step: Extract<LoggedStep, { kind: "failed" }>): Promise<Rerun> {
     const { executor } = this.#ports;
     const { batch } = executor;
@@ -117,7 +115,7 @@ export class PastMemory {
     this.#built = undefined;
   }
 
-  /** Returns undefined if the memory does not continue the one that was built, as after a reset or an upgrade. */
+  /** Returns the turns not yet replayed, or undefined if the memory must be rebuilt, as after a reset or an upgrade. */
   #newTurns(actor: Actor): ArrayLike<number> | undefined {
     const built = this.#built;
     const { turns, image, live } = actor;
@@ -127,7 +125,7 @@ export class PastMemory {
     return built.count + numbers.length === turns.length ? numbers : undefined;
   }
 
-  /** Returns the numbers of the turns to run. */
+  /** Starts again from the actor's snapshot, if it has one. Returns the numbers of the turns to replay. */
   async #restart(actor: Actor): Promise<ArrayLike<number>> {
     const { executor, code } = this.#ports;
     const { turns, image } = actor;
@@ -158,7 +156,7 @@ export class PastMemory {
     throw new CaxtonError("SNAPSHOT_DAMAGED", `An image in blob ${ref.pack.sha256} is damaged.`);
   }
 
-  /** Runs some turns from the index `from` on, and returns the index of the next one. */
+  /** Replays a batch of turns, starting at the index `from`. Returns the index of the next turn. */
   async #runChunk(built: Built, numbers: ArrayLike<number>, from: number): Promise<number> {
     const { code, executor } = this.#ports;
     const { ranges, to } = nextChunk(built.turns, numbers, from);

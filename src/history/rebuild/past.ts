@@ -22,12 +22,12 @@ import type { MemoryPorts } from "./past-memory.ts";
 import { type HistoryBounds, Seek } from "./seek.ts";
 import type { HistoryStart, PastSource } from "./source.ts";
 
-/** A job has few instances at a time. The bytes also bound its garbage. */
+/** A job uses few instances at a time. The byte limit also bounds its garbage. */
 const LIVE_INSTANCES = { actorsMax: 256, bytesMax: 512 * 1024 * 1024 };
 
 export interface PastPorts extends CursorPorts {
   readonly limits: NodeLimits;
-  /** Secret key for the tokens of events, which replays must make again. */
+  /** Secret key for event tokens, which replays must reproduce. */
   readonly eventKey: string;
   bounds(address: string): Promise<HistoryBounds>;
   /** Lets other jobs of the thread run. */
@@ -59,8 +59,8 @@ export class Past {
   }
 
   /**
-   * Returns an actor at a point of its history. `address` is escaped. Rejects with HISTORY_UNAVAILABLE if the point is older
-   * than the history, and with POINT_NOT_FOUND if the actor has no such turn or message.
+   * Returns an actor at a point of its history. `address` is escaped. Rejects with HISTORY_UNAVAILABLE if the point is
+   * older than the history, and with POINT_NOT_FOUND if the actor has no such turn or message.
    */
   async open(address: string, point: PastMoment, triesLeft = RETRIES_MAX): Promise<ActorPast> {
     const { source, partitions } = this.ports;
@@ -78,13 +78,13 @@ export class Past {
       tries = RETRIES_MAX,
     ): Promise<ActorPast> => {
       if (!hasCode(error, "HISTORY_UNAVAILABLE")) throw error;
-      // The start that was chosen may have been deleted meanwhile.
+      // Retries only if a checkpoint or an excerpt was deleted since it was listed.
       const kept = new Set((await source.starts(partition, namespace)).map(({ sha256 }) => sha256));
       if (starts.every(({ sha256 }) => kept.has(sha256))) throw error;
       const other = await this.open(address, at, tries);
-      // A gap in the log takes a cursor beyond the moment.
+      // A gap in the log can move the new cursor past the requested position.
       if (at.kind === "position" && other.position !== at.position) throw error;
-      // Frees the states of a long job's earlier cursors. The caller closes this one.
+      // Forgets the old cursor, so that a long job does not accumulate states. The caller closes it.
       this.#cursors.delete(cursor);
       return other;
     };
@@ -100,8 +100,8 @@ export class Past {
   }
 
   /**
-   * Yields all actors of an agent as they are now, one partition after the other. Each is closed when the next is asked for, and
-   * can't move. Its reach is that of its partition.
+   * Yields all actors of an agent in their current state, partition by partition. A yielded actor can't advance, and is
+   * closed when the next one is requested. Its `reach` is that of its partition.
    */
   async *present(agent: string): AsyncGenerator<ActorPast, undefined> {
     const ports = this.#memoryPorts(wholePacks(this.ports.source));
@@ -151,7 +151,7 @@ export class Past {
 
 const packOf = ({ image }: Actor): number => image?.ref.pack.number ?? 0;
 
-/** Reads parts of packs by reading each pack once. For callers that need most images of a pack, one after the other. */
+/** Serves ranges of a pack from one read of the whole pack. For callers that read most of its snapshots in turn. */
 function wholePacks({ blobs }: PastSource): MemoryPorts["readPack"] {
   let newest: { sha256: string; content: Uint8Array | undefined } | undefined;
   return async (sha256, offset, length) => {

@@ -7,7 +7,7 @@ import type { CursorLimit, PartitionCursor } from "./partition-cursor.ts";
 import type { HistoryStart } from "./source.ts";
 import type { LoggedStep } from "./steps.ts";
 
-/** The part of the log that must not be shown for an actor: all before this position, and all before this time. */
+/** The log before this position or before this time must not be shown for the actor. */
 export interface HistoryBounds {
   readonly position: number;
   readonly timeMs: number;
@@ -16,7 +16,7 @@ export interface HistoryBounds {
 const positionOf = ({ stateFrameNo }: HistoryStart): number => logPosition(stateFrameNo + 1, 0);
 
 const KNOWN_STARTS_MAX = 1000;
-/** An actor's turns in a checkpoint, or -1 without the actor. Reading a checkpoint takes long, and the next job asks the same. */
+/** Caches an actor's turn count per checkpoint (-1: no such actor). Checkpoints load slowly, and jobs ask again. */
 const turnsAtStarts = new Map<string, number>();
 
 export class Seek {
@@ -25,7 +25,7 @@ export class Seek {
   readonly #cursor: PartitionCursor;
   readonly #address: string;
   readonly #bounds: HistoryBounds;
-  /** Only the first one can be before the bounds. */
+  /** The usable checkpoints and excerpts. Only the first one can be older than the bounds. */
   readonly #starts: readonly HistoryStart[];
 
   constructor(
@@ -44,7 +44,7 @@ export class Seek {
     this.#bounds = bounds;
   }
 
-  /** Moves the cursor. Returns the actor's step at the point, if one has chosen the point. */
+  /** Moves the cursor to the point. Returns the actor's step there, if the point identifies one. */
   async to(point: PastMoment): Promise<LoggedStep | undefined> {
     const starts = this.#starts;
     switch (point.kind) {
@@ -68,7 +68,7 @@ export class Seek {
     }
   }
 
-  /** Moves the cursor to a start, and from there to the bounds. */
+  /** Loads `#starts[index]`, and advances the cursor to the bounds if it is before them. */
   async #begin(index: number): Promise<void> {
     const { position, timeMs } = this.#bounds;
     await this.#cursor.begin(this.#starts[Math.max(0, index)]!);
@@ -77,7 +77,7 @@ export class Seek {
     if (timeMs > this.#cursor.timeMs) await this.#pass({ timeMs: timeMs - 1 });
   }
 
-  /** Names the actor, so that a gap without its turns does not stop the cursor. */
+  /** Advances to the limit. Passes the address, so that the cursor can skip gaps in which the actor had no turns. */
   #pass(limit: CursorLimit): Promise<LoggedStep | undefined> {
     return this.#cursor.advance(limit, this.#address, () => false);
   }
@@ -94,7 +94,7 @@ export class Seek {
   }
 
   async #toTurn(turn: number): Promise<LoggedStep | undefined> {
-    // Looks for the newest start before the turn. Most questions are about recent turns, so the newest two are tried first.
+    // Binary search for the newest checkpoint before the turn. Tries the newest two first: most queries are recent.
     const newest = this.#starts.length - 1;
     let [low, high, begun] = [0, newest, -1];
     while (low < high) {

@@ -1,4 +1,4 @@
-/** The entries of the log that concern one actor, and the recovery that picks them out. */
+/** The steps of an actor, which are the log entries that concern it, and the recovery that extracts them. */
 import type { FailureFields, TurnFields, UpgradeFields } from "../../storage/frame-codec.ts";
 import type { StepNotice } from "../../actors/contract/index.ts";
 import { envelopeFlags, FLAG_CANCEL } from "../../actors/message/index.ts";
@@ -18,7 +18,7 @@ interface Handling {
   readonly message: Buffer;
   /** Envelope of the message that began the handler. It is `message` unless an open handler continues. */
   readonly root: Buffer;
-  /** Set if the message is a cancel message of the node, which has two purposes. */
+  /** Set for a cancel message from the node. Says which of its two purposes the message has. */
   readonly notice: StepNotice | undefined;
 }
 
@@ -26,7 +26,7 @@ export type LoggedStep =
   | (Handling & {
       readonly kind: "turn";
       readonly fields: TurnFields;
-      /** The effects as the log has them. Long HTTP requests are cut. */
+      /** The effects as logged. Long HTTP requests are truncated. */
       readonly effects: Buffer;
     })
   /** A failed turn changes nothing, and has no number of its own. */
@@ -36,19 +36,19 @@ export type LoggedStep =
       readonly pending: PendingMessage;
     })
   | (Handling & { readonly kind: "dead-letter"; readonly failure: FailureFields })
-  /** With `origin`, a revert or a fork. It counts as a turn. */
+  /** An upgrade or, if `origin` is set, a revert or a fork, which counts as a turn. */
   | {
       readonly kind: "upgrade";
       readonly fields: UpgradeFields;
       readonly origin?: ReplacementOrigin;
     }
-  /** Names the actor, or has changed its revision or removed it. */
+  /** A control entry that targets the actor, changes its revision, or removes it. */
   | { readonly kind: "control"; readonly control: Control };
 
 export class StepRecovery extends PartitionRecovery {
-  /** Address of the actor whose entries are picked out. Undefined for none, which is faster. */
+  /** Address of the actor whose steps are extracted. Undefined extracts none, which is faster. */
   watched: string | undefined;
-  /** Set when an entry has concerned the watched actor. The caller clears it. */
+  /** Set when an applied entry concerns the watched actor. The caller clears it. */
   step: LoggedStep | undefined;
   /** The number of turns that an actor had when it last imported a state. */
   readonly #importedAt = new WeakMap<Actor, number>();

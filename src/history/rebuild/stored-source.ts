@@ -1,4 +1,4 @@
-/** The past as a node's storage has it. Any node of a cluster can read all partitions, because the storage is shared. */
+/** Reads history from a node's storage. Any node of a cluster can read all partitions, because storage is shared. */
 import { asBuffer } from "../../base/bytes.ts";
 import { readFrameHeader } from "../../storage/frame-codec.ts";
 import type { Stores } from "../../storage/index.ts";
@@ -28,7 +28,7 @@ async function startsOf(
 ): Promise<HistoryStart[]> {
   const { value: record } = await historyRecord(partition).read(storage);
   const oldest = await oldestFrame(storage.log, partition);
-  // The record is behind the log while the storage has no space for it.
+  // The record may list checkpoints whose frames are trimmed: it is not updated while the storage is full.
   const kept = (record?.starts ?? []).filter(
     ({ isWhole, logFloor }) => isWhole && logFloor >= (oldest?.sequence ?? 1),
   );

@@ -1,6 +1,6 @@
 /**
- * Checks stored history: that each start and its packs can be read, that the frames after it can be applied and give the state that
- * the owner had, and on request that each turn has the logged effects when it runs again.
+ * Verifies stored history: each retained checkpoint and its packs must be readable, and the frames after it must
+ * reproduce the partition owner's state. On request, also checks that replaying each turn gives the logged effects.
  */
 import type { VerifyItem, VerifyRequest } from "../../base/backup-verification.ts";
 import { supports } from "../../base/cluster-version.ts";
@@ -18,9 +18,9 @@ import { PastMemory } from "./past-memory.ts";
 import type { Past } from "./past.ts";
 import type { HistoryStart } from "./source.ts";
 
-/** Bytes of frames after which their turns are run. The cursor still has that many in memory. */
+/** Turns are replayed after this many bytes of frames, while the cursor still has those frames in memory. */
 const ROUND_BYTES = 32 * 1024 * 1024;
-/** Faults after which the check goes on with the next start. */
+/** Corruption errors that are reported, after which verification continues at the next checkpoint. */
 const DAMAGE = new Set<ErrorCode>(["ARCHIVE_DAMAGED", "STORAGE_CORRUPT", "HISTORY_UNAVAILABLE"]);
 
 export async function* verify(past: Past, request: VerifyRequest): AsyncGenerator<VerifyItem> {
@@ -50,12 +50,12 @@ export async function* verify(past: Past, request: VerifyRequest): AsyncGenerato
   }
 }
 
-/** Checks the frames from one start to the next. */
+/** Verifies the frames from one retained checkpoint to the next. */
 class SpanCheck {
   readonly cursor: PartitionCursor;
   readonly #past: Past;
   readonly #replay: boolean;
-  /** Packs with the images that were taken after replays, so that no turn runs twice. */
+  /** In-memory packs with the snapshots taken after replays, so that no turn runs twice. */
   readonly #packs = new Map<string, Uint8Array>();
   readonly #diverged = new Set<Actor>();
 
@@ -105,20 +105,20 @@ class SpanCheck {
   }
 
   /**
-   * Goes on to the digest of the next checkpoint, which follows its start by a few frames. The next span begins with the owner's
-   * state, so only this one can show that the frames before that start give a different state.
+   * Advances to the next checkpoint's digest, which is logged a few frames after that checkpoint's state. The next span
+   * starts from the owner's state, so only this span can detect that its frames lead to a different state.
    */
   async reachDigest(): Promise<void> {
     if (!supports(this.cursor.state.clusterVersion, "stateDigests")) return;
     await this.cursor.advance({ stopsBefore: (frame, at) => frame[at] === ENTRY_CHECKPOINT });
   }
 
-  /** Whether the actor has turns that have not run. Without images, all turns of an actor would run again each time. */
+  /** Whether the actor has turns not yet replayed. Without snapshots, each round would replay all its turns again. */
   readonly #hasTurns = (actor: Actor): boolean =>
     actor.isDirty && this.#ranUntil.get(actor) !== actor.turns.newest && !this.#diverged.has(actor);
   readonly #ranUntil = new WeakMap<Actor, number>();
 
-  /** Returns the actors whose turns the entry may drop, as an upgrade, a reset or a deletion does. */
+  /** Returns the actors whose unreplayed turns the entry may discard, as an upgrade, a reset or a deletion does. */
   #losingTurns(frame: Buffer, offset: number): Actor[] {
     if (frame[offset] !== ENTRY_CONTROL && frame[offset] !== ENTRY_UPGRADE) return [];
     const { state } = this.cursor;

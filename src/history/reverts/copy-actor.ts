@@ -20,7 +20,7 @@ import {
 import type { ActorPast } from "../rebuild/actor-past.ts";
 import type { Past } from "../rebuild/past.ts";
 
-/** Number of turns before and after a busy point among which others are looked for. */
+/** Number of turns to search, before and after a busy point, for points at which the actor can be copied. */
 const NEARBY_TURNS = 1000;
 
 export interface CopyRequest {
@@ -49,7 +49,7 @@ export async function* copyActor(
   // Copies the bytes, because a view would be sent to another thread with its whole frame.
   const state = new Map([...(actor?.state ?? [])].map(([k, v]) => [k, Uint8Array.from(v)]));
   const { isUpgraded, ...memory } = await memoryOf(past, point, request);
-  // The same timers outlive an upgrade as in `PartitionState.resetMemory`. The new code sets the others again.
+  // The same timers survive an upgrade as in `PartitionState.resetMemory`. The new code sets the others again.
   const kept = timers.filter(({ isOfActor }) => !isUpgraded || !(isOfActor || actor!.hasPromises));
   const importsTimers = isUpgraded && timers.some(({ isOfActor }) => isOfActor);
   const copy = { ...memory, importsTimers, state, timers: kept, atMs };
@@ -66,7 +66,7 @@ export async function* copyActor(
   yield { copy, copied };
 }
 
-/** Whether the actor waits for nothing but timers. The answers to its asks have come once, and would not come again. */
+/** Whether the actor waits only for timers. A copy can't wait for an ask, because the reply would not come again. */
 export function isAtRest(actor: Actor | undefined): boolean {
   if (actor === undefined) return true;
   const { handlers, asks, answers } = actor;
@@ -96,7 +96,7 @@ async function busyPoint(past: Past, { address, turn, actor }: ActorPast): Promi
   return new CaxtonError("POINT_BUSY", text);
 }
 
-/** Timers that have fired and are not handled yet fire again. */
+/** Returns the timers for the copy. Timers that have fired but are not yet handled will fire again. */
 function timersOf(actor: Actor, { partition, timeMs }: ActorPast): CopiedTimer[] {
   const fired = firedTimers(actor)
     .filter(({ id, message }) => !actor.timers.has(id) && !message.isCleared)
@@ -111,7 +111,7 @@ function timersOf(actor: Actor, { partition, timeMs }: ActorPast): CopiedTimer[]
   });
 }
 
-/** Changes the actor of `point`. */
+/** Returns the memory for the copy, upgraded if necessary. Mutates the actor of `point`. */
 async function memoryOf(past: Past, point: ActorPast, request: CopyRequest): Promise<CopiedMemory> {
   const { code, executor } = past;
   if (point.actor?.hasMemory !== true) {
@@ -141,7 +141,7 @@ async function memoryOf(past: Past, point: ActorPast, request: CopyRequest): Pro
   return { revision: revision.id, memory, isUpgraded: same === undefined };
 }
 
-/** Gives the actor memory of another revision, and returns the state that it has exported. */
+/** Upgrades the actor's memory to the revision `to`, and returns the state that the old code exported. */
 function upgrade(
   { executor }: Past,
   point: ActorPast,
@@ -161,7 +161,7 @@ function upgrade(
   if (wayBetween(from, to) === undefined) throw refusal("the code has no way to pass on its state");
   actor.pin = { revision: to, isByManifest: false };
   if (actor.isBusy) throw refusal(HAS_TIMERS);
-  // A copy has no dead letters, so it gets no timeout that has failed.
+  // Passes only the pending timers: a copy has no dead letters, so it does not get timeouts that have failed.
   const wantedTimers = timersOf(actor, point).map(({ id }) => id);
   const request = {
     revision: to.id,

@@ -21,7 +21,7 @@ interface TurnsAfter {
   readonly turn: number;
 }
 
-/** Yields what the turns up to `newestTurn` have done to others. */
+/** Yields the external effects of the turns that a revert would undo: those after `turn`, up to `newestTurn`. */
 export async function* takenBack(
   past: Past,
   { address, turn, newestTurn }: TurnsAfter & { readonly newestTurn: number },
@@ -75,12 +75,12 @@ function lastingEffect(
   }
   const { content, end } = envelopeParts(bytes, message);
   const [method, url = ""] = bytes.toString("utf8", content, end).split(/\s/, 2);
-  // Waits for events, and requests for the parts of long bodies, stay in the node.
+  // Waits for events and requests for parts of long bodies never leave the node, so they are not listed.
   if (service === "event" || url.startsWith("caxton:")) return undefined;
   return { kind: "http", target: `${method} ${url}`, messageId };
 }
 
-/** Yields the numbers of the turns that are replacements with this origin. */
+/** Yields the numbers of the turns that are reverts or forks with this origin. */
 export async function* replacementTurns(
   past: Past,
   { address, turn, origin }: TurnsAfter & { readonly origin: ReplacementOrigin },

@@ -18,19 +18,19 @@ import { quickJsGuestOf, ScriptHost } from "./script-host.ts";
 
 type PartSources = readonly [connect: string, valueText: string];
 
-/** Limits of the interpreter for compiled agents. A script gets its memory in addition. */
+/** Limits of the interpreter that runs scripts for compiled agents. A script's own memory comes on top. */
 export const BLANK_LIMITS = { memoryPagesMax: 32, tableElementsMax: 100_000, callDepthMax: 10_000 };
-/** A program without variables. It asks for the code of an export as the runtime does. */
+/** A program without variables. Like the agent runtime, it asks the host for the state export code. */
 const BLANK_PROGRAM = `const host = ${HOST_OBJECT}; delete globalThis.${HOST_OBJECT};
 const load = () => host.evaluate("")((name) => (name === "host" ? host : undefined));
 host.serve(load, load, load);`;
-/** A collection would be repeated in each copy, and would take most of a small script's time. */
+/** Added to the GC threshold. A collection would run again in every copy, and dominate a small script's time. */
 const HEAP_BYTES = 512 * 1024;
 const COMPILED_MAX = 16;
 
 let sources: Promise<PartSources> | undefined;
 let blank: Promise<WasmInstance> | undefined;
-/** Bytecode by source. Each interpreter has its own, because a revision keeps the version that it was deployed with. */
+/** Bytecode cache by source, per interpreter: a revision keeps the interpreter version that it was deployed with. */
 const compiled = new WeakMap<LoadedModule, Map<string, Uint8Array>>();
 
 /** Returns the sources for `connectJavaScript`. */
@@ -49,7 +49,7 @@ export function partSources(): Promise<PartSources> {
   }));
 }
 
-/** Makes the instance answer requests. Returns false if its runtime is too old to ask for the code. */
+/** Loads the script code into the instance. Returns false if its runtime is too old to ask the host for code. */
 export function connectJavaScript(
   instance: WasmInstance,
   host: ScriptHost,
@@ -68,7 +68,7 @@ export function connectJavaScript(
   }
 }
 
-/** Returns the bytecode that the instance asks for when it evaluates. Throws SCRIPT_INVALID. */
+/** Compiles an expression to the bytecode that the instance loads to evaluate it. Throws SCRIPT_INVALID. */
 export function expressionBytecode(loaded: LoadedModule, expression: string): Uint8Array {
   const body = `"use strict"; return (\n${expression.trimEnd().replace(/;$/, "")}\n);`;
   try {
@@ -82,7 +82,7 @@ export function expressionBytecode(loaded: LoadedModule, expression: string): Ui
   }
 }
 
-/** Returns an instance for the scripts of compiled agents. Callers only copy it. */
+/** Returns the shared instance for the scripts of compiled agents. Callers must only copy it. */
 export function blankInstance(): Promise<WasmInstance> {
   return (blank ??= readFile(packageFile("quickjs-wasi/quickjs.wasm")).then((plain) => {
     const { bytes, info } = tryRewriteModule(plain, BLANK_LIMITS, {

@@ -3,16 +3,16 @@ import { readFileSync } from "node:fs";
 import { asset } from "../../base/assets.ts";
 import { EXPORT_VARIABLES, type LoadedModule, type WasmInstance } from "../../actors/wasm/index.ts";
 
-/** The paths of the files in an instance. The runtime imports the first one when it is asked for an export. */
+/** Maps each file to its path in an instance. The runtime imports the first one when asked to export its state. */
 const FILES = {
   "connect.py": "caxton/upgrade/export.py",
   "value_text.py": "_caxton_value_text.py",
 };
 
-/** Each interpreter has its own code, because a revision keeps the version that it was deployed with. */
+/** Compiled code per interpreter, because a revision keeps the interpreter version that it was deployed with. */
 const compiled = new WeakMap<LoadedModule, Uint8Array>();
 
-/** Makes the instance answer requests. Returns false if its runtime is too old to import the file. */
+/** Loads the script code into the instance. Returns false if its runtime is too old to import that code. */
 export function connectPython({ adapter, loaded }: WasmInstance): boolean {
   let code = compiled.get(loaded);
   if (code === undefined) {

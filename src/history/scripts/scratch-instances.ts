@@ -1,6 +1,6 @@
 /**
- * Owns the instances in which scripts run. Each gets a copy of an actor's memory before each script, so whatever an earlier
- * script has done to it, also in a trap, is gone.
+ * Owns the instances in which scripts run. Before each script, the instance is overwritten with a copy of the actor's
+ * memory. So no change by an earlier script remains, even if that script trapped.
  */
 import {
   largerModule,
@@ -14,7 +14,7 @@ import {
  * interpreters leave such pages alone, and ask for new ones after them.
  */
 const SPARE_PAGES_MAX = 32;
-/** A search meets the actors of a few revisions in turn. */
+/** More than one, because a search alternates between the actors of a few revisions. */
 const INSTANCES_MAX = 4;
 
 export class ScratchInstances {
@@ -26,7 +26,7 @@ export class ScratchInstances {
     this.extraPages = Math.ceil(extraBytes / PAGE_BYTES) + SPARE_PAGES_MAX;
   }
 
-  /** `pagesMax` is the limit that the module of `source` was rewritten with. */
+  /** Returns a scratch copy of `source`. `pagesMax` is the memory limit that its module was rewritten with. */
   copyOf(source: WasmInstance, pagesMax: number, imports: WebAssembly.Imports): WasmInstance {
     const { instances } = this;
     const pages = source.memoryBytes / PAGE_BYTES;
@@ -41,7 +41,7 @@ export class ScratchInstances {
   }
 
   private moduleFor(loaded: LoadedModule, pagesMax: number, pages: number): WebAssembly.Module {
-    // An actor may be older than its limit. Rounds up, so that few modules are compiled.
+    // The limit may have been lowered since the actor grew. Rounds up, so that few modules are compiled.
     const own = pages > pagesMax ? 2 ** Math.ceil(Math.log2(pages)) : pagesMax;
     return largerModule(loaded, pagesMax, own + this.extraPages);
   }

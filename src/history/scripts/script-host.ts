@@ -1,6 +1,6 @@
 /**
- * The host of scripts. Its functions only read: each one that is not listed here ends the script, also one that is added later.
- * It has no key for events, and reaches no secret, because only the node's HTTP client fills those in.
+ * The read-only host of scripts. Calling any host function that is not on the allowlist below ends the script, so new
+ * functions are denied by default. Scripts get no event key, and no secrets: only the node's HTTP client inserts those.
  */
 import { invariant } from "../../base/assert.ts";
 import { EffectRing, encodeEnvelope } from "../../actors/message/index.ts";
@@ -53,10 +53,10 @@ export function quickJsGuestOf({ adapter }: GuestMemory): QuickJsGuest {
 export class ScriptHost {
   readonly turn = new TurnContext(new EffectRing(0), [], 0);
   readonly imports = { quickjs: this.quickJsImports(), python: this.pythonImports() };
-  /** Bytecode that a QuickJS guest may load, by name. It gets "connect" where its runtime asks for the code of an export. */
+  /** Bytecode that a QuickJS guest may load, by name. "connect" is served in place of the state export code. */
   readonly parts = new Map<string, Uint8Array>();
 
-  /** Lets the instance read the actor. The clock stands at `nowMs`, and random numbers are the same each time. */
+  /** Gives the instance read access to the actor. The clock is frozen at `nowMs`, and the random seed is fixed. */
   begin(instance: WasmInstance, actor: Actor, nowMs: number): void {
     const { turn } = this;
     turn.begin(actor, NO_MESSAGE, undefined, actor.revision);

@@ -1,6 +1,6 @@
 /**
- * One run of a script in a scratch instance. The code that was loaded into the instance takes requests as JSON through the
- * function for exports: `evaluate` and `list` keep values, and `show` returns one of them.
+ * One run of a script in a scratch instance. The script code in the instance receives JSON requests through the state
+ * export function: `evaluate` and `list` store values, and `show` returns one of the stored values.
  */
 import * as z from "zod";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
@@ -10,26 +10,26 @@ import { explainFailure, mapTrace, trap, type WasmInstance } from "../../actors/
 
 export type ScriptFailure = Extract<ScriptResult, { kind: "failed" }>;
 
-/** Fuel of the node's own steps, such as writing a value. They are bounded by the length of the result. */
+/** Fuel for the node's own requests, such as formatting a value. The length of the result bounds their work. */
 export const OWN_FUEL = 50_000_000_000;
-/** Length up to which each variable is shown, however many there are. */
+/** Minimum length that each variable may use in the output, however many variables there are. */
 const SHARE_MIN = 100;
-/** Length for objects of packages, such as clients and schemas, whose insides would bury the author's data. */
+/** Length limit for objects from packages, such as clients and schemas, which would bury the author's data. */
 const PACKAGE_LENGTH_MAX = 200;
-/** Allowance for the closing brackets and the marks of cuts. */
+/** Length by which a result may exceed its limit, for closing brackets and truncation markers. */
 const OVERRUN_MAX = 10_000;
 
 const OUT_OF_MEMORY = /^(InternalError: )?out of memory|^null \(or out of memory|^MemoryError\b/m;
 const TOO_DEEP = /^RangeError: Maximum call stack|^RecursionError\b/m;
 
 /**
- * The error in the syntax, or whether the value is true, with the value if it is simple. Conditions run thousands of times, and
- * loading the code for `show` takes longer than most of them.
+ * The answer to `evaluate`: a syntax error, or the value's truthiness and, if it is simple, the value itself. That
+ * saves loading the code for `show`, which takes longer than most conditions. Conditions run thousands of times.
  */
 const evaluatedSchema = z
   .string()
   .or(z.tuple([z.boolean(), z.boolean().or(z.number()).nullable()]));
-/** Name, file, and whether the value is an object of a package that the top level has made. */
+/** For each variable: its name, its file, and whether it is a package's object that the top level created. */
 const listSchema = z.array(z.tuple([z.string(), z.string(), z.boolean()]));
 
 export class ScriptRun {
@@ -55,7 +55,7 @@ export class ScriptRun {
     return { kind: "value", isTruthy, ...shown };
   }
 
-  /** Shares the length among the variables, so that a large one does not hide the others. */
+  /** Lists the variables. Divides the length limit among them, so that a large one does not crowd out the others. */
   variables(): Variable[] {
     const { scriptResultLengthMax } = this.limits;
     const names = listSchema.parse(JSON.parse(this.ask({ kind: "list" })));
@@ -72,7 +72,7 @@ export class ScriptRun {
     );
   }
 
-  /** Converts what a call into the instance has just thrown. */
+  /** Converts the exception that a call into the instance has just thrown to a failure result. */
   failure(thrown: unknown, agentLimits: AgentManifest["limits"]): ScriptFailure {
     const { code, reason } = explainFailure(thrown, agentLimits, this.instance, "");
     if (code.startsWith("SCRIPT_")) return { kind: "failed", code, reason };
@@ -97,7 +97,7 @@ export class ScriptRun {
   private show(index: number, lengthMax: number): ShownValue {
     const answer = this.ask({ kind: "show", index, lengthMax });
     const json = answer.slice(1);
-    // The program and the expression can replace the functions that write the answer. Python counts a surrogate pair once.
+    // Validates the answer, as guest code can replace the functions that write it. Python counts a surrogate pair once.
     if (json.length > 6 * lengthMax + OVERRUN_MAX || !isJson(json))
       trap("SCRIPT_FAILED", "the value can't be shown, because built-in functions were replaced");
     return { json, isCut: answer.startsWith("1") };

@@ -1,8 +1,8 @@
 /**
- * Shows the variables of actors, and evaluates expressions beside them.
+ * Shows the variables of actors, and evaluates expressions against them.
  *
- * 1. A script runs in a scratch instance with a copy of the actor's memory, and its host only reads. So it changes nothing.
- * 2. Programs contain no code for scripts. The host loads it where the stored runtime asks for the code of an upgrade.
+ * 1. A script has no side effects: it runs in a scratch copy of the actor's memory, with a read-only host.
+ * 2. Programs contain no code for scripts. The host injects it when the stored runtime asks for the upgrade code.
  */
 import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { CaxtonError } from "../../base/errors.ts";
@@ -39,7 +39,7 @@ export class Scripts {
     this.scratch = new ScratchInstances(this.limits.scriptMemoryBytesMax);
   }
 
-  /** Returns the failures of the script as results. Rejects if the actor or its memory is not available. */
+  /** Returns script failures as results. Rejects if the actor or its memory is unavailable. */
   async evaluate(copy: Copy, expression: string): Promise<ScriptResult> {
     if (expression.length > EXPRESSION_LENGTH_MAX) {
       const reason = `an expression has at most ${EXPRESSION_LENGTH_MAX} characters`;

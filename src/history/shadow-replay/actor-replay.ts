@@ -1,4 +1,4 @@
-/** Compares new code with the history of one actor. When a scene ends, the next one starts from the actor's real state. */
+/** Compares new code with one actor's history. When a replay session ends, the next starts from the real state. */
 import { type AgentRevision, hasSameMemory, wayBetween } from "../../actors/agent/index.ts";
 import type { Trial } from "../../compile/index.ts";
 import type { ActorPast } from "../rebuild/actor-past.ts";
@@ -8,7 +8,7 @@ import { CarryFailure, type ReplaySandbox } from "./replay-sandbox.ts";
 import type { Tally, TurnPlace } from "./tally.ts";
 import { verdictOf } from "./verdict.ts";
 
-/** Number of failed attempts to carry an actor's state after which no further one is made. */
+/** Number of failed attempts to transfer an actor's state to the new code, after which no more are made. */
 const CARRY_FAILURES_MAX = 3;
 const BUSY = "the actor has open handlers or calls, which new code can't take over";
 
@@ -23,10 +23,10 @@ export interface RehearsalPorts {
 export class ActorReplay {
   readonly #ports: RehearsalPorts;
   readonly #cursor: ActorPast;
-  /** The next turn starts a scene from here, or can't for this reason. */
+  /** The state from which the next turn starts a replay session, or the reason why it can't start one. */
   #start: SessionStart | string = BUSY;
   #session: ReplaySession | undefined;
-  /** Whether a finding says why turns are not compared now. */
+  /** Whether a finding already reports why turns are currently skipped. */
   #isInterrupted = false;
   #hasTurns = false;
   #lacksMemory = false;
@@ -116,7 +116,7 @@ export class ActorReplay {
     if (end !== undefined) this.#interrupt(place, end);
   }
 
-  /** Returns why there is no scene, if there is none. */
+  /** Returns the current replay session, starting one if necessary, or the reason why none can start. */
   #sceneFor({ revision, input }: HistoryEvent & { kind: "turn" }): ReplaySession | string {
     const { sandbox, trial } = this.#ports;
     if (!this.#ports.counts(revision)) return "the turn ran on an earlier version";

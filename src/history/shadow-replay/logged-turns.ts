@@ -10,9 +10,9 @@ import type { SessionStart, SessionTurn } from "./replay-session.ts";
 import type { TurnInput } from "./shadow-actor.ts";
 import { emptyOutcome, outcomeOfEffects, type TurnOutcome } from "./turn-outcome.ts";
 
-/** Number of turns by which a range grows at each end, at most, to include whole handlers. */
+/** Maximum number of turns by which a range is extended at each end to include whole handlers. */
 const HANDLER_TURNS_MAX = 1000;
-/** Failures that depend on the load of the node, which a copy does not have. */
+/** Failures that depend on the node's load, which a shadow replay can't reproduce. */
 const OF_THE_NODE = /QUOTA|MAILBOX_FULL/;
 
 export interface LoggedTurn extends SessionTurn {
@@ -21,11 +21,11 @@ export interface LoggedTurn extends SessionTurn {
 }
 
 export type HistoryEvent =
-  /** The actor has no open handlers and asks, so a scene can start. */
+  /** The actor has no open handlers or asks, so a replay session can start. */
   | { readonly kind: "calm" }
-  /** The actor's memory was replaced, by an upgrade, a reset or the like. */
+  /** The actor's memory was replaced, for example by an upgrade or a reset. */
   | { readonly kind: "replaced" }
-  /** A turn, or the last attempt at a message that has failed. `read` works only until the next event. */
+  /** A turn, or the last attempt at a message that failed. `read` is valid only until the next event. */
   | {
       readonly kind: "turn";
       readonly turn: number;
@@ -39,7 +39,7 @@ export interface OpenRange {
   readonly events: AsyncGenerator<HistoryEvent>;
 }
 
-/** Without a first turn, the range has the `newest` turns. The caller closes the cursor. */
+/** If the range has no start, it covers the last `newest` turns. The caller must close the cursor. */
 export async function openRange(past: Past, range: TurnRange, newest: number): Promise<OpenRange> {
   const { address, at } = range;
   const until = at ?? range.to;
@@ -61,7 +61,7 @@ async function resultOf<T>(work: AsyncGenerator<unknown, T>): Promise<T> {
   }
 }
 
-/** Returns the newest calm point before the cursor, or the cursor itself if there is none. */
+/** Returns the last point before the cursor without open handlers or asks, or the cursor itself if there is none. */
 async function calmBefore(past: Past, cursor: ActorPast): Promise<ActorPast> {
   const { address, position, turn } = cursor;
   const { copy: earlier } = await openNear(past, address, turn - HANDLER_TURNS_MAX);
@@ -96,7 +96,7 @@ async function* eventsOf(
     if (step.kind === "failed") attempt = failedTurn(cursor, step);
     else if (step.kind === "turn") {
       attempt = undefined;
-      // The turn that starts imported timers is the end of an upgrade. A scene makes its own when it starts.
+      // The turn that starts imported timers completes an upgrade. A replay session runs its own when it starts.
       yield step.notice === "import-timers" ? { kind: "replaced" } : doneTurn(cursor, step);
     } else if (step.kind === "dead-letter") {
       if (attempt?.input.seq === step.failure.seq) yield attempt;
@@ -109,7 +109,7 @@ async function* eventsOf(
   if (attempt !== undefined) yield attempt;
 }
 
-/** Returns values of which one changes when the actor gets another memory. */
+/** Returns a list of values, at least one of which changes when the actor's memory is replaced. */
 function memoryMarks(actor: Actor | undefined): unknown[] {
   if (actor?.hasMemory !== true) return [0, 0, 0, 0];
   return [actor.turns, actor.turns.length, actor.turns.newest, actor.image];
@@ -146,7 +146,7 @@ function inputOf(actor: Actor, message: Buffer): Pick<TurnInput, "envelope" | "v
   return { envelope: Buffer.from(message), variants };
 }
 
-/** Returns the start of a scene at the cursor, without the actor's memory. */
+/** Returns the initial state for a replay session at the cursor, without the actor's memory. */
 export function startAt({ address, actor }: ActorPast): SessionStart {
   const timers = [...(actor?.timers.values() ?? [])];
   return {

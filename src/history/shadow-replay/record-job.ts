@@ -1,4 +1,4 @@
-/** The job that writes a part of an actor's history as a test. */
+/** The job that records a range of an actor's history as a test file. */
 import { CaxtonError } from "../../base/errors.ts";
 import type { ExportActorResponse } from "../../gen/caxton/v1/history.ts";
 import { RECORDING_BYTES_MAX, type TurnRange } from "../../actors/contract/index.ts";
@@ -11,7 +11,7 @@ import type { SessionStart } from "./replay-session.ts";
 import { CarryFailure, ReplaySandbox } from "./replay-sandbox.ts";
 import { inputText } from "./turn-outcome.ts";
 
-/** Limits that docs/limits.md names. */
+/** These limits are documented in docs/limits.md. */
 const NEWEST_TURNS = 100;
 const TURNS_MAX = 10_000;
 const PART_LENGTH = 256 * 1024;
@@ -51,18 +51,18 @@ export async function* record(past: Past, range: TurnRange): AsyncGenerator<Expo
   if (Buffer.byteLength(text) > RECORDING_BYTES_MAX) throw tooLarge();
   for (let at = 0, end = 0; at < text.length; at = end) {
     end = at + PART_LENGTH;
-    // Keeps the two halves of a character together.
+    // Does not split a surrogate pair.
     if (text.codePointAt(end - 1)! > 0xffff) end++;
     yield { ...facts, reachMs, text: text.slice(at, end) };
   }
 }
 
-/** A refusal is what the author wants. */
+/** Whether the turn failed unexpectedly. A refusal is intended by the author. */
 function isFault({ outcome: { failure } }: LoggedTurn): boolean {
   return failure !== undefined && failure.code !== "AGENT_REFUSED";
 }
 
-/** From the first fault on, the logged effects are no guide: they are those of an actor that has missed a message. */
+/** After the first failure only success is expected: the logged effects are those of an actor that missed a message. */
 function recorded(turn: number, logged: LoggedTurn, hasFailed: boolean): RecordedTurn {
   const { input, waits, cancels, isUndone, outcome } = logged;
   const { effects, failure } = outcome;
@@ -71,7 +71,7 @@ function recorded(turn: number, logged: LoggedTurn, hasFailed: boolean): Recorde
   return { turn, about: inputText(input.envelope), expect, input, waits, cancels, isUndone };
 }
 
-/** Exports the memory in each way that the code has, because the code of the test may later have either. */
+/** Exports the memory in every form that the code supports, because the code under test may later need either one. */
 async function startOf(sandbox: ReplaySandbox, cursor: ActorPast): Promise<SessionStart> {
   const { actor, timeMs } = cursor;
   const start = startAt(cursor);

@@ -1,6 +1,6 @@
 /**
- * The file that `caxton actor export` writes and `caxton agent test` runs. Authors edit the expectations, and keep the file
- * for later releases. docs/storage-format.md describes it.
+ * The file that `caxton actor export` writes and `caxton agent test` runs. Authors edit the expectations, and keep the
+ * file for later releases. docs/storage-format.md describes it.
  */
 import { brotliCompressSync, brotliDecompressSync, constants } from "node:zlib";
 import { parseDocument, stringify } from "yaml";
@@ -22,7 +22,7 @@ export type Expectation = "success" | Behaviour;
 
 export interface RecordedTurn extends SessionTurn {
   readonly turn: number;
-  /** Only for readers. */
+  /** Informational, for people who read the file. */
   readonly about: string;
   readonly expect: Expectation;
 }
@@ -33,7 +33,7 @@ export interface RecordedScene {
 }
 
 export interface Recording {
-  /** Only for readers. */
+  /** Informational, for people who read the file. */
   readonly actor: string;
   readonly scenes: readonly RecordedScene[];
 }
@@ -80,7 +80,7 @@ const logSchema = z.object({
   isUndone: z.boolean(),
 });
 
-/** Data that authors don't edit, as one line. */
+/** Returns the schema for data that authors don't edit, which is stored as one line of compressed JSON. */
 function packed<S extends z.ZodType>(schema: S) {
   return z.string().transform((text, context): z.output<S> => {
     try {
@@ -99,7 +99,7 @@ function pack<S extends z.ZodType>(schema: S, value: z.output<S>): string {
   return brotliCompressSync(JSON.stringify(z.encode(schema, value)), { params }).toString("base64");
 }
 
-/** YAML reads a text without quotes as another type. `reply: {"n": 1}` means the same as `reply: '{"n":1}'`. */
+/** Converts unquoted YAML values back to text, so `reply: {"n": 1}` means the same as `reply: '{"n":1}'`. */
 const content = z.unknown().transform((value) => {
   if (value === null) return "";
   return typeof value === "string" ? value : JSON.stringify(value);
@@ -168,7 +168,7 @@ function plainStart(start: SessionStart): z.output<typeof startSchema> {
   if (start.exported === undefined) return plain;
   const { from, ways } = start.exported;
   const { guestKind = "", exportsState = false, migrations } = from;
-  // The manifest's other keys stay out of the file, because its configuration may have keys.
+  // The rest of the manifest stays out of the file, because its configuration may contain secret keys.
   const { rename = {}, drop: listed = [], dropOnce = [] } = from.manifest.upgrade;
   const drop = [...listed, ...dropOnce];
   const code = { guestKind, exportsState, migrations: migrations && [...migrations] };

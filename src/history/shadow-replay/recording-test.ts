@@ -1,4 +1,4 @@
-/** Runs a file of `caxton actor export` against code, in the process of a test. It needs no server and no storage. */
+/** Runs a recording from `caxton actor export` against code, in the test's process, without a server or storage. */
 import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { lineageAfter } from "../../actors/agent/index.ts";
 import type { DeployRequest, RecordingResult } from "../../actors/contract/index.ts";
@@ -23,7 +23,7 @@ export async function testRecording(
 ): Promise<RecordingResult> {
   const recording = readRecording(text);
   const code = await buildAlone(request, limits);
-  // Tokens of events are no difference, so any key will do.
+  // The comparison ignores event tokens, so any key will do.
   const sandbox = new ReplaySandbox({ ...limits, eventKey: "test" });
   const tally = new Tally();
   const scenes = recording.scenes.map((scene) => ({
@@ -35,7 +35,7 @@ export async function testRecording(
   return { report: tally.report(true), accepted };
 }
 
-/** Returns the turns that have run, each with its behaviour as the expected one. */
+/** Replays one recorded session. Returns the turns that ran, with their actual behaviour as the expectation. */
 function play(
   sandbox: ReplaySandbox,
   { revision, module }: TrialCode,

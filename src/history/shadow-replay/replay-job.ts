@@ -13,7 +13,7 @@ import { ReplaySandbox } from "./replay-sandbox.ts";
 import { Tally } from "./tally.ts";
 
 const PROGRESS_MS = 200;
-/** A sample tries this many actors for each one that it wants, because the history may have no turns of an actor. */
+/** Candidates to try for each actor of a sample, because the history may contain no turns of a candidate. */
 const TRIES_PER_ACTOR = 4;
 
 export interface ShadowReplayJob {
@@ -21,7 +21,7 @@ export interface ShadowReplayJob {
   readonly scope: TurnRange | RehearsalSample;
 }
 
-/** Each report has all results so far. */
+/** Runs a shadow replay. Each yielded report is cumulative. */
 export async function* rehearse(
   past: Past,
   { trial, scope }: ShadowReplayJob,
@@ -43,7 +43,7 @@ export async function* rehearse(
   yield tally.report(true);
 }
 
-/** Turns of earlier versions would show the changes of earlier deployments as differences. */
+/** Only current code is compared: turns of earlier versions would show earlier deployments' changes as differences. */
 function isCurrent({ current }: Trial, revision: AgentRevision): boolean {
   return current.some(
     (one) =>
@@ -53,7 +53,7 @@ function isCurrent({ current }: Trial, revision: AgentRevision): boolean {
   );
 }
 
-/** Yields after each step. */
+/** Replays one actor. Yields after each step, so that the caller can report progress. */
 async function* rehearseActor(
   past: Past,
   ports: RehearsalPorts,
@@ -89,7 +89,7 @@ async function* rehearseSample(
     if (tally.counts.actors >= actorsMax) return;
     try {
       yield* rehearseActor(past, ports, { address }, turnsMax);
-      // In that run, the new code has made most of the data itself. It also has to work with the data of the old code.
+      // The run above mostly tests the new code on data that it wrote itself. This one tests it on the old code's data.
       const last = new Tally();
       if (turnsMax > 1) yield* rehearseActor(past, { ...ports, tally: last }, { address }, 1);
       tally.addAgain(last);
@@ -106,7 +106,7 @@ interface Candidate {
   readonly turn: number;
 }
 
-/** Begins with the actor that had most turns, and takes the others from all levels of activity. */
+/** Picks the actor with the most turns, and spreads the other picks evenly over all levels of activity. */
 function spread(candidates: readonly Candidate[], max: number): Candidate[] {
   const sorted = candidates.toSorted((a, b) => b.turn - a.turn);
   const length = Math.min(max, sorted.length);

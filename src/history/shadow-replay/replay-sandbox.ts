@@ -24,14 +24,14 @@ import {
   withInstructions,
 } from "../../actors/wasm/index.ts";
 
-/** No copy is ever evicted: a stage has one at a time, and one that exports. */
+/** Large enough that nothing is evicted: the sandbox has one shadow actor at a time, and one copy that exports. */
 const LIVE_INSTANCES = { actorsMax: 4, bytesMax: 2 ** 34 };
-/** Id of the revision that an export is made for. It only chooses the form of the export. */
+/** Id of the dummy target revision of an export. That revision only selects the export's format. */
 const RECEIVER_ID = -1;
 
 export type UpgradeWay = NonNullable<ReturnType<typeof wayBetween>>;
 
-/** The facts about a code that an import of its state needs. */
+/** The properties of the exporting code that are needed to import its state. */
 export type ExportingCode = Descendant & Pick<AgentRevision, "guestKind" | "exportsState">;
 
 export interface SandboxSettings {
@@ -39,7 +39,7 @@ export interface SandboxSettings {
   readonly eventKey: string;
 }
 
-/** An export or an import has failed. The message says why. */
+/** A state export or import failed. The message says why. */
 export class CarryFailure extends Error {}
 
 export class ReplaySandbox {
@@ -71,7 +71,7 @@ export class ReplaySandbox {
     return standIn(address, revision, state);
   }
 
-  /** Returns what the real actor's code exports in an upgrade. `memory` does not change. Throws CarryFailure. */
+  /** Returns the state that the real actor would export in an upgrade. Leaves `memory` as is. Throws CarryFailure. */
   export(real: Actor, memory: WasmInstance, way: UpgradeWay, nowMs: number): Buffer {
     const { revision } = real;
     const copy = this.actorFor(real.address, { revision, module: memory.loaded }, real.state);
@@ -85,7 +85,7 @@ export class ReplaySandbox {
     return way === "hooks" ? state : splitInstructions(state)!.carried;
   }
 
-  /** Returns the state of an upgrade that the host carries, or undefined for another one. Otherwise like `export`. */
+  /** Like `export`, for an upgrade in which the host transfers the state. Returns undefined for other upgrades. */
   carry(real: Actor, memory: WasmInstance, code: TrialCode, nowMs: number): Buffer | undefined {
     const copy = this.actorFor(
       real.address,
@@ -109,7 +109,7 @@ export class ReplaySandbox {
     );
   }
 
-  /** Gives the actor the memory that its code makes of an export. Throws CarryFailure, also if data would be lost. */
+  /** Imports exported state into the actor's memory. Throws CarryFailure on failure, or if data would be lost. */
   import(actor: Actor, from: ExportingCode, way: UpgradeWay, bytes: Buffer, nowMs: number): void {
     const to = actor.revision;
     const state =

@@ -1,8 +1,8 @@
 /**
- * Gives logged inputs to new code, from one start on, for as long as the log has the answers that the code waits for.
+ * Feeds logged inputs to new code from one starting state, for as long as the log has the answers that it waits for.
  *
- * 1. A logged reply or timer goes to the wait of the new code that has the same text, from the same turn. Equal ones are
- *    matched in order. Their numbers don't count, because they depend on other actors of the partition.
+ * 1. A logged reply or timer goes to the new code's ask or timer that has the same text and is from the same turn.
+ *    Duplicates are matched in order. Their numbers are ignored, because they depend on other actors of the partition.
  * 2. No answer is invented, and no answer is given to a call that differs from the logged one.
  */
 import { wayBetween } from "../../actors/agent/index.ts";
@@ -26,32 +26,32 @@ import {
   waitKeyOf,
 } from "./turn-outcome.ts";
 
-/** An actor at a point at which it has no open handlers and no open asks. */
+/** The initial state of a session: an actor at a point without open handlers or asks. */
 export interface SessionStart {
   readonly address: string;
   readonly state: ReadonlyMap<string, Buffer>;
   readonly timers: readonly { id: bigint; rootSeq: number; everyMs: number }[];
-  /** The whole memory, if the new code can continue with it. */
+  /** A snapshot of the whole memory, if the new code can use it unchanged. */
   readonly image?: MemoryImage | undefined;
-  /** The state of an upgrade to the new code, if the host has carried it. */
+  /** The state after an upgrade to the new code, if the host transferred it. */
   readonly carried?: Buffer | undefined;
-  /** Undefined, like the two above, if the new code starts with the memory of a new actor. */
+  /** The old code's exported state. Without this, `image` and `carried`, the memory is that of a new actor. */
   readonly exported?:
     | { readonly from: ExportingCode; readonly ways: { [Way in UpgradeWay]?: Buffer | undefined } }
     | undefined;
 }
 
-/** The input of a logged turn, and what later inputs refer to. */
+/** The input of a logged turn, and the asks and timers that it started or cancelled, which later inputs refer to. */
 export interface SessionTurn {
   readonly input: TurnInput;
   readonly waits: readonly Wait[];
   readonly cancels: readonly string[];
-  /** True if the logged turn has failed, so that its handler has ended. */
+  /** True if the logged turn failed, which ended its handler. */
   readonly isUndone: boolean;
 }
 
 export interface PlayedTurn {
-  /** Undefined if the scene has ended before the turn. */
+  /** Undefined if the session ended before the turn could run. */
   readonly outcome?: TurnOutcome;
   readonly fuel?: number;
   /** Why no further turn can be compared. */
@@ -60,17 +60,17 @@ export interface PlayedTurn {
 
 export class ReplaySession {
   readonly #standIn: ShadowActor;
-  /** For each wait of the log, the wait of the new code. Null if the new code has not started it. */
+  /** Maps each logged wait to the new code's matching wait, or to null if the new code did not start one. */
   readonly #matches = new Map<string, { key: string; wait: OpenWait } | null>();
   /** Keys of the new code's timers that never fire in the log. */
   readonly #unlogged = new Set<string>();
-  /** Keys of the timers that the log has cancelled. Such a timer may have fired just before. */
+  /** Keys of the timers that were cancelled in the log. Such a timer may have fired just before its cancellation. */
   readonly #cancelled = new Set<string>();
-  /** Timers that the new code has set at the start, and that the actor did not have then. By their keys. */
+  /** Timers that the new code set at the session's start, but that the real actor did not have then. By key. */
   readonly #extra = new Map<string, StartedWait>();
   #hasCommitted = false;
 
-  /** Throws CarryFailure if the code can't take the state. `first` is the input of the first turn. */
+  /** Throws CarryFailure if the code can't import the state. `first` is the input of the first turn. */
   constructor(sandbox: ReplaySandbox, code: TrialCode, start: SessionStart, first: TurnInput) {
     const { address, state, image, carried, exported } = start;
     const actor = sandbox.actorFor(address, code, state);
@@ -105,7 +105,7 @@ export class ReplaySession {
     }
   }
 
-  /** Lets a program set the timers of its top level and of `importTimers`, which stand for those of the old code. */
+  /** Lets the program set its top-level timers and those of `importTimers`, and matches them to the old code's. */
   #startTimers({ address, timers }: SessionStart, first: TurnInput): void {
     const fields = { flags: FLAG_CANCEL, id: "", sender: address, receiver: address };
     const envelope = encodeEnvelope({ ...fields, content: Buffer.alloc(0) });
@@ -120,7 +120,7 @@ export class ReplaySession {
       waits.map(({ id, timer }) => byInterval(id, timer?.everyMs)),
     );
     for (const wait of waits) if (unmatched.has(wait.key)) this.#extra.set(wait.key, wait);
-    // The log may still fire the others. The scene ends there, because the new code has lost them.
+    // The log may still fire an unmatched timer. The session then ends, because the new code has lost that timer.
     for (const [key, match] of this.#matches) if (match === null) this.#matches.delete(key);
   }
 
@@ -148,10 +148,10 @@ export class ReplaySession {
     this.#standIn.end();
   }
 
-  /** Keeps the timers that only the start of the scene has set from showing as differences of the code. */
+  /** Adjusts the outcome, so that timers set only by starting the session are not reported as differences. */
   #alignExtraTimers(turn: SessionTurn, outcome: TurnOutcome): void {
     if (!this.#hasCommitted && !outcome.isUndone) {
-      // An actor that has just been upgraded sets the timers of its top level in its next turn, before all other effects.
+      // A freshly upgraded actor sets its top-level timers in its next turn, before all other effects.
       const missing = Map.groupBy(turn.waits, ({ digest }) => digest);
       for (const { digest } of outcome.waits) missing.get(digest)?.pop();
       const late = [...this.#extra.values()].filter(({ digest }) => missing.get(digest)?.pop());
@@ -194,7 +194,7 @@ export class ReplaySession {
     return undefined;
   }
 
-  /** Returns the keys of the new code's waits that the log does not have. */
+  /** Pairs logged waits with the new code's waits by digest. Returns the keys of the new code's unmatched waits. */
   #match(logged: readonly Wait[], own: readonly Wait[]): Set<string> {
     const free = Map.groupBy(own, ({ digest }) => digest);
     const unmatched = new Set(own.map(({ key }) => key));
@@ -215,7 +215,7 @@ export class ReplaySession {
     const match = this.#matches.get(key);
     this.#cancelled.add(key);
     if (match) this.#unlogged.add(match.key);
-    // A program can't cancel a timer that it did not get from the old code. That is no difference of the code.
+    // The new code can't cancel a timer that it did not inherit from the old code, so that is not a difference.
     const isLost = match === undefined && this.#standIn.actor.hasPromises;
     if (isLost && !outcome.isUndone) outcome.effects.push(TIMER_CANCELLED);
   }

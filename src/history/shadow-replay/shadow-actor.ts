@@ -1,6 +1,6 @@
 /**
- * A copy of an actor that runs new code. Keeps what a partition would keep for it: key-value state, open handlers, asks and
- * timers. Turns run with all limits and with the fuel of host calls, like live ones.
+ * A copy of an actor that runs new code. Tracks what a partition would track for it: key-value state, open handlers,
+ * asks and timers. Like live turns, its turns run with all limits and are charged fuel for host calls.
  */
 import { copyOf } from "../../base/bytes.ts";
 import { AT_CORRELATION, envelopeFlags, messageIdPrefix } from "../../actors/message/index.ts";
@@ -27,7 +27,7 @@ import {
 const ID_PREFIX = messageIdPrefix(0, 0);
 const NO_BYTES = Buffer.alloc(0);
 
-/** Everything that a turn reads besides the actor. */
+/** All inputs of a turn, apart from the actor's own state. */
 export interface TurnInput {
   readonly envelope: Buffer;
   readonly seq: number;
@@ -39,19 +39,19 @@ export interface TurnInput {
 }
 
 export interface OpenWait extends Pick<StartedWait, "id" | "rootSeq"> {
-  /** Undefined for an ask. `dueMs` is on the clock of the inputs. */
+  /** Undefined for an ask. `dueMs` uses the same clock as `TurnInput.nowMs`. */
   readonly timer?: { readonly dueMs: number; readonly everyMs: number } | undefined;
 }
 
 export class ShadowActor {
   readonly actor: Actor;
-  /** By their keys. */
+  /** The open asks and timers, by key. */
   readonly waits = new Map<string, OpenWait>();
   /** Fuel of the newest turn. */
   fuel = 0;
   readonly #sandbox: ReplaySandbox;
   readonly #handlers = new Map<number, Handler>();
-  /** Variants of the flags that the manifest declares. They count for flags that the logged turns did not have. */
+  /** Flag variants from the new manifest. They apply to flags that the logged turns did not have. */
   readonly #declared: readonly Variant[];
   #nextSendNo = 0;
 
@@ -66,13 +66,13 @@ export class ShadowActor {
     }));
   }
 
-  /** Runs a turn. With `wait`, the input goes to this ask or timer instead of the one that it names. */
+  /** Runs a turn. If `wait` is given, the input answers that ask or timer instead of the one in its envelope. */
   run(input: TurnInput, wait?: OpenWait): TurnOutcome {
     const { actor } = this;
     const { batch, executor } = this.#sandbox;
     const message = this.#deliver(input, wait);
     const handler = replayedHandler(this.#handlers, message);
-    // The logged number gives unchanged code the same tokens of events. It is raised if the code has sent more.
+    // The logged send number gives unchanged code the same event tokens. It is raised if the new code has sent more.
     const nextSendNo = Math.max(this.#nextSendNo, input.sendNo);
     const counter = { idPrefix: ID_PREFIX, nextSendNo, freeBytes: Infinity };
     actor.flags!.variants = [...input.variants, ...this.#declared];
@@ -110,7 +110,7 @@ export class ShadowActor {
     const { actor } = this;
     const { id, rootSeq, timer } = wait;
     this.waits.set(key, wait);
-    // Host calls only count these, for the agent's limits.
+    // These are placeholders: host calls only count them, to enforce the agent's limits.
     if (timer !== undefined)
       actor.timers.set(id, { id, actor, rootSeq, ...timer, payload: NO_BYTES });
     else actor.asks.set(Number(id), { number: Number(id), actor, rootSeq, deadlineMs: Infinity });

@@ -1,4 +1,4 @@
-/** Counts the results of a rehearsal, and keeps its first findings. */
+/** Counts the results of a shadow replay, and keeps its first findings. */
 import {
   type RehearsalFinding,
   RehearsalFindingKind,
@@ -8,7 +8,7 @@ import { plainAddress } from "../../actors/message/index.ts";
 import { inputText } from "./turn-outcome.ts";
 import type { TurnVerdict } from "./verdict.ts";
 
-/** Number of findings of each kind that a report has. docs/limits.md names it. */
+/** Maximum number of findings of each kind in a report. Documented in docs/limits.md. */
 const FINDINGS_MAX = 10;
 
 const COUNTS = {
@@ -19,7 +19,7 @@ const COUNTS = {
 } as const;
 
 export interface TurnPlace {
-  /** Escaped. */
+  /** The escaped address. */
   readonly address: string;
   readonly turn: number;
   readonly envelope?: Buffer;
@@ -51,7 +51,7 @@ export class Tally {
     this.findings.push({ ...verdict, address: plainAddress(address), turn, input });
   }
 
-  /** Takes the findings of a second run of the newest turns, unless the first run has some for them. */
+  /** Merges the findings of a second run of the newest turns, unless the first run already reported those turns. */
   addAgain({ findings }: Tally): void {
     for (const finding of findings) {
       const { kind, address, turn, text } = finding;

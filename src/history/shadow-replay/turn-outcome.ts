@@ -1,6 +1,6 @@
 /**
- * Turns the effects of a turn into texts that are equal if two programs do the same. The texts have no message ids, numbers
- * of asks, ids of timers, trace ids and tokens of events.
+ * Normalizes the effects of a turn to texts that are equal if two programs behave the same. The texts omit message ids,
+ * ask numbers, timer ids, trace ids and event tokens.
  */
 import { isUtf8 } from "node:buffer";
 import { hash } from "node:crypto";
@@ -50,7 +50,7 @@ const INPUT_LENGTH_MAX = 200;
 
 export const TIMER_CANCELLED: EffectText = { name: "cancel timer", content: "" };
 
-/** An ask or a timer: something that the actor gets an input for later. */
+/** An ask or a timer, for which the actor later receives an input. */
 export interface Wait {
   /** See `askKey` and `timerKey`. */
   readonly key: string;
@@ -76,7 +76,7 @@ export interface TurnOutcome {
   readonly effects: EffectText[];
   /** The failure of the turn, or of another handler that the turn has ended. */
   failure: OutcomeFailure | undefined;
-  /** True if the turn itself has failed, and so has changed nothing. */
+  /** True if the turn itself failed, and was rolled back. */
   readonly isUndone: boolean;
   readonly waits: StartedWait[];
   /** Keys of the timers that the turn has cancelled. */
@@ -98,7 +98,7 @@ export function emptyOutcome(failure?: OutcomeFailure): TurnOutcome {
   return { effects: [], failure, isUndone: failure !== undefined, waits: [], cancels: [] };
 }
 
-/** `bytes` has the whole effects of a turn, and `own` is the number of the turn's handler. */
+/** `bytes` has the untruncated effects of a turn, and `own` is the number of the turn's handler. */
 export function outcomeOfEffects(bytes: Buffer, own: number): TurnOutcome {
   const outcome = emptyOutcome();
   const { effects, waits, cancels } = outcome;
@@ -115,7 +115,7 @@ export function outcomeOfEffects(bytes: Buffer, own: number): TurnOutcome {
       rootSeq = bytes.readDoubleLE(at + EFFECT_HANDLER_AT_NUMBER);
     } else if (kind === EFFECT_HANDLER_END) outcome.failure ??= handlerFailure(bytes, at);
   }
-  // The position of a cancellation among the other effects changes nothing.
+  // Cancellations go last, because their order among the other effects does not matter.
   pushAll(
     effects,
     cancels.map(() => TIMER_CANCELLED),
@@ -204,7 +204,7 @@ function sentText(bytes: Buffer, at: number, kind: number, isOwn: boolean): Effe
 function messageText(message: Message, performative: string): string {
   const { id: _id, sender: _sender, receiver: _receiver, content, headers, ...fields } = message;
   const text = textOf(Buffer.from(content));
-  // A number reads the same in both types.
+  // A scalar such as a number reads the same as JSON and as plain text, so either content type counts as usual.
   const isScalar = /^(-?[\d.]+|true|false|null)$/.test(text);
   const isJson = /^[[{]/.test(text) || (isScalar && message.contentType === "application/json");
   const contentType = isJson ? "application/json" : "text/plain";

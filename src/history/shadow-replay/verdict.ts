@@ -1,4 +1,4 @@
-/** Compares what a turn has done with what it should do, and describes the difference. */
+/** Compares a turn's actual behaviour with the expected one, and describes the difference. */
 import { shortenMiddle } from "../../base/errors.ts";
 import {
   type EffectChange,
@@ -9,7 +9,7 @@ import type { EffectText } from "../../actors/contract/index.ts";
 import { isServerError, STATUS_HEADER } from "../../actors/message/index.ts";
 import type { OutcomeFailure, TurnOutcome } from "./turn-outcome.ts";
 
-/** Limits of one finding. docs/limits.md names them. */
+/** Size limits of one finding. Documented in docs/limits.md. */
 const CHANGES_MAX = 10;
 const TEXT_LENGTH_MAX = 400;
 const REASON_LENGTH_MAX = 1000;
@@ -21,7 +21,7 @@ export type TurnVerdict = Pick<RehearsalFinding, "text" | "changes"> & {
   readonly kind: Exclude<RehearsalFindingKind, RehearsalFindingKind.UNSPECIFIED | "UNRECOGNIZED">;
 };
 
-/** Returns undefined if both are the same. Two failures with the same code are the same, because stack traces move. */
+/** Returns undefined if the behaviours match. Failures are compared by code only, because stack traces change. */
 export function verdictOf(before: Behaviour, after: Behaviour): TurnVerdict | undefined {
   const [old, now] = [before.failure, after.failure];
   if (old !== undefined && now === undefined) {
@@ -29,7 +29,7 @@ export function verdictOf(before: Behaviour, after: Behaviour): TurnVerdict | un
     return { kind: RehearsalFindingKind.FIXED, text: failureText(old), changes };
   }
   if (now !== undefined && now.code !== old?.code) {
-    // A refusal in place of a crash is the author's decision.
+    // A refusal where the old code crashed is the author's decision, not a new failure.
     const isRefusal = old !== undefined && now.code === "AGENT_REFUSED";
     return {
       kind: isRefusal ? RehearsalFindingKind.DIFFERENT : RehearsalFindingKind.NEW_FAILURE,
@@ -51,7 +51,7 @@ export function verdictOf(before: Behaviour, after: Behaviour): TurnVerdict | un
     : { kind: RehearsalFindingKind.DIFFERENT, text: "", changes };
 }
 
-/** Reads the texts of the effects, because a recording has nothing else. Their headers end at the first empty line. */
+/** Finds a 5xx status by parsing the effect texts, as a recording has nothing else. Headers end at an empty line. */
 function serverErrorOf({ effects }: Behaviour): string | undefined {
   return effects
     .filter(({ name }) => /^(reply|part)\b/.test(name))

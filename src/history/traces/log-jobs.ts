@@ -17,7 +17,7 @@ import { keysThatDiffer } from "../../actors/partition/index.ts";
 import type { Past } from "../rebuild/past.ts";
 import { Pace } from "../views/pace.ts";
 
-/** The frames of a partition that the storage has. A scan that began in the archive would seldom reach the present in time. */
+/** A partition's frames in the node's storage. A scan from the archive would rarely reach the present in time. */
 export interface StoredRange {
   readonly partition: number;
   readonly first: number;
@@ -32,7 +32,7 @@ export interface ChangeOffset {
 
 interface TraceRequest extends TraceSearch {
   readonly root: TraceRoot;
-  /** Has each partition at the index of its number. */
+  /** Indexed by partition. */
   readonly ranges: readonly StoredRange[];
   readonly tombstones: ReadonlyMap<string, Tombstone>;
 }
@@ -84,7 +84,7 @@ export async function* stateChanges(
       if (each.frame >= after.frame) logged.push(each);
     });
   let history = begin();
-  // The list then begins after the gap, like the reach that the caller reads afterwards.
+  // After a gap the list starts again, to match the history's reach, which the caller reads afterwards.
   const skipped = (): void => {
     found.length = 0;
     history = begin();
@@ -106,7 +106,7 @@ export async function* stateChanges(
   yield { items, next: found.length > pageSize ? found[pageSize - 1]?.offset : undefined };
 }
 
-/** Returns the changes that a restore has made. There are none to show if it is older than the oldest checkpoint. */
+/** Returns the changes that a restore made, or none if the restore is older than the oldest retained checkpoint. */
 async function restoredState(
   past: Past,
   address: string,

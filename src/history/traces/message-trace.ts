@@ -48,10 +48,10 @@ import { logPosition } from "../../actors/partition/index.ts";
 
 const TRACE_ID_LENGTH = 32;
 const EVENTS_MAX = 1000;
-/** Total size of the contents that a trace has whole. With the cut ones, it fits into the 4 MiB that gRPC clients accept by default. */
+/** Budget for untruncated contents. With the truncated ones, a trace fits into gRPC's default limit of 4 MiB. */
 const WHOLE_BYTES_MAX = 2 * 1024 * 1024;
 const CUT_CONTENT_BYTES = 1024;
-/** Number of messages from which the trace follows no more roots that its caller can't see. */
+/** Once a trace has this many messages, it ignores further root messages that its caller may not see. */
 const HIDDEN_MESSAGES_MAX = 100_000;
 
 export interface TraceOptions {
@@ -84,7 +84,7 @@ export class MessageTrace {
   private readonly arrived = new Set<string>();
   /** Messages of the trace by `identityOf`. Clients may give the same id to messages outside the trace. */
   private readonly identities = new Set<string>();
-  /** Ids of asks by `ownKey`. The response to an HTTP call and a missed deadline name only the number of their ask. */
+  /** Message ids of asks, by `ownKey`. An HTTP response or a missed deadline carries only the number of its ask. */
   private readonly asks = new Map<string, string | undefined>();
   private header: FrameHeader | undefined;
   private wholeBytes = 0;
@@ -221,7 +221,7 @@ export class MessageTrace {
     const contentBytes = decoded.content.length;
     const isWhole = this.wholeBytes + contentBytes <= WHOLE_BYTES_MAX;
     if (isWhole) this.wholeBytes += contentBytes;
-    // A copy, because a view would cross the threads with its whole frame.
+    // Copies the bytes, because a view would be sent to another thread with its whole frame.
     const content = new Uint8Array(
       decoded.content.subarray(0, isWhole ? contentBytes : CUT_CONTENT_BYTES),
     );
@@ -281,8 +281,8 @@ function messageId(frame: Buffer, offset: number): string {
 }
 
 /**
- * Returns the key of a message for a timer or an ask of its receiver. It has the number of the timer or ask, because the
- * message has no id that the receiver knows.
+ * Returns the key of a message that fires a timer or settles an ask of its receiver. The key uses the number of the
+ * timer or ask, because the receiver does not know the message's id.
  */
 function ownKey(frame: Buffer, offset: number): string {
   const { receiver, extensions } = envelopeParts(frame, offset);

@@ -1,11 +1,11 @@
-/** Finds a recent trace without reading a long log. A trace is built forwards, so each round begins further back. */
+/** Finds a recent trace without scanning a long log. Traces are built forwards, so each round starts further back. */
 import { maxOf } from "../../base/collections/long-lists.ts";
 import type { Trace } from "../../actors/contract/index.ts";
 import type { ScannedFrame, ScanRange } from "../../actors/log/index.ts";
 
 /** Factor by which each round goes further back. */
 const WIDENING = 4;
-/** A round that reads less is so cheap that the next one is always worth it. */
+/** After a round that read fewer bytes than this, another round is cheap enough to always run. */
 const CHEAP_BYTES = 1024 * 1024;
 
 export type Search = (
@@ -33,17 +33,17 @@ export async function searchBackwards(
     const fromMs = maxOf(tails.map((tail) => tail.fromMs));
     if (fromMs === 0) return trace;
     last = { ...trace, complete: false, searchedFromMs: fromMs };
-    // A message has nothing before it. A conversation may have.
+    // A trace of a message is complete once that message is found. A conversation may have begun earlier.
     const [first] = found;
     const isWhole = first && first.atMs > fromMs && (first.messageId === id || isNothingNew);
     if (!trace.complete || (isWhole && bytes > CHEAP_BYTES)) return last;
-    // The few frames of a quiet partition reach far back already.
+    // Widens only where needed: the few frames of a quiet partition already reach far back in time.
     const wantedMs = Math.max(1, newestMs - WIDENING * (newestMs - fromMs));
     for (const tail of tails) if (tail.fromMs >= wantedMs) tail.widen();
   }
 }
 
-/** The last frames of a partition. */
+/** The last frames of a partition, which one round scans. */
 class Tail implements ScanRange {
   readonly partition: number;
   readonly to = Infinity;
@@ -66,7 +66,7 @@ class Tail implements ScanRange {
   }
 
   see({ previous, header }: ScannedFrame): void {
-    // If the log is trimmed beyond `from`, `previous` is later.
+    // If the frame `from` was trimmed, `previous` is higher, and `fromMs` stays 0.
     if (this.from > 1 && previous === this.from - 1) this.fromMs = header.timeMs;
   }
 }

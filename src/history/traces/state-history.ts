@@ -48,7 +48,7 @@ export class StateHistory {
   private readonly replacements = new ReplacementParts();
   private header: FrameHeader | undefined;
 
-  /** `onChange` is called for each change of a key that begins with `prefix`, by messages from the position `from` on. */
+  /** `onChange` gets each change to a key with `prefix` that was caused by a message at or after position `from`. */
   constructor(address: string, prefix: string, from: number, onChange: Listener) {
     this.from = from;
     this.address = Buffer.from(address, "utf8");

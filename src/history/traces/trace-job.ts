@@ -1,4 +1,4 @@
-/** Adds to a trace what the log does not say: the version that handled each message, and whole HTTP requests. */
+/** Enriches a trace with data that is not logged: the version that handled each message, and full HTTP requests. */
 import { CaxtonError } from "../../base/errors.ts";
 import type { TraceEvent } from "../../actors/contract/index.ts";
 import { namespaceOf, RESERVED_NAMESPACE } from "../../actors/message/index.ts";
@@ -7,7 +7,7 @@ import type { ActorPast } from "../rebuild/actor-past.ts";
 import type { Past } from "../rebuild/past.ts";
 import { StepViews } from "../views/step-views.ts";
 
-/** Size of the HTTP requests of a trace from which further ones are shown as the log has them. */
+/** Once a trace's HTTP requests total this size, further requests are shown truncated, as they are logged. */
 const REQUEST_BYTES_MAX = 32 * 1024 * 1024;
 
 type Handled = Extract<TraceEvent, { kind: "handled" }>;
@@ -21,7 +21,7 @@ export async function* explain(
   const add = (event: Handled, facts: Partial<Handled>): void => {
     explained.set(event, { ...explained.get(event)!, ...facts });
   };
-  // One copy for each partition and namespace is enough for the versions, however many actors the trace has.
+  // One cursor per partition and namespace is enough to find the versions, however many actors the trace has.
   const copyOf = ({ partition, receiver }: Handled): string =>
     `${partition} ${namespaceOf(receiver)}`;
   for (const turns of Map.groupBy(handled, copyOf).values()) {
@@ -54,7 +54,7 @@ function callsHttp({ effects }: Handled): boolean {
   );
 }
 
-/** Yields each turn of one partition with a copy that is before it. Leaves out turns that are older than the history. */
+/** Yields each turn of one partition with a cursor positioned before it. Skips turns older than the history. */
 async function* walk(past: Past, turns: readonly Handled[]): AsyncGenerator<[ActorPast, Handled]> {
   let copy: ActorPast | undefined;
   for (const event of turns) {

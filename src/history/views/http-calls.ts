@@ -1,8 +1,8 @@
 /**
- * Turns the messages between an actor and the node into the HTTP requests and responses that they stand for (see
+ * Reconstructs HTTP requests and responses from the messages between an actor and the node (see
  * src/actors/message/http-parts.ts).
  *
- * Owns the calls of one actor that are still open. So it has to get each request and each answer once, in the order of the log.
+ * Tracks one actor's open calls, so it must be given each request and each response once, in log order.
  */
 import { asBuffer } from "../../base/bytes.ts";
 import type { HttpView } from "../../actors/contract/index.ts";
@@ -16,13 +16,13 @@ const NO_BYTES = new Uint8Array(0);
 const UNKNOWN_CALL: Call = { method: "", url: "", part: false };
 
 export class HttpCalls {
-  /** By the number of their ask. `body` is the start of a long body that the ask gives to the node. */
+  /** Open calls, by ask number. `body` is the part of a long request body that the node has been given so far. */
   readonly #asks = new Map<number, Call & { readonly body?: Body }>();
-  /** Responses that go on, and starts of bodies, by the URL that the node has given them. */
+  /** Responses with more parts to come, and partial request bodies, by the URL that the node assigned to them. */
   readonly #rests = new Map<string, Call>();
   readonly #bodies = new Map<string, Body>();
 
-  /** `isCut` says that the message is only the start that the log has. */
+  /** `isCut` is true if `message` is truncated, as long requests are in the log. */
   request(ask: number, message: Uint8Array, isCut: boolean): HttpView {
     const { firstLine, own, ...parsed } = split(message);
     const [method = "", ...words] = firstLine.replace(/ HTTP\/1\.1$/, "").split(" ");
@@ -44,7 +44,7 @@ export class HttpCalls {
     return { ...parsed, ...call, ...body, status: 0 };
   }
 
-  /** Called when a turn has consumed the answer to an ask. A failed attempt leaves it for the next one. */
+  /** Called when a turn has consumed the answer to an ask. A failed attempt leaves the call open for the retry. */
   answered(ask: number): void {
     this.#asks.delete(ask);
   }
@@ -66,7 +66,7 @@ function take<K, V>(map: Map<K, V>, key: K | undefined): V | undefined {
   return value;
 }
 
-/** Accepts any bytes, unlike the gateway: a request that it has refused must be shown too, and so must one that is cut off. */
+/** Parses leniently, unlike the gateway, because rejected and truncated requests must be shown too. */
 function split(message: Uint8Array) {
   const bytes = asBuffer(message);
   const found = bytes.indexOf(HEAD_END);

@@ -4,7 +4,7 @@ import type { Past } from "../rebuild/past.ts";
 const SLICE_MS = 20;
 const PROGRESS_MS = 500;
 
-/** Keeps a long loop of a job from blocking other jobs, from outliving its caller, and from being silent. */
+/** Makes a job's long loop yield to other jobs, notice its cancellation, and report progress regularly. */
 export class Pace {
   readonly #past: Past;
   #pausedMs = systemClock.monotonicMs();

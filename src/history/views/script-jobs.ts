@@ -1,4 +1,4 @@
-/** The jobs that run scripts beside copies of actors: at one moment, after each turn, or for each actor of an agent. */
+/** The jobs that run scripts on copies of actors: at one moment, after each turn, or for each actor of an agent. */
 import { CaxtonError } from "../../base/errors.ts";
 import { finiteDelayMs } from "../../base/timer-delay.ts";
 import { dueMsOfCopy } from "../../actors/partition/index.ts";
@@ -24,7 +24,7 @@ import { Pace } from "./pace.ts";
 import { rangeEnd, rangeStart } from "./step-range.ts";
 import { StepViews } from "./step-views.ts";
 
-/** Number of times that the scripts of a job may exceed their limits. Each time may take a second. */
+/** A job fails once its scripts have exceeded their limits this many times, because each time may take a second. */
 const EXCESSES_MAX = 3;
 
 type FailedScript = Extract<ScriptResult, { kind: "failed" }>;
@@ -39,7 +39,7 @@ export async function* contents(
   else yield await momentWithPrevious(past, scripts, await past.open(address, at));
 }
 
-/** Opening a copy is slow, so the copy of the previous turn moves on to this one. */
+/** Opens the previous turn and advances that copy to `turn`, because opening a second copy is slow. */
 async function turnWithPrevious(
   past: Past,
   scripts: Scripts,
@@ -61,7 +61,7 @@ async function momentWithPrevious(
 ): Promise<MomentContents> {
   const earlier = await openPrevious(past, copy.address, copy.turn);
   if (earlier === undefined) return contentsOf(scripts, copy);
-  // Only this copy runs guest code, and it runs each turn once.
+  // Uses `earlier` for both moments, so that each turn is replayed only once.
   const previous = await contentsOf(scripts, earlier).catch(absent);
   await earlier.next({ position: copy.position }, () => false);
   return { ...(await contentsOf(scripts, earlier)), moment: momentOf(copy), previous };
@@ -206,7 +206,7 @@ function unreadable(error: unknown): FailedScript {
   return { kind: "failed", code: error.code, reason: error.message };
 }
 
-/** Returns a function that evaluates expressions. It rejects if going on would only repeat a failure. */
+/** Returns a function that evaluates expressions. It rejects if further evaluations would fail in the same way. */
 function evaluator(past: Past) {
   const scripts = new Scripts(past);
   let excesses = 0;

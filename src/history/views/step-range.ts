@@ -1,4 +1,4 @@
-/** Finds the places in the log at which a range of an actor's steps begins and ends. */
+/** Finds the log positions at which a range of an actor's steps begins and ends. */
 import { CaxtonError } from "../../base/errors.ts";
 import type {
   HistoryReach,
@@ -33,7 +33,7 @@ export async function rangeEnd(
   return { address, position, turn, reach };
 }
 
-/** Returns the actor just before the first step of a range, which is the step that `since` names. */
+/** Returns the actor just before the first step of a range. `since` identifies that step. */
 export async function* rangeStart(
   past: Past,
   end: RangeEnd,
@@ -54,13 +54,13 @@ async function* openBefore(
     case "earliest":
       return (await openNear(past, address, 0)).copy;
     case "turn":
-      // Rejects with the number that the caller has given, if there is no such turn.
+      // Opens the requested turn first, so that the error for a missing turn has the caller's turn number.
       await (await past.open(address, since)).close();
       return past.open(address, { kind: "turn", turn: Math.max(0, since.turn - 1) });
     case "time": {
       if (since.timeMs > reach.timeMs)
         return past.open(address, { ...since, timeMs: since.timeMs - 1 });
-      // An older time is no error if the actor has no older turns.
+      // A time before the history is not an error if the actor had no turns before the history.
       const { copy } = await openNear(past, address, 0);
       return copy.turn === 0 ? copy : past.open(address, since);
     }
@@ -98,8 +98,8 @@ async function* firstOfHandler(
 }
 
 /**
- * Returns the position before the newest `count` steps that `select` accepts, and whether there are older ones. Runs no guest
- * code, and reads old parts of the log only if it has to.
+ * Returns the position before the newest `count` steps that `select` accepts, and whether there are older ones. Runs no
+ * guest code, and reads old parts of the log only if it has to.
  */
 export async function* newestSteps(
   past: Past,
@@ -116,7 +116,7 @@ export async function* newestSteps(
   }
 }
 
-/** Moves a copy to the end, closes it, and returns the position before each step that is wanted. */
+/** Advances `copy` to `end`, closes it, and returns the position before each step that `isWanted` accepts. */
 async function* positionsOf(
   past: Past,
   copy: ActorPast,
@@ -135,7 +135,7 @@ async function* positionsOf(
   return positions;
 }
 
-/** Returns the actor after a turn, or at its earliest moment if the turn is older. */
+/** Returns the actor after `turn`, or at its earliest retained moment if that turn is older than the history. */
 export async function openNear(
   past: Past,
   address: string,

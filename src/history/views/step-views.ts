@@ -1,4 +1,4 @@
-/** Describes the steps of one actor for people. */
+/** Builds the human-readable views of one actor's steps. */
 import { finiteDelayMs } from "../../base/timer-delay.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import {
@@ -42,7 +42,7 @@ import type { Past } from "../rebuild/past.ts";
 import type { LoggedStep } from "../rebuild/steps.ts";
 import { HttpCalls } from "./http-calls.ts";
 
-/** Words of the documentation for the controls that the log calls otherwise. */
+/** The user-facing names of those control entries that have another name in the log. */
 const CONTROL_NAMES: Readonly<Partial<Record<Control["kind"], string>>> = {
   hold: "quarantine",
   restore: "rollback",
@@ -50,7 +50,7 @@ const CONTROL_NAMES: Readonly<Partial<Record<Control["kind"], string>>> = {
   remove: "removal",
 };
 
-/** Must describe each step of its copy once, because an HTTP call spans several. */
+/** Must be called exactly once for each step of its copy, because an HTTP call spans several steps. */
 export class StepViews {
   readonly #past: Past;
   readonly #copy: ActorPast;
@@ -66,12 +66,12 @@ export class StepViews {
     }
   }
 
-  /** Describes the present step from the log alone, which has no log lines, no fuel, and only the start of long requests. */
+  /** Describes the current step from the log alone: without log lines or fuel, and with long requests truncated. */
   logged(): StepView {
     return this.#describe(undefined);
   }
 
-  /** Runs the present step again, and describes all of it. */
+  /** Replays the current step, and describes it in full. */
   async replayed(): Promise<StepView> {
     const step = this.#copy.step!;
     const { kind } = step;

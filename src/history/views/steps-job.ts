@@ -11,7 +11,7 @@ export async function* steps(past: Past, request: StepsRequest): AsyncGenerator<
   const { address, since, failed, limit } = request;
   const end = await rangeEnd(past, request);
   const isShown = ({ step }: ActorPast): boolean => !failed || hasFailed(step!);
-  // A streamed response has hundreds of parts, which would leave no space for its request.
+  // Response parts don't count towards the limit: a streamed response has hundreds, which would crowd out its request.
   const counts = ({ response }: StepView): boolean => failed || response?.part !== true;
   let copy: ActorPast;
   let limited = false;

@@ -20,7 +20,7 @@ export interface FrameEvent {
   readonly address: string | undefined;
   /** Log position of the message whose handler emitted the event. */
   readonly messagePosition: number;
-  /** The agent revision that has emitted the event. */
+  /** The agent revision that emitted the event. */
   readonly revision: number;
   readonly topic: string;
   readonly content: Buffer;

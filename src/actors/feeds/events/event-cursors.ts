@@ -1,4 +1,4 @@
-/** The saved cursors of event consumers. A cursor is the number of a partition's newest frame whose events were all delivered. */
+/** Stores the cursors of event consumers. A cursor is a partition's newest frame whose events were all delivered. */
 import {
   decodeJson,
   encodeJson,
@@ -22,7 +22,7 @@ export function cursorOf(name: string, partition: number): JsonRecord<SavedCurso
   return new JsonRecord(`${CURSOR_PREFIX}${name}/${partition}`);
 }
 
-/** Returns undefined if the key is not that of a cursor. */
+/** Returns the partition of a cursor's record key, or undefined for any other key. */
 export function partitionOfCursor(key: string): number | undefined {
   return key.startsWith(CURSOR_PREFIX) ? Number(key.slice(key.lastIndexOf("/") + 1)) : undefined;
 }
@@ -40,8 +40,8 @@ export function replaceCursors(records: Map<string, Uint8Array>, cursors: Cursor
 }
 
 /**
- * Scans the frames after a cursor. Returns the oldest frame that their events need, or Infinity, and the frame before the first
- * event. The cursor must move there, or the frames up to it would be reported as lost events after they are trimmed.
+ * Scans the frames after a cursor. `floor` is the oldest frame that their events need, or Infinity. `passed` is the
+ * frame before the first event. The cursor must move to it, or trimming those frames would be reported as lost events.
  */
 export async function findUndelivered(
   log: Pick<Log, "scan">,
@@ -59,8 +59,8 @@ export async function findUndelivered(
 }
 
 /**
- * For a copy of a partition that begins at a checkpoint. Returns the first frame that the copy needs so that no event is lost, and
- * the partition's cursors in the copy. Missing frames are ignored: a log is trimmed only up to its undelivered events.
+ * Used to copy a partition from a checkpoint on. Returns the first frame that the copy needs so that no event is lost,
+ * and the cursors for the copy. Missing frames are ignored, because a log is trimmed only up to its undelivered events.
  */
 export async function withUndelivered(
   log: Pick<Log, "scan">,
@@ -80,7 +80,7 @@ export async function withUndelivered(
   return { logFloor, cursors: moved };
 }
 
-/** Returns the first frame from `from` on from which the log has all frames up to `floor`. At most `floor`. */
+/** Returns the start of the gapless run of frames that ends at `floor`, searching from `from`. At most `floor`. */
 async function keptBefore(
   log: Pick<Log, "scan">,
   partition: number,

@@ -8,8 +8,8 @@
  * 2. While a consumer is active or expected, the log keeps undelivered events and the messages whose handlers emitted
  *    them.
  *
- * The NATS gateway calls `consume`, the worker pool calls `committed`, log retention calls `floor`, and the kernel calls
- * `opened` and `closed`.
+ * The NATS gateway calls `consume`, the worker pool calls `committed`, log retention calls `floor`, and the kernel
+ * calls `opened` and `closed`.
  */
 import { CaxtonError, ensureError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
@@ -40,13 +40,12 @@ interface ActiveConsumer {
   readonly partitions: Map<number, Delivery>;
 }
 
-/** The delivery of one partition's events. */
 interface Delivery {
   /** Undefined until the partition's cursor has been read. */
   events: PartitionEvents | undefined;
   savedCursor: number;
   isStopped: boolean;
-  /** Resolves when `events` is set, or when the delivery was stopped before. */
+  /** Resolves when `events` is set, or when the delivery was stopped before that. */
   started: Promise<void>;
 }
 
@@ -78,7 +77,7 @@ export class EventFeed implements EventOperations {
     };
   }
 
-  /** Keeps the events in the log while the server is paused. A pause begins before any partition is open. */
+  /** While the server is paused, events stay in the log undelivered. A pause begins before any partition is open. */
   setPaused(isPaused: boolean): void {
     const { active, isPaused: wasPaused } = this;
     this.isPaused = isPaused;
@@ -105,10 +104,7 @@ export class EventFeed implements EventOperations {
     if (this.active !== undefined) await this.end(this.active, partition);
   }
 
-  /**
-   * The reason why events can't be delivered; undefined if there is no problem. Undelivered events also keep the log
-   * from being trimmed.
-   */
+  /** Why events can't be delivered, or undefined. Undelivered events also keep the log from being trimmed. */
   get failure(): string | undefined {
     for (const { events } of this.active?.partitions.values() ?? []) {
       if (events?.failure !== undefined) return events.failure;
@@ -123,7 +119,7 @@ export class EventFeed implements EventOperations {
     if (active === undefined && expectedConsumer === undefined) return Infinity;
     const events = active?.partitions.get(partition)?.events;
     if (events?.hasCaughtUp === true) return events.floor;
-    // Lets nothing be trimmed, because an unread frame may contain an event whose message is in a much older frame.
+    // Prevents all trimming, because an unread frame may contain an event whose message is in a much older frame.
     if (this.open.has(partition) || expectedConsumer === undefined) return 0;
     return this.floorAtStart(expectedConsumer, partition);
   }
@@ -188,7 +184,7 @@ export class EventFeed implements EventOperations {
     await Promise.all(saves);
   }
 
-  /** Reads a partition's cursor. Repeats the read until it succeeds. */
+  /** Reads a partition's cursor, retrying until the read succeeds. */
   private async cursorOf(
     { name }: ActiveConsumer,
     partition: number,
@@ -211,7 +207,7 @@ export class EventFeed implements EventOperations {
     const { storage } = this.options;
     const { value } = await cursorOf(name, partition).read(storage);
     if (value === undefined) return 0;
-    // Returns a position inside the log. A log that was restored from a backup may end before the saved cursor.
+    // Clamps the cursor to the log end. A log that was restored from a backup may end before the saved cursor.
     return Math.min(value.frame, await storage.log.lastSequence(partition));
   }
 

@@ -1,7 +1,7 @@
-/** The ids of events, and of the messages that the subscribers of their topics get. */
+/** Builds the ids of events, and of the messages that deliver events to topic subscribers. */
 import { createHash } from "node:crypto";
 
-/** The position of an event in the log. A log that has lost its end uses frame numbers again, but not with the same times. */
+/** An event's position in the log. It includes the time, because a log that lost its end reuses frame numbers. */
 export interface EventPosition {
   readonly partition: number;
   readonly frameNo: number;
@@ -12,7 +12,7 @@ export interface EventPosition {
 
 const TOPIC_MESSAGE_ID = /^topic-event-\w+-(\d+)-(\d+)-(\d+)(?:-\d+)?-([^-]+)-(\w+)$/;
 
-/** The old server has used the numbers of the frames after a restore too, so their ids have the time of the restore. */
+/** After a restore, ids include the restore time, because the old server may have used the same frame numbers. */
 export function eventIdOf(
   incarnation: number,
   { partition, frameNo, index }: Omit<EventPosition, "atMs">,
@@ -22,17 +22,17 @@ export function eventIdOf(
   return `event-${incarnation.toString(16)}-${partition}-${frameNo}-${index}${suffix}`;
 }
 
-/** Unlike the id, the key differs for another event at the same position. */
+/** Returns a key that, unlike the id, differs between two events that were logged at the same position. */
 export function keyOfEvent(id: string, atMs: number): string {
   return `${id}-${atMs.toString(16)}`;
 }
 
-/** `key` is that of an event, or names a message of the topic stream. */
+/** `key` is the result of `keyOfEvent`, or identifies a message of the topic stream. */
 export function topicMessageIdOf(key: string, agent: string): string {
   return `topic-${key}-${shortHash(agent)}`;
 }
 
-/** Names the delivery of an event to a subscriber, without the parts of the message id that a frame does not have. */
+/** Identifies the delivery of an event to a subscriber, using only those parts of the message id that a frame has. */
 export function deliveryOf(
   { partition, frameNo, index, atMs }: EventPosition,
   agent: string,
@@ -40,7 +40,7 @@ export function deliveryOf(
   return [partition, frameNo, index, atMs.toString(16), shortHash(agent)].join();
 }
 
-/** Returns the same name from the id of a message, with the event's frame. Undefined if the id was not made from an event. */
+/** Parses a message id into its `deliveryOf` name and the event's frame. Undefined if the id is not from an event. */
 export function deliveryIn(
   messageId: string,
 ): (Pick<EventPosition, "partition" | "frameNo"> & { readonly name: string }) | undefined {

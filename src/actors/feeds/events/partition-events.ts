@@ -59,7 +59,7 @@ export class PartitionEvents {
   failure: string | undefined;
   /** Number of the oldest frame with a message whose handler emitted an undelivered event. */
   private lowestMessageFrame = Infinity;
-  /** Ids of the delivered events in the frame after the cursor. A retry may last for longer than receivers remember ids. */
+  /** Ids already delivered from the frame after the cursor. Retries can outlast a receiver's deduplication window. */
   private readonly delivered = new Set<string>();
   private wake: () => void = () => undefined;
   private stopped = false;
@@ -79,10 +79,7 @@ export class PartitionEvents {
     return this.isIdle ? Infinity : Math.min(this.cursor + 1, this.lowestMessageFrame);
   }
 
-  /**
-   * Adds the partition's next durable frame to the queue. Copies the frame's events, because the frame's memory is
-   * reused after the call.
-   */
+  /** Queues the partition's next durable frame. Copies its events, because the frame's memory is reused afterwards. */
   committed({ frameNo, frame, hasEvents }: PostedFrame): void {
     const next: FrameEvents = hasEvents
       ? frameEventsOf(asBuffer(frame))
@@ -129,7 +126,7 @@ export class PartitionEvents {
     }
   }
 
-  /** Returns the field `stopped`. TypeScript would assume that the field itself does not change during an `await`. */
+  /** A method, because TypeScript would assume that the field `stopped` does not change during an `await`. */
   private isStopped(): boolean {
     return this.stopped;
   }
@@ -153,10 +150,7 @@ export class PartitionEvents {
     }
   }
 
-  /**
-   * Resolves at the next commit or stop. `startTimer` gets the function that resolves the promise, so that a timer can
-   * call it as well.
-   */
+  /** Resolves at the next commit or stop. `startTimer` can start a timer that resolves the promise earlier. */
   private woken(startTimer?: (wake: () => void) => void): Promise<void> {
     return new Promise((resolve) => {
       if (this.isStopped()) resolve();
@@ -181,7 +175,7 @@ export class PartitionEvents {
       await this.deliverFrame(frameEventsOf(frame));
       if (this.isStopped()) return;
     }
-    // Moves the cursor behind superseded frames at the end of the log, which the scan skips.
+    // Moves the cursor past superseded frames at the log end, which the scan skips.
     this.cursor = Math.max(this.cursor, to);
   }
 

@@ -1,4 +1,4 @@
-/** Gives the API the outputs of actors on any node. Owns the followers of the partitions, and signs their positions. */
+/** Serves the outputs of actors on any node to the API. Owns one follower per partition, and signs log positions. */
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
 import { CaxtonError } from "../../../base/errors.ts";
 import type { Following, OutputOperations, OutputReader } from "../../contract/outputs.ts";
@@ -18,7 +18,7 @@ export interface OutputsPorts extends Pick<
 > {
   readonly partitions: Pick<PartitionAccess, "of" | "query">;
   readonly recent: Pick<RecentOutputs, "holders">;
-  /** The same on all nodes, and another one after a restore. Without a signature, strangers could make a node read its whole log. */
+  /** Signing key, so that clients can't force a scan of the whole log. Equal on all nodes; changed by a restore. */
   readonly key: string;
 }
 
@@ -26,7 +26,7 @@ export class Outputs implements OutputOperations {
   readonly holder = randomBytes(HOLDER_BYTES).toString("base64url");
   readonly #ports: OutputsPorts;
   readonly #followers = new Map<number, PartitionFollower>();
-  /** The text of the position that was signed last in each partition. Most readers ask for the same one. */
+  /** Caches the last signed position of each partition, because most readers ask for the same one. */
   readonly #signed = new Map<number, readonly [position: number, text: string]>();
   #isClosed = false;
 

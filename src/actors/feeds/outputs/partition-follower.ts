@@ -18,12 +18,12 @@ import { endOfFrame, type LoggedOutput, outputsOf } from "./frame-outputs.ts";
 import { fail, type Member, positionOf, ReaderGroup } from "./reader-group.ts";
 import type { OutputsAnswer } from "./recent-outputs.ts";
 
-/** Time for which a partition is followed without readers, so that the next request need not wait for its owner. */
+/** How long a partition is still followed without readers, so that the next request need not wait for the owner. */
 const LINGER_MS = 30_000;
 const RETRY_MS = 100;
-/** More than one, so that a reader that is far behind does not delay all others. */
+/** Maximum number of concurrent scans. More than one, so that a reader that is far behind does not delay the others. */
 const SCANS_MAX = 2;
-/** Bytes of live outputs that wait for the end of a scan. With more, the scan reads them from the log too. */
+/** Maximum bytes of live outputs buffered during a scan. Beyond that, they are dropped and read from the log too. */
 const HELD_BYTES_MAX = 4 * 1024 * 1024;
 
 export interface FollowerPorts {
@@ -39,7 +39,7 @@ export interface FollowerPorts {
 
 interface Scan {
   readonly group: ReaderGroup;
-  /** Live outputs since the scan began. Undefined if some are missing. */
+  /** Live outputs buffered since the scan began. Undefined if some were missed. */
   held: LoggedOutput[] | undefined;
   heldBytes: number;
 }
@@ -108,7 +108,7 @@ export class PartitionFollower {
     const { clock, scheduler } = this.#ports;
     this.#isRunning = true;
     while (!this.#isClosed && clock.monotonicMs() - this.#usedAtMs < LINGER_MS) {
-      // Readers stay while the partition has no owner. Their own calls report that.
+      // Readers stay subscribed while the partition has no owner. Their own calls report that error.
       await this.#ask(true).catch(() => pause(scheduler, RETRY_MS));
       if (this.#groups.some(({ isEmpty }) => !isEmpty)) this.#usedAtMs = clock.monotonicMs();
     }
@@ -116,7 +116,7 @@ export class PartitionFollower {
     this.#isRunning = false;
   }
 
-  /** Requests may overlap. Each begins at a frame that was delivered, so their answers only repeat outputs. */
+  /** Requests may overlap. Each starts at a delivered frame, so overlapping answers cause duplicates, but no gaps. */
   async #ask(waits: boolean): Promise<void> {
     const { to, outputs } = await this.#ports.ask(this.#frame, waits);
     if (to <= (this.#frame ?? -1)) return;
@@ -157,7 +157,7 @@ export class PartitionFollower {
       });
   }
 
-  /** Makes the readers of a scan live. They stay in the scan's group if live outputs were missed meanwhile. */
+  /** Runs a scan, and then moves its readers to `live`, unless live outputs were missed in the meantime. */
   async #catchUp(scan: Scan): Promise<void> {
     const { partition, log } = this.#ports;
     const { group } = scan;

@@ -8,7 +8,7 @@ export interface Member {
   /** Escaped address of the actor. */
   readonly actor: string;
   readonly reader: OutputReader;
-  /** The reader has all outputs up to this position, and those up to the position of its group. */
+  /** The reader has received all outputs up to this position or its group's position, whichever is higher. */
   position: number;
   /** Undefined after the reader has left. */
   group: ReaderGroup | undefined;
@@ -16,7 +16,7 @@ export interface Member {
 }
 
 export class ReaderGroup {
-  /** All outputs up to this position were delivered. Kept here, so that idle readers cost nothing when the log grows. */
+  /** All outputs up to this position were delivered. Tracked per group, so that idle readers need no updates. */
   position = 0;
   readonly #byActor = new Map<string, Set<Member>>();
   readonly #textOf: (position: number) => string;
@@ -37,7 +37,7 @@ export class ReaderGroup {
     return this.#byActor.has(actor);
   }
 
-  /** Takes a member from its group. It must have all outputs up to the position of this group. */
+  /** Moves a member into this group. The member must have received all outputs up to this group's position. */
   add(member: Member): void {
     leave(member);
     member.group = this;

@@ -1,8 +1,8 @@
 /**
- * Keeps the newest outputs of this node's partitions for the nodes that follow them, this one included.
+ * Buffers the newest outputs of this node's partitions for the nodes that follow them, including this node.
  *
- * A follower asks for the outputs after a frame, and the answer waits until there are some. So nothing is lost with a request or an
- * answer. Outputs are kept only to bridge the time between two requests. A follower that is further behind reads the log.
+ * A follower long-polls for the outputs after a frame, so a lost request or answer loses no output. The buffer only
+ * bridges the time between two requests. A follower that is further behind reads the log.
  */
 import { asBuffer } from "../../../base/bytes.ts";
 import type { Clock } from "../../../base/clock.ts";
@@ -12,9 +12,9 @@ import { unavailable } from "../../pool/unavailable.ts";
 import type { PostedFrame } from "../../worker/from-worker.ts";
 import { endOfFrame, type LoggedOutput, outputsOf } from "./frame-outputs.ts";
 
-/** Time after which a request is answered without outputs. */
+/** Timeout of a long poll, after which it is answered without outputs. */
 const WAIT_MS = 5000;
-/** Time without a request after which the frames of a partition are no longer read. */
+/** Time without a request after which a partition's outputs are no longer buffered. */
 const UNFOLLOWED_MS = 3 * WAIT_MS;
 const KEPT_BYTES_MAX = 1024 * 1024;
 /** Estimated memory of an output besides its message. */
@@ -44,14 +44,14 @@ export interface RecentOutputsPorts {
   newestFrame(partition: number): number;
 }
 
-/** All outputs of the frames after `from`, up to `to`. */
+/** A buffer with all outputs of the frames after `from`, up to and including `to`. */
 interface Kept {
   from: number;
   to: number;
   readonly outputs: LoggedOutput[];
   bytes: number;
   askedAtMs: number;
-  /** Answer the waiting requests. */
+  /** Callbacks that answer the waiting requests. */
   readonly waiting: Set<() => void>;
 }
 
@@ -84,7 +84,7 @@ export class RecentOutputs {
     }
   }
 
-  /** Called with durable frames, in the order of each partition. */
+  /** Called with durable frames, in log order within each partition. */
   committed(frames: readonly PostedFrame[]): void {
     for (const { partition, frameNo, frame } of frames) {
       const open = this.#open.get(partition);
@@ -142,7 +142,7 @@ function add(kept: Kept, frameNo: number, outputs: readonly LoggedOutput[]): voi
   for (const answer of kept.waiting) answer();
 }
 
-/** The rest of a frame may stay in the list. It is never sent, because it is not after `from`. */
+/** May split a frame. Its remaining outputs are never sent, because that frame becomes `from`. */
 function dropOlderHalf(kept: Kept): void {
   const dropped = kept.outputs.splice(0, Math.ceil(kept.outputs.length / 2));
   for (const { envelope } of dropped) kept.bytes -= envelope.length + OUTPUT_BYTES;

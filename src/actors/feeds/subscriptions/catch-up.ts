@@ -1,7 +1,4 @@
-/**
- * Delivers the messages that a returning subscriber missed. Reads them from the log as fast as the subscriber accepts
- * them.
- */
+/** Reads the messages that a resuming subscriber missed from the log, and delivers them as fast as it accepts them. */
 import { setTimeout as wait } from "node:timers/promises";
 import { CaxtonError } from "../../../base/errors.ts";
 import type { Log } from "../../../storage/index.ts";
@@ -15,22 +12,16 @@ import type { MessageEvent, MessageSubscriber } from "../../contract/watch.ts";
 import type { PartitionFrames } from "../../pool/calls/message-feed.ts";
 import { decodeMessage } from "../../message/envelope.ts";
 
-/**
- * Maximum time for which a subscriber may read nothing. After this time the subscriber is dropped, to free the memory
- * of its scan.
- */
+/** A subscriber that reads nothing for this long is dropped, to free the memory of its scan. */
 const STALL_MS_MAX = 30_000;
-/** Time after which frames that a subscriber got from another node are no longer expected to reach this node. */
+/** How long to wait for this node to receive frames that a subscriber has already seen on another node. */
 const LAG_MS_MAX = 2000;
 
 export interface CatchUpPorts {
   readonly log: Log;
   readonly partitions: number;
   readonly tombstones: TombstoneStore;
-  /**
-   * Returns, for each partition, the number of the newest frame that live subscribers got. Returns undefined until this
-   * is known for all partitions.
-   */
+  /** Returns each partition's newest frame that live subscribers got. Undefined until that is known for all. */
   published(): readonly number[] | undefined;
   /** Resolves when the result of `published` may have changed. */
   changed(): Promise<void>;
@@ -39,14 +30,11 @@ export interface CatchUpPorts {
   matches(event: MessageEvent): boolean;
   tokenOf(cursor: LogCursor): string;
   hasLeft(): boolean;
-  /** Makes the subscription live. Called when the subscriber has got everything that was published. */
+  /** Makes the subscription live. Called when the subscriber has received everything that was published. */
   join(): void;
 }
 
-/**
- * Delivers the missed messages and advances `cursor`. Resolves when the subscription is live or the subscriber has
- * left.
- */
+/** Delivers the missed messages and advances `cursor`. Resolves when the subscriber is live or has left. */
 export async function catchUp(
   subscriber: MessageSubscriber,
   cursor: LogCursor,
@@ -83,7 +71,7 @@ export async function catchUp(
   }
 }
 
-/** Returns the frames that the subscriber has got from another node, and that have not reached this node yet. */
+/** Returns the frames that the subscriber received from another node, and that have not reached this node yet. */
 function framesAhead(cursor: LogCursor, published: readonly number[]): PartitionFrames {
   return cursor.frames.flatMap((whole, partition) => {
     const newest = partition === cursor.partition && cursor.messages > 0 ? whole + 1 : whole;
@@ -91,7 +79,7 @@ function framesAhead(cursor: LogCursor, published: readonly number[]): Partition
   });
 }
 
-/** Stops waiting for frames. Throws RESUME_TOKEN_EXPIRED if the log lacks one, as it does after a restore. */
+/** Stops waiting for the frames. Throws RESUME_TOKEN_EXPIRED if one is beyond the log end, as after a restore. */
 async function skipTo(frames: PartitionFrames, ports: CatchUpPorts): Promise<void> {
   for (const [partition, frame] of frames) {
     if (frame > (await ports.log.lastSequence(partition))) throw expired();

@@ -16,8 +16,8 @@ export interface LogCursor {
   /** Partition of the message that the subscriber has read last. */
   partition: number;
   /**
-   * Number of messages that the subscriber has read from the next frame of `partition`, which it has not read completely.
-   * Includes messages that did not match the subscriber's filter.
+   * Number of messages that the subscriber has read from the next, partly read frame of `partition`. Includes messages
+   * that did not match the subscriber's filter.
    */
   messages: number;
 }

@@ -1,22 +1,13 @@
-/**
- * Delivers events to live subscribers, indexed by the address that they watch. A subscriber that is too slow is
- * removed.
- */
+/** Delivers events to live subscribers, indexed by the address that they watch. Removes those that are too slow. */
 import { CaxtonError } from "../../../base/errors.ts";
 import type { Subscriber } from "../../contract/watch.ts";
 
 export interface Matching<F, E> {
-  /**
-   * Returns the address that a subscriber watches, or the beginning of all addresses that it watches. Returns an empty
-   * string if the subscriber watches all addresses.
-   */
+  /** Returns the address or the address prefix that a subscriber watches, or "" if it watches all addresses. */
   prefixOf(filter: F): string;
   /** Returns the addresses that an event is about. */
   addressesOf(event: E): readonly string[];
-  /**
-   * Checks whether an event matches the whole filter. Called only for events whose address begins with the result of
-   * `prefixOf`.
-   */
+  /** Whether an event matches the whole filter. Called only for events whose address matches `prefixOf`. */
   matches(filter: F, event: E): boolean;
 }
 

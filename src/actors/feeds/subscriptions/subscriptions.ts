@@ -28,8 +28,8 @@ import type { FrameWatcher, PartitionFrames } from "../../pool/calls/message-fee
 const CATCHING_UP_MAX = 4;
 const RETRY_AFTER_MS = 1000;
 /**
- * Time after which the first report of a partition is late. Its owner may then have missed the request to watch, and have
- * handled messages that were sent after it. Must be less than the interval at which the request is repeated.
+ * A partition's first report is late after this time. Its owner may then have missed the watch request, and handled
+ * messages that were sent after it. Must be less than the interval at which that request is resent.
  */
 const FIRST_REPORT_MS = 900;
 const GAP = "Messages were missed in a crash. Subscribe again with the newest resume token.";
@@ -63,7 +63,7 @@ export class Subscriptions implements FrameWatcher {
   private readonly frames = new Map<number, number>();
   /** The newest durable frames when the watch began. */
   private durableAtWatch: readonly number[] | undefined;
-  /** Stands in for `durableAtWatch` if some frames were not known then. */
+  /** Used instead of `durableAtWatch` if some partitions' frames were unknown when the watch began. */
   private durableAsOfWatch: ReturnType<SubscriptionPorts["durableAsOfNow"]>;
   private watchedSinceMs = 0;
   private unwatch: (() => void) | undefined;
@@ -163,13 +163,13 @@ export class Subscriptions implements FrameWatcher {
   }
 
   /**
-   * Returns the last frame of a partition that the subscribers don't need. Its first report skips the frames up to `missed`.
-   * If that report is late, they need all frames since the watch began.
+   * Returns the last frame of a partition that the subscribers don't need. Normally that is `missed`, the last frame
+   * that the partition's first report skips. If that report is late, they need all frames since the watch began.
    */
   private startOf(partition: number, missed: number): number {
     const isLate = this.ports.clock.monotonicMs() - this.watchedSinceMs >= FIRST_REPORT_MS;
     const atWatch = this.durableAtWatch?.[partition] ?? this.durableAsOfWatch?.(partition);
-    // An owner tells the cluster at once that it has opened a partition. Without that, it has only just done so.
+    // An owner announces an opened partition at once. So without `atWatch`, the partition has only just been opened.
     return isLate ? Math.min(missed, atWatch ?? missed) : missed;
   }
 
@@ -206,8 +206,8 @@ export class Subscriptions implements FrameWatcher {
   }
 
   /**
-   * Returns the published frames, also before all owners have reported theirs. A message without a token would be
-   * delivered again, because the client would resume from an earlier token.
+   * Returns the frame numbers for resume tokens, even before all owners have reported theirs. A message without a token
+   * would be delivered again, because the client would resume from an earlier token.
    */
   private framesOfTokens(): readonly number[] | undefined {
     const { frames, durableAtWatch } = this;

@@ -1,12 +1,12 @@
 /**
- * Splits a bundle into the files that it was made of. The bundler writes the path of a file in a comment before its code.
- * It wraps CommonJS files, and modules that are loaded on demand, in functions.
+ * Splits a bundle into its source files. The bundler writes each file's path in a comment before its code, and wraps
+ * CommonJS files and lazily loaded modules in functions.
  */
 import type { AnyNode, BlockStatement, Identifier, Pattern, Program, Statement } from "acorn";
 
 export interface Binding {
   readonly id: Identifier;
-  /** The function or class that it declares, or the expression that gives it its first value. */
+  /** The declared function or class, or the variable's initializer. */
   value: AnyNode | undefined;
 }
 
@@ -14,7 +14,7 @@ export interface BundleFile {
   readonly path: string;
   /** True if the file is the author's, and not one of a package or of Caxton. */
   readonly isOwn: boolean;
-  /** Statements of the file in the bundle's scope. They contain the wrapper. */
+  /** The file's statements in the bundle's scope, including its wrapper. */
   readonly statements: Statement[];
   /** Statements that run when the file is loaded. */
   readonly topLevel: Statement[];
@@ -30,7 +30,7 @@ export interface BundleFile {
   };
 }
 
-/** The bundler writes one other comment between statements, before functions that are marked as pure. */
+/** Matches a path comment, but not the bundler's only other comment between statements, which marks pure functions. */
 const PATH_COMMENT = /^ {2}\/\/ (?!@__NO_SIDE_EFFECTS__$)(.+)$/m;
 const NOT_OWN = /(^|\/)node_modules\/|^(\(disabled\)|[a-z-]{2,}):|^</;
 
@@ -57,7 +57,7 @@ export function filesOf(body: BlockStatement, code: string): BundleFile[] {
     if (path !== undefined) {
       const isOwn = !NOT_OWN.test(path);
       file = files.get(path) ?? { path, isOwn, statements: [], topLevel: [], bindings: [] };
-      // The code of a file may have several parts. The last one gives the order in which the files run.
+      // A file's code may be split into several parts. Its last part determines its position in the execution order.
       files.delete(path);
       files.set(path, file);
     }

@@ -1,6 +1,6 @@
 /**
- * Lets the runtime reach the private fields of the author's classes, and make objects without the effects of their
- * constructors. `ClassShape` in sdk/agent/runtime/variables/program.ts describes what a class tells.
+ * Lets the runtime access the private fields of the author's classes, and create objects without running the effects of
+ * their constructors. Each class registers a `ClassShape` (sdk/agent/runtime/variables/classes.ts).
  */
 import type { AnyNode, Class, Expression, FunctionExpression, PropertyDefinition } from "acorn";
 import { full } from "acorn-walk";
@@ -55,7 +55,7 @@ function memberName({ property, computed }: { property: AnyNode; computed: boole
   return keyOf({ key: property, computed });
 }
 
-/** Returns the fields of a class, each with the expression for its first value if that needs no argument. */
+/** Returns the fields of a class, each with its initializer if that does not depend on constructor arguments. */
 function firstValues(
   fields: readonly PropertyDefinition[],
   constructor: FunctionExpression | undefined,

@@ -1,4 +1,4 @@
-/** Lets the runtime know when an actor changes a local variable in a closure of the top level, which an upgrade can't reach. */
+/** Detects writes to local variables captured by top-level closures, because an upgrade can't transfer those. */
 import type { AnyNode, Function as Factory } from "acorn";
 import { ancestor, fullAncestor } from "acorn-walk";
 import type { Insertions } from "../insertions.ts";
@@ -20,7 +20,7 @@ export class Closures {
     this.insertions = insertions;
   }
 
-  /** Watches the local variables that stay alive in closures when the node is evaluated, and that these closures change. */
+  /** Instruments the local variables that closures capture and modify, for closures created by evaluating `value`. */
   watchIn(value: AnyNode, scope: Scope): Watched[] {
     const found = new Set<Watched>();
     follow(value, scope, (node) => {
@@ -40,7 +40,7 @@ export class Closures {
     const changes = changesIn(factory);
     let condition = "";
     if (changes.size > 0 && body.type === "BlockStatement") {
-      // Handlers may call the same function. The closures that they get don't count.
+      // Only closures created at the top level count. Handlers may call the same function later.
       const isOfTopLevel = `${PROGRAM}t${body.start}`;
       insertions.add(startOf(body), `const ${isOfTopLevel} = ${PROGRAM}.loading > 0;`);
       condition = `${isOfTopLevel} && `;
@@ -56,7 +56,7 @@ export class Closures {
   }
 }
 
-/** Returns the expressions in closures that change each local variable of a function. */
+/** Returns, for each local variable of a function, the expressions in its closures that modify the variable. */
 function changesIn(factory: Factory): Map<string, AnyNode[]> {
   const locals = new Set<string>();
   const parameters = new Set(factory.params.flatMap(namesIn).map(({ name }) => name));
@@ -72,7 +72,7 @@ function changesIn(factory: Factory): Map<string, AnyNode[]> {
     while (target?.type === "MemberExpression") target = target.object;
     if (target?.type !== "Identifier" || !around.some(isFunction)) return;
     const { name } = target;
-    // An object that was passed as an argument is likely to be that of a top-level variable.
+    // Ignores changes inside an object argument, because a top-level variable probably references that object too.
     if (!locals.has(name) && !(isDirect && parameters.has(name))) return;
     // Parentheses within a chain with `?.` would change its meaning.
     const chain = around.find(

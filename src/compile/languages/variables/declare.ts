@@ -1,6 +1,6 @@
 /**
- * Inserts calls into a bundle that tell the runtime its top-level variables and its classes, so that a new version can take them
- * over. sdk/agent/runtime/variables/program.ts receives the calls.
+ * Instruments a bundle to register its top-level variables and classes with the runtime, so that an upgrade can
+ * transfer them to a new version. sdk/agent/runtime/variables/program.ts receives the inserted calls.
  */
 import type { AnyNode, Class, NewExpression, Program } from "acorn";
 import { simple } from "acorn-walk";
@@ -28,9 +28,9 @@ interface Declared {
   readonly value?: AnyNode | undefined;
 }
 
-/** Parameters whose names hide no variable of the program. */
+/** Parameter names that can't shadow a variable of the program. */
 const [INDEX, VALUE] = [`${PROGRAM}i`, `${PROGRAM}v`];
-/** Signs that a class of a package has fields that only its own code can reach. */
+/** Matches signs that a package's class has private fields, native or transpiled. */
 const PRIVATE_FIELDS = /this\.#|__(classPrivateField|private)[A-Z]|\b_\w+\.(set|add)\(this\b/;
 
 export function declareVariables(
@@ -117,9 +117,9 @@ function globalsOf({ statements }: BundleFile, known: Set<string>): Declared[] {
   return found;
 }
 
-/** Tells the runtime about classes and proxies. */
+/** Inserts the calls that register classes and proxies with the runtime. */
 function describeObjects({ statements }: BundleFile, insertions: Insertions): void {
-  // The walk has inner classes first, so copies of expressions contain what was inserted into them.
+  // The walk visits inner classes first, so copies of expressions contain what was inserted into them.
   const Class = (node: Class): void => describeClass(node, insertions);
   const NewExpression = ({ callee, start, end }: NewExpression): void => {
     if (callee.type !== "Identifier" || callee.name !== "Proxy") return;
@@ -132,7 +132,7 @@ function describeObjects({ statements }: BundleFile, insertions: Insertions): vo
   }
 }
 
-/** Returns the parts of `SourceFile` that are data. */
+/** Returns the JSON fields of the runtime's `SourceFile` (sdk/agent/runtime/variables/program.ts). */
 function factsOf(
   { topLevel }: BundleFile,
   declared: readonly Declared[],
@@ -154,7 +154,7 @@ function factsOf(
   return { names: declared.map(({ name }) => name), chance, hidden };
 }
 
-/** Offers the classes of a package's file whose objects consist of public fields. */
+/** Registers the classes of a package's file with the runtime. Those with private fields get the prefix "#". */
 function offerClasses(
   { path, bindings, wrapper }: BundleFile,
   insertions: Insertions,

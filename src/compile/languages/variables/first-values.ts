@@ -1,15 +1,15 @@
-/** Finds out from the text of a program what its running top level can't tell about the first value of a variable. */
+/** Analyses variable initializers statically, for facts that running the program's top level does not reveal. */
 import { createHash } from "node:crypto";
 import { type AnyNode, tokenizer, tokTypes } from "acorn";
 import { recursive } from "acorn-walk";
 import { isFunction, keyOf } from "./bundle-files.ts";
 
-/** What the author's top-level names stand for. */
+/** Maps the author's top-level names to their declarations or initializers. */
 export type Scope = ReadonlyMap<string, AnyNode | undefined>;
 
 const CHANCE = /random|uuid|nanoid|ulid|cuid|^v[147](_default)?\d*$|^(Date|performance)\.now$/i;
 
-/** Calls `visit` for the nodes that run when the node is evaluated, and for all nodes of the author's code that they use. */
+/** Calls `visit` for the nodes that run when `node` is evaluated, and for all of the author's code that they use. */
 export function follow(node: AnyNode, scope: Scope, visit: (node: AnyNode) => void): void {
   const known = new Set<string>();
   const due = [node];
@@ -51,8 +51,8 @@ export function follow(node: AnyNode, scope: Scope, visit: (node: AnyNode) => vo
 }
 
 /**
- * Returns the parts of a first value that come from random numbers or the time. Each has its path and a digest of the code that
- * makes it. An actor keeps such a part while this code stays the same.
+ * Returns the parts of an initial value that depend on random numbers or the time, each with its property path and a
+ * digest of the code that computes it. An upgrade keeps the actor's value of such a part if that code is unchanged.
  */
 export function chanceIn(
   value: AnyNode,

@@ -1,6 +1,6 @@
 /**
- * Gives the functions and classes of a top level the `name` that the author has written. The bundler numbers a name that the bundle
- * has twice, and calls a class `_Cart` if it refers to itself. So an edit elsewhere would change keys such as `constructor.name`.
+ * Restores the author's `name` of top-level functions and classes. The bundler numbers duplicate names, and renames a
+ * self-referencing `Cart` to `_Cart`. An unrelated edit could otherwise change keys such as `constructor.name`.
  */
 import type { AnyNode, Identifier } from "acorn";
 import { withoutNumber } from "../../../actors/wasm/index.ts";
@@ -8,7 +8,7 @@ import type { Insertions } from "../insertions.ts";
 import { type BundleFile, isFunction, startOf } from "./bundle-files.ts";
 import { PROGRAM } from "./class-shapes.ts";
 
-/** `names` has the original names by the positions of their declarations. `start` is the first statement of the bundle. */
+/** `names` has the original names by declaration position. `start` is the position of the bundle's first statement. */
 export function restoreNames(
   { bindings, topLevel, wrapper }: BundleFile,
   names: ReadonlyMap<number, string>,
@@ -33,7 +33,7 @@ export function restoreNames(
     const [given, name] = [inner.name, written(outer ?? inner)];
     if (given === name) continue;
     const call = `${PROGRAM}.rename(${isClass ? "this" : id.name}, "${given}", ${JSON.stringify(name)});`;
-    // The static fields of a class may read its name, and code may use a declared function before its line.
+    // Renames early: static fields may read the class's name, and function declarations are hoisted.
     if (isClass) insertions.add(value.body.start + 1, `static { ${call} }`);
     else if (value.type === "FunctionDeclaration")
       insertions.add(wrapper?.isCommonJs === true ? startOf(wrapper.body) : start, call);

@@ -1,4 +1,4 @@
-/** Finds the names that the author has written. The bundler appends a number to a name that the bundle has twice. */
+/** Finds the original names of identifiers. The bundler appends a number to a name that occurs twice in the bundle. */
 import { maxOf } from "../../../base/collections/long-lists.ts";
 
 export interface MapOfBundle {

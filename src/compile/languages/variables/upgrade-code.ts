@@ -1,6 +1,6 @@
 /**
- * Builds the code that exports and imports variables. It runs once in an actor's life, so it lies in the actor's memory only as
- * compressed bytecode, which is a fifth of its loaded size. sdk/agent/runtime/variables/resident.ts loads it.
+ * Builds the code that exports and imports variables. An actor runs it only once, so it keeps the code as compressed
+ * bytecode, which is a fifth of the loaded size. sdk/agent/runtime/variables/resident.ts loads it.
  */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ import { runBundler } from "../../../base/bundling/bundling.ts";
 import { PROGRAM_FILE, STRIP_SOURCE } from "../../../actors/wasm/index.ts";
 
 const FOLDER = asset("sdk/agent/runtime/variables");
-/** The files that every program has loaded. The code gets their exports as an argument. */
+/** Files that every program has already loaded. The upgrade code gets their exports as an argument. */
 const RESIDENT = /\/(host|classes|contents|initial|program|uncarried)\.ts$/;
 const ARGUMENT = "__resident";
 
@@ -27,7 +27,7 @@ async function buildModule(): Promise<string> {
   const texts = await Promise.all(["export.ts", "import.ts"].map(bundlePart));
   const wasm = await readFile(packageFile("quickjs-wasi/quickjs.wasm"));
   using engine = await QuickJS.create({ wasm });
-  // Stack traces leave out the first line of the program, because it has no source.
+  // Compiled under the program's file name: stack traces omit the program's first line, which has no source.
   const [exporting, importing] = texts.map((text) =>
     deflateRawSync(engine.compile(text, PROGRAM_FILE, 0, STRIP_SOURCE)).toString("base64"),
   );
