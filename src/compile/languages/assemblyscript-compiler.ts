@@ -56,7 +56,7 @@ function toFinding({ message, range }: Diagnostic, input: CompileInput): Finding
 
 export async function compile(input: CompileInput): Promise<CompileResult> {
   const files = new Map(input.files).set(ENTRY_FILE, entrySource(input.entry.replace(/\.ts$/, "")));
-  for (const [name, source] of input.kit) libraryFiles[`caxton/${name}`] = source;
+  for (const [name, source] of input.sdk) libraryFiles[`caxton/${name}`] = source;
 
   const findings: Finding[] = [];
   let wasm: Uint8Array | undefined;

@@ -12,10 +12,10 @@ export interface CompileInput {
   /** Path of the file that exports onMessage. The file is one of `files`. */
   readonly entry: string;
   /** Source files of the AssemblyScript SDK, keyed by name without extension. */
-  readonly kit: ReadonlyMap<string, string>;
+  readonly sdk: ReadonlyMap<string, string>;
 }
 
-const KIT_FOLDER = asset("sdk/assemblyscript/caxton");
+const SDK_FOLDER = asset("sdk/assemblyscript/caxton");
 
 const FILES_MAX = 200;
 const SOURCE_BYTES_MAX = 1024 * 1024;
@@ -32,7 +32,7 @@ export async function compileAssemblyScript(
   }
   // Loads the compiler only when it is needed, because loading it takes longer than most builds.
   const { compile } = await import("./assemblyscript-compiler.ts");
-  return compile({ files, entry, kit: readKit() });
+  return compile({ files, entry, sdk: readSdk() });
 }
 
 function checkFiles(files: ReadonlyMap<string, string>): Finding[] {
@@ -64,10 +64,10 @@ function checkFiles(files: ReadonlyMap<string, string>): Finding[] {
   return findings;
 }
 
-function readKit(): Map<string, string> {
+function readSdk(): Map<string, string> {
   return new Map(
-    readdirSync(KIT_FOLDER)
+    readdirSync(SDK_FOLDER)
       .filter((name) => name.endsWith(".ts"))
-      .map((name) => [name.slice(0, -".ts".length), readFileSync(`${KIT_FOLDER}/${name}`, "utf8")]),
+      .map((name) => [name.slice(0, -".ts".length), readFileSync(`${SDK_FOLDER}/${name}`, "utf8")]),
   );
 }

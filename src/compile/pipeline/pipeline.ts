@@ -20,7 +20,12 @@ import {
   VECTORS_FEATURE,
   withMemoryLimit,
 } from "../../actors/wasm/index.ts";
-import { PYTHON_PAGES_MORE, type Trial, type TrialLimits, tryProgram } from "./program-trial.ts";
+import {
+  PYTHON_PAGES_MORE,
+  type TopLevelRun,
+  type TopLevelLimits,
+  tryProgram,
+} from "./program-trial.ts";
 import { runSandbox } from "./sandbox.ts";
 import {
   SANDBOX_ALLOC_BYTES,
@@ -34,7 +39,7 @@ export type DeployAgentLimits = Pick<
   "memoryPagesMax" | "tableElementsMax" | "callDepthMax" | "fuelPerMessage" | "fuelPerDeployment"
 >;
 
-export interface DeployNodeLimits extends TrialLimits {
+export interface DeployNodeLimits extends TopLevelLimits {
   readonly moduleBytesMax: number;
 }
 
@@ -192,7 +197,7 @@ function trialOf(
   guestKind: GuestKind,
   limits: DeployAgentLimits & DeployNodeLimits,
   program: AgentProgram | undefined,
-): Trial {
+): TopLevelRun {
   // If an actor's memory can't be restored from a snapshot (`replayOnly`), each instance runs the module's
   // initialisation itself, with the fuel of one message.
   const fuelLimit = info.replayOnly ? "fuelPerMessage" : "fuelPerDeployment";

@@ -14,12 +14,12 @@ import type { SandboxObservation, SandboxRequest } from "./sandbox-protocol.ts";
  */
 export type MemoryChoice = "fixed" | "needed" | "ample";
 
-export interface TrialLimits {
+export interface TopLevelLimits {
   readonly memoryChoice?: MemoryChoice | undefined;
   readonly buildMemoryBytesMax?: number;
 }
 
-export interface Trial {
+export interface TopLevelRun {
   readonly seen: SandboxObservation;
   /** The limit that actors get. */
   readonly memoryPagesMax: number;
@@ -43,7 +43,7 @@ const COPIES = 3;
 /** Programs of at least this size get more memory for compiling. Python needs more for the same amount of text. */
 const LARGE_BYTES = { quickjs: 1 << 20, python: 1 << 18 };
 
-export function tryProgram(request: SandboxRequest, limits: TrialLimits): Trial {
+export function tryProgram(request: SandboxRequest, limits: TopLevelLimits): TopLevelRun {
   const { memoryPagesMax } = request;
   const { memoryChoice = "fixed", buildMemoryBytesMax = BUILD_BYTES } = limits;
   const buildPages = Math.floor(buildMemoryBytesMax / COPIES / PAGE_BYTES);

@@ -32,17 +32,17 @@ export async function* excerpts(
   const { partition, start, lastFrameNo } = request;
   const { source, code } = ports;
   const recovery = await recoveryAt(SortingRecovery, ports, partition, start.sha256);
-  const division = new Division(ports, recovery, request);
+  const splitter = new NamespaceSplitter(ports, recovery, request);
   const range = { partition, from: start.stateFrameNo + 1, to: lastFrameNo };
   for await (const read of readLog(source.log, range)) {
     if (read.isGap) throw noLongerKept(`A frame of partition ${partition}`);
     if (namesRevision(read.frame)) for (const id of revisionsIn(read.frame)) await code.fetch(id);
-    division.apply(read);
+    splitter.apply(read);
   }
-  yield await division.finish();
+  yield await splitter.finish();
 }
 
-class Division {
+class NamespaceSplitter {
   readonly #recovery: SortingRecovery;
   readonly #request: ExcerptRequest;
   readonly #builders = new Map<string, PartBuilder>();

@@ -6,7 +6,7 @@ import { plainAddress } from "../../actors/message/index.ts";
 import type { Actor, PartitionState } from "../../actors/partition/index.ts";
 import type { WasmInstance } from "../../actors/wasm/index.ts";
 import type { CursorLimit, PartitionCursor } from "./partition-cursor.ts";
-import { type MemoryPorts, PastMemory, type Rerun } from "./past-memory.ts";
+import { type PastMemoryPorts, PastMemory, type Rerun } from "./past-memory.ts";
 import type { LoggedStep } from "./steps.ts";
 
 /** Maximum number of retries of an operation that failed because the history was trimmed while it ran. */
@@ -29,7 +29,7 @@ export class ActorPast {
     address: string,
     reach: HistoryReach,
     cursor: PartitionCursor,
-    ports: MemoryPorts,
+    ports: PastMemoryPorts,
     reopen?: Reopen,
   ) {
     this.#reopen = reopen;

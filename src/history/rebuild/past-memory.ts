@@ -32,7 +32,7 @@ export interface Rerun {
   readonly isExact: boolean;
 }
 
-export interface MemoryPorts {
+export interface PastMemoryPorts {
   readonly executor: WasmExecutor;
   readonly code: PastCode;
   readonly readPack: PastSource["blobs"]["readRange"];
@@ -52,13 +52,13 @@ interface Built {
 }
 
 export class PastMemory {
-  readonly #ports: MemoryPorts;
+  readonly #ports: PastMemoryPorts;
   readonly #cursor: PartitionCursor;
   #built: Built | undefined;
   /** Result of the newest turn that has run. */
   #newestRun: Rerun | undefined;
 
-  constructor(ports: MemoryPorts, cursor: PartitionCursor) {
+  constructor(ports: PastMemoryPorts, cursor: PartitionCursor) {
     this.#ports = ports;
     this.#cursor = cursor;
   }

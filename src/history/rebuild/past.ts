@@ -18,7 +18,7 @@ import { WasmExecutor } from "../../actors/wasm/index.ts";
 import { ActorPast, RETRIES_MAX } from "./actor-past.ts";
 import { type CursorPorts, PartitionCursor } from "./partition-cursor.ts";
 import type { PastCode } from "./past-code.ts";
-import type { MemoryPorts } from "./past-memory.ts";
+import type { PastMemoryPorts } from "./past-memory.ts";
 import { type HistoryBounds, Seek } from "./seek.ts";
 import type { HistoryStart, PastSource } from "./source.ts";
 
@@ -144,7 +144,7 @@ export class Past {
     return { cursor, starts };
   }
 
-  #memoryPorts(readPack: MemoryPorts["readPack"]): MemoryPorts {
+  #memoryPorts(readPack: PastMemoryPorts["readPack"]): PastMemoryPorts {
     return { executor: this.executor, code: this.code, readPack, pause: () => this.pause() };
   }
 }
@@ -152,7 +152,7 @@ export class Past {
 const packOf = ({ image }: Actor): number => image?.ref.pack.number ?? 0;
 
 /** Serves ranges of a pack from one read of the whole pack. For callers that read most of its snapshots in turn. */
-function wholePacks({ blobs }: PastSource): MemoryPorts["readPack"] {
+function wholePacks({ blobs }: PastSource): PastMemoryPorts["readPack"] {
   let newest: { sha256: string; content: Uint8Array | undefined } | undefined;
   return async (sha256, offset, length) => {
     if (newest?.sha256 !== sha256) newest = { sha256, content: await blobs.get(sha256) };

@@ -21,7 +21,11 @@ import type { HistoryStart } from "./source.ts";
 /** Turns are replayed after this many bytes of frames, while the cursor still has those frames in memory. */
 const ROUND_BYTES = 32 * 1024 * 1024;
 /** Corruption errors that are reported, after which verification continues at the next checkpoint. */
-const DAMAGE = new Set<ErrorCode>(["ARCHIVE_DAMAGED", "STORAGE_CORRUPT", "HISTORY_UNAVAILABLE"]);
+const CORRUPTION_CODES = new Set<ErrorCode>([
+  "ARCHIVE_DAMAGED",
+  "STORAGE_CORRUPT",
+  "HISTORY_UNAVAILABLE",
+]);
 
 export async function* verify(past: Past, request: VerifyRequest): AsyncGenerator<VerifyItem> {
   const checkedPacks = new Set<string>();
@@ -41,7 +45,7 @@ export async function* verify(past: Past, request: VerifyRequest): AsyncGenerato
         yield* check.run(logPosition((next?.stateFrameNo ?? Infinity) + 1, 0));
         if (next !== undefined) await check.reachDigest();
       } catch (thrown) {
-        if (!(thrown instanceof CaxtonError) || !DAMAGE.has(thrown.code)) throw thrown;
+        if (!(thrown instanceof CaxtonError) || !CORRUPTION_CODES.has(thrown.code)) throw thrown;
         yield { kind: "fault", partition, code: thrown.code, reason: thrown.message };
       } finally {
         await check.cursor.close();

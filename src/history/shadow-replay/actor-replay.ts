@@ -5,14 +5,14 @@ import type { ActorPast } from "../rebuild/actor-past.ts";
 import { type HistoryEvent, type LoggedTurn, startAt } from "./logged-turns.ts";
 import { ReplaySession, type SessionStart } from "./replay-session.ts";
 import { CarryFailure, type ReplaySandbox } from "./replay-sandbox.ts";
-import type { Tally, TurnPlace } from "./tally.ts";
+import type { Tally, TurnRef } from "./tally.ts";
 import { verdictOf } from "./verdict.ts";
 
 /** Number of failed attempts to transfer an actor's state to the new code, after which no more are made. */
 const CARRY_FAILURES_MAX = 3;
 const BUSY = "the actor has open handlers or calls, which new code can't take over";
 
-export interface RehearsalPorts {
+export interface ActorReplayPorts {
   readonly sandbox: ReplaySandbox;
   readonly trial: Trial;
   readonly tally: Tally;
@@ -21,7 +21,7 @@ export interface RehearsalPorts {
 }
 
 export class ActorReplay {
-  readonly #ports: RehearsalPorts;
+  readonly #ports: ActorReplayPorts;
   readonly #cursor: ActorPast;
   /** The state from which the next turn starts a replay session, or the reason why it can't start one. */
   #start: SessionStart | string = BUSY;
@@ -32,14 +32,14 @@ export class ActorReplay {
   #lacksMemory = false;
   #carryFailures = 0;
 
-  constructor(ports: RehearsalPorts, cursor: ActorPast) {
+  constructor(ports: ActorReplayPorts, cursor: ActorPast) {
     this.#ports = ports;
     this.#cursor = cursor;
   }
 
   async take(event: HistoryEvent): Promise<void> {
     if (event.kind === "turn") await this.#compare(event);
-    else if (event.kind === "replaced") this.endScene();
+    else if (event.kind === "replaced") this.endSession();
     else await this.#prepare();
   }
 
@@ -50,7 +50,7 @@ export class ActorReplay {
     this.#start = await this.#capture().catch((error: unknown) => this.#failed(error));
   }
 
-  endScene(): void {
+  endSession(): void {
     this.#session?.end();
     this.#session = undefined;
     if (typeof this.#start !== "string") this.#start = BUSY;
@@ -88,20 +88,20 @@ export class ActorReplay {
   async #compare(event: HistoryEvent & { kind: "turn" }): Promise<void> {
     const { counts } = this.#ports.tally;
     const { address } = this.#cursor;
-    const place = { address, turn: event.turn, envelope: event.input.envelope };
+    const ref = { address, turn: event.turn, envelope: event.input.envelope };
     if (!this.#hasTurns) counts.actors++;
     this.#hasTurns = true;
-    const session = this.#sceneFor(event);
-    if (typeof session === "string") this.#skip(place, session);
-    else this.#play(session, await event.read(), place);
+    const session = this.#sessionFor(event);
+    if (typeof session === "string") this.#skip(ref, session);
+    else this.#play(session, await event.read(), ref);
   }
 
-  #play(session: ReplaySession, logged: LoggedTurn, place: TurnPlace): void {
+  #play(session: ReplaySession, logged: LoggedTurn, ref: TurnRef): void {
     const { tally } = this.#ports;
     const { counts } = tally;
     const { outcome, fuel = 0, end } = session.play(logged);
     if (outcome === undefined) {
-      this.#skip(place, end!);
+      this.#skip(ref, end!);
       return;
     }
     if (this.#isInterrupted) counts.restarts++;
@@ -112,12 +112,12 @@ export class ActorReplay {
       counts.fuelAfter += fuel;
     }
     const verdict = verdictOf(logged.outcome, outcome);
-    if (verdict !== undefined) tally.add(place, verdict);
-    if (end !== undefined) this.#interrupt(place, end);
+    if (verdict !== undefined) tally.add(ref, verdict);
+    if (end !== undefined) this.#interrupt(ref, end);
   }
 
   /** Returns the current replay session, starting one if necessary, or the reason why none can start. */
-  #sceneFor({ revision, input }: HistoryEvent & { kind: "turn" }): ReplaySession | string {
+  #sessionFor({ revision, input }: HistoryEvent & { kind: "turn" }): ReplaySession | string {
     const { sandbox, trial } = this.#ports;
     if (!this.#ports.counts(revision)) return "the turn ran on an earlier version";
     const start = this.#start;
@@ -130,14 +130,14 @@ export class ActorReplay {
     }
   }
 
-  #skip(place: TurnPlace, reason: string): void {
+  #skip(ref: TurnRef, reason: string): void {
     this.#ports.tally.counts.turnsNotCompared++;
-    this.#interrupt(place, reason);
+    this.#interrupt(ref, reason);
   }
 
-  #interrupt(place: TurnPlace, reason: string): void {
-    if (!this.#isInterrupted) this.#ports.tally.ended(place, reason);
+  #interrupt(ref: TurnRef, reason: string): void {
+    if (!this.#isInterrupted) this.#ports.tally.ended(ref, reason);
     this.#isInterrupted = true;
-    this.endScene();
+    this.endSession();
   }
 }

@@ -13,7 +13,7 @@ import { emptyOutcome, outcomeOfEffects, type TurnOutcome } from "./turn-outcome
 /** Maximum number of turns by which a range is extended at each end to include whole handlers. */
 const HANDLER_TURNS_MAX = 1000;
 /** Failures that depend on the node's load, which a shadow replay can't reproduce. */
-const OF_THE_NODE = /QUOTA|MAILBOX_FULL/;
+const LOAD_DEPENDENT_FAILURE = /QUOTA|MAILBOX_FULL/;
 
 export interface LoggedTurn extends SessionTurn {
   readonly outcome: TurnOutcome;
@@ -89,7 +89,7 @@ async function* eventsOf(
   for (let extra = endsHandlers ? HANDLER_TURNS_MAX : 0; ;) {
     const before = cursor.actor;
     if (attempt === undefined && isCalm(before) && cursor.position < end) yield { kind: "calm" };
-    const memory = memoryMarks(cursor.actor);
+    const memory = memoryIdentity(cursor.actor);
     const goesOn = cursor.position >= end && (before?.handlers.size ?? 0) > 0 && extra-- > 0;
     const step = await cursor.next(goesOn ? {} : { position: end });
     if (step === undefined) break;
@@ -101,7 +101,7 @@ async function* eventsOf(
     } else if (step.kind === "dead-letter") {
       if (attempt?.input.seq === step.failure.seq) yield attempt;
       attempt = undefined;
-    } else if (memoryMarks(cursor.actor).some((tombstone, i) => tombstone !== memory[i])) {
+    } else if (memoryIdentity(cursor.actor).some((value, i) => value !== memory[i])) {
       attempt = undefined;
       yield { kind: "replaced" };
     }
@@ -110,7 +110,7 @@ async function* eventsOf(
 }
 
 /** Returns a list of values, at least one of which changes when the actor's memory is replaced. */
-function memoryMarks(actor: Actor | undefined): unknown[] {
+function memoryIdentity(actor: Actor | undefined): unknown[] {
   if (actor?.hasMemory !== true) return [0, 0, 0, 0];
   return [actor.turns, actor.turns.length, actor.turns.newest, actor.image];
 }
@@ -131,7 +131,7 @@ function failedTurn(
   cursor: ActorPast,
   { failure, pending, message }: LoggedStep & { kind: "failed" },
 ): (HistoryEvent & { kind: "turn" }) | undefined {
-  if (OF_THE_NODE.test(failure.code)) return undefined;
+  if (LOAD_DEPENDENT_FAILURE.test(failure.code)) return undefined;
   const actor = cursor.existing();
   const { nowMs = cursor.timeMs, seed = 0, sendNo = 0 } = failure.inputs ?? {};
   const { seq, rootSeq } = pending;

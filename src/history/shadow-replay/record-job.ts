@@ -6,7 +6,7 @@ import { plainAddress } from "../../actors/message/index.ts";
 import type { ActorPast } from "../rebuild/actor-past.ts";
 import type { Past } from "../rebuild/past.ts";
 import { type LoggedTurn, openRange, startAt } from "./logged-turns.ts";
-import { type RecordedScene, type RecordedTurn, writeRecording } from "./recording-file.ts";
+import { type RecordedSession, type RecordedTurn, writeRecording } from "./recording-file.ts";
 import type { SessionStart } from "./replay-session.ts";
 import { CarryFailure, ReplaySandbox } from "./replay-sandbox.ts";
 import { inputText } from "./turn-outcome.ts";
@@ -20,21 +20,21 @@ const PROGRESS_TURNS = 200;
 export async function* record(past: Past, range: TurnRange): AsyncGenerator<ExportActorResponse> {
   const sandbox = new ReplaySandbox({ ...past.ports.limits, eventKey: past.ports.eventKey });
   const { cursor, events } = await openRange(past, range, NEWEST_TURNS);
-  const scenes: RecordedScene[] = [];
+  const scenes: RecordedSession[] = [];
   const facts = { turns: 0, failures: 0, turnsLeftOut: 0, lacksMemory: false };
-  let [scene, bytes]: [RecordedScene | undefined, number] = [undefined, 0];
+  let [session, bytes]: [RecordedSession | undefined, number] = [undefined, 0];
   for await (const event of events) {
-    if (event.kind === "replaced") scene = undefined;
+    if (event.kind === "replaced") session = undefined;
     else if (event.kind === "calm") {
-      if (scene !== undefined) continue;
-      scenes.push((scene = { start: await startOf(sandbox, cursor), turns: [] }));
-      facts.lacksMemory ||= cursor.actor?.hasMemory === true && !scene.start.exported;
-    } else if (scene === undefined) facts.turnsLeftOut++;
+      if (session !== undefined) continue;
+      scenes.push((session = { start: await startOf(sandbox, cursor), turns: [] }));
+      facts.lacksMemory ||= cursor.actor?.hasMemory === true && !session.start.exported;
+    } else if (session === undefined) facts.turnsLeftOut++;
     else {
       const logged = await event.read();
-      if (isFault(logged)) facts.failures++;
+      if (isUnexpectedFailure(logged)) facts.failures++;
       const turn = recorded(event.turn, logged, facts.failures > 0);
-      scene.turns.push(turn);
+      session.turns.push(turn);
       bytes += turn.input.envelope.length + JSON.stringify(turn.expect).length;
       if (++facts.turns > TURNS_MAX || bytes > RECORDING_BYTES_MAX) throw tooLarge();
       if (facts.turns % PROGRESS_TURNS === 0) yield { ...facts, text: "", reachMs: 0 };
@@ -58,7 +58,7 @@ export async function* record(past: Past, range: TurnRange): AsyncGenerator<Expo
 }
 
 /** Whether the turn failed unexpectedly. A refusal is intended by the author. */
-function isFault({ outcome: { failure } }: LoggedTurn): boolean {
+function isUnexpectedFailure({ outcome: { failure } }: LoggedTurn): boolean {
   return failure !== undefined && failure.code !== "AGENT_REFUSED";
 }
 

@@ -27,7 +27,7 @@ export interface RecordedTurn extends SessionTurn {
   readonly expect: Expectation;
 }
 
-export interface RecordedScene {
+export interface RecordedSession {
   readonly start: SessionStart;
   readonly turns: RecordedTurn[];
 }
@@ -35,7 +35,7 @@ export interface RecordedScene {
 export interface Recording {
   /** Informational, for people who read the file. */
   readonly actor: string;
-  readonly scenes: readonly RecordedScene[];
+  readonly scenes: readonly RecordedSession[];
 }
 
 const bytes = z.codec(z.base64(), z.instanceof(Buffer), {

@@ -5,7 +5,7 @@ import type { DeployRequest, RecordingResult } from "../../actors/contract/index
 import { buildAlone, type TrialCode } from "../../compile/index.ts";
 import {
   readRecording,
-  type RecordedScene,
+  type RecordedSession,
   type RecordedTurn,
   writeRecording,
 } from "./recording-file.ts";
@@ -26,9 +26,9 @@ export async function testRecording(
   // The comparison ignores event tokens, so any key will do.
   const sandbox = new ReplaySandbox({ ...limits, eventKey: "test" });
   const tally = new Tally();
-  const scenes = recording.scenes.map((scene) => ({
-    ...scene,
-    turns: play(sandbox, code, scene, tally),
+  const scenes = recording.scenes.map((session) => ({
+    ...session,
+    turns: play(sandbox, code, session, tally),
   }));
   const isComplete = scenes.every(({ turns }) => turns.length > 0);
   const accepted = isComplete ? writeRecording({ ...recording, scenes }) : undefined;
@@ -39,39 +39,39 @@ export async function testRecording(
 function play(
   sandbox: ReplaySandbox,
   { revision, module }: TrialCode,
-  { start, turns }: RecordedScene,
+  { start, turns }: RecordedSession,
   tally: Tally,
 ): RecordedTurn[] {
   const { address, exported } = start;
   const lineage = exported && lineageAfter(exported.from, "", revision.manifest.upgrade);
-  const placeOf = ({ turn, input }: RecordedTurn) => ({ address, turn, envelope: input.envelope });
+  const refOf = ({ turn, input }: RecordedTurn) => ({ address, turn, envelope: input.envelope });
   const played: RecordedTurn[] = [];
-  let scene: ReplaySession | undefined;
+  let session: ReplaySession | undefined;
   try {
-    scene = new ReplaySession(
+    session = new ReplaySession(
       sandbox,
       { revision: { ...revision, lineage }, module },
       start,
       turns[0]!.input,
     );
     for (const turn of turns) {
-      const { outcome, end } = scene.play(turn);
+      const { outcome, end } = session.play(turn);
       if (outcome !== undefined) {
         const isAny = turn.expect === "success" && outcome.failure === undefined;
         const expected: Behaviour = turn.expect === "success" ? SUCCESS : turn.expect;
         const verdict = isAny ? undefined : verdictOf(expected, outcome);
-        if (verdict !== undefined) tally.add(placeOf(turn), verdict);
+        if (verdict !== undefined) tally.add(refOf(turn), verdict);
         played.push({ ...turn, expect: outcome });
       }
       if (end === undefined) continue;
-      if (played.length < turns.length) tally.ended(placeOf(turn), end);
+      if (played.length < turns.length) tally.ended(refOf(turn), end);
       break;
     }
   } catch (error) {
     if (!(error instanceof CarryFailure)) throw error;
-    tally.ended(placeOf(turns[0]!), `the code can't take the recorded state: ${error.message}`);
+    tally.ended(refOf(turns[0]!), `the code can't take the recorded state: ${error.message}`);
   }
-  scene?.end();
+  session?.end();
   tally.counts.turnsCompared += played.length;
   tally.counts.turnsNotCompared += turns.length - played.length;
   return played;

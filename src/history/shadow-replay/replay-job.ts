@@ -7,7 +7,7 @@ import { type AgentRevision, hasSameMemory } from "../../actors/agent/index.ts";
 import type { RehearsalSample, TurnRange } from "../../actors/contract/index.ts";
 import type { Trial } from "../../compile/index.ts";
 import type { Past } from "../rebuild/past.ts";
-import { ActorReplay, type RehearsalPorts } from "./actor-replay.ts";
+import { ActorReplay, type ActorReplayPorts } from "./actor-replay.ts";
 import { openRange } from "./logged-turns.ts";
 import { ReplaySandbox } from "./replay-sandbox.ts";
 import { Tally } from "./tally.ts";
@@ -31,8 +31,8 @@ export async function* rehearse(
   const shared = { trial, tally, sandbox: new ReplaySandbox({ ...limits, eventKey }) };
   const work =
     "address" in scope
-      ? rehearseActor(past, { ...shared, counts: () => true }, scope, Infinity)
-      : rehearseSample(past, { ...shared, counts: (one) => isCurrent(trial, one) }, scope);
+      ? replayActor(past, { ...shared, counts: () => true }, scope, Infinity)
+      : replaySample(past, { ...shared, counts: (one) => isCurrent(trial, one) }, scope);
   let reportedMs = -Infinity;
   for await (const _ of work) {
     if (systemClock.monotonicMs() - reportedMs < PROGRESS_MS) continue;
@@ -54,29 +54,29 @@ function isCurrent({ current }: Trial, revision: AgentRevision): boolean {
 }
 
 /** Replays one actor. Yields after each step, so that the caller can report progress. */
-async function* rehearseActor(
+async function* replayActor(
   past: Past,
-  ports: RehearsalPorts,
+  ports: ActorReplayPorts,
   range: TurnRange,
   newest: number,
 ): AsyncGenerator<undefined> {
   const { cursor, events } = await openRange(past, range, newest);
-  const rehearsal = new ActorReplay(ports, cursor);
+  const replay = new ActorReplay(ports, cursor);
   ports.tally.reachMs = Math.max(ports.tally.reachMs, cursor.reach.timeMs);
   try {
     for await (const event of events) {
-      await rehearsal.take(event);
+      await replay.take(event);
       yield;
     }
   } finally {
-    rehearsal.endScene();
+    replay.endSession();
     await cursor.close();
   }
 }
 
-async function* rehearseSample(
+async function* replaySample(
   past: Past,
-  ports: RehearsalPorts,
+  ports: ActorReplayPorts,
   { actorsMax, turnsMax }: RehearsalSample,
 ): AsyncGenerator<undefined> {
   const { tally, trial } = ports;
@@ -88,11 +88,11 @@ async function* rehearseSample(
   for (const { address, turn } of candidates) {
     if (tally.counts.actors >= actorsMax) return;
     try {
-      yield* rehearseActor(past, ports, { address }, turnsMax);
+      yield* replayActor(past, ports, { address }, turnsMax);
       // The run above mostly tests the new code on data that it wrote itself. This one tests it on the old code's data.
       const last = new Tally();
-      if (turnsMax > 1) yield* rehearseActor(past, { ...ports, tally: last }, { address }, 1);
-      tally.addAgain(last);
+      if (turnsMax > 1) yield* replayActor(past, { ...ports, tally: last }, { address }, 1);
+      tally.mergeSecondRun(last);
     } catch (error) {
       // One actor whose history is damaged or was just deleted must not block all deployments.
       if (!(error instanceof CaxtonError) || ERRORS[error.code].retryable) throw error;

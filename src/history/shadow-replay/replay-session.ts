@@ -59,7 +59,7 @@ export interface PlayedTurn {
 }
 
 export class ReplaySession {
-  readonly #standIn: ShadowActor;
+  readonly #shadow: ShadowActor;
   /** Maps each logged wait to the new code's matching wait, or to null if the new code did not start one. */
   readonly #matches = new Map<string, { key: string; wait: OpenWait } | null>();
   /** Keys of the new code's timers that never fire in the log. */
@@ -74,7 +74,7 @@ export class ReplaySession {
   constructor(sandbox: ReplaySandbox, code: TrialCode, start: SessionStart, first: TurnInput) {
     const { address, state, image, carried, exported } = start;
     const actor = sandbox.actorFor(address, code, state);
-    this.#standIn = new ShadowActor(sandbox, actor);
+    this.#shadow = new ShadowActor(sandbox, actor);
     if (image !== undefined) sandbox.executor.memories.recreate(actor, actor.revision, image);
     if (carried !== undefined)
       sandbox.executor.upgrades.importState(actor, {
@@ -100,7 +100,7 @@ export class ReplaySession {
   #keepTimers({ timers }: SessionStart): void {
     for (const { id, rootSeq, everyMs } of timers) {
       const [key, wait] = [timerKey(id), { id, rootSeq, timer: { dueMs: Infinity, everyMs } }];
-      this.#standIn.wait(key, wait);
+      this.#shadow.wait(key, wait);
       this.#matches.set(key, { key, wait });
     }
   }
@@ -109,7 +109,7 @@ export class ReplaySession {
   #startTimers({ address, timers }: SessionStart, first: TurnInput): void {
     const fields = { flags: FLAG_CANCEL, id: "", sender: address, receiver: address };
     const envelope = encodeEnvelope({ ...fields, content: Buffer.alloc(0) });
-    const { waits } = this.#standIn.run({ ...first, envelope, seq: 0, rootSeq: 0 });
+    const { waits } = this.#shadow.run({ ...first, envelope, seq: 0, rootSeq: 0 });
     const byInterval = (id: bigint, everyMs = -1): Wait => ({
       key: timerKey(id),
       digest: String(everyMs),
@@ -125,14 +125,14 @@ export class ReplaySession {
   }
 
   play(turn: SessionTurn): PlayedTurn {
-    const standIn = this.#standIn;
+    const shadow = this.#shadow;
     const key = waitKeyOf(turn.input.envelope);
     const obstacle = this.#obstacle(turn.input, key);
     if (obstacle !== undefined) return { end: obstacle };
     const match = key === undefined ? undefined : this.#matches.get(key);
-    const isAwaited = !match || standIn.waits.has(match.key) || this.#cancelled.has(key!);
+    const isAwaited = !match || shadow.waits.has(match.key) || this.#cancelled.has(key!);
     const isRun = match !== null && isAwaited;
-    const outcome = isRun ? standIn.run(turn.input, match?.wait) : emptyOutcome();
+    const outcome = isRun ? shadow.run(turn.input, match?.wait) : emptyOutcome();
     if (key?.startsWith("ask") === true && !turn.isUndone) this.#matches.delete(key);
     this.#alignExtraTimers(turn, outcome);
     const unmatched = this.#match(turn.waits, outcome.waits);
@@ -141,11 +141,11 @@ export class ReplaySession {
     const end = call
       ? `the log has no answer to the call "${call.effect.name}", which is new or different`
       : this.#endAfterFailure(turn, outcome, key !== undefined);
-    return { outcome, fuel: isRun ? standIn.fuel : 0, end };
+    return { outcome, fuel: isRun ? shadow.fuel : 0, end };
   }
 
   end(): void {
-    this.#standIn.end();
+    this.#shadow.end();
   }
 
   /** Adjusts the outcome, so that timers set only by starting the session are not reported as differences. */
@@ -167,7 +167,7 @@ export class ReplaySession {
   }
 
   #obstacle({ envelope, nowMs }: TurnInput, key: string | undefined): string | undefined {
-    const { actor, waits } = this.#standIn;
+    const { actor, waits } = this.#shadow;
     for (const timer of this.#unlogged) {
       const dueMs = waits.get(timer)?.timer?.dueMs;
       if (dueMs === undefined) this.#unlogged.delete(timer);
@@ -184,7 +184,7 @@ export class ReplaySession {
   }
 
   #endAfterFailure(turn: SessionTurn, outcome: TurnOutcome, isAnswer: boolean): string | undefined {
-    const { actor } = this.#standIn;
+    const { actor } = this.#shadow;
     if (outcome.isUndone && actor.revision.replayOnly)
       return "the memory of this module can't be restored after a failure";
     if (outcome.isUndone && !turn.isUndone && (isAnswer || turn.waits.length > 0))
@@ -200,7 +200,7 @@ export class ReplaySession {
     const unmatched = new Set(own.map(({ key }) => key));
     for (const { key, digest } of logged) {
       const found = free.get(digest)?.shift();
-      const wait = found && this.#standIn.waits.get(found.key);
+      const wait = found && this.#shadow.waits.get(found.key);
       this.#matches.set(key, wait ? { key: found.key, wait } : null);
       this.#cancelled.delete(key);
       if (found === undefined) continue;
@@ -216,7 +216,7 @@ export class ReplaySession {
     this.#cancelled.add(key);
     if (match) this.#unlogged.add(match.key);
     // The new code can't cancel a timer that it did not inherit from the old code, so that is not a difference.
-    const isLost = match === undefined && this.#standIn.actor.hasPromises;
+    const isLost = match === undefined && this.#shadow.actor.hasPromises;
     if (isLost && !outcome.isUndone) outcome.effects.push(TIMER_CANCELLED);
   }
 }

@@ -18,7 +18,7 @@ const COUNTS = {
   [RehearsalFindingKind.ENDED]: "ends",
 } as const;
 
-export interface TurnPlace {
+export interface TurnRef {
   /** The escaped address. */
   readonly address: string;
   readonly turn: number;
@@ -44,7 +44,7 @@ export class Tally {
   /** The newest turn with a finding, by address. */
   readonly #newest = new Map<string, number>();
 
-  add({ address, turn, envelope }: TurnPlace, verdict: TurnVerdict): void {
+  add({ address, turn, envelope }: TurnRef, verdict: TurnVerdict): void {
     if (verdict.kind !== RehearsalFindingKind.ENDED) this.#newest.set(plainAddress(address), turn);
     if (++this.counts[COUNTS[verdict.kind]] > FINDINGS_MAX) return;
     const input = envelope === undefined ? "" : inputText(envelope);
@@ -52,7 +52,7 @@ export class Tally {
   }
 
   /** Merges the findings of a second run of the newest turns, unless the first run already reported those turns. */
-  addAgain({ findings }: Tally): void {
+  mergeSecondRun({ findings }: Tally): void {
     for (const finding of findings) {
       const { kind, address, turn, text } = finding;
       const isBad =
@@ -67,8 +67,8 @@ export class Tally {
     }
   }
 
-  ended(place: TurnPlace, text: string): void {
-    this.add(place, { kind: RehearsalFindingKind.ENDED, text, changes: [] });
+  ended(ref: TurnRef, text: string): void {
+    this.add(ref, { kind: RehearsalFindingKind.ENDED, text, changes: [] });
   }
 
   report(done: boolean): RehearsalReport {

@@ -15,7 +15,7 @@ import { type Search, searchBackwards } from "./search-backwards.ts";
 import { type LoggedRestore, StateHistory } from "./state-history.ts";
 import { keysThatDiffer } from "../../actors/partition/index.ts";
 import type { Past } from "../rebuild/past.ts";
-import { Pace } from "../views/pace.ts";
+import { JobPacer } from "../views/pace.ts";
 
 /** A partition's frames in the node's storage. A scan from the archive would rarely reach the present in time. */
 export interface StoredRange {
@@ -139,7 +139,7 @@ async function* storedFrames(
   wanted: readonly ScanRange[],
   skipped: () => void,
 ): AsyncGenerator<ScannedFrame> {
-  const pace = new Pace(past);
+  const pacer = new JobPacer(past);
   const ranges = wanted.map(({ partition, from, to }, i) => ({
     partition,
     from: Math.max(from, stored[i]!.first),
@@ -150,6 +150,6 @@ async function* storedFrames(
   };
   for await (const frame of scanInTimeOrder(past.ports.source.log, ranges, onGap)) {
     yield frame;
-    await pace.isDue();
+    await pacer.isDue();
   }
 }

@@ -5,7 +5,7 @@ const SLICE_MS = 20;
 const PROGRESS_MS = 500;
 
 /** Makes a job's long loop yield to other jobs, notice its cancellation, and report progress regularly. */
-export class Pace {
+export class JobPacer {
   readonly #past: Past;
   #pausedMs = systemClock.monotonicMs();
   #reportedMs = this.#pausedMs;

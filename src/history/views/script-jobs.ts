@@ -20,7 +20,7 @@ import type {
 import type { ActorPast } from "../rebuild/actor-past.ts";
 import type { Past } from "../rebuild/past.ts";
 import { Scripts } from "../scripts/script.ts";
-import { Pace } from "./pace.ts";
+import { JobPacer } from "./pace.ts";
 import { rangeEnd, rangeStart } from "./step-range.ts";
 import { StepViews } from "./step-views.ts";
 
@@ -118,7 +118,7 @@ export async function* watch(past: Past, request: WatchRequest): AsyncGenerator<
   const { watched, condition, since = { kind: "earliest" } } = request;
   const range = await rangeEnd(past, request);
   const copy = yield* rangeStart(past, range, since);
-  const [evaluate, views, pace] = [evaluator(past), new StepViews(past, copy), new Pace(past)];
+  const [evaluate, views, pacer] = [evaluator(past), new StepViews(past, copy), new JobPacer(past)];
   const end: WatchEnd = {
     kind: "end",
     reach: range.reach,
@@ -148,7 +148,7 @@ export async function* watch(past: Past, request: WatchRequest): AsyncGenerator<
       const brief = { ...view, effects: [], logs: [] };
       yield { kind: "value", step: brief, value: await evaluate(copy, watched) };
     }
-    if (await pace.isDue()) yield { kind: "progress", done: copy.turn, total: range.turn };
+    if (await pacer.isDue()) yield { kind: "progress", done: copy.turn, total: range.turn };
   }
   const { firstFailure } = end;
   if (firstFailure?.kind === "failed" && end.failed === end.evaluated)
@@ -160,7 +160,7 @@ export async function* search(
   past: Past,
   { namespace, name, where, select, limit, total }: SearchRequest & { readonly total: number },
 ): AsyncGenerator<SearchItem> {
-  const [evaluate, pace] = [evaluator(past), new Pace(past)];
+  const [evaluate, pacer] = [evaluator(past), new JobPacer(past)];
   const end: SearchEnd = {
     kind: "end",
     searched: 0,
@@ -187,7 +187,7 @@ export async function* search(
         value: select === undefined ? undefined : await evaluate(copy, select),
       };
     }
-    if (await pace.isDue()) {
+    if (await pacer.isDue()) {
       yield { kind: "progress", done: end.searched, total: Math.max(total, end.searched) };
     }
   }

@@ -9,7 +9,7 @@ import type {
 import { decodeMessage } from "../../actors/message/index.ts";
 import type { ActorPast } from "../rebuild/actor-past.ts";
 import type { Past } from "../rebuild/past.ts";
-import { Pace } from "./pace.ts";
+import { JobPacer } from "./pace.ts";
 
 /** Factor by which a search for the newest steps goes further back, if it has found too few. */
 const WIDENING = 8;
@@ -124,12 +124,12 @@ async function* positionsOf(
   isWanted: (copy: ActorPast) => boolean,
   countMax = Infinity,
 ): AsyncGenerator<WorkProgress, number[]> {
-  const [pace, positions] = [new Pace(past), [] as number[]];
+  const [pacer, positions] = [new JobPacer(past), [] as number[]];
   let before = copy.position;
   while (positions.length < countMax && (await copy.next({ position: end.position }))) {
     if (isWanted(copy)) positions.push(before);
     before = copy.position;
-    if (await pace.isDue()) yield { kind: "progress", done: copy.turn, total: end.turn };
+    if (await pacer.isDue()) yield { kind: "progress", done: copy.turn, total: end.turn };
   }
   await copy.close();
   return positions;

@@ -3,7 +3,7 @@ import { hasCode } from "../../base/errors.ts";
 import type { StepsItem, StepsRequest, StepView } from "../../actors/contract/index.ts";
 import type { ActorPast } from "../rebuild/actor-past.ts";
 import type { Past } from "../rebuild/past.ts";
-import { Pace } from "./pace.ts";
+import { JobPacer } from "./pace.ts";
 import { newestSteps, rangeEnd, rangeStart } from "./step-range.ts";
 import { hasFailed, StepViews } from "./step-views.ts";
 
@@ -27,7 +27,7 @@ export async function* steps(past: Past, request: StepsRequest): AsyncGenerator<
     });
     limited = hasOlder;
   } else copy = yield* rangeStart(past, end, since);
-  const [views, pace] = [new StepViews(past, copy), new Pace(past)];
+  const [views, pacer] = [new StepViews(past, copy), new JobPacer(past)];
   let counted = 0;
   while (await copy.next({ position: end.position })) {
     if (isShown(copy)) {
@@ -35,7 +35,7 @@ export async function* steps(past: Past, request: StepsRequest): AsyncGenerator<
       if (counts(step) && ++counted > limit) break;
       yield { kind: "step", step };
     } else views.logged();
-    if (await pace.isDue()) yield { kind: "progress", done: copy.turn, total: end.turn };
+    if (await pacer.isDue()) yield { kind: "progress", done: copy.turn, total: end.turn };
   }
   yield { kind: "end", reach: end.reach, limited: limited || counted > limit };
 }

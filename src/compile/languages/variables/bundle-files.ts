@@ -4,7 +4,7 @@
  */
 import type { AnyNode, BlockStatement, Identifier, Pattern, Program, Statement } from "acorn";
 
-export interface Binding {
+export interface TopLevelBinding {
   readonly id: Identifier;
   /** The declared function or class, or the variable's initializer. */
   value: AnyNode | undefined;
@@ -18,7 +18,7 @@ export interface BundleFile {
   readonly statements: Statement[];
   /** Statements that run when the file is loaded. */
   readonly topLevel: Statement[];
-  readonly bindings: Binding[];
+  readonly bindings: TopLevelBinding[];
   wrapper?: {
     /** Name of the function that loads the file. */
     readonly load: string;

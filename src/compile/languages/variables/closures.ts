@@ -4,14 +4,14 @@ import { ancestor, fullAncestor } from "acorn-walk";
 import type { Insertions } from "../insertions.ts";
 import { isFunction, namesIn, startOf } from "./bundle-files.ts";
 import { PROGRAM } from "./class-shapes.ts";
-import { follow, type Scope } from "./first-values.ts";
+import { follow, type TopLevelScope } from "./first-values.ts";
 
 const CHANGING_METHOD = /^(push|pop|shift|unshift|splice|set|add|delete|clear)$/;
 
 /** A local variable, and the number by which the program reports its change. */
 type Watched = readonly [local: string, id: number];
 
-export class Closures {
+export class ClosureWatcher {
   private readonly insertions: Insertions;
   private readonly factories = new Map<AnyNode, readonly Watched[]>();
   private count = 0;
@@ -21,7 +21,7 @@ export class Closures {
   }
 
   /** Instruments the local variables that closures capture and modify, for closures created by evaluating `value`. */
-  watchIn(value: AnyNode, scope: Scope): Watched[] {
+  watchIn(value: AnyNode, scope: TopLevelScope): Watched[] {
     const found = new Set<Watched>();
     follow(value, scope, (node) => {
       if (node.type !== "CallExpression" && node.type !== "NewExpression") return;

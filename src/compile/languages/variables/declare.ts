@@ -8,7 +8,7 @@ import { RUNTIME_VARIABLE } from "../../../base/bundling/bundling.ts";
 import { enumMembersOf } from "../../../base/bundling/enum-members.ts";
 import type { Insertions } from "../insertions.ts";
 import {
-  type Binding,
+  type TopLevelBinding,
   bodyOf,
   type BundleFile,
   filesOf,
@@ -16,8 +16,8 @@ import {
   startOf,
 } from "./bundle-files.ts";
 import { describeClass, PROGRAM } from "./class-shapes.ts";
-import { Closures } from "./closures.ts";
-import { chanceIn, type Scope } from "./first-values.ts";
+import { ClosureWatcher } from "./closures.ts";
+import { nondeterministicParts, type TopLevelScope } from "./first-values.ts";
 import { innerNameOf, restoreNames } from "./function-names.ts";
 import { type MapOfBundle, originalNames } from "./original-names.ts";
 
@@ -52,7 +52,7 @@ export function declareVariables(
   const shared = scopeOf(own.filter(({ wrapper }) => wrapper?.isCommonJs !== true));
   const globals = new Set<string>();
   for (const file of own) describeObjects(file, insertions);
-  const closures = new Closures(insertions);
+  const closures = new ClosureWatcher(insertions);
   const table = own.map((file, index) => {
     const { path, wrapper } = file;
     const declared = [...variablesOf(file, names), ...globalsOf(file, globals)];
@@ -78,7 +78,7 @@ export function declareVariables(
   for (const file of files) if (!file.isOwn) offerClasses(file, insertions, serving.start);
 }
 
-function scopeOf(files: readonly BundleFile[]): Scope {
+function scopeOf(files: readonly BundleFile[]): TopLevelScope {
   return new Map(
     files.flatMap(({ bindings }) => bindings.map(({ id, value }) => [id.name, value])),
   );
@@ -136,13 +136,13 @@ function describeObjects({ statements }: BundleFile, insertions: Insertions): vo
 function factsOf(
   { topLevel }: BundleFile,
   declared: readonly Declared[],
-  scope: Scope,
+  scope: TopLevelScope,
   code: string,
-  closures: Closures,
+  closures: ClosureWatcher,
 ) {
   const computed = declared.filter(({ value }) => value !== undefined && !isFunction(value));
   const chance = computed.flatMap(({ name, value }) =>
-    chanceIn(value!, scope, code).map((found) => [name, ...found]),
+    nondeterministicParts(value!, scope, code).map((found) => [name, ...found]),
   );
   const calls = topLevel.flatMap((statement) => {
     const value = statement.type === "ExpressionStatement" ? statement.expression : undefined;
@@ -161,15 +161,15 @@ function offerClasses(
   end: number,
 ): void {
   const { code } = insertions;
-  const isClass = ({ id, value }: Binding): boolean =>
+  const isClass = ({ id, value }: TopLevelBinding): boolean =>
     value !== undefined &&
     /^_?[A-Z](\w*[a-z]|\d*$)/.test(id.name) &&
     /^(Class|Function|Call|Identifier|Member)/.test(value.type);
   const classes = bindings.filter(isClass);
   if (classes.length === 0) return;
   const names = classes.map(({ id, value }) => {
-    const mark = PRIVATE_FIELDS.test(code.slice(value!.start, value!.end)) ? "#" : "";
-    return mark + id.name.replace(/\d+$/, "");
+    const prefix = PRIVATE_FIELDS.test(code.slice(value!.start, value!.end)) ? "#" : "";
+    return prefix + id.name.replace(/\d+$/, "");
   });
   const file = path.replace(/^.*(node_modules|sdk\/agent)\//, "");
   const offer = `${PROGRAM}.packages.push(${JSON.stringify([file, ...names].join(" "))}, () => [${classes.map(({ id }) => id.name).join()}]);`;

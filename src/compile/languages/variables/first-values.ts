@@ -5,12 +5,13 @@ import { recursive } from "acorn-walk";
 import { isFunction, keyOf } from "./bundle-files.ts";
 
 /** Maps the author's top-level names to their declarations or initializers. */
-export type Scope = ReadonlyMap<string, AnyNode | undefined>;
+export type TopLevelScope = ReadonlyMap<string, AnyNode | undefined>;
 
-const CHANCE = /random|uuid|nanoid|ulid|cuid|^v[147](_default)?\d*$|^(Date|performance)\.now$/i;
+const NONDETERMINISTIC_CALL =
+  /random|uuid|nanoid|ulid|cuid|^v[147](_default)?\d*$|^(Date|performance)\.now$/i;
 
 /** Calls `visit` for the nodes that run when `node` is evaluated, and for all of the author's code that they use. */
-export function follow(node: AnyNode, scope: Scope, visit: (node: AnyNode) => void): void {
+export function follow(node: AnyNode, scope: TopLevelScope, visit: (node: AnyNode) => void): void {
   const known = new Set<string>();
   const due = [node];
   const run = (code: AnyNode | undefined): void => {
@@ -54,9 +55,9 @@ export function follow(node: AnyNode, scope: Scope, visit: (node: AnyNode) => vo
  * Returns the parts of an initial value that depend on random numbers or the time, each with its property path and a
  * digest of the code that computes it. An upgrade keeps the actor's value of such a part if that code is unchanged.
  */
-export function chanceIn(
+export function nondeterministicParts(
   value: AnyNode,
-  scope: Scope,
+  scope: TopLevelScope,
   code: string,
   path: readonly string[] = [],
 ): [path: readonly string[], digest: string][] {
@@ -64,19 +65,19 @@ export function chanceIn(
     return value.properties.flatMap((one) => {
       const key = one.type === "Property" ? keyOf(one) : undefined;
       if (one.type !== "Property" || key === undefined) return [];
-      return chanceIn(one.value, scope, code, [...path, key]);
+      return nondeterministicParts(one.value, scope, code, [...path, key]);
     });
   }
   const nodes: AnyNode[] = [];
   follow(value, scope, (node) => nodes.push(node));
   const textOf = ({ start, end }: AnyNode): string => code.slice(start, end);
-  const isChance = (node: AnyNode): boolean => {
+  const isNondeterministic = (node: AnyNode): boolean => {
     if (node.type === "NewExpression") return textOf(node) === "new Date()";
     if (node.type !== "CallExpression") return false;
     const callee = textOf(node.callee);
-    return /^[\w$.]+$/.test(callee) && CHANCE.test(callee);
+    return /^[\w$.]+$/.test(callee) && NONDETERMINISTIC_CALL.test(callee);
   };
-  if (!nodes.some(isChance)) return [];
+  if (!nodes.some(isNondeterministic)) return [];
   const hash = createHash("sha256");
   for (const node of nodes) {
     const text = textOf(node);
