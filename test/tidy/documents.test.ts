@@ -46,3 +46,16 @@ describe.each(documents)("%s", (path) => {
     expect(brokenLinks(path)).toEqual([]);
   });
 });
+
+test.for(["architecture", "subsystems", "contributing"])(
+  "docs/%s.md names only source files and folders that exist",
+  (name) => {
+    const files = listFiles().map((file) => `/${file}`);
+    const named = [...readText(`docs/${name}.md`).matchAll(/`([\w/-]+(?:\.ts|\/)|src\/[\w/-]+)`/g)];
+    const missing = named
+      .map(([, path]) => path!)
+      .filter((path) => !/^(dist|folders|clients|apt|yum)\/$/.test(path))
+      .filter((path) => !files.some((file) => file.includes(`/${path}`)));
+    expect(missing).toEqual([]);
+  },
+);
