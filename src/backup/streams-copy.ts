@@ -1,4 +1,4 @@
-/** Begins a copy of the messages that wait in NATS streams, and converts it to entries of a backup and back. */
+/** Copies the messages that wait in NATS streams, and converts the copy to and from backup entries. */
 import type { BackupEntry, BackupWriter } from "../base/backup-format.ts";
 import { systemClock } from "../base/clock.ts";
 import { decodeJson, encodeJson, type RecordKey, type Storage } from "../storage/index.ts";
@@ -10,7 +10,7 @@ import type {
 } from "../actors/contract/index.ts";
 import { readCursors } from "../actors/feeds/index.ts";
 
-/** A restore stores no record with these keys. */
+/** Pseudo-records: a restore never stores these keys. */
 const COPY_KEY: RecordKey = "backup/streams";
 const CHUNK_KEY: RecordKey = "backup/stream-chunk";
 
@@ -31,7 +31,7 @@ export async function beginCopy(
   return { ...known, withRanges: async (hurry) => ({ ...known, ranges: await end.ranges(hurry) }) };
 }
 
-/** Yields the entry of the copy, and then one for each chunk of the source. */
+/** Yields an entry that describes the copy, and then one entry for each chunk of the source. */
 export async function* copyEntries(
   copy: StreamsCopy,
   source: Pick<WaitingMessages, "read"> | undefined,
@@ -46,8 +46,8 @@ export async function* copyEntries(
 }
 
 /**
- * Copies the streams into a backup file, and returns the cursors for its records. Called before the ends of the logs are read, so
- * that the logs have each message that has left a stream.
+ * Copies the streams into a backup file, and returns the cursors for its records. Called before the ends of the logs
+ * are read, so that the logs have each message that has left a stream.
  */
 export async function* streamEntries(
   { records }: Pick<Storage, "records">,

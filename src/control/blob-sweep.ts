@@ -1,9 +1,7 @@
 /**
- * Deletes blobs that nothing references. Nodes that were killed leave such blobs behind. A node alone on its storage
- * deletes them when it starts. In a cluster, the leader calls `run` about once an hour.
- *
- * A blob is deleted only if nothing referenced it in two runs in a row. So there is time to reference a blob after it was
- * stored.
+ * Deletes unreferenced blobs, which killed nodes leave behind. A single node deletes them when it starts. In a cluster,
+ * the leader calls `run` about once an hour. A blob is deleted only if it was unreferenced in two runs in a row, which
+ * leaves time to reference a blob after storing it.
  */
 import type { Logger } from "../base/log/log.ts";
 import type { Storage } from "../storage/index.ts";
@@ -14,14 +12,13 @@ export interface BlobSweepPorts {
   readonly storage: Pick<Storage, "blobs" | "records">;
   readonly partitions: PartitionAccess;
   readonly log: Logger;
-  /** Returns the SHA-256 hashes of the blobs that agents reference. */
   agentBlobs(): Promise<readonly string[]>;
 }
 
 export class BlobSweep {
   private readonly ports: BlobSweepPorts;
   private unreferenced: ReadonlySet<string> = new Set();
-  /** Position of the blobs at the last run. Blobs that were stored again since then are kept. */
+  /** Position of the blob store at the last run. Blobs that were stored again since then are kept. */
   private position = 0;
 
   constructor(ports: BlobSweepPorts) {

@@ -19,7 +19,7 @@ export interface KernelOptions {
   readonly retention?: () => RetentionConfig;
   /** Returns the current limits, which a reload of the configuration may change. */
   readonly limits?: () => NodeLimits;
-  /** The rates that this node shares with others. If undefined, the kernel counts its HTTP calls by itself. */
+  /** The rate limits that this node shares with others. If undefined, the kernel limits its HTTP calls locally. */
   readonly rates?: NodeRates;
   readonly log: Logger;
   readonly watcher?: KernelWatcher;
@@ -30,7 +30,7 @@ export interface KernelOptions {
    * received yet, even before the consumer connects.
    */
   readonly expectedConsumer?: string | undefined;
-  /** The streams whose waiting messages backups copy. Undefined with embedded storage. */
+  /** The streams whose waiting messages are included in backups. Undefined with embedded storage. */
   readonly waiting?: WaitingMessages | undefined;
   /** Receives the tracing spans of turns. If undefined, no spans are created. */
   readonly spans?: SpanSink | undefined;
@@ -43,7 +43,6 @@ export interface KernelOptions {
   readonly join?: ((host: PartitionHost) => Cluster) | undefined;
 }
 
-/** The stored data that a kernel starts from. */
 export interface KernelData {
   readonly registry: AgentRegistry;
   readonly namespaces: NamespaceRegistry;

@@ -1,9 +1,6 @@
 import { invariant } from "../base/assert.ts";
 
-/**
- * Refers to a part that is created later. The wiring creates each part from earlier ones, and uses this class where two
- * parts call each other.
- */
+/** A late-bound reference to a component that is created later, for two components that call each other. */
 export class Late<T extends object> {
   #part: T | undefined;
 

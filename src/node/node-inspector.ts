@@ -50,7 +50,7 @@ function withArchive(
     archive: async () => (opened ??= await openArchive({ ...backup, egress, url })),
     timeline: async () => {
       const { value: own } = await OWN_TIMELINE.read(storage);
-      // A backup file has the record of the server that it was made from.
+      // A restored backup file contains the original server's record, which must be ignored.
       return own?.restoredAtS === restoredAtS ? own.timeline : undefined;
     },
   });

@@ -1,4 +1,4 @@
-/** Creates the kernel of a node: the operations that it offers to the API, on the partitions that node-runtime.ts runs. */
+/** Creates a node's kernel: the operations for the API, on the partitions that node-runtime.ts runs. */
 import { systemClock } from "../base/clock.ts";
 import { systemScheduler } from "../base/scheduler.ts";
 import {
@@ -197,7 +197,7 @@ export function createKernel(
     log,
     agentBlobs: () => announcer.currentBlobs(),
   });
-  /** Another node may have deleted an actor a moment ago. Log lines must also be available while the storage is not. */
+  /** Refreshes the tombstones, as another node may have just deleted an actor. Works while the storage is down. */
   const logPart = async (request: AgentLogRequest): Promise<AgentLogPart | undefined> => {
     if (request.after === 0)
       await withTimeout(

@@ -26,7 +26,7 @@ import {
 } from "../actors/pool/index.ts";
 import { Late } from "./late.ts";
 
-/** The calls of the pool to the parts that are built on it. */
+/** Callbacks from the pool to the components that are built on it. */
 export type PoolListener = Pick<
   WorkerPoolOptions,
   "cluster" | "refreshAgents" | "received" | "lost" | "failed"
@@ -51,7 +51,7 @@ interface NodePool {
   /** Retries its calls while the storage servers are unreachable. */
   readonly storage: Storage;
   readonly archiver: Archiver | undefined;
-  /** Makes the excerpts of the history. It is not the inspector of the API, whose callers could keep it busy. */
+  /** Writes the history excerpts. Separate from the API's inspector, which callers could keep busy. */
   readonly excerptReader: Inspector;
 }
 

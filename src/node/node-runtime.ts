@@ -1,6 +1,6 @@
 /**
- * Creates the parts of the kernel that run partitions: the worker pool, the ways of messages to and from it, and the
- * cluster that says which partitions these are. node-kernel.ts adds the operations of the API.
+ * Creates the parts of the kernel that run partitions: the worker pool, the message routing to and from it, and the
+ * cluster that assigns the partitions. node-kernel.ts adds the operations of the API.
  */
 import { systemClock } from "../base/clock.ts";
 import { CaxtonError } from "../base/errors.ts";
@@ -32,7 +32,7 @@ import type { FromWorker } from "../actors/worker/index.ts";
 import { Late } from "./late.ts";
 import { createPool, type PoolListener } from "./node-pool.ts";
 
-/** The calls of the runtime to the rest of the kernel. */
+/** Callbacks from the runtime to the rest of the kernel. */
 export interface KernelCallbacks extends Pick<PartitionHost, "kernel" | "sweepBlobs"> {
   /** Called with the messages of workers that only concern operators. */
   reported(message: FromWorker): void;
@@ -55,7 +55,7 @@ export interface Runtime {
   readonly pause: ServerPause;
   /** A node that runs alone opens all partitions here. A node of a cluster gets its partitions when it joins. */
   start(): Promise<void>;
-  /** Called when the partitions have all deployed agents, whose schedules can then run. */
+  /** Called once all deployed agents are reconciled into the partitions, so that their schedules can run. */
   runSchedules(): void;
   stop(): Promise<void>;
 }

@@ -50,7 +50,7 @@ export interface RunningServer {
   /** Both are undefined if the console is turned off. */
   readonly consolePort: number | undefined;
   readonly consoleUrl: string | undefined;
-  /** Resolves when the node's own copy of the data is complete, or with false if the node stops before. */
+  /** Resolves with true when the node's replica of the data is complete, or with false if the node stops first. */
   readonly caughtUp: Promise<boolean>;
   /** Accepts no more work, finishes the calls in flight and releases all resources. */
   stop(): Promise<void>;
@@ -128,7 +128,7 @@ export async function startServer(
   };
 }
 
-/** Starts the listeners of the API in one stage, so that they also stop together. All calls then have the same api.drainMs to finish. */
+/** Starts the API's listeners in one stage, so that they stop together and all calls share one api.drainMs. */
 function startListeners(
   api: ApiContext,
   readiness: ReadinessProbe,
@@ -149,7 +149,7 @@ function startListeners(
         started.push(grpc);
         const rest = await startRest(config.current.api.rest, api, services);
         started.push(rest);
-        // Last, so that its default port yields to the others.
+        // Started last, so that the other listeners win a conflict with the console's default port.
         if (config.current.api.console.enabled) started.push(await startConsole(api, services));
         return { grpc, rest };
       } catch (error) {
@@ -183,7 +183,7 @@ interface Watchers {
   readonly spans: SpanExporter | undefined;
 }
 
-/** Starts the kernel. If the node is part of a cluster, also joins the cluster, which gives partitions to the kernel. */
+/** Starts the kernel. In a cluster, also joins the cluster, which assigns partitions to the kernel. */
 async function startKernelAndCluster(
   live: LiveConfig,
   { storage, availability, nats }: OpenedStorage,
@@ -193,7 +193,7 @@ async function startKernelAndCluster(
   const config = live.current;
   const { log } = watchers;
   const rates = await startRates(config, log, watchers.watcher, lifecycle);
-  // In a cluster, the mark says nothing: other nodes may run.
+  // In a cluster, the clean-stop flag is meaningless, because other nodes may be running.
   if (!storage.opening.clean && !config.cluster.enabled) {
     log.warn(storage.opening, "the last stop was not clean");
   }
@@ -320,7 +320,7 @@ async function startTls(
   );
 }
 
-/** Reads the tokens of clients. From then on, the node can decide which calls it accepts. */
+/** Starts the authenticator, which reads the clients' tokens. From then on, the node can authenticate calls. */
 function startGate(
   { records }: OpenedStorage["storage"],
   options: { config: LiveConfig; certificate: ServerCertificate | undefined; log: Logger },

@@ -23,10 +23,7 @@ export async function notifyServiceManager(state: ServiceState, log: Logger): Pr
   });
 }
 
-/**
- * Sends regular signals to systemd's watchdog. If the main thread hangs for WatchdogSec, the signals stop and systemd
- * ends the process.
- */
+/** Sends heartbeats to systemd's watchdog, which ends the process if the main thread hangs for WatchdogSec. */
 export function feedWatchdog(log: Logger): void {
   const { WATCHDOG_USEC: limitUs, WATCHDOG_PID: pid = String(process.pid) } = process.env;
   if (limitUs === undefined || pid !== String(process.pid)) return;
@@ -35,7 +32,7 @@ export function feedWatchdog(log: Logger): void {
   setInterval(feed, Number(limitUs) / 3000).unref();
 }
 
-/** Keeps systemd from ending the start until `work` is done. Copying a cluster's data may take longer than TimeoutStartSec. */
+/** Extends systemd's start timeout until `work` is done. Copying a cluster's data may exceed TimeoutStartSec. */
 export function withoutStartTimeout<T>(work: Promise<T>, log: Logger): Promise<T> {
   const extend = (): void => void notifyServiceManager("EXTEND_TIMEOUT_USEC=60000000", log);
   const timer = setInterval(extend, 10_000).unref();

@@ -1,4 +1,3 @@
-/** Starts the kernel of a node. */
 import { LOSS_ACCEPTED_RECORD, StorageHold } from "../storage/index.ts";
 import {
   AgentRegistry,
@@ -26,7 +25,7 @@ export async function startKernel(options: KernelOptions): Promise<RunningKernel
   const registry = new AgentRegistry(storage, options.join !== undefined);
   const namespaces = new NamespaceRegistry(storage);
   await Promise.all([registry.refresh(), registry.retired.refresh(), namespaces.refresh()]);
-  // The release that wrote such data had no clusters.
+  // Only a single node can have data in the old format: the release that wrote it had no clusters.
   if (!config.cluster.enabled) {
     const { incarnation } = identity;
     await migrateOldData({ ...options, incarnation, revision: (id) => registry.revision(id) });

@@ -1,6 +1,6 @@
 /**
- * The records of agents and of their revisions as JSON, with their keys, in the forms of all releases. In the JSON, a
- * revision has the older name `environment`, and a kind of guest has the older name `door`.
+ * The JSON format and keys of agent and revision records, for all releases. The JSON keeps two older names:
+ * `environment` for the revision, and `door` for the guest kind.
  */
 import { decodeJson, encodeJson } from "../../storage/index.ts";
 import type { AgentRevision, GuestKind } from "./agent-revision.ts";
@@ -23,13 +23,11 @@ export interface AgentRecord {
   readonly name: string;
   /** The stable revision, which all actors outside the canary run. */
   readonly revision: number;
-  /**
-   * Rises with each change of `revision`, `canary` or `restore`. Records that were written below cluster version 3 have none.
-   */
+  /** Rises with each change of `revision`, `canary` or `restore`. Missing in records from before cluster version 3. */
   readonly generation?: number;
   /** The revision that a share of the keys runs during a rollout. */
   readonly canary?: { readonly revision: number; readonly percent: number };
-  /** True if actors that go back to `revision` get the state that they had before their upgrade. */
+  /** True if actors that are rolled back to `revision` also get back their state from before the upgrade. */
   readonly restore?: true;
   /** True if the deployment of this revision deletes the memory of the agent's actors in every partition. */
   readonly resetMemory: boolean;
@@ -44,7 +42,7 @@ export interface AgentRecord {
   readonly origin?: string | undefined;
   readonly language: string;
   readonly moduleBytes: number;
-  /** The versions that the agent ran before, the one that it left last first. Their revisions are kept. */
+  /** The agent's previous versions, the most recent first. Their revisions are kept. */
   readonly earlier?: readonly KeptVersion[];
   /** The newest rollout. One that has ended stays until the agent's version changes again. */
   readonly rollout?: Rollout;
@@ -56,11 +54,11 @@ export interface Rollout {
   readonly version: string;
   readonly previousVersion: string;
   readonly steps: NonNullable<AgentManifest["upgrade"]["steps"]>;
-  /** Index of the present step. */
+  /** Index of the current step. */
   readonly step: number;
   /** Time at which the step began, or at which the rollout ended. */
   readonly changedAtMs: number;
-  /** Counts of the old version in the step before. A step of 100 % is compared with them. */
+  /** The old version's counts in the previous step. They are the baseline for a step of 100 %. */
   readonly baseline?: UsageCounts;
   /** Why the rollout has ended. */
   readonly reason?: string;
@@ -71,7 +69,7 @@ export interface KeptVersion extends Pick<
   AgentRecord,
   "revision" | "deployedAtMs" | "language" | "moduleBytes"
 > {
-  /** Why the version was taken back, if it was. */
+  /** Why the version was rolled back, if it was. */
   readonly rolledBack?: string;
 }
 

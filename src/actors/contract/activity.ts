@@ -1,7 +1,7 @@
-/** What agents and actors do at the moment, for views that are refreshed often. */
+/** The current activity of agents and actors, for views that refresh often. */
 import type { Distribution } from "./counts.ts";
 
-/** Counts that partitions keep, and that can be added up. */
+/** Counters that each partition maintains, and that can be summed over partitions. */
 export interface KeptCounts {
   readonly actors: number;
   readonly quarantinedActors: number;
@@ -26,7 +26,7 @@ export interface AgentActivity extends KeptCounts {
 
 export interface Activity {
   readonly agents: readonly AgentActivity[];
-  /** Numbers by the agent of the receiver, which may not be deployed. */
+  /** Number of dead letters per receiving agent. Such an agent need not be deployed. */
   readonly deadLetters: ReadonlyMap<string, number>;
   /** Number of partitions that have not answered in time. */
   readonly partitionsMissing: number;
@@ -34,10 +34,10 @@ export interface Activity {
 
 export interface ActorWait {
   readonly kind: "handler" | "reply" | "http" | "timer" | "retry" | "mailbox";
-  /** The sender of a handler's message, the receiver of an HTTP call, the id of a timer, or the agent with a full mailbox. */
+  /** By kind: the sender of the handler's message, the HTTP receiver, the timer's id, or the agent that is full. */
   readonly name: string;
-  /** Id of the message whose handler waits. Empty if the wait belongs to none. */
+  /** Id of the message whose handler is waiting. Empty if the wait belongs to no handler. */
   readonly messageId: string;
-  /** 0 if the wait has no end. */
+  /** 0 if the wait has no deadline. */
   readonly untilMs: number;
 }

@@ -1,4 +1,3 @@
-/** The operations on actors, their key-value state and their dead letters. */
 import type { ActorWait } from "./activity.ts";
 import type { Message } from "../message/message.ts";
 import type { ErrorCode } from "../../base/errors.ts";
@@ -22,7 +21,7 @@ export interface ActorInfo {
   readonly upgradeFailure?: string | undefined;
   /** Set if the actor has to be upgraded, but has work in progress. */
   readonly upgradeWaitsFor?: "open-handler" | "timers" | undefined;
-  /** Frame of the newest turn, or 0 if the actor's image includes it. Nodes of earlier releases lack this field. */
+  /** Frame of the newest turn, or 0 if the actor's snapshot includes that turn. Absent from earlier releases. */
   readonly turnFrame?: number;
   /** Time until which a rollback can restore the state that the actor had before its last upgrade. */
   readonly restorableUntilMs?: number | undefined;
@@ -62,9 +61,9 @@ export interface DeadLetter {
 export interface ActorFilter extends AgentFilter {
   readonly status?: ActorStatus;
   readonly hasFailedUpgrade?: boolean;
-  /** Start of the keys. Needs `namespace` and `agent`. */
+  /** Prefix of the actor keys. Requires `namespace` and `agent`. */
   readonly keyPrefix?: string;
-  /** Orders all actors by address. Otherwise the partitions follow each other, which is faster for large pages. */
+  /** Sorts all actors by address. Otherwise they are listed partition by partition, which is faster for large pages. */
   readonly isSorted?: boolean;
 }
 
@@ -72,13 +71,13 @@ export interface ActorOperations {
   list(filter: ActorFilter, page: FilteredPageRequest<ActorInfo>): Promise<Page<ActorInfo>>;
   get(address: string): Promise<ActorInfo>;
   waits(address: string): Promise<ActorWait[]>;
-  /** Called every second while a message of a NATS stream waits for the actor, with its escaped address. Undefined if it makes progress, or its node can't tell. */
+  /** Polled each second while a NATS message waits for the (escaped) address. Undefined if not stalled, or unknown. */
   stall(address: string, limits: StallLimits): Promise<Stall | undefined>;
   release(address: string): Promise<ActorInfo>;
   reset(address: string): Promise<ActorInfo>;
   getState(address: string, key: string): Promise<StateEntry>;
   listState(address: string, prefix: string, page: PageRequest): Promise<Page<StateEntry>>;
-  /** Returns the WebSockets that the actors of a partition list as open, of one process or of all. Wakes no actor. */
+  /** Lists the open WebSockets of a partition's actors, optionally of one process only. Wakes no actor. */
   sockets(partition: number, process?: string, allowsStale?: boolean): Promise<ListedSocket[]>;
 }
 

@@ -1,4 +1,3 @@
-/** The operations on agents and their schedules. */
 import type { Activity } from "./activity.ts";
 import type { ObservedAgent } from "./observations.ts";
 import type { AgentManifest } from "../agent/manifest.ts";
@@ -45,13 +44,12 @@ export interface AgentInfo {
   readonly actors: number;
   readonly messagesHandled: number;
   readonly messagesFailed: number;
-  /** Groups of actors that have not been upgraded yet, the largest group first. */
+  /** Groups of actors that have not been upgraded yet, largest first. */
   readonly outdatedActors: readonly OutdatedActors[];
   /** Total linear memory of the agent's live actors, in bytes. */
   readonly memoryBytes: number;
 }
 
-/** Identifies a schedule: the name of its agent and its own. */
 export interface ScheduleName {
   readonly namespace: string;
   readonly agent: string;
@@ -75,25 +73,23 @@ export interface AgentOperations {
   list(namespace: string | undefined): Promise<AgentInfo[]>;
   activity(): Promise<Activity>;
   get(namespace: string, name: string): Promise<AgentInfo>;
-  /** The times are 0 if nothing is erased. */
+  /** The returned times are 0 if nothing is erased. */
   delete(namespace: string, name: string, erases?: boolean): Promise<ErasureTimes>;
   suspend(namespace: string, name: string, reason: string): Promise<AgentInfo>;
   resume(namespace: string, name: string): Promise<AgentInfo>;
-  /** Returns the observed use of all agents, of those of a namespace, or of one. Rejects with AGENT_NOT_FOUND for an unknown one. */
+  /** Observed usage of all agents, one namespace or one agent. Rejects with AGENT_NOT_FOUND for an unknown agent. */
   observed(namespace?: string, name?: string): Promise<ObservedAgent[]>;
-  /** Returns the manifests of all agents. */
   manifests(): AgentManifest[];
   /** Returns the manifest of `namespace/name`, or undefined. Fast enough for each message. */
   manifestOf(agent: string): AgentManifest | undefined;
-  /** Returns a number that rises with each deployment, step of a rollout and rollback of the agent. 0 if it has none. */
+  /** Returns a number that rises with each deployment, rollout step and rollback of the agent, or 0 if it has none. */
   generationOf(agent: string): number;
-  /** Whether the kit of the agent's version has declared a feature; during a rollout, the kits of both versions. */
+  /** Whether the SDK that built the agent declares a feature. During a rollout, both versions must declare it. */
   hasFeature(agent: string, feature: string): boolean;
   /** Lists the agents that subscribe to topics or publish to them. */
   topics(): AgentTopics[];
 }
 
-/** Selects agents by their names. */
 export interface AgentFilter {
   readonly namespace?: string;
   readonly agent?: string;

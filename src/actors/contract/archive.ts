@@ -1,9 +1,8 @@
-/** Backup files, and the state of the archive. */
 import type { GetBackupStatusResponse } from "../../gen/caxton/v1/backup.ts";
 
 /** The uploads of one node since its start. */
 export interface ArchiveProgress {
-  /** Age of the oldest end among the node's partitions. */
+  /** Archive lag: the age of the oldest archived log end among the node's partitions. */
   readonly endAgeMs: number;
   readonly isFailing: boolean;
   readonly objects: number;
@@ -12,7 +11,7 @@ export interface ArchiveProgress {
 }
 
 export interface ArchiveOperations {
-  /** Reads the archive. If it does not answer, the result has no timelines and the error. */
+  /** Reads the archive's status. If the archive is unreachable, the result has the error and no timelines. */
   status(): Promise<GetBackupStatusResponse>;
   readonly progress: ArchiveProgress;
 }

@@ -1,4 +1,4 @@
-/** Counts of nodes, partitions and agents, which the metrics show. */
+/** Counters of nodes, partitions and agents, for the metrics. */
 import type { FlagReport } from "./flags.ts";
 
 /** Counts of a node since its process started, or of a partition since this node opened it. */
@@ -7,7 +7,6 @@ export interface NodeCounts {
   readonly turnsFailed: number;
   /** Number of turns that were run again to rebuild the memory of actors. */
   readonly turnsReplayed: number;
-  /** Number of frames that were written to the log. */
   readonly frames: number;
   readonly deadLettersAdded: number;
   /** Number of dead letters that were deleted because there were too many. */
@@ -23,7 +22,7 @@ export interface Distribution {
   readonly sum: number;
 }
 
-/** An agent on one node: what it uses now, and its turns there since the process started. */
+/** Metrics of an agent on one node: its current usage, and its turns since the process started. */
 export interface AgentCounts {
   /** Name in the form `namespace/name`. */
   readonly agent: string;

@@ -1,4 +1,3 @@
-/** The request to deploy an agent, and its result. */
 import type { Finding } from "../../base/errors.ts";
 import type { RehearsalReport } from "../../gen/caxton/v1/rehearsal.ts";
 import type { UpgradePreview } from "./upgrades.ts";
@@ -19,7 +18,7 @@ export type DeploySource =
        * only file. In Python it is the file with the function `handle`.
        */
       readonly files: ReadonlyMap<string, string>;
-      /** In Python, the paths that do not belong to packages. Earlier clients send none. */
+      /** Python only: the paths of the author's own files, as opposed to packages. Older clients omit them. */
       readonly ownFiles?: readonly string[] | undefined;
       /** In Python, files that the program can read. */
       readonly dataFiles?: ReadonlyMap<string, Uint8Array> | undefined;
@@ -31,13 +30,13 @@ export interface DeployRequest {
   readonly source: DeploySource;
   /** Whether the memory of the agent's actors is deleted. Their key-value state is kept in any case. */
   readonly resetMemory: boolean;
-  /** True to deploy a version that was rolled back. */
+  /** True to allow deploying a version that was rolled back earlier. */
   readonly again?: boolean | undefined;
   /** True to build and check the version, and to answer as if it were deployed, without deploying it. */
   readonly isDryRun?: boolean | undefined;
   /** A manifest of the agent's namespace, which a dry run uses instead of the stored one. */
   readonly assumedNamespace?: string | undefined;
-  /** Longest history that the caller may ask for, unless the agent has it already. */
+  /** Upper limit for `spec.history.keepMs` for this caller. An agent that already has a higher value may keep it. */
   readonly keepMsMax?: number | undefined;
   /** Names the file that declares the agent. Only clients interpret it. */
   readonly origin?: string | undefined;
@@ -65,7 +64,7 @@ export interface DeployImpact {
 }
 
 export interface DeployResult {
-  /** Has the version and manifest of this deployment, also during its rollout. */
+  /** Shows the version and manifest of this deployment, even while its rollout is in progress. */
   readonly agent: AgentInfo;
   readonly rollout: RolloutInfo | undefined;
   /** Routes that may not work as their author expects. */
@@ -77,11 +76,11 @@ export interface DeployResult {
   /** Undefined if no existing actor gets the version. */
   readonly upgrade?: UpgradePreview | undefined;
   readonly rehearsal?: RehearsalReport | undefined;
-  /** Only a dry run has them. */
+  /** Set only for a dry run. */
   readonly differences?: readonly Difference[] | undefined;
 }
 
-/** A part of an agent that a deployment changes. Both texts are empty if they are left out. */
+/** A part of an agent that a deployment changes. `before` and `after` are both empty if the content is omitted. */
 export interface Difference {
   readonly name: string;
   readonly before: string;

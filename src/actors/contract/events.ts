@@ -9,18 +9,15 @@ export interface EmittedEvent {
   readonly content: Uint8Array;
   /** Time at which the log frame with the event was sealed. */
   readonly atMs: number;
-  /** Whether the server from before a restore may have delivered the event too. */
+  /** Whether the event is in doubt after a restore: the original server may have delivered it too. */
   readonly isOldWork: boolean;
 }
 
-/** The newest frame whose events a consumer has got, for each partition, by the key of its record. */
+/** A consumer's offsets: the newest frame whose events it has received, by each partition's cursor record key. */
 export type Cursors = Readonly<Record<string, number>>;
 
 export interface EventConsumer {
-  /**
-   * Delivers an event to the other system. Resolves when the event is durable there. After a rejection, the event is
-   * delivered again.
-   */
+  /** Delivers an event to the other system, and resolves when it is durable there. Retried after a rejection. */
   deliver(event: EmittedEvent): Promise<void>;
 }
 

@@ -1,4 +1,3 @@
-/** Operations on the flags of agents. */
 import type { Flag, GetFlagReportResponse } from "../../gen/caxton/v1/flag.ts";
 import type { FlagRule, WeightedVariant } from "../agent/flags.ts";
 
@@ -8,12 +7,12 @@ export interface FlagName {
   readonly name: string;
 }
 
-/** Changes a flag. The rest of it stays as it is. */
+/** A partial update of a flag. Omitted parts stay as they are. */
 export interface FlagChange {
   readonly split?: readonly WeightedVariant[];
   /** Gives the whole weight to this variant. */
   readonly variant?: string;
-  /** An empty variant ends the naming of its key. */
+  /** Variants for individual actor keys. An empty variant removes the key's entry. */
   readonly keys: FlagRule["keys"];
   readonly restart: boolean;
 }
@@ -26,7 +25,7 @@ export interface FlagOperations {
   list(filter: Partial<Omit<FlagName, "name">>): Promise<Flag[]>;
   /** Resolves when all partitions have the change. */
   set(flag: FlagName, change: FlagChange): Promise<Flag>;
-  /** Takes back what `set` has done. Resolves with the flag of the manifest, if there is one. */
+  /** Removes the override that `set` stored. Resolves with the manifest's flag, if there is one. */
   remove(flag: FlagName): Promise<Flag | undefined>;
   report(flag: FlagName): Promise<FlagReport>;
 }

@@ -102,13 +102,13 @@ export interface Trace {
 
 export interface TraceSearch {
   readonly timeoutMs: number;
-  /** True to go back from the end of the log, and to stop when that finds no more events. */
+  /** True to search backwards from the log end, and to stop once going further back finds no more events. */
   readonly isNewestFirst: boolean;
-  /** The actors whose events the caller may see. Other events count for no limit, so the result says nothing about them. */
+  /** The actors whose events the caller may see. Other events count towards no limit, so nothing about them leaks. */
   readonly scopes: readonly AddressScope[];
 }
 
-/** A plain address, or the beginning of plain addresses. */
+/** An unescaped address, or a prefix of such addresses. */
 export interface AddressScope {
   readonly address: string;
   readonly isPrefix: boolean;
@@ -129,7 +129,7 @@ export interface StateChange {
 
 /** The history that a node keeps for its partitions. */
 export interface HistoryUsage {
-  /** Longest time that an agent asks for. */
+  /** Longest history retention that any agent requests. */
   readonly keepMs: number;
   readonly bytes: number;
   readonly bytesMax: number;
@@ -138,7 +138,7 @@ export interface HistoryUsage {
 }
 
 export interface LogReach {
-  /** Time from which the logs that were read have all frames. 0 if none of them was trimmed. */
+  /** Time from which the scanned logs are complete. 0 if none of them was trimmed. */
   readonly reachMs: number;
 }
 

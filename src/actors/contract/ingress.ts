@@ -2,7 +2,7 @@
 import type { CaxtonError } from "../../base/errors.ts";
 import type { SendInput } from "./messages.ts";
 
-/** Gets calls from the kernel about messages that the kernel received through an `Ingress`. */
+/** Callbacks from the kernel about the messages that it received through an `Ingress`. */
 export interface IngressListener {
   /**
    * Called when messages need no further processing and their outcome is durable. The messages can then be deleted from
@@ -24,10 +24,7 @@ export interface StreamPosition {
   readonly incarnation: number;
   /** Number of the newest message that the partition has seen. */
   readonly upTo: number;
-  /**
-   * Latest time at which the stream stored one of the messages that the partition has seen, in seconds since 1970. 0 if
-   * unknown.
-   */
+  /** Latest stream timestamp among the messages that the partition has seen, in Unix seconds. 0 if unknown. */
   readonly upToS: number;
   /** Number up to which all messages are settled, so that they need no further processing. */
   readonly floor: number;
@@ -41,13 +38,13 @@ export interface StreamOffset {
   readonly storedS: number;
 }
 
-/** State of a receiver that makes no progress. "stopped" means suspended or quarantined. "busy" becomes "hung" with time. */
+/** Why a receiver makes no progress. "stopped": suspended or quarantined. "busy" becomes "hung" with time. */
 export type Stall = "stopped" | "busy" | "hung";
 
 export interface StallLimits {
-  /** Time after which a suspended or quarantined receiver is stuck. */
+  /** Time after which a suspended or quarantined receiver counts as stuck. */
   readonly stoppedMs: number;
-  /** Time without progress after which any other receiver is stuck. */
+  /** Time without progress after which any other receiver counts as stuck. */
   readonly hungMs: number;
 }
 
@@ -57,8 +54,8 @@ export interface StallLimits {
  */
 export interface Ingress {
   /**
-   * Returns the position of a partition of this node. Rejects while the partition is recovered, because it would drop the
-   * messages that the gateway reads from this position on.
+   * Returns the position of a partition of this node. Rejects while the partition is recovered, because it would drop
+   * the messages that the gateway reads from this position on.
    */
   position(partition: number): Promise<StreamPosition>;
   /** Returns the position, or an earlier one, of a partition that may be on another node. */
@@ -85,13 +82,11 @@ export interface Ingress {
    * `settled` if the partition has accepted the message earlier.
    */
   refuse(partition: number, offset: StreamOffset): void;
-  /**
-   * Records that a refused message needs no further processing. Called when the dead letter of the message is durable.
-   */
+  /** Settles a refused message. Called when its dead letter is durable. */
   deadLettered(partition: number, n: number): void;
   /**
-   * Checks all receivers for which messages wait, and refuses the messages up to number `upTo` of the stuck ones. Called every
-   * second for the partition of each consumer's oldest message.
+   * Checks all receivers that have waiting messages, and refuses the messages of stuck receivers up to number `upTo`.
+   * Called every second for the partition of each consumer's oldest message.
    */
   abandon(partition: number, upTo: number, limits: StallLimits): void;
 }

@@ -5,21 +5,18 @@ import type { RolloutEvent } from "./releases.ts";
 export interface KernelWatcher {
   /** Called when an actor's memory was restored. */
   activated(tookMs: number): void;
-  /** Called when an actor was upgraded to another version of its agent. */
   upgraded(): void;
-  /** Called when this node has written a change of a rollout. */
+  /** Called when this node has stored a state change of a rollout. */
   rolloutChanged(event: RolloutEvent): void;
   /** Called when frames that were written together became durable. */
   committed(tookMs: number, frameBytes: readonly number[]): void;
-  /** Called when actor images or a partition's state were written to a blob. */
+  /** Called when actor snapshots or a partition's state were written to a blob. */
   stored(bytes: number): void;
   /** Called when a partition's log references a new checkpoint. */
   checkpointed(): void;
-  /** Called when a worker thread has crashed and was replaced. */
   workerReplaced(): void;
   /** Called when the state of a standby differs from the digest that the owner has logged. */
   diverged(): void;
-  /** Called when the wall clock has jumped. */
   clockJumped(): void;
   /** Called when log lines of agents could not be written to their files. */
   logLinesLost(lines: number): void;

@@ -1,7 +1,4 @@
-/**
- * The operations that a node's kernel offers to the gRPC, REST and NATS APIs, as types without any transport.
- * Every operation fails with a `CaxtonError`.
- */
+/** The operations that a kernel offers to the gRPC, REST and NATS APIs. Each fails with a `CaxtonError`. */
 import type { Tasks } from "../../base/tasks.ts";
 import type { SecretStore } from "../egress/secrets/secret-store.ts";
 import type { ArchiveOperations, BackupOperations } from "./archive.ts";
@@ -28,7 +25,7 @@ export interface NodeKernel {
   readonly agents: AgentOperations;
   readonly namespaces: NamespaceOperations;
   readonly pause: PauseOperations;
-  /** Background tasks that end with the kernel. Their lasting failures are warnings of the node. */
+  /** Background tasks that stop with the kernel. Persistent failures show up as warnings in the node's status. */
   readonly tasks: Pick<Tasks, "every" | "run">;
   readonly quotas: QuotaOperations;
   readonly releases: ReleaseOperations;

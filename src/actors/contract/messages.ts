@@ -6,10 +6,7 @@ import type { Ingress, IngressListener } from "./ingress.ts";
 
 export interface SendInput extends Readonly<Partial<Record<TextField, string>>> {
   readonly receiver: string;
-  /**
-   * Id of the message, chosen by the client. With an id, the client can safely repeat the call. Without an id, every
-   * call sends a new message.
-   */
+  /** Idempotency key chosen by the client, which makes retries safe. Without it, every call sends a new message. */
   readonly id?: string;
   readonly performative?: string;
   readonly contentType?: string;
@@ -23,18 +20,18 @@ export interface SendInput extends Readonly<Partial<Record<TextField, string>>> 
    */
   readonly settlesEvent?: boolean;
   /**
-   * True for a message of a batch. It waits a few seconds for a full mailbox before it is refused, because later messages are
-   * in flight already and would overtake its repeat.
+   * True for a message of a batch. If the mailbox is full, the message waits a few seconds before it is refused,
+   * because later messages are already in flight and would overtake its retry.
    */
   readonly waitsForMailbox?: boolean;
   /**
-   * True to get the result of an earlier message with this id, whatever its content was. Rejects with MESSAGE_NOT_FOUND if
-   * there is none.
+   * True to only look up the result of an earlier message with this id, regardless of content. Rejects with
+   * MESSAGE_NOT_FOUND if there is no such message.
    */
   readonly isLookup?: boolean;
 }
 
-/** Sender of the messages of clients that have no name. */
+/** Sender name for messages from unnamed clients. */
 export const UNNAMED_CLIENT = "client";
 
 export interface SendResult {
@@ -46,15 +43,14 @@ export interface SendResult {
   readonly frame: number;
 }
 
-/** Time for which a client waits for a reply if it names no other. */
 export const ASK_TIMEOUT_DEFAULT_MS = 30_000;
 
 export interface AskInput extends SendInput {
   /** Maximum time to wait for the reply, in milliseconds. Default: ASK_TIMEOUT_DEFAULT_MS. */
   readonly timeoutMs?: number;
   /**
-   * True to reject with ASK_TIMEOUT as soon as the ask is durable, unless it is a repeat that has its outcome already.
-   * Ignored for ephemeral agents, which keep no outcome for a later lookup.
+   * True to reject with ASK_TIMEOUT as soon as the ask is durable, unless it is a duplicate whose outcome is already
+   * known. Ignored for ephemeral agents, which store no outcome for a later lookup.
    */
   readonly isImpatient?: boolean;
 }
@@ -62,9 +58,9 @@ export interface AskInput extends SendInput {
 export interface AskResult {
   readonly id: string;
   readonly duplicate: boolean;
-  /** True for a duplicate that this node may have caused itself, by repeating the ask. */
+  /** True if this node may have caused the duplicate itself, by retrying the ask. */
   readonly isRepeatedByNode?: boolean;
-  /** For a duplicate that had its reply already: the frame of that reply. Owners of earlier releases don't send it. */
+  /** For a duplicate that was already answered: the frame of the reply. Owners on earlier releases omit it. */
   readonly replyFrame?: number;
   readonly reply: Message;
 }
@@ -72,27 +68,21 @@ export interface AskResult {
 export interface MessageOperations {
   /** Sends a message. Resolves when the message is durable. */
   send(input: SendInput): Promise<SendResult>;
-  /**
-   * Sends an ask and resolves with the reply. Rejects with ASK_TIMEOUT, AGENT_FAILED or another code if there is no
-   * reply.
-   */
+  /** Resolves with the reply. Without one, rejects with ASK_TIMEOUT, AGENT_FAILED or another code. */
   ask(input: AskInput): Promise<AskResult>;
   /** Connects the gateway that reads the NATS stream of client messages. Can be called only once. */
   openIngress(listener: IngressListener): Ingress;
-  /**
-   * Calls the listener with the partitions that are open on this node, now and after each change. Returns the function
-   * that ends the calls.
-   */
+  /** Reports this node's open partitions, now and after each change. Returns a function that unsubscribes. */
   watchPartitions(listener: (open: ReadonlySet<number>) => void): () => void;
   /**
    * Delivers new messages to the subscriber. With a resume token, first delivers the messages since the token was
    * issued. Returns the function that ends the subscription.
    */
   subscribe(subscriber: MessageSubscriber, resumeToken?: string): () => void;
-  /** Returns a token with which a subscription can later resume from the present end of the logs. */
+  /** Returns a token with which a subscription can later resume from the current end of the logs. */
   resumeToken(): string;
-  /** Returns the last frame of the receiver's partition before a resume token. Undefined if the token or the receiver is invalid. */
+  /** Returns the last frame of the receiver's partition before the token. Undefined if either is invalid. */
   frameAt(resumeToken: string, receiver: string): number | undefined;
-  /** Whether the messages of the actor with this address are in the log, and so reach subscribers. */
+  /** Whether this actor's messages are logged. Only logged messages reach subscribers. */
   isLogged(address: string): boolean;
 }

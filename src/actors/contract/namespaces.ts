@@ -1,9 +1,8 @@
-/** The kernel's operations on namespaces. */
 import type { DeclaredNamespace } from "../agent/namespace.ts";
 
 export interface NamespaceInfo {
   readonly name: string;
-  /** Undefined if the namespace only exists because it has agents. It is open then. */
+  /** Undefined if the namespace exists only implicitly, through its agents. Such a namespace is open to all callers. */
   readonly declared: DeclaredNamespace | undefined;
   readonly agents: number;
 }
@@ -25,17 +24,17 @@ export interface NamespaceChange {
 }
 
 export interface NamespaceOperations {
-  /** Returns undefined if the namespace is not declared. Changes of other nodes show within a second. */
+  /** Returns undefined if the namespace is not declared. Changes by other nodes are visible within a second. */
   find(name: string): DeclaredNamespace | undefined;
-  /** Returns the declared namespaces that `find` knows. */
+  /** Returns all declared namespaces, from the same cache as `find`. */
   declared(): DeclaredNamespace[];
-  /** Calls the listener after each change that `find` shows. Returns the function that ends the calls. */
+  /** Calls the listener after each change that is visible to `find`. Returns a function that unsubscribes. */
   watch(listener: () => void): () => void;
   /** Returns the declared namespaces and those that have agents, by name. */
   list(): Promise<NamespaceInfo[]>;
   get(name: string): Promise<NamespaceInfo>;
   /** Declares or changes a namespace. Resolves when all partitions enforce it. */
   set(request: NamespaceRequest): Promise<NamespaceChange>;
-  /** Removes the declaration, which opens the namespace. Rejects while it has agents, unless `isForced`. */
+  /** Removes the declaration, which opens the namespace to all callers. Rejects if it has agents, unless `isForced`. */
   remove(name: string, isForced: boolean): Promise<void>;
 }

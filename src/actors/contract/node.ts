@@ -1,4 +1,3 @@
-/** The status of a node and of its partitions. */
 import type { CgroupUsage } from "../../base/cgroup/cgroup-usage.ts";
 import type { RatesReport } from "../../base/rates/node-rates.ts";
 import type { ProcessPeaks } from "./observations.ts";
@@ -43,13 +42,13 @@ export interface NotReadyReason {
   readonly reason: string;
 }
 
-/** Memory and processor time of the server's process, with all its threads. */
+/** Memory and CPU time of the server's process, with all its threads. */
 export interface ProcessStatus {
-  /** Counts the pages that actors share once. */
+  /** Pages that actors share are counted only once. */
   readonly rssBytes: number;
   readonly sharedTemplateBytes: number;
   readonly heapBytes: number;
-  /** Processor time since the process started. */
+  /** CPU time since the process started. */
   readonly cpuSeconds: number;
   /** Undefined if the node has no child cgroups. */
   readonly cgroups?: readonly CgroupUsage[] | undefined;
@@ -62,7 +61,7 @@ export interface NodeStatus {
   readonly ready: boolean;
   /** Reasons why the node is not ready. Empty if the node is ready. */
   readonly notReady: readonly NotReadyReason[];
-  /** Faults that leave the node ready. Nodes of earlier releases don't report them. */
+  /** Problems that don't affect readiness. Nodes of earlier releases don't report them. */
   readonly warnings?: readonly string[];
   /** Missing for nodes of earlier releases. */
   readonly peaks?: ProcessPeaks;
@@ -94,10 +93,7 @@ export interface NodeStatus {
 export interface NodeOperations {
   supervisorTree(options: { actorsMax: number }): Promise<SupervisorNode>;
   status(): Promise<NodeStatus>;
-  /**
-   * Returns the counts of all agents on this node, by name. Unlike `AgentInfo`, they leave out the other nodes. Undefined if no
-   * partition can answer now.
-   */
+  /** Metrics of all agents by name, for this node only (unlike `AgentInfo`). Undefined if no partition can answer. */
   agentCounts(): Promise<AgentCounts[] | undefined>;
   rates(): RatesReport | undefined;
 }

@@ -1,5 +1,3 @@
-/** Pagination of lists. */
-
 export interface Page<T> {
   readonly items: readonly T[];
   /** Token for the next page. Undefined if this is the last page. */
@@ -12,6 +10,6 @@ export interface PageRequest {
 }
 
 export interface FilteredPageRequest<T> extends PageRequest {
-  /** Selects the items. The page is full nonetheless, and its token names no other item. */
+  /** Filters the items. The page is still filled up, and its token never reveals an item that was filtered out. */
   readonly shows?: ((item: T) => boolean) | undefined;
 }

@@ -1,4 +1,4 @@
-/** Past moments of actors, as the API shows them. All of it is plain data, because it passes between threads. */
+/** Types for time-travel debugging of actors. They are plain data, because they are passed between threads. */
 import type { Message } from "../message/message.ts";
 import type { HttpView, TracedEffectKind, TraceEvent, TraceFailure } from "./history.ts";
 import type { ScriptResult, ShownValue, Variable } from "./scripts.ts";
@@ -7,12 +7,12 @@ import type { LogLevel } from "./watch.ts";
 export type PastMoment =
   | { readonly kind: "now" }
   | { readonly kind: "earliest" }
-  /** Just after this turn. Turn 0 is a moment before all steps of an actor whose whole history is kept. */
+  /** Just after this turn. Turn 0 is before the first step, and needs the actor's whole history. */
   | { readonly kind: "turn"; readonly turn: number }
   | { readonly kind: "time"; readonly timeMs: number }
   /** Just after the last turn or failure of the handler of the message with this id. */
   | { readonly kind: "message"; readonly id: string }
-  /** A `position` that an `ActorPast` has had. */
+  /** A `position` that an `ActorPast` reported earlier. */
   | { readonly kind: "position"; readonly position: number };
 
 export interface HistoryReach {
@@ -32,21 +32,21 @@ export interface EffectView {
   readonly delayMs?: number;
 }
 
-/** Why the node itself has started a turn: so that the code sets the timers of `importTimers`, or learns that handlers have ended. */
+/** Why the node itself started a turn: to let the code set its `importTimers`, or to tell it that handlers ended. */
 export type StepNotice = "import-timers" | "end-handlers";
 
 export interface StepView {
   readonly kind: "turn" | "failed" | "dead-letter" | "upgrade" | "control";
-  /** Number of the turn, or of the last turn before another step. */
+  /** Number of the turn. For other kinds of step, the number of the preceding turn. */
   readonly turn: number;
   readonly atMs: number;
   readonly version: string;
   readonly input?: Message | undefined;
-  /** Replaces the content of an input that is an HTTP response. */
+  /** If the input is an HTTP response, this field replaces its content. */
   readonly response?: HttpView | undefined;
   /** Id of the message that began the handler. */
   readonly handler?: string | undefined;
-  /** Id of the timer, if the input is one. */
+  /** Id of the timer, if a timer was the input. */
   readonly timer?: string | undefined;
   readonly notice?: StepNotice | undefined;
   readonly effects: readonly EffectView[];
@@ -55,7 +55,7 @@ export interface StepView {
   readonly open: boolean;
   readonly failure?: TraceFailure | undefined;
   readonly control?: string | undefined;
-  /** Why the turn could not run again. */
+  /** Why the turn could not be replayed. */
   readonly replayFailure?: string | undefined;
 }
 
@@ -96,7 +96,7 @@ export interface MomentRequest {
 }
 
 export interface ContentsRequest extends MomentRequest {
-  /** Also requests the contents after the turn before. */
+  /** Also requests the contents as of the previous turn. */
   readonly withPrevious?: boolean | undefined;
 }
 
@@ -123,7 +123,7 @@ export interface MomentValue extends ShownValue {
 }
 
 export interface WatchRequest extends StepRange {
-  /** Expression whose value is wanted after each step. */
+  /** Expression to evaluate after each step. */
   readonly watched: string | undefined;
   /** Expression that ends the replay when it is true. */
   readonly condition: string | undefined;
@@ -174,7 +174,7 @@ export interface SearchEnd {
 
 export type SearchItem = WorkProgress | ({ readonly kind: "actor" } & SearchHit) | SearchEnd;
 
-/** Addresses are plain. Each operation works on copies, and ends when its signal aborts. */
+/** Addresses are unescaped. Each operation works on copies of actors, and stops when its signal aborts. */
 export interface PastOperations {
   steps(request: StepsRequest, signal: AbortSignal): AsyncIterable<StepsItem>;
   contents(request: ContentsRequest, signal: AbortSignal): Promise<MomentContents>;

@@ -7,9 +7,9 @@ export interface Pause {
 }
 
 export interface ResumeRequest {
-  /** Time at which the old server stopped. By default the time of the first resumption. */
+  /** Time at which the original server stopped. Defaults to the time of the first call of `resume`. */
   readonly stoppedAtMs?: number | undefined;
-  /** Lets old work make its calls, although the old server may have made them. */
+  /** Lets in-doubt work make its HTTP calls, although the original server may already have made them. */
   readonly repeatsCalls: boolean;
 }
 
@@ -20,7 +20,7 @@ export interface WaitingAgent {
   /** Schedules that have missed a run. */
   readonly schedulesDue: number;
   readonly calls: number;
-  /** Those among `calls` that the old server may have made, and whose method is not idempotent. */
+  /** Number of `calls` that are not idempotent and that the original server may already have made. */
   readonly callsInDoubt: number;
 }
 
@@ -45,8 +45,8 @@ export interface LaterErasures {
 }
 
 export interface PauseOperations {
-  /** Lists no work unless the server is paused, and no erasures without a page or after a resumption. */
+  /** Lists work only while the server is paused, and erasures only if a page is given and it has not been resumed. */
   report(erasuresPage?: number): Promise<PauseReport>;
-  /** Ends the pause on all nodes. A later call changes only the treatment of old work. */
+  /** Ends the pause on all nodes. Calling it again only changes how in-doubt work is handled. */
   resume(request: ResumeRequest): Promise<PauseReport>;
 }

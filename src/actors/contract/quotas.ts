@@ -1,7 +1,6 @@
-/** The kernel's reports on what agents and namespaces use. */
 import type { Quota } from "../agent/quota.ts";
 
-/** What an agent or a namespace uses. Times are summed over the workers, since each started. */
+/** Resource usage of an agent or a namespace. Wait times are summed over all workers, since each worker started. */
 export interface QuotaUse {
   readonly quota: Quota;
   /** Average of the last three to six seconds. */
@@ -13,9 +12,9 @@ export interface QuotaUse {
   readonly waitedForMemoryMs: number;
 }
 
-/** Both methods return the use by `namespace/name` and by `namespace`. */
+/** Both methods return the usage keyed by `namespace/name` for agents, and by `namespace` for namespaces. */
 export interface QuotaOperations {
-  /** Workers that don't answer in time count with their last answer. */
+  /** For a worker that doesn't answer in time, its previous answer is used. */
   useInCluster(): Promise<ReadonlyMap<string, QuotaUse>>;
   useOnNode(): Promise<ReadonlyMap<string, QuotaUse>>;
 }

@@ -1,4 +1,4 @@
-/** Rehearsals: code that is not deployed gets the logged inputs of real actors. See docs/debugging.md. */
+/** Shadow replay: runs undeployed code on the logged inputs of real actors. See docs/debugging.md. */
 import type { ExportActorResponse } from "../../gen/caxton/v1/history.ts";
 import type { RehearsalReport } from "../../gen/caxton/v1/rehearsal.ts";
 import type { DeployRequest } from "./deployments.ts";
@@ -17,14 +17,14 @@ export interface RehearsalSample {
   readonly turnsMax: number;
 }
 
-/** Turns of one actor. The range grows at both ends so that it has whole handlers. */
+/** A range of turns of one actor. It is widened at both ends so that it contains only complete handlers. */
 export interface TurnRange {
-  /** Escaped. */
+  /** The escaped address. */
   readonly address: string;
   /** The first and the last turn. */
   readonly since?: PastMoment | undefined;
   readonly to?: PastMoment | undefined;
-  /** Selects one turn, in place of `since` and `to`. */
+  /** Selects one turn, instead of `since` and `to`. */
   readonly at?: PastMoment | undefined;
 }
 
@@ -38,12 +38,12 @@ export const RECORDING_BYTES_MAX = 64 * 1024 * 1024;
 /** The result of a test that `caxton actor export` has written. It has passed if the report has no findings. */
 export interface RecordingResult {
   readonly report: RehearsalReport;
-  /** The file with the present behaviour as the expected one. Undefined if the code can't take the recorded state. */
+  /** The test file, updated to expect the current behaviour. Undefined if the code can't load the recorded state. */
   readonly accepted: string | undefined;
 }
 
 export interface RehearsalOperations {
-  /** Builds the code, but stores nothing. Each report has all results so far, and the last one is done. */
+  /** Builds the code, but stores nothing. Reports are cumulative, and the last one has `done` set. */
   run(request: RehearsalRequest, signal: AbortSignal): AsyncIterable<RehearsalReport>;
   record(range: TurnRange, signal: AbortSignal): AsyncIterable<ExportActorResponse>;
 }

@@ -1,4 +1,3 @@
-/** The operations on the versions of agents: rollbacks, rollouts and pins. */
 import type { AgentVersion, Rollout } from "../../gen/caxton/v1/release.ts";
 import type { ActorInfo } from "./actors.ts";
 import type { OutdatedReason } from "./agents.ts";
@@ -23,12 +22,12 @@ export interface RolloutInfo extends Rollout {
 }
 
 export interface RollbackRequest extends AgentName {
-  /** The beginning of a version's hash. Undefined for the version before the newest deployment. */
+  /** A prefix of the target version's hash. Undefined means the version before the newest deployment. */
   readonly to: string | undefined;
   readonly restore: boolean;
 }
 
-/** Actors that do not run the version of a rollback with their next message. */
+/** Actors that will not switch to the rollback's target version with their next message. */
 export interface StayingActors {
   readonly version: string;
   /** `no-way` says that the code can't import the state of these actors. */
@@ -37,35 +36,35 @@ export interface StayingActors {
   readonly examples: readonly string[];
   /** Error of the upgrade, if one has failed. */
   readonly detail: string;
-  /** Time after which their open handlers and timers are ended. Undefined if there is no limit, or they wait for neither. */
+  /** Time after which their open handlers and timers are cancelled. Undefined without a limit, or if they have none. */
   readonly waitMsMax?: number | undefined;
 }
 
 export interface RestoredActors {
-  /** Actors that get their state from before the version that is taken back. */
+  /** Number of actors that get back their state from before the rolled-back version. */
   readonly restored: number;
-  /** Actors that ran a newer version and keep their state, because they have no earlier one or are pinned. */
+  /** Number of actors that ran a newer version but keep their state: they are pinned, or have no restore point. */
   readonly unrestored: number;
   readonly unrestoredExamples: readonly string[];
-  /** Those of `unrestored` that are restored when they are unpinned. */
+  /** Number of `unrestored` actors that will be restored when they are unpinned. */
   readonly restoredAtUnpin: number;
 }
 
 export interface PinResult {
   readonly actor: ActorInfo;
-  /** Whether the actor now gets its earlier state, because of an earlier rollback. */
+  /** Whether the actor's earlier state is now restored, because a previous rollback requested that. */
   readonly restores: boolean;
 }
 
 export interface RollbackResult {
   readonly version: string;
-  /** The version that the agent has left, now or with an earlier call. */
+  /** The version that was rolled back, by this call or by an earlier one. */
   readonly previousVersion: string;
   readonly changed: boolean;
   /** Number of actors that ran another version, and run this one from their next message on. */
   readonly actorsReturning: number;
   readonly staying: readonly StayingActors[];
-  /** Undefined without a restore, and if a partition does not know what the restore has done. */
+  /** Undefined if no restore was requested, or if some partition does not know the restore's outcome. */
   readonly restore: RestoredActors | undefined;
 }
 
@@ -76,13 +75,13 @@ export interface ReleaseOperations {
   rollback(request: RollbackRequest): Promise<RollbackResult>;
   /** Returns the agent's rollout. One that has ended is kept until the agent's version changes again. */
   rollout(agent: AgentName): Promise<RolloutInfo>;
-  /** Repeating a command changes nothing. */
+  /** Idempotent. */
   steer(agent: AgentName, command: RolloutCommand): Promise<RolloutInfo>;
-  /** Returns the actors that don't run the stable version with their next message. */
+  /** Returns the actors that will not switch to the stable version with their next message. */
   staying(agent: AgentName): Promise<StayingActors[]>;
-  /** Called by entrances that keep an ask waiting after its caller's timeout. Counts against the actor's version in a rollout. */
+  /** Counts a timeout against the actor's version in a rollout. For APIs whose asks outlive a caller's timeout. */
   countTimeout(address: string): void;
-  /** `version` is the beginning of a hash. Without it, the actor keeps the version that it runs. */
+  /** `version` is a prefix of a version's hash. Without it, the actor is pinned to the version that it runs. */
   pin(address: string, version: string | undefined): Promise<PinResult>;
   unpin(address: string): Promise<PinResult>;
 }

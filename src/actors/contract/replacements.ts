@@ -2,20 +2,20 @@
 import type { ActorInfo } from "./actors.ts";
 import type { PastMoment } from "./past.ts";
 
-/** An effect that has left the actor, so that no revert takes it back. */
+/** An external effect of the actor, which a revert can't undo. */
 export interface LastingEffect {
   readonly kind: "send" | "reply" | "event" | "http";
   readonly turn: number;
   readonly atMs: number;
   /** The receiver, the topic, or the method and the URL. */
   readonly target: string;
-  /** Empty for an event. An HTTP call has it as its `Idempotency-Key`. */
+  /** Empty for an event. For an HTTP call, this is the `Idempotency-Key`. */
   readonly messageId: string;
 }
 
 /** The past state that an actor gets. */
 export interface CopiedState {
-  /** The state is that after this turn. */
+  /** The state is copied as of the end of this turn. */
   readonly turn: number;
   readonly atMs: number;
   /** The version that the actor ran then, if the state had to be upgraded. */
@@ -26,13 +26,13 @@ export interface CopiedState {
   readonly overdueTimers: number;
 }
 
-/** The turns that a revert takes back. */
+/** The turns that a revert undoes. */
 export interface TakenBack {
-  /** Number of the last one. */
+  /** Number of the last undone turn. */
   readonly newestTurn: number;
-  /** The newest one to which the actor can be reverted later. */
+  /** The newest undone turn to which the actor can later be reverted, to undo this revert. */
   readonly undoTurn: number;
-  /** Time of the last reset or restore after `undoTurn`. Only that time has the state to return to. */
+  /** Time of the last reset or restore after `undoTurn`. If set, undoing the revert needs this time, not the turn. */
   readonly undoAtMs: number | undefined;
   readonly counts: Readonly<Record<LastingEffect["kind"], number>>;
   /** The newest effects, oldest first. Replies are only counted. */
@@ -43,7 +43,7 @@ export interface RevertInput {
   readonly address: string;
   readonly to: PastMoment;
   readonly dryRun: boolean;
-  /** Makes the revert fail unless the actor has had exactly this number of turns. */
+  /** Precondition: the revert fails unless the actor has had exactly this number of turns. */
   readonly ifTurn: number | undefined;
 }
 
@@ -51,7 +51,7 @@ export interface ForkInput {
   readonly address: string;
   readonly key: string;
   readonly at: PastMoment;
-  /** Lets the timers of the fork run at once. */
+  /** Lets the fork's timers run immediately. Otherwise a fork with timers starts quarantined. */
   readonly release: boolean;
 }
 
@@ -63,12 +63,12 @@ export interface ReplacementResult {
 }
 
 export interface RevertResult extends ReplacementResult, TakenBack {
-  /** Numbers of the handlers that fail, and of the asks, calls and events for which the actor no longer waits. */
+  /** Number of open handlers that the revert fails, and of pending asks, calls and events that it abandons. */
   readonly openHandlers: number;
   readonly openAsks: number;
 }
 
-/** Both need cluster version 6. They resolve when the change is durable. */
+/** Both methods require cluster version 6, and resolve when the change is durable. */
 export interface ReplacementOperations {
   revert(input: RevertInput): Promise<RevertResult>;
   fork(input: ForkInput): Promise<ReplacementResult>;

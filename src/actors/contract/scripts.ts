@@ -1,9 +1,9 @@
-/** Results of expressions that run beside a copy of an actor. docs/debugging.md describes the JSON of values. */
+/** Results of expressions that are evaluated on a copy of an actor. docs/debugging.md describes their JSON format. */
 import type { ErrorCode } from "../../base/errors.ts";
 
 export interface ShownValue {
   readonly json: string;
-  /** True if parts were left out because of `limits.scriptResultLengthMax` or of the depth. The JSON is valid anyway. */
+  /** True if the value was truncated, at `limits.scriptResultLengthMax` or the depth limit. The JSON is still valid. */
   readonly isCut: boolean;
 }
 

@@ -14,22 +14,21 @@ export interface LostData {
    */
   readonly reason: "gone" | "class" | "value" | "changed" | "package" | "unreadable";
   readonly detail?: string | undefined;
-  /** The edited variable that the data refers to. If that is dropped, the data follows the edit. */
+  /** The edited constant that the data references. If the manifest drops it, the data picks up the edit. */
   readonly constant?: string | undefined;
-  /** The name that it seems to have in the new code. "" if nothing there could take its data. */
+  /** The probable name in the new code. "" if nothing in the new code could take the data. */
   readonly newName?: string | undefined;
-  /** Names the rolled-back version that has written the data, if the actor's present code knows nothing of it. */
+  /** The rolled-back version that wrote the data, if the actor's current code does not know this data. */
   readonly rolledBack?: string | undefined;
 }
 
-/** A written value whose first value an edit changes. */
+/** A code edit that misses an actor: it changes an initial value that the actor has since overwritten. */
 export interface MissedEdit {
-  /** Name of the variable. */
   readonly name: string;
   readonly path: string;
 }
 
-/** Says what happens to the variables of actors. All lists have names. */
+/** The effect of an upgrade on the variables of actors. The lists contain names. */
 export interface VariablesReport {
   /** Variables with data that actors have changed. */
   readonly kept: readonly string[];
@@ -39,15 +38,15 @@ export interface VariablesReport {
   readonly gone: readonly string[];
   /** Migrations that have run. */
   readonly migrations: readonly string[];
-  /** Variables that these have used. Runtimes of earlier releases don't tell. */
+  /** Variables that the migrations have used. Runtimes of earlier releases don't report them. */
   readonly migrated?: readonly string[] | undefined;
-  /** Variables that a rollback has parked, and that the new code has again. */
+  /** Variables that a rollback had parked (kept, but hidden from the code), and that the new code declares again. */
   readonly returned?: readonly string[] | undefined;
   /** Variables with data that are parked after the upgrade. */
   readonly parked?: readonly string[] | undefined;
-  /** The parked state of packages that the new code lacks: whole packages, or in Python variables such as `<lib.db>.rows`. */
+  /** Parked state of packages that the new code lacks: whole packages, or Python variables like `<lib.db>.rows`. */
   readonly parkedPackages?: readonly string[] | undefined;
-  /** Whether the actor has anything that the new code lacks, such as a parked constant or a written row of a table. */
+  /** Whether the actor has any data that the new code lacks, such as a parked constant or a modified table row. */
   readonly hasParked?: boolean | undefined;
   readonly missedEdits?: readonly MissedEdit[] | undefined;
   readonly lost: readonly LostData[];

@@ -1,29 +1,28 @@
-/** Messages that JetStream has acknowledged and no partition has accepted yet. They are in no log, so backups copy them. */
+/** Messages that JetStream has acknowledged but no partition has accepted. No log has them, so backups copy them. */
 import type { Cursors } from "./events.ts";
 
 export type WaitingStream = "send" | "topics";
 
 interface StreamIdentity {
   readonly name: string;
-  /** Time of its creation. */
   readonly created: string;
-  /** False if nodes may have known this stream by another time. */
+  /** False if nodes may have seen a different creation time for this stream. */
   readonly isCertain: boolean;
 }
 
-/** A stream from which another one was restored. Both have the same messages at the sequence numbers up to `upTo`. */
+/** A stream from which another one was restored. Both have the same messages up to sequence number `upTo`. */
 export interface EarlierStream extends StreamIdentity {
   readonly upTo: number;
 }
 
-/** The part of a stream from its oldest message that is not settled. Later messages in it may be settled. */
+/** The part of a stream that begins with its oldest unsettled message. It may also contain settled messages. */
 export interface WaitingRange extends StreamIdentity {
   readonly stream: WaitingStream;
-  /** The oldest first. */
+  /** Oldest first. */
   readonly earlier: readonly EarlierStream[];
   readonly first: number;
   readonly last: number;
-  /** Number of the stream's gaps, which erasures leave. */
+  /** Number of gaps that erasures have left in the stream. */
   readonly deleted: number;
   /** For topics: the saved progress, which says which of the messages are settled. */
   readonly progress?: Readonly<Record<string, string>> | undefined;
@@ -47,9 +46,9 @@ export interface WaitingChunk {
 
 /** The end of the streams at one moment. */
 export interface StreamsEnd {
-  /** A text that changes with each message that a stream stores. It is empty before the first one. */
+  /** An opaque string that changes whenever a stream stores a message. Empty before the first message. */
   readonly lastSequences: string;
-  /** Returns ranges with all messages up to this end that are not settled. Waits briefly for those in flight, until `hurry` is aborted. */
+  /** Ranges with all unsettled messages up to this end. Waits briefly for those in flight, unless `hurry` aborts. */
   ranges(hurry?: AbortSignal): Promise<WaitingRange[]>;
 }
 
@@ -60,13 +59,13 @@ export interface WaitingMessages {
   read(range: Pick<WaitingRange, "stream" | "first" | "last">): AsyncIterable<WaitingChunk>;
 }
 
-/** Says what a copy of the streams has. It can be restored with any state of the logs from after its chunks were read. */
+/** Describes a copy of the streams. It can be restored with any log state that is newer than its chunks. */
 export interface StreamsCopy {
-  /** It lacks the messages that clients have published from this time on. */
+  /** The copy lacks the messages that clients published from this time on. */
   readonly begunMs: number;
   /** See `StreamsEnd`. Read after `begunMs`. */
   readonly lastSequences: string;
-  /** The topic message of each event up to a cursor is settled or in a range. A restored server publishes all later events. */
+  /** Topic messages of events up to a cursor are settled or in a range. A restored server publishes later events. */
   readonly cursors: Cursors;
   readonly ranges: readonly WaitingRange[];
 }

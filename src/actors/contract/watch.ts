@@ -3,10 +3,7 @@ import type { Message } from "../message/message.ts";
 
 export interface Subscriber<F, E> {
   readonly filter: F;
-  /**
-   * Delivers an event to the subscriber. Returns false if the subscriber's buffer is full. A live subscription then
-   * ends with SUBSCRIBER_TOO_SLOW.
-   */
+  /** Returns false if the subscriber's buffer is full. A live subscription then ends with SUBSCRIBER_TOO_SLOW. */
   deliver(event: E): boolean;
   /** Resolves when the subscriber's buffer is empty, or when the subscriber has disconnected. */
   drained(): Promise<void>;
@@ -15,10 +12,7 @@ export interface Subscriber<F, E> {
 }
 
 export interface MessageFilter {
-  /**
-   * Address of the sender or receiver, or the beginning of an address, such as `default/counter`. An empty text matches
-   * all messages.
-   */
+  /** Address of the sender or receiver, or a prefix such as `default/counter`. "" matches all messages. */
   readonly address?: string;
   /** Whole address of the sender, and name of the client that receives the messages. */
   readonly replies?: { readonly actor: string; readonly client: string };
@@ -30,10 +24,7 @@ export interface MessageEvent {
   readonly message: Message;
   readonly partition: number;
   readonly frame: number;
-  /**
-   * Token that resumes the subscription after this message. Empty for the first messages, while the log positions are
-   * unknown.
-   */
+  /** Resumes the subscription after this message. Empty for the first messages, while log positions are unknown. */
   readonly resumeToken: string;
 }
 
@@ -42,7 +33,7 @@ export type MessageSubscriber = Subscriber<MessageFilter, MessageEvent>;
 /** Log levels in ascending order of severity. */
 export const LOG_LEVELS = ["debug", "info", "warn", "error"] as const;
 export type LogLevel = (typeof LOG_LEVELS)[number];
-/** Levels as guests and workers write them: as positions in `LOG_LEVELS`. */
+/** Guests and workers encode a level as its index in `LOG_LEVELS`. */
 export const LOG_WARN = LOG_LEVELS.indexOf("warn");
 export const LOG_ERROR = LOG_LEVELS.indexOf("error");
 
@@ -64,7 +55,7 @@ export interface AgentLogLine {
   readonly rolledBack: boolean;
 }
 
-/** A request of another node, which merges the log lines of all nodes. */
+/** A request from another node that is merging the log lines of all nodes. */
 export interface AgentLogRequest {
   readonly filter: AgentLogFilter;
   /** Maximum number of lines. The newest ones are returned. */
@@ -75,14 +66,13 @@ export interface AgentLogRequest {
 
 export interface AgentLogPart {
   readonly lines: readonly AgentLogLine[];
-  /** Position of the newest line, also if the filter leaves that line out. */
+  /** Position of the newest line, even if the filter excludes that line. */
   readonly position: number;
 }
 
-/** Number of positions in a millisecond. */
 const POSITIONS_PER_MS = 1000;
 
-/** Returns the position of a line that is the first one of this time. */
+/** Returns the position of the first line that is logged at this time. */
 export function logPositionAt(timeMs: number): number {
   return timeMs * POSITIONS_PER_MS;
 }

@@ -1,7 +1,4 @@
-/**
- * Answers queries about a partition's state. The worker sends an answer when the state that the
- * answer shows is durable.
- */
+/** Answers queries about a partition's state. The worker sends an answer once the state in it is durable. */
 import { scheduledActor } from "../agent/scheduled-message.ts";
 import { hashAddressText } from "../message/address.ts";
 import { TAG_REPLY_WITH } from "../message/envelope-codes.ts";
@@ -52,7 +49,7 @@ function keyOf(storedKey: string): string {
   return Buffer.from(storedKey, "latin1").toString("utf8");
 }
 
-/** The kinds that need more than the partition's processor. The worker answers them itself. */
+/** The query kinds that need more than the partition's processor. The worker answers these itself. */
 export type WorkerQueryKind =
   | Exclude<CommandKind, "timed-out">
   | "blobs"
@@ -121,7 +118,7 @@ const ANSWERS: {
   supervisor: (processor, { actorsMax }) => supervisorNode(processor, actorsMax),
 };
 
-/** Returns undefined for a kind that only a later release knows. */
+/** Returns undefined for an unknown kind, which a node of a later release may send. */
 export function answerQuery<K extends StateKind>(
   processor: PartitionProcessor,
   query: Query<K>,
@@ -134,7 +131,7 @@ function stateEntry(processor: PartitionProcessor, key: string, value: Buffer): 
 }
 
 function deadLetterPage(processor: PartitionProcessor, query: Query<"dead-letters">): DeadLetter[] {
-  // A message that was tried again, or whose handler was open, fails after later ones.
+  // Sorts, because a message that was retried, or whose handler stayed open, can fail after later messages.
   return [...processor.state.deadLetters.values()]
     .filter(({ seq }) => seq > query.after)
     .sort((a, b) => a.seq - b.seq)
@@ -226,10 +223,7 @@ interface OutdatedGroup {
   readonly examples: string[];
 }
 
-/**
- * Computes all counts in one pass over the actors. An agent may have a million actors, and each scrape of the metrics
- * calls this function.
- */
+/** Counts in a single pass, because an agent may have a million actors and every metrics scrape calls this. */
 function countActors(actors: Iterable<Actor>): ActorCounts {
   const byRevision = new Map<number, number>();
   const pinned = new Map<number, number>();

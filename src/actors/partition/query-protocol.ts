@@ -1,4 +1,4 @@
-/** The requests that the owner of a partition answers, each with the type of its answer. They pass between threads and nodes. */
+/** The requests to a partition's owner, each with the type of its answer. They pass between threads and nodes. */
 import type { Schedule } from "../agent/schedules.ts";
 import type { Peaks } from "../contract/observations.ts";
 import type { PartitionStatus, SupervisorNode } from "../contract/node.ts";
@@ -26,9 +26,9 @@ interface OfActor {
 interface Reads {
   actor: [OfActor, ActorInfo | undefined];
   actors: [ActorsQuery, ActorInfo[]];
-  /** Whether the actor has an open handler that has not replied to the message with this `replyWith`. Needs cluster version 5. */
+  /** Whether an open handler has yet to reply to the message with this `replyWith`. Needs cluster version 5. */
   answers: [OfActor & { readonly stream: string }, boolean];
-  /** The WebSockets whose holder begins with `process`. Needs cluster version 5. */
+  /** The WebSockets whose `holder` has the prefix `process`. Needs cluster version 5. */
   sockets: [{ readonly process: string }, ListedSocket[]];
   /** Nodes of earlier releases answer the next three kinds with undefined. */
   waits: [OfActor, ActorWait[] | undefined];
@@ -43,9 +43,9 @@ interface Reads {
   "dead-letter": [{ readonly seq: number }, RetriableLetter | undefined];
   /** `isBrief` leaves out the counts that need a pass over all actors. */
   agents: [{ readonly isBrief?: boolean }, AgentShareInfo[]];
-  /** The dry run of an upgrade to the revision, on copies of actors (see turns/rehearsals.ts). */
+  /** An upgrade dry run: upgrades copies of some actors to the revision. */
   rehearse: [{ readonly revision: number; readonly actorsMax: number }, readonly RehearsedActor[]];
-  /** The present state of an actor that is about to be reverted. Undefined if its agent is not deployed. */
+  /** The current state of an actor that is about to be reverted. Undefined if its agent is not deployed. */
   replaceable: [OfActor, ReplacedActor | undefined];
   /** The schedules whose actors are in the partition. */
   schedules: [unknown, ScheduleShare[]];
@@ -60,7 +60,7 @@ interface Reads {
   waiting: [unknown, WaitingWork];
   status: [unknown, PartitionCounts];
   supervisor: [{ readonly actorsMax: number }, SupervisorNode];
-  /** The use of the partition's worker. Without `isAll`, only of the agents and namespaces that have a quota. */
+  /** Quota usage of the partition's worker. Without `isAll`, covers only agents and namespaces that have a quota. */
   "quota-use": [{ readonly isAll: boolean }, WorkerReport | undefined];
 }
 
@@ -69,11 +69,11 @@ interface Commands {
   /** Reverts or forks an actor. */
   replace: [ReplaceRequest, ReplaceOutcome];
   /**
-   * Requests a checkpoint that needs nothing older (see checkpoint/renewal.ts). The first request with this name sets the
-   * moment. Needs cluster version 6.
+   * Requests a self-contained checkpoint, which references no older data (see checkpoint/renewal.ts). The first request
+   * with a given `name` fixes the cutoff, so it can be polled. Needs cluster version 6.
    */
   renew: [{ readonly name: string; readonly replacesPacks: boolean }, number | undefined];
-  /** Counts for a rollout that a caller has got no reply of the actor in time. Nodes of earlier releases ignore it. */
+  /** Counts a caller's timeout against the actor's version in a rollout. Nodes of earlier releases ignore it. */
   "timed-out": [OfActor, undefined];
   "quota-grants": [QuotaGrants, undefined];
 }
@@ -89,8 +89,8 @@ export type Query<K extends QueryKind = QueryKind> = {
     readonly kind: Kind;
     readonly partition: number;
     /**
-     * Lets a node answer without confirming that it still owns the partition, which saves a request to the storage. Only for
-     * callers to which an outdated answer does no harm.
+     * Lets a node answer without confirming that it still owns the partition, which saves a request to the storage.
+     * Only for callers that tolerate a stale read.
      */
     readonly allowsStale?: boolean;
   };
@@ -109,13 +109,13 @@ export interface AgentShareInfo {
   readonly actors: number;
   /** Counts the actors that have memory, by the agent revision that the memory belongs to. */
   readonly actorsByRevision: readonly (readonly [revision: number, actors: number])[];
-  /** Counts the pinned actors among these. Nodes of earlier releases lack this field, `generation` and `usage`. */
+  /** The same, for pinned actors only. Nodes of earlier releases omit this field, `generation` and `usage`. */
   readonly pinnedByRevision?: readonly (readonly [revision: number, actors: number])[];
   readonly generation?: number;
   readonly canaryPercent?: number | undefined;
   /** Counts of a rollout's two versions, since this generation began or the partition was opened. */
   readonly usage?: { readonly stable: UsageCounts; readonly canary: UsageCounts };
-  /** Missing unless the newest deployment was a restore, and after a checkpoint was loaded. */
+  /** Set only if the newest deployment was a restore. Not checkpointed, so it is lost when a checkpoint is loaded. */
   readonly restore?: RestoredActors | undefined;
   readonly boundsWayBack?: boolean;
   readonly openHandlers: number;
@@ -128,7 +128,7 @@ export interface AgentShareInfo {
   readonly memoryBytes: number;
   /** Histograms of the agent's turns, in the format of `TurnMetrics.values`. */
   readonly turnMetrics: Float64Array | undefined;
-  /** Of the stable revision. Missing before its first turn, and from nodes of earlier releases. */
+  /** Peaks of the stable revision. Missing before its first turn, and from nodes of earlier releases. */
   readonly peaks?: Peaks | undefined;
   readonly flagGeneration?: number;
   /** Missing in a brief answer. */
@@ -144,13 +144,12 @@ export interface PartitionActivity {
 
 type CountOfAgent = readonly [agent: string, count: number];
 
-/** A schedule and its progress. */
 export interface ScheduleShare extends ScheduleProgress {
   /** Name of the agent, in the form `namespace/name`. */
   readonly agent: string;
   readonly isAgentSuspended: boolean;
   readonly schedule: Schedule;
-  /** Whether a run would overlap the previous one. Always false with `overlap: queue`, which spares the search. */
+  /** Whether a run would overlap the previous one. Not computed, and so always false, with `overlap: queue`. */
   readonly isBusy: boolean;
 }
 

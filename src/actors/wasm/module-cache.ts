@@ -1,4 +1,4 @@
-/** Loads the modules of revisions from their blobs, and keeps them. */
+/** Loads the modules of revisions from their blobs, and caches them. */
 import { invariant } from "../../base/assert.ts";
 import { templateKeyOf } from "../agent/agent-revision.ts";
 import type { LoadedModule } from "./loaded-module.ts";
@@ -75,7 +75,7 @@ export class ModuleCache {
   }
 }
 
-/** Returns a copy that all threads share. */
+/** Copies the bytes into shared memory, which all threads can read. */
 function shared(bytes: Uint8Array): Uint8Array {
   const copy = new Uint8Array(new SharedArrayBuffer(bytes.length));
   copy.set(bytes);

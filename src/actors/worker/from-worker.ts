@@ -59,7 +59,7 @@ export interface PartitionRecovered {
   readonly logBytes: number;
 }
 
-/** Answer to a checkpoint or frames that can't be applied. The partition must be closed and recovered from scratch. */
+/** Answer to a checkpoint or frames that can't be applied. The partition must be closed and recovered again. */
 export interface RecoveryFailed extends Failure {
   readonly kind: "recovery-failed";
   readonly partition: number;
@@ -87,10 +87,7 @@ export interface PostedFrame extends Omit<SealedFrame, "frame" | "results" | "re
   readonly frame: Uint8Array;
 }
 
-/**
- * Frames that the main thread appends to the log together, after earlier frames of the same partitions. The main thread
- * answers with `committed`.
- */
+/** Frames to append together, after earlier frames of their partitions. The main thread answers with `committed`. */
 export interface AppendGroup {
   readonly kind: "group";
   readonly group: number;
@@ -171,8 +168,8 @@ interface TrimLog {
 }
 
 /**
- * Asks the main thread to make an HTTP request for an actor. The main thread answers with `http-responded`. Sent with
- * the frame that makes the request durable, and again after each recovery and each change of its agent, until `http-ended`.
+ * Asks the main thread to make an actor's HTTP request, and to answer with `http-responded`. Sent with the frame that
+ * makes the request durable, and again after each recovery and each change of its agent, until `http-ended`.
  */
 export interface HttpRequested {
   readonly kind: "http-request";
@@ -182,11 +179,11 @@ export interface HttpRequested {
   /** Id of the agent revision that the actor runs. */
   readonly revision: number;
   readonly isEphemeral: boolean;
-  /** Whether the agent has flags, for whose variants the tokens of models are counted. */
+  /** Whether the agent has flags. If so, LLM tokens are counted per variant. */
   readonly hasFlags: boolean;
   /** Whether the request must wait, because the agent is suspended or the actor is quarantined. */
   readonly isPaused: boolean;
-  /** Whether the request, which must not be repeated, may have left before a crash. */
+  /** Whether the request is not safe to retry and may already have been sent before a crash. */
   readonly mayHaveLeft: boolean;
   /** Envelope of the ask. Its content is the request. */
   readonly envelope: Uint8Array;
@@ -213,7 +210,7 @@ interface EscalateFailure {
   readonly reason: string;
 }
 
-/** Reports for several actors how long it took to restore their memory. */
+/** Reports how long it took to restore the memory of each of several actors. */
 interface ActorsActivated {
   readonly kind: "activated";
   readonly tookMs: readonly number[];
@@ -238,10 +235,7 @@ interface AgentLogLines {
   readonly lines: readonly PostedLogLine[];
 }
 
-/**
- * Answer to `observe`. `frames` has the newest committed frame of each partition. The messages of later frames will be
- * sent.
- */
+/** Answer to `observe`, with each partition's newest committed frame. The messages of later frames will be sent. */
 export interface ObservationStarted {
   readonly kind: "observing";
   readonly observation: number;
@@ -270,8 +264,8 @@ interface EndedSpans {
 }
 
 /**
- * Messages that arrived with a frame, for subscribers. They are in the group of the frame, or follow when it is committed if the
- * observation began in the meantime.
+ * The messages that a frame accepted, for subscribers. They are normally part of the frame's group. If the observation
+ * began after the group was posted, they are sent separately when the frame commits.
  */
 export interface CommittedMessages {
   readonly kind: "messages";
@@ -287,7 +281,6 @@ interface WorkerFailed extends Failure {
   readonly kind: "failed";
 }
 
-/** Describes an error to the main thread. */
 interface Failure {
   readonly code: ErrorCode;
   readonly reason: string;

@@ -1,4 +1,4 @@
-/** Takes the partitions of a worker through their phases (see hosted-partition.ts), from the end of a recovery until they are closed. */
+/** Takes a worker's partitions through their phases (see hosted-partition.ts), from recovered to closed. */
 import { invariant } from "../../base/assert.ts";
 import { FIRST_CLUSTER_VERSION } from "../../base/cluster-version.ts";
 import { type HostedPartition, hostPartition, recoveredOf } from "./hosted-partition.ts";
@@ -25,7 +25,7 @@ export interface PartitionPhasesPorts {
 export class PartitionPhases {
   private readonly start: WorkerStart;
   private readonly ports: PartitionPhasesPorts;
-  /** Partitions that wait until their replays in progress have ended. Their memory is freed then. */
+  /** Partitions that are closing. Their memory is freed when their replays in flight have ended. */
   private readonly closing = new Map<number, HostedPartition>();
   private clusterVersion = FIRST_CLUSTER_VERSION;
 
@@ -62,10 +62,10 @@ export class PartitionPhases {
     invariant(partition.phase === "recovered", "a partition is opened once");
     partition.phase = "opening";
     partition.wasClean = wasClean;
-    // The storage was rebuilt by a release that knows this entry, so no older node reads it.
+    // Safe for older nodes: they never read this entry, because a release that knows it has rebuilt the storage.
     if (skip !== undefined) partition.processor.control(skip);
     partition.processor.frames.startEpoch(() => {
-      // First, because the main thread then handles what the partition requests when it takes up work.
+      // Posted first, so that the main thread accepts the requests that the partition makes when it starts work.
       this.ports.post({ kind: "opened", partition: partition.processor.id }, []);
       if (isLogFull) {
         partition.phase = "making-space";
@@ -90,10 +90,7 @@ export class PartitionPhases {
     processor.control({ kind: "cluster-version", version });
   }
 
-  /**
-   * Closes a partition. Nothing is sent or written for it any more. Its actors become idle, so that their replays in
-   * progress end.
-   */
+  /** Stops all sends and writes of a partition. Its actors become idle, so that their replays in flight end. */
   close(id: number): void {
     const partition = this.ports.partitions.get(id);
     if (partition === undefined) {

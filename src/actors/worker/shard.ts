@@ -3,8 +3,8 @@
  * and sends the new frames to the main thread.
  *
  * Owns the partitions, the batch and the executor. worker-main.ts and the simulation call `handle` with the messages
- * from the main thread. The answers are sent with `post`.
- * Each call of `pump` does a bounded amount of work, so that messages from the main thread are handled between the calls.
+ * from the main thread. The answers are sent with `post`. Each call of `pump` does a bounded amount of work, so that
+ * messages from the main thread are handled between the calls.
  */
 import type { Announcement } from "./announced-agents.ts";
 import { invariant } from "../../base/assert.ts";
@@ -93,7 +93,7 @@ export class Shard {
   private pumpScheduled = false;
   private cancelTick: () => void = () => undefined;
   private afterRestore: AfterRestore | undefined;
-  /** Undefined if the clock was not read since the last input, round or batch. */
+  /** Cached clock reading. Reset by each input, round and batch. */
   private moment: Moment | undefined;
 
   constructor(start: WorkerStart, ports: ShardPorts) {
@@ -202,8 +202,6 @@ export class Shard {
     invariant(partition !== undefined, `partition ${String(id)} is here`);
     return partition;
   }
-
-  // --- Inputs -------------------------------------------------------------------------------------------
 
   handle(message: ToWorker): void {
     switch (message.kind) {
@@ -323,18 +321,13 @@ export class Shard {
     this.ports.post({ kind: "answer", requestId, value }, []);
   }
 
-  /**
-   * Called when an idle actor is about to be unloaded. Takes an image of the actor, so that the actor can be restored
-   * without replaying turns from the log.
-   */
+  /** Called before an idle actor is unloaded. Takes a snapshot, so that the actor can be restored without a replay. */
   leaving(actor: Actor): void {
-    // Without an image, the actor's memory is restored from the log.
+    // Without a snapshot, the actor's memory is restored from the log.
     if (!this.output.canStore) return;
     const id = partitionOf(actor.hash, this.start.partitions);
     this.partitions.get(id)?.images.take(actor);
   }
-
-  // --- The loop -----------------------------------------------------------------------------------------
 
   schedulePump(): void {
     if (this.pumpScheduled) return;

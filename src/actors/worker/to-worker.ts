@@ -9,9 +9,7 @@ import type { Announcement } from "./announced-agents.ts";
 import type { AfterRestore } from "../message/old-work.ts";
 import type { RefetchRelays, RelayAcknowledged, RelayMessages } from "./worker-protocol.ts";
 
-/**
- * A message from the NATS stream that clients publish to. The length is 0 if the main thread has refused the message.
- */
+/** A message from the NATS stream that clients publish to. The length is 0 if the main thread refused it. */
 export interface PackedStreamed extends Packed, Omit<StreamedMessage, "envelope"> {
   readonly partition: number;
 }
@@ -55,7 +53,7 @@ interface ReleaseMemory {
   readonly kind: "relieve";
 }
 
-/** Data from which a worker recovers a partition. The worker answers with `recovery-failed` if it can't use the data. */
+/** Data from which a worker recovers a partition. If it is unusable, the worker answers with `recovery-failed`. */
 export type RecoveryStep = LoadCheckpoint | LoadFrames | LogEndReached;
 
 /** The checkpoint that a partition's recovery starts from. */
@@ -64,7 +62,7 @@ interface LoadCheckpoint {
   readonly partition: number;
   readonly sha256: string;
   readonly content: Uint8Array;
-  /** The length of `content`. A view of 4 GiB or more arrives shorter, although its whole buffer is transferred. */
+  /** Length of `content`, needed because a view of 4 GiB or more arrives truncated, although its buffer is whole. */
   readonly bytes?: number;
 }
 
@@ -73,7 +71,7 @@ export interface LoadFrames {
   readonly kind: "frames";
   readonly partition: number;
   readonly frames: readonly { readonly sequence: number; readonly frame: Uint8Array }[];
-  /** True to keep no frames in memory for the replay of actors. It may take long until this node owns the partition. */
+  /** True to cache no frames for actor replays, because a standby may not become the owner for a long time. */
   readonly isStandby: boolean;
 }
 
@@ -100,10 +98,7 @@ export interface OpenPartition {
   readonly skip?: SkipLost | undefined;
 }
 
-/**
- * Pauses a partition because the log is full. The partition writes the results of work in progress, but starts no new
- * work.
- */
+/** Pauses a partition because the log is full. It writes the results of work in flight, but starts no new work. */
 interface PausePartition {
   readonly kind: "pause";
   readonly partition: number;
@@ -114,10 +109,7 @@ interface ResumePartition {
   readonly partition: number;
 }
 
-/**
- * Discards a partition. Changes whose frame is not durable are lost, so their senders have to repeat them. The worker
- * answers with `closed`.
- */
+/** Discards a partition. Senders must retry changes that were not durable. The worker answers with `closed`. */
 interface ClosePartition {
   readonly kind: "close";
   readonly partition: number;
@@ -159,10 +151,7 @@ interface GroupCommitted {
   readonly group: number;
 }
 
-/**
- * Tells all partitions to send a message again to each partition that has acknowledged nothing for a while, because
- * messages between nodes can get lost.
- */
+/** Makes partitions resend a message to each destination that has been silent, as the network can lose messages. */
 interface ProbeOutboxes {
   readonly kind: "probe-outboxes";
 }
@@ -205,8 +194,8 @@ interface HttpResponded {
 }
 
 /**
- * A piece of an HTTP response for the client that waits for the handler's reply. The actor gets the whole with
- * `http-responded`.
+ * A chunk of an HTTP response, streamed on to the client that waits for the handler's reply. The actor gets the
+ * complete response with `http-responded`.
  */
 interface HttpPiped {
   readonly kind: "http-piped";
@@ -230,10 +219,7 @@ interface QueryPartition {
   readonly query: Query;
 }
 
-/**
- * Tells the worker to send the messages of committed frames from now on, marked with this observation number. With
- * number 0, the worker stops sending them.
- */
+/** Makes the worker send the messages of committed frames, tagged with this observation number. 0 stops it. */
 interface ObserveFrames {
   readonly kind: "observe";
   readonly observation: number;

@@ -22,7 +22,6 @@ import type { NodeLimits, SnapshotConfig } from "../../base/config/config-schema
 import type { TemplateSharing } from "../wasm/sharing/shared-templates.ts";
 import type { LiveInstanceBounds } from "../wasm/live-instances.ts";
 
-/** Data with which a worker thread starts. */
 export interface WorkerStart {
   readonly worker: number;
   readonly partitions: number;
@@ -39,26 +38,21 @@ export interface WorkerStart {
   /** Bytes of log frames that may stay in memory for the replay of actors. */
   readonly replayBytesMax: number;
   readonly snapshots: SnapshotConfig;
-  /** Duration in milliseconds above which a turn is reported as slow. 0 if no turns are reported. */
+  /** Turns that take longer are reported as slow. 0 turns the reports off. */
   readonly slowTurnMs: number;
   /** Whether spans of turns are exported. */
   readonly tracing: boolean;
   /** Memory that the worker shares with its watchdog (see step-report.ts). */
   readonly shared: SharedArrayBuffer;
-  /**
-   * Lock for messages that may crash the server. All workers of the node share it (see partition/crash-suspects.ts).
-   */
+  /** Lock for suspected poison messages. All workers of the node share it (see ../partition/crash-suspects.ts). */
   readonly suspects: SharedArrayBuffer;
-  /** Fill levels of overfull mailboxes. All workers share them (see partition/state/mailbox-levels.ts). */
+  /** Fill levels of overfull mailboxes. All workers share them (see ../partition/state/mailbox-levels.ts). */
   readonly mailboxLevels: SharedArrayBuffer;
-  /** Numbers of actors for quotas. All workers share them (see quotas/actor-counts.ts). */
+  /** Actor counts for quotas. All workers share them (see quotas/actor-counts.ts). */
   readonly actorCounts: SharedArrayBuffer;
 }
 
-/**
- * A message from one partition to another. `n` is the message's number in the outbox, or 0 if the message is not
- * logged.
- */
+/** A message from one partition to another. `n` is its number in the outbox, or 0 if it is not logged. */
 export interface PackedRelay extends Packed {
   readonly destination: number;
   readonly n: number;
@@ -72,10 +66,7 @@ export interface RelayMessages {
   readonly bytes: Uint8Array;
 }
 
-/**
- * Tells the partition `source` that the partition `destination` has committed the messages from `source` up to number
- * `n`.
- */
+/** Tells the partition `source` that `destination` has committed its messages up to number `n`. */
 export interface RelayAcknowledged {
   readonly kind: "acknowledged";
   readonly source: number;
@@ -83,9 +74,7 @@ export interface RelayAcknowledged {
   readonly n: number;
 }
 
-/**
- * Requests from the partition `source` all messages to the partition `destination` again, beginning with number `n`.
- */
+/** Asks the partition `source` to resend all its messages to `destination`, beginning with number `n`. */
 export interface RefetchRelays {
   readonly kind: "refetch";
   readonly source: number;

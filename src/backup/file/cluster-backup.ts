@@ -1,8 +1,8 @@
 /**
  * Reads a backup of a running cluster from its shared storage.
  *
- * The ends of the logs are read one after the other, so they need not fit together. But all that one end depends on was
- * durable before it. So the logs that are read afterwards have a consistent cut that includes these ends.
+ * The log ends are read one after another, so they need not form a consistent cut. But everything that an end depends
+ * on was durable before that end, so the logs, which are read afterwards, contain a consistent cut that includes them.
  */
 import { type BackupBegin, type BackupEntry, BackupWriter } from "../../base/backup-format.ts";
 import { CaxtonError } from "../../base/errors.ts";
@@ -15,7 +15,7 @@ import { cutEntries } from "../restore/cut-entries.ts";
 import type { RecordValues } from "../restore/fit-records.ts";
 import { isDamage } from "../restore/partition-ends.ts";
 
-/** Attempts before a frame is copied. A deletion that began before the hold can spoil the first ones. */
+/** Attempts, as long as no frame has been copied. A deletion that began before the hold can fail the first ones. */
 const ATTEMPTS_MAX = 5;
 
 export interface ClusterBackupPorts {
@@ -34,7 +34,7 @@ export class ClusterBackup implements BackupOperations {
     this.#ports = ports;
   }
 
-  /** Rejects with BACKUP_UNAVAILABLE if nodes remove data although it is held. */
+  /** Rejects with BACKUP_UNAVAILABLE if nodes delete data despite the backup's hold. */
   async *read(): AsyncGenerator<Buffer, void, undefined> {
     if (this.#isRunning) throw new CaxtonError("OVERLOADED", "Another backup is running.");
     this.#isRunning = true;
@@ -93,7 +93,7 @@ export class ClusterBackup implements BackupOperations {
     const after = await list();
     return cutEntries({
       source: storedSource(storage),
-      // The cluster has no other start to offer, so the next attempt must read newer ones.
+      // There is no other checkpoint to fall back to, so the next attempt must read newer ones.
       find: ([damage]) => (damage === undefined ? Promise.resolve(cut) : Promise.reject(damage[1])),
       listings: () => Promise.resolve([after, before]),
       cursors,

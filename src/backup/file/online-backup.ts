@@ -16,16 +16,10 @@ import { replaceCursors } from "../../actors/feeds/index.ts";
 import { streamEntries } from "../streams-copy.ts";
 import { HISTORY_PREFIX } from "../../actors/log/index.ts";
 
-/**
- * Maximum number of attempts to read the records without a change in between. A few attempts are enough, because
- * records change rarely: when agents are deployed, and when the position of an event consumer is saved.
- */
+/** Attempts to read the records unchanged. They change rarely: on deployments and when event cursors are saved. */
 const SNAPSHOT_TRIES_MAX = 100;
 
-/**
- * The state of the storage at one moment. Blobs are not part of it, because the storage deletes no blobs during a
- * backup.
- */
+/** The state of the storage at one moment. Omits the blobs, because none are deleted during a backup. */
 interface StorageSnapshot {
   /** For each partition, the number of its newest durable frame. */
   readonly lastFrames: readonly number[];
@@ -84,10 +78,7 @@ export class OnlineBackup implements BackupOperations {
     }
   }
 
-  /**
-   * Reads the frame numbers and the records of the same moment. Repeats both reads until the records are the same
-   * before and after the frame numbers are read.
-   */
+  /** Reads frame numbers and records as of one moment: retries until the records are the same before and after. */
   private async snapshot({ records }: Storage): Promise<StorageSnapshot> {
     let before = await records.list("");
     for (let tries = 0; tries < SNAPSHOT_TRIES_MAX; tries++) {
@@ -116,7 +107,7 @@ async function* blobEntries(
   }
 }
 
-/** Each checkpoint changes a record of history, and the restored node compares these with its log anyway. */
+/** Ignores the history records: each checkpoint changes one, and a restored node checks them against its log anyway. */
 function withoutHistory(records: readonly StoredRecord[]): StoredRecord[] {
   return records.filter(({ key }) => !key.startsWith(HISTORY_PREFIX));
 }

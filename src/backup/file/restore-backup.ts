@@ -1,10 +1,11 @@
 /**
  * Writes the entries of a backup into a storage.
  *
- * 1. A record marks the storage from before the first entry until after the last one. No node starts meanwhile.
- * 2. A restore continues one that did not finish, if the frames that exist begin its own. NATS servers on other machines
- *    have copies of them, so the operator could not simply delete a directory.
- * 3. The identity record contains the time of the restore, because the original node may have continued after the backup.
+ * 1. A marker record exists from before the first entry until after the last one. No node starts while it exists.
+ * 2. A restore resumes an unfinished one if the existing frames are a prefix of its own. NATS servers on other machines
+ *    have replicas of those frames, so the operator could not simply delete a directory.
+ * 3. The identity record contains the time of the restore, because the original node may have kept running after the
+ *    backup.
  */
 import type { BackupEntry } from "../../base/backup-format.ts";
 import { CaxtonError } from "../../base/errors.ts";
@@ -25,14 +26,14 @@ import {
 export interface RestoreRequest {
   readonly partitions: number;
   readonly nowMs: number;
-  /** Returns the time to which the entries set the data back. Called after the last entry. */
+  /** Returns the point in time that the entries restore. Called after the last entry. */
   restoredToMs(): number;
   /** Changes the records before they are written. Called after the last entry. */
   edit(records: Map<string, Uint8Array>): void;
   readonly faultPoint?: (name: string) => void;
 }
 
-/** Rejects with INVALID_CONFIG if `to` has other data than that of an unfinished restore. */
+/** Rejects with INVALID_CONFIG if `to` contains any data other than that of an unfinished restore. */
 export async function restoreBackup(
   entries: AsyncIterable<BackupEntry>,
   to: Storage,
@@ -54,7 +55,7 @@ export async function restoreBackup(
   await frames.finish();
   faultPoint?.("restore.before-records");
   const identity = decodeJson<NodeIdentity>(records.get(NODE_RECORD)!);
-  // Message ids begin with this time, so it must rise also if the clock is behind.
+  // Message ids begin with this time, so it must increase even if the clock is behind.
   const restoredAtS = Math.max(Math.floor(nowMs / 1000), (identity.restoredAtS ?? 0) + 1);
   const restoresAtS = [...(identity.restoresAtS ?? []), restoredAtS];
   const times = { restoredAtS, restoresAtS, restoredToMs: request.restoredToMs() };
@@ -64,7 +65,7 @@ export async function restoreBackup(
     if (key !== RESTORING_RECORD) await to.records.delete(key, null);
   }
   for (const [key, value] of records) await to.records.put(key, value, null);
-  // Earlier releases don't know the mark, but refuse logs without an identity.
+  // Written last: earlier releases don't know the marker record, but they refuse logs without an identity.
   await to.records.put(NODE_RECORD, encodeJson({ ...identity, ...times }), null);
   await to.records.delete(RESTORING_RECORD, null);
 }
@@ -74,7 +75,7 @@ class RestoredFrames {
   readonly #log: Log;
   readonly #window: AppendWindow;
   readonly #started = new Set<number>();
-  /** The newest frame of the earlier attempt, for each partition that has not reached it yet. */
+  /** The last frame that the earlier attempt wrote, for each partition in which this attempt has not reached it yet. */
   readonly #existing: Map<number, number>;
 
   private constructor(to: Storage, existing: Map<number, number>) {

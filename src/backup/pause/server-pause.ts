@@ -1,8 +1,8 @@
 /**
- * The pause of a restored server, as this node knows it.
+ * This node's view of the pause after a restore.
  *
- * The server is paused while the record `node/pause` exists. A resumption first writes `node/resumed`, and then deletes that
- * record. Nodes read both in the opposite order, once a second, for as long as any work counts as old.
+ * The server is paused while the record `node/pause` exists. Resuming first writes `node/resumed`, and then deletes
+ * `node/pause`. Nodes poll both records in the opposite order, once a second, for as long as any work is in doubt.
  */
 import type { Clock } from "../../base/clock.ts";
 import { hasCode } from "../../base/errors.ts";

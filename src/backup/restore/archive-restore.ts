@@ -1,4 +1,4 @@
-/** Reads one moment of an archive as the entries of a backup. Writes nothing to the archive. */
+/** Reads an archive as of one point in time, as the entries of a backup. Writes nothing to the archive. */
 import type { BackupEntry } from "../../base/backup-format.ts";
 import { maxOf } from "../../base/collections/long-lists.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
@@ -25,20 +25,20 @@ import {
 import { isDamage, undefinedIfDamaged } from "./partition-ends.ts";
 import { namesInCut } from "./restored-names.ts";
 
-/** Times before the cut at which records are read too, in case an agent was changed just after it. */
+/** Records are also read this long before the cut, in case an agent was changed just after the cut. */
 const EARLIER_LISTINGS_MS = [1000, 10_000];
-/** Number of earlier times that are tried to name one that works. */
+/** Number of earlier times that are tried in order to suggest one that can be restored. */
 const SUGGESTIONS_MAX = 3;
 
 export interface RestoreOptions extends StreamsRequest {
   readonly timeline: string | undefined;
-  /** Called with the number of partitions that were read to find the cut, and the number of all. */
+  /** Called while searching for the cut, with the number of partitions read so far and the total. */
   readonly progress: (done: number, of: number) => void;
 }
 
 export class ArchiveRestore {
   readonly timeline: Timeline;
-  /** A time after the restores from which other timelines came. Message ids begin with it, also if this clock is behind. */
+  /** Later than the restores that created other timelines. A floor for message ids, in case this clock is behind. */
   readonly notBeforeMs: number;
   readonly #index: TimelineIndex;
   readonly #reader: ArchiveReader;
@@ -95,12 +95,12 @@ export class ArchiveRestore {
     return this.#cut;
   }
 
-  /** The `currentUntilMs` of the copy of the NATS streams. Undefined if the server made no copies. Known after the first entry. */
+  /** `currentUntilMs` of the NATS streams' copy, known after the first entry. Undefined if no copies were made. */
   get streamsUntilMs(): number | undefined {
     return this.#streamsUntilMs;
   }
 
-  /** Rejects with ARCHIVE_DAMAGED, and the latest time that still works, if an object is missing or damaged. */
+  /** Rejects with ARCHIVE_DAMAGED if an object is missing or corrupt. The error names the latest restorable time. */
   async *entries(): AsyncGenerator<BackupEntry> {
     try {
       if (this.#endDamage !== undefined) throw this.#endDamage;
@@ -154,7 +154,7 @@ export class ArchiveRestore {
     };
   }
 
-  /** The copy of the streams comes first, as in a file. If a start is damaged, an older one leads to the same cut. */
+  /** Yields the copy of the streams first, as in a backup file. Replaces a corrupt checkpoint with an older one. */
   async *#entriesAt(toMs: number, isTrial: boolean): AsyncGenerator<BackupEntry> {
     const find = async (unusable?: ReadonlyMap<string, CaxtonError>): Promise<Cut> => {
       const cut = await findCut(this.#request(toMs), unusable);
@@ -163,7 +163,7 @@ export class ArchiveRestore {
       return cut;
     };
     const first = await find();
-    // An old copy must not hide the latest time that the damage has left.
+    // A trial accepts a stale copy of the streams, so that it finds the latest time that the corruption allows.
     const wish = isTrial ? { ...this.#wish, acceptsOldCopy: true } : this.#wish;
     const { found: streams, currentUntilMs } = (await findStreams(this.#reader, first, wish)) ?? {};
     if (!isTrial) this.#streamsUntilMs = currentUntilMs;
@@ -189,7 +189,7 @@ export class ArchiveRestore {
     });
   }
 
-  /** Returns a time only after it has read everything that a restore to this time needs. */
+  /** Finds the latest restorable time, and verifies it by reading everything that a restore to it needs. */
   async #latestWorkingMs(): Promise<number | undefined> {
     let toMs = this.#toMs;
     if (this.#endDamage !== undefined && (await this.#works(toMs))) return toMs;
@@ -212,7 +212,7 @@ export class ArchiveRestore {
     }
   }
 
-  /** Returns the latest time before `failedMs` that the frames and the records reach, or else one before the newest revision. */
+  /** The latest time before `failedMs` with intact frames and records, or else one before the last deployment. */
   async #beforeDamage(failedMs: number): Promise<number> {
     const cut = await findCut(this.#request(failedMs)).catch(undefinedIfDamaged);
     const { fromMs } = this.#span;
@@ -222,7 +222,7 @@ export class ArchiveRestore {
   }
 }
 
-/** Called if frames and records are intact, so that the damage is in a blob. Most likely, only the newest code needs it. */
+/** Used if frames and records are intact, so a blob is corrupt. Most likely, only the newest code needs that blob. */
 function beforeNewestDeployment({ partitions, reachedMs }: Cut): number {
   const agents = partitions.flatMap(({ end }) => [...end.dependencies.agents.values()]);
   // A generation is the time of its deployment, unless a clock went back.

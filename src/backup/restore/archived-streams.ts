@@ -13,7 +13,7 @@ import { isoTime, refusalOf } from "./choose-timeline.ts";
 import type { Cut } from "./find-cut.ts";
 import { isDamage, missing, undefinedIfDamaged } from "./partition-ends.ts";
 
-/** Time that copying may take. With `backup.intervalMs`, it makes the maximum age of a copy. */
+/** Time allowed for copying. Added to `backup.intervalMs`, it gives the maximum age of a copy. */
 const COPYING_MS_MAX = 10_000;
 
 type Reader = Pick<ArchiveReader, "recordBases" | "recordChanges" | "end" | "span">;
@@ -25,7 +25,7 @@ interface ArchivedStreams extends Pick<WaitingMessages, "read"> {
 export interface StreamsAtCut {
   /** Undefined if the archive lacks a copy. */
   readonly found: ArchivedStreams | undefined;
-  /** The copy lacks no message that was stored before this time. 0 without a copy. */
+  /** The copy has every message that was stored before this time. 0 without a copy. */
   readonly currentUntilMs: number;
 }
 
@@ -34,13 +34,13 @@ export interface StreamsRequest {
   readonly toMs: number | undefined;
   /** Leaves out the messages that waited in the streams of NATS. */
   readonly dropsWaiting?: boolean;
-  /** Consents to a copy of the streams that is beyond the maximum age, or missing. */
+  /** Accepts a copy of the streams that exceeds the maximum age, or a missing copy. */
   readonly acceptsOldCopy?: boolean;
 }
 
-/** The copies that follow one base. */
+/** The copies that were archived after one base (a full snapshot of the records). */
 interface Copies {
-  /** False if the base's writer makes no copies: it has no streams, or is of an earlier release. */
+  /** False if the node that wrote the base makes no copies: it has no streams, or runs an earlier release. */
   isCopying: boolean;
   /** The newest copy that fits the cut. */
   found?: ArchivedStreams | undefined;
@@ -49,9 +49,9 @@ interface Copies {
 }
 
 /**
- * Returns undefined if the writer at the cut made no copies. Rejects with RESTORE_TIME_UNAVAILABLE if the operator has chosen a
- * time whose copy is beyond the maximum age, or if there is no copy. An old copy is accepted at the end of the timeline, because no
- * better one exists.
+ * Returns undefined if the writer at the cut made no copies. Rejects with RESTORE_TIME_UNAVAILABLE if the operator has
+ * chosen a time whose copy is beyond the maximum age, or if there is no copy. An old copy is accepted at the end of the
+ * timeline, because no better one exists.
  */
 export async function findStreams(
   reader: Reader,
@@ -103,8 +103,8 @@ function ageMsMax({ intervalMs }: ArchivedCopy): number {
 }
 
 /**
- * Returns the time until which the streams are known to have got no message that `copy` lacks.
- * If that is before `reachedMs`, also returns the first copy after it that was recent when it was complete.
+ * Returns the time until which `copy` is known to be up to date. If that time is before `reachedMs`, also returns the
+ * first later copy that was within the maximum age when it was completed.
  */
 async function laterObservations(
   reader: Reader,
@@ -131,7 +131,7 @@ async function laterObservations(
           return { currentUntilMs, later };
       }
     } catch (error) {
-      // Without these observations, the copy only counts as older.
+      // Corruption is harmless here: without these observations, the copy just counts as older.
       if (!isDamage(error)) throw error;
     }
   }
@@ -150,10 +150,10 @@ async function copiesAfter(
   for await (const frame of reader.recordChanges(bases.at(-1)!, reachedMs)) {
     const { copy } = frame;
     copies.isCopying ||= frame.edition !== undefined;
-    // The frames of the base itself have the time 0, and show whether its writer copies.
+    // The base's own frames have the time 0, and show whether its writer makes copies.
     if (!copies.isCopying && frame.afterMs > 0) return copies;
     if (copy === undefined) continue;
-    // The cut must have all that was accepted before the copy. Clocks can't tell that, because those of the nodes differ.
+    // The cut must contain everything accepted before the copy. Compares frames, because the nodes' clocks differ.
     const isInCut = copy.ends.every((end, each) => end <= partitions[each]!.end.frameNo);
     if (copy.atMs > reachedMs || !isInCut) {
       if (copy.lastSequences === "") copies.emptyCopy = fittedToCut(copy, partitions);
@@ -170,7 +170,7 @@ async function copiesAfter(
   return { ...copies, found: first < 0 ? await ifWhole(found).catch(undefinedIfDamaged) : found };
 }
 
-/** Fits a later copy of streams without messages to the cut. A cursor beyond the log's end would skip new events. */
+/** Adapts a later, empty copy to the cut. Clamps its cursors, because one beyond the log end would skip new events. */
 function fittedToCut(copy: ArchivedCopy, partitions: Cut["partitions"]): ArchivedStreams {
   const cursors = Object.entries(copy.cursors).map(
     ([key, frame]) =>
@@ -199,7 +199,7 @@ async function* chunksOf(
   for (const base of source.bases) {
     for await (const { chunk, edition } of source.reader.recordChanges(base, source.reachedMs)) {
       if (chunk?.stream !== stream || edition !== source.edition) continue;
-      // A batch that failed may have arrived, so chunks can repeat.
+      // An upload that reported failure may still have been stored, so chunks can be duplicated.
       if (chunk.first > next || chunk.last < next) continue;
       const end = Math.min(chunk.last, last);
       const messages = chunk.messages.filter(([seq]) => seq >= next && seq <= end);

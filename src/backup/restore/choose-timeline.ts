@@ -1,8 +1,8 @@
 /**
- * Chooses the timeline of a restore. Pure functions.
+ * Chooses the timeline to restore from. Pure functions.
  *
- * An archive can't tell a drill from the server that has replaced the original: both begin a timeline. So a timeline is chosen
- * without the operator only if no other one existed at the wanted time.
+ * An archive can't tell a restore drill from the server that replaced the original, because both begin a timeline. So a
+ * timeline is chosen automatically only if no other one existed at the requested time.
  */
 import { CaxtonError } from "../../base/errors.ts";
 import type { ListedTimeline } from "../archive/archive.ts";
@@ -12,7 +12,7 @@ import type { ArchiveSpan } from "../archive/timeline-index.ts";
 export interface SpannedTimeline extends ListedTimeline {
   /** Undefined if no time can be restored. */
   readonly span: ArchiveSpan | undefined;
-  /** The error of a damaged object after the span's end, or the one that hides the span. */
+  /** The error of a corrupt object that follows the span, or that makes the span unreadable. */
   readonly endDamage?: CaxtonError | undefined;
 }
 
@@ -20,7 +20,7 @@ export interface ChosenMoment {
   readonly timeline: Timeline;
   readonly span: ArchiveSpan;
   readonly toMs: number;
-  /** Set if damage hides the wanted time. `toMs` is the span's end then. */
+  /** Set if corruption makes the requested time unreachable. `toMs` is then the end of the span. */
   readonly endDamage?: CaxtonError;
 }
 
@@ -28,7 +28,7 @@ export function isoTime(ms: number): string {
   return new Date(ms).toISOString();
 }
 
-/** Returns the timeline that has the time, and the time. `timelines` has the oldest first. */
+/** Returns the timeline that covers the requested time, and that time. `timelines` is sorted oldest first. */
 export function chooseTimeline(
   timelines: readonly SpannedTimeline[],
   wanted: { readonly timeline: string | undefined; readonly toMs: number | undefined },
@@ -36,7 +36,7 @@ export function chooseTimeline(
   const { toMs } = wanted;
   let timeline =
     wanted.timeline === undefined ? only(timelines, toMs) : named(timelines, wanted.timeline);
-  // Up to its fork, a timeline has the past of its parent.
+  // Up to its fork, a timeline shares the history of its parent.
   while (toMs !== undefined && timeline.parent !== undefined && toMs <= timeline.parent.atMs) {
     const parent = timelines.find(({ id }) => id === timeline.parent!.timeline);
     if (parent === undefined) break;

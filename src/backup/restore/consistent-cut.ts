@@ -2,14 +2,15 @@
  * Chooses where the log of each partition ends, so that the partitions fit together. Pure functions.
  *
  * Messages between partitions are numbered. A cut is consistent if, for each sender and receiver,
- * 1. the receiver has accepted no more messages than the sender has sent. Otherwise a message would take effect without its
- *    cause, and the sender would use its number again.
+ * 1. the receiver has accepted no more messages than the sender has sent. Otherwise a message would take effect without
+ *    its cause, and the sender would use its number again.
  * 2. the receiver has accepted all messages that the sender has dropped as acknowledged. Otherwise they would be lost.
  *
- * All numbers only rise along a log. So there is one latest consistent cut, and one earliest that includes given frames.
+ * All these numbers increase monotonically along a log. So there is one latest consistent cut, and one earliest cut
+ * that includes given frames.
  */
 
-/** The numbers of a partition's newest messages after one frame, by other partition. */
+/** A partition's newest message numbers as of one frame, indexed by the other partition. */
 export interface MessageNumbers {
   readonly sent: ArrayLike<number>;
   readonly accepted: ArrayLike<number>;
@@ -21,8 +22,8 @@ export interface MessageNumbers {
 type Logs = readonly (readonly MessageNumbers[])[];
 
 /**
- * Returns the index of each partition's end. The cut includes all of `wanted` that any consistent cut includes, and as little
- * else as possible. Returns undefined if no cut is consistent.
+ * Returns the index of each partition's end. The cut includes all of `wanted` that any consistent cut includes, and as
+ * little else as possible. Returns undefined if no cut is consistent.
  */
 export function consistentCut(logs: Logs, wanted: readonly number[]): number[] | undefined {
   const latest = latestCut(logs);
@@ -31,7 +32,7 @@ export function consistentCut(logs: Logs, wanted: readonly number[]): number[] |
   for (let isChanged = true; isChanged;) {
     isChanged = false;
     for (const [needing, giving] of pairsOf(logs)) {
-      // Ends at the latest cut or before, because that one has all that an earlier end needs.
+      // Never passes the latest cut, which satisfies the dependencies of all earlier ends.
       for (; lacks(logs, ends, needing, giving); isChanged = true) ends[giving]!++;
     }
   }
@@ -52,7 +53,7 @@ function latestCut(logs: Logs): number[] | undefined {
   return ends;
 }
 
-/** Whether the end of one partition needs a later end of another. */
+/** Whether the end of partition `needing` depends on a frame beyond the end of partition `giving`. */
 function lacks(logs: Logs, ends: readonly number[], needing: number, giving: number): boolean {
   const [own, other] = [logs[needing]![ends[needing]!]!, logs[giving]![ends[giving]!]!];
   return (

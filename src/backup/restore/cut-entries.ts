@@ -23,7 +23,7 @@ import { unlistedAgents } from "./unlisted-agents.ts";
 
 export interface CutCopy {
   readonly source: PastSource;
-  /** Calls `findCut`, and rejects if the cut does not suffice. Called again if the blobs of a start are damaged. */
+  /** Calls `findCut`, and rejects if the cut is insufficient. Called again if a checkpoint's blobs are corrupt. */
   find(unusable: ReadonlyMap<string, CaxtonError>): Promise<Cut>;
   /** Returns the listings for `fitRecords` and `fitTombstones`. */
   listings(cut: Cut): Promise<readonly RecordValues[]>;
@@ -32,7 +32,7 @@ export interface CutCopy {
   readonly cursors?: Cursors | undefined;
 }
 
-/** Rejects if something that the cut needs is missing or damaged, and no older start makes up for it. */
+/** Rejects if data that the cut needs is missing or corrupt, and no older checkpoint can replace it. */
 export async function* cutEntries(copy: CutCopy): AsyncGenerator<BackupEntry> {
   const { source, cursors } = copy;
   const copied = new Set<string>();
@@ -81,7 +81,7 @@ export async function* cutEntries(copy: CutCopy): AsyncGenerator<BackupEntry> {
   for (const [key, body] of records) yield { head: { kind: "record", key }, body };
 }
 
-/** Copies the checkpoints and packs of a cut, and returns it. Blobs of cuts that were given up do no harm: a node deletes them. */
+/** Copies a cut's checkpoints and packs, and returns the cut. A node later deletes the blobs of abandoned cuts. */
 async function* startEntries(
   copy: CutCopy,
   blobEntries: (hashes: readonly string[]) => AsyncGenerator<BackupEntry>,
@@ -103,7 +103,7 @@ async function* startEntries(
   }
 }
 
-/** Returns the revisions that the partitions and the agents need, and those that replays may need if they still exist. */
+/** Returns the revisions that the partitions and agents need, plus any still existing ones that replays may need. */
 export async function revisionsOfCut(
   source: PastSource,
   { partitions }: Pick<Cut, "partitions">,
@@ -123,7 +123,7 @@ export async function revisionsOfCut(
   return revisions;
 }
 
-/** The copy lacks the checkpoints after its start. So the headers of its frames lead a recovery to that start. Adds to `erasures`. */
+/** Points the frame headers at the cut's checkpoint, because the copy lacks later ones. Adds to `erasures`. */
 async function* frames(
   source: PastSource,
   partition: number,

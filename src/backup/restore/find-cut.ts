@@ -1,8 +1,8 @@
 /**
- * Finds the consistent cut of a source for a time. A frame is sealed before anything in it is acknowledged, so the cut wants
- * all frames that were sealed up to that time, by the clocks of their nodes.
+ * Finds the consistent cut of a source at a given time. A frame is sealed before anything in it is acknowledged, so the
+ * cut should include all frames that were sealed up to that time, by the clocks of their nodes.
  *
- * Only the frames around the time are compared. If no cut among them has all wanted frames, the window grows.
+ * Only a window of frames around that time is compared. If no cut in the window includes them all, the window grows.
  */
 import type { CaxtonError } from "../../base/errors.ts";
 import { consistentCut } from "./consistent-cut.ts";
@@ -24,8 +24,8 @@ export interface CutRequest extends Omit<EndsRequest, "fromMs" | "untilMs"> {
   /** Time around which the cut is expected: `toMs`, or the end of the source. */
   readonly nearMs: number;
   /**
-   * Called if the frame after `end` can't be read. Returns a time up to which the partition is known to have no later frame.
-   * Without it, that frame may have the same time as `end`.
+   * Called if the frame after `end` can't be read. Returns a time until which the partition is known to have been idle.
+   * Without this callback, the unreadable frame is assumed to be as old as `end`.
    */
   readonly idleUntilMs?: (partition: number, end: PossibleEnd) => Promise<number>;
   /** Called after each partition. */
@@ -40,7 +40,7 @@ export interface Cut {
   readonly partitions: readonly CutPartition[];
   /** The cut has all frames that the source has up to this time. At most `toMs`. */
   readonly reachedMs: number;
-  /** Damage that may hide wanted frames. */
+  /** Corruption that may hide frames which belong in the cut. */
   readonly damage: CaxtonError | undefined;
 }
 
@@ -49,7 +49,7 @@ export function endsOf(partitions: readonly Pick<CutPartition, "end">[]): number
   return partitions.map(({ end }) => end.frameNo);
 }
 
-/** `unusable` has the damage of starts, by the hash of their checkpoint. Rejects with the damage if there is no cut at all. */
+/** `unusable` maps the hashes of corrupt checkpoints to their errors. Rejects if corruption leaves no cut at all. */
 export async function findCut(
   request: CutRequest,
   unusable: ReadonlyMap<string, CaxtonError> = new Map(),
@@ -61,7 +61,7 @@ export async function findCut(
     const damage = logs.find((log) => log.damage !== undefined)?.damage;
     const intactMs = await intactUntilMs(logs, request);
     if (intactMs < toMs) {
-      // No window helps, and a wide one needs much memory.
+      // Retries just before the corruption. A wider window would not help, and needs a lot of memory.
       return {
         ...(await findCut({ ...request, toMs: intactMs, nearMs: intactMs }, unusable)),
         damage,
@@ -110,7 +110,7 @@ async function readAll(
   return logs;
 }
 
-/** Reads from the newest start before the window. If a gap or damage is in the way, tries the newer starts, and then older ones. */
+/** Reads from the newest checkpoint before the window. After a gap or corruption, tries newer, then older ones. */
 async function readPartition(
   request: CutRequest & EndsRequest,
   partition: number,
@@ -134,7 +134,7 @@ async function readPartition(
     if (lastOf(best) >= starts.at(-1)!.stateFrameNo || (isOlder && best !== undefined)) break;
   }
   if (best === undefined) throw damage;
-  // A later start shows that frames are missing, although the ones that were read end without an error.
+  // A later checkpoint proves that frames are missing, even if reading ended without an error.
   const isShort = lastOf(best) < starts.at(-1)!.stateFrameNo && !best.hasMore;
   return {
     ...best,
@@ -143,7 +143,7 @@ async function readPartition(
   };
 }
 
-/** Returns the time up to which no damage hides a frame. */
+/** Returns the time up to which no frame is lost to corruption. */
 async function intactUntilMs(
   logs: readonly PartitionEnds[],
   { toMs, idleUntilMs }: CutRequest,

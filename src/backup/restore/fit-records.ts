@@ -1,8 +1,9 @@
 /**
- * Makes records fit a cut. Pure functions.
+ * Reconciles the records with a cut. Pure functions.
  *
- * Records are not read at the moment of the cut, and an agent's record decides: a node would finish a deployment or a
- * deletion from after the cut, and would undo one that the record lacks. So the partitions' logs choose among the forms of a record.
+ * Records are not read at the exact moment of the cut, but nodes treat an agent's record as the source of truth. They
+ * would finish a deployment or deletion from after the cut, and undo one that the record lacks. So the partitions' logs
+ * determine which version of a record is restored.
  */
 import { maxOf } from "../../base/collections/long-lists.ts";
 import { decodeJson, encodeJson, policyOf, type RecordKey } from "../../storage/index.ts";
@@ -22,7 +23,7 @@ export type RecordValues = ReadonlyMap<string, Uint8Array>;
 
 const NAMESPACES_KEY: RecordKey = "namespaces";
 
-/** `listings` begins with the records that were read next after the cut. Those of other times follow, the best first. The caller adds the revisions, and fits the tombstones. */
+/** `listings`: the first one after the cut, then others, best first. The caller handles revisions and tombstones. */
 export function fitRecords(
   partitions: readonly Pick<CutPartition, "end">[],
   listings: readonly RecordValues[],
@@ -53,7 +54,7 @@ export function fitRecords(
   return { records, agents };
 }
 
-/** Moves an event cursor back to the end of its log, because the restored server writes other frames after it. Keeps other records. */
+/** Clamps an event cursor to its log end, after which the restored server writes new frames. Other records pass. */
 export function cursorWithinLog(
   key: string,
   value: Uint8Array,
@@ -79,7 +80,7 @@ function fitAgent(
   return record && withFlags(withStatus(record, shares), shares);
 }
 
-/** For an agent that was changed twice between two listings. A rollout can't be rebuilt from the log, so it ends. */
+/** Rebuilds the record of an agent that changed twice between two listings. Ends any rollout, which the log lacks. */
 function withVersionOf(logged: LoggedAgent, other: AgentRecord): AgentRecord {
   const { revision, generation, canary } = logged;
   const { namespace, name, status, reason, origin, earlier = [] } = other;

@@ -1,9 +1,10 @@
 /**
- * Makes the logs, blobs and records of a recovered cluster fit together. No frame is discarded.
+ * Reconciles the logs, blobs and records of a recovered cluster. No frame is discarded.
  *
- * `caxton cluster recover` only plans this. Each node plans again and writes before it opens a partition, because the servers may
- * have applied a few more writes by then. Other nodes may be working meanwhile. So each write is conditional on what was read
- * before the blobs were looked for, and data that fits is not written to. Only the progress of erasure is always reset.
+ * `caxton cluster recover` only computes a plan. Each node plans again and applies its plan before it opens a
+ * partition, because the servers may have applied more writes by then. Other nodes may already be working, so each
+ * write is conditional on what was read before the blobs were checked, and consistent data is left untouched. The
+ * exception is the progress of erasure, which is always reset.
  */
 import type { Logger } from "../../base/log/log.ts";
 import { FRAME_HEADER_BYTES, FrameWriter, readFrameHeader } from "../../storage/frame-codec.ts";
@@ -39,7 +40,7 @@ import { UndoneErasures } from "./undone-erasures.ts";
 const PLANS_MAX = 3;
 const PROGRESS_KEY: RecordKey = "erasure/progress";
 
-/** A partition whose newest checkpoint can't be used. It replays its frames up to `lastFrameNo` from an older one. */
+/** A partition whose newest checkpoint is unusable. It replays up to `lastFrameNo` from an older checkpoint. */
 interface Fallback {
   readonly partition: number;
   readonly lastFrameNo: number;
@@ -56,11 +57,11 @@ interface RecordChange {
 }
 
 export interface StoresFit {
-  /** Partitions that can't open. The records are fitted to the others. */
+  /** Partitions that can't open. The records are reconciled with the other partitions only. */
   readonly damaged: readonly { readonly partition: number; readonly reason: string }[];
   readonly fallbacks: readonly Fallback[];
   readonly records: readonly RecordChange[];
-  /** Agents that lose a deployment, because a part of it is missing. No partition that can open has begun to run it. */
+  /** Agents whose deployment is undone, because part of it is missing. No intact partition has started to run it. */
   readonly undeployed: readonly string[];
   readonly erasures: Pick<UndoneErasures, "names" | "unnamed">;
 }
@@ -79,7 +80,7 @@ export async function planFit(
   const erasures = await UndoneErasures.read(stores);
   for (let partition = 0; partition < layout.partitions; partition++) {
     try {
-      // The recovery may read later frames. Those are of a working owner, whose newer checkpoints must not be discarded.
+      // The recovery may read past this frame. Later frames come from a live owner, whose checkpoints must be kept.
       const lastFrameNo = await stores.log.lastSequence(partition);
       ends[partition] = lastFrameNo;
       const [recovered, state] = await data.recover(partition, lastFrameNo);
@@ -101,7 +102,7 @@ export async function planFit(
 /** Called by each node of a recovered cluster, before it reads the agents. */
 export async function fitStores(stores: Stores, layout: StoresLayout, log: Logger): Promise<void> {
   const { damaged, fallbacks, records, undeployed } = await planBesideOthers(stores, layout);
-  // Does not stop the start: a partition that really is damaged refuses to open.
+  // Does not abort the node's startup: a partition that really is corrupt refuses to open.
   for (const facts of damaged) log.error(facts, "found no complete start of a partition");
   for (const fallback of fallbacks) {
     if (await fallBack(stores.log, fallback)) log.warn(fallback, "chose an older checkpoint");
@@ -116,7 +117,7 @@ export async function fitStores(stores: Stores, layout: StoresLayout, log: Logge
   }
 }
 
-/** Plans again if a revision is missing that a replay has just read. Working nodes have deleted it then. */
+/** Plans again if a revision that a replay has just read is missing, which means that a live node has deleted it. */
 async function planBesideOthers(stores: Stores, layout: StoresLayout): Promise<StoresFit> {
   for (let plans = 1; ; plans++) {
     try {
@@ -128,8 +129,8 @@ async function planBesideOthers(stores: Stores, layout: StoresLayout): Promise<S
 }
 
 /**
- * Appends an empty frame whose header references the older checkpoint, so that all readers of the log find that one. Returns false if
- * another node has appended a frame first. That node has already fitted the stores.
+ * Appends an empty frame whose header references the older checkpoint, so that all readers of the log find that one.
+ * Returns false if another node has appended a frame first. That node has already reconciled the stores.
  */
 async function fallBack(log: Log, fallback: Fallback): Promise<boolean> {
   const { partition, lastFrameNo, checkpointFrameNo } = fallback;
@@ -170,13 +171,13 @@ async function planRecords(
     else incomplete.push(id);
   }
   const wanted = new Map<string, Uint8Array | undefined>();
-  // Nodes load no retired revisions, and an older start may need one.
+  // Nodes don't load retired revisions, but an older checkpoint may need one.
   for (const revision of await revisionsOfCut(source, { partitions }, [])) {
     if (!whole.has(revision.id)) wanted.set(revisionKey(revision.id), writeRevision(revision));
     whole.add(revision.id);
   }
   const agents = under(AGENT_PREFIX).map(readAgent);
-  // A listing is no snapshot. It can have the agent of a deployment in flight, and lack its revision.
+  // A listing is not atomic: during a deployment, it can contain the agent's record but not its revision.
   for (const id of new Set(agents.flatMap(revisionsOf)).difference(whole)) {
     if (await source.revision(id)) whole.add(id);
   }
@@ -188,7 +189,7 @@ async function planRecords(
     const fitted = logged.get(name);
     logged.delete(name);
     const isIncomplete = revisionsOf(record).some((id) => !whole.has(id));
-    // The nodes finish a change that only the record has.
+    // If the record is ahead of the logs, the nodes finish that change themselves.
     if (!isIncomplete && (record.generation ?? 0) >= (fitted?.generation ?? 0)) continue;
     if (isIncomplete) undeployed.push(name);
     wanted.set(AGENT_PREFIX + name, fitted && writeAgent(withRevisionsOf(whole, fitted)));
@@ -198,7 +199,7 @@ async function planRecords(
   const withTombstones = new Map(values);
   fitTombstones(withTombstones, [], [], ends);
   for (const [key, value] of withTombstones) {
-    // Logs and blobs that lag may still have data that a round of erasure has removed, and may lack the frames that it waits for.
+    // Lagging logs and blobs may still hold data that an erasure round removed, or lack the frames that it waits for.
     const fitted =
       key === PROGRESS_KEY ? asProgressOfCopy(value) : cursorWithinLog(key, value, ends);
     if (Buffer.compare(fitted, values.get(key)!) !== 0) wanted.set(key, fitted);
@@ -212,7 +213,7 @@ async function planRecords(
   return { records, undeployed };
 }
 
-/** Without its `dataId`, the progress of erasure counts as that of a copy, and a new round begins, also if no tombstone is left. */
+/** Removes `dataId`, so that the data counts as a copy and a new erasure round begins, even without tombstones. */
 function asProgressOfCopy(value: Uint8Array): Uint8Array {
   const { dataId: _, ...progress } = decodeJson<{ dataId?: string }>(value);
   return encodeJson(progress);

@@ -1,9 +1,10 @@
 /**
- * Makes the tombstones fit the ends of the logs. A missing one would show the past of an erased actor. That of a later erasure would
- * hide the past of an actor that is alive.
+ * Reconciles the tombstones with the log ends of a cut. A missing tombstone would expose the history of an erased
+ * actor, and a tombstone from after the cut would hide the history of a live actor.
  *
- * A cluster lists its records after the cut. Archived changes may have too early a time (see ../archive/upload/record-watch.ts), or too
- * late a one: they wait in memory while the archive is down, and if the node stops, only the next base has them.
+ * A cluster lists its records after the cut. Archived record changes may be timestamped too early (see
+ * ../archive/upload/record-watch.ts) or too late: they wait in memory while the archive is down, and if the node stops,
+ * only the next base has them.
  */
 import {
   type Tombstone,
@@ -16,11 +17,11 @@ import { logPosition, sequenceOf } from "../../actors/partition/index.ts";
 import type { RecordValues } from "./fit-records.ts";
 
 /**
- * `listings` are the records of other times. They and the frames are both needed. An erasure may be older than the cut's frames, and
- * no listing has the first of two erasures that followed each other in an outage.
+ * Uses both `listings`, the records from other times, and the erasures in the frames: an erasure may be older than the
+ * cut's frames, and if two erasures followed each other during an outage, no listing has the first.
  *
- * The tombstone of a later erasure may have replaced that of an earlier one, or complete the removal of an agent before the cut. So
- * it is kept although it hides too much, unless `dropsLater` says that the records should be those of the cut's own time.
+ * A tombstone from after the cut may have replaced an earlier one, or may complete an agent's removal from before the
+ * cut. So it is kept although it hides too much, unless `dropsLater` requests the records as of the cut.
  */
 export function fitTombstones(
   records: Map<string, Uint8Array>,
@@ -50,7 +51,7 @@ export function fitTombstones(
   replaceTombstones(records, tombstones);
 }
 
-/** Moves positions back to the ends of the logs, because the server writes other frames after them. */
+/** Clamps the positions to the log ends, because the server writes different frames from there on. */
 function withinLogs(tombstone: Tombstone, ends: readonly number[]): Tombstone {
   const positions = { ...tombstone.positions };
   for (const [partition, end] of ends.entries()) {
@@ -59,7 +60,7 @@ function withinLogs(tombstone: Tombstone, ends: readonly number[]): Tombstone {
   return { ...tombstone, positions };
 }
 
-/** Returns for each entry of the deletion whether it follows the cut. */
+/** Returns, for each log entry of the deletion, whether it comes after the cut. */
 function areBeyond({ positions }: Tombstone, ends: readonly number[]): boolean[] {
   return Object.entries(positions).map(([key, at]) => sequenceOf(at) > ends[Number(key)]!);
 }

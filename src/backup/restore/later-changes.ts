@@ -1,4 +1,4 @@
-/** Reads from an archive what followed a restored moment and must not be undone unnoticed: the newest records, and erasures. */
+/** Reads the archived changes after the restore point that must not be undone silently: records and erasures. */
 import { asBuffer } from "../../base/bytes.ts";
 import { minOf } from "../../base/collections/long-lists.ts";
 import { readFrameHeader } from "../../storage/frame-codec.ts";
@@ -26,13 +26,13 @@ interface TimelineRecords {
 }
 
 export interface LaterChanges {
-  /** The newest records of each timeline. One that does not continue from the restored moment has its oldest records too. */
+  /** The newest records of each timeline, plus the oldest if the timeline does not continue from the restore point. */
   readonly records: readonly TimelineRecords[];
   /** Escaped addresses of the actors, and names of the agents, that were erased later. Sorted. */
   readonly erased: readonly string[];
   /** Number of further erasures, whose names are unknown. */
   readonly unnamed: number;
-  /** Time after which damage or a missing key hides changes. Undefined if all are known. */
+  /** Time after which changes are unreadable, because of corruption or a missing key. Undefined if all are known. */
   readonly unknownAfterMs: number | undefined;
 }
 
@@ -47,7 +47,7 @@ export interface RestoredMoment {
   names(): AsyncIterable<Iterable<string>>;
 }
 
-/** `timelines` has the oldest first. */
+/** `timelines` is sorted oldest first. */
 export async function readLaterChanges(
   archive: Archive,
   timelines: readonly SpannedTimeline[],
@@ -55,7 +55,7 @@ export async function readLaterChanges(
   progress: (erasures: number) => void,
 ): Promise<LaterChanges> {
   const records: TimelineRecords[] = [];
-  /** By the id of the tombstone. Undefined while no frame has shown the name. */
+  /** Names by tombstone id. A value is undefined until the name is found in a frame. */
   const names = new Map<string, string | undefined>();
   const knownUntilMs: number[] = [];
   const continuing = continuations(timelines, moment);
@@ -63,7 +63,7 @@ export async function readLaterChanges(
     const { span, endDamage, createdAtMs } = timeline;
     const index = new TimelineIndex(archive.objects, timeline);
     const hiddenAfter = async (ms = createdAtMs): Promise<void> => {
-      // A timeline that ended before the moment hides nothing. The names of its batches can be read without a key.
+      // A timeline that ended before the restore point is irrelevant. Its batch names show that without a key.
       if (Math.max(ms, await index.newestMs()) >= moment.atMs) knownUntilMs.push(ms);
     };
     if (endDamage !== undefined) await hiddenAfter(span?.toMs);
@@ -92,7 +92,7 @@ export async function readLaterChanges(
   return { records, erased, unnamed: names.size - erased.length, unknownAfterMs };
 }
 
-/** For tombstones whose frames are in a gap or damaged. Misses receivers of messages that wait in an outbox or in a stream of NATS. */
+/** Finds names for tombstones with unreadable frames. Misses receivers of messages in an outbox or a NATS stream. */
 async function addRestoredNames(
   names: Map<string, string | undefined>,
   moment: RestoredMoment,
@@ -108,7 +108,7 @@ async function addRestoredNames(
   }
 }
 
-/** Returns the ids of the timelines that have had all that the moment has. */
+/** Returns the ids of the timelines whose history includes everything up to the restore point. */
 function continuations(
   timelines: readonly SpannedTimeline[],
   { timeline, atMs }: RestoredMoment,
@@ -128,7 +128,7 @@ function firstForkMs(timelines: readonly SpannedTimeline[], timeline?: SpannedTi
   return Math.min(atMs, firstForkMs(timelines, parent));
 }
 
-/** Yields one frame for each erasure after the moment. Positions can only be compared with those of a continuation. */
+/** Yields one frame for each erasure after the restore point. Compares positions if `continues`, otherwise times. */
 function* laterTombstones(
   records: RecordValues,
   { ends, atMs, tombstones }: RestoredMoment,
@@ -137,7 +137,7 @@ function* laterTombstones(
 ): Generator<[id: string, partition: number, frameNo: number]> {
   const listed = listedIds(records);
   for (const [id, tombstone] of tombstonesIn(records)) {
-    // Skips the repeat of an erasure that the moment has had. An actor with that address is a new one.
+    // Skips a reapplied erasure if the restored data has the original. An actor with that address is a new one.
     const hasFirst = (tombstones.get(id)?.atMs ?? 0) > forkMs;
     if (!continues && hasFirst && (tombstone.isRepeat === true || listed.has(id))) continue;
     const later = Object.entries(tombstone.positions).find(([partition, position]) =>
@@ -147,7 +147,7 @@ function* laterTombstones(
   }
 }
 
-/** A tombstone has only the hash of its name. The log entry that it points to has the name. */
+/** Finds the name for a tombstone, which stores only a hash, in the log entry that the tombstone points to. */
 async function erasedIn(
   { log }: ArchiveReader,
   partition: number,
@@ -177,7 +177,7 @@ export function recordsIfIntact(
   return recordsAt(reader, atMs).catch(undefinedIfDamaged);
 }
 
-/** Finds the latest time of a range at which the records can be read. */
+/** Binary-searches a range for the latest time at which the records are readable. */
 export async function newestIntactRecords(
   reader: ArchiveReader,
   fromMs: number,

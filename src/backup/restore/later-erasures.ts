@@ -1,8 +1,8 @@
 /**
- * The names of the actors and agents that were erased after a restored moment. They are kept in pages until the server is resumed.
+ * Stores the names of the actors and agents that were erased after the restore point, until the server is resumed.
  *
- * An erasure of a listed name repeats the one that the restore has undone. Another restore must not take it for a new one: its
- * moment may have the first erasure, and then a new actor with that address.
+ * Erasing a listed name reapplies an erasure that the restore undid. A later restore must not mistake that for a new
+ * erasure, because its data may contain the original erasure, followed by a new actor with the same address.
  */
 import {
   decodeJson,
@@ -25,7 +25,7 @@ const PAGE_NAMES_MAX = 250;
 
 type WithRecords = Pick<Storage, "records">;
 
-/** Called by every restore. Names that the records have already stay only if their server was still paused, and had not erased them. */
+/** Called by every restore. Keeps already listed names only if their server was paused and had not erased them. */
 export function addLaterErasures(records: Map<string, Uint8Array>, names: readonly string[]): void {
   const pause = records.get("node/pause" satisfies RecordKey);
   const inherited = new Set<string>();
@@ -65,7 +65,7 @@ export function listedIds(records: Iterable<readonly [string, Uint8Array]>): Set
   return new Set(listedNames(records).map(tombstoneIdOf));
 }
 
-/** Notes in the tombstones which erasures were repeats. Deletes the last page first, so that the rest stays readable after a crash. */
+/** Flags listed tombstones as reapplied. Deletes the last page first, so the rest stays readable after a crash. */
 export async function dropLaterErasures(storage: WithRecords): Promise<void> {
   const pages = await storage.records.list(PREFIX);
   const listed = listedIds(pages.map(({ key, value }) => [key, value]));

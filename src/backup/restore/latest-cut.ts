@@ -9,8 +9,8 @@ declare module "../../history/inspector/jobs.ts" {
 }
 
 /**
- * Job that yields a consistent cut from these starts, with at least the frames up to `ends`. It recovers all partitions, which would
- * keep the main thread from serving.
+ * Inspector job that yields a consistent cut from these checkpoints, with at least the frames up to `ends`. It recovers
+ * all partitions, which would block the main thread.
  */
 export async function* latestCut(
   past: Past,

@@ -1,6 +1,6 @@
 /**
- * Finds the frames at which a partition's log could end, by recovering the partition from one of its starts. So each
- * of these ends is known to be one that a node can recover.
+ * Finds the frames at which a partition's log could end, by recovering the partition from a retained checkpoint. So a
+ * node is known to be able to recover to each of these ends.
  */
 import { asBuffer } from "../../base/bytes.ts";
 import { CaxtonError, ERRORS } from "../../base/errors.ts";
@@ -44,15 +44,15 @@ export interface PossibleEnd extends MessageNumbers {
 export interface PartitionEnds {
   readonly start: HistoryStart;
   readonly logFloor: number;
-  /** Number of the frame that references the start's checkpoint. 0 for the empty state. */
+  /** Number of the frame that references the checkpoint of `start`. 0 for the empty state. */
   readonly checkpointFrameNo: number;
-  /** Revisions of the turns before the start. Replays may need those that still exist. */
+  /** Revisions of the turns before the checkpoint. Replays may need those that still exist. */
   readonly earlierRevisions: ReadonlySet<number>;
-  /** Consecutive frames. Empty if the start can't be used. */
+  /** One end for each consecutive frame. Empty if the checkpoint is unusable. */
   readonly ends: readonly PossibleEnd[];
   /** Whether the source has more frames that could be read. */
   readonly hasMore: boolean;
-  /** The damage at which the reading has stopped. */
+  /** The corruption at which reading stopped. */
   readonly damage: CaxtonError | undefined;
 }
 
@@ -61,13 +61,13 @@ export interface EndsRequest extends CursorPorts {
   readonly visit?: (frame: Buffer, header: FrameHeader) => void;
   /** The reading stops after this frame. */
   readonly lastFrameNo?: number;
-  /** Of the frames up to this time, only the last is an end. That saves memory. */
+  /** Of the frames up to this time, only the last one is listed as an end, to save memory. */
   readonly fromMs: number;
   /** The reading stops at the first frame after this time. */
   readonly untilMs: number;
 }
 
-/** Whether an error says that stored data is missing or damaged, so that a repeat would fail too. */
+/** Whether an error means that stored data is missing or corrupt, so that a retry would fail too. */
 export function isDamage(error: unknown): error is CaxtonError {
   if (!(error instanceof CaxtonError)) return false;
   return ERRORS[error.code].grpc === "DATA_LOSS" || error.code === "HISTORY_UNAVAILABLE";
@@ -82,7 +82,7 @@ export function missing(what: string): CaxtonError {
   return new CaxtonError("STORAGE_CORRUPT", `${what} is missing.`);
 }
 
-/** Also returns the state after the last frame that was read. It is large, so callers keep it for one partition at a time. */
+/** Also returns the state after the last frame read. It is large, so callers hold only one partition's at a time. */
 export async function readEnds(
   request: EndsRequest,
   partition: number,
@@ -120,7 +120,7 @@ class EndsReader {
     this.#recovery = this.#newRecovery();
   }
 
-  /** Returns true if it has stopped before the source's last frame. A gap in the frames counts as their end. */
+  /** Returns true if reading stopped before the source's last frame. A gap counts as the end of the frames. */
   async read(): Promise<boolean> {
     await this.#begin();
     const { source, fromMs, untilMs, lastFrameNo = Infinity } = this.#request;
@@ -214,8 +214,9 @@ class EndsReader {
 }
 
 /**
- * Returns the wall time at which a frame was sealed. An epoch frame has that of the takeover instead, although it may have messages from
- * seconds later. The agents' clock then has the time, unless it was ahead. In that case the earlier time leaves out nothing that was acknowledged.
+ * Returns the wall time at which a frame was sealed. The `wallMs` of an epoch frame is the time of the takeover,
+ * although the frame may contain messages from seconds later. So the agents' clock is used for it, unless that clock
+ * was ahead. In that case `wallMs` is used, which is too early, and so omits nothing that was acknowledged.
  */
 function sealedMs({ flags, wallMs, timeMs }: FrameHeader, lastNowMs: number): number {
   return (flags & FRAME_FLAG_EPOCH) !== 0 && wallMs >= lastNowMs ? timeMs : wallMs;

@@ -1,4 +1,4 @@
-/** Lists the actors and agents that restored data has. A tombstone has only the hash of its name, and is matched against these. */
+/** Lists the actors and agents in restored data, to match them against tombstones, which store only a hash. */
 import { IGNORED_ENTRIES, type EntryVisitor, visitEntries } from "../../storage/frame-entries.ts";
 import { agentOf } from "../../actors/message/index.ts";
 import {
@@ -10,7 +10,7 @@ import {
 import type { Cut, CutRequest } from "./find-cut.ts";
 import { type EndsRequest, readEnds } from "./partition-ends.ts";
 
-/** Yields all names of which an erasure would remove something from the state. */
+/** Yields every name whose erasure would remove something from this state. */
 export function* namesIn({ agents, actors, deadLetters }: PartitionState): Generator<string> {
   yield* agents.keys();
   for (const { address } of actors) yield address;
@@ -20,7 +20,7 @@ export function* namesIn({ agents, actors, deadLetters }: PartitionState): Gener
   }
 }
 
-/** Yields the names of one partition at a time. Includes those that only its frames have, because traces show their messages. */
+/** Yields the names, one partition at a time. Includes names that occur only in frames, because traces show them. */
 export async function* namesInCut(
   request: CutRequest,
   { partitions }: Cut,

@@ -1,6 +1,7 @@
 /**
- * Reads the data of the only node that a cluster has left. Its logs, blobs and records were replicated separately, so each may be
- * ahead of the others. The log says which starts a partition has had, and a start or a revision counts only with all its blobs.
+ * Reads the data of a cluster's only surviving node. Its logs, blobs and records were replicated separately, so each
+ * may be ahead of the others. The log determines which checkpoints a partition has had. A checkpoint or a revision is
+ * usable only if all its blobs exist.
  */
 import type { BackupEntry } from "../../base/backup-format.ts";
 import { maxOf } from "../../base/collections/long-lists.ts";
@@ -45,13 +46,13 @@ export class SurvivingData {
     this.#request = { ...layout, ...times, source, code: new PastCode(source) };
   }
 
-  /** Recovers a partition at least up to the frame `last`, from the newest start that allows it. Rejects with the first damage if none does. */
+  /** Recovers at least up to frame `last`, from the newest usable checkpoint. Else rejects with the first error. */
   async recover(partition: number, last: number): Promise<[CutPartition, PartitionState]> {
     let damage: CaxtonError | undefined;
     for await (const start of this.#starts(partition, last)) {
       const [log, state] = await readEnds(this.#request, partition, start);
       const end = log.ends.at(-1);
-      // A replay from an older start would stop at the same frame.
+      // A replay from an older checkpoint would stop at the same frame.
       if (end !== undefined && end.frameNo < last)
         throw log.damage ?? missing(`Frame ${end.frameNo + 1}`);
       const pack = end && (await this.#firstMissing(end.dependencies.packs));
@@ -67,8 +68,8 @@ export class SurvivingData {
   }
 
   /**
-   * Adds the records of agents that a log has and whose deployment is still marked as in flight: the records are behind that log. If
-   * an agent has neither a record nor this mark, the records are ahead, and it was deleted.
+   * Adds records for agents that are in a log and whose deployment is still marked as in flight: here the records lag
+   * behind the log. If an agent has neither a record nor that marker, the records are ahead, and the agent was deleted.
    */
   async withLateAgents(
     values: RecordValues,
@@ -82,7 +83,7 @@ export class SurvivingData {
     return new Map([...values, ...[...unlisted].filter(([key]) => marked.includes(key))]);
   }
 
-  /** Yields the starts that the log references up to the frame `last`, newest first. */
+  /** Yields the checkpoints that the log references up to the frame `last`, newest first. */
   async *#starts(partition: number, last: number): AsyncGenerator<HistoryStart> {
     const { log } = this.#stores;
     for (let sequence = last; ;) {
@@ -105,7 +106,7 @@ export class SurvivingData {
   }
 }
 
-/** Reads the latest consistent cut as the entries of a backup. Calls `chosen` with the time of each cut that it tries. */
+/** Reads the latest consistent cut as backup entries. Calls `chosen` with the time of each cut that it tries. */
 export function survivingEntries(
   stores: Stores,
   layout: StoresLayout,

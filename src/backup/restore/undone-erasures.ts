@@ -1,4 +1,4 @@
-/** Finds the erasures that a recovery from one node undoes: its records have them, and its logs end before them. */
+/** Finds the erasures that a recovery from one node undoes: those that are in its records, but not yet in its logs. */
 import type { Stores } from "../../storage/index.ts";
 import {
   TombstoneStore,
@@ -12,7 +12,7 @@ import { type PartitionState, sequenceOf } from "../../actors/partition/index.ts
 import type { PossibleEnd } from "./partition-ends.ts";
 import { namesIn } from "./restored-names.ts";
 
-/** A partition may have actors that were erased between these times. Their tombstones are gone, so they can't be named. */
+/** A partition may contain actors that were erased in this period. Their names are unknown: the tombstones are gone. */
 interface UnnamedErasures {
   readonly partition: number;
   readonly fromMs: number;
@@ -20,7 +20,7 @@ interface UnnamedErasures {
 }
 
 export class UndoneErasures {
-  /** The erased actors and agents that are back. */
+  /** The erased actors and agents that the recovery brings back. */
   readonly names = new Set<string>();
   readonly unnamed: UnnamedErasures[] = [];
   readonly #deletions: Deletions;
@@ -39,7 +39,7 @@ export class UndoneErasures {
   /** Called with the state at the end of each partition's log. */
   add(state: PartitionState, { frameNo, wallMs }: PossibleEnd): void {
     const { id: partition } = state;
-    // A round of erasure writes to every log before its tombstones are dropped.
+    // An erasure round writes to every log before it drops its tombstones.
     if (frameNo > 0 && wallMs < this.#droppedMs)
       this.unnamed.push({ partition, fromMs: wallMs, toMs: this.#droppedMs });
     const later = new Set<string>();

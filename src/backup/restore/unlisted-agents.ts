@@ -1,7 +1,4 @@
-/**
- * Rebuilds the records of agents that the logs of a cut have, but no listing. Listings are samples, so they miss an agent that was
- * deployed and deleted between two of them.
- */
+/** Rebuilds the records of agents that were deployed and deleted between two listings, so only the logs have them. */
 import {
   AGENT_PREFIX,
   type AgentRecord,
@@ -13,7 +10,7 @@ import type { Cut } from "./find-cut.ts";
 import type { RecordValues } from "./fit-records.ts";
 import { missing } from "./partition-ends.ts";
 
-/** A revision does not tell AssemblyScript from other modules. */
+/** A revision does not distinguish AssemblyScript from other modules. */
 const LANGUAGES: Readonly<Record<GuestKind, string>> = {
   core: "wasm",
   component: "wasm",
@@ -22,7 +19,7 @@ const LANGUAGES: Readonly<Record<GuestKind, string>> = {
   python: "python",
 };
 
-/** Returns one more listing for `fitRecords`, which adds what the logs say of status, flags and version. */
+/** Returns an extra listing for `fitRecords`, which then fills in status, flags and version from the logs. */
 export async function unlistedAgents(
   source: PastSource,
   { partitions }: Pick<Cut, "partitions">,

@@ -1,4 +1,4 @@
-/** Counts the topic messages that a server on JetStream would still deliver from its log. A server on the embedded storage never does. */
+/** Counts the topic messages that a JetStream server would still deliver from its log, and an embedded one never. */
 import type { BackupEntry } from "../../base/backup-format.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { isSuperseded, readFrameHeader } from "../../storage/frame-codec.ts";
@@ -29,7 +29,7 @@ import {
   readCursors,
 } from "../../actors/feeds/index.ts";
 
-/** Bounds the memory. Further events count as not accepted, and further deliveries are not seen. */
+/** Bounds memory use. Beyond this limit, events count as undelivered, and deliveries are ignored. */
 const ENTRIES_MAX = 1_000_000;
 
 export class UnpublishedTopics {
@@ -60,7 +60,7 @@ export class UnpublishedTopics {
     return topics.count;
   }
 
-  /** Number of the events that their agent publishes, and that some subscriber has not accepted in the frames that were added. */
+  /** Number of published events that some subscriber has not accepted in the frames added so far. */
   get count(): number {
     const agents = this.#stable.flatMap((revision) => this.#manifests.get(revision) ?? []);
     const namespaces = {

@@ -1,4 +1,3 @@
-/** The API's operations on actors and their key-value state. */
 import { CaxtonError } from "../../base/errors.ts";
 import type {
   ActorFilter,
@@ -37,7 +36,7 @@ export class ActorAdmin implements ActorOperations {
     const wanted = { prefix: prefix + escapeKey(keyPrefix), agent, status, hasFailedUpgrade };
     const read = (partition: number, after: string, max: number): Promise<ActorInfo[]> =>
       this.partitions.query({ kind: "actors", partition, ...wanted, after, max });
-    // Nodes of earlier releases return the other actors too.
+    // Filters again, because nodes of earlier releases ignore `hasFailedUpgrade`.
     const failed = (actor: ActorInfo): boolean =>
       actor.upgradeFailure !== undefined && page.shows?.(actor) !== false;
     const shown = hasFailedUpgrade ? { ...page, shows: failed } : page;

@@ -43,7 +43,7 @@ export class DeadLetterAdmin implements DeadLetterOperations {
     try {
       await this.dispose(id, "dead-letter-retry");
     } catch (error) {
-      // A partition also skips a retry that it has begun to refuse after the check.
+      // The partition also skips the retry if a reason to refuse it arose after the check. Reports that reason.
       if (hasCode(error, "DEAD_LETTER_NOT_FOUND")) checkRetry(await this.get(id).catch(() => ({})));
       throw error;
     }

@@ -1,10 +1,11 @@
 /**
- * Reverts and forks actors. The inspector copies the past state, and the actor's partition writes the copy to its log. The
- * partition refuses a copy if the actor has changed too much meanwhile, or if it has got this copy before. The history tells
- * these two cases apart.
+ * Reverts and forks actors. The inspector copies the past state, and the actor's partition writes the copy to its log.
+ * The partition refuses the copy if the actor has changed too much meanwhile, or if the request is a duplicate. The
+ * actor's history tells these two cases apart.
  *
- * No copy outlives a deletion of its source that began before the copy was durable. The marks show such a deletion, and for a
- * revert the partition does too. A fork is in another partition than its source, so it is checked again after its write.
+ * No copy survives a deletion of its source that began before the copy was durable. The tombstones reveal such a
+ * deletion, and for a revert so does the partition. A fork may be in another partition than its source, so it is
+ * checked again after its write.
  */
 import { randomInt } from "node:crypto";
 import { requireFeature } from "../../base/cluster-version.ts";
@@ -43,7 +44,7 @@ export interface RevertAdminPorts {
 }
 
 interface Prepared {
-  /** Whether a deletion of the source is in flight, or has taken place since before the copy was made. */
+  /** Whether a deletion of the source is in flight, or has happened since copying began. */
   readonly isSourceDeleted: () => Promise<boolean>;
   readonly seen: ReplacedActor;
   readonly copied: CopiedState;
@@ -154,7 +155,7 @@ export class RevertAdmin implements ReplacementOperations {
     };
   }
 
-  /** A deletion in flight counts, because the history shows the deleted turns until the mark is complete. */
+  /** A deletion in flight also counts, because the history shows the deleted turns until the tombstone is complete. */
   async #watchDeletions(address: string): Promise<Prepared["isSourceDeleted"]> {
     const { tombstones, partitions } = this.#ports;
     const partition = partitions.of(address);
@@ -165,7 +166,7 @@ export class RevertAdmin implements ReplacementOperations {
     };
   }
 
-  /** Returns the turn of the replacement, or undefined if the actor has changed. */
+  /** Returns the turn number of the revert or fork, or undefined if the actor has changed. */
   async #write(request: ReplaceRequest): Promise<number | undefined> {
     const outcome = await this.#ports.partitions.query(request);
     if (outcome.kind === "refused") throw new CaxtonError(outcome.code, outcome.reason);
@@ -174,7 +175,7 @@ export class RevertAdmin implements ReplacementOperations {
       : this.#earlierArrival(request, request.seen.turns);
   }
 
-  /** Returns the first turn after `turn` that is this replacement. */
+  /** Detects a duplicate: returns the first turn after `turn` in which this revert or fork was already applied. */
   async #earlierArrival(
     { address, origin }: ReplaceRequest,
     turn: number,

@@ -1,4 +1,4 @@
-/** Adds up the counts that all partitions keep. No partition has to read its actors for them. */
+/** Sums the counters of all partitions. This is cheap, because no partition has to scan its actors. */
 import { withTimeout } from "../../base/with-timeout.ts";
 import type { Activity, AgentActivity, KeptCounts } from "../../actors/contract/index.ts";
 import { type AgentRecord, fullName } from "../../actors/agent/index.ts";
@@ -10,7 +10,7 @@ import {
 } from "../../actors/partition/index.ts";
 import type { PartitionAccess } from "../../actors/pool/index.ts";
 
-/** The counts are needed most while a node is lost. */
+/** A short timeout, because the counters matter most while a node is down. */
 const ANSWER_MS_MAX = 1500;
 
 export async function readActivity(

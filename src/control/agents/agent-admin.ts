@@ -1,4 +1,3 @@
-/** The API's operations on agents. */
 import type { Logger } from "../../base/log/log.ts";
 import type { AgentAnnouncer } from "./agent-announcer.ts";
 import type { AgentController } from "./agent-controller.ts";
@@ -66,10 +65,7 @@ export class AgentAdmin implements AgentOperations {
     this.erasure = ports.erasure;
   }
 
-  /**
-   * Deletes revisions and modules that nothing needs any more. Called after each deployment or
-   * deletion of an agent. agent-reconciler.ts tries again if this fails.
-   */
+  /** Deletes unused revisions and modules after a deployment or deletion. agent-reconciler.ts retries on failure. */
   async removeUnused(): Promise<void> {
     await this.controller.removeUnused().catch((error: unknown) => {
       this.log.debug({ err: error }, "kept unused versions of agents until the next deployment");
@@ -140,7 +136,7 @@ export class AgentAdmin implements AgentOperations {
     const agent = fullName({ namespace, name });
     const times = await controller.alone(async () => {
       const isGone = registry.find(namespace, name) === undefined;
-      // An erasure can be repeated, and can follow a deletion without one.
+      // An erasure can be retried, and can follow a deletion that did not erase.
       if (isGone && erases && (await erasure.hasRemainsOfAgent(agent)))
         return erasure.deleteAgent(agent, true, () => controller.reconcile(agent));
       const record = registry.get(namespace, name);

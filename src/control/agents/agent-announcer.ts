@@ -18,7 +18,7 @@ export class AgentAnnouncer {
     if (this.registry.isShared) this.announce(await this.registry.refresh());
   });
 
-  /** Returns the blobs of all revisions. A revision that another node retires meanwhile is found by one of the two reads. */
+  /** Returns the blobs of all revisions. Reads the retired ones second, to catch a revision retired meanwhile. */
   async currentBlobs(): Promise<string[]> {
     await this.refresh();
     await this.registry.retired.refresh();

@@ -1,6 +1,7 @@
 /**
- * Changes agents. Every change writes the agent's record, and then `reconcile` writes what the record says to the log of each
- * partition. If the node fails in between, AgentReconciler runs the same function on the nodes that have the partitions.
+ * Applies changes to agents. Every change first writes the agent's record, and then `reconcile` brings the log of each
+ * partition in line with the record. If the node fails in between, AgentReconciler runs the same function on the nodes
+ * that own the partitions.
  */
 import {
   type ClusterFeature,
@@ -42,7 +43,7 @@ export class AgentController {
     return this.#ports.clusterVersion();
   }
 
-  /** Runs changes of agents one at a time. Rejects a change if the node can't make it durable. */
+  /** A mutex: runs agent changes one at a time. Rejects a change if the node can't make it durable. */
   alone<T>(change: () => Promise<T>): Promise<T> {
     const result = this.#queue.then(async () => {
       await this.prepare();
@@ -52,7 +53,7 @@ export class AgentController {
     return result;
   }
 
-  /** Rejects if the node can't make a change durable. Reads the changes of other nodes, on which the next change builds. */
+  /** Rejects if the node can't make a change durable. Otherwise reads the latest changes by other nodes. */
   async prepare(): Promise<void> {
     const refusal = this.#ports.health.changeRefusal();
     if (refusal !== undefined) throw refusal;
@@ -60,8 +61,8 @@ export class AgentController {
   }
 
   /**
-   * Replaces the record `before`, and resolves with the new one when all partitions follow it. Rejects with AGENT_CONFLICT
-   * if the agent has changed since the caller read `before`. `change` names the fault point.
+   * Replaces the record `before`, and resolves with the new one when all partitions have applied it. Rejects with
+   * AGENT_CONFLICT if the agent has changed since the caller read `before`. `change` names the fault point.
    */
   async save(
     before: AgentRecord | undefined,
@@ -69,7 +70,7 @@ export class AgentController {
     change: string,
   ): Promise<AgentRecord> {
     const { registry, announcer } = this.#ports;
-    // The storage only compares with what the registry has read last, which may be newer than `before`.
+    // The storage's compare-and-set uses the registry's latest read, which may be newer than `before`.
     if (registry.find(record.namespace, record.name) !== before) throw conflict(fullName(record));
     await registry.put(record);
     this.#ports.faultPoint(`${change}.after-record`);
@@ -98,7 +99,8 @@ export class AgentController {
     change: string,
   ): Promise<AgentRecord> {
     if (!this.hasGenerations(before)) return this.save(before, record, change);
-    // The time keeps a new agent above a deleted one with its name. The storage's own revisions begin again in a restored backup.
+    // Uses the clock, so that a new agent's generation exceeds that of a deleted agent with the same name. The
+    // storage's record revisions won't do, because they restart after a restore.
     const generation = Math.max((before?.generation ?? 0) + 1, Math.floor(this.#ports.nowMs()));
     return this.save(before, { ...record, generation }, change);
   }
@@ -113,7 +115,7 @@ export class AgentController {
     requireFeature(this.#versionFor(record), feature, subject);
   }
 
-  /** A record with a generation shows that the cluster version has risen, perhaps before this node has heard it. */
+  /** A record with a generation proves that the cluster version was raised, even if this node does not know yet. */
   #versionFor(record: AgentRecord | undefined): number {
     return Math.max(this.clusterVersion, record?.generation === undefined ? 0 : SINCE.rollouts);
   }
@@ -124,13 +126,13 @@ export class AgentController {
     this.#ports.announcer.announceEphemeral();
   }
 
-  /** Resolves when all partitions follow the agent's record, or have deleted the agent if it has none. */
+  /** Resolves when all partitions match the agent's record, or have deleted the agent if there is no record. */
   async reconcile(agent: string): Promise<void> {
     const { registry, partitions } = this.#ports;
     await Promise.all(partitions.ids.map((id) => reconcile(registry, id, partitions, agent)));
   }
 
-  /** Returns what each partition has of the agent. `isBrief` leaves out the counts that need a pass over all actors. */
+  /** Returns the agent's state in each partition. `isBrief` omits the counts that need a scan of all actors. */
   async sharesOf(agent: string, isBrief = false): Promise<AgentShareInfo[]> {
     const { partitions } = this.#ports;
     const found = partitions.ids.map((partition) =>

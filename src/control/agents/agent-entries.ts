@@ -1,4 +1,4 @@
-/** Compares the changes of an agent in a partition's log with the agent's record. The record decides. */
+/** Compares an agent's state in a partition with its record, which is the source of truth. */
 import type { AgentShareInfo, Control } from "../../actors/partition/index.ts";
 import { type AgentRecord, revisionsOf } from "../../actors/agent/index.ts";
 
@@ -49,7 +49,7 @@ export function isSuperseded(control: Control, record: AgentRecord | undefined):
     // A revision that the record no longer lists may have been deleted.
     return record === undefined || !revisionsOf(record).includes(control.revision);
   }
-  // A partition ignores older flags itself. Those of a deleted agent must not reach a new one with its name.
+  // A partition ignores stale flags itself, but a deleted agent's flags must not reach a new agent of that name.
   if (control.kind === "flags") return record?.flags === undefined;
   if (control.kind === "suspend") return record?.status !== "suspended";
   if (control.kind === "resume") return record?.status !== "running";

@@ -1,9 +1,9 @@
 /**
  * Keeps the partitions of this node in line with the records of the agents, and deletes replaced versions.
  *
- * A change is written to the agent's record first, and then to the log of every partition. If a node or a worker fails in
- * between, this class finishes the change. A replaced version can only be deleted later, because recovery needs it until the
- * partitions have written checkpoints.
+ * A change is written to the agent's record first, and then to the log of every partition. If a node or a worker fails
+ * in between, this class finishes the change. A replaced version can only be deleted later, because recovery needs it
+ * until the partitions have written checkpoints.
  */
 import type { Tasks } from "../../base/tasks.ts";
 import type { AgentAnnouncer } from "./agent-announcer.ts";
@@ -28,7 +28,7 @@ export interface AgentReconcilerPorts {
 
 export class AgentReconciler {
   readonly #ports: AgentReconcilerPorts;
-  /** For each open partition, the registry's mark when the two were last compared. */
+  /** For each open partition, the registry's `fingerprint` at the last reconciliation. */
   readonly #compared = new Map<number, string>();
 
   constructor(ports: AgentReconcilerPorts) {
@@ -52,7 +52,7 @@ export class AgentReconciler {
     });
   }
 
-  /** Does not wait for the partitions, so that one that can't write does not delay the others. */
+  /** Does not await the partitions, so that a partition that can't write does not delay the others. */
   async check(): Promise<void> {
     const { registry, announcer, pool, own, tasks } = this.#ports;
     await announcer.refresh();

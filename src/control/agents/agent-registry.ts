@@ -4,8 +4,9 @@
  * 1. A revision never changes, because turns in the log reference it by its id.
  * 2. An agent's record is changed by compare-and-set, and only after everything that the new record references is
  *    durable.
- * 3. No id of a revision is used twice, also not after the revision was deleted.
- * 4. On storage that several nodes share, a revision is marked while its deployment is in flight, so that no other node deletes it.
+ * 3. A revision id is never reused, even after the revision was deleted.
+ * 4. On storage that several nodes share, a revision is marked while its deployment is in flight, so that no other node
+ *    deletes it.
  */
 import { invariant } from "../../base/assert.ts";
 import { maxOf, minOf } from "../../base/collections/long-lists.ts";
@@ -51,7 +52,7 @@ export class AgentRegistry {
 
   readonly isShared: boolean;
   readonly retired: RetiredRevisions;
-  /** Called when a blob has found no space, before it is stored again. */
+  /** Called when storing a blob has failed because the storage is full, before the retry. */
   makeSpace = (): Promise<void> => Promise.resolve();
 
   /** `isShared` says that other nodes change the records too. */
@@ -62,8 +63,8 @@ export class AgentRegistry {
   }
 
   /**
-   * Reads all records. Called when the node starts, and again when another node may have changed the records. Returns the
-   * revisions that this registry did not have yet.
+   * Reads all records. Called when the node starts, and again when another node may have changed the records. Returns
+   * the revisions that this registry did not have yet.
    */
   async refresh(): Promise<AgentRevision[]> {
     const known = new Map(this.agents);
@@ -114,7 +115,7 @@ export class AgentRegistry {
     return hasAgentsOutside(records, [namespace]);
   }
 
-  /** A text that changes with each write of an agent's record, also if the record gets an earlier value again. */
+  /** A string that changes with every write of an agent's record, even one that restores an earlier value. */
   get changeTombstone(): string {
     return [...this.agents].map(([name, { revision }]) => `${name} ${revision}`).join();
   }
@@ -155,15 +156,15 @@ export class AgentRegistry {
   }
 
   /**
-   * Returns the ids of the known revisions that no deployment in flight will give to an agent. The caller reads the agents
-   * again before it passes them to `removeUnused`, because a deployment may have ended just now.
+   * Returns the ids of the known revisions that belong to no deployment in flight. The caller must refresh the agents
+   * before passing the ids to `removeUnused`, because a deployment may have just finished.
    */
   async settledRevisions(): Promise<Set<number>> {
     const known = this.allRevisions();
     const tombstones = new Set(
       (await this.storage.records.list(DEPLOYING_PREFIX)).map(({ key }) => key),
     );
-    // A deployment can't write the agent's record any more if a later one has.
+    // A deployment can no longer write the agent's record once a later deployment has written it.
     const isSettled = ({ id, agent }: AgentRevision): boolean => {
       if (!this.isShared || !tombstones.has(DEPLOYING_PREFIX + id)) return true;
       const record = this.agents.get(agent)?.value;
@@ -173,9 +174,9 @@ export class AgentRegistry {
   }
 
   /**
-   * Deletes the settled revisions that no agent lists and no partition needs, and their modules. `referenced` has the ids of all
-   * revisions that a recovery of the partitions would read. Returns false if there was nothing to delete.
-   * Revisions that kept history references are retired instead, and a later call deletes them.
+   * Deletes the settled revisions that no agent lists and no partition needs, and their modules. `referenced` has the
+   * ids of all revisions that a recovery of the partitions would read. Returns false if there was nothing to delete.
+   * Revisions that retained history references are retired instead, and a later call deletes them.
    *
    * A needed revision also protects the agent's other revisions with the same code, because the replay of an actor may
    * read them.
@@ -208,7 +209,7 @@ export class AgentRegistry {
     return unused.length > 0;
   }
 
-  /** Returns the revisions that actors of these ones would need on their way to a version that their agent lists. */
+  /** Returns the intermediate revisions that actors on `ids` need to reach a version in their agent's record. */
   private waypointsFor(ids: readonly number[]): number[] {
     const byAgent = Map.groupBy(
       ids,
@@ -222,7 +223,7 @@ export class AgentRegistry {
     });
   }
 
-  /** Makes the retired revisions those that kept history references, from `unused` and from the ones that are retired already. */
+  /** Retires the `unused` revisions that retained history references, and deletes unreferenced retired ones. */
   private async retire(unused: readonly RevisionRecord[]): Promise<void> {
     const { revisions: ofHistory } = await referencesOfHistory(this.storage);
     const ids = [...ofHistory, ...this.waypointsFor(ofHistory)];
@@ -263,7 +264,7 @@ export class AgentRegistry {
       .map(fullName);
   }
 
-  /** Stores a version of an agent durably as a new revision. The agent does not run it yet. `endDeployment` must follow. */
+  /** Durably stores a version as a new revision, which the agent does not run yet. `endDeployment` must follow. */
   async addVersion(added: NewVersion): Promise<AgentRevision> {
     const { version, manifest, original, code, lineage, memoryKey, sourceSha256 } = added;
     const { module, guestKind, template, sourceMap, exportsState, importsState, importsTimers } =
@@ -308,7 +309,7 @@ export class AgentRegistry {
       const { records } = this.storage;
       if (this.isShared)
         await records.put(DEPLOYING_PREFIX + record.id, Buffer.from(record.agent), null);
-      // Nodes of earlier releases take ids without a reservation.
+      // The id may still be taken: nodes of earlier releases use ids without reserving them.
       const written = await records.put(revisionKey(record.id), writeRevision(record), 0);
       if (written.kind === "written") {
         await this.modules.load(record);
@@ -340,7 +341,7 @@ export class AgentRegistry {
     }
   }
 
-  /** Called when the agent's record has the revision, or will never get it. The revision can then be deleted when it is unused. */
+  /** Called once the agent's record references the revision, or never will. An unused revision can then be deleted. */
   async endDeployment(revision: number): Promise<void> {
     if (this.isShared) await this.storage.records.delete(DEPLOYING_PREFIX + revision, null);
   }

@@ -1,4 +1,4 @@
-/** How long agents ask for their history to be kept. `defaultMs` is the setting retention.logMs. */
+/** Computes the history retention that agents request. `defaultMs` is the setting retention.logMs. */
 import { maxOf } from "../../base/collections/long-lists.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { type AgentManifest, type AgentRecord, newestRevision } from "../../actors/agent/index.ts";
@@ -12,13 +12,13 @@ export function keepMsOf(registry: AgentRegistry, agent: AgentRecord, defaultMs:
   return maxOf(times);
 }
 
-/** Agents share the logs, so these are kept for the longest time that one asks for. */
+/** Agents share the logs, so the logs are retained for the longest time that any agent requests. */
 export function longestKeepMs(registry: AgentRegistry, defaultMs: number): number {
   const times = registry.all().map((agent) => keepMsOf(registry, agent, defaultMs));
   return times.length === 0 ? defaultMs : maxOf(times);
 }
 
-/** Returns the longest time that an agent of each namespace asks for. */
+/** Returns, for each namespace, the longest retention that one of its agents requests. */
 export function keepMsByNamespace(registry: AgentRegistry, defaultMs: number): Map<string, number> {
   const times = new Map<string, number>();
   for (const agent of registry.all()) {
@@ -28,7 +28,7 @@ export function keepMsByNamespace(registry: AgentRegistry, defaultMs: number): M
   return times;
 }
 
-/** Throws if the manifest raises its agent's time beyond `keepMsMax`, which would delay the erasures of other teams. */
+/** Throws if the manifest raises the retention beyond `keepMsMax`, which would delay the erasures of other teams. */
 export function checkKeepMs(
   registry: AgentRegistry,
   before: AgentRecord | undefined,

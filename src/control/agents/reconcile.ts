@@ -4,8 +4,8 @@ import { fullName } from "../../actors/agent/index.ts";
 import type { AgentRegistry } from "./agent-registry.ts";
 
 /**
- * Writes the changes of agents to a partition that their records have and the partition's log lacks. No change of an agent
- * reaches a partition in another way. `only` limits this to one agent.
+ * Brings a partition in line with the agents' records, by writing the missing changes to its log. This is the only way
+ * in which a change to an agent reaches a partition. `only` limits the work to one agent.
  */
 export async function reconcile(
   registry: Pick<AgentRegistry, "all">,

@@ -3,7 +3,7 @@
  *
  * 1. A record has a `canary` exactly while its rollout is running or paused.
  * 2. `resetMemory` and `restore` belong to one generation. The next one clears them.
- * 3. `earlier[0]` is the version that the agent left last.
+ * 3. `earlier[0]` is the most recently replaced version.
  */
 import type { RolloutEvent } from "../../actors/contract/index.ts";
 import {
@@ -20,7 +20,7 @@ import {
 /** Maximum number of earlier versions that a record keeps. Each node has their modules in memory. */
 export const EARLIER_VERSIONS_MAX = 5;
 
-/** Makes a version the stable one for all actors at once. `rolledBack` says why the version before it is taken back. */
+/** Makes a version the stable one for all actors at once. `rolledBack` is the reason, if this is a rollback. */
 export function switchTo(before: AgentRecord, next: KeptVersion, rolledBack?: string): AgentRecord {
   const { rolledBack: _, ...version } = next;
   const left = { ...keptOf(before), ...(rolledBack !== undefined && { rolledBack }) };
@@ -66,18 +66,18 @@ export function takeBack(
   };
 }
 
-/** Asks the partitions to give actors their state from before the versions that are newer than the stable one. */
+/** Makes the partitions restore each actor's state from before its upgrade past the stable version. */
 export function restoring(record: AgentRecord, nowMs: number): AgentRecord {
   return { ...record, resetMemory: false, restore: true, deployedAtMs: nowMs };
 }
 
-/** Resumes an agent that the node has suspended, because other code may not have the fault. */
+/** Resumes an agent that the node has suspended, because the new code may not have the bug. */
 export function resumedByNewCode(record: AgentRecord): AgentRecord {
   if (record.isSuspendedByNode !== true) return record;
   return { ...record, status: "running", reason: undefined, isSuspendedByNode: false };
 }
 
-/** Says what a change of the record does to the agent's rollout. */
+/** Returns the rollout event that a change of the record represents, if any. */
 export function rolloutEvent(
   before: AgentRecord | undefined,
   { rollout }: AgentRecord,

@@ -1,7 +1,7 @@
 /**
- * Revisions that only kept history references. Their records have a prefix of their own, so nodes don't load their modules.
- *
- * A revision gets its record here before it loses the one in the registry. A reader that looks there first always finds one.
+ * Stores retired revisions: those that only retained history references. Their records have a separate prefix, so nodes
+ * don't load their modules. The retired record is written before the registry's record is deleted, so a reader that
+ * checks the registry first always finds one of the two.
  */
 import { hasCode } from "../../base/errors.ts";
 import { decodeJson, encodeJson, type Storage } from "../../storage/index.ts";
@@ -24,7 +24,7 @@ interface Retired {
   readonly bytes: number;
 }
 
-/** Returns a text that is equal for the revisions of an agent with the same code. The replay of an actor may read all of them. */
+/** Returns a key that an agent's revisions with the same code share. An actor's replay may read any of them. */
 export function codeOf(revision: AgentRevision): string {
   return `${revision.agent} ${memoryKeyOf(revision)}`;
 }
@@ -68,7 +68,7 @@ export class RetiredRevisions {
     );
   }
 
-  /** Does nothing if the storage is full, because history gives way then. `shared` has the blobs that stay anyway. */
+  /** Does nothing if the storage is full: history has lower priority. `shared` has the blobs that stay anyway. */
   async add(revision: RevisionRecord, shared: ReadonlySet<string>): Promise<void> {
     const { records, blobs } = this.#storage;
     let retiredBytes = 0;
@@ -84,12 +84,12 @@ export class RetiredRevisions {
     }
   }
 
-  /** Returns the codes of those revisions among `ids` that are retired. */
+  /** Returns the `codeOf` keys of the retired revisions among `ids`. */
   codesOf(ids: readonly number[]): string[] {
     return ids.flatMap((id) => this.#retired.get(id)?.code ?? []);
   }
 
-  /** Deletes the records of the revisions with other codes than these. The caller deletes the blobs. */
+  /** Deletes the records of all revisions whose `codeOf` key is not in `codes`. The caller deletes the blobs. */
   async keepOnly(codes: ReadonlySet<string>): Promise<void> {
     for (const [id, { code }] of this.#retired) {
       if (codes.has(code)) continue;

@@ -1,4 +1,3 @@
-/** The API's operations on schedules. */
 import type { Clock } from "../../base/clock.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import { Calendar, scheduledActor } from "../../actors/agent/index.ts";

@@ -1,4 +1,4 @@
-/** Says how long the archive keeps what the storage has deleted. */
+/** Computes how long the archive retains data that the storage has deleted. */
 import { type BackupConfig, baseIntervalMs } from "../../base/config/config-backup.ts";
 import type { Config } from "../../base/config/config-schema.ts";
 import { openArchive } from "../../backup/index.ts";
@@ -6,7 +6,7 @@ import { openArchive } from "../../backup/index.ts";
 /** Time for the uploads that follow a checkpoint. */
 const UPLOAD_MS = 60_000;
 
-/** Returns 0 if there is no archive. A base without the data must be uploaded first, and an expiry must run afterwards. */
+/** Returns 0 without an archive. The data is gone once a base without it is uploaded and the older bases expire. */
 export function archiveDelayMs(backup: BackupConfig): number {
   if (backup.url === undefined) return 0;
   return Math.ceil(backup.keepMs + 2 * baseIntervalMs(backup) + UPLOAD_MS);

@@ -1,4 +1,4 @@
-/** Reports a round of erasure that is late or held up by actors, in the log and in the node's status. */
+/** Reports an erasure round that is overdue or blocked by actors, in the log and in the node's status. */
 import type { Logger } from "../../base/log/log.ts";
 import { RateLimiter } from "../../base/rate-limiter.ts";
 import { plainAddress } from "../../actors/message/index.ts";
@@ -25,7 +25,7 @@ export class ErasureDelays {
     this.#ports = ports;
   }
 
-  /** `imagesMs` is the time in which a round should have written all images, and `roundMs` that of the whole round. */
+  /** `imagesMs` is the time allowed for rewriting all snapshots, and `roundMs` that for the whole round. */
   async review(
     { round, beganMs, stage }: ErasureProgress,
     { imagesMs, roundMs }: { readonly imagesMs: number; readonly roundMs: number },

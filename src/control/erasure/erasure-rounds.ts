@@ -1,12 +1,12 @@
 /**
- * Removes the bytes of deleted actors and agents from the storage. One round at a time serves all deletions before it, because
- * a round rewrites all images and the whole log. Its stages:
+ * Removes the bytes of deleted actors and agents from the storage. Deletions are batched into rounds, which run one at
+ * a time, because a round rewrites all snapshots and the whole log. The stages of a round:
  *
- * - `flush`: each partition writes a checkpoint. Nothing that is written afterwards has deleted data.
- * - `renew`: each partition replaces its packs, and writes a checkpoint that needs no older frame.
- * - `expire`: retention deletes the older checkpoints, packs, frames and excerpts. Then the storage overwrites what it has deleted.
+ * - `flush`: each partition writes a checkpoint. Nothing that is written afterwards contains deleted data.
+ * - `renew`: each partition replaces its snapshot packs, and writes a checkpoint that needs no older frame.
+ * - `expire`: retention deletes older checkpoints, packs, frames and excerpts. Then the storage overwrites them.
  *
- * The node with partition 0 calls `step`. The progress is in a record, and each step can be repeated, so any node can go on.
+ * The owner of partition 0 calls `step`. The progress is in a record and steps are idempotent, so any node can resume.
  */
 import type { BackupConfig } from "../../base/config/config-backup.ts";
 import type { EgressConfig } from "../../base/config/config-egress.ts";
@@ -36,7 +36,7 @@ export interface ErasureRoundsPorts {
   readonly tombstones: TombstoneStore;
   readonly partitions: Pick<PartitionAccess, "ids" | "query">;
   readonly log: Logger;
-  /** Changes when the data is restored, or copied to another engine. The copy may have bytes that a round has removed. */
+  /** Changes when the data is restored or copied to another engine. A copy may still contain erased bytes. */
   readonly dataId: string;
   /** Minimum time between the beginnings of two rounds. */
   readonly spacingMs: number;
@@ -58,7 +58,7 @@ export class ErasureRounds {
     this.#ports = ports;
   }
 
-  /** Does what is possible now, and returns the progress. `deletions` must have been read before the call. */
+  /** Advances the round as far as possible, and returns the progress. `deletions` must be read before the call. */
   async step(deletions: Deletions): Promise<ErasureProgress> {
     const { storage, faultPoint } = this.#ports;
     let { value: progress = NO_ROUND, revision } = await PROGRESS.read(storage);
@@ -70,7 +70,7 @@ export class ErasureRounds {
     };
     const isCopy = progress.round > 0 && progress.dataId !== this.#ports.dataId;
     if (!isCopy) await this.#dropTombstones(deletions, progress, save);
-    // The round of a copy does not wait for the spacing, because the copied round may have no key.
+    // On copied data, a round begins without the minimum spacing, because the copied round may lack its key.
     const next = await (isCopy
       ? this.#begin(deletions, { ...progress, beganMs: 0 }, 0)
       : this.#advance(deletions, progress));
@@ -116,7 +116,7 @@ export class ErasureRounds {
     }
   }
 
-  /** Begins a round for all marks that have none up to `doneRound`. */
+  /** Begins a round for all tombstones that no round up to `doneRound` has covered. */
   async #begin(
     { tombstones }: Deletions,
     last: ErasureProgress,
@@ -137,7 +137,7 @@ export class ErasureRounds {
     return { ...last, key, dataId, round, beganMs: nowMs(), stage: { kind: "flush" } };
   }
 
-  /** Changes marks, except those whose actors were deleted again meanwhile. */
+  /** Changes tombstones, except those whose actors were deleted again meanwhile. */
   async #changeUnchanged(
     seen: readonly (readonly [string, Tombstone])[],
     change: (tombstone: Tombstone) => Tombstone | undefined,
@@ -148,7 +148,7 @@ export class ErasureRounds {
     );
   }
 
-  /** Returns the renewed checkpoint of each partition. Undefined if one is missing, which its partition then writes. */
+  /** Returns each partition's renewed checkpoint, or undefined if one is missing. That partition then writes it. */
   async #renew(
     { round, stage }: ErasureProgress,
     replacesPacks: boolean,
@@ -175,7 +175,7 @@ export class ErasureRounds {
     return true;
   }
 
-  /** Drops the marks that hide nothing any more. */
+  /** Drops the tombstones that no longer hide any data. */
   async #dropTombstones(
     { tombstones }: Deletions,
     progress: ErasureProgress,
@@ -187,9 +187,9 @@ export class ErasureRounds {
     );
     if (erased.length === 0) return;
     const { partitions } = this.#ports;
-    // An archive that is down keeps the marks, and does not delay the next round.
+    // If the archive is down, the tombstones are kept, and the next round is not delayed.
     const oldest = await oldestArchived(this.#ports, partitions.ids).catch(() => [0]);
-    // Messages of the actor are in the logs of all partitions, but only its own shows its past in the archive.
+    // Any partition's log may have messages of the actor, but the archive exposes its history only through its own.
     const spent = erased.filter(
       ([, { positions, pending }]) =>
         pending === undefined &&

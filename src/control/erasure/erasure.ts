@@ -1,7 +1,6 @@
 /**
- * Deletes actors, marks deleted actors and agents, and has their bytes removed. docs/erasure.md says what goes when.
- *
- * Every node erases its own files. The node with partition 0 also completes interrupted marks, and drives the rounds.
+ * Deletes actors, writes tombstones for actors and agents, and triggers the removal of their bytes (docs/erasure.md).
+ * Every node erases its own files. The owner of partition 0 also completes pending tombstones and drives the rounds.
  */
 import { requireFeature, supports } from "../../base/cluster-version.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
@@ -34,9 +33,9 @@ import { ErasureDelays } from "./erasure-delays.ts";
 import { eraseNodeFiles, type NodeFilesPorts } from "./node-files.ts";
 
 const CHECK_MS = 3000;
-/** Time after which the node that began a mark counts as lost. */
+/** Time after which the node that wrote a pending tombstone is presumed dead. */
 const PENDING_MS_MAX = 60_000;
-/** Time that a round may take besides its wait for retention: so many checkpoint intervals, and a fixed part. */
+/** Time allowed for a round, besides its wait for retention: this many checkpoint intervals, plus WORK_MS. */
 const WORK_CHECKPOINTS = 10;
 /** Includes three minutes after which NATS servers have compacted the Raft logs of their streams. */
 const WORK_MS = 300_000;
@@ -46,7 +45,7 @@ export interface ErasurePorts
   readonly partitions: PartitionAccess;
   readonly actors: Pick<ActorOperations, "get">;
   readonly checkpointMs: number;
-  /** Whether `eraseWith` will be called. No round ends before that. */
+  /** Whether `eraseWith` will be called. If so, no round can finish before that call. */
   readonly hasStreams: boolean;
   readonly isClustered: boolean;
   /** Time for which the storage keeps history. */
@@ -81,7 +80,7 @@ export class Erasure implements ErasureOperations {
     });
   }
 
-  /** Set on the node that drives the rounds, while one is delayed. */
+  /** Set on the node that drives the rounds, while a round is delayed. */
   get warning(): string | undefined {
     return this.#delays.warning;
   }
@@ -89,7 +88,7 @@ export class Erasure implements ErasureOperations {
   async readDeletions(): Promise<PastDeletions> {
     const { tombstones, storage } = this.#ports;
     const deletions = await tombstones.read();
-    // Read second, because a mark is added to `dropped` before it is removed.
+    // Read second, because a tombstone is added to `dropped` before it is removed.
     const { dropped } = await readProgress(storage);
     let newestMs = dropped.atMs;
     for (const [, { atMs }] of deletions.tombstones) newestMs = Math.max(newestMs, atMs);
@@ -125,8 +124,8 @@ export class Erasure implements ErasureOperations {
   }
 
   /**
-   * Runs `remove`, which writes the entries that delete the agent, and marks the agent. Without `erases`, its dead letters,
-   * traces, log lines and events stay.
+   * Runs `remove`, which logs the agent's deletion, and writes a tombstone for the agent. Without `erases`, the agent's
+   * dead letters, traces, log lines and events are kept.
    */
   async deleteAgent(
     agent: string,
@@ -136,7 +135,7 @@ export class Erasure implements ErasureOperations {
     const { partitions, clusterVersion, log } = this.#ports;
     if (erases) requireFeature(clusterVersion(), "erasure", "Erasing an agent");
     const id = erases ? tombstoneIdOf(agent) : keptIdOf(agent);
-    // Deleting an agent is a way to free space, so it must work without.
+    // Deleting an agent is a way to free space, so it must work even if the storage is full.
     const unlessFull = (error: unknown): undefined => {
       if (!hasCode(error, "STORAGE_FULL")) throw error;
       log.warn({ agent }, "kept the history of a deleted agent: the storage is full");
@@ -152,7 +151,7 @@ export class Erasure implements ErasureOperations {
     return erases && pending ? this.#times : { erasedByMs: 0, archiveErasedByMs: 0 };
   }
 
-  /** Whether the server still has the past of a deleted agent, or its dead letters, which outlast the history. */
+  /** Whether the server still has a deleted agent's history, or its dead letters, which outlast the history. */
   async hasRemainsOfAgent(agent: string): Promise<boolean> {
     const { tombstones } = await this.#ports.tombstones.read();
     if (tombstones.has(tombstoneIdOf(agent)) || tombstones.has(keptIdOf(agent))) return true;
@@ -160,7 +159,7 @@ export class Erasure implements ErasureOperations {
     return (await Promise.all(letters)).flat().length > 0;
   }
 
-  /** A deletion may have to wait for a round that has just begun. */
+  /** Allows for two rounds, because a deletion may have to wait for a round that has just begun. */
   get #times(): ErasureTimes {
     const erasedByMs = Math.ceil(this.#ports.nowMs() + 2 * this.#roundMs);
     const delayMs = archiveDelayMs(this.#ports.backup);
@@ -214,7 +213,7 @@ export class Erasure implements ErasureOperations {
         nowMs() - pending.sinceMs < Math.min(PENDING_MS_MAX, WORK_CHECKPOINTS * checkpointMs)
       )
         continue;
-      // After the restart of the only node, all that is made is of a new actor with this address.
+      // If the only node has restarted, all data since the restart belongs to a new actor with this address.
       const hasRestarted = !isClustered && pending.sinceMs < this.#startedMs;
       const quietFromMs = hasRestarted ? this.#startedMs : nowMs();
       if (
@@ -239,7 +238,7 @@ export class Erasure implements ErasureOperations {
     this.#nextStepMs = nextStepMs;
   }
 
-  /** Drops the marks of agents that were not erased, when all history before them has expired. */
+  /** Drops the tombstones of agents that were deleted without erasure, once all history before them has expired. */
   async #dropKeptTombstones(deletions: Deletions): Promise<void> {
     const { tombstones, nowMs, backup } = this.#ports;
     const expiredMs = nowMs() - this.#roundMs - archiveDelayMs(backup);

@@ -1,4 +1,4 @@
-/** Removes the data of deleted actors from the files that each node has for itself, once for each round of erasure. */
+/** Removes the data of deleted actors from a node's local files, once per erasure round. */
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Logger } from "../../base/log/log.ts";
@@ -21,7 +21,7 @@ export async function eraseNodeFiles(
   const path = join(directory, "agent-logs", "erased-round");
   const last = Number(await readFile(path, "utf8").catch(() => "0"));
   if (last === round) return;
-  // A node that was down may have missed marks. It can't tell whose lines they meant, and drops all that are as old.
+  // A node that was down may have missed tombstones. It can't tell whose they were, so it drops all lines that old.
   const missedMs = last >= dropped.round ? 0 : dropped.atMs;
   await eraseLines((address, timeMs) => timeMs <= missedMs || deletions.covers(address, timeMs));
   for (const name of ["before-upgrade", "before-upgrade.unfinished"]) {
@@ -30,7 +30,8 @@ export async function eraseNodeFiles(
       log.warn({ name }, "removed the copy from before an upgrade, which may have deleted actors");
     }
   }
-  // Without the file, each start would delete the copy again, also that of a later upgrade. A node on NATS may have no directory.
+  // Without this file, every startup would delete the pre-upgrade copy, even that of a later upgrade. A node on NATS
+  // may have no directory.
   await mkdir(dirname(path), { mode: 0o700 }).catch(() => undefined);
   await writeFile(path, String(round)).catch(ifMissing);
 }

@@ -1,6 +1,6 @@
 /**
- * Gives each deletion in the log its mark. The mark is written as pending before the entry, and completed from the log
- * afterwards. So any node can complete it if this one is killed in between.
+ * Writes a tombstone for each deletion in the log. The tombstone is written as pending before the log entry, and
+ * completed from the log afterwards. So any node can complete it if this node is killed in between.
  */
 import type { Log } from "../../storage/index.ts";
 import {
@@ -43,9 +43,9 @@ export async function beginTombstone(
 }
 
 /**
- * Writes the positions of the entries to the mark. Drops a new mark if the log has none. Resolves with false if entries may have
- * been trimmed: the deletion then has to be repeated.
- * Nothing that the deleted actors have made has a time after `quietFromMs`.
+ * Writes the positions of the deletion's log entries to the tombstone, or drops a new tombstone if there are none.
+ * Resolves with false if entries may have been trimmed, in which case the deletion must be retried. No data of the
+ * deleted actors is newer than `quietFromMs`.
  */
 export async function completeTombstone(
   { log, tombstones, nowMs }: TombstonePorts,
@@ -85,8 +85,8 @@ export async function completeTombstone(
 }
 
 /**
- * Called by each node of a recovered cluster, whose records may lack the marks of erasures in its logs. The past would be shown then,
- * and no round would remove it.
+ * Called by each node of a recovered cluster, whose records may lack tombstones for erasures that are in its logs.
+ * Without them, the erased history would be visible, and no round would remove it.
  */
 export async function restoreTombstones(
   { log, tombstones }: Omit<TombstonePorts, "nowMs">,

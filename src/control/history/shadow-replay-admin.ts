@@ -1,4 +1,4 @@
-/** The main thread's side of rehearsals and recordings. */
+/** The main thread's side of shadow replays and recordings. */
 import type { ExportActorResponse } from "../../gen/caxton/v1/history.ts";
 import type { RehearsalReport } from "../../gen/caxton/v1/rehearsal.ts";
 import type {
@@ -40,7 +40,7 @@ export class ShadowReplayAdmin implements RehearsalOperations {
     return this.#inspector.run("record", range, signal);
   }
 
-  /** Ends with the results so far when the time is over. */
+  /** On timeout, ends with the results so far. */
   async *#sample(
     trial: Trial,
     scope: RehearsalSample,

@@ -1,4 +1,4 @@
-/** The API's operations on past moments of actors. The work is done by jobs on the inspector's thread. */
+/** The API's operations for time-travel debugging. They run as jobs on the inspector's thread. */
 import { CaxtonError } from "../../base/errors.ts";
 import type {
   AgentOperations,

@@ -1,6 +1,6 @@
 /**
- * Declares and removes namespaces. A change is written to the record first, and then to the log of every partition. If the
- * node fails in between, the check of each node finishes the change for its own partitions.
+ * Declares and removes namespaces. A change is written to the record first, and then to the log of every partition. If
+ * the node fails in between, each node's periodic check finishes the change for its own partitions.
  */
 import { requireFeature } from "../../base/cluster-version.ts";
 import { CaxtonError, shorten } from "../../base/errors.ts";
@@ -91,7 +91,7 @@ export class NamespaceAdmin implements NamespaceOperations {
     const after = namespaceText(wanted);
     let before = "";
     await this.#change(isDryRun === true, () => {
-      // A record shows that the cluster has the version, possibly before this node has heard it.
+      // An existing record proves that the cluster version is high enough, even if this node does not know yet.
       if (namespaces.generation === 0) {
         requireFeature(controller.clusterVersion, "namespaces", "A namespace");
       }
@@ -125,7 +125,7 @@ export class NamespaceAdmin implements NamespaceOperations {
     });
   }
 
-  /** Also writes to the partitions if `update` changes nothing, because the call may repeat one that was interrupted. */
+  /** Writes to the partitions even if `update` changes nothing, because the call may retry an interrupted one. */
   #change(isDryRun: boolean, update: () => DeclaredNamespace[] | undefined): Promise<void> {
     const { namespaces, controller, partitions } = this.#ports;
     return controller.alone(async () => {

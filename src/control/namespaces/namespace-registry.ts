@@ -34,27 +34,25 @@ export class NamespaceRegistry {
     return [...this.#byName.values()];
   }
 
-  /** Returns undefined if the namespace is not declared. */
   find(name: string): DeclaredNamespace | undefined {
     return this.#byName.get(name);
   }
 
-  /** Calls the listener after each change, also one of another node. Returns the function that ends the calls. */
+  /** Calls the listener after each change, including those by other nodes. Returns a function that unsubscribes. */
   watch(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
   }
 
-  /** Reads the changes of other nodes. */
   refresh(): Promise<void> {
     return this.#record.refresh();
   }
 
-  /** Stores what `update` returns, unless that is undefined. Calls it again if another node was faster. */
+  /** Stores the result of `update`, unless it is undefined. Calls `update` again after a write conflict. */
   change(nowMs: number, update: () => readonly DeclaredNamespace[] | undefined): Promise<void> {
     return this.#record.change(() => {
       const namespaces = update();
-      // The time keeps the generation above that of the partitions if the record comes from an older backup.
+      // Uses the clock, so that the generation exceeds the partitions' even if the record is from an older backup.
       const generation = Math.max(this.#generation + 1, Math.floor(nowMs));
       return namespaces && { generation, namespaces };
     });

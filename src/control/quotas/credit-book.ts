@@ -1,15 +1,15 @@
 /**
- * Divides the free space of mailboxes that are filling up among the workers, whose actors may then send only so much
- * (src/actors/partition/turns/credit-waits.ts). Does no I/O.
+ * Credit-based flow control: divides the free space of mailboxes that are filling up among the workers, whose actors
+ * may then send only that much (src/actors/partition/turns/credit-waits.ts). Does no I/O.
  */
 import type { Backlog, MailGrant, WorkerReport } from "../../actors/partition/index.ts";
 import type { QuotaBook } from "./quota-book.ts";
 
-/** Share of `mailboxBytesMax` from which sends need credit. The rest is for what they send until the first credits arrive. */
+/** Fraction of `mailboxBytesMax` above which sends need credit. The rest absorbs sends until the credits arrive. */
 const RATIONED_FROM = 0.25;
-/** Share up to which there is credit. The rest is for the last turn of each worker, which may exceed its credit. */
+/** Fraction up to which credit is given. The rest absorbs each worker's last turn, which may exceed its credit. */
 const CREDIT_UP_TO = 0.75;
-/** Time for which sends still need credit, so that all that have waited don't arrive at once. */
+/** Time for which rationing continues after a backlog has shrunk, so that waiting sends don't all arrive at once. */
 const RATIONED_MS = 10_000;
 
 export class CreditBook {
@@ -35,7 +35,7 @@ export class CreditBook {
     const rationed = backlogs.filter((backlog) => this.#untilMs.has(keyOf(backlog)));
     const reaches = reachedFrom(new Set(rationed.map(({ agent }) => agent)), reports);
     const credits = rationed.map(({ agent, partition, bytes, bytesMax }) => {
-      // An old report would give the same space again. Even a new one lacks what was sent with the last credit.
+      // A stale report would hand out the same space twice. Even a fresh one misses sends made with the last credit.
       const share = divided.has(reportsByPartition.get(partition)!) ? 0 : 0.5 / reports.length;
       const free = CREDIT_UP_TO * bytesMax - bytes;
       return {
@@ -50,7 +50,7 @@ export class CreditBook {
   }
 }
 
-/** Returns for each agent itself and the agents that it may be waiting for, directly or not. */
+/** Returns the transitive closure of the wait-for graph: each agent, plus all agents that it may be waiting for. */
 function reachedFrom(
   agents: ReadonlySet<string>,
   reports: readonly WorkerReport[],

@@ -1,4 +1,4 @@
-/** Reports what agents and namespaces use, and runs the keeper of their quotas. */
+/** Reports the resource usage of agents and namespaces, and runs the QuotaKeeper. */
 import { systemClock } from "../../base/clock.ts";
 import { systemScheduler } from "../../base/scheduler.ts";
 import { sharingRuns } from "../../base/sharing-runs.ts";
@@ -9,7 +9,7 @@ import type { QuotaBook } from "./quota-book.ts";
 import { QuotaKeeper } from "./quota-keeper.ts";
 import { type CollectorPorts, UseCollector } from "./use-collector.ts";
 
-/** Time for which a report on the use waits for a worker. */
+/** Time for which a usage report waits for a worker. */
 const WAIT_MS = 2000;
 
 type UseReader = () => Promise<ReadonlyMap<string, QuotaUse>>;
@@ -25,7 +25,7 @@ export class QuotaAdmin implements QuotaOperations {
   readonly keeper: QuotaKeeper;
   readonly #ports: QuotaAdminPorts;
   readonly #inCluster: UseReader;
-  /** Replaced when the node has other partitions, because a reader remembers those that have left. */
+  /** Replaced when the node's partitions change, because a reader would keep counting those that have moved away. */
   #onNode: { readonly partitions: string; readonly read: UseReader } | undefined;
 
   constructor(ports: QuotaAdminPorts) {

@@ -1,8 +1,8 @@
 /**
- * Divides the quotas among the workers of the cluster, from their reports. No worker has a fixed part: the ones that need a
- * quota get all of it. Does no I/O.
+ * Divides the quotas among the cluster's workers, based on their usage reports. No worker has a fixed share: the
+ * workers that need a quota get all of it. Does no I/O.
  *
- * Owns the newest report about each partition, and the balance of fuel of each quota.
+ * Owns the newest report about each partition, and the fuel balance of each quota.
  */
 import { sum } from "../../base/collections/long-lists.ts";
 import type { Quota } from "../../actors/agent/index.ts";
@@ -13,27 +13,27 @@ import {
   type WorkerReport,
 } from "../../actors/partition/index.ts";
 
-/** One worker's use of one quota. */
+/** One worker's usage of one quota. */
 interface Part {
   readonly report: WorkerReport;
   readonly use: ReportedUse;
-  /** The same in the round before, if it is known. */
+  /** The usage in the previous round, if known. */
   readonly before: ReportedUse | undefined;
 }
 
 interface Covering {
   readonly report: WorkerReport;
   readonly uses: ReadonlyMap<string, ReportedUse>;
-  /** Position of the partition in the lists of the uses. */
+  /** Index of the partition in the per-partition arrays of `uses`. */
   readonly index: number;
 }
 
 export class QuotaBook {
-  /** The newest report that has each partition. So a partition counts while it moves, or while its worker is silent. */
+  /** The newest report about each partition. So a partition still counts while it moves or its worker is silent. */
   private readonly covering = new Map<number, Covering>();
   /** The newest report of each worker. */
   private readonly workers = new Map<number, WorkerReport>();
-  /** The uses in the last call of `divide`, by worker and name. */
+  /** The usage at the last call of `divide`, by worker and quota name. */
   private divided = new Map<number, Map<string, ReportedUse>>();
   private balances = new Map<string, number>();
   private dividedAtMs = 0;
@@ -53,7 +53,6 @@ export class QuotaBook {
     return [...this.workers.values()];
   }
 
-  /** The newest report that has each partition. */
   get reportsByPartition(): Map<number, WorkerReport> {
     return new Map(this.covering.entries().map(([partition, { report }]) => [partition, report]));
   }
@@ -63,7 +62,7 @@ export class QuotaBook {
     return partitions.find((partition) => this.covering.get(partition)!.report.worker === worker);
   }
 
-  /** Returns the uses of all workers by name. */
+  /** Returns the usage of all workers, by quota name. */
   parts(): Map<string, Part[]> {
     const all = this.reports.flatMap((report) =>
       report.uses.map((use) => ({
@@ -75,7 +74,7 @@ export class QuotaBook {
     return Map.groupBy(all, ({ use }) => use.name);
   }
 
-  /** Returns one of the numbers that reports have for each partition, by partition. */
+  /** Returns one per-partition counter of a quota, indexed by partition. */
   byPartition(name: string, key: "actors" | "storedBytes" | "dataBytes" | "heldBytes"): number[] {
     const values: number[] = [];
     for (const [partition, { uses, index }] of this.covering) {
@@ -84,12 +83,12 @@ export class QuotaBook {
     return Array.from(values, (value: number | undefined) => value ?? 0);
   }
 
-  /** Books the fuel since the last call, and returns the grants for each worker. */
+  /** Charges the fuel used since the last call, and returns the grants for each worker. */
   divide(nowMs: number): Map<WorkerReport, NamedGrant[]> {
     const grants = new Map(this.reports.map((report) => [report, [] as NamedGrant[]]));
     const balances = new Map<string, number>();
     for (const [name, parts] of this.parts()) {
-      // A worker that has not heard of a change yet has another quota. It ignores its grant.
+      // A worker that has not seen a quota change yet still has the old quota, and ignores its grant.
       const { quota } = parts.reduce((a, b) => (isChanged(b) ? b : a)).use;
       const balance = balanceOf(quota, this.balances.get(name), parts, nowMs - this.dividedAtMs);
       balances.set(name, balance);
@@ -123,7 +122,7 @@ function isChanged({ use, before }: Part): boolean {
   return use !== before;
 }
 
-/** Returns the fuel that is saved up, or the negative of the fuel that was used over the quota. */
+/** Token bucket: returns the fuel that is saved up. The result is negative if the quota was exceeded. */
 function balanceOf(
   { fuelPerSecond = Infinity }: Quota,
   before: number | undefined,
@@ -137,8 +136,8 @@ function balanceOf(
 }
 
 /**
- * Divides the fuel by the number of workers that had to wait for it. The others get as much, and what they use lowers the
- * next balance. While none waits, each gets a part of the saved fuel, so that they can't all spend it.
+ * Divides the fuel by the number of workers that had to wait for it. The other workers get the same amount, and their
+ * usage lowers the next balance. If no worker waits, the saved fuel is split, so that they can't each spend all of it.
  */
 function fuelShare({ fuelPerSecond = Infinity }: Quota, balance: number, parts: readonly Part[]) {
   const { length: waiting } = parts.filter(
@@ -150,8 +149,8 @@ function fuelShare({ fuelPerSecond = Infinity }: Quota, balance: number, parts: 
 }
 
 /**
- * Leaves each worker what it uses, as long as that is no more than those get that are short of memory. A worker gets no
- * memory that another one has not freed yet.
+ * Max-min fair shares: each worker keeps the memory that it uses, up to the share of the workers that are short of
+ * memory. No worker is granted memory that another worker has not freed yet.
  */
 function memoryShares({ memoryBytesMax }: Quota, parts: readonly Part[]): number[] {
   if (memoryBytesMax === undefined) return parts.map(() => Infinity);

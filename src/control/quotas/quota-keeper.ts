@@ -1,6 +1,7 @@
 /**
- * Makes quotas hold for the whole cluster. In each round, the node with partition 0 collects the use of all workers and
- * sends each its grants, and its credits for mailboxes that fill up. It stores nothing: another node that takes over begins with new reports.
+ * Enforces quotas across the cluster. In each round, the owner of partition 0 collects the usage of all workers, and
+ * sends each worker its grants and its credits for mailboxes that are filling up. Nothing is stored: a node that takes
+ * over starts from fresh reports.
  */
 import type { Clock } from "../../base/clock.ts";
 import type { Tasks } from "../../base/tasks.ts";
@@ -8,7 +9,7 @@ import { CreditBook } from "./credit-book.ts";
 import { type CollectorPorts, UseCollector } from "./use-collector.ts";
 
 const ROUND_MS = 100;
-/** While there is nothing to divide, only one in so many rounds collects. */
+/** While there is nothing to divide, usage is collected only once in this many rounds. */
 const QUIET_ROUNDS = 3;
 /** Time for which a round waits for an answer. */
 const WAIT_MS = 250;

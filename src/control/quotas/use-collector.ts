@@ -1,4 +1,4 @@
-/** Asks each worker of the cluster for its use. A partition that does not answer delays the others only once. */
+/** Polls each worker of the cluster for its usage. A partition that does not answer delays only one poll. */
 import type { Scheduler } from "../../base/scheduler.ts";
 import type { WorkerReport } from "../../actors/partition/index.ts";
 import { QuotaBook } from "./quota-book.ts";
@@ -12,7 +12,7 @@ export class UseCollector {
   readonly book = new QuotaBook();
   readonly #ports: CollectorPorts;
   readonly #options: { readonly isAll: boolean; readonly waitMs: number };
-  /** Partitions whose answers are late. They count when they arrive. */
+  /** Partitions with a query in flight. A late answer is still used when it arrives. */
   readonly #late = new Set<number>();
 
   constructor(
@@ -23,7 +23,7 @@ export class UseCollector {
     this.#options = options;
   }
 
-  /** Puts the reports into the book. Asks one partition of each known worker, and then all others. */
+  /** Adds the reports to the book. Queries one partition of each known worker, then the partitions still uncovered. */
   async collect(partitions: readonly number[]): Promise<void> {
     const { book } = this;
     const fresh = new Set<WorkerReport>();

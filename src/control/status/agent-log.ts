@@ -6,8 +6,8 @@
  * the agent first logs a line, or when a client first reads the agent's lines.
  * 1. In memory, the lines of one agent never exceed `limits.agentLogBytesMax` bytes. The oldest lines are dropped.
  * 2. The lines of a deleted agent are dropped when the lines of another agent are loaded.
- * 3. The lines of an agent have ascending positions. A position is made from the time of its line, so that it stays valid
- *    when the node is started again.
+ * 3. The lines of an agent have ascending positions. A position is derived from the line's time, so it stays valid
+ *    across restarts.
  *
  * The kernel calls `append` with the lines that workers post. The API calls the other methods.
  */
@@ -166,10 +166,7 @@ export class AgentLog implements AgentLogOperations, AgentLogParts {
     }
   }
 
-  /**
-   * Returns an agent's newest lines. The first call for an agent loads them from the agent's file. Returns undefined if
-   * the agent was deleted.
-   */
+  /** Returns an agent's newest lines, loading them from its file at first. Undefined if the agent was deleted. */
   private recentLines(agent: string): RecentLines | undefined {
     const found = this.recent.get(agent);
     if (found !== undefined) return found;
@@ -212,7 +209,6 @@ function matches(filter: AgentLogFilter, { address, level }: AgentLogLine): bool
   return isOwn && LOG_LEVELS.indexOf(level) >= LOG_LEVELS.indexOf(filter.level);
 }
 
-/** The kernel options that the agent log needs. */
 interface OpenOptions {
   readonly config: Config;
   readonly log: Logger;

@@ -1,8 +1,8 @@
 /**
- * Adds up what the partitions of a node have counted.
+ * Sums the counters of a node's partitions.
  *
- * A partition counts from zero when this node opens it. It may have been on another node before, or its worker has crashed.
- * The sums never fall, because Prometheus takes a counter that falls for one that began again, and its whole value for new.
+ * A partition's counters restart at zero when this node opens it, after a move or a worker crash. The sums must never
+ * decrease, because Prometheus treats a decrease as a counter reset, and counts the whole value again.
  */
 export class CountSums {
   readonly sums: Float64Array;

@@ -1,6 +1,4 @@
-/**
- * The API's operations on the node: they return its supervision tree, its status, and the reasons why it is not ready.
- */
+/** The API's operations on the node: its supervision tree, status and readiness. */
 import { nodeCgroup } from "../../base/cgroup/node-cgroup.ts";
 import { systemClock } from "../../base/clock.ts";
 import { maxOf } from "../../base/collections/long-lists.ts";
@@ -42,10 +40,7 @@ import { flagReports } from "../agents/flags/flag-report.ts";
 import { ProcessWatch } from "./process-watch.ts";
 import type { ServerPause } from "../../backup/index.ts";
 
-/**
- * Maximum time that a status request waits for the answer of one partition. A partition can't answer while its log
- * can't be written.
- */
+/** Time for which a status request waits for a partition. A partition can't answer while its log is unwritable. */
 const PARTITION_TIMEOUT_MS = 2000;
 
 const COUNTED = [
@@ -70,7 +65,7 @@ export interface NodeAdminOptions {
 
 export class NodeAdmin implements NodeOperations {
   readonly processWatch = new ProcessWatch();
-  /** The newest difference that a standby has found between its state and the owner's. A warning until the node restarts. */
+  /** The latest divergence that a standby found between its state and the owner's. A warning until the next restart. */
   divergence: string | undefined;
   private readonly config: Config;
   private readonly storage: Storage;
@@ -278,8 +273,8 @@ export class NodeAdmin implements NodeOperations {
   }
 
   /**
-   * Sends a query to a partition of this node. Resolves with undefined if the partition can't answer now. The answer may be
-   * stale: status and metrics describe this node, and are read often.
+   * Sends a query to a partition of this node. Resolves with undefined if the partition can't answer now. The answer
+   * may be stale: status and metrics describe this node, and are read often.
    */
   private async ask<K extends "agents" | "status">(
     query: PartitionQuery<K>,

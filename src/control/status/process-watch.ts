@@ -1,4 +1,4 @@
-/** Watches how much processor time and memory the node's process needs at most. */
+/** Tracks the peak CPU and memory usage of the node's process. */
 import { usableCores } from "../../base/config/usable-cores.ts";
 import type { Tasks } from "../../base/tasks.ts";
 import type { ProcessPeaks } from "../../actors/contract/index.ts";
@@ -8,7 +8,7 @@ const MINUTE_MS = 60_000;
 
 export class ProcessWatch {
   readonly #usableCores = usableCores();
-  /** Begins when the kernel is created, so that loading the program is left out. */
+  /** Taken when the kernel is created, to exclude the time for loading the program. */
   #last = times();
   #busiest: number | undefined;
 

@@ -1,8 +1,6 @@
 /**
- * Logs warnings about the slow turns that the workers report, at most one warning for each agent in QUIET_MS. The field
- * `omitted` of the next warning is the number of slow turns that were not logged.
- *
- * Owns the time of each agent's last warning.
+ * Logs the slow turns that workers report, at most one warning per agent in QUIET_MS. The field `omitted` of the next
+ * warning counts the suppressed ones.
  */
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log/log.ts";

@@ -3,7 +3,8 @@
  * log entry. Live processing calls these methods while it writes entries, and recovery calls them while it reads
  * entries.
  *
- * 1. The same entries in the same order always give the same state, on any node. The settings of a node are apart from it, in `local`.
+ * 1. The same entries in the same order always give the same state, on any node. Node-specific settings are kept
+ *    separately, in `local`.
  * 2. All messages are numbered (`seq`) in the order of acceptance. Messages that are not logged get numbers from a
  *    separate range.
  * 3. The cursor of a source partition is the number of the last accepted message from this partition. It advances by
@@ -86,10 +87,7 @@ export interface Undeliverable {
 
 const ANSWERS = FLAG_REPLY | FLAG_FAILURE | FLAG_TIMER;
 const DISCARDED: Delivery = { kind: "discarded" };
-/**
- * First `seq` of messages that are not logged. They have a separate range, because recovery must give the logged
- * messages the same numbers again.
- */
+/** First `seq` of unlogged messages. A separate range lets recovery give logged messages the same numbers again. */
 const UNLOGGED_SEQ_FIRST = 2 ** 52;
 
 export interface PartitionIdentity {
@@ -103,7 +101,7 @@ export class PartitionState {
   readonly id: number;
   readonly partitions: number;
   readonly idPrefix: Buffer;
-  /** The settings that an owner has logged last. Undefined before cluster version 8. */
+  /** The most recently logged settings. Undefined before cluster version 8. */
   settings: StateSettings | undefined;
   readonly actors = new ActorTable();
   readonly agents = new Map<string, AgentShare>();
@@ -123,12 +121,9 @@ export class PartitionState {
   readonly cursors = new Map<number, number>();
   readonly stream = new StreamCursor();
   readonly socketKeys = new SocketKeys();
-  /** Images of actors. Each image is in a blob with the images of several actors. */
+  /** Actor snapshots. They are stored in packs: blobs that each hold the snapshots of several actors. */
   readonly images = new ImagePacks();
-  /**
-   * Number of the lowest frame that must be kept. If a pending message is in an older frame, the message is written to
-   * the log again before its turn.
-   */
+  /** Oldest frame that must be kept. A pending message in an older frame is logged again before its turn. */
   logFloor = 1;
   nextSendNo = 1;
   /** Formats that the partition may write. The value is logged, so recovery and replay may depend on it. */
@@ -202,7 +197,7 @@ export class PartitionState {
   /**
    * Puts a message into its receiver's mailbox. `log` is the message's position in the log, or -1 if the message is not
    * logged. `isRetried` says that the message was a dead letter, so that its sender no longer waits for a reply.
-   * `overQuota` says that its receiver must not be created.
+   * `overQuota` says that a quota forbids creating the receiver.
    */
   deliver(
     bytes: Buffer,
@@ -226,7 +221,7 @@ export class PartitionState {
     const found = this.actors.find(hash, bytes, parts.receiver, parts.extensions - parts.receiver);
     if (found !== undefined && (flags & FLAG_CLIENT) !== 0 && this.local.keepsClientIds)
       this.socketKeys.accepted(found, bytes, offset);
-    // An operator of the receiver's team has retried the message, which counts as permission.
+    // A retried dead letter skips the check: an operator of the receiver's team has approved it by retrying.
     if (!isRetried && !isCallerAllowed(this, flags, bytes, parts, found?.agent)) {
       return this.orphan(flags, bytes, offset, length, log, "CALLER_NOT_ALLOWED");
     }
@@ -308,10 +303,7 @@ export class PartitionState {
     return this.actors.find(hashAddress(bytes, 0, bytes.length), bytes, 0, bytes.length);
   }
 
-  /**
-   * Returns the undeliverable messages that have no log entry with the reason yet. After recovery, `Mail` writes the
-   * missing entries.
-   */
+  /** Undeliverable messages whose reason is not logged yet. After recovery, `Mail` writes the missing entries. */
   undelivered(): IterableIterator<Undeliverable> {
     return this.orphans.values();
   }
@@ -335,8 +327,8 @@ export class PartitionState {
     const bytes = actor.agent.pendingBytes + length;
     if (bytes > mailboxBytesMax && !supports(this.clusterVersion, "mailCredits")) return true;
     if (bytes > mailboxBytesMax && bytes > actor.mailboxBytesMax) return true;
-    // While the actor handles messages, the mailbox accepts more messages than its limit. Back-pressure then slows down
-    // the senders instead (back-pressure.ts).
+    // While the actor handles messages, the mailbox accepts more messages than its limit. Backpressure then slows down
+    // the senders instead (../turns/back-pressure.ts).
     const isEmptied = unavailabilityOf(actor.agent, actor) === undefined;
     return !isEmptied && actor.inbox.length >= mailboxMessagesMax;
   }
@@ -350,10 +342,7 @@ export class PartitionState {
     return !actor.revision.manifest.reentrant && waitsForAsker(actor, bytes, offset);
   }
 
-  /**
-   * Called when a message from a client is accepted. Stores the message's id, so that repeats are recognised from now
-   * on.
-   */
+  /** Called when a client's message is accepted. Stores its id for deduplication. */
   rememberClient(message: ClientMessage, servedMs: number, frame: number): void {
     this.clients.expire(servedMs);
     this.clients.accept(message, servedMs, frame);
@@ -379,7 +368,7 @@ export class PartitionState {
     return message;
   }
 
-  /** Only for skipped-retries.ts. `other` may have become a dead letter when its agent was deleted. */
+  /** Swaps two `seq`s, for ../checkpoint/skipped-retries.ts only. `other` may be a deleted agent's dead letter. */
   exchangeNumbers(own: PendingMessage, other: PendingMessage): void {
     const orphans = [own, other].flatMap(({ seq }) => this.orphans.get(seq) ?? []);
     for (const { message } of orphans) this.orphans.delete(message.seq);
@@ -414,7 +403,7 @@ export class PartitionState {
     return ask;
   }
 
-  /** Completes a request of which the log has only the start. Returns undefined if the request is not short. */
+  /** Supplies the full envelope of a request that was logged truncated. Returns undefined if it was not truncated. */
   completeRequest(number: number, envelope: Buffer): PendingAsk | undefined {
     const ask = this.asks.get(number);
     if (ask?.request?.isShort !== true) return undefined;
@@ -435,7 +424,7 @@ export class PartitionState {
     this.local.requestEnded?.(ask);
   }
 
-  /** Records whether an HTTP request may have left. Does nothing if the actor no longer waits for the response. */
+  /** Records whether an HTTP request may have been sent. Does nothing if the actor no longer waits for the response. */
   recordDeparture(ask: number, mayHaveLeft: boolean): void {
     const request = this.asks.get(ask)?.request;
     if (request !== undefined) request.mayHaveLeft = mayHaveLeft;
@@ -478,9 +467,7 @@ export class PartitionState {
     this.setTimer({ ...timer, dueMs: this.time.entryMs + Math.min(timer.everyMs, delayMsMax) });
   }
 
-  /**
-   * Removes a timer. Returns the `rootSeq` of the handler that the timer belongs to, or 0 if there is no such handler.
-   */
+  /** Removes a timer. Returns the `rootSeq` of the timer's handler, or 0 if it has none. */
   takeTimer(actor: Actor, id: bigint): number {
     const timer = actor.timers.get(id);
     if (timer === undefined) return 0;
@@ -517,7 +504,7 @@ export class PartitionState {
 
   /** Stores the dead letter, unless the failure is only reported to the sender of the ask. */
   keepDeadLetter(record: DeadLetterRecord, senderWaits: boolean): void {
-    // An event keeps the letter with its first reason.
+    // If an event already has a dead letter, keeps that one with its original reason.
     if (this.deadLetters.get(record.seq) !== undefined) return;
     if (!isAnsweredOnly(record.code, senderWaits)) this.deadLetters.add(record);
   }
@@ -535,8 +522,8 @@ export class PartitionState {
   }
 
   /**
-   * Reports to a waiting client why no reply comes for now. The message stays in the mailbox, so the client can repeat
-   * the ask with the same id to get the reply later.
+   * Tells a waiting client why the reply is delayed. The message stays in the mailbox, so the client can retry the ask
+   * with the same id to get the reply later.
    */
   postponeClient(root: RootMessage, outcome: ClientOutcome): void {
     if (!isClientAsk(root.flags)) return;
@@ -562,9 +549,7 @@ export class PartitionState {
     countFlagFailure(actor);
   }
 
-  /**
-   * Deletes the actor's memory but keeps its key-value state. The caller has already ended the actor's open handlers.
-   */
+  /** Deletes the actor's memory but keeps its key-value state. The caller has already ended its open handlers. */
   resetMemory(actor: Actor, atMs: number): void {
     actor.forgetMemory();
     keepEvents(this, actor, actor.answers, atMs, "its actor's memory was replaced first");
@@ -586,9 +571,9 @@ export class PartitionState {
   }
 
   /**
-   * Changes the actor's revision after an upgrade. Later replays of the actor start with the log entries of this upgrade.
-   * `parts` has their positions, and those of the parts of the exported state. The old memory becomes the actor's restore
-   * point, unless the upgrade has ended handlers.
+   * Switches the actor's revision after an upgrade. Later replays of the actor start at the upgrade's log entries.
+   * `parts` has the positions of these entries, including the chunks of the exported state. The old memory becomes the
+   * actor's restore point, unless the upgrade ended open handlers.
    */
   upgraded(
     actor: Actor,
@@ -607,8 +592,8 @@ export class PartitionState {
   }
 
   /**
-   * Removes an actor with its asks, timers and memory. Returns the actor's unhandled messages. Queues may still contain the
-   * actor, but without memory and messages it has nothing to run, replay or upgrade.
+   * Removes an actor with its asks, timers and memory. Returns the actor's unhandled messages. Queues may still contain
+   * the actor, but without memory and messages it has nothing to run, replay or upgrade.
    */
   removeActor(actor: Actor): PendingMessage[] {
     const left: PendingMessage[] = [];

@@ -65,7 +65,7 @@ export interface DeployerPorts {
   readonly controller: AgentController;
   readonly rollouts: Rollouts;
   readonly announcer: AgentAnnouncer;
-  /** Gives logged turns of real actors to code that is not stored yet. */
+  /** Shadow replay: runs code that is not stored yet on the logged turns of real actors. */
   readonly rehearse: (trial: Trial, sample: RehearsalSample) => Promise<RehearsalReport>;
   nowMs(): number;
   faultPoint(name: string): void;
@@ -139,12 +139,12 @@ export class Deployer {
     if (outcome.kind === "unchanged")
       return controller.alone(() => this.finish(request, manifest, newestRevision(before!)));
     for (const [feature, key] of neededFeatures(manifest)) controller.require(before, feature, key);
-    // Runs outside of `alone`, because it may take many seconds.
+    // Runs outside the controller's mutex, because it may take many seconds.
     const rehearsal = await this.rehearse(request, outcome);
     return { ...(await controller.alone(() => this.register(request, outcome))), rehearsal };
   }
 
-  /** Builds a version of a deployed agent for a rehearsal. Stores nothing. */
+  /** Builds a version of a deployed agent for a shadow replay. Stores nothing. */
   async trial(request: DeployRequest): Promise<Trial> {
     const { registry, announcer } = this.ports;
     const manifest = this.compileManifest(request);
@@ -185,7 +185,7 @@ export class Deployer {
     const [stable, newest] = [trial.current[0]!, trial.current[1]!];
     if (revision.version === newest.version) return undefined;
     rollouts.checkDeployment(before, { ...request, version: revision.version, manifest });
-    // Without a way for the memory, the deployment is refused for that reason, or no existing actor gets the version.
+    // If the memory can't be upgraded, the deployment is refused for that reason, or no existing actor is upgraded.
     const hasWay = hasSameMemory(stable, revision) || wayBetween(stable, revision) !== undefined;
     if (!hasWay && !request.resetMemory) return undefined;
     const report = await this.ports.rehearse(trial, sample);
@@ -237,8 +237,9 @@ export class Deployer {
   }
 
   /**
-   * Answers the repeat of a deployment. The first attempt may have ended after it wrote the agent's record. So this
-   * writes the deployment to the partitions that lack it. The same version may also come from another origin.
+   * Handles a retried deployment. The first attempt may have failed after writing the agent's record, so this method
+   * writes the deployment to the partitions that lack it. It also updates the origin, which may differ for the same
+   * version.
    */
   private async finish(
     { origin, isDryRun }: DeployRequest,
@@ -290,7 +291,7 @@ export class Deployer {
     }
     const language = source.kind === "source" ? source.language : "wasm";
     const sendsOutside = supports(controller.clusterVersion, "streams") || undefined;
-    // Actors keep their memory if only the manifest changes, and with it marks that can't be trusted.
+    // If only the manifest changes, actors keep their memory, including upgrade marks that can't be trusted.
     const memoryKey = added.memoryKey ?? templateKeyOfCode(added.code);
     const isUntrusted =
       newest !== undefined && newest.hasHeapUpgrades !== true && memoryKeyOf(newest) === memoryKey;
@@ -336,7 +337,7 @@ export class Deployer {
   }
 }
 
-/** `reset` has the shares whose memory the deployment has deleted, as they were before. */
+/** `reset` is the agent's state in each partition before a memory reset, or empty if there was no reset. */
 function impactOf(
   reset: readonly AgentShareInfo[],
   after: readonly AgentShareInfo[],

@@ -1,12 +1,12 @@
-/** Tells a dry run what a deployment would change: the values of the manifest, and the files of the code. */
+/** Computes, for a dry run, what a deployment would change in the manifest and in the source files. */
 import { createHash } from "node:crypto";
 import { BUNDLE_MARK } from "../../../base/bundling/bundling.ts";
 import { type AgentManifest, declaredFlags } from "../../../actors/agent/index.ts";
 import type { Difference } from "../../../actors/contract/index.ts";
 
-/** Maximum length of all texts of code in an answer. Further files are only named. */
+/** Maximum total length of the source text in a response. Further files are listed by name only. */
 const TEXTS_LENGTH_MAX = 1024 * 1024;
-/** Names for all files of the runtime, and of packages. Their texts are left out. */
+/** Labels that stand for all files of the runtime or of packages. Their content is omitted. */
 const RUNTIME = "runtime of Caxton";
 const PACKAGES = "code of packages";
 const LIBRARY = "packages and data files";
@@ -61,7 +61,7 @@ function filesOf({ language, original }: Compared): Map<string, string> {
   return new Map([["module", `${bytes.length} bytes, SHA-256 ${sha256}\n`]]);
 }
 
-/** The files are JavaScript, as the bundler has written them. */
+/** Splits a bundle into its files. They contain the bundler's JavaScript output, not the original source. */
 function bundledFiles(program: string): Map<string, string> {
   const start = Math.max(0, program.indexOf(BUNDLE_MARK));
   const [helpers = "", ...parts] = program.slice(start).split(FILE_COMMENT);
@@ -87,7 +87,7 @@ function packedFiles(program: Buffer): Map<string, string> {
     const [, path, length] = /^(.*) (\d+)\n$/s.exec(program.toString("utf8", at, start)) ?? [];
     if (path === undefined) break;
     at = start + Number(length);
-    // The reader of the library ends with a hash of its files.
+    // This file ends with a hash of the library's files, so it changes whenever they do.
     const name =
       path === "caxton/library.py" ? LIBRARY : path.startsWith("caxton/") ? RUNTIME : path;
     append(files, name, program.toString("utf8", start, at));

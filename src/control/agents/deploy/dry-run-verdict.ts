@@ -1,4 +1,4 @@
-/** Turns the results of upgraded copies into the answer of a deployment, or into its refusal. */
+/** Turns the results of an upgrade dry run, on copies of actors, into a deployment's preview or its refusal. */
 import { nearest } from "../../../base/config/nearest.ts";
 import { CaxtonError, type Finding } from "../../../base/errors.ts";
 import { type AgentRevision, ownerOf, type UpgradeSettings } from "../../../actors/agent/index.ts";
@@ -7,7 +7,7 @@ import { plainAddress } from "../../../actors/message/index.ts";
 import type { RehearsedActor } from "../../../actors/partition/index.ts";
 import { describeLoss } from "../../../actors/wasm/index.ts";
 
-/** Number of different failures that an answer shows. */
+/** Maximum number of distinct failures in a response. */
 const FAILURES_MAX = 5;
 
 const PURPOSES = {
@@ -41,7 +41,7 @@ export function judgeDryRun(
     ...new Set(reports.flatMap(list)),
   ];
   const added = names((report) => report.added);
-  // No new code can fix an export. And one actor that is stuck already must not block all later deployments.
+  // New code can't fix a failing export, and an actor that is already stuck must not block all later deployments.
   const stays = ({ outcome, hasFailedBefore }: RehearsedActor): boolean =>
     hasFailedBefore ||
     outcome.failsLikeRollback === true ||
@@ -80,7 +80,7 @@ function problemsOf(actor: RehearsedActor): Finding[] {
   return messages.map((message) => ({ at: plainAddress(address), message }));
 }
 
-/** A promise of a busy actor is probably settled before the actor's real upgrade, and what its handler has begun is finished. */
+/** For a busy actor, only missing variables and classes count: its handlers will probably end before the upgrade. */
 function lossesOf({ outcome, isBusy }: RehearsedActor): readonly LostData[] {
   const lost = outcome.kind === "done" ? (outcome.report?.lost ?? []) : [];
   return lost.filter(({ reason }) => !isBusy || reason === "gone" || reason === "class");
@@ -107,7 +107,7 @@ function refuseLosses(
   const all = losing.flatMap((actor) =>
     lossesOf(actor).map((loss) => ({ ...loss, address: actor.address })),
   );
-  // Dropping a variable in which another actor has data would delete that.
+  // Never suggests dropping a variable in which another actor has data, because that data would be deleted.
   const kept = new Set(
     actors.flatMap(({ outcome }) => (outcome.kind === "done" && outcome.report?.kept) || []),
   );
@@ -127,7 +127,7 @@ function refuseLosses(
   });
 }
 
-/** Returns the lines for the manifest. Each replaces the line of the same key, so it repeats what that has. */
+/** Suggests manifest lines. Each replaces the existing line with its key, so it includes that line's values. */
 function remedies(
   losses: readonly LostData[],
   added: readonly string[],
@@ -145,7 +145,7 @@ function remedies(
       const newName = byNewName.get(known.get(name))!.length === 1 ? known.get(name) : undefined;
       return [name, newName ?? guessName(name, missing, added)] as const;
     });
-    // A name can't be on both sides, and the lineage remembers the earlier line.
+    // A name can't be both source and target of renames. The earlier rename can go, because the lineage records it.
     const earlier = Object.entries(settings.rename ?? {}).filter(
       ([from, to]) => !missing.includes(to) && guesses.every(([, guess]) => guess !== from),
     );
@@ -159,7 +159,7 @@ function remedies(
         : `After a rename, ${pasteLine(settings, line)}`,
     });
   }
-  // A name in `dropOnce` whose data would be lost has had its deployment.
+  // If a name is already in `dropOnce`, its one-time drop is used up, so `drop` is suggested.
   const byKey = (names: readonly string[]): (readonly ["drop" | "dropOnce", string[]])[] => [
     ...Map.groupBy(names, (name) =>
       settings.dropOnce?.includes(name) === true ? "drop" : "dropOnce",
@@ -219,7 +219,7 @@ export function actorCount(count: number): string {
   return count === 1 ? "1 actor" : `${count} actors`;
 }
 
-/** Quotes a name unless YAML reads it as a text. */
+/** Quotes a name unless YAML would parse it as a string anyway. */
 function quoted(name: string): string {
   return /^(?!(true|false|null)$)[a-z_$][\w$]*$/i.test(name) ? name : JSON.stringify(name);
 }

@@ -1,6 +1,6 @@
 /**
- * Lets actors keep their whole memory when a deployment has the source that they run. The new revision then has the initial
- * memory of the earlier one, and so its runtime, even if a newer Caxton builds something else from the source.
+ * Lets actors keep their whole memory when a deployment's source is unchanged. The new revision then reuses the initial
+ * memory of the earlier one, including its runtime, even if a newer Caxton would build the source differently.
  */
 import { hash } from "node:crypto";
 import {
@@ -16,15 +16,15 @@ interface Blobs {
   blob(sha256: string): Promise<Uint8Array>;
 }
 
-/** Limits that are part of a rewritten module. */
+/** Limits that are compiled into the rewritten module. */
 const MODULE_LIMITS = ["memoryPagesMax", "tableElementsMax", "callDepthMax"] as const;
 
-/** Whether new actors of the code begin with the memory of the revision's new actors, in the same module. */
+/** Whether the built code and the revision have the same module and the same initial memory. */
 export function startsLike({ code }: BuiltCode, revision: RevisionRecord): boolean {
   return templateKeyOfCode(code) === templateKeyOf(revision);
 }
 
-/** Revisions of earlier releases have no hash of their source. Their source is recognised in their blobs. */
+/** Revisions from earlier releases have no source hash, so their blobs are compared instead. */
 export async function hasSameSource(
   built: BuiltCode,
   revision: RevisionRecord,
@@ -91,12 +91,12 @@ async function moduleWithLimits(
 ): Promise<Uint8Array | undefined> {
   const before = earlier.manifest.limits;
   const changed = MODULE_LIMITS.filter((name) => limits[name] !== before[name]);
-  // All turns of such actors are replayed with the newest limits.
+  // Limits must not shrink, because all turns of a replay-only actor are replayed with the newest limits.
   if (earlier.replayOnly && changed.some((name) => limits[name] < before[name])) return undefined;
   if (changed.length === 0) return blobs.blob(earlier.moduleSha256);
   if (code.plainSha256 === (earlier.plainSha256 ?? earlier.originalSha256))
     return code.module.bytes;
-  // The node no longer has the interpreter, so it can't rewrite it.
+  // The node no longer has the revision's original interpreter, so it can only patch the memory limit.
   if (changed.some((name) => name !== "memoryPagesMax")) return undefined;
   const module = await blobs.blob(earlier.moduleSha256);
   return withMemoryLimit(module, before.memoryPagesMax, limits.memoryPagesMax);

@@ -5,7 +5,7 @@ import { RehearsalFindingKind, type RehearsalReport } from "../../../gen/caxton/
 import { type AgentManifest, fullName } from "../../../actors/agent/index.ts";
 import { actorCount } from "./dry-run-verdict.ts";
 
-/** Says when a rehearsal has let a deployment pass on less evidence than the manifest asks for. */
+/** Warns if a shadow replay passed, but compared fewer turns than the manifest requests. */
 export function shadowReplayWarnings(report: RehearsalReport | undefined): Finding[] {
   const at = "spec.upgrade.rehearse";
   if (report?.outOfTime === true) {
@@ -17,7 +17,7 @@ export function shadowReplayWarnings(report: RehearsalReport | undefined): Findi
   return [{ at, message: "has found no turns that it could compare", hint }];
 }
 
-/** Throws REHEARSAL_FAILED. */
+/** Throws REHEARSAL_FAILED if the shadow replay has not passed. */
 export function requirePassed(report: RehearsalReport, manifest: AgentManifest): void {
   const { newFailures, differentTurns, turnsCompared, actors } = report;
   const isStrict = manifest.upgrade.rehearse?.stopOn === "differences";

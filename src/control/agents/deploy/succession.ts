@@ -1,4 +1,4 @@
-/** Decides how the existing actors of an agent get to a new version, and refuses a version that would lose their data. */
+/** Decides how an agent's existing actors get to a new version, and refuses a version that would lose their data. */
 import { hash } from "node:crypto";
 import { CaxtonError } from "../../../base/errors.ts";
 import {
@@ -30,7 +30,7 @@ import {
 import { actorCount, judgeDryRun, pasteLine } from "./dry-run-verdict.ts";
 import { hasSameSource, startsLike, withEarlierCode } from "./same-source.ts";
 
-/** Number of actors of each earlier version whose copies a deployment upgrades, if the partitions have that many. */
+/** Number of actors per earlier version that the upgrade dry run tries, if the partitions have that many. */
 const REHEARSED_ACTORS = 32;
 
 export interface Predecessors {
@@ -76,14 +76,14 @@ export class Succession {
     return { ...chosen, version, manifest, lineage, waypoints, keepsHandler };
   }
 
-  /** Returns the revisions that have the memory of both the stable one and the new code. */
+  /** Returns the revisions whose memory is compatible with both the stable revision and the new code. */
   #spared(stable: AgentRevision, { memoryKey, code }: BuiltCode): number[] {
     if ((memoryKey ?? templateKeyOfCode(code)) !== memoryKeyOf(stable)) return [];
     const all = this.#registry.allRevisions().filter(({ agent }) => agent === stable.agent);
     return all.flatMap((one) => (hasSameMemory(one, stable) ? one.id : []));
   }
 
-  /** A version that adds a name to `dropOnce` gets a key that no other has, so that even the actors that run its source are upgraded. */
+  /** A new name in `dropOnce` yields a unique memory key, so even actors that run the same source are upgraded. */
   #keyForDropOnce({ code }: BuiltCode, { upgrade, durability }: AgentManifest): string | undefined {
     const { revision } = this.#before;
     const haveVariables = revision?.migrations !== undefined && code.migrations !== undefined;
@@ -122,8 +122,8 @@ export class Succession {
   }
 
   /**
-   * Upgrades copies of some actors to a revision that is stored, but not deployed. Rejects if data would be lost, or if the
-   * new code fails. Resolves with undefined if no actor needs an upgrade or keeps its memory.
+   * Upgrade dry run: upgrades copies of some actors to a revision that is stored, but not deployed. Rejects if data
+   * would be lost or the new code fails. Resolves with undefined if no existing actor gets the revision.
    */
   async check(next: AgentRevision): Promise<UpgradePreview | undefined> {
     this.#checkDurability(next);
@@ -140,7 +140,7 @@ export class Succession {
     return { ...preview, notes: [...preview.notes, ...this.#linesWithoutEdit(next)], keepsMemory };
   }
 
-  /** Warns of the new lines of a deployment without an edit, which do not apply to the actors that keep their memory. */
+  /** Warns about new `rename` and `drop` lines without a code change: they miss the actors that keep their memory. */
   #linesWithoutEdit(next: AgentRevision): UpgradePreview["notes"] {
     const { revision } = this.#before;
     if (revision === undefined || !hasSameMemory(revision, next)) return [];

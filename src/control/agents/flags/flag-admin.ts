@@ -59,7 +59,7 @@ export class FlagAdmin implements FlagOperations {
       const declared = this.#declared(record).find((rule) => rule.name === name);
       const before = overrides.find((rule) => rule.name === name) ?? declared;
       const generation = this.#nextGeneration(record);
-      // A partition that has missed the removal of a flag with this name must not go on with its counts.
+      // A new flag restarts the counts, in case a partition has missed the removal of an earlier flag of this name.
       const restart = change.restart || before === undefined ? generation : (before.restart ?? 0);
       const rule = { ...changed(name, before, change, declared), restart };
       const rules = firstByName([rule], overrides);
@@ -100,7 +100,7 @@ export class FlagAdmin implements FlagOperations {
     throw new CaxtonError("FLAG_NOT_FOUND", text);
   }
 
-  /** The clock keeps the changes of a deleted agent below those of a new one with its name. */
+  /** Uses the clock, so that a new agent's generations exceed those of a deleted agent with the same name. */
   #nextGeneration({ flags }: AgentRecord): number {
     return Math.max((flags?.generation ?? 0) + 1, Math.floor(this.#ports.nowMs()));
   }
@@ -140,7 +140,7 @@ export class FlagAdmin implements FlagOperations {
   }
 }
 
-/** Returns a flag after a change. Its variants must be among those that the manifest declares, which the code knows. */
+/** Applies a change to a flag. Only variants that the manifest declares are allowed, because the code knows those. */
 function changed(
   name: string,
   before: FlagRule | undefined,

@@ -1,8 +1,8 @@
 /**
- * Adds up what partitions have counted for a flag, and tests whether the variants differ by more than chance.
+ * Sums the partitions' counts for a flag, and tests whether the variants differ significantly.
  *
- * The unit of the test is the actor, because the messages of one actor are not independent. Actors are compared within their
- * cohort: after a change of the weights, one variant has more of the old actors, which have had more time.
+ * The unit of the test is the actor, because the messages of one actor are not independent. Actors are compared within
+ * their cohort, because after a change of weights one variant has more old actors, which have had more time.
  */
 import {
   type FlagComparison,
@@ -31,7 +31,7 @@ interface Sample {
   squares: number;
 }
 
-/** `counts` has the flag in each partition, and is not empty. */
+/** `counts` has one element per partition, and must not be empty. */
 function flagReport(counts: readonly FlagCounts[]): FlagReport {
   const { name, split } = counts[0]!.rule;
   const used = counts.flatMap(({ groups }) => groups.map(({ variant }) => variant)).sort();
@@ -109,7 +109,7 @@ function samplesOf(
       const sums = group.final ?? group;
       const sample = samples.get(group.cohort) ?? { actors: 0, sum: 0, squares: 0 };
       samples.set(group.cohort, sample);
-      // An outcome is 1 or 0 for each actor, and so is its square.
+      // An outcome is 0 or 1 for each actor, so it equals its square.
       const reporters = sums.outcomes[index]?.actors ?? 0;
       sample.actors += sums.actors;
       sample.sum += isOutcome ? reporters : sums.totals[index]!;
@@ -125,9 +125,9 @@ type Difference = Pick<
 >;
 
 /**
- * Tests the difference of two means, with the weights of Cochran, Mantel and Haenszel for the cohorts. Of two estimates of
- * the variance, the larger one counts. The pooled one is too small if the smaller variant has an outlier, and Welch's is too
- * small if that variant has no case of something rare.
+ * Tests the difference of two means, with Cochran-Mantel-Haenszel weights for the cohorts. Uses the larger of two
+ * variance estimates: the pooled one is too small if the smaller variant has an outlier, and Welch's is too small if
+ * that variant has no occurrence of a rare event.
  */
 function compare(own: Map<string, Sample>, baseline: Map<string, Sample>): Difference {
   let [actors, baselineActors, weights, mean, baselineMean, pooled, welch] = [0, 0, 0, 0, 0, 0, 0];
@@ -186,7 +186,7 @@ function judge(comparisons: readonly Omit<FlagComparison, "verdict">[]): FlagCom
   });
 }
 
-/** Returns the reports of all flags that some partitions have of one agent. */
+/** Returns a report for each flag of one agent, from the agent's state in some partitions. */
 export function flagReports(shares: readonly Pick<AgentShareInfo, "flags">[]): FlagReport[] {
   const counts = shares.flatMap(({ flags }) => flags ?? []);
   return [...Map.groupBy(counts, ({ rule }) => rule.name).values()].map(flagReport);

@@ -108,7 +108,7 @@ export class AgentVersions {
     return this.#revisions.values().find((each) => each.version === version);
   }
 
-  /** Says what a rollback to the stable version does to the actors, from the partitions before and after it. */
+  /** Computes a rollback's effect on the actors, from the partitions' state before and after the rollback. */
   outcome(
     before: readonly AgentShareInfo[],
     after: readonly AgentShareInfo[],
@@ -128,7 +128,7 @@ export class AgentVersions {
     };
   }
 
-  /** Returns the actors that don't run the stable version with their next message. */
+  /** Returns the actors that will not switch to the stable version with their next message. */
   staying(shares: readonly AgentShareInfo[]): StayingActors[] {
     const target = this.#revisions.get(this.#record.revision)!;
     const isBounded = shares.every(({ boundsWayBack }) => boundsWayBack === true);
@@ -163,7 +163,7 @@ function sumRestores(shares: readonly AgentShareInfo[]): RestoredActors | undefi
   };
 }
 
-/** Says why actors can't take their state from one revision to the other. Undefined if they can. */
+/** Returns the reason why an actor's state can't be carried from one revision to the other, or undefined if it can. */
 export function whyNoWay(from: AgentRevision, to: AgentRevision): string | undefined {
   if (hasSameMemory(from, to) || to.manifest.durability === "ephemeral") return undefined;
   const way = wayBetween(from, to);

@@ -1,4 +1,4 @@
-/** The API's operations on the versions of agents. */
+/** The API's operations on the versions of agents: rollbacks, rollouts and pins. */
 import { CaxtonError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import {
@@ -69,7 +69,7 @@ export class ReleaseAdmin implements ReleaseOperations {
       controller.require(before, "rollouts", "A rollback");
       const next = this.#rolledBack(before, request);
       const changed = next !== before;
-      // Writes the record even if a partition does not answer. A repeated request finishes an interrupted one.
+      // Writes the record even if a partition does not answer. A retry finishes an interrupted one.
       const [sharesBefore] = await Promise.all([
         controller.sharesOf(agent),
         changed ? controller.retarget(before, next, "rollback") : controller.reconcile(agent),
@@ -83,7 +83,7 @@ export class ReleaseAdmin implements ReleaseOperations {
     });
   }
 
-  /** Returns `before` if the agent is where the request wants it. So a repeated request does not go back further. */
+  /** Idempotent: returns `before` if the rollback is already done, so a retry does not go back further. */
   #rolledBack(before: AgentRecord, { to, restore }: RollbackRequest): AgentRecord {
     const { registry } = this.#ports;
     const nowMs = this.#ports.nowMs();

@@ -1,8 +1,8 @@
 /**
- * Moves rollouts on, and takes back bad versions. The node that has partition 0 does this.
+ * Advances rollouts, and rolls back bad versions. Runs on the node that owns partition 0.
  *
- * Keeps no state that matters: the step is in the agent's record, and the counts are in the partitions. So any node can continue
- * after a crash, and of two nodes that both drive for a moment, only one can write the record.
+ * The driver is stateless: the step is in the agent's record, and the counts are in the partitions. So any node can
+ * continue after a crash, and if two nodes briefly both drive, only one can write the record.
  */
 import type { Tasks } from "../../../base/tasks.ts";
 import type { AgentController } from "../agent-controller.ts";
@@ -35,7 +35,7 @@ export class RolloutDriver {
   }
 
   start(): void {
-    // Does not wait, so that one agent does not delay the others. `Rollouts` holds the steps while the server is paused.
+    // Not awaited, so that one agent does not delay the others. `Rollouts` blocks steps while the server is paused.
     const begin = (): void => void this.check();
     this.#ports.tasks.every("checking rollouts", CHECK_MS, begin, { singleton: true });
   }

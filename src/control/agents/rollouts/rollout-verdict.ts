@@ -1,17 +1,14 @@
 /**
- * Decides how a rollout goes on, from the counts of its two versions in the same period. Pure functions.
+ * Decides how a rollout continues, from the counts of its two versions in the same period. Pure functions.
  *
- * A version is taken back only if chance can't explain its counts, and passes a step only if they are within the limits. In
- * between, the rollout waits for more messages.
+ * A version is rolled back only if it is significantly worse, and passes a step only if its counts are within the
+ * limits. In between, the rollout waits for more messages.
  */
 import type { UpgradeSettings, UsageCounts } from "../../../actors/agent/index.ts";
 
-/**
- * Chance that a confidence bound is wrong. It is small because the counts are judged twice a second, and each look is another
- * opportunity for a wrong rollback.
- */
+/** Probability that a confidence bound is wrong. Small, as each test (two a second) can cause a false rollback. */
 const ERROR_CHANCE = 1e-5;
-/** The same chance, in standard deviations of a normal distribution. */
+/** The same probability, in standard deviations of a normal distribution. */
 const DEVIATIONS = 4.3;
 
 export interface Evidence {
@@ -42,7 +39,7 @@ const PASS: Verdict = { kind: "pass" };
 
 const JUDGES = [judgeFailures, judgeFuel, judgeUnfinished];
 
-/** Counts the new version's messages, without the unfinished ones beyond the old version's share. Some agents always wait for days. */
+/** The new version's messages, minus unfinished ones above the old version's rate (some agents wait for days). */
 function finishedOf({ stable, canary }: Evidence): number {
   const usual = (canary.messages * (stable.unfinished ?? 0)) / Math.max(1, stable.messages);
   return canary.messages - Math.max(0, Math.ceil((canary.unfinished ?? 0) - usual));
@@ -59,7 +56,7 @@ function tooFew(
   return { kind: "wait", reason };
 }
 
-/** A handler that hangs may still finish, and a timeout in another partition may be that of another version. Both only stop a step. */
+/** Only blocks a step: a hanging handler may still finish, and a remote timeout may be due to another version. */
 function judgeUnfinished(limits: Limits, evidence: Evidence): Verdict {
   const [stable, canary] = [evidence.stable, evidence.canary].map((counts): UsageCounts => ({
     ...counts,
@@ -103,7 +100,7 @@ function failuresText(counts: UsageCounts): string {
   return `${counts.failures} of ${sampleOf(counts)} messages (${(100 * rateOf(counts)).toFixed(1)} %)`;
 }
 
-/** An ask can time out in a mailbox, and a handler that began before the period can fail in it. Neither is in `messages`. */
+/** Failures can exceed `messages`, which omits asks that time out in a mailbox and handlers that began earlier. */
 function sampleOf({ messages, failures }: UsageCounts): number {
   return Math.max(messages, failures);
 }
@@ -113,8 +110,8 @@ function rateOf(counts: UsageCounts): number {
 }
 
 /**
- * Returns the true rate of failures that is closest to `towards` and can still explain the counts. This is Chernoff's bound,
- * which also holds for a handful of messages.
+ * Returns a confidence bound for the failure rate: the lower one if `towards` is 0, otherwise the upper one. This is
+ * the Chernoff bound, which also holds for a handful of messages.
  */
 function rateBound(counts: UsageCounts, towards: 0 | 1): number {
   const seen = rateOf(counts);
@@ -129,12 +126,11 @@ function rateBound(counts: UsageCounts, towards: 0 | 1): number {
   return impossible;
 }
 
-/** Returns the fuel per message, moved by some standard errors. A few costly turns make the error large. */
+/** Returns the mean fuel per message, plus `deviations` standard errors. A few costly turns make the error large. */
 function fuelOf({ messages, fuel, fuelSquares }: UsageCounts, deviations: number): number {
   return (fuel + deviations * Math.sqrt(fuelSquares)) / messages;
 }
 
-/** Adds up the counts of several partitions. */
 export function sumEvidence(parts: readonly Evidence[]): Evidence {
   const sum = (version: keyof Evidence): UsageCounts => {
     const of = (key: keyof UsageCounts): number =>

@@ -64,7 +64,6 @@ export class Rollouts {
     if (findings.length > 0) throw new CaxtonError("INVALID_MANIFEST", undefined, { findings });
   }
 
-  /** Returns the record after a deployment over `before`. */
   deployedOver(record: AgentRecord, to: KeptVersion, candidate: Candidate): AgentRecord {
     const before = resumedByNewCode(record);
     const { version, resetMemory } = candidate;
@@ -77,7 +76,7 @@ export class Rollouts {
     return startRollout({ ...before, earlier }, { to, version, previousVersion, steps });
   }
 
-  /** Reads the counts of the present step from all partitions, and says how the rollout goes on. */
+  /** Reads the counts of the current step from all partitions, and decides how the rollout continues. */
   async assess(record: RollingRecord): Promise<{ evidence: Evidence; verdict: Verdict }> {
     const { registry, partitions } = this.#ports;
     const { rollout, generation } = record;
@@ -99,7 +98,6 @@ export class Rollouts {
     return { evidence, verdict: { kind: "wait", reason } };
   }
 
-  /** Returns undefined if the record has no rollout. */
   async describe(record: AgentRecord): Promise<RolloutInfo | undefined> {
     const { namespace, name, rollout } = record;
     if (rollout === undefined) return undefined;
@@ -128,7 +126,7 @@ export class Rollouts {
   }
 }
 
-/** Returns the steps of a deployment's rollout. A reset of the memory can't be taken back, so it has none. */
+/** Returns the steps of a deployment's rollout. There are none with a memory reset, which can't be rolled back. */
 function stepsOf({ manifest, resetMemory }: Candidate): RollingRecord["rollout"]["steps"] {
   return resetMemory ? [] : (manifest.upgrade.steps ?? []);
 }
@@ -137,7 +135,7 @@ function holdUntilMs({ rollout }: RollingRecord): number {
   return rollout.changedAtMs + rollout.steps[rollout.step]!.holdMs;
 }
 
-/** Says why the rollout can't pass its step, whatever the counts are. */
+/** Returns a reason, independent of the counts, why the rollout can't pass its step. */
 function obstacle(
   { rollout, status }: RollingRecord,
   partitionsMissing: number,
