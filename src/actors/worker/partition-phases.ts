@@ -70,7 +70,7 @@ export class PartitionPhases {
       if (isLogFull) {
         partition.phase = "making-space";
         partition.checkpointer.request();
-      } else this.takeUpWork(partition);
+      } else this.startWork(partition);
     });
   }
 
@@ -79,7 +79,7 @@ export class PartitionPhases {
   }
 
   resume(partition: HostedPartition): void {
-    if (partition.phase === "making-space") this.takeUpWork(partition);
+    if (partition.phase === "making-space") this.startWork(partition);
     else if (partition.phase === "paused") partition.phase = "open";
     this.raiseClusterVersion(partition);
   }
@@ -119,7 +119,7 @@ export class PartitionPhases {
     }
   }
 
-  private takeUpWork(partition: HostedPartition): void {
+  private startWork(partition: HostedPartition): void {
     const { processor, catchUp, wasClean } = partition;
     partition.phase = "open";
     processor.resume(wasClean);

@@ -44,7 +44,7 @@ export class ArchiveRestore {
   readonly #reader: ArchiveReader;
   readonly #span: ArchiveSpan;
   readonly #toMs: number;
-  readonly #wish: RestoreOptions;
+  readonly #options: RestoreOptions;
   readonly #endDamage: CaxtonError | undefined;
   readonly #archive: Archive;
   readonly #timelines: readonly SpannedTimeline[];
@@ -55,16 +55,16 @@ export class ArchiveRestore {
   private constructor(
     archive: Archive,
     timelines: readonly SpannedTimeline[],
-    wish: RestoreOptions,
+    options: RestoreOptions,
   ) {
-    const { timeline, span, toMs, endDamage } = chooseTimeline(timelines, wish);
+    const { timeline, span, toMs, endDamage } = chooseTimeline(timelines, options);
     this.#endDamage = endDamage;
     this.#archive = archive;
     this.#timelines = timelines;
     this.timeline = timeline;
     this.#span = span;
     this.#toMs = toMs;
-    this.#wish = wish;
+    this.#options = options;
     this.#index = new TimelineIndex(archive.objects, timeline);
     this.#reader = new ArchiveReader(this.#index);
     const created = timelines.map(({ createdAtMs, damage }) => createdAtMs + (damage ? 1000 : 0));
@@ -72,7 +72,7 @@ export class ArchiveRestore {
     this.#cut = { partitions: [], reachedMs: toMs, damage: undefined };
   }
 
-  static async open(archive: Archive, wish: RestoreOptions): Promise<ArchiveRestore> {
+  static async open(archive: Archive, options: RestoreOptions): Promise<ArchiveRestore> {
     const timelines: SpannedTimeline[] = [];
     for (const timeline of await archive.timelines()) {
       const index = new TimelineIndex(archive.objects, timeline);
@@ -81,13 +81,13 @@ export class ArchiveRestore {
         timelines.push({ ...timeline, span, endDamage });
       } catch (error) {
         // Another timeline may be damaged, or have another key.
-        const isMeant = (wish.timeline ?? timeline.id) === timeline.id;
+        const isMeant = (options.timeline ?? timeline.id) === timeline.id;
         if (isMeant || !(error instanceof CaxtonError) || hasCode(error, "ARCHIVE_UNAVAILABLE"))
           throw error;
         timelines.push({ ...timeline, span: undefined, endDamage: error });
       }
     }
-    return new ArchiveRestore(archive, timelines, wish);
+    return new ArchiveRestore(archive, timelines, options);
   }
 
   /** The cut that is being read. It has no partitions before the first entry. */
@@ -140,7 +140,7 @@ export class ArchiveRestore {
 
   #request(toMs: number): CutRequest {
     const { partitions, incarnation } = this.timeline;
-    const { progress } = this.#wish;
+    const { progress } = this.#options;
     return {
       source: this.#reader,
       code: new PastCode(this.#reader),
@@ -164,11 +164,12 @@ export class ArchiveRestore {
     };
     const first = await find();
     // A trial accepts a stale copy of the streams, so that it finds the latest time that the corruption allows.
-    const wish = isTrial ? { ...this.#wish, acceptsOldCopy: true } : this.#wish;
-    const { found: streams, currentUntilMs } = (await findStreams(this.#reader, first, wish)) ?? {};
+    const options = isTrial ? { ...this.#options, acceptsOldCopy: true } : this.#options;
+    const { found: streams, currentUntilMs } =
+      (await findStreams(this.#reader, first, options)) ?? {};
     if (!isTrial) this.#streamsUntilMs = currentUntilMs;
     if (streams !== undefined)
-      yield* copyEntries(streams.copy, wish.dropsWaiting === true ? undefined : streams);
+      yield* copyEntries(streams.copy, options.dropsWaiting === true ? undefined : streams);
     yield* cutEntries({
       source: this.#reader,
       find: (unusable) => (unusable.size === 0 ? Promise.resolve(first) : find(unusable)),

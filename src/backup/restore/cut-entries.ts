@@ -45,7 +45,7 @@ export async function* cutEntries(copy: CutCopy): AsyncGenerator<BackupEntry> {
       yield { head: { kind: "blob", sha256 }, body };
     }
   }
-  const cut = yield* startEntries(copy, blobEntries);
+  const cut = yield* checkpointEntries(copy, blobEntries);
   const listings = await copy.listings(cut);
   const unlisted = await unlistedAgents(source, cut, listings);
   const { records, agents } = fitRecords(cut.partitions, [...listings, unlisted]);
@@ -82,7 +82,7 @@ export async function* cutEntries(copy: CutCopy): AsyncGenerator<BackupEntry> {
 }
 
 /** Copies a cut's checkpoints and packs, and returns the cut. A node later deletes the blobs of abandoned cuts. */
-async function* startEntries(
+async function* checkpointEntries(
   copy: CutCopy,
   blobEntries: (hashes: readonly string[]) => AsyncGenerator<BackupEntry>,
 ): AsyncGenerator<BackupEntry, Cut> {

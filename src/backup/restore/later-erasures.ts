@@ -70,10 +70,10 @@ export async function dropLaterErasures(storage: WithRecords): Promise<void> {
   const pages = await storage.records.list(PREFIX);
   const listed = listedIds(pages.map(({ key, value }) => [key, value]));
   const tombstones = new TombstoneStore(storage);
-  const repeats = Array.from((await tombstones.read()).tombstones, ([id]) => id).filter((id) =>
+  const reapplied = Array.from((await tombstones.read()).tombstones, ([id]) => id).filter((id) =>
     listed.has(id),
   );
-  await tombstones.change(repeats, (tombstone) => tombstone && { ...tombstone, isRepeat: true });
+  await tombstones.change(reapplied, (tombstone) => tombstone && { ...tombstone, isRepeat: true });
   for (let page = pages.length - 1; page >= 0; page--) {
     await storage.records.delete(`${PREFIX}${page}`, null);
   }

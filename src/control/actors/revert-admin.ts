@@ -68,7 +68,7 @@ export class RevertAdmin implements ReplacementOperations {
     const range = { address, turn: copied.turn, newestTurn: ifTurn ?? seen.turns };
     let taken = await inspector.first("takenBack", range);
     let turn: number | undefined = seen.turns + 1;
-    if (!isAsExpected) turn = await this.#earlierArrival(request, ifTurn);
+    if (!isAsExpected) turn = await this.#findDuplicate(request, ifTurn);
     else if (!dryRun)
       turn = await this.#write({ ...request, allowsNewTurns: ifTurn === undefined });
     if (turn === undefined || (ifTurn !== undefined && turn !== ifTurn + 1)) {
@@ -97,7 +97,7 @@ export class RevertAdmin implements ReplacementOperations {
     const isQuarantined = copied.timers > 0 && !release;
     let turn: number | undefined;
     if (!seen.exists) turn = await this.#write({ ...request, isQuarantined });
-    else if (seen.turns === 1) turn = await this.#earlierArrival(request, 0);
+    else if (seen.turns === 1) turn = await this.#findDuplicate(request, 0);
     if (!seen.exists && turn !== undefined && (await isSourceDeleted())) {
       await this.#ports.erasure.deleteActor(forked);
       throw deletedMeanwhile(request.origin);
@@ -172,11 +172,11 @@ export class RevertAdmin implements ReplacementOperations {
     if (outcome.kind === "refused") throw new CaxtonError(outcome.code, outcome.reason);
     return outcome.kind === "done"
       ? outcome.turn
-      : this.#earlierArrival(request, request.seen.turns);
+      : this.#findDuplicate(request, request.seen.turns);
   }
 
   /** Detects a duplicate: returns the first turn after `turn` in which this revert or fork was already applied. */
-  async #earlierArrival(
+  async #findDuplicate(
     { address, origin }: ReplaceRequest,
     turn: number,
   ): Promise<number | undefined> {

@@ -56,10 +56,10 @@ export class AgentReconciler {
   async check(): Promise<void> {
     const { registry, announcer, pool, own, tasks } = this.#ports;
     await announcer.refresh();
-    const { changeTombstone } = registry;
+    const { fingerprint } = registry;
     for (const partition of pool.open) {
-      if (this.#compared.get(partition) === changeTombstone) continue;
-      this.#compared.set(partition, changeTombstone);
+      if (this.#compared.get(partition) === fingerprint) continue;
+      this.#compared.set(partition, fingerprint);
       const compare = (): Promise<void> =>
         reconcile(registry, partition, own).catch((error: unknown) => {
           this.#compared.delete(partition);

@@ -116,7 +116,7 @@ export class AgentRegistry {
   }
 
   /** A string that changes with every write of an agent's record, even one that restores an earlier value. */
-  get changeTombstone(): string {
+  get fingerprint(): string {
     return [...this.agents].map(([name, { revision }]) => `${name} ${revision}`).join();
   }
 
@@ -161,12 +161,12 @@ export class AgentRegistry {
    */
   async settledRevisions(): Promise<Set<number>> {
     const known = this.allRevisions();
-    const tombstones = new Set(
+    const deploying = new Set(
       (await this.storage.records.list(DEPLOYING_PREFIX)).map(({ key }) => key),
     );
     // A deployment can no longer write the agent's record once a later deployment has written it.
     const isSettled = ({ id, agent }: AgentRevision): boolean => {
-      if (!this.isShared || !tombstones.has(DEPLOYING_PREFIX + id)) return true;
+      if (!this.isShared || !deploying.has(DEPLOYING_PREFIX + id)) return true;
       const record = this.agents.get(agent)?.value;
       return record !== undefined && id <= maxOf(revisionsOf(record));
     };

@@ -52,7 +52,7 @@ export function promote(before: RollingRecord, reason: string, nowMs: number): A
 }
 
 /** Ends a rollout, so that all actors run the stable version again. */
-export function takeBack(
+export function rollBackRollout(
   before: RollingRecord,
   state: Extract<RolloutState, "rolled-back" | "aborted">,
   reason: string,

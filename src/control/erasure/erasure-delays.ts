@@ -25,16 +25,16 @@ export class ErasureDelays {
     this.#ports = ports;
   }
 
-  /** `imagesMs` is the time allowed for rewriting all snapshots, and `roundMs` that for the whole round. */
+  /** `snapshotsMs` is the time allowed for rewriting all snapshots, and `roundMs` that for the whole round. */
   async review(
     { round, beganMs, stage }: ErasureProgress,
-    { imagesMs, roundMs }: { readonly imagesMs: number; readonly roundMs: number },
+    { snapshotsMs, roundMs }: { readonly snapshotsMs: number; readonly roundMs: number },
   ): Promise<void> {
     const { log, nowMs } = this.#ports;
     const ageMs = nowMs() - beganMs;
     const isLate = stage.kind !== "done" && ageMs > roundMs;
     const isWriting = stage.kind === "flush" || stage.kind === "renew";
-    const actors = isWriting && ageMs > imagesMs ? await this.#obstacles() : [];
+    const actors = isWriting && ageMs > snapshotsMs ? await this.#obstacles() : [];
     const text = isLate ? MISSED : actors.length > 0 ? HELD_UP : undefined;
     const isNew = text !== undefined && this.warning?.startsWith(text) !== true;
     this.warning = text && `${text}; see the node's log and docs/erasure.md`;

@@ -231,7 +231,7 @@ export class Erasure implements ErasureOperations {
     // Steps become rarer as a round takes longer, because each may cost checkpoints or reads of the archive.
     const nextStepMs =
       nowMs() + (round === 0 ? 0 : Math.min(checkpointMs, (nowMs() - beganMs) / 20));
-    const times = { imagesMs: WORK_CHECKPOINTS * checkpointMs, roundMs: this.#roundMs };
+    const times = { snapshotsMs: WORK_CHECKPOINTS * checkpointMs, roundMs: this.#roundMs };
     await this.#delays.review(before, times);
     await this.#rounds.step(deletions);
     // Set last, so that a step that keeps failing also fails each check, and becomes a warning.

@@ -31,7 +31,7 @@ import { actorCount, judgeDryRun, pasteLine } from "./dry-run-verdict.ts";
 import { hasSameSource, startsLike, withEarlierCode } from "./same-source.ts";
 
 /** Number of actors per earlier version that the upgrade dry run tries, if the partitions have that many. */
-const REHEARSED_ACTORS = 32;
+const DRY_RUN_ACTORS = 32;
 
 export interface Predecessors {
   /** The agent's stable revision. Undefined for a new agent. */
@@ -134,9 +134,9 @@ export class Succession {
     const isPinning = next.manifest.upgrade.existingActors === "pin";
     if (!keepsMemory && (upgraded.length === 0 || isPinning)) return undefined;
     if (!isPinning) this.#checkWays(upgraded, next);
-    const mayRehearse = upgraded.length > 0 && !isPinning && !this.#before.isLimited;
-    const rehearsed = mayRehearse ? await this.#rehearse(next) : [];
-    const preview = judgeDryRun(rehearsed, next);
+    const needsDryRun = upgraded.length > 0 && !isPinning && !this.#before.isLimited;
+    const tried = needsDryRun ? await this.#dryRun(next) : [];
+    const preview = judgeDryRun(tried, next);
     return { ...preview, notes: [...preview.notes, ...this.#linesWithoutEdit(next)], keepsMemory };
   }
 
@@ -166,19 +166,19 @@ export class Succession {
     throw new CaxtonError("MEMORY_STATE_WOULD_BE_LOST", text, { findings });
   }
 
-  async #rehearse({ id: revision }: AgentRevision): Promise<RehearsedActor[]> {
+  async #dryRun({ id: revision }: AgentRevision): Promise<RehearsedActor[]> {
     const partitions = this.#partitions;
     const used = this.#before.shares.filter(({ actorsByRevision }) => actorsByRevision.length > 0);
-    const actorsMax = Math.ceil(REHEARSED_ACTORS / used.length);
+    const actorsMax = Math.ceil(DRY_RUN_ACTORS / used.length);
     const results = partitions.ids.map((partition) =>
       partitions.query({ kind: "rehearse", partition, revision, actorsMax }),
     );
-    const rehearsed = (await Promise.all(results)).flat();
-    for (const { outcome } of rehearsed) {
+    const tried = (await Promise.all(results)).flat();
+    for (const { outcome } of tried) {
       if (outcome.kind === "failed" && outcome.isOfHost === true)
         throw new HostFailure(outcome.reason);
     }
-    return rehearsed;
+    return tried;
   }
 
   #checkWays(

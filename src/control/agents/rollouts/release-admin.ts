@@ -23,7 +23,13 @@ import type {
 import type { AgentAnnouncer } from "../agent-announcer.ts";
 import type { AgentController } from "../agent-controller.ts";
 import type { AgentRegistry } from "../agent-registry.ts";
-import { promote, restoring, resumedByNewCode, switchTo, takeBack } from "../record-changes.ts";
+import {
+  promote,
+  restoring,
+  resumedByNewCode,
+  switchTo,
+  rollBackRollout,
+} from "../record-changes.ts";
 import { inProgress, type Rollouts, shortVersion } from "./rollouts.ts";
 import { formatAddress, parsePlainAddress } from "../../../actors/message/index.ts";
 import type { PartitionAccess } from "../../../actors/pool/index.ts";
@@ -93,7 +99,7 @@ export class ReleaseAdmin implements ReleaseOperations {
     let next = before;
     if (isRolling(before)) {
       if (target.revision === before.rollout.to.revision) throw inProgress(before);
-      next = takeBack(before, "aborted", reason, nowMs);
+      next = rollBackRollout(before, "aborted", reason, nowMs);
     }
     if (target.revision !== before.revision) {
       checkDurability(registry.revision(before.revision), registry.revision(target.revision));
@@ -127,7 +133,7 @@ export class ReleaseAdmin implements ReleaseOperations {
       const next =
         wanted === "promoted"
           ? promote(before, reason, nowMs)
-          : takeBack(before, wanted, reason, nowMs);
+          : rollBackRollout(before, wanted, reason, nowMs);
       return controller.retarget(before, next, "rollout");
     });
     return this.#describe(record);

@@ -13,7 +13,7 @@ import {
   type RollingRecord,
 } from "../../../actors/agent/index.ts";
 import type { AgentRegistry } from "../agent-registry.ts";
-import { passStep, takeBack } from "../record-changes.ts";
+import { passStep, rollBackRollout } from "../record-changes.ts";
 import type { Rollouts } from "./rollouts.ts";
 
 const CHECK_MS = 500;
@@ -56,7 +56,7 @@ export class RolloutDriver {
     const next = (nowMs: number): AgentRecord =>
       verdict.kind === "pass"
         ? passStep(record, evidence.stable, nowMs)
-        : takeBack(record, "rolled-back", verdict.reason, nowMs);
+        : rollBackRollout(record, "rolled-back", verdict.reason, nowMs);
     await controller.alone(() => controller.retarget(record, next(this.#ports.nowMs()), "rollout"));
   }
 }

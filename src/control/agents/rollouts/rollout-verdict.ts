@@ -7,7 +7,7 @@
 import type { UpgradeSettings, UsageCounts } from "../../../actors/agent/index.ts";
 
 /** Probability that a confidence bound is wrong. Small, as each test (two a second) can cause a false rollback. */
-const ERROR_CHANCE = 1e-5;
+const ERROR_PROBABILITY = 1e-5;
 /** The same probability, in standard deviations of a normal distribution. */
 const DEVIATIONS = 4.3;
 
@@ -120,7 +120,7 @@ function rateBound(counts: UsageCounts, towards: 0 | 1): number {
   for (let i = 0; i < 40; i++) {
     const rate = (possible + impossible) / 2;
     const divergence = term(seen, rate) + term(1 - seen, 1 - rate);
-    if (Math.exp(-sampleOf(counts) * divergence) > ERROR_CHANCE) possible = rate;
+    if (Math.exp(-sampleOf(counts) * divergence) > ERROR_PROBABILITY) possible = rate;
     else impossible = rate;
   }
   return impossible;

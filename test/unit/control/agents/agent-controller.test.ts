@@ -4,7 +4,7 @@ import { beforeEach, expect, test } from "vitest";
 import { RolloutDriver } from "../../../../src/control/agents/rollouts/rollout-driver.ts";
 import { AgentController } from "../../../../src/control/agents/agent-controller.ts";
 import { AgentRegistry } from "../../../../src/control/agents/agent-registry.ts";
-import { startRollout, takeBack } from "../../../../src/control/agents/record-changes.ts";
+import { startRollout, rollBackRollout } from "../../../../src/control/agents/record-changes.ts";
 import { keptOf, type RollingRecord } from "../../../../src/actors/agent/agent-records.ts";
 import { Rollouts } from "../../../../src/control/agents/rollouts/rollouts.ts";
 import type { Control } from "../../../../src/actors/partition/control.ts";
@@ -74,7 +74,9 @@ function startNode() {
   const driver = new RolloutDriver({ ...ports, controller, rollouts });
   const record = () => registry.get("default", "shop") as RollingRecord;
   const abort = () =>
-    controller.alone(() => controller.retarget(record(), takeBack(record(), "aborted", "", 0), ""));
+    controller.alone(() =>
+      controller.retarget(record(), rollBackRollout(record(), "aborted", "", 0), ""),
+    );
   return { controller, driver, record, abort };
 }
 
