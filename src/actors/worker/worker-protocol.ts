@@ -1,6 +1,6 @@
 /**
- * The protocol between the main thread and a worker thread: the start of a worker, and the relayed messages, which pass in
- * both directions. to-worker.ts and from-worker.ts have all other messages.
+ * The protocol between the main thread and a worker thread: the start of a worker, and the relayed messages, which pass
+ * in both directions. to-worker.ts and from-worker.ts have all other messages.
  *
  * The bytes in a message are packed into one buffer, which is transferred without copying. Frames are in shared memory,
  * because the main thread writes them to the log while the worker still reads them. In both directions, messages arrive
