@@ -68,12 +68,15 @@ beforeAll(async () => {
   const node = await AgentKernel.start([...SETS, "snapshots.intervalMs=100"]);
   const { storage } = node;
   const after = async (work: Promise<unknown>): Promise<Moment> => {
+    const before = await storage.log.lastSequence(0);
     await work;
     for (const partition of [0, 1]) {
-      const done = await storage.log.lastSequence(partition);
-      const newest = async () =>
-        checkpointAsOf(storage.log, partition, await storage.log.lastSequence(partition));
-      await until(async () => ((await newest())?.stateFrameNo ?? 0) >= done - 1);
+      // A checkpoint that began before the work may end after it, and does not count.
+      await until(async () => {
+        const last = await storage.log.lastSequence(partition);
+        const state = (await checkpointAsOf(storage.log, partition, last))?.stateFrameNo ?? 0;
+        return state >= last - 1 && (partition > 0 || state > before);
+      });
     }
     const [frames, otherFrames]: [BackupEntry[], BackupEntry[]] = [[], []];
     for (const [partition, entries] of [frames, otherFrames].entries()) {

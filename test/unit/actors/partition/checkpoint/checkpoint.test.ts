@@ -68,7 +68,8 @@ function stateWithEverything(): PartitionState {
   Object.assign(state, { lastSeq: 77, nextSendNo: 2 ** 33 });
   const time = { elapsedMs: 86_400_000.25, wallMs: 1_700_000_000_001, pausedMs: 3_600_000 };
   Object.assign(state.time, { lastNowMs: 1_700_000_000_000, ...time });
-  Object.assign(state, { turns: 9, turnsFailed: 4, logFloor: 12 });
+  Object.assign(state.counters, { turns: 9, turnsFailed: 4 });
+  state.logFloor = 12;
   state.cursors.set(2, 2 ** 34);
   state.stream.begin(0x12345678, 2 ** 35);
   state.stream.wait(2 ** 34, STORED_S - 1);
