@@ -128,11 +128,29 @@ export function retryFactsOf({ code, isAfterEffect }: CaxtonError): {
   return { retryable: ERRORS[code].retryable, noEffect };
 }
 
+/** An error as plain data, for another thread or node. Nodes of earlier releases neither send nor read the optional fields. */
+export interface EncodedError extends Pick<
+  CaxtonError,
+  "code" | "message" | "findings" | "retryAfterMs"
+> {
+  readonly isAfterEffect?: boolean;
+  readonly hint?: string;
+}
+
+export function encodeError(error: CaxtonError): EncodedError {
+  const { code, message, findings, retryAfterMs, isAfterEffect, hint } = error;
+  const encoded = { code, message, findings, retryAfterMs, isAfterEffect };
+  return hint === undefined ? encoded : { ...encoded, hint };
+}
+
+export function decodeError(encoded: EncodedError, cause?: unknown): CaxtonError {
+  return new CaxtonError(encoded.code, encoded.message, { ...encoded, cause });
+}
+
 /** Returns the error for a call whose work may be done already. */
 export function afterEffect(thrown: unknown): CaxtonError {
-  const { code, message, findings, retryAfterMs, hint, cause } = asCaxtonError(thrown);
-  const options = { findings, retryAfterMs, hint, cause, isAfterEffect: true };
-  return new CaxtonError(code, message, options);
+  const error = asCaxtonError(thrown);
+  return decodeError({ ...encodeError(error), isAfterEffect: true }, error.cause);
 }
 
 /** Returns the error for settings that can't be used. */

@@ -3,48 +3,65 @@
  * fast as its caller asks for items. Errors keep their codes.
  */
 import type { MessagePort, Worker } from "node:worker_threads";
-import { asCaxtonError, CaxtonError, ensureError } from "./errors.ts";
+import {
+  asCaxtonError,
+  type CaxtonError,
+  decodeError,
+  type EncodedError,
+  encodeError,
+  ensureError,
+} from "./errors.ts";
 
 type Request =
   | { readonly kind: "call"; readonly name: string; readonly args: readonly unknown[] }
   /** `of` is the number of the call that has returned the iterable. */
   | { readonly kind: "next" | "end"; readonly of: number };
 
-type SentError = Pick<CaxtonError, "code" | "message" | "findings" | "hint" | "retryAfterMs"> & {
-  readonly stack: string | undefined;
-};
-
 type Posted = { readonly number: number } & (
   | Request
   | { readonly kind: "value"; readonly value: unknown }
-  | { readonly kind: "error"; readonly error: SentError }
+  | { readonly kind: "error"; readonly error: EncodedError; readonly stack: string | undefined }
 );
 
 /** Each function gets a signal after its arguments, which aborts when the caller ends the iteration. */
-export type ThreadFunctions = Readonly<Record<string, (...args: never[]) => unknown>>;
+type ThreadFunctions<T> = { readonly [N in keyof T]: (...args: never[]) => unknown };
+type WithoutSignal<Args> = Args extends [...infer Own, AbortSignal] ? Own : Args;
+type ItemOf<F> = F extends (...args: never[]) => AsyncIterable<infer T> ? T : never;
 
-export class ThreadCalls {
+/** `Remote` is the table of functions that the other thread serves. */
+export class ThreadCalls<Remote extends ThreadFunctions<Remote>> {
   readonly #port: MessagePort | Worker;
-  readonly #functions: ThreadFunctions;
+  readonly #functions: ThreadFunctions<Record<string, unknown>>;
+  readonly #asError: (thrown: unknown) => CaxtonError;
   readonly #waiting = new Map<number, PromiseWithResolvers<unknown>>();
   readonly #iterations = new Map<number, { items: AsyncIterator<unknown>; end: AbortController }>();
   #number = 0;
   #failure: Error | undefined;
 
-  constructor(port: MessagePort | Worker, functions: ThreadFunctions) {
+  /** The other thread calls the methods of `functions`. `asError` converts what they throw to the error that it receives. */
+  constructor(port: MessagePort | Worker, functions: object, asError = asCaxtonError) {
     this.#port = port;
-    this.#functions = functions;
+    this.#functions = functions as ThreadFunctions<Record<string, unknown>>;
+    this.#asError = asError;
     port.on("message", (message: Posted) => void this.#received(message));
   }
 
-  call<T>(name: string, ...args: unknown[]): Promise<T> {
-    return this.#request({ kind: "call", name, args }) as Promise<T>;
+  /** Posts the call before it returns. Takes over the buffers in `transfer`. */
+  call<N extends keyof Remote & string>(
+    name: N,
+    args: Parameters<Remote[N]>,
+    transfer?: readonly ArrayBuffer[],
+  ): Promise<Awaited<ReturnType<Remote[N]>>> {
+    return this.#request({ kind: "call", name, args }, transfer);
   }
 
-  async *iterate<T>(name: string, args: unknown[], signal?: AbortSignal): AsyncGenerator<T> {
+  async *iterate<N extends keyof Remote & string>(
+    name: N,
+    args: WithoutSignal<Parameters<Remote[N]>>,
+    signal?: AbortSignal,
+  ): AsyncGenerator<ItemOf<Remote[N]>> {
     signal?.throwIfAborted();
-    // oxlint-disable-next-line caxton/no-list-as-arguments -- the parameters of a function
-    const started = this.call(name, ...args);
+    const started = this.#request({ kind: "call", name, args });
     const of = this.#number;
     await started;
     const end = (): void => void this.#request({ kind: "end", of }).catch(() => undefined);
@@ -52,7 +69,7 @@ export class ThreadCalls {
     try {
       for (;;) {
         signal?.throwIfAborted();
-        const next = (await this.#request({ kind: "next", of })) as IteratorResult<T>;
+        const next = await this.#request<IteratorResult<ItemOf<Remote[N]>>>({ kind: "next", of });
         if (next.done === true) return;
         yield next.value;
       }
@@ -72,16 +89,16 @@ export class ThreadCalls {
     for (const of of this.#iterations.keys()) this.#end(of).catch(() => undefined);
   }
 
-  #request(request: Request): Promise<unknown> {
+  #request<T>(request: Request, transfer?: readonly ArrayBuffer[]): Promise<T> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     const answer = Promise.withResolvers<unknown>();
-    this.#post({ ...request, number: ++this.#number });
+    this.#post({ ...request, number: ++this.#number }, transfer);
     this.#waiting.set(this.#number, answer);
-    return answer.promise;
+    return answer.promise as Promise<T>;
   }
 
-  #post(message: Posted): void {
-    this.#port.postMessage(message, []);
+  #post(message: Posted, transfer: readonly ArrayBuffer[] = []): void {
+    this.#port.postMessage(message, [...transfer]);
   }
 
   async #received(message: Posted): Promise<void> {
@@ -90,16 +107,17 @@ export class ThreadCalls {
       const answer = this.#waiting.get(number);
       this.#waiting.delete(number);
       if (message.kind === "value") answer?.resolve(message.value);
-      else answer?.reject(receivedError(message.error));
+      else {
+        const cause = message.error.code === "INTERNAL" ? new Error(message.stack) : undefined;
+        answer?.reject(decodeError(message.error, cause));
+      }
       return;
     }
     try {
       this.#post({ kind: "value", number, value: await this.#serve(number, message) });
     } catch (thrown) {
-      const { code, message: text, findings, hint, retryAfterMs } = asCaxtonError(thrown);
-      const { stack } = ensureError(thrown);
-      const error = { code, message: text, findings, hint, retryAfterMs, stack };
-      this.#post({ kind: "error", number, error });
+      const error = encodeError(this.#asError(thrown));
+      this.#post({ kind: "error", number, error, stack: ensureError(thrown).stack });
     }
   }
 
@@ -124,13 +142,4 @@ export class ThreadCalls {
 
 function isIterable(value: unknown): value is AsyncIterable<unknown> {
   return typeof value === "object" && value !== null && Symbol.asyncIterator in value;
-}
-
-function receivedError({ code, message, findings, hint, retryAfterMs, stack }: SentError): Error {
-  return new CaxtonError(code, message, {
-    findings,
-    ...(hint !== undefined && { hint }),
-    ...(retryAfterMs !== undefined && { retryAfterMs }),
-    ...(code === "INTERNAL" && { cause: new Error(stack) }),
-  });
 }

@@ -6,7 +6,7 @@
  */
 export { Inspector, type InspectorStart } from "./inspector/inspector.ts";
 export { HISTORY_JOBS, type JobName, type Jobs } from "./inspector/jobs.ts";
-export { remoteSource } from "./inspector/remote-source.ts";
+export { remoteSource, type ServedSource } from "./inspector/remote-source.ts";
 export { type CursorPorts, revisionsIn } from "./rebuild/partition-cursor.ts";
 export { PastCode } from "./rebuild/past-code.ts";
 export { Past } from "./rebuild/past.ts";

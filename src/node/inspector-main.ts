@@ -15,6 +15,7 @@ import {
   Past,
   PastCode,
   remoteSource,
+  type ServedSource,
 } from "../history/index.ts";
 import { ThreadCalls } from "../base/thread-calls.ts";
 import { latestCut } from "../backup/index.ts";
@@ -31,9 +32,9 @@ const start = workerData as InspectorStart;
 // Requests, turns and writes to the disk run first, but a busy core still gives this thread a tenth of its time. On Linux, this
 // sets the priority of this thread alone.
 if (platform === "linux" && start.keepsUp !== true) setPriority(Math.min(19, getPriority() + 10));
-const main = new ThreadCalls(parentPort, { run });
+const main = new ThreadCalls<ServedSource>(parentPort, { run });
 const source = remoteSource(main);
-const bounds = (address: string): Promise<HistoryBounds> => main.call("bounds", address);
+const bounds = (address: string): Promise<HistoryBounds> => main.call("bounds", [address]);
 let code = new PastCode(source);
 
 const jobs = new JobShares();

@@ -2,17 +2,8 @@
 import { deserialize, serialize } from "node:v8";
 import { invariant } from "../../base/assert.ts";
 import { CLUSTER_VERSION, FIRST_CLUSTER_VERSION } from "../../base/cluster-version.ts";
-import type { ErrorCode, Finding } from "../../base/errors.ts";
+import type { EncodedError } from "../../base/errors.ts";
 import type { NodeMessage, NodeRequestKind } from "./node-messages.ts";
-
-interface SentError {
-  readonly code: ErrorCode;
-  readonly message: string;
-  readonly findings: readonly Finding[];
-  readonly retryAfterMs: number | undefined;
-  /** Earlier releases neither send nor read it. */
-  readonly isAfterEffect?: boolean;
-}
 
 export type CallContent =
   | {
@@ -22,7 +13,7 @@ export type CallContent =
       readonly request: unknown;
     }
   | { readonly type: "answer"; readonly id: number; readonly answer: unknown }
-  | { readonly type: "error"; readonly id: number; readonly error: SentError };
+  | { readonly type: "error"; readonly id: number; readonly error: EncodedError };
 
 export type Content =
   | {

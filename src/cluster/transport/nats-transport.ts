@@ -10,7 +10,14 @@ import type { Subscription } from "@nats-io/transport-node";
 import type { AskResult, SendInput } from "../../actors/contract/index.ts";
 import { checkClusterVersion, supports } from "../../base/cluster-version.ts";
 import { InFlight } from "../../base/collections/in-flight.ts";
-import { asCaxtonError, CaxtonError, ensureError, hasCode } from "../../base/errors.ts";
+import {
+  asCaxtonError,
+  CaxtonError,
+  decodeError,
+  encodeError,
+  ensureError,
+  hasCode,
+} from "../../base/errors.ts";
 import { nodeSubjectsOf, type NodeSubjects } from "../../base/nats/subjects.ts";
 import type { SeededRandom } from "../../base/random.ts";
 import { RateLimiter } from "../../base/rate-limiter.ts";
@@ -230,13 +237,8 @@ export class NatsTransport implements Transport {
         return this.pending.take(call.id)?.resolve(call.answer);
       case "error": {
         // Nodes of earlier releases don't say whether the work was done.
-        const { code, message, findings, retryAfterMs, isAfterEffect = true } = call.error;
-        const options = {
-          findings,
-          isAfterEffect,
-          ...(retryAfterMs !== undefined && { retryAfterMs }),
-        };
-        return this.pending.take(call.id)?.reject(new CaxtonError(code, message, options));
+        const { isAfterEffect = true } = call.error;
+        return this.pending.take(call.id)?.reject(decodeError({ ...call.error, isAfterEffect }));
       }
       default:
         throw new Error(`this node does not know the type "${(call as CallContent).type}"`);
@@ -275,11 +277,8 @@ export class NatsTransport implements Transport {
   }
 }
 
-function failureOf(
-  id: number,
-  { code, message, findings, retryAfterMs, isAfterEffect }: CaxtonError,
-): CallContent {
-  return { type: "error", id, error: { code, message, findings, retryAfterMs, isAfterEffect } };
+function failureOf(id: number, error: CaxtonError): CallContent {
+  return { type: "error", id, error: encodeError(error) };
 }
 
 function unanswered(node: string): CaxtonError {

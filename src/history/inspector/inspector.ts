@@ -34,9 +34,16 @@ export interface InspectorPorts extends Pick<PastPorts, "source" | "bounds"> {
   readonly outage?: () => CaxtonError | undefined;
 }
 
+interface RunningThread {
+  readonly worker: Worker;
+  readonly calls: ThreadCalls<{
+    run(name: JobName, request: unknown, owner: string): AsyncIterable<unknown>;
+  }>;
+}
+
 export class Inspector {
   readonly #ports: InspectorPorts;
-  #thread: { readonly worker: Worker; readonly calls: ThreadCalls } | undefined;
+  #thread: RunningThread | undefined;
   readonly #jobs = new JobShares();
   #cancelEnd = (): void => undefined;
 
@@ -60,7 +67,7 @@ export class Inspector {
     this.#cancelEnd();
     this.#jobs.add(owner);
     try {
-      yield* calls.iterate<JobItem<N>>("run", [name, request, owner], signal);
+      yield* calls.iterate("run", [name, request, owner], signal) as AsyncGenerator<JobItem<N>>;
     } catch (error) {
       const outage = this.#ports.outage?.();
       const isMissing = hasCode(error, "HISTORY_UNAVAILABLE") || hasCode(error, "POINT_NOT_FOUND");
@@ -96,18 +103,16 @@ export class Inspector {
     await thread?.worker.terminate();
   }
 
-  #startThread(): { worker: Worker; calls: ThreadCalls } {
-    const { start, source } = this.#ports;
+  #startThread(): RunningThread {
     const worker = new Worker(entryFile("inspector"), {
-      workerData: start,
+      workerData: this.#ports.start,
       name: "caxton-inspector",
       resourceLimits: {
         stackSizeMb: GUEST_STACK_MEGABYTES,
         maxYoungGenerationSizeMb: YOUNG_MEGABYTES,
       },
     });
-    const bounds = (address: string): Promise<unknown> => this.#ports.bounds(address);
-    const calls = new ThreadCalls(worker, { ...servedSource(source), bounds });
+    const calls: RunningThread["calls"] = new ThreadCalls(worker, servedSource(this.#ports));
     worker.on("error", (cause) => {
       if (this.#thread?.worker === worker) this.#thread = undefined;
       calls.fail(new CaxtonError("INTERNAL", undefined, { cause }));

@@ -1,8 +1,9 @@
 /** Offers a `PastSource` of the main thread to the inspector's thread. */
 import { copyableBlob } from "../../base/large-bytes.ts";
-import type { FrameRange, LogRecord } from "../../storage/index.ts";
+import type { LogRecord } from "../../storage/index.ts";
+import type { PastPorts } from "../rebuild/past.ts";
 import type { PastSource } from "../rebuild/source.ts";
-import type { ThreadCalls, ThreadFunctions } from "../../base/thread-calls.ts";
+import type { ThreadCalls } from "../../base/thread-calls.ts";
 
 /** Size from which a group of frames is sent. The main thread copies it in well under a millisecond. */
 const GROUP_BYTES = 512 * 1024;
@@ -13,35 +14,45 @@ interface FrameGroup {
   readonly bytes: Uint8Array;
 }
 
-/** Returns the functions that the main thread offers. */
-export function servedSource(source: PastSource): ThreadFunctions {
+/** The functions that the main thread serves to the inspector's thread. */
+export interface ServedSource
+  extends Pick<PastSource, "starts" | "revision">, Pick<PastPorts, "bounds"> {
+  readonly scan: (partition: number, from: number) => AsyncIterable<FrameGroup>;
+  readonly readRanges: PastSource["log"]["readRanges"];
+  readonly blob: PastSource["blobs"]["get"];
+  readonly blobRange: PastSource["blobs"]["readRange"];
+}
+
+export function servedSource(ports: Pick<PastPorts, "source" | "bounds">): ServedSource {
+  const { source } = ports;
   // A view would be sent with the whole buffer to which it belongs.
   const own = (bytes: Uint8Array): Uint8Array => new Uint8Array(bytes);
   return {
-    starts: (partition: number, namespace?: string) => source.starts(partition, namespace),
-    revision: (id: number) => source.revision(id),
-    scan: (partition: number, from: number) => grouped(source.log.scan(partition, from)),
-    readRanges: async (partition: number, ranges: readonly FrameRange[]) =>
+    bounds: (address) => ports.bounds(address),
+    starts: (partition, namespace) => source.starts(partition, namespace),
+    revision: (id) => source.revision(id),
+    scan: (partition, from) => grouped(source.log.scan(partition, from)),
+    readRanges: async (partition, ranges) =>
       (await source.log.readRanges(partition, ranges)).map(own),
-    blob: async (sha256: string) => copyableBlob(await source.blobs.get(sha256)),
-    blobRange: async (sha256: string, offset: number, length: number) => {
+    blob: async (sha256) => copyableBlob(await source.blobs.get(sha256)),
+    blobRange: async (sha256, offset, length) => {
       const bytes = await source.blobs.readRange(sha256, offset, length);
       return bytes && own(bytes);
     },
   };
 }
 
-export function remoteSource(main: ThreadCalls): PastSource {
+export function remoteSource(main: ThreadCalls<ServedSource>): PastSource {
   return {
-    starts: (partition, namespace) => main.call("starts", partition, namespace),
-    revision: (id) => main.call("revision", id),
+    starts: (partition, namespace) => main.call("starts", [partition, namespace]),
+    revision: (id) => main.call("revision", [id]),
     log: {
       scan: (partition, from) => ungrouped(main.iterate("scan", [partition, from])),
-      readRanges: (partition, ranges) => main.call("readRanges", partition, ranges),
+      readRanges: (partition, ranges) => main.call("readRanges", [partition, ranges]),
     },
     blobs: {
-      get: (sha256) => main.call("blob", sha256),
-      readRange: (sha256, offset, length) => main.call("blobRange", sha256, offset, length),
+      get: (sha256) => main.call("blob", [sha256]),
+      readRange: (sha256, offset, length) => main.call("blobRange", [sha256, offset, length]),
     },
   };
 }
