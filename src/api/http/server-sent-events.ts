@@ -1,7 +1,9 @@
-/** Settings of all responses with server-sent events. */
+/** Headers, heartbeat and event format of all responses with server-sent events. */
+import type { ServerResponse } from "node:http";
 
-/** Time between two comments that keep proxies from closing a silent connection. */
-export const HEARTBEAT_MS = 15_000;
+const HEARTBEAT_MS = 15_000;
+/** Time for the client to read the last events before the connection is closed. */
+export const LAST_READ_MS = 5000;
 
 /** Headers that keep caches and proxies from holding a response back. */
 export const STREAM_HEADERS = { "cache-control": "no-store", "x-accel-buffering": "no" };
@@ -10,3 +12,16 @@ export const EVENT_HEADERS = {
   "content-type": "text/event-stream; charset=utf-8",
   ...STREAM_HEADERS,
 };
+
+export function jsonEvent(name: "message" | "error", data: unknown): string {
+  return `event: ${name}\ndata: ${JSON.stringify(data)}\n\n`;
+}
+
+/** Calls `beat` regularly until the response has ended. It writes a comment, so that proxies don't close a silent connection. */
+export function startHeartbeat(response: ServerResponse, beat: () => void): void {
+  const timer = setInterval(() => {
+    if (response.writableEnded || response.destroyed) clearInterval(timer);
+    else beat();
+  }, HEARTBEAT_MS).unref();
+  response.once("close", () => clearInterval(timer));
+}

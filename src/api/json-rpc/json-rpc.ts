@@ -6,7 +6,7 @@ import { withoutMark } from "../../base/read-text.ts";
 import type { MessageServiceService } from "../../gen/caxton/v1/message.ts";
 import type { Resource } from "../auth/scope.ts";
 import type { ApiContext, IncomingCall } from "../request.ts";
-import { EVENT_HEADERS, HEARTBEAT_MS } from "../http/server-sent-events.ts";
+import { EVENT_HEADERS, jsonEvent, startHeartbeat } from "../http/server-sent-events.ts";
 import { DEPTH_MAX } from "../json/json-encoder.ts";
 import type { GuardedMethods } from "../service/guard.ts";
 
@@ -161,23 +161,20 @@ function noRequest(): RpcError {
 class RpcResponse implements RpcAnswer {
   readonly acceptsStreams: boolean;
   readonly #response: ServerResponse;
-  readonly #heartbeat: NodeJS.Timeout | undefined;
 
   constructor(response: ServerResponse, acceptsStreams: boolean) {
     this.#response = response;
     this.acceptsStreams = acceptsStreams;
-    if (!acceptsStreams || response.closed) return;
-    this.#heartbeat = setInterval(() => this.#write(":\n\n"), HEARTBEAT_MS);
-    response.once("close", () => clearInterval(this.#heartbeat));
+    if (acceptsStreams) startHeartbeat(response, () => this.#write(":\n\n"));
   }
 
   send(message: JsonObject, sent?: () => void): void {
-    this.#write(eventOf({ jsonrpc: "2.0", ...message }), sent);
+    this.#write(jsonEvent("message", { jsonrpc: "2.0", ...message }), sent);
   }
 
   end(status: number, messages: readonly JsonObject[], isBatch: boolean): void {
     if (this.#response.headersSent) {
-      this.#response.end(messages.map(eventOf).join(""));
+      this.#response.end(messages.map((each) => jsonEvent("message", each)).join(""));
       return;
     }
     const json = Buffer.from(JSON.stringify(isBatch ? messages : messages[0]));
@@ -190,8 +187,4 @@ class RpcResponse implements RpcAnswer {
     if (!this.#response.headersSent) this.#response.writeHead(200, EVENT_HEADERS);
     this.#response.write(text, () => sent?.());
   }
-}
-
-function eventOf(message: JsonObject): string {
-  return `event: message\ndata: ${JSON.stringify(message)}\n\n`;
 }

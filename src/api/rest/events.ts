@@ -6,15 +6,18 @@
  */
 import type { ServerResponse } from "node:http";
 import { asCaxtonError, type CaxtonError } from "../../base/errors.ts";
-import { EVENT_HEADERS, HEARTBEAT_MS } from "../http/server-sent-events.ts";
+import {
+  EVENT_HEADERS,
+  jsonEvent,
+  LAST_READ_MS,
+  startHeartbeat,
+} from "../http/server-sent-events.ts";
 import type { OpenCall } from "../open-calls.ts";
 import type { RequestRecord } from "../request.ts";
 import type { OpenStream, StreamSink } from "../service/method.ts";
 import type { ResponseMessage } from "../json/json-encoder.ts";
 import { problemOf } from "./problem.ts";
 
-/** Time for the client to read the last events before the connection is closed. */
-const LAST_READ_MS = 5000;
 /** Time after which a browser connects again, unless the error names another. */
 const RETRY_AFTER_MS = 1000;
 
@@ -35,15 +38,12 @@ export function sendEvents(
     const id = idField(answer["resumeToken"]);
     // Replaces line breaks, because a line break would start a new field of the event. In JSON, a space means the same.
     const data = encode(answer).replaceAll(/[\r\n]/g, " ");
-    response.write(`${id}data: ${data}\n\n`, () => {
-      sent();
-    });
+    response.write(`${id}data: ${data}\n\n`, () => sent());
   };
   let isEnded = false;
   const ended = (error: Error | undefined): void => {
     if (isEnded) return;
     isEnded = true;
-    clearInterval(heartbeat);
     if (error === undefined) record.succeeded();
     else {
       const failure = asCaxtonError(error);
@@ -56,7 +56,6 @@ export function sendEvents(
     const timer = setTimeout(() => response.destroy(), LAST_READ_MS);
     response.once("close", () => clearTimeout(timer));
   };
-  const heartbeat = setInterval(() => response.write(": still here\n\n"), HEARTBEAT_MS);
   try {
     const { earlier, leave, resumeToken } = start({ write, ended });
     response.writeHead(200, { ...EVENT_HEADERS, "caxton-trace-id": record.traceId });
@@ -77,6 +76,7 @@ export function sendEvents(
       },
     };
     opened(call);
+    startHeartbeat(response, () => response.write(": still here\n\n"));
     response.once("close", () => {
       closed(call);
       leave();
@@ -84,7 +84,6 @@ export function sendEvents(
     });
   } catch (error) {
     isEnded = true;
-    clearInterval(heartbeat);
     throw error;
   }
 }
@@ -110,5 +109,5 @@ function idField(resumeToken: unknown): string {
 }
 
 function errorEvent(error: CaxtonError, { traceId }: RequestRecord): string {
-  return `event: error\ndata: ${JSON.stringify(problemOf(error, traceId))}\n\n`;
+  return jsonEvent("error", problemOf(error, traceId));
 }

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import type { ServerResponse } from "node:http";
 import { afterEffect, asCaxtonError, CaxtonError } from "../../base/errors.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
-import { HEARTBEAT_MS } from "../http/server-sent-events.ts";
+import { jsonEvent, LAST_READ_MS, startHeartbeat } from "../http/server-sent-events.ts";
 import { publicError } from "../sight.ts";
 import type { ApiContext } from "../request.ts";
 import { type Problem, problemOf } from "../rest/problem.ts";
@@ -14,8 +14,6 @@ import type { StreamReader } from "./stream-reader.ts";
 
 /** Time for which a client may read nothing. */
 const STALL_MS_MAX = 30_000;
-/** Time for the client to read the last bytes before a failure breaks the connection. */
-const LAST_READ_MS = 5000;
 /** Time after `streamMs` in which the agent can end its stream by itself. */
 const END_GRACE_MS = 5000;
 
@@ -48,9 +46,9 @@ export async function sendStream(
     () => end(new CaxtonError("STREAM_EXPIRED")),
     streamMs + END_GRACE_MS,
   );
-  const heartbeat = setInterval(() => {
+  startHeartbeat(response, () => {
     if (ids?.isBetweenEvents === true) response.write(":\n\n");
-  }, HEARTBEAT_MS);
+  });
   response.once("close", () => end());
   if (response.closed || response.req.method === "HEAD") end();
   try {
@@ -75,7 +73,6 @@ export async function sendStream(
     throw error;
   } finally {
     clearTimeout(deadline);
-    clearInterval(heartbeat);
     unwatch();
     openCalls.remove(open);
     reader.close();
@@ -89,7 +86,7 @@ function errorEvent(problem: Problem, { headers }: ResponseHead): string {
   const data = isChat
     ? { type: "error", errorText: `${problem.code}: ${problem.detail}` }
     : problem;
-  return `event: error\ndata: ${JSON.stringify(data)}\n\n`;
+  return jsonEvent("error", data);
 }
 
 function isEventStream({ headers }: ResponseHead): boolean {
