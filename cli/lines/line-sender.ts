@@ -7,6 +7,7 @@
  * 3. A refusal for now ends the command only if the server has accepted no line for a whole round.
  */
 import { setTimeout as delay } from "node:timers/promises";
+import { backoff } from "../../src/base/backoff.ts";
 import {
   type CaxtonClient,
   CaxtonError as CallError,
@@ -177,8 +178,7 @@ export class LineSender {
         isRefused = (isRefused && error.noEffect) || effectOf(error.code) === "never";
         const failed = { error, isRefused };
         if (!error.retryable) return failed;
-        const ownMs = Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** attempt);
-        const delayMs = Math.max(ownMs, error.retryAfterMs);
+        const delayMs = Math.max(backoff(attempt, RETRY_MS_MIN, RETRY_MS_MAX), error.retryAfterMs);
         const isOutOfTime = Date.now() + 2 * delayMs > endMs;
         if (isRefused && postpones(isOutOfTime)) return { ...failed, isPostponed: true };
         if (isOutOfTime) return failed;

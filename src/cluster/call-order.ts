@@ -6,6 +6,7 @@
  * overtake an earlier message of the same client. For the same reason, the calls wait for the messages that are still in
  * flight when one fails or when the owner changes: these are likely to fail too.
  */
+import { backoff } from "../base/backoff.ts";
 import type { Scheduler } from "../base/scheduler.ts";
 
 const WAIT_MS_MIN = 5;
@@ -27,8 +28,8 @@ interface WaitingCall {
 export class CallOrder {
   private readonly scheduler: Scheduler;
   private readonly waiting = new Map<number, WaitingCall[]>();
-  /** Duration of the next wait, for partitions that are moving. */
-  private readonly waitMs = new Map<number, number>();
+  /** Number of waits in a row, for partitions that are moving. */
+  private readonly waits = new Map<number, number>();
   private readonly flights = new Map<number, Flight>();
   private lastNumber = 0;
 
@@ -65,9 +66,9 @@ export class CallOrder {
     if (calls === undefined) {
       calls = [];
       this.waiting.set(partition, calls);
-      const waitMs = this.waitMs.get(partition) ?? WAIT_MS_MIN;
-      this.waitMs.set(partition, Math.min(waitMs * 2, WAIT_MS_MAX));
-      this.releaseAfter(partition, waitMs, 0);
+      const waits = this.waits.get(partition) ?? 0;
+      this.waits.set(partition, waits + 1);
+      this.releaseAfter(partition, backoff(waits, WAIT_MS_MIN, WAIT_MS_MAX), 0);
     }
     const own = calls;
     return new Promise((goOn) => own.push({ number, goOn }));
@@ -80,7 +81,7 @@ export class CallOrder {
 
   /** Called when a call has reached the partition. */
   succeeded(partition: number): void {
-    this.waitMs.delete(partition);
+    this.waits.delete(partition);
   }
 
   private releaseAfter(partition: number, waitMs: number, waitedMs: number): void {

@@ -3,6 +3,7 @@
  * decides after each append what to do next.
  */
 import { setTimeout as wait } from "node:timers/promises";
+import { backoff } from "../base/backoff.ts";
 import { hasCode } from "../base/errors.ts";
 import type { Log, LogRecord, Storage } from "./port.ts";
 
@@ -15,13 +16,13 @@ export type Repeat = <T>(work: () => Promise<T>) => Promise<T>;
 /** Repeats a call until the servers answer, or until `isOver` returns true because the node is stopping. */
 export function repeatUntil(isOver: () => boolean): Repeat {
   return async (work) => {
-    for (let waitMs = RETRY_MS_MIN; ; waitMs = Math.min(waitMs * 2, RETRY_MS_MAX)) {
+    for (let retry = 0; ; retry++) {
       try {
         return await work();
       } catch (error) {
         if (isOver() || !hasCode(error, "STORAGE_UNAVAILABLE")) throw error;
       }
-      await wait(waitMs, undefined, { ref: false });
+      await wait(backoff(retry, RETRY_MS_MIN, RETRY_MS_MAX), undefined, { ref: false });
     }
   };
 }

@@ -6,6 +6,7 @@
  */
 import { once } from "node:events";
 import { setTimeout } from "node:timers/promises";
+import { backoff } from "../../base/backoff.ts";
 import type { EgressConfig } from "../../base/config/config-egress.ts";
 import { asCaxtonError, CaxtonError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
@@ -325,6 +326,5 @@ function serverOf(request: Uint8Array): string {
 
 /** Returns a random delay, so that calls that failed together are not repeated together. */
 function backoffMs(attemptNo: number): number {
-  const longestMs = Math.min(BACKOFF_MAX_MS, BACKOFF_INITIAL_MS * 2 ** attemptNo);
-  return longestMs * (0.5 + Math.random() / 2);
+  return backoff(attemptNo, BACKOFF_INITIAL_MS, BACKOFF_MAX_MS) * (0.5 + Math.random() / 2);
 }

@@ -16,6 +16,7 @@
  * 7. A frame is appended only when the previous frame of its partition is durable. If another node has taken over the
  *    partition, storage could not tell the frame from one of the new owner: both have the expected sequence.
  */
+import { backoff } from "../../base/backoff.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { type Clock, systemClock } from "../../base/clock.ts";
 import { CaxtonError, ensureError, hasCode } from "../../base/errors.ts";
@@ -208,7 +209,7 @@ export class LogAppender {
     expectedSequence: number,
   ): Promise<Extract<AppendDecision, { kind: "durable" | "fenced" }>> {
     let expected = expectedSequence;
-    let retryMs = UNKNOWN_RETRY_MS_MIN;
+    let retries = 0;
     let isWaiting = false;
     try {
       for (;;) {
@@ -220,8 +221,7 @@ export class LogAppender {
         if (!isWaiting) this.waitingForAnswer++;
         isWaiting = true;
         this.markUnreachable(outcome.kind === "unknown" ? outcome.cause : "the log can't be read");
-        await this.pause(retryMs);
-        retryMs = Math.min(retryMs * 2, UNKNOWN_RETRY_MS_MAX);
+        await this.pause(backoff(retries++, UNKNOWN_RETRY_MS_MIN, UNKNOWN_RETRY_MS_MAX));
       }
     } finally {
       if (isWaiting && --this.waitingForAnswer === 0) this.markReachable();

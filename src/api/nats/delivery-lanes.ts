@@ -9,6 +9,7 @@
  *    has none for the later messages of the batch either, and their order is preserved. After such a refusal, the queue
  *    delivers single messages until the kernel accepts one.
  */
+import { backoff } from "../../base/backoff.ts";
 import type { Scheduler } from "../../base/scheduler.ts";
 
 /**
@@ -31,7 +32,7 @@ interface WaitingMessage<M> {
 interface SubjectLane<M> {
   waiting: WaitingMessage<M>[];
   isBusy: boolean;
-  backoffMs: number;
+  retries: number;
   cancelRetry: () => void;
 }
 
@@ -54,7 +55,7 @@ export class DeliveryLanes<M> {
   add(subject: string, message: M, bytes: number, settled: () => void): void {
     let lane = this.lanes.get(subject);
     if (lane === undefined) {
-      lane = { waiting: [], isBusy: false, backoffMs: 0, cancelRetry: () => undefined };
+      lane = { waiting: [], isBusy: false, retries: 0, cancelRetry: () => undefined };
       this.lanes.set(subject, lane);
     }
     lane.waiting.push({ message, bytes, settled });
@@ -93,7 +94,7 @@ export class DeliveryLanes<M> {
       else left.push(batch[i]!);
     });
     lane.waiting = left.length === 0 ? lane.waiting : [...left, ...lane.waiting];
-    if (left.length < batch.length) lane.backoffMs = 0;
+    if (left.length < batch.length) lane.retries = 0;
     if (left.length > 0) {
       this.retryLater(subject, lane);
       return;
@@ -103,10 +104,8 @@ export class DeliveryLanes<M> {
 
   private retryLater(subject: string, lane: SubjectLane<M>): void {
     if (this.stopped) return;
-    lane.backoffMs = Math.min(BACKOFF_MS_MAX, Math.max(BACKOFF_MS_MIN, lane.backoffMs * 2));
-    lane.cancelRetry = this.scheduler.after(lane.backoffMs, () => {
-      this.unblock(subject, lane);
-    });
+    const delayMs = backoff(lane.retries++, BACKOFF_MS_MIN, BACKOFF_MS_MAX);
+    lane.cancelRetry = this.scheduler.after(delayMs, () => this.unblock(subject, lane));
   }
 
   private unblock(subject: string, lane: SubjectLane<M>): void {
@@ -117,7 +116,7 @@ export class DeliveryLanes<M> {
 
 function takeBatch<M>(lane: SubjectLane<M>): WaitingMessage<M>[] {
   const { waiting } = lane;
-  const countMax = lane.backoffMs > 0 ? 1 : BATCH_MESSAGES_MAX;
+  const countMax = lane.retries > 0 ? 1 : BATCH_MESSAGES_MAX;
   let count = 0;
   let bytes = 0;
   for (const next of waiting) {

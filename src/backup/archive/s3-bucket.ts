@@ -15,6 +15,7 @@ import {
   S3Client,
   S3ServiceException,
 } from "@aws-sdk/client-s3";
+import { backoff } from "../../base/backoff.ts";
 import { systemClock } from "../../base/clock.ts";
 import { pushAll } from "../../base/collections/long-lists.ts";
 import { CaxtonError, ensureError } from "../../base/errors.ts";
@@ -164,7 +165,7 @@ export class S3Bucket implements Bucket {
   /** The client's own retries end within a second, and leave out the body. A bucket that has never answered fails at once. */
   async #read<T>(attempt: () => Promise<T>): Promise<T> {
     let deadlineMs: number | undefined;
-    for (let waitMs = RETRY_MS_MIN; ; waitMs = Math.min(2 * waitMs, RETRY_MS_MAX)) {
+    for (let retry = 0; ; retry++) {
       try {
         const result = await attempt();
         this.#hasRead = true;
@@ -174,7 +175,7 @@ export class S3Bucket implements Bucket {
         const mayRetry = this.#retriesReads && this.#hasRead && isTransient(error);
         if (!mayRetry || systemClock.monotonicMs() > deadlineMs) throw error;
       }
-      await delay(waitMs);
+      await delay(backoff(retry, RETRY_MS_MIN, RETRY_MS_MAX));
     }
   }
 

@@ -9,6 +9,7 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { type Dispatcher, fetch } from "undici";
+import { backoff } from "../backoff.ts";
 import { ensureError, shorten } from "../errors.ts";
 import { withoutUrlKeys } from "../hidden-keys.ts";
 import type { Logger } from "../log/log.ts";
@@ -115,7 +116,7 @@ export class SpanExporter implements SpanSink {
     for (let attempt = 1; ; attempt++) {
       const failure = await this.#post(body);
       if (failure?.retryMs === undefined || attempt === ATTEMPTS_MAX) return failure;
-      const backoffMs = RETRY_MS_MIN * 2 ** (attempt - 1) * (1 + Math.random());
+      const backoffMs = backoff(attempt - 1, RETRY_MS_MIN) * (1 + Math.random());
       const waitMs = Math.max(failure.retryMs, backoffMs);
       if (waitMs > RETRY_MS_MAX) return failure;
       await delay(waitMs, undefined, { signal, ref: false }).catch(() => undefined);

@@ -6,6 +6,7 @@
  * 2. The connection is not read while messages wait. So a client that floods only fills its own buffers.
  */
 import { setTimeout as delay } from "node:timers/promises";
+import { backoff } from "../../../base/backoff.ts";
 import { asCaxtonError, type CaxtonError, ERRORS } from "../../../base/errors.ts";
 import type { NumberedFrame } from "./wire.ts";
 
@@ -51,7 +52,7 @@ export class SocketIntake {
 
   async #run(): Promise<void> {
     this.#isRunning = true;
-    for (let retryMs = RETRY_MS_MIN; this.isBusy;) {
+    for (let retries = 0; this.isBusy;) {
       const nowMs = performance.now();
       if (this.#usedUntilMs > nowMs) {
         await delay(this.#usedUntilMs - nowMs);
@@ -63,12 +64,11 @@ export class SocketIntake {
       try {
         await this.#ports.forward(queue[0]!);
         queue.shift();
-        retryMs = RETRY_MS_MIN;
+        retries = 0;
       } catch (thrown) {
         const error = asCaxtonError(thrown);
         if (ERRORS[error.code].retryable) {
-          await delay(retryMs, undefined, { ref: false });
-          retryMs = Math.min(2 * retryMs, RETRY_MS_MAX);
+          await delay(backoff(retries++, RETRY_MS_MIN, RETRY_MS_MAX), undefined, { ref: false });
         } else {
           this.clear();
           this.#ports.refused(error);

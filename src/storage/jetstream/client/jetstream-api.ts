@@ -5,6 +5,7 @@
  * docs/adr/0015-own-jetstream-client.md explains why the engine does not use the client library for these calls.
  */
 import { setTimeout as wait } from "node:timers/promises";
+import { backoff } from "../../../base/backoff.ts";
 import { invariant } from "../../../base/assert.ts";
 import { asBuffer } from "../../../base/bytes.ts";
 import { pushAll } from "../../../base/collections/long-lists.ts";
@@ -214,7 +215,7 @@ export class JetStreamApi {
     // Ends the retries a little before the timeout of a request. So a request that waited for its whole timeout is not
     // sent again.
     const ends = performance.now() + this.link.requestTimeoutMs - RETRY_MS_MAX;
-    for (let waitMs = RETRY_MS_MIN; ; waitMs = Math.min(waitMs * 2, RETRY_MS_MAX)) {
+    for (let retry = 0; ; retry++) {
       const response = await this.link.request(`${this.link.apiPrefix}.${what}`, payload, {
         stream,
       });
@@ -230,7 +231,7 @@ export class JetStreamApi {
       }
       const isLastTry = performance.now() >= ends || this.link.isClosing;
       if (isLastTry) throw serversUnavailable(`${what}: ${cause}`);
-      await wait(waitMs);
+      await wait(backoff(retry, RETRY_MS_MIN, RETRY_MS_MAX));
     }
   }
 }

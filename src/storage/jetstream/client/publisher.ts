@@ -1,6 +1,7 @@
 /** Publishes messages to streams and classifies the outcome. */
 import { setTimeout as wait } from "node:timers/promises";
 import { headers as createHeaders } from "@nats-io/transport-node";
+import { backoff } from "../../../base/backoff.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import {
   INSUFFICIENT_STORAGE,
@@ -114,7 +115,7 @@ function outcomeOf({ seq, stream, error }: PublishResponse): PublishOutcome {
  */
 export async function publishUntilAcked(link: NatsLink, publication: Publication): Promise<number> {
   const ends = performance.now() + RETRY_TOTAL_MS_MAX;
-  for (let waitMs = RETRY_MS_MIN; ; waitMs = Math.min(waitMs * 2, RETRY_MS_MAX)) {
+  for (let retry = 0; ; retry++) {
     const outcome = await publish(link, publication);
     if (outcome.kind === "acked") return outcome.streamSequence;
     if (outcome.kind === "full") throw storageFull(outcome.cause);
@@ -122,7 +123,7 @@ export async function publishUntilAcked(link: NatsLink, publication: Publication
       outcome.kind === "unknown" ? outcome.cause : "another node writes to this subject";
     const isLastTry = performance.now() >= ends || link.isClosing;
     if (isLastTry) throw serversUnavailable(`${publication.subject}: ${cause}`);
-    await wait(waitMs);
+    await wait(backoff(retry, RETRY_MS_MIN, RETRY_MS_MAX));
   }
 }
 

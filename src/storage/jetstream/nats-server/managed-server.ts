@@ -15,6 +15,7 @@
  */
 import { mkdir, realpath, rename, rm, writeFile } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
+import { backoff } from "../../../base/backoff.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import { hostPort } from "../../../base/host-port.ts";
 import type { Logger } from "../../../base/log/log.ts";
@@ -67,7 +68,7 @@ export class ManagedNatsServer implements DiskSpace {
   readonly logins: ClientLogins;
   #process: NatsProcess;
   #startedAt = performance.now();
-  #restartMs = RESTART_MS_MIN;
+  #restartsInRow = 0;
   #isStopping = false;
   #isIsolated = false;
   #restart: NodeJS.Timeout | undefined;
@@ -200,13 +201,13 @@ export class ManagedNatsServer implements DiskSpace {
       this.#stopper.watch(undefined);
       if (this.#isStopping || this.#isIsolated) return;
       const ranMs = performance.now() - this.#startedAt;
-      if (ranMs > STABLE_MS) this.#restartMs = RESTART_MS_MIN;
-      const facts = { why, inMs: this.#restartMs, output: await this.#process.recentErrors() };
+      if (ranMs > STABLE_MS) this.#restartsInRow = 0;
+      const inMs = backoff(this.#restartsInRow++, RESTART_MS_MIN, RESTART_MS_MAX);
+      const facts = { why, inMs, output: await this.#process.recentErrors() };
       this.#options.log.error(facts, "restarting the node's nats-server: it ended");
       this.#restart = setTimeout(() => {
         if (!this.#isStopping) this.#restarting = this.#startAgain();
-      }, this.#restartMs);
-      this.#restartMs = Math.min(RESTART_MS_MAX, this.#restartMs * 2);
+      }, inMs);
     });
   }
 
