@@ -15,7 +15,7 @@ import type { Clock } from "../../base/clock.ts";
 import { maxOf, minOf } from "../../base/collections/long-lists.ts";
 import { hasCode } from "../../base/errors.ts";
 import type { Scheduler } from "../../base/scheduler.ts";
-import { sharingRuns } from "../../base/sharing-runs.ts";
+import { coalesce } from "../../base/coalesce.ts";
 import type { Tasks } from "../../base/tasks.ts";
 import type { Storage } from "../../storage/index.ts";
 import type { HistoryUsage } from "../contract/history.ts";
@@ -226,7 +226,7 @@ export class LogRetention {
     };
   }
 
-  readonly #apply = sharingRuns(async () => {
+  readonly #apply = coalesce(async () => {
     const bytesFree = await this.#ports.storage.bytesFree();
     if (this.#isStopped) return;
     this.#expire();

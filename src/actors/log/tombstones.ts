@@ -6,7 +6,7 @@
  */
 import { hash } from "node:crypto";
 import { maxOf } from "../../base/collections/long-lists.ts";
-import { sharingRuns } from "../../base/sharing-runs.ts";
+import { coalesce } from "../../base/coalesce.ts";
 import {
   decodeJson,
   encodeJson,
@@ -187,7 +187,7 @@ export class TombstoneStore {
     return this.known;
   }
 
-  readonly #refresh = sharingRuns(async () => {
+  readonly #refresh = coalesce(async () => {
     const records = await this.#storage.records.list(PREFIX);
     const revisions = records.map(({ key, revision }) => `${key} ${revision}`).join();
     if (revisions !== this.#last.revisions) {

@@ -3,6 +3,7 @@
  * message is read again, and must not be accepted although the reason for its refusal may be gone.
  */
 import type { JetStreamManager, StoredMsg } from "@nats-io/jetstream";
+import { coalesce } from "../../base/coalesce.ts";
 import { CaxtonError, type ErrorCode, ERRORS } from "../../base/errors.ts";
 import {
   ERROR_CODE_HEADER,
@@ -28,9 +29,6 @@ export class KnownLetters {
   /** By the id of the letter, the oldest first. */
   readonly #known = new Map<string, { readonly code: ErrorCode; readonly message: string }>();
   #readUpTo = 0;
-  #reading: Promise<unknown> = Promise.resolve();
-  /** The read that has not begun yet. All consumers share it. */
-  #next: Promise<void> | undefined;
 
   constructor(ports: KnownLettersPorts, deadLetterStream: string) {
     this.#ports = ports;
@@ -38,13 +36,7 @@ export class KnownLetters {
   }
 
   /** Called before a consumer reads messages that may have been read before. Resolves when the letters stored so far are known. */
-  refresh(): Promise<void> {
-    if (this.#next === undefined) {
-      this.#next = this.#reading.then(() => this.#read());
-      this.#reading = this.#next.catch(() => undefined);
-    }
-    return this.#next;
-  }
+  readonly refresh = coalesce(() => this.#read());
 
   /** Called before a letter is published, because a publish that fails may have stored it. */
   add(letterId: string, code: ErrorCode, message: string): void {
@@ -58,7 +50,6 @@ export class KnownLetters {
   }
 
   async #read(): Promise<void> {
-    this.#next = undefined;
     const { jsm, payloadBytesMax } = this.#ports;
     const last = (await infoOf(jsm, this.#stream))?.state.last_seq ?? 0;
     // An operator may have deleted or replaced the stream.

@@ -2,6 +2,7 @@
  * Reads one timeline of an archive. A reader keeps its listings, so it does not see later uploads: open another one for them.
  * Methods reject with ARCHIVE_UNAVAILABLE, ARCHIVE_DAMAGED or ARCHIVE_KEY_WRONG.
  */
+import { LruCache } from "../../base/collections/lru-cache.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
 import { PART_BYTES } from "../../base/large-bytes.ts";
 import { decodeJson, NODE_RECORD, type NodeIdentity } from "../../storage/index.ts";
@@ -19,7 +20,6 @@ import {
   type Timeline,
   type TrackEnd,
 } from "./layout.ts";
-import { RecentlyUsed } from "./recently-used.ts";
 import type { ArchiveSpan, TimelineIndex } from "./timeline-index.ts";
 
 const OPEN_BLOBS_MAX = 256;
@@ -50,8 +50,8 @@ export class ArchiveReader implements PastSource {
     readRange: (sha256, offset, length) => this.#readRange(sha256, offset, length),
   };
   readonly #index: TimelineIndex;
-  readonly #blobs = new RecentlyUsed<OpenObject<unknown> | undefined>(OPEN_BLOBS_MAX);
-  readonly #blobBlocks = new RecentlyUsed<Buffer[]>(CACHED_BLOB_BLOCKS_MAX);
+  readonly #blobs = new LruCache<string, Promise<OpenObject<unknown> | undefined>>(OPEN_BLOBS_MAX);
+  readonly #blobBlocks = new LruCache<string, Promise<Buffer[]>>(CACHED_BLOB_BLOCKS_MAX);
 
   constructor(index: TimelineIndex) {
     this.#index = index;
@@ -157,7 +157,7 @@ export class ArchiveReader implements PastSource {
       const number = Math.floor((offset + done) / BLOB_BLOCK_BYTES);
       if (number >= blob.blockCount) return undefined;
       const load = () => blob.blocks(number, number);
-      const [block] = await this.#blobBlocks.get(`${sha256} ${number}`, load);
+      const [block] = await this.#blobBlocks.load(`${sha256} ${number}`, load);
       const from = (offset + done) % BLOB_BLOCK_BYTES;
       if (from >= block!.length) return undefined;
       done += block!.copy(range, done, from);
@@ -168,7 +168,7 @@ export class ArchiveReader implements PastSource {
   #blob(sha256: string): Promise<OpenObject<unknown> | undefined> {
     const index = this.#index;
     const { objects } = index;
-    return this.#blobs.get(sha256, async () => {
+    return this.#blobs.load(sha256, async () => {
       for (const { id } of objects.keys) {
         const found = await objects.find(index.path(blobName(sha256, id)));
         if (found !== undefined) return found;

@@ -1,4 +1,5 @@
 /** Reads the frames of a timeline. Batches may overlap, because owners repeat frames after takeovers and failed uploads. */
+import { LruCache } from "../../base/collections/lru-cache.ts";
 import { minOf } from "../../base/collections/long-lists.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
 import type { FrameRange, LogRecord } from "../../storage/index.ts";
@@ -15,7 +16,6 @@ import {
   RECORDS_TRACK,
 } from "./layout.ts";
 import { readAhead } from "./read-ahead.ts";
-import { RecentlyUsed } from "./recently-used.ts";
 import type { TimelineIndex } from "./timeline-index.ts";
 
 const CACHED_BYTES_MAX = 32 * 1024 * 1024;
@@ -30,9 +30,7 @@ interface StoredRun extends FrameRun {
 
 export class ArchivedLog {
   readonly #index: TimelineIndex;
-  readonly #blocks = new RecentlyUsed<Buffer[]>(CACHED_BYTES_MAX, (frames) =>
-    frames.reduce((sum, { length }) => sum + length, 0),
-  );
+  readonly #blocks = new LruCache<string, Promise<Buffer[]>>(CACHED_BYTES_MAX);
   /** Runs that were found before. A replay reads ranges of the frames that a scan has just read. */
   #known: StoredRun[] = [];
 
@@ -78,10 +76,13 @@ export class ArchivedLog {
   }
 
   #framesOf({ name, block }: StoredRun): Promise<Buffer[]> {
-    return this.#blocks.get(`${name} ${block}`, async () => {
+    const read = async (): Promise<Buffer[]> => {
       const [bytes] = await (await this.#index.open(name)).blocks(block, block);
       return framesIn(bytes!);
-    });
+    };
+    return this.#blocks.load(`${name} ${block}`, read, (frames) =>
+      frames.reduce((sum, { length }) => sum + length, 0),
+    );
   }
 
   async #firstFrom(track: number, from: number): Promise<number> {

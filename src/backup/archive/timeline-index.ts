@@ -2,6 +2,7 @@
  * Finds the objects of a timeline, and says how far they reach. Keeps its ends and listings, so an instance shows the timeline
  * as it was when it was first asked. The number of requests does not depend on the number of batches.
  */
+import { LruCache } from "../../base/collections/lru-cache.ts";
 import { maxOf, minOf } from "../../base/collections/long-lists.ts";
 import { type CaxtonError, hasCode } from "../../base/errors.ts";
 import type { BackupGap } from "../../gen/caxton/v1/backup.ts";
@@ -21,7 +22,6 @@ import {
   type TrackEnd,
 } from "./layout.ts";
 import { mapAhead, readAhead } from "./read-ahead.ts";
-import { RecentlyUsed } from "./recently-used.ts";
 
 const HEADS_MAX = 2048;
 const LISTED_NAMES_MAX = 100_000;
@@ -38,9 +38,9 @@ export class TimelineIndex {
   readonly timeline: Timeline;
   /** The records' track, and those of all partitions. */
   readonly tracks: readonly number[];
-  readonly #heads = new RecentlyUsed<OpenObject<unknown>>(HEADS_MAX);
-  readonly #listings = new RecentlyUsed<string[]>(LISTED_NAMES_MAX, ({ length }) => length + 1);
-  readonly #ends = new RecentlyUsed<Map<number, TrackEnd>>(1);
+  readonly #heads = new LruCache<string, Promise<OpenObject<unknown>>>(HEADS_MAX);
+  readonly #listings = new LruCache<string, Promise<string[]>>(LISTED_NAMES_MAX);
+  readonly #ends = new LruCache<string, Promise<Map<number, TrackEnd>>>(1);
   /** The batches whose ends could not be read, by their names. */
   readonly #damaged = new Map<string, { readonly atMs: number; readonly error: CaxtonError }>();
 
@@ -56,12 +56,13 @@ export class TimelineIndex {
   }
 
   open<Head>(name: string): Promise<OpenObject<Head>> {
-    const opened = this.#heads.get(name, () => this.objects.open(this.path(name)));
+    const opened = this.#heads.load(name, () => this.objects.open(this.path(name)));
     return opened as Promise<OpenObject<Head>>;
   }
 
   list(folder: string): Promise<string[]> {
-    return this.#listings.get(folder, () => this.objects.bucket.list(this.path(folder)));
+    const list = (): Promise<string[]> => this.objects.bucket.list(this.path(folder));
+    return this.#listings.load(folder, list, ({ length }) => length + 1);
   }
 
   /** Returns the complete and the announced bases of a track, oldest first. */
@@ -110,7 +111,7 @@ export class TimelineIndex {
 
   /** Returns the end of each track that has a base. */
   ends(): Promise<ReadonlyMap<number, TrackEnd>> {
-    return this.#ends.get("", () => this.#findEnds());
+    return this.#ends.load("", () => this.#findEnds());
   }
 
   /** Returns undefined while a track has no base yet. */
@@ -182,7 +183,8 @@ export class TimelineIndex {
         const untilMs = track === RECORDS_TRACK ? timeMs : atMs;
         raise(ends, track, { frameNo: upTo, crc, untilMs });
         // The batches with the frames before this base may be newer than the listings.
-        this.#listings.forget("log");
+        for (const key of this.#listings.keys())
+          if (key.startsWith("log")) this.#listings.delete(key);
       }
       return [track, ends.get(track)!] as const;
     });

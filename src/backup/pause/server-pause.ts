@@ -8,7 +8,7 @@ import type { Clock } from "../../base/clock.ts";
 import { hasCode } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/log.ts";
 import type { Tasks } from "../../base/tasks.ts";
-import { sharingRuns } from "../../base/sharing-runs.ts";
+import { coalesce } from "../../base/coalesce.ts";
 import { checkStoppedAt } from "../../base/stopped-at.ts";
 import { JsonRecord, type NodeIdentity, type Storage } from "../../storage/index.ts";
 import type { LaterErasures, Pause, ResumeRequest } from "../../actors/contract/index.ts";
@@ -49,7 +49,7 @@ export class ServerPause {
     });
   }
 
-  readonly refresh = sharingRuns(async () => {
+  readonly refresh = coalesce(async () => {
     const { storage, identity, log } = this.#ports;
     const { value: pause } = await PAUSE.read(storage);
     const cutMs = identity.restoredToMs ?? pause?.atMs ?? this.restore?.cutMs;

@@ -1,5 +1,5 @@
 /** Notifies the workers of changes in the registry, whether this node or another one has made them. */
-import { sharingRuns } from "../../base/sharing-runs.ts";
+import { coalesce } from "../../base/coalesce.ts";
 import { type AgentRevision, templateKeyOf } from "../../actors/agent/index.ts";
 import type { WorkerThreads } from "../../actors/pool/index.ts";
 import type { AgentRegistry } from "./agent-registry.ts";
@@ -14,7 +14,7 @@ export class AgentAnnouncer {
   }
 
   /** Reads the agents that other nodes have deployed or changed, and sends them to the workers. */
-  readonly refresh = sharingRuns(async () => {
+  readonly refresh = coalesce(async () => {
     if (this.registry.isShared) this.announce(await this.registry.refresh());
   });
 

@@ -5,7 +5,7 @@
 import { requireFeature } from "../../base/cluster-version.ts";
 import { CaxtonError, shorten } from "../../base/errors.ts";
 import type { Tasks } from "../../base/tasks.ts";
-import { sharingRuns } from "../../base/sharing-runs.ts";
+import { coalesce } from "../../base/coalesce.ts";
 import {
   compileNamespace,
   type DeclaredNamespace,
@@ -168,7 +168,7 @@ export class NamespaceAdmin implements NamespaceOperations {
   }
 
   /** Reads the changes of other nodes, and writes the namespaces to the partitions of this node that may lack them. */
-  readonly #check = sharingRuns(async () => {
+  readonly #check = coalesce(async () => {
     const { namespaces, registry, pool, own, tasks } = this.#ports;
     if (registry.isShared) await namespaces.refresh();
     const behind = pool.open.filter((id) => (this.#written.get(id) ?? 0) < namespaces.generation);

@@ -1,7 +1,7 @@
 /** Reports the resource usage of agents and namespaces, and runs the QuotaKeeper. */
 import { systemClock } from "../../base/clock.ts";
 import { systemScheduler } from "../../base/scheduler.ts";
-import { sharingRuns } from "../../base/sharing-runs.ts";
+import { coalesce } from "../../base/coalesce.ts";
 import type { QuotaOperations, QuotaUse } from "../../actors/contract/index.ts";
 import type { PartitionAccess, PartitionCalls, WorkerPool } from "../../actors/pool/index.ts";
 import { sum } from "../../base/collections/long-lists.ts";
@@ -60,7 +60,7 @@ function through(calls: Pick<PartitionCalls, "query">): CollectorPorts {
 
 function readerOf(ports: CollectorPorts, partitions: readonly number[]): UseReader {
   const collector = new UseCollector(ports, { isAll: true, waitMs: WAIT_MS });
-  const collect = sharingRuns(() => collector.collect(partitions));
+  const collect = coalesce(() => collector.collect(partitions));
   return () => collect().then(() => usesOf(collector.book));
 }
 

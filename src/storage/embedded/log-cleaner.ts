@@ -7,6 +7,7 @@
  * partitions soon trim their old frames themselves. So larger copies wait until the space is needed.
  */
 import { setTimeout as wait } from "node:timers/promises";
+import { Mutex } from "../../base/mutex.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { WriteGate } from "../write-gate.ts";
 import type { EmbeddedLog } from "./embedded-log.ts";
@@ -40,7 +41,7 @@ interface LogCleanerPorts {
 
 export class LogCleaner {
   readonly #ports: LogCleanerPorts;
-  #running: Promise<void> = Promise.resolve();
+  readonly #mutex = new Mutex();
 
   constructor(ports: LogCleanerPorts) {
     this.#ports = ports;
@@ -48,8 +49,7 @@ export class LogCleaner {
 
   /** Removes the segments that the log no longer needs. Called after each trim. */
   run(): Promise<void> {
-    this.#running = this.#running.then(() => this.#removeSegments());
-    return this.#running;
+    return this.#mutex.run(() => this.#removeSegments());
   }
 
   /** Removes the segments up to this number, however many of their frames are needed. The log must have closed them. */
@@ -57,9 +57,7 @@ export class LogCleaner {
     const { segments, gate } = this.#ports;
     while (segments.oldest.number <= last && gate.refusal === undefined) {
       // Each segment is a run of its own, so that trims don't wait for all of them.
-      const removed = this.#running.then(() => this.#scrubOldest(last));
-      this.#running = removed.catch(() => undefined);
-      await removed;
+      await this.#mutex.run(() => this.#scrubOldest(last));
     }
   }
 
@@ -93,8 +91,8 @@ export class LogCleaner {
   }
 
   /** Resolves when all runs so far have ended. */
-  async idle(): Promise<void> {
-    await this.#running;
+  idle(): Promise<void> {
+    return this.#mutex.idle();
   }
 
   async #removeSegments(): Promise<void> {

@@ -4,7 +4,7 @@
  *
  * Owns the checks in flight, at most one for each partition. Callers share a check only if it begins after their call.
  */
-import { sharingRuns } from "../../../base/sharing-runs.ts";
+import { coalesce } from "../../../base/coalesce.ts";
 import type { Log } from "../../../storage/index.ts";
 import type { LogAppender } from "../../log/log-appender.ts";
 
@@ -13,7 +13,7 @@ export class OwnershipCheck {
 
   constructor(appender: LogAppender, log: Pick<Log, "scan">, partitions: number) {
     this.checks = Array.from({ length: partitions }, (_, partition) =>
-      sharingRuns(async () => {
+      coalesce(async () => {
         const takeover = await appender.findTakeover(log, partition);
         if (takeover !== undefined) throw takeover;
       }),

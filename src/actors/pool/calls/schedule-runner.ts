@@ -7,7 +7,7 @@
 import type { Clock } from "../../../base/clock.ts";
 import { minOf } from "../../../base/collections/long-lists.ts";
 import type { Scheduler } from "../../../base/scheduler.ts";
-import { sharingRuns } from "../../../base/sharing-runs.ts";
+import { coalesce } from "../../../base/coalesce.ts";
 import type { Tasks } from "../../../base/tasks.ts";
 import { Calendar } from "../../agent/calendar.ts";
 import type { Schedule } from "../../agent/schedules.ts";
@@ -81,7 +81,7 @@ class PartitionSchedules {
   }
 
   /** Sends the messages that are due, and waits for the next run. */
-  readonly check = sharingRuns(async () => {
+  readonly check = coalesce(async () => {
     this.cancelTimer();
     if (this.isStopped) return;
     const task = `running the schedules of partition ${this.partition}`;

@@ -3,6 +3,7 @@
  *
  * Owns the first states that are the same for all actors, and the pairs of their objects.
  */
+import { LruCache } from "../../../base/collections/lru-cache.ts";
 import { AUTHOR } from "../heap/heap.ts";
 import { outlineOf, type ProgramFile } from "../heap/program-outline.ts";
 import type { StartInputs } from "../heap/start-record.ts";
@@ -29,9 +30,9 @@ export interface CarryCode {
 }
 
 /** Number of first states of one version, and of pairs for one first state, that a thread keeps. */
-const KEPT_MAX = 4;
+const KEPT_MAX = 5;
 
-const states = new WeakMap<LoadedModule, Map<string, FirstState>>();
+const states = new WeakMap<LoadedModule, LruCache<string, FirstState>>();
 
 export class FirstState implements Version {
   readonly objects: Objects;
@@ -44,7 +45,7 @@ export class FirstState implements Version {
   /** The state before these files have run. */
   base: FirstState = this;
   #index: FirstObjects | undefined;
-  readonly #pairs = new WeakMap<FirstState, Map<string, Pairs>>();
+  readonly #pairs = new WeakMap<FirstState, LruCache<string, Pairs>>();
 
   constructor(
     loaded: LoadedModule,
@@ -64,12 +65,9 @@ export class FirstState implements Version {
   }
 
   pairsWith(next: FirstState, names: Names): Pairs {
-    const known = this.#pairs.getOrInsert(next, new Map());
-    if (known.size > KEPT_MAX) known.clear();
-    return known.getOrInsertComputed(
-      JSON.stringify([names.changes.renames, names.changes.isRollback]),
-      () => new Pairs(this, next, names),
-    );
+    const known = this.#pairs.getOrInsert(next, new LruCache(KEPT_MAX));
+    const key = JSON.stringify([names.changes.renames, names.changes.isRollback]);
+    return known.get(key) ?? known.set(key, new Pairs(this, next, names));
   }
 }
 
@@ -90,7 +88,7 @@ export function firstStateOf(
   isWanted: (loader: TopVariable) => boolean,
 ): FirstState {
   const { loaded } = code;
-  const known = states.getOrInsert(loaded, new Map());
+  const known = states.getOrInsert(loaded, new LruCache(KEPT_MAX));
   const started = known.get("") ?? start(code, inputs);
   if (!started.isPerActor) known.set("", started);
   started.objects.memory.beginWalk();
@@ -105,7 +103,6 @@ export function firstStateOf(
     const files = new Set(loaders.map(({ file }) => file));
     state = new FirstState(loaded, instance.image(), files, started.isPerActor);
     state.base = started;
-    if (known.size > KEPT_MAX) known.clear();
     if (!usesChance && !started.isPerActor) known.set(key, state);
   }
   state.objects.memory.beginWalk();

@@ -1,5 +1,6 @@
 /** Replaces positions in stack traces of a bundled program by positions in the author's files. */
 import { SourceMap } from "node:module";
+import { LruCache } from "../../../base/collections/lru-cache.ts";
 import { blamePackage } from "./failure.ts";
 import { PROGRAM_FILE } from "./quickjs-guest.ts";
 
@@ -7,9 +8,9 @@ import { PROGRAM_FILE } from "./quickjs-guest.ts";
 const RUNTIME_SOURCE = /^(\.\/)?caxton:/;
 const FRAME = new RegExp(`^\\s*at .*?(\\(?${PROGRAM_FILE.replace(".", "\\.")}:(\\d+):(\\d+)\\)?)`);
 
-const maps = new Map<string, SourceMap>();
 /** Maximum number of parsed source maps in the cache. A node runs few programs at a time. */
 const MAPS_MAX = 32;
+const maps = new LruCache<string, SourceMap>(MAPS_MAX);
 
 export function mapTrace(text: string, sourceMap: string): string {
   if (!text.includes(`${PROGRAM_FILE}:`)) return text;
@@ -28,11 +29,8 @@ export function mapTrace(text: string, sourceMap: string): string {
 }
 
 function parsed(sourceMap: string): SourceMap {
-  let map = maps.get(sourceMap);
-  if (map === undefined) {
-    if (maps.size >= MAPS_MAX) maps.clear();
-    map = new SourceMap(JSON.parse(sourceMap) as ConstructorParameters<typeof SourceMap>[0]);
-    maps.set(sourceMap, map);
-  }
-  return map;
+  type Payload = ConstructorParameters<typeof SourceMap>[0];
+  return (
+    maps.get(sourceMap) ?? maps.set(sourceMap, new SourceMap(JSON.parse(sourceMap) as Payload))
+  );
 }

@@ -3,7 +3,7 @@
  *
  * `archived` with all of `pending` applied is the state of the records at the last `look`.
  */
-import { sharingRuns } from "../../../base/sharing-runs.ts";
+import { coalesce } from "../../../base/coalesce.ts";
 import { policyOf, type Storage, type StoredRecord } from "../../../storage/index.ts";
 import type { StreamsWatch } from "./streams-watch.ts";
 
@@ -42,7 +42,7 @@ export class RecordWatch {
     this.#written = this.#endWatch && new Set();
   }
 
-  readonly look = sharingRuns(async () => {
+  readonly look = coalesce(async () => {
     const [afterMs, atMs] = [this.lookedAtMs, Math.floor(this.#nowMs())];
     const changed = [...(await this.#candidates())].filter(
       ([key, record]) =>

@@ -9,6 +9,7 @@
  *    existed at the position that the caller names. So the previous owner of a partition can't delete a blob that the
  *    new owner has stored since.
  */
+import { LruCache } from "../../../base/collections/lru-cache.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import type { Subjects } from "../../../base/nats/subjects.ts";
 import { BlobPuts, checkHash, hashOf } from "../../blob-puts.ts";
@@ -39,8 +40,8 @@ export class JetStreamBlobs implements Blobs {
   readonly #lastSequenceAtOpen: number;
   /** Stream sequences of the heads that this node wrote, by hash. */
   readonly #headSequences = new Map<string, number>();
-  /** Cached heads of large blobs. The most recently read head is last. */
-  readonly #cachedHeads = new Map<string, BlobHead>();
+  /** Cached heads of large blobs. */
+  readonly #cachedHeads = new LruCache<string, BlobHead>(CACHED_HEADS_MAX);
 
   constructor({ api, subjects, gate, lastSequenceAtOpen }: BlobStoreOptions) {
     this.#lastSequenceAtOpen = lastSequenceAtOpen;
@@ -155,11 +156,7 @@ export class JetStreamBlobs implements Blobs {
     const cached = this.#cachedHeads.get(sha256);
     const head = cached ?? (await this.#readHead(sha256));
     if (head === undefined || head.content !== undefined) return head;
-    this.#cachedHeads.delete(sha256);
-    this.#cachedHeads.set(sha256, head);
-    if (this.#cachedHeads.size > CACHED_HEADS_MAX)
-      this.#cachedHeads.delete(this.#cachedHeads.keys().next().value!);
-    return head;
+    return this.#cachedHeads.set(sha256, head);
   }
 
   async #readHead(sha256: string): Promise<BlobHead | undefined> {

@@ -9,6 +9,7 @@
  * 4. If the leader lacks a message that was acknowledged, its data may only be outdated, so the call is retried. After
  *    `leaderLagMsMax` the frames count as lost, and all writes stop.
  */
+import { Mutex } from "../../../base/mutex.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import type { AppendOutcome, AppendReserve } from "../../port.ts";
 import type { WriteGate } from "../../write-gate.ts";
@@ -51,7 +52,7 @@ const READS_AT_ONCE = 16;
 export class LogPartition {
   readonly index: PartitionIndex;
   readonly #options: LogPartitionOptions;
-  #lastCall: Promise<unknown> = Promise.resolve();
+  readonly #mutex = new Mutex();
   #lagSinceMs: number | undefined;
 
   constructor(options: LogPartitionOptions) {
@@ -73,7 +74,7 @@ export class LogPartition {
     epoch: number,
     reserve: AppendReserve,
   ): Promise<AppendOutcome> {
-    return this.#enqueue(async () => {
+    return this.#mutex.run(async () => {
       this.#options.gate.check();
       if (expected === null) return this.#appendEpochFrame(frame, epoch);
       return this.#appendAfter(expected, frame, epoch, reserve);
@@ -82,21 +83,15 @@ export class LogPartition {
 
   /** Returns the sequence of the newest frame, after asking the stream's leader for it. */
   newest(): Promise<number> {
-    return this.#enqueue(async () => {
+    return this.#mutex.run(async () => {
       await this.#refresh();
       return this.index.last;
     });
   }
 
   /** Resolves when all calls so far have ended. */
-  async idle(): Promise<void> {
-    await this.#lastCall;
-  }
-
-  #enqueue<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#lastCall.then(work);
-    this.#lastCall = result.catch(() => undefined);
-    return result;
+  idle(): Promise<void> {
+    return this.#mutex.idle();
   }
 
   async #appendAfter(

@@ -18,6 +18,7 @@ import {
   type Msg,
   type NatsConnection,
 } from "@nats-io/transport-node";
+import { Mutex } from "../../../base/mutex.ts";
 import { asCaxtonError, ensureError, ERRORS } from "../../../base/errors.ts";
 import { hostPort } from "../../../base/host-port.ts";
 import type { Logger } from "../../../base/log/log.ts";
@@ -89,7 +90,7 @@ export class ClientLogins implements OwnServerClients {
   /** Accounts of the own server that were free. */
   readonly #free = new Map<ClientLimit, string[]>();
   #policy: ClientPolicy | undefined;
-  #answering: Promise<unknown> = Promise.resolve();
+  readonly #answering = new Mutex();
   #isStopped = false;
   #nextConnection: PromiseWithResolvers<void> = Promise.withResolvers();
 
@@ -185,11 +186,7 @@ export class ClientLogins implements OwnServerClients {
       if (!(await isResponsible(server.id))) return;
       const decision = await this.#decide(request);
       if (decision === "later") return kick(this.#connection!, server.id, client.id);
-      const answered = this.#answering.then(async () =>
-        message.respond(await this.#answer(request, decision)),
-      );
-      this.#answering = answered.catch(() => undefined);
-      await answered;
+      await this.#answering.run(async () => message.respond(await this.#answer(request, decision)));
     };
     for await (const message of messages) {
       handle(message).catch((error: unknown) => {

@@ -1,16 +1,16 @@
-import { EventEmitter } from "node:events";
-import type { ServerResponse } from "node:http";
+import { IncomingMessage, ServerResponse } from "node:http";
+import { Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { startHeartbeat } from "../../../../src/api/http/server-sent-events.ts";
 
 test.for<[string, (response: ServerResponse) => unknown]>([
-  ["ended", (response) => Object.assign(response, { writableEnded: true })],
-  ["destroyed", (response) => Object.assign(response, { destroyed: true })],
+  ["ended", (response) => response.end()],
+  ["destroyed", (response) => response.destroy()],
   ["closed", (response) => response.emit("close")],
 ])("stops the heartbeat of a response that is %s", ([, end]) => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
-  const response = new EventEmitter() as ServerResponse;
+  const response = new ServerResponse(new IncomingMessage(new Socket()));
   let beats = 0;
   startHeartbeat(response, () => beats++);
   vi.advanceTimersByTime(30_000);
