@@ -130,12 +130,7 @@ const PUBLIC_CODES: ReadonlySet<ErrorCode> = new Set([
 
 /** Returns the error that anonymous callers and end users get. */
 export function publicError(error: CaxtonError): CaxtonError {
-  const { code, retryAfterMs, hint } = error;
+  const { code, retryAfterMs, hint, cause, isAfterEffect } = error;
   if (PUBLIC_CODES.has(code)) return error;
-  return new CaxtonError(code, undefined, {
-    ...(retryAfterMs !== undefined && { retryAfterMs }),
-    ...(hint !== undefined && { hint }),
-    cause: error.cause,
-    isAfterEffect: error.isAfterEffect,
-  });
+  return new CaxtonError(code, undefined, { retryAfterMs, hint, cause, isAfterEffect });
 }

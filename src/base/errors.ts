@@ -137,8 +137,8 @@ export interface EncodedError extends Pick<
   readonly hint?: string;
 }
 
-export function encodeError(error: CaxtonError): EncodedError {
-  const { code, message, findings, retryAfterMs, isAfterEffect, hint } = error;
+export function encodeError(thrown: unknown): EncodedError {
+  const { code, message, findings, retryAfterMs, isAfterEffect, hint } = asCaxtonError(thrown);
   const encoded = { code, message, findings, retryAfterMs, isAfterEffect };
   return hint === undefined ? encoded : { ...encoded, hint };
 }

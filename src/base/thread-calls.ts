@@ -3,14 +3,7 @@
  * fast as its caller asks for items. Errors keep their codes.
  */
 import type { MessagePort, Worker } from "node:worker_threads";
-import {
-  asCaxtonError,
-  type CaxtonError,
-  decodeError,
-  type EncodedError,
-  encodeError,
-  ensureError,
-} from "./errors.ts";
+import { decodeError, type EncodedError, encodeError, ensureError } from "./errors.ts";
 
 type Request =
   | { readonly kind: "call"; readonly name: string; readonly args: readonly unknown[] }
@@ -25,24 +18,26 @@ type Posted = { readonly number: number } & (
 
 /** Each function gets a signal after its arguments, which aborts when the caller ends the iteration. */
 type ThreadFunctions<T> = { readonly [N in keyof T]: (...args: never[]) => unknown };
-type WithoutSignal<Args> = Args extends [...infer Own, AbortSignal] ? Own : Args;
 type ItemOf<F> = F extends (...args: never[]) => AsyncIterable<infer T> ? T : never;
 
-/** `Remote` is the table of functions that the other thread serves. */
-export class ThreadCalls<Remote extends ThreadFunctions<Remote>> {
-  readonly #port: MessagePort | Worker;
+/** `Remote` is the table of functions that the other thread serves, without their signals. */
+export class ThreadCalls<
+  Remote extends ThreadFunctions<Remote>,
+  Port extends MessagePort | Worker = MessagePort,
+> {
+  readonly port: Port;
   readonly #functions: ThreadFunctions<Record<string, unknown>>;
-  readonly #asError: (thrown: unknown) => CaxtonError;
+  readonly #encode: (thrown: unknown) => EncodedError;
   readonly #waiting = new Map<number, PromiseWithResolvers<unknown>>();
   readonly #iterations = new Map<number, { items: AsyncIterator<unknown>; end: AbortController }>();
   #number = 0;
   #failure: Error | undefined;
 
-  /** The other thread calls the methods of `functions`. `asError` converts what they throw to the error that it receives. */
-  constructor(port: MessagePort | Worker, functions: object, asError = asCaxtonError) {
-    this.#port = port;
+  /** The other thread calls the methods of `functions`. `encode` converts what they throw to the error that it receives. */
+  constructor(port: Port, functions: object, encode = encodeError) {
+    this.port = port;
     this.#functions = functions as ThreadFunctions<Record<string, unknown>>;
-    this.#asError = asError;
+    this.#encode = encode;
     port.on("message", (message: Posted) => void this.#received(message));
   }
 
@@ -57,7 +52,7 @@ export class ThreadCalls<Remote extends ThreadFunctions<Remote>> {
 
   async *iterate<N extends keyof Remote & string>(
     name: N,
-    args: WithoutSignal<Parameters<Remote[N]>>,
+    args: Parameters<Remote[N]>,
     signal?: AbortSignal,
   ): AsyncGenerator<ItemOf<Remote[N]>> {
     signal?.throwIfAborted();
@@ -98,7 +93,7 @@ export class ThreadCalls<Remote extends ThreadFunctions<Remote>> {
   }
 
   #post(message: Posted, transfer: readonly ArrayBuffer[] = []): void {
-    this.#port.postMessage(message, [...transfer]);
+    this.port.postMessage(message, [...transfer]);
   }
 
   async #received(message: Posted): Promise<void> {
@@ -116,7 +111,7 @@ export class ThreadCalls<Remote extends ThreadFunctions<Remote>> {
     try {
       this.#post({ kind: "value", number, value: await this.#serve(number, message) });
     } catch (thrown) {
-      const error = encodeError(this.#asError(thrown));
+      const error = this.#encode(thrown);
       this.#post({ kind: "error", number, error, stack: ensureError(thrown).stack });
     }
   }

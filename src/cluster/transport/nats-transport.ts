@@ -10,14 +10,7 @@ import type { Subscription } from "@nats-io/transport-node";
 import type { AskResult, SendInput } from "../../actors/contract/index.ts";
 import { checkClusterVersion, supports } from "../../base/cluster-version.ts";
 import { InFlight } from "../../base/collections/in-flight.ts";
-import {
-  asCaxtonError,
-  CaxtonError,
-  decodeError,
-  encodeError,
-  ensureError,
-  hasCode,
-} from "../../base/errors.ts";
+import { CaxtonError, decodeError, encodeError, ensureError, hasCode } from "../../base/errors.ts";
 import { nodeSubjectsOf, type NodeSubjects } from "../../base/nats/subjects.ts";
 import type { SeededRandom } from "../../base/random.ts";
 import { RateLimiter } from "../../base/rate-limiter.ts";
@@ -267,7 +260,7 @@ export class NatsTransport implements Transport {
         kind === "ask" ? ((answer as Partial<AskResult>).reply?.content.length ?? 0) : 0;
       this.sendCall(from, kind, { type: "answer", id, answer }, bytes);
     } catch (thrown) {
-      const failure = failureOf(id, asCaxtonError(thrown));
+      const failure = failureOf(id, thrown);
       // A node that is refused for its version could not read a batch.
       if (!supports(versionMax, "callBatches")) this.send(from, failure);
       else this.sendCall(from, kind, failure, 0);
@@ -277,8 +270,8 @@ export class NatsTransport implements Transport {
   }
 }
 
-function failureOf(id: number, error: CaxtonError): CallContent {
-  return { type: "error", id, error: encodeError(error) };
+function failureOf(id: number, thrown: unknown): CallContent {
+  return { type: "error", id, error: encodeError(thrown) };
 }
 
 function unanswered(node: string): CaxtonError {

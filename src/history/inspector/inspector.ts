@@ -34,16 +34,13 @@ export interface InspectorPorts extends Pick<PastPorts, "source" | "bounds"> {
   readonly outage?: () => CaxtonError | undefined;
 }
 
-interface RunningThread {
-  readonly worker: Worker;
-  readonly calls: ThreadCalls<{
-    run(name: JobName, request: unknown, owner: string): AsyncIterable<unknown>;
-  }>;
+interface InspectorFunctions {
+  run(name: JobName, request: unknown, owner: string): AsyncIterable<unknown>;
 }
 
 export class Inspector {
   readonly #ports: InspectorPorts;
-  #thread: RunningThread | undefined;
+  #thread: ThreadCalls<InspectorFunctions, Worker> | undefined;
   readonly #jobs = new JobShares();
   #cancelEnd = (): void => undefined;
 
@@ -63,7 +60,7 @@ export class Inspector {
       const text = `${this.#jobs.size} requests read the history already (limits.historyJobsMax).`;
       throw new CaxtonError("OVERLOADED", text, { retryAfterMs: RETRY_AFTER_MS });
     }
-    const { calls } = (this.#thread ??= this.#startThread());
+    const calls = (this.#thread ??= this.#startThread());
     this.#cancelEnd();
     this.#jobs.add(owner);
     try {
@@ -99,11 +96,11 @@ export class Inspector {
     const thread = this.#thread;
     this.#thread = undefined;
     this.#cancelEnd();
-    thread?.calls.fail(new CaxtonError("NOT_READY", "The node is stopping."));
-    await thread?.worker.terminate();
+    thread?.fail(new CaxtonError("NOT_READY", "The node is stopping."));
+    await thread?.port.terminate();
   }
 
-  #startThread(): RunningThread {
+  #startThread(): ThreadCalls<InspectorFunctions, Worker> {
     const worker = new Worker(entryFile("inspector"), {
       workerData: this.#ports.start,
       name: "caxton-inspector",
@@ -112,11 +109,11 @@ export class Inspector {
         maxYoungGenerationSizeMb: YOUNG_MEGABYTES,
       },
     });
-    const calls: RunningThread["calls"] = new ThreadCalls(worker, servedSource(this.#ports));
+    const calls = new ThreadCalls<InspectorFunctions, Worker>(worker, servedSource(this.#ports));
     worker.on("error", (cause) => {
-      if (this.#thread?.worker === worker) this.#thread = undefined;
+      if (this.#thread === calls) this.#thread = undefined;
       calls.fail(new CaxtonError("INTERNAL", undefined, { cause }));
     });
-    return { worker, calls };
+    return calls;
   }
 }

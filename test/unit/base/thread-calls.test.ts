@@ -10,10 +10,10 @@ const functions = {
   crash: (): Promise<void> => Promise.reject(new Error("a bug")),
 };
 
-function connect(asError?: () => CaxtonError): ThreadCalls<typeof functions> {
+function connect(encode?: typeof encodeError): ThreadCalls<typeof functions> {
   const { port1, port2 } = new MessageChannel();
   onTestFinished(() => port1.close());
-  const served = new ThreadCalls(port2, functions, asError);
+  const served = new ThreadCalls(port2, functions, encode);
   onTestFinished(() => served.fail(new Error("closed")));
   return new ThreadCalls(port1, {});
 }
@@ -31,7 +31,7 @@ test("keeps the facts of an error", async () => {
 
 test("hides the text of an unexpected error, unless the serving side converts it", async () => {
   await expect(connect().call("crash", [])).rejects.toThrow(new CaxtonError("INTERNAL").message);
-  const converting = connect(() => new CaxtonError("INTERNAL", "Shown."));
+  const converting = connect(() => encodeError(new CaxtonError("INTERNAL", "Shown.")));
   await expect(converting.call("crash", [])).rejects.toThrow("Shown.");
 });
 

@@ -1,6 +1,6 @@
 /** Entry point of the archive's thread. Connects its message port to ArchiveWriter. */
 import { parentPort, workerData } from "node:worker_threads";
-import { CaxtonError, ensureError } from "../../../base/errors.ts";
+import { encodeError, ensureError } from "../../../base/errors.ts";
 import { collectWhenIdle } from "../../../base/idle-collection.ts";
 import { ThreadCalls } from "../../../base/thread-calls.ts";
 import type { ArchiveLocation } from "../bucket.ts";
@@ -10,7 +10,8 @@ const writer = new ArchiveWriter(workerData as ArchiveLocation, (name) => {
   void main.call("faultPoint", [name]);
 });
 // An unexpected error keeps its text, because the status of the archive shows it to the operator.
-const main = new ThreadCalls<{ faultPoint(name: string): void }>(parentPort!, writer, (thrown) =>
-  thrown instanceof CaxtonError ? thrown : new CaxtonError("INTERNAL", ensureError(thrown).message),
-);
+const main = new ThreadCalls<{ faultPoint(name: string): void }>(parentPort!, writer, (thrown) => ({
+  ...encodeError(thrown),
+  message: ensureError(thrown).message,
+}));
 collectWhenIdle();

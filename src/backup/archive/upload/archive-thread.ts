@@ -6,15 +6,10 @@ import { ThreadCalls } from "../../../base/thread-calls.ts";
 import type { ArchiveLocation } from "../bucket.ts";
 import type { ArchiveWriter } from "./archive-writer.ts";
 
-interface RunningThread {
-  readonly worker: Worker;
-  readonly calls: ThreadCalls<ArchiveWriter>;
-}
-
 export class ArchiveThread {
   readonly #location: ArchiveLocation;
   readonly #faultPoint: (name: string) => void;
-  #thread: RunningThread | undefined;
+  #thread: ThreadCalls<ArchiveWriter, Worker> | undefined;
   #isStopped = false;
 
   constructor(location: ArchiveLocation, faultPoint: (name: string) => void) {
@@ -25,28 +20,28 @@ export class ArchiveThread {
   readonly call: ThreadCalls<ArchiveWriter>["call"] = (method, args, transfer) => {
     if (this.#isStopped)
       return Promise.reject(new CaxtonError("NOT_READY", "The node is stopping."));
-    return (this.#thread ??= this.#start()).calls.call(method, args, transfer);
+    return (this.#thread ??= this.#start()).call(method, args, transfer);
   };
 
   /** Does not wait for the thread, because a request to a folder on a lost file server may never return. */
   stop(): void {
     this.#isStopped = true;
-    this.#thread?.worker.unref();
-    void this.#thread?.worker.terminate();
+    this.#thread?.port.unref();
+    void this.#thread?.port.terminate();
   }
 
-  #start(): RunningThread {
+  #start(): ThreadCalls<ArchiveWriter, Worker> {
     const worker = new Worker(entryFile("archive"), {
       workerData: this.#location,
       name: "caxton-archive",
     });
-    const calls = new ThreadCalls<ArchiveWriter>(worker, { faultPoint: this.#faultPoint });
+    const calls = new ThreadCalls<ArchiveWriter, Worker>(worker, { faultPoint: this.#faultPoint });
     let why = "it has ended";
     worker.on("error", (error) => (why = ensureError(error).message));
     worker.on("exit", () => {
       this.#thread = undefined;
       calls.fail(new CaxtonError("INTERNAL", `The archive's thread has failed: ${why}`));
     });
-    return { worker, calls };
+    return calls;
   }
 }
