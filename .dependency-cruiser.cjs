@@ -127,6 +127,13 @@ module.exports = {
   forbidden: [
     ...topFolders,
     {
+      name: "no-folder-imports-its-own-index",
+      severity: "error",
+      comment: "That would bypass the layers of the folder.",
+      from: { path: "^src/([^/]+)/" },
+      to: { path: ["^src/$1/index\\.ts$", "^src/$1/[^/]+/index\\.ts$"] },
+    },
+    {
       name: "each-folder-of-src-has-a-rule",
       severity: "error",
       from: { path: "^src/[^/]+/", pathNot: `^src/(${Object.keys(USES).join("|")})/` },

@@ -50,3 +50,7 @@ export interface KernelData {
   readonly tombstones: TombstoneStore;
   readonly hold: StorageHold;
 }
+
+export function retentionOf({ retention, config }: KernelOptions): RetentionConfig {
+  return retention?.() ?? config.retention;
+}

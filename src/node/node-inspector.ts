@@ -4,7 +4,7 @@ import { systemScheduler } from "../base/scheduler.ts";
 import type { NodeIdentity } from "../storage/index.ts";
 import { type Archive, ArchivedSource, openArchive, OWN_TIMELINE } from "../backup/index.ts";
 import { keepMsOf } from "../control/index.ts";
-import type { KernelData, KernelOptions } from "./kernel-options.ts";
+import { type KernelData, type KernelOptions, retentionOf } from "./kernel-options.ts";
 import { agentOf, hashAddressText, partitionOf } from "../actors/message/index.ts";
 import { type HistoryBounds, Inspector, type PastSource, storedSource } from "../history/index.ts";
 
@@ -13,7 +13,7 @@ export function openInspector(
   data: KernelData,
   { keepsUp = false } = {},
 ): Inspector {
-  const { config, storage, retention = () => config.retention } = options;
+  const { config, storage } = options;
   const { registry, identity, tombstones } = data;
   const { partitions, incarnation, eventKey } = identity;
   const stored = storedSource(storage);
@@ -23,7 +23,7 @@ export function openInspector(
     // The entry that deletes the actor is hidden too, because the state before it is the deleted one.
     const position = (await tombstones.read()).beginningOf(address, partition) + 1;
     const agent = registry.named(agentOf(address));
-    const keepMs = agent === undefined ? 0 : keepMsOf(registry, agent, retention().logMs);
+    const keepMs = agent === undefined ? 0 : keepMsOf(registry, agent, retentionOf(options).logMs);
     const archivedMs = archived === undefined ? 0 : config.backup.keepMs;
     return { position, timeMs: systemClock.wallMs() - Math.max(keepMs, archivedMs) };
   };

@@ -29,7 +29,7 @@ import {
 } from "../control/index.ts";
 import type { Inspector } from "../history/index.ts";
 import { openInspector } from "./node-inspector.ts";
-import type { KernelData, KernelOptions } from "./kernel-options.ts";
+import { type KernelData, type KernelOptions, retentionOf } from "./kernel-options.ts";
 import { withTimeout } from "../base/with-timeout.ts";
 import { VERSION } from "../base/version.ts";
 import { ClusterHold } from "../storage/index.ts";
@@ -86,7 +86,7 @@ export function createKernel(
     backup: config.backup,
     egress: config.egress,
     dataId: `${storage.engine} ${positionIdentityOf(identity)}`,
-    keepMs: () => longestKeepMs(registry, (options.retention?.() ?? config.retention).logMs),
+    keepMs: () => longestKeepMs(registry, retentionOf(options).logMs),
     clusterVersion,
     isDriver,
     nowMs,

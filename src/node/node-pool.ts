@@ -13,7 +13,7 @@ import { LogRetention, PURGE_DELAY_MS, sendNoMinOf } from "../actors/log/index.t
 import type { EventFeed, RecentOutputs } from "../actors/feeds/index.ts";
 import type { Inspector } from "../history/index.ts";
 import { openInspector } from "./node-inspector.ts";
-import type { KernelData, KernelOptions } from "./kernel-options.ts";
+import { type KernelData, type KernelOptions, retentionOf } from "./kernel-options.ts";
 import {
   MemoryWatch,
   NodeHealth,
@@ -64,7 +64,6 @@ export function createPool(options: KernelOptions, data: KernelData, inputs: Poo
     watcher = NO_WATCHER,
     faultPoint = () => undefined,
   } = options;
-  const { retention: retentionSettings = () => config.retention } = options;
   const { registry, identity } = data;
   const { tasks, availability, appender, events, outputs, listener } = inputs;
   const later = new Late<Pick<NodePool, "pool" | "health">>();
@@ -119,7 +118,7 @@ export function createPool(options: KernelOptions, data: KernelData, inputs: Poo
     faultPoint,
     tasks,
     policy: () => {
-      const { logMs, logBytesMax: bytesMax } = retentionSettings();
+      const { logMs, logBytesMax: bytesMax } = retentionOf(options);
       const keepsStates = supports(later.get().pool.clusterVersion, "history");
       return { keepMs: longestKeepMs(registry, logMs), bytesMax, keepsStates, purgeDelayMs };
     },
@@ -131,7 +130,7 @@ export function createPool(options: KernelOptions, data: KernelData, inputs: Poo
       storage,
       log,
       faultPoint,
-      keepMsByNamespace: () => keepMsByNamespace(registry, retentionSettings().logMs),
+      keepMsByNamespace: () => keepMsByNamespace(registry, retentionOf(options).logMs),
       keepsExcerpts: () => supports(later.get().pool.clusterVersion, "historyExcerpts"),
       read: (request) => excerptReader.first("excerpts", request),
     },

@@ -34,7 +34,7 @@ import { createPool, type PoolListener } from "./node-pool.ts";
 
 /** Callbacks from the runtime to the rest of the kernel. */
 export interface KernelCallbacks extends Pick<PartitionHost, "kernel" | "sweepBlobs"> {
-  /** Called with the messages of workers that only concern operators. */
+  /** Called with the reports of workers, such as log lines and metrics, and their requests to suspend an agent. */
   reported(message: FromWorker): void;
 }
 

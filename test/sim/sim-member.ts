@@ -1,6 +1,6 @@
 /**
  * The part of a simulated process that makes it a member of a cluster: the real `ClusterNode`, with the election, the
- * placement, the router and the transport. It runs the partitions of the process, like src/node/node-kernel.ts.
+ * placement, the router and the transport. It runs the partitions of the process, like src/node/node-runtime.ts.
  */
 import type { Query } from "../../src/actors/partition/query-protocol.ts";
 import type { NatsConnection } from "@nats-io/transport-node";

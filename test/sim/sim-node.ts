@@ -1,6 +1,6 @@
 /**
  * A simulated process: the real worker pool with simulated threads and storage. In a cluster, its `SimMember` opens
- * and closes its partitions. The rest of the process works like src/node/node-kernel.ts.
+ * and closes its partitions. The rest of the process works like src/node/node-runtime.ts.
  */
 import { QuotaKeeper } from "../../src/control/quotas/quota-keeper.ts";
 import { PartitionContended } from "../../src/actors/log/restart-recovery.ts";

@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { listFiles, ROOT } from "./files.ts";
+import { listFiles, readText, ROOT } from "./files.ts";
 
 const hasGit = spawnSync("git", ["--version"]).status === 0;
 
@@ -12,4 +12,12 @@ test.skipIf(!hasGit)("the patches of all mutants apply", () => {
   const failed = spawnSync("sh", ["-c", script, "sh", ...patches], { cwd: ROOT, encoding: "utf8" });
   expect(patches).not.toEqual([]);
   expect(failed).toMatchObject({ status: 0, stdout: "" });
+});
+
+test("each mutant names a test file that exists", () => {
+  const files = new Set(listFiles("test"));
+  const named = listFiles("test/mutants")
+    .filter((path) => path.endsWith(".patch"))
+    .map((path) => /^# test: \S+ (\S+)/m.exec(readText(path))![1]!);
+  expect(named.filter((file) => !files.has(file))).toEqual([]);
 });

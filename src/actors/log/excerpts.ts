@@ -1,6 +1,6 @@
 /**
  * An excerpt is one namespace's part of a stretch of a partition's history. It stays when the stretch is deleted because other
- * namespaces have filled the bound. This file has the lists of excerpts, and ../past/excerpts their content.
+ * namespaces have filled the bound. This file has the lists of excerpts, and src/history/excerpts their content.
  */
 import { sum } from "../../base/collections/long-lists.ts";
 

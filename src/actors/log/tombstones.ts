@@ -47,7 +47,7 @@ export function tombstoneIdOf(name: string): string {
 
 /**
  * Returns the tombstone id for an agent that is deleted but not erased. Such a tombstone starts no erasure round, and
- * hides no messages. Only `beginningOf` and `isPending` read it.
+ * hides no messages.
  */
 export function keptIdOf(agent: string): string {
   return tombstoneIdOf(agent) + KEPT_SUFFIX;

@@ -22,7 +22,10 @@ interface OfActor {
   readonly address: string;
 }
 
-/** Requests that only read, by kind: the fields of each request, and its answer. */
+/**
+ * Requests that only read, by kind: the fields of each request, and its answer. A node answers with undefined if its
+ * release lacks the kind, such as `waits`, `stall` or `activity`.
+ */
 interface Reads {
   actor: [OfActor, ActorInfo | undefined];
   actors: [ActorsQuery, ActorInfo[]];
@@ -30,7 +33,6 @@ interface Reads {
   answers: [OfActor & { readonly stream: string }, boolean];
   /** The WebSockets whose `holder` has the prefix `process`. Needs cluster version 5. */
   sockets: [{ readonly process: string }, ListedSocket[]];
-  /** Nodes of earlier releases answer the next three kinds with undefined. */
   waits: [OfActor, ActorWait[] | undefined];
   stall: [OfActor & { readonly limits: StallLimits }, Stall | undefined];
   activity: [unknown, PartitionActivity | undefined];
@@ -45,7 +47,7 @@ interface Reads {
   agents: [{ readonly isBrief?: boolean }, AgentShareInfo[]];
   /** An upgrade dry run: upgrades copies of some actors to the revision. */
   rehearse: [{ readonly revision: number; readonly actorsMax: number }, readonly RehearsedActor[]];
-  /** The current state of an actor that is about to be reverted. Undefined if its agent is not deployed. */
+  /** The state of an actor before a revert. Undefined if its agent is not deployed. Needs cluster version 6. */
   replaceable: [OfActor, ReplacedActor | undefined];
   /** The schedules whose actors are in the partition. */
   schedules: [unknown, ScheduleShare[]];
@@ -66,7 +68,7 @@ interface Reads {
 
 /** Requests that change something. They are sent as queries, because nodes of earlier releases expect them there. */
 interface Commands {
-  /** Reverts or forks an actor. */
+  /** Reverts or forks an actor. Needs cluster version 6. */
   replace: [ReplaceRequest, ReplaceOutcome];
   /**
    * Requests a self-contained checkpoint, which references no older data (see checkpoint/renewal.ts). The first request

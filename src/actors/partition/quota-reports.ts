@@ -3,7 +3,7 @@ import type { Quota } from "../agent/quota.ts";
 import type { MailGrant } from "./state/mail-credits.ts";
 import type { Grant } from "./state/meter.ts";
 
-/** Both concern the whole worker that has the partition. They are answered at once, and change nothing that is logged. */
+/** Concerns the whole worker that has the partition, and changes nothing that is logged. */
 export interface QuotaGrants {
   /** Another worker ignores the grants. */
   readonly worker: number;

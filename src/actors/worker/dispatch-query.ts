@@ -48,7 +48,7 @@ const HANDLERS: Handlers = {
   },
 };
 
-/** Calls `reply` once. An answer about the partition's state waits until that state is durable. */
+/** Calls `reply` once. An answer that shows logged state waits until that state is durable. */
 export function dispatchQuery(
   ports: QueryPorts,
   query: Query,

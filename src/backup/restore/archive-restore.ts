@@ -30,7 +30,7 @@ const EARLIER_LISTINGS_MS = [1000, 10_000];
 /** Number of earlier times that are tried in order to suggest one that can be restored. */
 const SUGGESTIONS_MAX = 3;
 
-export interface RestoreOptions extends StreamsRequest {
+export interface ArchiveRestoreOptions extends StreamsRequest {
   readonly timeline: string | undefined;
   /** Called while searching for the cut, with the number of partitions read so far and the total. */
   readonly progress: (done: number, of: number) => void;
@@ -44,7 +44,7 @@ export class ArchiveRestore {
   readonly #reader: ArchiveReader;
   readonly #span: ArchiveSpan;
   readonly #toMs: number;
-  readonly #options: RestoreOptions;
+  readonly #options: ArchiveRestoreOptions;
   readonly #endDamage: CaxtonError | undefined;
   readonly #archive: Archive;
   readonly #timelines: readonly SpannedTimeline[];
@@ -55,7 +55,7 @@ export class ArchiveRestore {
   private constructor(
     archive: Archive,
     timelines: readonly SpannedTimeline[],
-    options: RestoreOptions,
+    options: ArchiveRestoreOptions,
   ) {
     const { timeline, span, toMs, endDamage } = chooseTimeline(timelines, options);
     this.#endDamage = endDamage;
@@ -72,7 +72,7 @@ export class ArchiveRestore {
     this.#cut = { partitions: [], reachedMs: toMs, damage: undefined };
   }
 
-  static async open(archive: Archive, options: RestoreOptions): Promise<ArchiveRestore> {
+  static async open(archive: Archive, options: ArchiveRestoreOptions): Promise<ArchiveRestore> {
     const timelines: SpannedTimeline[] = [];
     for (const timeline of await archive.timelines()) {
       const index = new TimelineIndex(archive.objects, timeline);

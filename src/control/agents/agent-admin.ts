@@ -134,7 +134,7 @@ export class AgentAdmin implements AgentOperations {
   async delete(namespace: string, name: string, erases = false): Promise<ErasureTimes> {
     const { registry, controller, erasure } = this;
     const agent = fullName({ namespace, name });
-    const times = await controller.alone(async () => {
+    const times = await controller.exclusively(async () => {
       const isGone = registry.find(namespace, name) === undefined;
       // An erasure can be retried, and can follow a deletion that did not erase.
       if (isGone && erases && (await erasure.hasRemainsOfAgent(agent)))
@@ -166,7 +166,7 @@ export class AgentAdmin implements AgentOperations {
     reason: string | undefined,
     isSuspendedByNode = false,
   ): Promise<AgentInfo> {
-    return this.controller.alone(async () => {
+    return this.controller.exclusively(async () => {
       const before = this.registry.get(namespace, name);
       const record = { ...before, status, reason, isSuspendedByNode };
       return this.agentInfo(await this.controller.save(before, record, "status"));

@@ -18,6 +18,7 @@ import { type AgentRecord, fullName } from "../../actors/agent/index.ts";
 import { type AgentRegistry, conflict } from "./agent-registry.ts";
 import { reconcile } from "./reconcile.ts";
 import { rolloutEvent } from "./record-changes.ts";
+import { Mutex } from "../../base/mutex.ts";
 
 export interface AgentControllerPorts {
   readonly registry: AgentRegistry;
@@ -33,7 +34,7 @@ export interface AgentControllerPorts {
 
 export class AgentController {
   readonly #ports: AgentControllerPorts;
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #mutex = new Mutex();
 
   constructor(ports: AgentControllerPorts) {
     this.#ports = ports;
@@ -43,14 +44,12 @@ export class AgentController {
     return this.#ports.clusterVersion();
   }
 
-  /** A mutex: runs agent changes one at a time. Rejects a change if the node can't make it durable. */
-  alone<T>(change: () => Promise<T>): Promise<T> {
-    const result = this.#queue.then(async () => {
+  /** Runs agent changes one at a time. Rejects a change if the node can't make it durable. */
+  exclusively<T>(change: () => Promise<T>): Promise<T> {
+    return this.#mutex.run(async () => {
       await this.prepare();
       return change();
     });
-    this.#queue = result.catch(() => undefined);
-    return result;
   }
 
   /** Rejects if the node can't make a change durable. Otherwise reads the latest changes by other nodes. */
@@ -146,7 +145,7 @@ export class AgentController {
    * need the version that a deployment has just replaced, so only a later call deletes that version.
    */
   removeUnused(): Promise<void> {
-    return this.alone(async () => {
+    return this.exclusively(async () => {
       const { registry, partitions, announcer } = this.#ports;
       const settled = await registry.settledRevisions();
       await announcer.refresh();

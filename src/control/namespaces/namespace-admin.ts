@@ -32,7 +32,7 @@ export interface NamespaceAdminPorts {
   readonly namespaces: NamespaceRegistry;
   readonly registry: Pick<AgentRegistry, "all" | "isShared">;
   readonly announcer: Pick<AgentAnnouncer, "refresh">;
-  readonly controller: Pick<AgentController, "alone" | "clusterVersion">;
+  readonly controller: Pick<AgentController, "exclusively" | "clusterVersion">;
   readonly partitions: Pick<PartitionAccess, "controlAll">;
   readonly pool: Pick<WorkerPool, "watch" | "open">;
   readonly own: Pick<PartitionCalls, "control">;
@@ -128,7 +128,7 @@ export class NamespaceAdmin implements NamespaceOperations {
   /** Writes to the partitions even if `update` changes nothing, because the call may retry an interrupted one. */
   #change(isDryRun: boolean, update: () => DeclaredNamespace[] | undefined): Promise<void> {
     const { namespaces, controller, partitions } = this.#ports;
-    return controller.alone(async () => {
+    return controller.exclusively(async () => {
       if (isDryRun) {
         await namespaces.refresh();
         update();

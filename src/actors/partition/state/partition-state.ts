@@ -62,7 +62,7 @@ import { StreamCursor } from "./stream-cursor.ts";
 import { enterFlags } from "./flags/actor-flags.ts";
 import { countFlagFailure, countFlagTurn } from "./flags/flag-counting.ts";
 import { isMarkedAsOld, markAsOld } from "../../message/old-work.ts";
-import { LocalSettings, PartitionCounters } from "./unlogged-state.ts";
+import { LocalSettings, PartitionCounters } from "./counters-and-settings.ts";
 
 /**
  * Result of a delivery. An `enqueued` message is in its receiver's mailbox. An `undeliverable` message needs a log

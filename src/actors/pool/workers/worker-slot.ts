@@ -4,6 +4,7 @@ import { HANG_WORDS } from "../../worker/step-report.ts";
 import type { ToWorker } from "../../worker/to-worker.ts";
 import type { WatchedSlot } from "./hang-watchdog.ts";
 import type { WorkerThread } from "./worker-thread.ts";
+import { backoff } from "../../../base/backoff.ts";
 
 export interface WorkerSlot extends WatchedSlot {
   thread: WorkerThread | undefined;
@@ -53,5 +54,5 @@ export function createSlot(index: number): WorkerSlot {
 export function noteCrash(slot: WorkerSlot, nowMs: number): number {
   slot.restarts++;
   slot.crashesInRow = nowMs - slot.bornMs < STABLE_MS ? slot.crashesInRow + 1 : 1;
-  return Math.min(RESPAWN_MS_MAX, RESPAWN_MS * 2 ** slot.crashesInRow);
+  return backoff(slot.crashesInRow, RESPAWN_MS, RESPAWN_MS_MAX);
 }

@@ -72,7 +72,7 @@ export class Archiver implements ArchiveOperations {
   /** Ticks since the start. Unlike the wall clock, they never jump. */
   #ticks = 0;
   /** The ticks at which a round, a mark, an expiry and a copy of the streams are due. */
-  readonly #due = { round: 0, tombstone: 0, expiry: 0, streams: 0 };
+  readonly #due = { round: 0, heartbeat: 0, expiry: 0, streams: 0 };
   /** The last time at which each open partition had an end. */
   #completeMs: number;
 
@@ -99,7 +99,7 @@ export class Archiver implements ArchiveOperations {
     streams?.hurry();
     let areStreamsCopied = streams === undefined;
     const upload = async (): Promise<boolean> => {
-      this.#due.tombstone = 0;
+      this.#due.heartbeat = 0;
       if (this.#session !== undefined) await this.#run("log", () => this.#round());
       if (this.#session === undefined || this.#failing.has("log") || this.#isStopped) return false;
       return !this.#isBehind || upload();
@@ -260,13 +260,13 @@ export class Archiver implements ArchiveOperations {
       const open = ports.open();
       await session.adopt(open, this.#watch);
       // The first batch after a base shows that the span has begun.
-      const tombstonesSoon = (): void => void (this.#due.tombstone = 0);
+      const heartbeatSoon = (): void => void (this.#due.heartbeat = 0);
       if (!this.#failing.has("log"))
-        void this.#run("base", () => session.uploadBases(tombstonesSoon));
-      const needsTombstone = this.#ticks >= this.#due.tombstone || this.#failing.has("log");
-      const outcome = await session.uploadBatch(needsTombstone);
+        void this.#run("base", () => session.uploadBases(heartbeatSoon));
+      const needsHeartbeat = this.#ticks >= this.#due.heartbeat || this.#failing.has("log");
+      const outcome = await session.uploadBatch(needsHeartbeat);
       if (outcome === "lost") this.#endSession();
-      else if (outcome !== "idle") this.#due.tombstone = this.#after(quietMs);
+      else if (outcome !== "idle") this.#due.heartbeat = this.#after(quietMs);
       this.#isBehind = outcome === "behind";
       if (this.#isBehind) this.#due.round = 0;
       // This round was the last one for the partitions that were closed before it. Their next owners upload any rest.

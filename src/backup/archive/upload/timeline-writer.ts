@@ -25,7 +25,7 @@ import { type FrameBlock, FrameBlocks, recycleBlocks } from "./frame-blocks.ts";
 
 const BASE_PART_BYTES = 8 * 1024 * 1024;
 /** With two marks, a reader that lists during a replacement still finds one. */
-const MARKS_KEPT = 2;
+const HEARTBEATS_KEPT = 2;
 
 export interface UploadCounts {
   objects: number;
@@ -45,7 +45,7 @@ export class TimelineWriter {
   readonly #ports: TimelineWriterPorts;
   readonly #id = randomBytes(8).toString("hex");
   /** Names of the batches without frames, which only say that the ends have advanced. */
-  readonly #tombstones: string[] = [];
+  readonly #heartbeats: string[] = [];
   #lastMs = 0;
 
   constructor(timeline: Timeline, ports: TimelineWriterPorts) {
@@ -72,7 +72,8 @@ export class TimelineWriter {
     const name = batchName(this.nextMs(), this.#id);
     await this.#writeFrames(name, blocks, ends);
     if (blocks.length > 0) return;
-    if (this.#tombstones.push(name) > MARKS_KEPT) await this.#delete(this.#tombstones.shift()!);
+    if (this.#heartbeats.push(name) > HEARTBEATS_KEPT)
+      await this.#delete(this.#heartbeats.shift()!);
   }
 
   /** Uploads the blobs that are not among `uploaded`, or that the archive has lost. Returns those that the storage no longer has. */

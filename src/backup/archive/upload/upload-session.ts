@@ -71,10 +71,10 @@ export class UploadSession {
   }
 
   /**
-   * Uploads one batch if there is something new, or if `needsTombstone`. Returns "behind" if more frames wait, and "lost" if the
+   * Uploads one batch if there is something new, or if `needsHeartbeat`. Returns "behind" if more frames wait, and "lost" if the
    * archive no longer has the timeline.
    */
-  async uploadBatch(needsTombstone: boolean): Promise<"idle" | "uploaded" | "behind" | "lost"> {
+  async uploadBatch(needsHeartbeat: boolean): Promise<"idle" | "uploaded" | "behind" | "lost"> {
     const ports = this.#ports;
     const uploads = [...this.partitions.values()].toSorted(
       (a, b) => (a.end?.untilMs ?? 0) - (b.end?.untilMs ?? 0),
@@ -83,7 +83,7 @@ export class UploadSession {
     const hasWork =
       records?.hasWork(this.#dueMs) === true ||
       uploads.some((each) => each.isBehind(ports.newestFrame(each.partition) ?? Infinity));
-    if (uploads.length === 0 || !(hasWork || needsTombstone)) return "idle";
+    if (uploads.length === 0 || !(hasWork || needsHeartbeat)) return "idle";
     if (await this.#wasEmptied()) return "lost";
     // Asks the storage, because a fenced owner does not know that its partition has grown.
     const atMs = ports.nowMs();

@@ -137,11 +137,11 @@ export class Deployer {
     const deployedVersion = before && registry.revision(newestRevision(before)).version;
     const outcome = await this.build(request, manifest, before, deployedVersion);
     if (outcome.kind === "unchanged")
-      return controller.alone(() => this.finish(request, manifest, newestRevision(before!)));
+      return controller.exclusively(() => this.finish(request, manifest, newestRevision(before!)));
     for (const [feature, key] of neededFeatures(manifest)) controller.require(before, feature, key);
     // Runs outside the controller's mutex, because it may take many seconds.
     const rehearsal = await this.rehearse(request, outcome);
-    return { ...(await controller.alone(() => this.register(request, outcome))), rehearsal };
+    return { ...(await controller.exclusively(() => this.register(request, outcome))), rehearsal };
   }
 
   /** Builds a version of a deployed agent for a shadow replay. Stores nothing. */

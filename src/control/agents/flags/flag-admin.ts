@@ -52,7 +52,7 @@ export class FlagAdmin implements FlagOperations {
 
   set({ namespace, agent, name }: FlagName, change: FlagChange): Promise<Flag> {
     const { registry, controller } = this.#ports;
-    return controller.alone(async () => {
+    return controller.exclusively(async () => {
       const record = registry.get(namespace, agent);
       controller.require(record, "rollouts", "Setting a flag");
       const overrides = record.flags?.rules ?? [];
@@ -75,7 +75,7 @@ export class FlagAdmin implements FlagOperations {
 
   remove(flag: FlagName): Promise<Flag | undefined> {
     const { registry, controller } = this.#ports;
-    return controller.alone(async () => {
+    return controller.exclusively(async () => {
       const record = registry.get(flag.namespace, flag.agent);
       if (!this.#get(record, flag.name).set) {
         const text = `${textOf(flag)} is not set: only the manifest has it. Remove it from spec.flags.`;

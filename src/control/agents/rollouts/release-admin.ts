@@ -69,7 +69,7 @@ export class ReleaseAdmin implements ReleaseOperations {
 
   rollback(request: RollbackRequest): Promise<RollbackResult> {
     const { registry, controller, log } = this.#ports;
-    return controller.alone(async () => {
+    return controller.exclusively(async () => {
       const before = this.#recordOf(request);
       const agent = fullName(before);
       controller.require(before, "rollouts", "A rollback");
@@ -117,7 +117,7 @@ export class ReleaseAdmin implements ReleaseOperations {
 
   async steer(agent: AgentName, command: RolloutCommand): Promise<RolloutInfo> {
     const { controller } = this.#ports;
-    const record = await controller.alone(async () => {
+    const record = await controller.exclusively(async () => {
       const before = this.#recordOf(agent);
       const [state, wanted] = [before.rollout?.state, STATE_AFTER[command]];
       if (state === wanted || (state === "rolled-back" && command === "abort")) {

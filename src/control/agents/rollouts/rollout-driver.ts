@@ -57,6 +57,8 @@ export class RolloutDriver {
       verdict.kind === "pass"
         ? passStep(record, evidence.stable, nowMs)
         : rollBackRollout(record, "rolled-back", verdict.reason, nowMs);
-    await controller.alone(() => controller.retarget(record, next(this.#ports.nowMs()), "rollout"));
+    await controller.exclusively(() =>
+      controller.retarget(record, next(this.#ports.nowMs()), "rollout"),
+    );
   }
 }

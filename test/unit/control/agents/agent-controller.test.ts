@@ -74,7 +74,7 @@ function startNode() {
   const driver = new RolloutDriver({ ...ports, controller, rollouts });
   const record = () => registry.get("default", "shop") as RollingRecord;
   const abort = () =>
-    controller.alone(() =>
+    controller.exclusively(() =>
       controller.retarget(record(), rollBackRollout(record(), "aborted", "", 0), ""),
     );
   return { controller, driver, record, abort };

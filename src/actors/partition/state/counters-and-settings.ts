@@ -1,4 +1,4 @@
-/** The unlogged parts of a partition's state: counters, and node-local settings and callbacks. */
+/** The parts of a partition beside its logged state: counters, and node-local settings and callbacks. */
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import type { PendingAsk } from "./actor.ts";
 import type { ClientOutcome } from "./client-ids.ts";
