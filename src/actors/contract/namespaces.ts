@@ -2,7 +2,7 @@ import type { DeclaredNamespace } from "../agent/namespace.ts";
 
 export interface NamespaceInfo {
   readonly name: string;
-  /** Undefined if the namespace exists only implicitly, through its agents. Such a namespace is open to all callers. */
+  /** Undefined if the namespace exists only implicitly, through its agents. Such a namespace is open to all agents. */
   readonly declared: DeclaredNamespace | undefined;
   readonly agents: number;
 }

@@ -30,7 +30,7 @@ export interface CopiedState {
 export interface TakenBack {
   /** Number of the last undone turn. */
   readonly newestTurn: number;
-  /** The newest undone turn to which the actor can later be reverted, to undo this revert. */
+  /** The newest turn at which the actor was at rest, or else the revert's target. */
   readonly undoTurn: number;
   /** Time of the last reset or restore after `undoTurn`. If set, undoing the revert needs this time, not the turn. */
   readonly undoAtMs: number | undefined;
@@ -63,7 +63,7 @@ export interface ReplacementResult {
 }
 
 export interface RevertResult extends ReplacementResult, TakenBack {
-  /** Number of open handlers that the revert fails, and of pending asks, calls and events that it abandons. */
+  /** Number of open handlers that the revert fails, and of pending asks, calls and events that the actor no longer awaits. */
   readonly openHandlers: number;
   readonly openAsks: number;
 }

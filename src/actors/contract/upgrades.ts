@@ -18,7 +18,7 @@ export interface LostData {
   readonly constant?: string | undefined;
   /** The probable name in the new code. "" if nothing in the new code could take the data. */
   readonly newName?: string | undefined;
-  /** The rolled-back version that wrote the data, if the actor's current code does not know this data. */
+  /** The rolled-back version that may have written the data, if the actor's current code does not know this data. */
   readonly rolledBack?: string | undefined;
 }
 

@@ -17,7 +17,7 @@ export function jsonEvent(name: "message" | "error", data: unknown): string {
   return `event: ${name}\ndata: ${JSON.stringify(data)}\n\n`;
 }
 
-/** Calls `beat` regularly until the response has ended. It writes a comment, so that proxies don't close a silent connection. */
+/** Calls `beat` regularly until the response ends. `beat` should write a comment, because proxies close idle connections. */
 export function startHeartbeat(response: ServerResponse, beat: () => void): void {
   const timer = setInterval(() => {
     if (response.writableEnded || response.destroyed) clearInterval(timer);

@@ -1,4 +1,4 @@
-/** Keeps the most recently used values, up to a total size. Each value has the size 1, unless `load` measures it. */
+/** Keeps the most recently used values, up to a total size. The default size is 1, and a pending load has the size 0. */
 export class LruCache<K, V> {
   /** The least recently used entry is first. */
   readonly #entries = new Map<K, { readonly value: V; size: number }>();

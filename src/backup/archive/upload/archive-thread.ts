@@ -17,9 +17,8 @@ export class ArchiveThread {
     this.#faultPoint = faultPoint;
   }
 
-  readonly call: ThreadCalls<ArchiveWriter>["call"] = (method, args, transfer) => {
-    if (this.#isStopped)
-      return Promise.reject(new CaxtonError("NOT_READY", "The node is stopping."));
+  readonly call: ThreadCalls<ArchiveWriter>["call"] = async (method, args, transfer) => {
+    if (this.#isStopped) throw new CaxtonError("NOT_READY", "The node is stopping.");
     return (this.#thread ??= this.#start()).call(method, args, transfer);
   };
 
