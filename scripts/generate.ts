@@ -1,12 +1,13 @@
 /**
- * Generates src/gen from proto/, and the generated pages of docs/ from code. With --check, writes nothing and fails if
- * a committed file is out of date.
+ * Generates src/gen from proto/, the generated pages of docs/ from code, and the copies of the version in package.json.
+ * With --check, writes nothing and fails if a committed file is out of date.
  */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { format } from "oxfmt";
+import { versionedFiles } from "./versioned-files.ts";
 
 const ROOT = join(import.meta.dirname, "..");
 const GENERATED = "src/gen";
@@ -20,7 +21,7 @@ if (!isCheck) {
   write(sources);
 }
 // Runs after `write`, because these generators import the generated code.
-const others = [...(await openApiFile()), ...(await formattedPages())];
+const others = [...(await openApiFile()), ...(await formattedPages()), ...versionedFiles()];
 if (isCheck) check(new Map([...sources, ...others]));
 else write(others);
 

@@ -223,6 +223,7 @@ const CI: readonly Suite[] = [
     cores: 1,
     ...script("mutants", "answers-after-commit dedup-cursor"),
   },
+  { name: "workflow-lint", budgetS: 40, cores: 1, command: ["sh", "scripts/check-workflows.sh"] },
   { name: "shell-lint", budgetS: 30, cores: 1, command: ["sh", "scripts/check-shell.sh"] },
   {
     name: "breaking",
@@ -356,5 +357,6 @@ export const GROUPS: ReadonlyMap<string, readonly Suite[]> = new Map([
   ["ci", CI],
   ["slow", SLOW],
   ["model-long", NIGHTLY.filter(({ name }) => name.startsWith("model-long-"))],
+  ["nightly-rest", NIGHTLY.filter(({ name }) => !/^(model-long-|mutants-all)/.test(name))],
   ["nightly", NIGHTLY],
 ]);

@@ -14,7 +14,7 @@ import { UNBUNDLED } from "./unbundled.ts";
 export const OWN_FILES = [
   "lib/*.js",
   "lib/console/*",
-  "{CHANGELOG.md,LICENSE,README.md}",
+  "{CHANGELOG.md,CONTRIBUTING.md,LICENSE,README.md,SECURITY.md}",
   "bin/caxton",
   "cli/shells/*",
   "{deploy,docs,proto}/**",

@@ -4,7 +4,7 @@
 
   <groupId>caxton</groupId>
   <artifactId>caxton-client</artifactId>
-  <version>0.1.0</version>
+  <version>0.2.0</version>
   <name>Caxton client</name>
   <description>Client library for Caxton, the application server for durable WebAssembly agents</description>
   <licenses>

@@ -10,6 +10,8 @@ const CUSTOMARY = new Set([
   "SHA256SUMS",
   "__init__.py",
   "CHANGELOG.md",
+  "CONTRIBUTING.md",
+  "SECURITY.md",
   "Dockerfile",
   "Cargo.lock",
   "Chart.yaml",

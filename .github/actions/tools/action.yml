@@ -1,0 +1,22 @@
+name: Tools
+description: Installs the programs that .ci/run and .ci/nightly expect, and restores the Python interpreter of an earlier run.
+runs:
+  using: composite
+  steps:
+    - uses: actions/setup-node@v4
+      with: { node-version: 20 }
+    - uses: actions/setup-go@v5
+      with: { go-version: "1.26", cache: false }
+    - uses: actions/setup-python@v5
+      with: { python-version: "3.11" }
+    - uses: actions/setup-java@v4
+      with: { distribution: temurin, java-version: 17 }
+    - uses: mamba-org/setup-micromamba@v2
+    - run: |
+        git config --global --add safe.directory "$GITHUB_WORKSPACE"
+        apt-get update && apt-get install -y --no-install-recommends maven strace
+      shell: bash
+    - uses: actions/cache@v4
+      with:
+        path: ~/.cache/caxton
+        key: caxton-${{ runner.arch }}-${{ hashFiles('scripts/python/**') }}
