@@ -1,6 +1,6 @@
 /**
- * Calls between two threads, in both directions. A function returns a promise or an async iterable. An iterable is read only as
- * fast as its caller asks for items. Errors keep their codes.
+ * Bidirectional RPC between two threads. A function returns a promise or an async iterable. Iterables have
+ * backpressure: they are read only as fast as the caller asks for items. Errors keep their codes.
  */
 import type { MessagePort, Worker } from "node:worker_threads";
 import { decodeError, type EncodedError, encodeError, ensureError } from "./errors.ts";
@@ -16,7 +16,7 @@ type Posted = { readonly number: number } & (
   | { readonly kind: "error"; readonly error: EncodedError; readonly stack: string | undefined }
 );
 
-/** Each function gets a signal after its arguments, which aborts when the caller ends the iteration. */
+/** Each function gets an AbortSignal as an extra last argument. It aborts when the caller ends the iteration. */
 type ThreadFunctions<T> = { readonly [N in keyof T]: (...args: never[]) => unknown };
 type ItemOf<F> = F extends (...args: never[]) => AsyncIterable<infer T> ? T : never;
 
@@ -33,7 +33,7 @@ export class ThreadCalls<
   #number = 0;
   #failure: Error | undefined;
 
-  /** The other thread calls the methods of `functions`. `encode` converts what they throw to the error that it receives. */
+  /** The other thread calls the methods of `functions`. `encode` serializes the errors that they throw. */
   constructor(port: Port, functions: object, encode = encodeError) {
     this.port = port;
     this.#functions = functions as ThreadFunctions<Record<string, unknown>>;
@@ -41,7 +41,7 @@ export class ThreadCalls<
     port.on("message", (message: Posted) => void this.#received(message));
   }
 
-  /** Posts the call before it returns. Takes over the buffers in `transfer`. */
+  /** Posts the message synchronously. Transfers ownership of the buffers in `transfer`. */
   call<N extends keyof Remote & string>(
     name: N,
     args: Parameters<Remote[N]>,
@@ -76,7 +76,7 @@ export class ThreadCalls<
     }
   }
 
-  /** Rejects all calls to the other thread, and ends its iterations here. Called when that thread has ended. */
+  /** Called when the other thread has exited. Rejects all calls to it, and ends the iterations that it had open. */
   fail(error: Error): void {
     this.#failure ??= error;
     for (const { reject } of this.#waiting.values()) reject(error);

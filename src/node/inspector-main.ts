@@ -1,4 +1,4 @@
-/** Entry point of the thread on which past moments are rebuilt. */
+/** Entry point of the inspector thread, which rebuilds past states for history jobs. */
 import { getPriority, setPriority } from "node:os";
 import { platform } from "node:process";
 import { setTimeout as sleep, setImmediate as yieldThread } from "node:timers/promises";
@@ -22,15 +22,15 @@ import { latestCut } from "../backup/index.ts";
 
 const JOBS: Jobs = { ...HISTORY_JOBS, latestCut };
 
-/** Number of modules from which the next job loads its own, so that old ones are freed. */
+/** Once this many modules are cached, the next job starts a new cache, so that the old modules are freed. */
 const MODULES_MAX = 8;
-/** A job that has not paused for longer has probably waited for its caller or for the storage. */
+/** Caps the time charged to a job between pauses. A longer stretch was probably spent waiting for I/O or its caller. */
 const USED_MS_MAX = 100;
 
 invariant(parentPort !== null, "this file runs in a worker thread");
 const start = workerData as InspectorStart;
-// Requests, turns and writes to the disk run first, but a busy core still gives this thread a tenth of its time. On Linux, this
-// sets the priority of this thread alone.
+// Lowers the priority so that requests, turns and disk writes run first. A busy core still gives this thread a tenth of
+// its CPU time. On Linux, the call affects only this thread.
 if (platform === "linux" && start.keepsUp !== true) setPriority(Math.min(19, getPriority() + 10));
 const main = new ThreadCalls<ServedSource>(parentPort, { run });
 const source = remoteSource(main);
@@ -56,7 +56,7 @@ async function* run(
   }
 }
 
-/** Returns the pause of a job. While other owners have jobs, it leaves the thread to them for as long as its owner has used it. */
+/** Returns a job's yield function. If other owners have jobs, it sleeps as long as this owner has used the thread. */
 function givingWay(owner: string): () => Promise<void> {
   let resumedMs = systemClock.monotonicMs();
   return async () => {

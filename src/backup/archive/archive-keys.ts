@@ -1,4 +1,4 @@
-/** The keys of an archive. Each object has the id of its key, which tells a wrong key from damage. */
+/** Encryption keys of an archive. Objects store their key's id, to distinguish a wrong key from corruption. */
 import { createHmac } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { CaxtonError, ensureError } from "../../base/errors.ts";
@@ -12,7 +12,7 @@ export interface ArchiveKey {
 
 export const NO_KEY: ArchiveKey = { id: "0".repeat(16), secret: undefined };
 
-/** Returns the key for new objects, and then the others. Rejects with ARCHIVE_KEY_WRONG. */
+/** Returns all keys. The first one encrypts new objects. Rejects with ARCHIVE_KEY_WRONG. */
 export async function readArchiveKeys(file: string | undefined): Promise<ArchiveKey[]> {
   if (file === undefined) return [NO_KEY];
   const text = await readFile(file, "utf8").catch((error: unknown) => {

@@ -1,7 +1,7 @@
 /**
- * Writes and reads the objects of an archive: a header, a head in JSON, and blocks that can be read alone. Head and blocks
- * are compressed, and have a checksum or are encrypted. Both depend on the object's name and the block's number, so a block
- * is valid in one place only. docs/storage-format.md describes the bytes.
+ * Writes and reads archive objects: a binary header, a JSON head, and independently readable blocks. Head and blocks
+ * are compressed, then checksummed or encrypted. Checksum and cipher cover the object name and block number, so a
+ * misplaced block is detected. See docs/storage-format.md for the byte layout.
  */
 import { createCipheriv, createDecipheriv, hkdfSync, randomFillSync } from "node:crypto";
 import { crc32, zstdDecompressSync } from "node:zlib";
@@ -37,19 +37,19 @@ export class ArchiveObjects {
     this.keys = keys;
   }
 
-  /** The same bucket, for the objects that say whose archive it is. They have no users' data, and outlive all keys. */
+  /** For the objects that identify the archive's owner. They hold no user data and must outlive every key. */
   get unencrypted(): ArchiveObjects {
     return new ArchiveObjects(this.bucket, [NO_KEY]);
   }
 
-  /** Returns the size of the object. */
+  /** Returns the object's stored size in bytes. */
   async write(name: string, head: unknown, blocks: readonly Uint8Array[] = []): Promise<number> {
     const content = await this.#encode(name, head, blocks);
     await this.bucket.put(name, content);
     return sizeOf(content);
   }
 
-  /** Writes an object unless it exists. Returns the head of the object that has the name then. */
+  /** Writes an object unless it exists. Returns the stored head, which may be another writer's. */
   async writeOnce<Head>(name: string, head: Head): Promise<Head> {
     const found = await this.find<Head>(name);
     if (found !== undefined) return found.head;
@@ -90,7 +90,7 @@ export class ArchiveObjects {
     return { name, head, keyId: key.id, blockCount: lengths.length, blocks };
   }
 
-  /** Returns the id of an object's key, without needing that key. Undefined if the object is missing or its header damaged. */
+  /** Reads an object's key id without needing the key. Undefined if the object is missing or its header corrupt. */
   async keyIdOf(name: string): Promise<string | undefined> {
     const header = await this.bucket.get(name, 0, HEADER_BYTES);
     if (header?.length !== HEADER_BYTES || !isIntact(header)) return undefined;
@@ -132,7 +132,7 @@ export class ArchiveObjects {
   }
 }
 
-/** Protects the blocks of one object. The random salt gives it a key of its own, so block numbers can be the nonces. */
+/** Encodes one object's blocks. A random salt gives each object its own key, so block numbers are safe nonces. */
 class Seal {
   readonly #name: string;
   readonly #crc: number;

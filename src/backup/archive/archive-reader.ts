@@ -1,6 +1,6 @@
 /**
- * Reads one timeline of an archive. A reader keeps its listings, so it does not see later uploads: open another one for them.
- * Methods reject with ARCHIVE_UNAVAILABLE, ARCHIVE_DAMAGED or ARCHIVE_KEY_WRONG.
+ * Reads one timeline of an archive. A reader caches its listings, so open a new reader to see later uploads. Methods
+ * reject with ARCHIVE_UNAVAILABLE, ARCHIVE_DAMAGED or ARCHIVE_KEY_WRONG.
  */
 import { LruCache } from "../../base/collections/lru-cache.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
@@ -59,7 +59,7 @@ export class ArchiveReader implements PastSource {
     this.log = new ArchivedLog(index);
   }
 
-  /** Returns the times that can be restored. Undefined until the first base of each partition is complete. */
+  /** Returns the restorable time range. Undefined until the first base of each partition is complete. */
   span(): Promise<ArchiveSpan | undefined> {
     return this.#index.span();
   }
@@ -77,7 +77,7 @@ export class ArchiveReader implements PastSource {
       .map(({ stateNo, sha256, timeMs }) => ({ stateFrameNo: stateNo, sha256, timeMs }));
   }
 
-  /** Returns the complete listings of the records, oldest first. */
+  /** Returns the complete bases of the records track, oldest first. */
   async recordBases(): Promise<ListedBase[]> {
     await this.#index.ends();
     return this.#index.bases(RECORDS_TRACK);
@@ -89,8 +89,8 @@ export class ArchiveReader implements PastSource {
   }
 
   /**
-   * Returns the records with all changes before `atMs`, in the order of their keys. Changes of the next half second may be
-   * included. For a time before the span, returns the oldest records.
+   * Returns the records with all changes before `atMs`, in the order of their keys. Changes of the next half second may
+   * be included. For a time before the span, returns the oldest records.
    */
   async records(atMs: number): Promise<ArchivedRecord[]> {
     const bases = await this.recordBases();
@@ -114,8 +114,8 @@ export class ArchiveReader implements PastSource {
 
   async revision(id: number): Promise<RevisionRecord | undefined> {
     await this.#index.ends();
-    let damage: Error | undefined;
-    // Includes the announcements, in which expiry leaves the revisions that are still needed.
+    let corruption: Error | undefined;
+    // Includes base announcements, because expiry keeps the revisions that are still needed in them.
     const bases = await this.#index.allBases(RECORDS_TRACK);
     for (const { stateNo: newestId, name, isComplete } of bases) {
       if (newestId < id) continue;
@@ -125,14 +125,14 @@ export class ArchiveReader implements PastSource {
       } catch (error) {
         // This base may have expired since the listing, and later ones mostly have the revision too.
         if (!hasCode(error, "ARCHIVE_DAMAGED") && !hasCode(error, "ARCHIVE_KEY_WRONG")) throw error;
-        if (isComplete) damage ??= error as Error;
+        if (isComplete) corruption ??= error as Error;
       }
     }
-    if (damage !== undefined) throw damage;
+    if (corruption !== undefined) throw corruption;
     return undefined;
   }
 
-  /** Yields the frames of the records from a base on. Ends at a damaged one if that can only have changes from `atMs` on. */
+  /** Yields records frames from a base on. Ends without error at a corrupt frame with no changes before `atMs`. */
   async *recordChanges(
     { floor, upTo }: ListedBase,
     atMs: number,
@@ -173,7 +173,7 @@ export class ArchiveReader implements PastSource {
         const found = await objects.find(index.path(blobName(sha256, id)));
         if (found !== undefined) return found;
       }
-      // Opens a copy with another key, for the error that says so.
+      // If the blob exists under an unknown key, opening it reports ARCHIVE_KEY_WRONG.
       const [other] = await objects.bucket.list(index.path("blobs"), sha256);
       return other === undefined ? undefined : index.open(`blobs/${other}`);
     });

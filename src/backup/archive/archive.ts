@@ -15,11 +15,11 @@ import { mapAhead } from "./read-ahead.ts";
 import { TimelineIndex } from "./timeline-index.ts";
 
 export interface ListedTimeline extends Timeline {
-  /** Set if the timeline's own object is damaged. Its parent is unknown then, and `createdAtMs` is up to a second early. */
+  /** Set if the timeline object is corrupt. The parent is then unknown, and `createdAtMs` up to a second early. */
   readonly damage?: CaxtonError | undefined;
 }
 
-/** Makes no request yet. Pass `{ ...config.backup, egress, url }`. */
+/** Sends no request to the bucket yet. Pass `{ ...config.backup, egress, url }`. */
 export async function openArchive(location: ArchiveLocation): Promise<Archive> {
   const keys = await readArchiveKeys(location.keyFile);
   return new Archive(location.url, new ArchiveObjects(await openBucket(location), keys));
@@ -46,7 +46,7 @@ export class Archive {
     return new ArchiveReader(new TimelineIndex(this.objects, timeline));
   }
 
-  /** Returns the error of a damaged object after the end of a timeline's span. */
+  /** Returns the error of a corrupt batch after the end of a timeline's restorable span. */
   endDamage(timeline: Timeline): Promise<CaxtonError | undefined> {
     return new TimelineIndex(this.objects, timeline).endDamage();
   }
@@ -55,7 +55,7 @@ export class Archive {
     this.objects.bucket.close();
   }
 
-  /** A damaged object loses only the parent: the id has the time, and all timelines are those of one server. */
+  /** If the object is corrupt, only the parent is lost: the id holds the time, and the server object the rest. */
   async #timeline(id: string): Promise<ListedTimeline | undefined> {
     const { unencrypted } = this.objects;
     try {

@@ -1,4 +1,4 @@
-/** Reads the frames of a timeline. Batches may overlap, because owners repeat frames after takeovers and failed uploads. */
+/** Reads a timeline's frames. Batches may overlap: frames are uploaded again after takeovers and failed uploads. */
 import { LruCache } from "../../base/collections/lru-cache.ts";
 import { minOf } from "../../base/collections/long-lists.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
@@ -20,7 +20,7 @@ import type { TimelineIndex } from "./timeline-index.ts";
 
 const CACHED_BYTES_MAX = 32 * 1024 * 1024;
 const KNOWN_RUNS_MAX = 16_384;
-/** Time around the expected names in which a missing frame is searched, because the clocks of nodes differ. */
+/** Widens the time range in which a missing frame is searched, to allow for clock skew between nodes. */
 const SEARCH_MARGIN_MS = 2 * HOUR_MS;
 
 interface StoredRun extends FrameRun {
@@ -31,7 +31,7 @@ interface StoredRun extends FrameRun {
 export class ArchivedLog {
   readonly #index: TimelineIndex;
   readonly #blocks = new LruCache<string, Promise<Buffer[]>>(CACHED_BYTES_MAX);
-  /** Runs that were found before. A replay reads ranges of the frames that a scan has just read. */
+  /** Cache of located runs. A replay reads ranges of the frames that a scan has just read. */
   #known: StoredRun[] = [];
 
   constructor(index: TimelineIndex) {
@@ -39,8 +39,8 @@ export class ArchivedLog {
   }
 
   /**
-   * Yields the frames from `from` on, or from the next archived one. Ends with the newest frame, or before a gap. Rejects with
-   * ARCHIVE_DAMAGED when it reaches a frame that should be there and is not.
+   * Yields frames starting at `from`, or at the next archived one, up to the newest frame or a gap. Rejects with
+   * ARCHIVE_DAMAGED when it reaches a frame that should be archived but is missing.
    */
   async *scan(track: number, from: number): AsyncGenerator<LogRecord> {
     const load = async (run: StoredRun) => ({ run, frames: await this.#framesOf(run) });
@@ -92,7 +92,7 @@ export class ArchivedLog {
     return Math.max(first, baseFor(bases, first)?.floor ?? first);
   }
 
-  /** Yields runs of which each has the frame after the last one of the run before. */
+  /** Yields contiguous runs: each contains the frame that follows the previous run. */
   async *#runsFrom(track: number, from: number): AsyncGenerator<StoredRun> {
     const end = (await this.#index.ends()).get(track)?.frameNo ?? 0;
     const bases = await this.#index.bases(track);
@@ -123,8 +123,8 @@ export class ArchivedLog {
   }
 
   /**
-   * Yields the wanted frames up to the next base. The quick search ends where a frame is not in the expected place. The
-   * thorough one reads all batches that could have it.
+   * Yields the runs with the wanted frames, up to the next base. The quick search stops at the first frame that is not
+   * in the expected batch. The thorough search reads every batch that could contain the frame.
    */
   async *#runsOfBatches(
     bases: readonly ListedBase[],
@@ -143,12 +143,12 @@ export class ArchivedLog {
         return end !== undefined && end.frameNo < next;
       },
     );
-    // A damaged batch matters only if no other one has the frame.
-    let damage: unknown;
+    // A corrupt batch matters only if no other batch has the frame.
+    let corruption: unknown;
     const read = ({ name }: ListedBatch) =>
       this.#runsIn(name).catch((error: unknown) => {
         if (!hasCode(error, "ARCHIVE_DAMAGED")) throw error;
-        damage ??= error;
+        corruption ??= error;
         return [];
       });
     for await (const runs of readAhead(batches, read)) {
@@ -160,7 +160,7 @@ export class ArchivedLog {
         if (next > last) return;
       }
     }
-    if (isThorough && next === wanted.first && damage !== undefined) throw damage as Error;
+    if (isThorough && next === wanted.first && corruption !== undefined) throw corruption as Error;
   }
 
   async *#batchesBetween(

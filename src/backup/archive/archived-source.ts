@@ -1,6 +1,6 @@
 /**
- * Extends the past of a node's storage by its archive: by the server's own timeline, and by those from which it was restored.
- * The storage is asked first. Frames may be missing between two starts.
+ * Extends the history in a node's storage with the archive: the server's own timeline and those it was restored from.
+ * Reads try the storage first. Frames may be missing between two retained checkpoints.
  */
 import type { Clock } from "../../base/clock.ts";
 import { maxOf } from "../../base/collections/long-lists.ts";
@@ -12,9 +12,9 @@ import type { Archive } from "./archive.ts";
 import type { Timeline } from "./layout.ts";
 import type { HistoryStart, PastSource } from "../../history/index.ts";
 
-/** Time for which listings are used, and for which a failure is remembered. */
+/** Time for which a listing, or its failure, is cached. */
 const LISTED_MS = 5000;
-/** Time after which a question is answered without the archive. The listing goes on, for the next question. */
+/** Timeout after which a request is answered without the archive. The listing continues for the next request. */
 const LISTING_WAIT_MS = 3000;
 
 export interface ArchivedSourcePorts {
@@ -27,12 +27,12 @@ export interface ArchivedSourcePorts {
 
 interface Layer {
   readonly reader: ArchiveReader;
-  /** The last frame of each partition that is part of this server's past. Undefined for its own timeline. */
+  /** Each partition's last frame that belongs to this server's history. Undefined for the server's own timeline. */
   readonly cut: readonly number[] | undefined;
 }
 
 export class ArchivedSource implements PastSource {
-  /** Why the archive was left out of the newest `starts`. */
+  /** The error that made the last call of `starts` omit the archive. */
   failure: CaxtonError | undefined;
   readonly log: PastSource["log"] = {
     scan: (partition, from) => this.#scan(partition, from),
@@ -77,7 +77,7 @@ export class ArchivedSource implements PastSource {
     return starts;
   }
 
-  /** Returns the server's timeline and its ancestors. Only `starts` asks for new listings, so that a job keeps its caches. */
+  /** Returns the server's timeline and its ancestors. Only `starts` refreshes them, so a job keeps its caches. */
   #layers(mayRenew = false): Promise<Layer[]> {
     const { clock } = this.#ports;
     const known = this.#listed;
@@ -106,7 +106,7 @@ export class ArchivedSource implements PastSource {
       });
       ({ parent } = timeline);
     }
-    // Includes the slow part of the listings, so that a slow bucket is not asked again and again.
+    // Caches the slow part of the listings too, so that a slow bucket is not queried repeatedly.
     await Promise.all(layers.map(({ reader }) => reader.end(0)));
     return layers;
   }

@@ -1,11 +1,11 @@
 /**
- * Compresses each block into a zstd frame of its own. All blocks of a thread pass through one stream: a context and an output
- * buffer for each block would cost much time in page faults and garbage collections.
+ * Compresses each block into its own zstd frame. All blocks of a thread share one stream, because allocating a context
+ * and an output buffer per block would be costly in page faults and garbage collection.
  */
 import { constants, createZstdCompress, type ZstdCompress } from "node:zlib";
 
 const OPTIONS = {
-  // A table that fits the processor's first cache saves a fifth of the time. Logs repeat themselves at short distances.
+  // A hash table that fits the L1 cache saves a fifth of the time. Matches in logs are close together anyway.
   params: { [constants.ZSTD_c_compressionLevel]: 1, [constants.ZSTD_c_hashLog]: 11 },
   // Each write ends a frame.
   flush: constants.ZSTD_e_end,
@@ -19,14 +19,14 @@ let stream: ZstdCompress | undefined;
 
 /** The block must not be empty, and must not change until the promise has settled. */
 export function compressBlock(block: Uint8Array): Promise<Buffer> {
-  // Only a lack of memory makes the stream fail. That error has no listener, so it ends the thread, whose calls then fail.
+  // The stream fails only when out of memory. That unhandled error ends the thread, which fails its pending calls.
   const zstd = (stream ??= createZstdCompress(OPTIONS));
   return new Promise((resolve, reject) => {
     zstd.write(block, (error) => (error ? reject(error) : resolve(outputOf(zstd))));
   });
 }
 
-/** The output has several pieces if it has crossed the end of a buffer. Without a size, `read` would return only the first. */
+/** Passes a size, because `read()` would return only the first chunk of output that spans several buffers. */
 function outputOf(zstd: ZstdCompress): Buffer {
   return zstd.read(zstd.readableLength) as Buffer;
 }

@@ -1,4 +1,4 @@
-/** The place of an archive: a folder, or a prefix in a bucket of S3. */
+/** Storage backend of an archive: a folder, or a prefix in an S3 bucket. */
 import { type BackupConfig, S3_URL } from "../../base/config/config-backup.ts";
 import type { EgressConfig } from "../../base/config/config-egress.ts";
 import { invalidConfig } from "../../base/errors.ts";
@@ -7,7 +7,7 @@ import { FolderBucket } from "./folder-bucket.ts";
 export interface ArchiveLocation extends Pick<BackupConfig, "keyFile" | "s3"> {
   readonly url: string;
   readonly egress: EgressConfig;
-  /** Set by long jobs that one failed read would end. Other callers report the failure at once, and retry later. */
+  /** Set by long jobs that one failed read would abort. Other callers report the failure at once and retry later. */
   readonly retriesReads?: boolean;
 }
 
@@ -22,9 +22,9 @@ export interface Bucket {
   putIfAbsent(name: string, content: readonly Uint8Array[]): Promise<void>;
   /** Returns fewer bytes if the object ends earlier, and undefined if it does not exist. */
   get(name: string, offset: number, length: number): Promise<Buffer | undefined>;
-  /** Returns the objects and folders directly in a folder that begin with `start`: sorted, and without the folder's name. */
+  /** Lists a folder's direct children with the prefix `start`. Names are sorted and relative to the folder. */
   list(folder: string, start?: string): Promise<string[]>;
-  /** Returns the objects at any depth below a folder, with their whole names. */
+  /** Lists the objects below a folder recursively, with their full names. */
   walk(folder: string): AsyncIterable<{ readonly name: string; readonly bytes: number }>;
   /** Does nothing if the object does not exist. */
   delete(name: string): Promise<void>;

@@ -1,11 +1,11 @@
-/** Says what can be restored from an archive, and how large it is. */
+/** Reports the restorable time range and the size of each timeline in an archive. */
 import { CaxtonError } from "../../base/errors.ts";
 import type { BackupFailure, BackupTimeline } from "../../gen/caxton/v1/backup.ts";
 import type { Archive } from "./archive.ts";
 import { mapAhead } from "./read-ahead.ts";
 import { TimelineIndex } from "./timeline-index.ts";
 
-/** Number of hours whose batches are listed. A month has millions of batches. */
+/** Number of hours sampled to estimate the log's size. A month has millions of batches, too many to list. */
 const SAMPLED_HOURS_MAX = 24;
 
 export async function describeArchive(archive: Archive): Promise<BackupTimeline[]> {
@@ -48,7 +48,7 @@ async function sizeOf(index: TimelineIndex): Promise<{ bytes: number; bytesEstim
   };
   const hours = await index.list("log");
   const count = Math.min(hours.length, SAMPLED_HOURS_MAX);
-  // Steps by the golden ratio, because even steps could meet the same time of each day.
+  // Steps by the golden ratio, because even steps could sample the same hour of every day.
   const sample =
     count === hours.length
       ? hours

@@ -1,12 +1,12 @@
 /**
- * Deletes the objects that no time within `keepMs` needs, in all timelines.
+ * Enforces retention in all timelines: deletes the objects that no restore to a time within `keepMs` needs.
  *
- * 1. The **anchor** of a track is its newest base that is older than `keepMs`. It stays, with everything after it.
- * 2. A base stops being listed as complete before its parts are deleted, and the list of its blobs is deleted last. So a kill
- *    leaves no broken base, and the next run finishes the work.
- * 3. The anchor of a partition may need revisions that the anchor of the records no longer has. They stay in the announcements
- *    of the earlier bases, with their blobs.
- * 4. Another timeline expires by its own `keepMs`, and only while no server writes it.
+ * 1. A track's **anchor** is its newest base older than `keepMs`. The anchor and everything after it are kept.
+ * 2. An expired base is first turned back into an announcement, then its parts are deleted, and its blob list last. So
+ *    a crash leaves no broken base, and the next run finishes the work.
+ * 3. A partition's anchor may need agent revisions that the records' anchor no longer has. These revisions and their
+ *    blobs are kept through the announcements of the earlier bases.
+ * 4. Another timeline expires by its own `keepMs`, and only while no server writes to it.
  */
 import { minOf } from "../../base/collections/long-lists.ts";
 import { baseIntervalMs } from "../../base/config/config-backup.ts";
@@ -28,7 +28,7 @@ import {
 import { mapAhead, readAhead } from "./read-ahead.ts";
 import { TimelineIndex } from "./timeline-index.ts";
 
-/** Time without an upload of a partition after which its owner seems to write another archive, or none. */
+/** Time without uploads after which a partition's owner is assumed to write to another archive, or to none. */
 const MISSING_AFTER_MS = 10 * 60_000;
 
 export interface ExpiryRun {
@@ -41,7 +41,7 @@ export interface ExpiryRun {
   faultPoint(name: string): void;
 }
 
-/** Rejects after its work if other nodes leave out their partitions, because no other step sees the whole archive. */
+/** After expiring, rejects if a partition gets no uploads. No other step sees the whole archive to check this. */
 export async function expireArchive(archive: Archive, run: ExpiryRun): Promise<void> {
   const { bucket } = archive.objects;
   const { nowMs } = run;
@@ -110,7 +110,7 @@ class TimelineExpiry {
     const partitions = this.#index.tracks.filter((track) => track !== RECORDS_TRACK);
     const ends = await this.#index.ends();
     await mapAhead(partitions, (track) => expire(track, Infinity));
-    // A partition without later frames has only revisions that still exist.
+    // A partition with no frames after its oldest base needs only revisions that still exist.
     const changed = await mapAhead(partitions, async (track) => {
       const oldest = anchors.get(track) ?? (await this.#index.bases(track))[0];
       return oldest && oldest.upTo < ends.get(track)!.frameNo ? oldest.atMs : Infinity;
@@ -138,7 +138,7 @@ class TimelineExpiry {
       ...heads.flatMap((head, i) => (expired[i]!.atMs >= heldFromMs && head?.blobs) || []),
     ]);
     const unused = new Set(heads.flatMap((head) => head?.blobs ?? [])).difference(used);
-    // A pack that a checkpoint has dropped never returns. The code of an agent may, and a fenced owner may add an older state.
+    // Checkpoints never reuse a dropped pack. But agent code can be reused, and a fenced owner may add an older state.
     const canReturn =
       anchor.track === RECORDS_TRACK ||
       expired.some(({ stateNo }) => stateNo > anchor.stateNo) ||
@@ -185,7 +185,7 @@ class TimelineExpiry {
     }
   }
 
-  /** Returns undefined for an object that is damaged or has a lost key. It must not stop the expiry for ever. */
+  /** Returns undefined if the object is corrupt or its key is lost, so that it can't block expiry forever. */
   async #readable<Head>(name: string): Promise<Head | undefined> {
     try {
       return (await this.#index.open<Head>(name)).head;

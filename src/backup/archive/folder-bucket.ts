@@ -1,4 +1,4 @@
-/** Keeps the objects of an archive as files. A file gets its name when it is complete and synced. */
+/** Stores archive objects as files. A file gets its final name only once it is complete and synced. */
 import { randomUUID } from "node:crypto";
 import * as fs from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
@@ -61,7 +61,7 @@ export class FolderBucket implements Bucket {
 
   async delete(name: string): Promise<void> {
     await fs.rm(join(this.#root, name), { force: true }).catch(this.#failed);
-    // Removes folders that are empty now, as S3 does. Writers need the folder of partial files all the time.
+    // Removes folders that are now empty, as S3 does. Keeps the folder of partial files, which writers always need.
     for (let folder = dirname(name); ![".", PARTIAL_FOLDER].includes(folder);) {
       try {
         await fs.rmdir(join(this.#root, folder));

@@ -1,15 +1,15 @@
 /**
  * The names and heads of an archive's objects. docs/storage-format.md has an overview.
  *
- * A timeline has one **track** of frames for each partition, and one for the records. A **base** is a state of a track from
- * which a restore can begin. **Batches** have the later frames of all tracks of one node. Times in names come from a clock
- * that never goes back within a track.
+ * A timeline has one **track** of frames per partition, and one for the records (the metadata store). A **base** is a
+ * full backup of a track, from which a restore can begin. **Batches** hold the later frames of all tracks of one node.
+ * Timestamps in object names are monotonic within a track.
  */
 import type { StreamsCopy, WaitingChunk } from "../../actors/contract/index.ts";
 
 export const SERVER_OBJECT = "server";
 export const TIMELINES_FOLDER = "timelines";
-/** Unfinished files in a folder. Their names begin with a `stamp`. */
+/** Holds the unfinished files of a FolderBucket. Their names begin with a `stamp`. */
 export const PARTIAL_FOLDER = "partial";
 /** The track of the records. The other tracks have the numbers of their partitions. */
 export const RECORDS_TRACK = -1;
@@ -21,7 +21,7 @@ export interface ServerHead {
   readonly partitions: number;
 }
 
-/** The moment from which a server was restored. */
+/** The point in time from which a server was restored. */
 export interface TimelineParent {
   readonly timeline: string;
   readonly atMs: number;
@@ -29,7 +29,7 @@ export interface TimelineParent {
   readonly cut: readonly number[];
 }
 
-/** The life of a server from its creation or its restore. */
+/** The history of a server since its creation or restore. */
 export interface Timeline extends ServerHead {
   /** Ids sort by their time of creation. */
   readonly id: string;
@@ -39,7 +39,7 @@ export interface Timeline extends ServerHead {
 
 export interface ClaimHead {
   readonly number: number;
-  /** Number of the first claim since the archive was empty. If it changes, writers must begin again. */
+  /** Number of the first claim since the archive was empty. If it changes, writers must upload from scratch. */
   readonly firstNumber: number;
   readonly token: string;
   /** The writer's `backup.keepMs`. Servers on other timelines apply it to this one. */
@@ -60,11 +60,11 @@ export interface TrackEnd {
   readonly crc: number;
   /** Time before which everything that became durable in the track is archived. */
   readonly untilMs: number;
-  /** For the records: the writer's newest observation. An idle node reports it without a frame. */
+  /** Records track only: the writer's newest observation. An idle node reports it here, without writing a frame. */
   readonly observation?: StreamsObservation | undefined;
 }
 
-/** One reading of the end of the NATS streams. A copy with the same `lastSequences` lacks no message that was stored before `begunMs`. */
+/** The end of the NATS streams. A copy with equal `lastSequences` has every message stored before `begunMs`. */
 export type StreamsObservation = Pick<StreamsCopy, "begunMs" | "lastSequences">;
 
 export interface BatchHead {
@@ -74,19 +74,19 @@ export interface BatchHead {
   readonly ends: readonly (readonly [track: number, end: TrackEnd])[];
 }
 
-/** The fields in the name of a base, so that one listing shows all starts and gaps of a track. */
+/** The fields encoded in a base's name, so that one listing shows all retained checkpoints and gaps of a track. */
 export interface Base {
   readonly track: number;
-  /** Time at which the base was begun. Frames after `upTo` are in batches with later names. */
+  /** Time at which the base's upload began. Frames after `upTo` are in batches with later timestamps. */
   readonly atMs: number;
-  /** Time of the state. */
+  /** Time of the state that the base captures. */
   readonly timeMs: number;
   /** Number of the newest frame that the checkpoint includes. For the records: the highest id of a revision. */
   readonly stateNo: number;
   /** The base has its own copy of the frames from `floor` to `upTo`. */
   readonly floor: number;
   readonly upTo: number;
-  /** If frames before `floor` may be missing: the frame and the time after which they are. Otherwise 0. */
+  /** If frames before `floor` may be missing: the last frame and the time before that gap. Otherwise 0. */
   readonly gapFrameNo: number;
   readonly gapMs: number;
   /** Hash of the checkpoint. Undefined for the empty state, and for the records. */
@@ -97,7 +97,7 @@ export type Gap = Pick<Base, "gapFrameNo" | "gapMs">;
 
 export interface ListedBase extends Base {
   readonly name: string;
-  /** False for the object that announces a base. It lets expiry find the blobs of an upload that was killed. */
+  /** False for an announcement, which is written first so that expiry finds the blobs of an interrupted upload. */
   readonly isComplete: boolean;
 }
 
@@ -105,7 +105,7 @@ export interface BaseHead {
   readonly blobs: readonly string[];
   /** CRC-32 of the frame `upTo`. */
   readonly crc: number;
-  /** Number of the last frame in each object with frames of the base. */
+  /** The base's frames are split into part objects. Lists the last frame number of each part. */
   readonly parts: readonly number[];
   /** For the records: the stored JSON of each revision, by its id. */
   readonly revisions?: Readonly<Record<number, string>>;
@@ -134,17 +134,17 @@ const LISTED_NAMES = [
 ];
 const LISTED_NAME = new RegExp(`^(${LISTED_NAMES.join("|")})$`);
 
-/** Whether a whole name is that of an object or of an hour's folder. Other programs leave files and markers of folders. */
+/** Whether a full name is an archive object or hour folder, rather than another program's file or folder marker. */
 export function isArchiveName(name: string): boolean {
   return LISTED_NAME.test(name);
 }
 
-/** Returns the time with which the id of a timeline begins. */
+/** Parses the timestamp at the start of a timeline id. */
 export function secondOfTimeline(id: string): number {
   return Date.parse(id.replace(/^(.{4})(..)(..T..)(..)(..).*/, "$1-$2-$3:$4:$5Z"));
 }
 
-/** Returns a number as text that sorts like the number. */
+/** Zero-pads a number, so that names sort in numeric order. */
 export function stamp(number: number): string {
   return String(Math.floor(number)).padStart(14, "0");
 }
@@ -201,12 +201,12 @@ export function parseBatch(hour: string, file: string): ListedBatch | undefined 
   return { name: `log/${hour}/${file}`, atMs: Number(atMs), writer };
 }
 
-/** The key's id is in the name, so that a new key leads to a new object. */
+/** The name includes the key id, so that a blob is stored again after a key rotation. */
 export function blobName(sha256: string, keyId: string): string {
   return `blobs/${sha256}-${keyId}`;
 }
 
-/** Returns the frames of a block, in which each frame follows its length. */
+/** Splits a block into its length-prefixed frames. */
 export function framesIn(block: Buffer): Buffer[] {
   const frames: Buffer[] = [];
   for (let at = 0; at < block.length; at += 4 + frames.at(-1)!.length) {
@@ -217,15 +217,15 @@ export function framesIn(block: Buffer): Buffer[] {
 
 /** A frame of the records' track, as JSON. A value is in base64, or null if the record was deleted. */
 export interface RecordChanges {
-  /** Time at which the records did not have these changes yet. 0 in the frames of a base. */
+  /** The changes were made after this time. 0 in the frames of a base. */
   readonly afterMs: number;
   readonly values: readonly (readonly [key: string, value: string | null])[];
   /** A frame with a chunk or a copy of the NATS streams has no values. */
   readonly chunk?: WaitingChunk;
   readonly copy?: ArchivedCopy;
-  /** The same for a copy and its chunks. They follow the newest base whose name has at most this time, or a later base. */
+  /** Shared by a copy and its chunks. They follow the newest base with `atMs <= edition`, or a later base. */
   readonly edition?: number;
-  /** With a copy: the last observation before it. In a base: the last one of the previous writer. */
+  /** In a copy's frame: the last observation before the copy. In a base: the previous writer's last observation. */
   readonly observation?: StreamsObservation | undefined;
 }
 

@@ -1,9 +1,9 @@
 import { ensureError } from "../../base/errors.ts";
 
-/** Requests to a bucket that run at once. Each takes long, and a bucket answers many at a time. */
-const AT_ONCE = 8;
+/** Number of concurrent requests. A bucket has high latency, but serves many requests in parallel. */
+const CONCURRENCY = 8;
 
-/** Yields the results of `work` in the order of the items, with several calls in flight. Failures keep that order too. */
+/** Runs `work` on several items concurrently. Results and failures are delivered in the order of the items. */
 export async function* readAhead<T, R>(
   items: Iterable<T> | AsyncIterable<T>,
   work: (item: T) => Promise<R>,
@@ -18,7 +18,7 @@ export async function* readAhead<T, R>(
   })();
   for await (const { result } of results) {
     result.catch(() => undefined);
-    if (inFlight.push(result) === AT_ONCE) yield inFlight.shift()!;
+    if (inFlight.push(result) === CONCURRENCY) yield inFlight.shift()!;
   }
   yield* inFlight;
 }

@@ -1,4 +1,4 @@
-/** Keeps the objects of an archive in S3. Imported only when it is needed, because the client is large. */
+/** Stores archive objects in S3. Imported lazily, because the S3 client is large. */
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
@@ -63,7 +63,7 @@ export class S3Bucket implements Bucket {
           expiration: new Date(systemClock.wallMs() + CREDENTIALS_VALID_MS),
         }),
       }),
-      // Objects have checksums of their own, and many services don't know the newer ones of S3.
+      // Objects carry their own checksums, and many S3-compatible services don't support S3's newer ones.
       requestChecksumCalculation: "WHEN_REQUIRED",
       responseChecksumValidation: "WHEN_REQUIRED",
       requestHandler: {
@@ -76,15 +76,15 @@ export class S3Bucket implements Bucket {
 
   async put(name: string, content: readonly Uint8Array[]): Promise<void> {
     const ContentLength = content.reduce((sum, { length }) => sum + length, 0);
-    // The client would hash a buffer in one call, which has a limit.
+    // Streams large bodies: the client would hash a buffer in a single call, which has a size limit.
     const Body = ContentLength > PART_BYTES ? Readable.from(content) : Buffer.concat(content);
-    const input = { ...this.#place(name), Body, ContentLength, ContentMD5: md5Of(content) };
+    const input = { ...this.#objectKey(name), Body, ContentLength, ContentMD5: md5Of(content) };
     await this.#client.send(new PutObjectCommand(input)).catch(this.#failed);
   }
 
   async putIfAbsent(name: string, content: readonly Uint8Array[]): Promise<void> {
     const input = {
-      ...this.#place(name),
+      ...this.#objectKey(name),
       Body: Buffer.concat(content),
       ContentMD5: md5Of(content),
       IfNoneMatch: "*",
@@ -97,11 +97,11 @@ export class S3Bucket implements Bucket {
   }
 
   async get(name: string, offset: number, length: number): Promise<Buffer | undefined> {
-    const input = { ...this.#place(name), Range: `bytes=${offset}-${offset + length - 1}` };
+    const input = { ...this.#objectKey(name), Range: `bytes=${offset}-${offset + length - 1}` };
     try {
       return await this.#read(async () => {
         const body = (await this.#client.send(new GetObjectCommand(input))).Body as IncomingMessage;
-        // The client's timeout may end with the head of the response.
+        // The client's timeout may cover only the response headers, not the body.
         if (!body.complete)
           body.setTimeout(this.#timeoutMs, () => body.destroy(new Error("timed out")));
         return buffer(body);
@@ -139,9 +139,9 @@ export class S3Bucket implements Bucket {
 
   async delete(name: string): Promise<void> {
     try {
-      await this.#client.send(new DeleteObjectCommand(this.#place(name)));
+      await this.#client.send(new DeleteObjectCommand(this.#objectKey(name)));
     } catch (error) {
-      // Google Cloud Storage answers so, where Amazon S3 reports success.
+      // Google Cloud Storage returns NoSuchKey for a missing object, where Amazon S3 reports success.
       if (ensureError(error).name !== "NoSuchKey") this.#failed(error);
     }
   }
@@ -162,7 +162,7 @@ export class S3Bucket implements Bucket {
     } while (ContinuationToken !== undefined && ContinuationToken !== "");
   }
 
-  /** The client's own retries end within a second, and leave out the body. A bucket that has never answered fails at once. */
+  /** The client itself retries for only a second, and never the body. Fails fast if no read has succeeded yet. */
   async #read<T>(attempt: () => Promise<T>): Promise<T> {
     let deadlineMs: number | undefined;
     for (let retry = 0; ; retry++) {
@@ -179,7 +179,7 @@ export class S3Bucket implements Bucket {
     }
   }
 
-  #place(name: string): { Bucket: string; Key: string } {
+  #objectKey(name: string): { Bucket: string; Key: string } {
     return { Bucket: this.#bucket, Key: this.#prefix + name };
   }
 
@@ -192,7 +192,7 @@ export class S3Bucket implements Bucket {
   };
 }
 
-/** A bucket with Object Lock refuses a PUT without a checksum. This is the one that all services know. */
+/** A bucket with Object Lock refuses a PUT without a checksum. MD5 is the one that all services support. */
 function md5Of(content: readonly Uint8Array[]): string {
   return content.reduce(updateHash, createHash("md5")).digest("base64");
 }

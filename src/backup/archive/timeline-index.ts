@@ -1,6 +1,6 @@
 /**
- * Finds the objects of a timeline, and says how far they reach. Keeps its ends and listings, so an instance shows the timeline
- * as it was when it was first asked. The number of requests does not depend on the number of batches.
+ * Locates a timeline's objects and the end of each track. Caches ends and listings, so an instance shows the timeline
+ * as of its first query. The number of requests does not depend on the number of batches.
  */
 import { LruCache } from "../../base/collections/lru-cache.ts";
 import { maxOf, minOf } from "../../base/collections/long-lists.ts";
@@ -36,7 +36,6 @@ export interface ArchiveSpan {
 export class TimelineIndex {
   readonly objects: ArchiveObjects;
   readonly timeline: Timeline;
-  /** The records' track, and those of all partitions. */
   readonly tracks: readonly number[];
   readonly #heads = new LruCache<string, Promise<OpenObject<unknown>>>(HEADS_MAX);
   readonly #listings = new LruCache<string, Promise<string[]>>(LISTED_NAMES_MAX);
@@ -131,8 +130,8 @@ export class TimelineIndex {
   }
 
   /**
-   * Returns the error of the oldest damaged batch that is newer than the end of a track. It may have had acknowledged frames, so
-   * the span ends too early. Later uploads make up for it, because a writer continues where the readable batches end.
+   * Returns the error of the oldest corrupt batch after the end of a track. That batch may have held acknowledged
+   * frames, so the span ends too early. Later uploads repair this: a writer resumes where the readable batches end.
    */
   async endDamage(): Promise<CaxtonError | undefined> {
     const endMs = minOf([...(await this.ends()).values()].map(({ untilMs }) => untilMs));
@@ -141,8 +140,8 @@ export class TimelineIndex {
   }
 
   /**
-   * Returns a time up to which a track had no frame after `frameNo`, or 0. Each batch says up to when the archive had all frames,
-   * so this works if the next frame is lost. Reads the intact batches from `fromMs` on, until one reaches beyond `toMs`.
+   * Returns a time up to which a track had no frame after `frameNo`, or 0. Uses the ends that each batch reports, so it
+   * works even if the next frame is lost. Reads intact batches from `fromMs` until one reaches beyond `toMs`.
    */
   async idleUntilMs(track: number, frameNo: number, fromMs: number, toMs: number): Promise<number> {
     let untilMs = 0;
@@ -160,15 +159,15 @@ export class TimelineIndex {
   }
 
   async #findEnds(): Promise<Map<number, TrackEnd>> {
-    // Reads the batches first, so that the bases which they continue are in the listings.
+    // Lists batches before bases, so that the base which a batch continues is always in the listing.
     const hours = (await this.list("log")).toReversed();
     const ends = new Map<number, TrackEnd>();
     for (const hour of hours.slice(0, 2)) {
-      for (const [track, end] of await this.endsIn(hour)) raise(ends, track, end);
+      for (const [track, end] of await this.endsIn(hour)) mergeEnd(ends, track, end);
     }
     const newest = await mapAhead(this.tracks, async (track) => (await this.bases(track)).at(-1));
     const bases = newest.filter((base) => base !== undefined);
-    // A track is missing if its writer has lost it, and no other node has archived it since.
+    // A track is missing from recent batches if its writer lost ownership and no other node has archived it since.
     const isMissing = (atMs: number) => bases.some((b) => !ends.has(b.track) && b.atMs <= atMs);
     for (const hour of hours) {
       if (!bases.some((b) => !ends.has(b.track) && hourOf(b.atMs) <= hour)) break;
@@ -179,9 +178,9 @@ export class TimelineIndex {
     const found = await mapAhead(bases, async ({ track, name, upTo, atMs, timeMs }) => {
       if ((ends.get(track)?.frameNo ?? 0) < upTo) {
         const { crc } = (await this.open<BaseHead>(name)).head;
-        // The changes of the records that follow their base may be older than its name.
+        // Record changes that follow a base may be older than the timestamp in the base's name.
         const untilMs = track === RECORDS_TRACK ? timeMs : atMs;
-        raise(ends, track, { frameNo: upTo, crc, untilMs });
+        mergeEnd(ends, track, { frameNo: upTo, crc, untilMs });
         // The batches with the frames before this base may be newer than the listings.
         for (const key of this.#listings.keys())
           if (key.startsWith("log")) this.#listings.delete(key);
@@ -191,11 +190,11 @@ export class TimelineIndex {
     return new Map(found);
   }
 
-  /** Returns false if the batch is damaged, or was replaced meanwhile. The batches before it still tell the truth. */
+  /** Returns false if the batch is corrupt or was replaced meanwhile. The ends in earlier batches remain valid. */
   async #addEnds(ends: Map<number, TrackEnd>, { name, atMs }: ListedBatch): Promise<boolean> {
     try {
       for (const [track, end] of (await this.open<BatchHead>(name)).head.ends) {
-        raise(ends, track, end);
+        mergeEnd(ends, track, end);
       }
       return true;
     } catch (error) {
@@ -207,7 +206,7 @@ export class TimelineIndex {
   }
 }
 
-function raise(ends: Map<number, TrackEnd>, track: number, end: TrackEnd): void {
+function mergeEnd(ends: Map<number, TrackEnd>, track: number, end: TrackEnd): void {
   const known = ends.get(track) ?? end;
   const untilMs = Math.max(known.untilMs, end.untilMs);
   const isNewer = (end.observation?.begunMs ?? 0) > (known.observation?.begunMs ?? 0);

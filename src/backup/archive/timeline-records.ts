@@ -1,4 +1,4 @@
-/** The records in which a server keeps its place in an archive. They are not archived. */
+/** The records in which a server stores its timeline and claim. They are not archived. */
 import { JsonRecord } from "../../storage/index.ts";
 import type { Timeline, TimelineParent } from "./layout.ts";
 
@@ -9,7 +9,7 @@ export const TIMELINE_PARENT = new JsonRecord<TimelineParent>(TIMELINE_PARENT_KE
 
 export interface OwnTimeline {
   readonly timeline: Timeline;
-  /** `restoredAtS` of the identity. If the identity has another one, the data was restored and needs a new timeline. */
+  /** Copied from the node identity. If the two differ, the data was restored and needs a new timeline. */
   readonly restoredAtS: number;
   /** The newest claim, which is confirmed once the archive has it with this token. */
   readonly claim: {

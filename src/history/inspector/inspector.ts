@@ -1,6 +1,6 @@
 /**
- * The main thread's side of the thread on which past moments are rebuilt. The thread starts with the first job, and ends when
- * it has been idle for a while. If it crashes, its jobs fail and the node continues.
+ * Runs history jobs, which rebuild past states, on the inspector thread. The thread starts with the first job and stops
+ * when it has been idle for a while. If it crashes, its jobs fail and the node keeps running.
  */
 import { Worker } from "node:worker_threads";
 import { entryFile } from "../../base/assets.ts";
@@ -15,7 +15,7 @@ import { servedSource } from "./remote-source.ts";
 import { ThreadCalls } from "../../base/thread-calls.ts";
 
 const IDLE_MS = 60_000;
-/** Enough for the copy of a partition with some ten thousand actors to die young. */
+/** Large enough that a partition copy with tens of thousands of actors is collected in the young generation. */
 const YOUNG_MEGABYTES = 192;
 const RETRY_AFTER_MS = 1000;
 
@@ -30,7 +30,7 @@ export type InspectorStart = Pick<
 export interface InspectorPorts extends Pick<PastPorts, "source" | "bounds"> {
   readonly start: InspectorStart;
   readonly scheduler: Scheduler;
-  /** Returns why a part of the source can't be read at the moment. */
+  /** Returns the error that currently makes part of the source (the archive) unreadable, if any. */
   readonly outage?: () => CaxtonError | undefined;
 }
 
@@ -82,7 +82,6 @@ export class Inspector {
     this.#cancelEnd = this.#ports.scheduler.after(IDLE_MS, () => void this.stop());
   }
 
-  /** Returns the first item of a job. */
   async first<N extends JobName>(
     name: N,
     request: JobRequest<N>,

@@ -1,4 +1,4 @@
-/** Says to which namespace's share of the inspector a job counts. */
+/** Maps each job to the namespace whose share of the inspector it counts against. */
 import { namespaceOf } from "../../actors/message/index.ts";
 import type { HISTORY_JOBS, JobName, JobRequest } from "./jobs.ts";
 
@@ -16,7 +16,7 @@ function commonNamespace(addresses: readonly string[]): string {
 
 type Owners = { readonly [N in JobName]?: (request: JobRequest<N>) => string };
 
-/** Each job of this folder must have an entry. The jobs of other folders concern the whole server. */
+/** Every job in HISTORY_JOBS must have an entry. Other jobs count against the whole server. */
 const OWNERS: Owners = {
   verify: () => SERVER,
   excerpts: () => SERVER,

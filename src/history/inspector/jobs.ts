@@ -1,6 +1,6 @@
 /**
- * The work that runs on the inspector's thread. A job gets a `Past` and a request, and yields items. Requests and items are plain
- * data; a Buffer arrives as a Uint8Array.
+ * The jobs that run on the inspector thread. A job gets a `Past` and a request, and yields items. Requests and items
+ * are plain data; a Buffer arrives as a Uint8Array.
  */
 import { excerpts } from "../excerpts/excerpts-job.ts";
 import type { Past } from "../rebuild/past.ts";
@@ -34,7 +34,7 @@ export const HISTORY_JOBS = {
 
 type HistoryJobs = typeof HISTORY_JOBS;
 
-/** All jobs, by name. A folder above this one adds its job by declaration merging, and to the table of inspector-main.ts. */
+/** All jobs by name. Higher layers add theirs by declaration merging, and to JOBS in src/node/inspector-main.ts. */
 // oxlint-disable-next-line typescript/no-empty-object-type -- only an interface can be merged
 export interface Jobs extends HistoryJobs {}
 

@@ -1,11 +1,11 @@
-/** Offers a `PastSource` of the main thread to the inspector's thread. */
+/** Proxies the main thread's `PastSource` to the inspector thread. */
 import { copyableBlob } from "../../base/large-bytes.ts";
 import type { LogRecord } from "../../storage/index.ts";
 import type { PastPorts } from "../rebuild/past.ts";
 import type { PastSource } from "../rebuild/source.ts";
 import type { ThreadCalls } from "../../base/thread-calls.ts";
 
-/** Size from which a group of frames is sent. The main thread copies it in well under a millisecond. */
+/** Size at which a group of frames is sent. The main thread copies this much in well under a millisecond. */
 const GROUP_BYTES = 512 * 1024;
 
 interface FrameGroup {
@@ -25,7 +25,7 @@ export interface ServedSource
 
 export function servedSource(ports: Pick<PastPorts, "source" | "bounds">): ServedSource {
   const { source } = ports;
-  // A view would be sent with the whole buffer to which it belongs.
+  // Copies the bytes, because posting a view would clone its entire underlying buffer.
   const own = (bytes: Uint8Array): Uint8Array => new Uint8Array(bytes);
   return {
     bounds: (address) => ports.bounds(address),

@@ -9,7 +9,7 @@ import { ArchiveWriter } from "./archive-writer.ts";
 const writer = new ArchiveWriter(workerData as ArchiveLocation, (name) => {
   void main.call("faultPoint", [name]);
 });
-// An unexpected error keeps its text, because the status of the archive shows it to the operator.
+// Unexpected errors keep their message, because the backup status shows it to the operator.
 const main = new ThreadCalls<{ faultPoint(name: string): void }>(parentPort!, writer, (thrown) => ({
   ...encodeError(thrown),
   message: ensureError(thrown).message,

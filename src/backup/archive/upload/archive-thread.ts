@@ -1,4 +1,4 @@
-/** Runs the archive's thread, and calls its ArchiveWriter. If the thread crashes, its calls fail, and the next call starts another. */
+/** Calls ArchiveWriter on the archive thread. A crash fails the pending calls; the next call restarts the thread. */
 import { Worker } from "node:worker_threads";
 import { entryFile } from "../../../base/assets.ts";
 import { CaxtonError, ensureError } from "../../../base/errors.ts";

@@ -1,4 +1,4 @@
-/** The work of the archive's thread: compression, encryption and all requests to the bucket. Arguments are plain data. */
+/** Runs on the archive thread: compression, encryption and all requests to the bucket. Arguments are plain data. */
 import { maxOf } from "../../../base/collections/long-lists.ts";
 import { hasCode } from "../../../base/errors.ts";
 import type { BackupTimeline } from "../../../gen/caxton/v1/backup.ts";
@@ -24,14 +24,14 @@ import { TimelineIndex } from "../timeline-index.ts";
 import { checkKeyFits } from "./key-check.ts";
 
 export interface NewestBase extends Pick<ListedBase, "atMs" | "upTo"> {
-  /** The blobs that need no upload for the next base. Undefined if the base is damaged, or has an earlier key. */
+  /** Blobs that the next base need not upload. Undefined if this base is corrupt or uses an older key. */
   readonly blobs: readonly string[] | undefined;
 }
 
 export interface ArchivedTracks {
   /** The tracks that have a base. */
   readonly tracks: ReadonlyMap<number, { readonly end: TrackEnd; readonly base: NewestBase }>;
-  /** The newest time in a name. Later names must have later times. */
+  /** The newest timestamp in any object name. New objects must get later timestamps. */
   readonly newestMs: number;
 }
 
@@ -45,7 +45,7 @@ export class ArchiveWriter {
     this.#faultPoint = faultPoint;
   }
 
-  /** Reads the keys again, and takes an empty archive for this server. Returns the server that the archive belongs to. */
+  /** Reloads the keys, and registers this server as the owner of an empty archive. Returns the archive's owner. */
   async enter(server: ServerHead): Promise<ServerHead> {
     this.#archive?.close();
     this.#archive = undefined;
@@ -60,7 +60,7 @@ export class ArchiveWriter {
     return (await this.#index(timeline)).newestClaim();
   }
 
-  /** Returns the claim that has this number now. It is another server's if that one was first. */
+  /** Writes a claim unless its number is taken. Returns the stored claim, which may be another server's. */
   async claim(timeline: Timeline, wanted: Omit<ClaimHead, "firstNumber">): Promise<ClaimHead> {
     const firstNumber = (await this.newestClaim(timeline))?.firstNumber ?? wanted.number;
     const claim = { ...wanted, firstNumber };
@@ -69,7 +69,7 @@ export class ArchiveWriter {
     const name = `${TIMELINES_FOLDER}/${timeline.id}`;
     await unencrypted.writeOnce(name, timeline).catch((error: unknown) => {
       if (!hasCode(error, "ARCHIVE_DAMAGED")) throw error;
-      // The server's records have all that the object had.
+      // Rewrites the corrupt object: the server's records hold the same data.
       return unencrypted.write(name, timeline);
     });
     const found = await unencrypted.writeOnce(`${folder}/${file}`, claim);

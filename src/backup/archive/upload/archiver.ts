@@ -1,9 +1,9 @@
 /**
- * Uploads the partitions of this node to the archive while it runs. Decides when, keeps what is not uploaded yet from being
- * deleted, and reports failures. No failure of the archive reaches the node's other work.
+ * Continuously uploads this node's partitions to the archive. Schedules the uploads, protects data from deletion until
+ * it is uploaded, and reports failures. Archive failures never affect the node's other work.
  *
- * The main thread only copies each durable frame once. If the copies are dropped, because the archive is slow or down, the
- * frames are read from the log later.
+ * The main thread only copies each durable frame once, into a buffer. If the buffers are dropped because the archive is
+ * slow or down, the frames are read from the log later.
  */
 import { minOf } from "../../../base/collections/long-lists.ts";
 import { type BackupConfig, baseIntervalMs } from "../../../base/config/config-backup.ts";
@@ -29,12 +29,12 @@ import { claimTimeline } from "./timeline-claim.ts";
 import { type SessionPorts, UploadSession } from "./upload-session.ts";
 
 const TICK_MS_MAX = 250;
-/** Number of intervals after which an idle node writes a mark, and after which a refused node tries again. */
+/** Number of intervals after which an idle node writes a heartbeat, and after which a refused node retries. */
 const QUIET_INTERVALS = 5;
-/** Sizes of the copies at which an upload begins before its time, and at which they are dropped. */
+/** Buffered bytes at which an upload begins early, and at which the buffers are dropped. */
 const EARLY_BYTES = 16 * 1024 * 1024;
 const RECENT_BYTES_MAX = 48 * 1024 * 1024;
-/** Used share of the log's space above which the archive no longer keeps it from being trimmed. History gives way earlier. */
+/** Log usage above which the archive stops holding back trimming. History retention stops at a lower usage. */
 const FULL_SHARE = 0.85;
 const STOP_MS_MAX = 5000;
 const STATUS_MS_MAX = 20_000;
@@ -59,7 +59,7 @@ export class Archiver implements ArchiveOperations {
   readonly #recent = new Map<number, FrameBlocks>();
   readonly #running = new Map<Step, Promise<void>>();
   readonly #failing = new Map<Step, string>();
-  /** Deletions of blobs that a base in progress needs. */
+  /** Blob deletions that are deferred, because a base being uploaded needs the blob. */
   readonly #postponed = new Map<string, () => Promise<void>>();
   #lastError: (Omit<BackupFailure, "resolved"> & { readonly step: Step }) | undefined;
   #session: UploadSession | undefined;
@@ -71,9 +71,9 @@ export class Archiver implements ArchiveOperations {
   #isStopped = false;
   /** Ticks since the start. Unlike the wall clock, they never jump. */
   #ticks = 0;
-  /** The ticks at which a round, a mark, an expiry and a copy of the streams are due. */
+  /** The ticks at which the next upload round, heartbeat, expiry and copy of the streams are due. */
   readonly #due = { round: 0, heartbeat: 0, expiry: 0, streams: 0 };
-  /** The last time at which each open partition had an end. */
+  /** The last time at which every open partition had a known end in the archive. */
   #completeMs: number;
 
   constructor(ports: ArchiverPorts) {
@@ -88,12 +88,12 @@ export class Archiver implements ArchiveOperations {
     this.#tick();
   }
 
-  /** Uploads the last frames, if the archive answers soon. Called when the partitions write no more. */
+  /** Uploads the last frames, with a timeout. Called after the partitions have stopped writing. */
   async stop(): Promise<void> {
     this.#cancelTick();
     const partitions = [...this.#ports.open(), ...this.#recent.keys()];
     const report = watchLastUpload(this.#ports, partitions, () => this.#session?.partitions);
-    // In a cluster, the partition has left before, and its next owner copies the streams.
+    // In a cluster, partition 0 has been handed over by now, and its next owner copies the streams.
     const streams = this.#ports.open().includes(0) ? this.#watch?.streams : undefined;
     if (streams === undefined) this.#watch?.streams?.close();
     streams?.hurry();
@@ -117,7 +117,7 @@ export class Archiver implements ArchiveOperations {
     const finish = async (): Promise<void> => {
       await Promise.all([this.#running.get("log"), this.#running.get("records")]);
       const base = this.#running.get("base");
-      // The frames come first: a copy may wait for NATS, and a base may be large or wait for them.
+      // Uploads frames first: a copy may wait for NATS, and a base may be large or wait for those frames.
       if (!(await upload())) return;
       await copyStreams();
       if (base !== undefined) await base.then(upload);
@@ -146,13 +146,13 @@ export class Archiver implements ArchiveOperations {
   /** Returns the lowest frame that must not be trimmed. */
   keptFrom(partition: number): number {
     const ports = this.#ports;
-    const isShort =
+    const isLowOnSpace =
       ports.isLogFull() || ports.storage.log.usage([partition]).fullShare > FULL_SHARE;
-    if (isShort || this.#isRefused) return Infinity;
+    if (isLowOnSpace || this.#isRefused) return Infinity;
     return this.#session?.partitions.get(partition)?.keptFrom ?? 0;
   }
 
-  /** Returns the blobs for the code that deletes checkpoints. A deletion waits until the base that needs the blob has ended. */
+  /** Wraps the blob store for checkpoint cleanup: defers a deletion while a base being uploaded needs the blob. */
   guard(blobs: Blobs): Blobs {
     return {
       ...blobs,
@@ -259,7 +259,7 @@ export class Archiver implements ArchiveOperations {
       this.#isRefused = false;
       const open = ports.open();
       await session.adopt(open, this.#watch);
-      // The first batch after a base shows that the span has begun.
+      // The restorable span only becomes visible with the first batch after a base.
       const heartbeatSoon = (): void => void (this.#due.heartbeat = 0);
       if (!this.#failing.has("log"))
         void this.#run("base", () => session.uploadBases(heartbeatSoon));
@@ -269,7 +269,7 @@ export class Archiver implements ArchiveOperations {
       else if (outcome !== "idle") this.#due.heartbeat = this.#after(quietMs);
       this.#isBehind = outcome === "behind";
       if (this.#isBehind) this.#due.round = 0;
-      // This round was the last one for the partitions that were closed before it. Their next owners upload any rest.
+      // Partitions closed before this round have had their final upload. Their next owners upload what remains.
       for (const partition of [...session.partitions.keys(), 0]) {
         if (!open.includes(partition)) this.#forget(partition);
       }
@@ -285,7 +285,7 @@ export class Archiver implements ArchiveOperations {
     this.#session?.drop(partition);
     this.#recent.delete(partition);
     if (partition !== 0) return;
-    // These steps are now those of the partition's next owner.
+    // The next owner of partition 0 takes over these steps.
     for (const step of ["records", "streams", "expiry"] as const) this.#failing.delete(step);
     this.#watch?.close();
     this.#watch = undefined;
@@ -297,7 +297,7 @@ export class Archiver implements ArchiveOperations {
     this.#recent.clear();
   }
 
-  /** Runs a step unless it is running, and logs when it begins and ends to fail. */
+  /** Runs a step unless it is already running. Logs when the step starts failing and when it recovers. */
   #run(step: Step, work: () => Promise<void>): Promise<void> {
     const { log, nowMs } = this.#ports;
     const run = async (): Promise<void> => {

@@ -4,24 +4,24 @@ import type { FrameRun } from "../layout.ts";
 /** Most tracks have little to upload, so the first block is small. */
 const FIRST_BLOCK_BYTES = 32 * 1024;
 const BLOCK_BYTES = 512 * 1024;
-const SPARE_BLOCKS_MAX = 64;
+const POOLED_BLOCKS_MAX = 64;
 
 /**
- * Memory of uploaded blocks, which is shared with the archive's thread. New memory for each block would cost as much as the
- * compression, in page faults and garbage collections.
+ * Pool of block buffers, shared with the archive thread. Allocating a buffer per block would cost as much as the
+ * compression, in page faults and garbage collection.
  */
-const spare: SharedArrayBuffer[] = [];
+const pool: SharedArrayBuffer[] = [];
 
 function memoryFor(needed: number, isSmall: boolean): Buffer {
   if (needed > BLOCK_BYTES) return Buffer.allocUnsafeSlow(needed);
   if (isSmall && needed <= FIRST_BLOCK_BYTES) return Buffer.allocUnsafeSlow(FIRST_BLOCK_BYTES);
-  return Buffer.from(spare.pop() ?? new SharedArrayBuffer(BLOCK_BYTES));
+  return Buffer.from(pool.pop() ?? new SharedArrayBuffer(BLOCK_BYTES));
 }
 
-/** Called with blocks that no thread reads any more. */
+/** Returns buffers to the pool. No thread may read the blocks afterwards. */
 export function recycleBlocks(blocks: readonly FrameBlock[]): void {
   for (const { buffer } of blocks.map(({ bytes }) => bytes)) {
-    if (buffer instanceof SharedArrayBuffer && spare.length < SPARE_BLOCKS_MAX) spare.push(buffer);
+    if (buffer instanceof SharedArrayBuffer && pool.length < POOLED_BLOCKS_MAX) pool.push(buffer);
   }
 }
 
@@ -55,7 +55,7 @@ export class FrameBlocks {
     return this.#blocks[0]?.first ?? Infinity;
   }
 
-  /** Forgets the earlier frames if this one does not follow them. */
+  /** Appends a frame. Discards the buffered frames first if this one does not directly follow them. */
   add(sequence: number, frame: Uint8Array): void {
     if (this.#blocks.at(-1)?.last !== sequence - 1) this.clear();
     const needed = 4 + frame.length;
@@ -65,7 +65,7 @@ export class FrameBlocks {
       this.#blocks.push((block = { memory, first: sequence, last: 0, lastAt: 0, length: 0 }));
     }
     block.lastAt = block.memory.writeUInt32LE(frame.length, block.length);
-    // `copy` moves shared memory in atomic words, which takes twice as long. No other thread writes these bytes.
+    // Uses `fill`: `copy` is atomic on shared memory, and takes twice as long. No other thread writes these bytes.
     block.memory.fill(frame, block.lastAt, block.length + needed);
     block.last = sequence;
     block.length += needed;
@@ -76,7 +76,6 @@ export class FrameBlocks {
     recycleBlocks(this.take());
   }
 
-  /** Removes all blocks and returns them. */
   take(): FrameBlock[] {
     const blocks = this.#blocks;
     this.#wasBusy = this.bytes > BLOCK_BYTES / 2;

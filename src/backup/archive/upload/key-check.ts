@@ -1,6 +1,6 @@
 /**
- * Keeps a server from writing a timeline without the archive's key. A restored server has no objects of its own yet that
- * would show that its key is missing or wrong, so the other timelines must tell.
+ * Prevents a server from writing a timeline without the archive's key. A restored server has no objects of its own yet
+ * that would reveal a missing or wrong key, so its key is checked against the other timelines.
  */
 import { CaxtonError, hasCode } from "../../../base/errors.ts";
 import { NO_KEY } from "../archive-keys.ts";
@@ -18,7 +18,7 @@ export async function checkKeyFits(
   const { objects } = archive;
   if (keyFile !== undefined) {
     if (objects.keys[0]!.id === NO_KEY.id) return;
-    // A timeline that has begun may outlive the keys of the others. Its own objects refuse a wrong key.
+    // A timeline with a base may outlive the other timelines' keys. Reading its own objects detects a wrong key.
     if ((await newestKeyId(new TimelineIndex(objects, own))) !== undefined) return;
   }
   const timelines = await archive.timelines().catch((error: unknown) => {
@@ -30,13 +30,13 @@ export async function checkKeyFits(
     keyId: (await newestKeyId(new TimelineIndex(objects, timeline))) ?? NO_KEY.id,
   }));
   const encrypted = found.filter(({ keyId }) => keyId !== NO_KEY.id);
-  const model = encrypted.find(({ id }) => id === own.parent?.timeline) ?? encrypted.at(-1);
-  if (model === undefined || objects.keys.some(({ id }) => id === model.keyId)) return;
+  const reference = encrypted.find(({ id }) => id === own.parent?.timeline) ?? encrypted.at(-1);
+  if (reference === undefined || objects.keys.some(({ id }) => id === reference.keyId)) return;
   const why =
     keyFile === undefined
       ? ", and backup.keyFile is not set. To upload without encryption, set it to a file whose first line is 'none'"
-      : ` with a key that backup.keyFile does not have (id ${model.keyId})`;
-  const text = `Nothing is uploaded to ${archive.url}: its timeline ${model.id} is encrypted${why}.`;
+      : ` with a key that backup.keyFile does not have (id ${reference.keyId})`;
+  const text = `Nothing is uploaded to ${archive.url}: its timeline ${reference.id} is encrypted${why}.`;
   throw new CaxtonError("ARCHIVE_KEY_WRONG", text);
 }
 

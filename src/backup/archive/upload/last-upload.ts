@@ -1,11 +1,11 @@
-/** Tells the operator if a node stops before the archive has all of its frames. */
+/** Logs an error if a node stops before all of its frames are archived. */
 import { minOf } from "../../../base/collections/long-lists.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import type { PartitionUpload } from "./partition-upload.ts";
 
 /**
- * Called when the partitions write no more. Returns the function to call after the last upload, whether that has ended, failed
- * or is still running. Its argument says whether the archive has the messages that wait in the streams of NATS.
+ * Called after the partitions have stopped writing. Call the returned function after the last upload, whether that
+ * succeeded, failed or is still running. Its argument says whether the messages waiting in NATS streams are archived.
  */
 export function watchLastUpload(
   { log, nowMs }: { readonly log: Logger; readonly nowMs: () => number },

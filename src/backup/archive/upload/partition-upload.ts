@@ -1,10 +1,10 @@
 /**
- * The uploads of one partition: which frames the next batch gets, and its bases.
+ * Uploads one partition: selects its frames for the next batch, and writes its bases.
  *
- * 1. `end` is a frame that the archive has, with all frames since a complete base. It only rises.
- * 2. Frames are uploaded only after `end`, so a partition without a base, or with trimmed frames, waits for its next base.
- * 3. All frames come from the log, whoever has written them. So a fenced owner uploads only what its successor uploads too.
- * 4. Two owners may each write a first base. Each lists the bases after it has announced its own, so at least one sees the other.
+ * 1. `end` is an archived frame, and so is every frame between a complete base and `end`. It never decreases.
+ * 2. Uploads only continue from `end`, so a partition without a base, or with trimmed frames, waits for its next base.
+ * 3. All frames come from the log, whichever node wrote them, so a fenced owner uploads the same data as its successor.
+ * 4. Two owners may each write a first base. Each announces its own before listing, so at least one sees the other.
  */
 import { setTimeout as wait } from "node:timers/promises";
 import { asBuffer } from "../../../base/bytes.ts";
@@ -64,7 +64,7 @@ export class PartitionUpload {
     this.#base = archived?.base;
   }
 
-  /** Number of the lowest frame that the uploads still need. The last archived frame stays, so that a start can compare it. */
+  /** The lowest frame that must not be trimmed. Includes the last archived frame, which is compared at startup. */
   get keptFrom(): number {
     return Math.min(this.#baseFloor, this.end?.frameNo ?? 0);
   }
@@ -74,7 +74,7 @@ export class PartitionUpload {
     return this.end !== undefined && !this.#isBroken && this.end.frameNo < newest;
   }
 
-  /** `dueMs` is the time before which the newest base is too old. */
+  /** A base from before `dueMs` is due for replacement. */
   needsBase(newest: number, dueMs: number): boolean {
     const base = this.#base;
     if (base?.blobs === undefined || this.#isBroken) return true;
@@ -82,8 +82,8 @@ export class PartitionUpload {
   }
 
   /**
-   * Returns the frames after `end`. Takes them from `recent` as far as possible, and reads at most about `bytesMax` from the
-   * log. `newest` is the newest frame that the log had at the time `atMs`.
+   * Returns the frames after `end`. Takes them from `recent` as far as possible, and reads at most about `bytesMax`
+   * from the log. `newest` is the newest frame that the log had at the time `atMs`.
    */
   async share(
     recent: FrameBlocks,
@@ -145,7 +145,7 @@ export class PartitionUpload {
     }
   }
 
-  /** A base also has the events from before its checkpoint that were not published, as in a pause. */
+  /** Lowers the floor to include events from before the checkpoint that are still unpublished, as during a pause. */
   async #floorOf(stateFrameNo: number, logFloor: number): Promise<number> {
     const { engine, log, records } = this.#ports.storage;
     if (engine === "embedded") return logFloor;
@@ -162,11 +162,11 @@ export class PartitionUpload {
     const frames = await this.#writer.writeBaseFrames(base, storage.log.scan(track, floor));
     if (frames === undefined) throw this.#gone("a frame");
     const others = this.end === undefined ? await this.#otherBases(base) : [];
-    // `adopt` replaces this upload with one that continues that base.
+    // If another owner completed a base, `UploadSession.adopt` replaces this upload with one that continues from it.
     if (others.some(({ isComplete }) => isComplete)) this.isClosed = true;
-    // The other owner may not have seen this base, and would leave a hole after it. The next attempt has the latest time and frames.
+    // The other owner may have missed this base and would leave a hole after it. A retry gets a newer time and frames.
     if (others.some((other) => other.atMs >= atMs || other.upTo > upTo)) return;
-    // A complete base says that the frames before it are archived, unless it has a gap.
+    // Completing a base asserts that all earlier frames are archived, unless the base declares a gap.
     while (this.isBehind(floor - 1) && !this.isClosed) await wait(CATCH_UP_POLL_MS);
     if (this.isClosed) return;
     const { end } = this;
@@ -185,7 +185,7 @@ export class PartitionUpload {
 
   async #otherBases(own: Base): Promise<ListedBase[]> {
     const bases = await this.#writer.allBases(this.partition);
-    this.#writer.passed(bases.at(-1)?.atMs ?? 0);
+    this.#writer.observeTime(bases.at(-1)?.atMs ?? 0);
     // An announcement from before `cluster recover` may have frames that the log has lost.
     const newest = await this.#ports.storage.log.lastSequence(this.partition);
     const ownName = baseName(own, false);
@@ -195,7 +195,7 @@ export class PartitionUpload {
   async #read(from: number, to: number, bytesMax: number): Promise<FrameBlock[]> {
     if (from > to || bytesMax <= 0) return [];
     const blocks = new FrameBlocks(this.partition);
-    // The range is open, because only a later frame shows that the next one was trimmed.
+    // The range is unbounded, because only a later frame reveals that the next one was trimmed.
     const range = { partition: this.partition, from, to: Infinity };
     for await (const read of readLog(this.#ports.storage.log, range)) {
       if (read.isGap) {
@@ -222,8 +222,8 @@ export class PartitionUpload {
 }
 
 /**
- * Returns the gap between a first base and earlier announced ones, which their owners may still complete. The gap begins before
- * those bases, so the span begins after it whether or not they are completed.
+ * Returns the gap between a first base and earlier announced bases, which their owners may still complete. The gap
+ * begins before those bases, so the restorable span begins after the gap whether or not they are completed.
  */
 function gapAfter(announced: readonly Base[], floor: number): Gap | undefined {
   const earlier = announced.filter(({ upTo }) => upTo + 1 < floor);

@@ -1,13 +1,12 @@
 /**
- * Notes the changes of the records with their times, also while the archive can't be reached.
- *
- * `archived` with all of `pending` applied is the state of the records at the last `look`.
+ * Buffers timestamped changes to the records, even while the archive is unreachable.
+ * Invariant: `archived` with all of `pending` applied equals the records at the last `look`.
  */
 import { coalesce } from "../../../base/coalesce.ts";
 import { policyOf, type Storage, type StoredRecord } from "../../../storage/index.ts";
 import type { StreamsWatch } from "./streams-watch.ts";
 
-/** Size of the pending changes above which they are joined. They lose their exact times then. */
+/** Size above which the pending changes are merged into one, which loses their exact times. */
 const PENDING_BYTES_MAX = 32 * 1024 * 1024;
 const CHANGE_OVERHEAD_BYTES = 256;
 
@@ -22,9 +21,9 @@ export class RecordWatch {
   /** A time at which the records were as in `archived`. */
   archivedAtMs = 0;
   pending: readonly PendingChanges[] = [];
-  /** Time before the last `look`. 0 before the first one. */
+  /** Time at which the last `look` began. 0 before the first one. */
   lookedAtMs = 0;
-  /** The track of the records has the copies of the NATS streams too. Undefined with embedded storage. */
+  /** Copies the NATS streams, which also go into the records track. Undefined with embedded storage. */
   readonly streams: StreamsWatch | undefined;
   readonly #records: Storage["records"];
   readonly #nowMs: () => number;
@@ -103,7 +102,7 @@ export class RecordWatch {
       for (const record of await this.#records.list("")) found.set(record.key, record);
       return found;
     }
-    // Takes the keys out first, so that a write during the reading is noticed.
+    // Clears the set first, so that a write during the reads is not missed.
     const keys = [...written];
     written.clear();
     try {

@@ -1,8 +1,8 @@
 /**
- * The uploads of the records, which the owner of partition 0 makes. A base has all records, and each later frame has changes.
+ * Uploads the records, on the owner of partition 0. A base holds all records, and later frames hold changes.
  *
- * 1. The frames of each base are numbered from its time on, so those of a fenced owner never follow the base of another one.
- * 2. A revision and its blobs are in a base before any frame has its record.
+ * 1. A base's frame numbers derive from its timestamp, so a fenced owner's frames never continue another owner's base.
+ * 2. An agent revision and its blobs are in a base before any frame contains its record.
  */
 import { asBuffer } from "../../../base/bytes.ts";
 import { maxOf } from "../../../base/collections/long-lists.ts";
@@ -16,14 +16,14 @@ import type { PendingChanges, RecordWatch } from "./record-watch.ts";
 import { frameOf } from "./streams-watch.ts";
 import type { TimelineWriter } from "./timeline-writer.ts";
 
-/** Frame numbers that pass in a millisecond. A track never gets frames as fast. */
+/** Frame numbers reserved per millisecond. A track never gets frames this fast. */
 const NUMBERS_PER_MS = 1000;
 const BASE_FRAME_BYTES = 1024 * 1024;
 
 export class RecordsUpload {
   readonly #watch: RecordWatch;
   readonly #writer: TimelineWriter;
-  /** A frame for each base, with the previous writer's last observation. It would otherwise be lost with the mark that has it. */
+  /** The previous writer's last observation. Added to each base, or it would be lost with the heartbeat holding it. */
   readonly #inherited: readonly Buffer[];
   #lastFrameNo: number;
   #base: NewestBase | undefined;
@@ -44,19 +44,19 @@ export class RecordsUpload {
     watch.streams?.inherit(observation);
   }
 
-  /** `dueMs` is the time before which the newest base is too old. */
+  /** A base from before `dueMs` is due for replacement. */
   hasWork(dueMs: number): boolean {
     const { pending, streams } = this.#watch;
     return pending.length + (streams?.pending.length ?? 0) > 0 || this.#needsBase(dueMs);
   }
 
-  /** Called with the time of the newest base. If a former owner has added one, later changes need a still newer one. */
+  /** Called with the newest base's time. If a former owner wrote that base, later changes need a new one. */
   sawBase(atMs: number): void {
-    this.#writer.passed(atMs);
+    this.#writer.observeTime(atMs);
     if (atMs > (this.#base?.atMs ?? 0)) this.#revisions = undefined;
   }
 
-  /** Returns the changes for the next batch, after it has uploaded a base if they need one. Call `stored` when the batch is. */
+  /** Returns the next batch's changes, uploading a base first if needed. Call `stored` once the batch is durable. */
   async share(dueMs: number): Promise<TrackShare & { stored(): void }> {
     const watch = this.#watch;
     await watch.look();
@@ -74,7 +74,7 @@ export class RecordsUpload {
     const frames = [...pending.map(encodeChanges), ...ofStreams.map(({ frame }) => frame)];
     const frameNo = this.#lastFrameNo + frames.length;
     frames.forEach((frame, i) => blocks.add(this.#lastFrameNo + 1 + i, frame));
-    // A failed batch may have arrived, and `pending` may be another list at the next attempt. So that one begins with a base.
+    // A failed batch may still have been stored, and `pending` may differ on retry, so a retry begins with a new base.
     const known = this.#revisions;
     if (frames.length > 0) this.#revisions = undefined;
     const stored = (): void => {

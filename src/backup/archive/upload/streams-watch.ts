@@ -1,11 +1,11 @@
 /**
- * Copies the messages that wait in NATS streams to frames for the records' track, also while the archive can't be reached.
+ * Copies the messages waiting in NATS streams into frames of the records track, even while the archive is unreachable.
  *
- * 1. The chunks of an **edition** have each message once. Each base of the records begins a new edition, so that earlier
- *    chunks can expire.
- * 2. The frame of a copy follows all its chunks. A copy that equals the one before gets no frame.
- * 3. Each poll begins with an **observation** of the streams' last sequences. The newest one that equals those of a copy tells a
- *    restore until when that copy was current.
+ * 1. An **edition** is a series of chunks that holds each message once. Each base of the records begins a new edition,
+ *    so that earlier chunks can expire.
+ * 2. A copy's frame follows all its chunks. A copy that equals the previous one gets no frame.
+ * 3. Each poll begins with an **observation** of the streams' last sequences. The newest observation that matches a
+ *    copy tells a restore until when that copy was current.
  */
 import { isDeepStrictEqual } from "node:util";
 import { encodeJson, type Storage } from "../../../storage/index.ts";
@@ -39,13 +39,13 @@ type StreamsPart = Pick<RecordChanges, "edition" | "chunk" | "copy" | "observati
 interface Edition {
   /** See `RecordChanges.edition`. */
   readonly id: number;
-  /** The part of each stream that the chunks have. */
+  /** The range of each stream that the chunks cover. */
   readonly copied: Map<WaitingStream, Pick<WaitingRange, "created" | "first" | "last" | "deleted">>;
 }
 
 export class StreamsWatch {
   pending: readonly StreamsFrame[] = [];
-  /** Frame of the newest copy that the archive has. Each base repeats it, and shows with it that its writer makes copies. */
+  /** Frame of the newest archived copy. Every base includes it, which also shows that the writer copies streams. */
   archived = frameOf({ edition: 0 });
   /** Whether the last `poll` has begun and completed a copy. */
   isCurrent = false;
@@ -66,7 +66,7 @@ export class StreamsWatch {
     this.renew();
   }
 
-  /** Whether a copy waits for space. */
+  /** Whether copying is paused until a batch takes the pending frames. */
   get isBehind(): boolean {
     return this.#begun !== undefined || this.#pendingBytes >= PENDING_BYTES_MAX;
   }
@@ -109,7 +109,7 @@ export class StreamsWatch {
     this.#edition = { id: Math.max(this.#edition.id + 1, baseMs), copied: new Map() };
   }
 
-  /** Called when the node stops. Later copies don't wait for messages in flight, because no partition accepts them any more. */
+  /** Called when the node stops. Later copies don't wait for in-flight messages, which no partition would accept. */
   hurry(): void {
     this.#hurry.abort();
   }

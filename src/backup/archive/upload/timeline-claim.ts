@@ -1,9 +1,9 @@
 /**
- * Makes sure that only one server writes a timeline.
+ * Ensures that only one server writes to a timeline.
  *
- * Each start of a node takes the next claim number: first in the server's records, then in the archive, where only one writer
- * can create the object. The nodes of a cluster share the records. A copy of the data does not, so either the copy or the
- * original finds a claim that its records lack.
+ * At startup, a node takes the next claim number: first in the server's records, then in the archive, where only one
+ * writer can create the object. The nodes of a cluster share their records, but a server running on a copy of the data
+ * does not. So either the copy or the original finds a claim that its records lack.
  */
 import { randomBytes } from "node:crypto";
 import { asBuffer } from "../../../base/bytes.ts";
@@ -33,7 +33,7 @@ export interface ClaimedTimeline {
   readonly firstNumber: number;
 }
 
-/** Returns the server's timeline, which this node may write from now on. Rejects with ARCHIVE_FOREIGN or ARCHIVE_KEY_WRONG. */
+/** Claims the server's timeline for writing and returns it. Rejects with ARCHIVE_FOREIGN or ARCHIVE_KEY_WRONG. */
 export async function claimTimeline(ports: ClaimPorts): Promise<ClaimedTimeline> {
   const { storage, identity, thread, config } = ports;
   const { incarnation, partitions } = identity;
@@ -51,7 +51,7 @@ export async function claimTimeline(ports: ClaimPorts): Promise<ClaimedTimeline>
       await OWN_TIMELINE.write(storage, { ...own, claim }, revision);
       continue;
     }
-    // The claim may be that of another node, or of a start that was killed.
+    // The unconfirmed claim may be another node's, or left over from a crash during startup.
     const { isConfirmed: _, ...claim } = own.claim;
     const found = await thread.call("claim", [timeline, { ...claim, keepMs: config.keepMs }]);
     if (found.token !== claim.token) throw takenOver(timeline);
@@ -85,8 +85,8 @@ export async function checkLogHas({ log }: Storage, partition: number, end: Trac
 }
 
 /**
- * Checks before the claim, so that an outdated copy does not displace the original. A cluster whose operator has accepted the
- * loss of its newest data is no such copy: it leaves its timeline as it is, and begins another one.
+ * Runs before the claim, so that an outdated copy of the data does not displace the original. A cluster whose operator
+ * has accepted the loss of its newest data is exempt: it leaves its timeline untouched and begins a new one.
  */
 async function timelineToContinue(ports: ClaimPorts): Promise<Timeline> {
   const { storage, thread } = ports;
@@ -106,7 +106,7 @@ async function timelineToContinue(ports: ClaimPorts): Promise<Timeline> {
   return timeline;
 }
 
-/** Returns the timeline in the records. Begins one for a new or a restored server, and in place of `abandoned`. */
+/** Returns the stored timeline. Creates one for a new or restored server, or to replace `abandoned`. */
 async function ownTimeline(ports: ClaimPorts, abandoned?: string): Promise<Timeline> {
   const { storage } = ports;
   const { incarnation, partitions, restoredAtS = 0 } = ports.identity;

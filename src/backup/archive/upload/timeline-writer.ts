@@ -1,8 +1,8 @@
 /**
  * Names and writes the objects of one node in its timeline.
  *
- * 1. Times in names rise, and are later than those that `passed` was called with.
- * 2. A base is announced with its blobs before any of them is uploaded, and gets its final name when all its parts are there.
+ * 1. Timestamps in names strictly increase, and are later than every time given to `observeTime`.
+ * 2. A base is announced with its blob list before any blob is uploaded, and gets its final name after its last part.
  */
 import { randomBytes } from "node:crypto";
 import { asBuffer } from "../../../base/bytes.ts";
@@ -24,7 +24,7 @@ import type { ArchiveThread } from "./archive-thread.ts";
 import { type FrameBlock, FrameBlocks, recycleBlocks } from "./frame-blocks.ts";
 
 const BASE_PART_BYTES = 8 * 1024 * 1024;
-/** With two marks, a reader that lists during a replacement still finds one. */
+/** Keeps two heartbeats, so that a reader that lists while one is being replaced still finds one. */
 const HEARTBEATS_KEPT = 2;
 
 export interface UploadCounts {
@@ -44,7 +44,7 @@ export class TimelineWriter {
   readonly timeline: Timeline;
   readonly #ports: TimelineWriterPorts;
   readonly #id = randomBytes(8).toString("hex");
-  /** Names of the batches without frames, which only say that the ends have advanced. */
+  /** Names of the heartbeats: batches without frames, which only advance the tracks' end times. */
   readonly #heartbeats: string[] = [];
   #lastMs = 0;
 
@@ -54,7 +54,7 @@ export class TimelineWriter {
   }
 
   /** Called with the times in the names of other writers, whose clocks may be ahead. */
-  passed(atMs: number): void {
+  observeTime(atMs: number): void {
     this.#lastMs = Math.max(this.#lastMs, atMs);
   }
 
@@ -67,7 +67,7 @@ export class TimelineWriter {
     return this.#ports.thread.call("allBases", [this.timeline, track]);
   }
 
-  /** Takes over the memory of the blocks. */
+  /** Takes ownership of the blocks' memory. */
   async writeBatch(blocks: readonly FrameBlock[], ends: BatchHead["ends"]): Promise<void> {
     const name = batchName(this.nextMs(), this.#id);
     await this.#writeFrames(name, blocks, ends);
@@ -76,7 +76,7 @@ export class TimelineWriter {
       await this.#delete(this.#heartbeats.shift()!);
   }
 
-  /** Uploads the blobs that are not among `uploaded`, or that the archive has lost. Returns those that the storage no longer has. */
+  /** Announces a base and uploads its blobs, except `uploaded` ones still archived. Returns those the storage lacks. */
   async beginBase(base: Base, blobs: readonly string[], uploaded: readonly string[] = []) {
     const { thread, storage } = this.#ports;
     await this.#write(baseName(base, false), { blobs });
@@ -110,7 +110,7 @@ export class TimelineWriter {
     return undefined;
   }
 
-  /** `gap` is known only now, because the uploads of the log go on during a base. */
+  /** `gap` is known only now, because log uploads continue while a base is uploaded. */
   async finishBase(base: Base, head: BaseHead, gap?: Gap): Promise<void> {
     await this.#write(baseName({ ...base, ...gap }, true), head);
     // Expiry deletes the announcement if this fails.

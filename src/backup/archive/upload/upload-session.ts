@@ -1,6 +1,6 @@
 /**
- * The uploads of a node after it has claimed its timeline. Owns the state of each track that the node uploads. All of it can be
- * read from the archive again, so a session that meets another server or an emptied archive is simply dropped.
+ * Holds the upload state of each track of a node that has claimed its timeline. All of that state can be read back from
+ * the archive, so the session is simply dropped if another server claims the timeline or the archive is emptied.
  */
 import { baseIntervalMs } from "../../../base/config/config-backup.ts";
 import { CaxtonError } from "../../../base/errors.ts";
@@ -22,7 +22,7 @@ const BATCH_BYTES = 16 * 1024 * 1024;
 const BASES_AT_ONCE = 2;
 
 export interface SessionPorts extends ClaimPorts, PartitionUploadPorts {
-  /** Returns the copies of a partition's newest frames. */
+  /** Returns the buffer with a partition's newest frames. */
   recent(partition: number): FrameBlocks;
   /** Returns the number of the newest durable frame. Undefined if the partition is not open on this node. */
   newestFrame(partition: number): number | undefined;
@@ -45,14 +45,14 @@ export class UploadSession {
     this.#writer = new TimelineWriter(timeline, ports);
   }
 
-  /** Continues newly opened partitions where the archive ends, and the records if `watch` is a new one. */
+  /** Resumes uploads from the archive's end for newly opened partitions, and for the records if `watch` is new. */
   async adopt(open: readonly number[], watch: RecordWatch | undefined): Promise<void> {
     const ports = this.#ports;
     const added = open.filter((partition) => this.partitions.get(partition)?.isClosed !== false);
     if (watch !== this.#records?.watch) this.#records = undefined;
     if (added.length === 0 && watch === this.#records?.watch) return;
     const { tracks, newestMs } = await ports.thread.call("survey", [this.timeline]);
-    this.#writer.passed(newestMs);
+    this.#writer.observeTime(newestMs);
     for (const partition of added) {
       const archived = tracks.get(partition);
       if (archived !== undefined) await checkLogHas(ports.storage, partition, archived.end);
@@ -63,7 +63,7 @@ export class UploadSession {
     this.#records ??= { watch, upload };
   }
 
-  /** Leaves a partition to its next owner. */
+  /** Stops uploading a partition. Its next owner continues. */
   drop(partition: number): void {
     const upload = this.partitions.get(partition);
     if (upload !== undefined) upload.isClosed = true;
@@ -71,8 +71,8 @@ export class UploadSession {
   }
 
   /**
-   * Uploads one batch if there is something new, or if `needsHeartbeat`. Returns "behind" if more frames wait, and "lost" if the
-   * archive no longer has the timeline.
+   * Uploads one batch if there is new data, or if `needsHeartbeat`. Returns "behind" if more frames are waiting, and
+   * "lost" if the archive no longer has the timeline.
    */
   async uploadBatch(needsHeartbeat: boolean): Promise<"idle" | "uploaded" | "behind" | "lost"> {
     const ports = this.#ports;
@@ -106,7 +106,7 @@ export class UploadSession {
       const bases = await this.#writer.allBases(RECORDS_TRACK);
       records.sawBase(bases.findLast(({ isComplete }) => isComplete)?.atMs ?? 0);
     }
-    // The records come last, so that they have the revisions of these frames.
+    // Reads the records last, so that they include the agent revisions which these frames reference.
     const ofRecords = await records?.share(this.#dueMs);
     if (ofRecords !== undefined) shares.set(RECORDS_TRACK, ofRecords);
     const blocks = [...shares.values()].flatMap((share) => share.blocks);
@@ -119,7 +119,7 @@ export class UploadSession {
     return uploads.some((each, i) => each.isBehind(newest[i]!)) ? "behind" : "uploaded";
   }
 
-  /** Uploads the bases that are due, and calls `done` after each. A failure of one does not keep the others from being tried. */
+  /** Uploads the bases that are due, and calls `done` after each. If one fails, the others are still tried. */
   async uploadBases(done: () => void): Promise<void> {
     const due = [...this.partitions.values()].filter((upload) => {
       const newest = this.#ports.newestFrame(upload.partition);
