@@ -24,7 +24,6 @@ import { sentOf } from "./state/outbox.ts";
 import type { PartitionProcessor } from "./processor.ts";
 import { flagGenerationOf } from "./state/flags/agent-flags.ts";
 import { countTimeout } from "./turns/turn-usage.ts";
-import { waitingWork } from "./waiting-work.ts";
 import type {
   AgentShareInfo,
   CommandKind,
@@ -35,6 +34,40 @@ import type {
   QueryKind,
   ScheduleShare,
 } from "./query-protocol.ts";
+import { type CallInDoubt, CALLS_LISTED_MAX, type WaitingWork } from "../contract/pause.ts";
+import { isIdempotent } from "../message/http-parts.ts";
+import { isOldCall } from "../message/old-work.ts";
+
+/** The start of a request to a server, up to its query. The log has at least these bytes of each request. */
+const TO_SERVER = /^[A-Z]+ https?:[^ ?#]*/;
+const START_BYTES = 256;
+
+/** Counts the work of a partition that waits for the end of the pause. */
+function waitingWork({ state, clock, ports }: PartitionProcessor): WaitingWork {
+  const restore = ports.afterRestore();
+  const elapsedMs = clock.elapsedMs();
+  const listed: CallInDoubt[] = [];
+  const agents = [...state.agents.values()].map(({ name: agent, actors }) => {
+    const counts = { agent, messages: 0, timersDue: 0, schedulesDue: 0, calls: 0, callsInDoubt: 0 };
+    for (const { address: actor, inbox, timers, asks } of actors) {
+      counts.messages += inbox.length;
+      for (const { dueMs } of timers.values()) if (dueMs <= elapsedMs) counts.timersDue++;
+      for (const { envelope } of [...asks.values()].flatMap(({ request }) => request ?? [])) {
+        const { content } = envelopeParts(envelope, 0);
+        const start = envelope.toString("latin1", content, content + START_BYTES);
+        const [request] = TO_SERVER.exec(start) ?? [];
+        if (request === undefined) continue;
+        counts.calls++;
+        if (isIdempotent(request) || restore === undefined || !isOldCall(restore, envelope))
+          continue;
+        counts.callsInDoubt++;
+        if (listed.length < CALLS_LISTED_MAX) listed.push({ actor, request });
+      }
+    }
+    return counts;
+  });
+  return { agents, callsInDoubt: listed };
+}
 
 /** Maximum number of addresses that are listed for each group of outdated actors. */
 export const OUTDATED_EXAMPLES_MAX = 3;

@@ -2,25 +2,44 @@
 import type { Server as TlsServer } from "node:tls";
 import {
   Server,
-  type ServerCredentials,
+  ServerCredentials,
   type ServerOptions,
   type ServiceDefinition,
 } from "@grpc/grpc-js";
 import type { GrpcConfig, ListenerConfig } from "../../base/config/config-schema.ts";
 import { hostPort } from "../../base/host-port.ts";
 import { HealthService } from "../../gen/grpc/health/v1/health.ts";
-import { keepRefusedClients, listenFailed } from "../http/listen.ts";
+import { keepRefusedClients, listenFailed, tlsOptionsOf } from "../http/listen.ts";
 import type { ReadinessProbe } from "../readiness.ts";
 import type { ApiContext } from "../request.ts";
 import { largestRequestBytes } from "../http/request-size.ts";
 import type { ApiService } from "../service/services.ts";
 import { admission } from "./admission.ts";
-import { credentialsOf } from "./credentials.ts";
 import { decodedByUs } from "./decode.ts";
 import { handlersOf } from "./handlers.ts";
 import { countReceivedBytes } from "./received-bytes.ts";
 import { healthService } from "./health.ts";
 import { addReflection } from "./reflection.ts";
+import type { ServerCertificate } from "../../base/tls/server-certificate.ts";
+
+/** Returns the credentials of the gRPC listener: TLS if the node has a certificate. */
+function credentialsOf(certificate: ServerCertificate | undefined): ServerCredentials {
+  return certificate === undefined
+    ? ServerCredentials.createInsecure()
+    : new ReplaceableCredentials(certificate);
+}
+
+/** Credentials whose certificate can be replaced while the server listens. Those of `createSsl` can't. */
+class ReplaceableCredentials extends ServerCredentials {
+  constructor(certificate: ServerCertificate) {
+    super(tlsOptionsOf(certificate.current), tlsOptionsOf(certificate.current));
+    certificate.onChange((changed) => this.updateSecureContextOptions(tlsOptionsOf(changed)));
+  }
+
+  override _equals(other: ServerCredentials): boolean {
+    return other === this;
+  }
+}
 
 /** Time for clients to read their last answers when the node stops. */
 const SLOW_READER_MS = 3000;

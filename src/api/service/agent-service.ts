@@ -4,15 +4,15 @@ import { type AgentManifest, issuersOf, rolloutWarnings } from "../../actors/age
 import type { DeployRequest, DeploySource } from "../../actors/contract/index.ts";
 import { CaxtonError, type Finding } from "../../base/errors.ts";
 import { JobShares } from "../../base/job-shares.ts";
-import type {
-  AgentServiceService,
-  DeployAgentRequest,
-  DeployAgentResponse,
-  ListAgentsRequest,
-  SuspendAgentRequest,
+import {
+  type AgentServiceService,
+  type DeployAgentRequest,
+  type DeployAgentResponse,
+  type GetActivityResponse,
+  type ListAgentsRequest,
+  type SuspendAgentRequest,
+  UpgradePreview,
 } from "../../gen/caxton/v1/agent.ts";
-import { UpgradePreview } from "../../gen/caxton/v1/agent.ts";
-import { getActivity } from "./activity.ts";
 import { logSource } from "./agent-log.ts";
 import type { ApiContext, CallInfo } from "../request.ts";
 import { urlOfAgent } from "../agent-hosts.ts";
@@ -21,6 +21,7 @@ import { encodeAgent, encodeStage } from "./encode.ts";
 import { type Methods, streamOf } from "./method.ts";
 import { readUse } from "./quota-use.ts";
 import { agentFilter, checkAgentName } from "./validate.ts";
+import { resourceAt } from "../auth/scope.ts";
 
 interface AgentName {
   namespace: string;
@@ -163,4 +164,27 @@ function issuerWarnings({ config }: ApiContext, { http }: AgentManifest): Findin
         hint: "Add the issuer to the settings of the nodes, or correct its name.",
       })),
   );
+}
+
+/** The method GetActivity. It leaves out foreign agents itself, because the number of dead letters depends on them. */
+async function getActivity(
+  { kernel, gate }: ApiContext,
+  { caller }: CallInfo,
+): Promise<GetActivityResponse> {
+  const { agents, deadLetters, partitionsMissing } = await kernel.agents.activity();
+  const rights = gate.rightsOf(caller);
+  const isShown = (agent: string): boolean => rights.allows("agents.view", resourceAt(agent));
+  const shown = agents.filter(({ namespace, name }) => isShown(`${namespace}/${name}`));
+  const names = new Set(shown.map(({ namespace, name }) => `${namespace}/${name}`));
+  return {
+    agents: shown.map(({ isSuspended, latencySeconds, sent, ...agent }) => ({
+      ...agent,
+      suspended: isSuspended,
+      latencyCounts: [...latencySeconds.counts],
+      sent: Object.fromEntries(sent.entries().filter(([receiver]) => names.has(receiver))),
+    })),
+    deadLetters: Object.fromEntries(deadLetters.entries().filter(([agent]) => isShown(agent))),
+    latencyBoundsSeconds: [...(shown[0]?.latencySeconds.bounds ?? [])],
+    partitionsMissing,
+  };
 }

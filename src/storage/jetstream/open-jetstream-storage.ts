@@ -4,7 +4,7 @@ import type { NatsConnection } from "@nats-io/transport-node";
 import { pino } from "pino";
 import { CaxtonError, ensureError, hasCode } from "../../base/errors.ts";
 import { maxPayloadOf } from "../../base/nats/max-payload.ts";
-import { inboxPrefixOf, subjectsOf } from "../../base/nats/subjects.ts";
+import { inboxPrefixOf, type Subjects, subjectsOf } from "../../base/nats/subjects.ts";
 import { type TaskLog, Tasks } from "../../base/tasks.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import type { Durability, Storage } from "../port.ts";
@@ -20,8 +20,29 @@ import { type LogOptions, openLog } from "./log/open-log.ts";
 import { JetStreamRecords } from "./records/record-store.ts";
 import type { DiskSpace } from "./client/disk-space.ts";
 import { jetStreamScrubber } from "./scrubber.ts";
-import { readStopMark, writeStopMark } from "./stop-mark.ts";
 import { watchLogEnds } from "./log/log-end-watch.ts";
+import { publishUntilAcked } from "./client/publisher.ts";
+
+const CLEAN = "clean";
+const RUNNING = "running";
+
+/** Reads from the record stream whether the last node stopped cleanly. Undefined if no node has used the streams yet. */
+async function readStopMark(
+  api: JetStreamApi,
+  { recordStream, stopMark }: Subjects,
+): Promise<boolean | undefined> {
+  const mark = await api.message(recordStream, { last_by_subj: stopMark });
+  return mark === undefined ? undefined : Buffer.from(mark.body).toString() === CLEAN;
+}
+
+async function writeStopMark(
+  api: JetStreamApi,
+  { recordStream: stream, stopMark: subject }: Subjects,
+  isClean: boolean,
+): Promise<void> {
+  const body = Buffer.from(isClean ? CLEAN : RUNNING);
+  await publishUntilAcked(api.link, { stream, subject, body, headers: {} });
+}
 
 export interface JetStreamStorageOptions {
   /** Connection to the NATS servers. It stays open when the storage is closed. */

@@ -9,7 +9,7 @@ import type { InFlight } from "../../../base/collections/in-flight.ts";
 import type { CaxtonError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import type { Scheduler } from "../../../base/scheduler.ts";
-import type { Storage } from "../../../storage/index.ts";
+import type { FrameRange, Log, Storage } from "../../../storage/index.ts";
 import type { KernelWatcher } from "../../contract/kernel-watcher.ts";
 import type { LogAppender } from "../../log/log-appender.ts";
 import { LogSpace } from "../../log/log-space.ts";
@@ -20,10 +20,11 @@ import type {
   PostedFrame,
   ReadLog,
 } from "../../worker/from-worker.ts";
-import { emptyRanges, readRanges } from "./log-ranges.ts";
 import type { PartitionLife } from "../partition-life.ts";
 import type { BlobRequest, WorkerBlobs } from "./worker-blobs.ts";
 import type { Worker } from "./worker-slot.ts";
+import { Packer } from "../../worker/packed-bytes.ts";
+import type { LogRanges } from "../../worker/to-worker.ts";
 
 export interface WorkerStorageOptions {
   /** Storage that repeats failed operations, so that workers simply wait while the storage servers are unreachable. */
@@ -189,4 +190,33 @@ export class WorkerStorage {
 function track(inFlight: InFlight<Promise<void>>, work: Promise<void>): void {
   const id = inFlight.add(work);
   void work.finally(() => void inFlight.take(id));
+}
+
+/** Reads parts of log frames for a worker. */
+async function readRanges(log: Log, request: ReadLog): Promise<LogRanges> {
+  return pack(request, await log.readRanges(request.partition, rangesOf(request)));
+}
+
+/** Returns an answer whose bytes are 0. Used for a partition that is being closed, which ignores the bytes. */
+function emptyRanges(request: ReadLog): LogRanges {
+  return pack(
+    request,
+    rangesOf(request).map(({ length }) => new Uint8Array(length)),
+  );
+}
+
+function rangesOf({ ranges }: ReadLog): FrameRange[] {
+  const wanted: FrameRange[] = [];
+  for (let i = 0; i < ranges.length; i += 3) {
+    const [sequence, offset, length] = ranges.subarray(i, i + 3) as unknown as number[];
+    wanted.push({ sequence: sequence!, offset: offset!, length: length! });
+  }
+  return wanted;
+}
+
+function pack({ requestId }: ReadLog, pieces: readonly Uint8Array[]): LogRanges {
+  const packer = new Packer();
+  for (const piece of pieces) packer.add(piece, 0, piece.length);
+  const lengths = pieces.map(({ length }) => length);
+  return { kind: "ranges", requestId, bytes: packer.finish(), lengths };
 }

@@ -42,9 +42,39 @@ import {
 } from "../../message/envelope.ts";
 import { ACTOR_MESSAGE_ID_BYTES, writeMessageId } from "../../message/message-id.ts";
 import { traceparentIn } from "../../partition/turns/message-trace.ts";
-import { outsideReceiver } from "./outside-receivers.ts";
 import { trap } from "./turn-context.ts";
 import type { TurnContext } from "./turn-context.ts";
+import { SOCKET_PREFIX } from "../../message/web-headers.ts";
+import type { RootMessage } from "../../partition/state/actor.ts";
+
+const SOCKET = /^socket:(\*|[\w-]+)$/;
+/** Marks the name of a client. Without a mark, the name of an agent that lacks its namespace would pass as one. */
+const CLIENT_PREFIX = "client:";
+const TOO_OLD =
+  "this version of the agent can't send to clients and WebSockets, because an earlier release has deployed it: deploy a new version when the cluster has version 5";
+
+/** Returns the envelope's receiver if `written` names a WebSocket or a client, which read their messages from the log. */
+function outsideReceiver(turn: TurnContext, written: Buffer): Buffer | undefined {
+  const receiver = recognised(turn, written);
+  if (receiver !== undefined && turn.revision.sendsOutside !== true)
+    trap("INVALID_ADDRESS", TOO_OLD);
+  return receiver;
+}
+
+function recognised(turn: TurnContext, written: Buffer): Buffer | undefined {
+  const text = written.toString("latin1");
+  if (text.startsWith(SOCKET_PREFIX)) return SOCKET.test(text) ? written : undefined;
+  const roots = [turn.root, ...turn.openHandlers.values().map(({ root }) => root)];
+  if (roots.some((root) => isFromClient(root, written))) return written;
+  const name = text.startsWith(CLIENT_PREFIX) ? text.slice(CLIENT_PREFIX.length) : "";
+  const isName = name !== "" && !name.includes("/") && !name.startsWith(SOCKET_PREFIX);
+  return isName ? written.subarray(CLIENT_PREFIX.length) : undefined;
+}
+
+function isFromClient({ flags, envelope }: RootMessage, name: Buffer): boolean {
+  const { sender, receiver } = envelopeParts(envelope, 0);
+  return (flags & FLAG_CLIENT) !== 0 && envelope.subarray(sender, receiver).equals(name);
+}
 
 const NO_BYTES = Buffer.alloc(0);
 /** Completes an address without a key, as for messages of clients. */

@@ -5,12 +5,31 @@ import { AUTHOR, type Heap, KEY, nameOfKey, RUNTIME, type Variable } from "../he
 import { Caches } from "./caches.ts";
 import { Comparison, type Difference, type Findings } from "./comparison.ts";
 import { DeclaredChanges } from "./declared-changes.ts";
-import { exportedNames } from "./exported-names.ts";
 import type { FirstState } from "./first-state.ts";
 import { ImportedPlaces } from "./imported-places.ts";
 import { packageOf } from "./known-caches.ts";
 import type { LostNames } from "./lost-names.ts";
 import { type Place, stepsText, wayTo } from "./place.ts";
+
+const WORD = /[A-Za-z_$][\w$]*/g;
+/** Begins a statement of the top level. A bundle indents these by two spaces. */
+const STATEMENT = /^(?= {2}(?:async |function|var |class |\/\/ )|[A-Za-z_])/m;
+const DECLARED = /^\s*(?:(?:async|function\*?|var|def|class) )*([^\s(=:;]+)/;
+const EXPORT = /^(exportState|export_state)\d*$/;
+
+/**
+ * Returns the names that the author's `exportState` or `export_state` can read, also through the top-level declarations
+ * that it uses. Takes a JavaScript bundle or Python. The names lack the numbers that the bundler appends.
+ */
+function exportedNames(source: string): Set<string> {
+  const statements = Map.groupBy(source.split(STATEMENT), (text) => DECLARED.exec(text)?.[1] ?? "");
+  const words = new Set(statements.keys().filter((name) => EXPORT.test(name)));
+  // The function is a member of an object, or has another name.
+  if (words.size === 0) return new Set(source.match(WORD));
+  for (const word of words)
+    for (const inner of statements.get(word)?.join().match(WORD) ?? []) words.add(inner);
+  return new Set([...words].flatMap((word) => [word, word.replace(/\d+$/, "")]));
+}
 
 /** Number of losses that a result has at most. */
 const LOSSES_MAX = 20;

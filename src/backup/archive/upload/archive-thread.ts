@@ -17,9 +17,13 @@ export class ArchiveThread {
     this.#faultPoint = faultPoint;
   }
 
-  readonly call: ThreadCalls<ArchiveWriter>["call"] = async (method, args, transfer) => {
-    if (this.#isStopped) throw new CaxtonError("NOT_READY", "The node is stopping.");
-    return (this.#thread ??= this.#start()).call(method, args, transfer);
+  readonly call: ThreadCalls<ArchiveWriter>["call"] = (method, args, transfer) => {
+    try {
+      if (this.#isStopped) throw new CaxtonError("NOT_READY", "The node is stopping.");
+      return (this.#thread ??= this.#start()).call(method, args, transfer);
+    } catch (error) {
+      return Promise.reject(ensureError(error));
+    }
   };
 
   /** Does not wait for the thread, because a request to a folder on a lost file server may never return. */

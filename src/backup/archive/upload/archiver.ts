@@ -22,11 +22,11 @@ import type {
 import type { PostedFrame } from "../../../actors/worker/index.ts";
 import { ArchiveThread } from "./archive-thread.ts";
 import { FrameBlocks } from "./frame-blocks.ts";
-import { watchLastUpload } from "./last-upload.ts";
 import { RecordWatch } from "./record-watch.ts";
 import { StreamsWatch } from "./streams-watch.ts";
 import { claimTimeline } from "./timeline-claim.ts";
 import { type SessionPorts, UploadSession } from "./upload-session.ts";
+import type { PartitionUpload } from "./partition-upload.ts";
 
 const TICK_MS_MAX = 250;
 /** Number of intervals after which an idle node writes a heartbeat, and after which a refused node retries. */
@@ -352,4 +352,29 @@ export class Archiver implements ArchiveOperations {
 function codeAndMessage(error: unknown): Pick<BackupFailure, "code" | "message"> {
   const code = error instanceof CaxtonError ? error.code : "INTERNAL";
   return { code, message: ensureError(error).message };
+}
+
+/**
+ * Logs an error if the node stops before all of its frames are archived.
+ * Called after the partitions have stopped writing. Call the returned function after the last upload, whether that
+ * succeeded, failed or is still running. Its argument says whether the messages waiting in NATS streams are archived.
+ */
+function watchLastUpload(
+  { log, nowMs }: { readonly log: Logger; readonly nowMs: () => number },
+  partitions: readonly number[],
+  uploads: () => ReadonlyMap<number, PartitionUpload> | undefined,
+): (areStreamsCopied: boolean) => void {
+  const stopMs = Math.floor(nowMs());
+  // The last round drops the uploads of closed partitions.
+  const before = new Map(uploads());
+  return (areStreamsCopied) => {
+    const all = new Map([...before, ...(uploads() ?? [])]);
+    const ends = [...partitions, ...all.keys()].map((each) => all.get(each)?.end?.untilMs ?? 0);
+    const untilMs = Math.min(stopMs, minOf(ends));
+    if (untilMs >= stopMs && areStreamsCopied) return;
+    const archivedUntil = untilMs === 0 ? "unknown" : new Date(untilMs).toISOString();
+    const hint =
+      "Only the server's disks have what came later. Keep them: the next owner of the partitions uploads it.";
+    log.error({ archivedUntil, areStreamsCopied, hint }, "stopped before the archive was complete");
+  };
 }

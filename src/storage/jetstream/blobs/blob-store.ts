@@ -15,9 +15,37 @@ import type { Subjects } from "../../../base/nats/subjects.ts";
 import { BlobPuts, checkHash, hashOf } from "../../blob-puts.ts";
 import type { Blobs } from "../../port.ts";
 import type { WriteGate } from "../../write-gate.ts";
-import { type BlobHead, headHeaders, readHead } from "./blob-head.ts";
-import type { JetStreamApi } from "../client/jetstream-api.ts";
+import type { JetStreamApi, StoredMessage } from "../client/jetstream-api.ts";
 import { publishUntilAcked } from "../client/publisher.ts";
+
+const BYTES_HEADER = "Caxton-Bytes";
+const CHUNK_BYTES_HEADER = "Caxton-Chunk-Bytes";
+
+/**
+ * Encodes and decodes the head of a blob: the message with the blob's size, and with its content if the blob is small.
+ */
+interface BlobHead {
+  readonly bytes: number;
+  readonly chunkBytes: number;
+  /** The content, if the blob is small enough to be stored without chunks. */
+  readonly content: Uint8Array | undefined;
+}
+
+function headHeaders(bytes: number, chunkBytes: number): Record<string, string> {
+  return { [BYTES_HEADER]: String(bytes), [CHUNK_BYTES_HEADER]: String(chunkBytes) };
+}
+
+function readHead({ subject, headers, body }: StoredMessage): BlobHead {
+  const bytes = Number(headers.get(BYTES_HEADER));
+  const chunkBytes = Number(headers.get(CHUNK_BYTES_HEADER));
+  if (!Number.isSafeInteger(bytes) || !Number.isSafeInteger(chunkBytes) || chunkBytes < 1) {
+    throw new CaxtonError(
+      "STORAGE_CORRUPT",
+      `The message on ${subject} is not the head of a blob.`,
+    );
+  }
+  return { bytes, chunkBytes, content: body.length === bytes ? body : undefined };
+}
 
 const CHUNK_BYTES = 256 * 1024;
 /** Maximum size of a blob without chunks. Larger blobs have chunks, so that heads are small and fast to read. */

@@ -13,7 +13,7 @@
  * 5. A server that stores nothing because its disk was full is restarted when the disk has space again.
  * 6. A server does not run while its machine is cut off from the cluster (isolation.ts).
  */
-import { mkdir, realpath, rename, rm, writeFile } from "node:fs/promises";
+import { mkdir, readFile, realpath, rename, rm, writeFile } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
 import { backoff } from "../../../base/backoff.ts";
 import { CaxtonError } from "../../../base/errors.ts";
@@ -23,7 +23,6 @@ import { ClientLogins } from "./client-logins.ts";
 import { EndWithNode } from "./end-with-node.ts";
 import { hangs } from "./hang-watch.ts";
 import { isIsolated } from "./isolation.ts";
-import { findLeftServer } from "./left-server.ts";
 import { type ManagedPaths, pathsIn } from "./managed-config.ts";
 import { NatsProcess } from "./nats-process.ts";
 import { refuseNamesake } from "./peer-check.ts";
@@ -31,6 +30,7 @@ import { type PlanOptions, planServer, type ServerPlan } from "./server-plan.ts"
 import { storageFull } from "../client/publisher.ts";
 import type { DiskSpace } from "../client/disk-space.ts";
 import { DiskWatch } from "./disk-watch.ts";
+import { endProcess, isRunningWith } from "./processes.ts";
 
 export interface ManagedServerOptions extends PlanOptions {
   /** The data directory. The caller has locked it. */
@@ -309,4 +309,25 @@ async function writeConfiguration({ configuration, text }: ServerPlan): Promise<
   await rm(temporary, { force: true });
   await writeFile(temporary, text, { mode: 0o600 });
   await rename(temporary, configuration);
+}
+
+/**
+ * Handles a nats-server that a killed node has left running.
+ * Returns the pid of that server if it has the wanted configuration. Stops a server with another
+ * configuration, and kills it after `graceMs`.
+ */
+async function findLeftServer(
+  { pidFile, configuration, text }: ServerPlan,
+  graceMs: number,
+  log: Logger,
+): Promise<number | undefined> {
+  const written = await readFile(pidFile, "utf8").catch(() => "");
+  const pid = Number(/^\s*(\d{1,10})\s*$/.exec(written)?.[1] ?? 0);
+  if (pid > 0 && (await isRunningWith(pid, configuration))) {
+    if ((await readFile(configuration, "utf8").catch(() => "")) === text) return pid;
+    log.warn({ pid, configuration }, "stopping a nats-server that an earlier node left running");
+    await endProcess(pid, configuration, graceMs);
+  }
+  await rm(pidFile, { force: true });
+  return undefined;
 }
