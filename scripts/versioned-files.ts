@@ -19,6 +19,11 @@ const PREFIXES: Readonly<Record<string, RegExp>> = {
 };
 
 export function versionedFiles(): [path: string, content: Buffer][] {
+  if (!/^\d+\.\d+\.\d+$/.test(VERSION)) {
+    throw new Error(
+      "package.json needs a version such as 1.2.3. Give a prerelease to 'npm run release -- --version'.",
+    );
+  }
   return Object.entries(PREFIXES).map(([path, prefix]) => {
     const version = new RegExp(String.raw`(?<=${prefix.source})\d+\.\d+\.\d+`, "gm");
     const text = readFileSync(asset(path), "utf8");

@@ -29,7 +29,9 @@ jobs:
           apt-get install -y --no-install-recommends apt-utils buildah createrepo-c gnupg rpm skopeo
           micromamba create --yes --prefix "$RUNNER_TEMP/helm" --override-channels --channel conda-forge kubernetes-helm=4.2.0
           echo "$RUNNER_TEMP/helm/bin" >>"$GITHUB_PATH"
-      - run: npm run release -- --signing-key "$RUNNER_TEMP/key.asc"
+      - run: npm run release -- --signing-key "$RUNNER_TEMP/key.asc" --url "${URL:?Set the variable RELEASE_URL}"
+        env:
+          URL: ${{ vars.RELEASE_URL }}
       - uses: actions/upload-artifact@v4
         with:
           name: release

@@ -56,7 +56,7 @@ async function* run(
   }
 }
 
-/** Returns a job's yield function. If other owners have jobs, it sleeps as long as this owner has used the thread. */
+/** Returns a job's yield function. If other owners have jobs, it sleeps for the job's last run times its owner's jobs. */
 function givingWay(owner: string): () => Promise<void> {
   let resumedMs = systemClock.monotonicMs();
   return async () => {

@@ -12,6 +12,7 @@ import { LAUNCHER, type ServerProcess, startServerProcess } from "../support/ser
 import { type Outcome, runCommand } from "../support/command-line.ts";
 import { fixtureModule, fixturePath } from "../support/wire.ts";
 import { TESTED_ELSEWHERE } from "./tested-elsewhere.ts";
+import { VERSION } from "../../src/base/version.ts";
 
 let server: ServerProcess;
 const folder = mkdtempSync(join(tmpdir(), "caxton-cli-"));
@@ -269,7 +270,8 @@ describe("with an agent", () => {
   test("top prints once without a terminal", async () => {
     const { code, stdout } = await caxton("top", "--interval", "1ms");
     expect(code).toBe(EXIT.ok);
-    expect(stdout).toMatch(/^\S+ {3}0\.1\.0 .*ready[^]*turns\/s \d[^]*^WORKER[^]*^AGENT[^]*probe/m);
+    const screen = /^\S+ {3}(\S+) .*ready[^]*turns\/s \d[^]*^WORKER[^]*^AGENT[^]*probe/m;
+    expect(screen.exec(stdout)?.[1]).toBe(VERSION);
     expect(await json("top", "--interval", "1ms")).toMatchObject({
       agents: [{ agent: "default/probe", status: "running" }],
       total: { partitions: [0, 1, 2, 3], ready: true },

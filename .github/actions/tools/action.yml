@@ -7,14 +7,13 @@ runs:
       with: { node-version: 20 }
     - uses: actions/setup-go@v5
       with: { go-version: "1.26", cache: false }
-    - uses: actions/setup-python@v5
-      with: { python-version: "3.11" }
     - uses: actions/setup-java@v4
       with: { distribution: temurin, java-version: 17 }
     - uses: mamba-org/setup-micromamba@v2
     - run: |
         git config --global --add safe.directory "$GITHUB_WORKSPACE"
-        apt-get update && apt-get install -y --no-install-recommends maven strace
+        apt-get update && apt-get install -y --no-install-recommends \
+          e2fsprogs iproute2 maven mmdebstrap python3-venv qemu-system-x86 strace
       shell: bash
     - uses: actions/cache@v4
       with:

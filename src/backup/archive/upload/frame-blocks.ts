@@ -65,7 +65,7 @@ export class FrameBlocks {
       this.#blocks.push((block = { memory, first: sequence, last: 0, lastAt: 0, length: 0 }));
     }
     block.lastAt = block.memory.writeUInt32LE(frame.length, block.length);
-    // Uses `fill`: `copy` is atomic on shared memory, and takes twice as long. No other thread writes these bytes.
+    // `copy` moves shared memory in atomic words, and takes twice as long. No other thread writes these bytes.
     block.memory.fill(frame, block.lastAt, block.length + needed);
     block.last = sequence;
     block.length += needed;
