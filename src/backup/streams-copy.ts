@@ -14,7 +14,7 @@ import { readCursors } from "../actors/feeds/index.ts";
 const COPY_KEY: RecordKey = "backup/streams";
 const CHUNK_KEY: RecordKey = "backup/stream-chunk";
 
-/** A copy whose ranges are not known yet. Finding them can take seconds. */
+/** A copy of the NATS streams whose ranges of waiting messages are not known yet. Finding them can take seconds. */
 interface BegunCopy extends Omit<StreamsCopy, "ranges"> {
   withRanges(hurry?: AbortSignal): Promise<StreamsCopy>;
 }
@@ -23,7 +23,7 @@ export async function beginCopy(
   records: Storage["records"],
   waiting: WaitingMessages,
 ): Promise<BegunCopy> {
-  // The cursors come first: an event that is published later may be missing from the ranges.
+  // Reads the event cursors first: an event that is published later may be missing from the copied ranges.
   const cursors = await readCursors(records);
   const begunMs = Math.floor(systemClock.wallMs());
   const end = await waiting.end();
@@ -31,7 +31,7 @@ export async function beginCopy(
   return { ...known, withRanges: async (hurry) => ({ ...known, ranges: await end.ranges(hurry) }) };
 }
 
-/** Yields an entry that describes the copy, and then one entry for each chunk of the source. */
+/** Yields an entry that describes the copy of the streams, then one entry for each chunk of messages in `source`. */
 export async function* copyEntries(
   copy: StreamsCopy,
   source: Pick<WaitingMessages, "read"> | undefined,

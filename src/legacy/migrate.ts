@@ -54,7 +54,7 @@ export async function migrateOldData(options: MigrationOptions): Promise<void> {
   const progress = (text: string, done: number, of: number): void => {
     if (limiter.isDue(systemClock.monotonicMs()) || done === of) log.info({ done, of }, text);
   };
-  // An earlier copy may be out of date while all data is old: the older release may have run again since.
+  // Makes a fresh copy of the data if no partition is migrated yet: the older release may have run since the last one.
   if (!ages.includes("new")) {
     const directory = await keepCopy(storage, config.storage, (what, done, of) => {
       faultPoint?.("migration-copying");
@@ -118,7 +118,7 @@ async function recover(options: MigrationOptions, partition: number): Promise<Ol
   return state;
 }
 
-/** Completes a checkpoint's client message ids, which lack sender and receiver, from a frame before the checkpoint. */
+/** Adds sender and receiver to a checkpoint's client message ids, from the earlier frame that accepted the messages. */
 function findAccepted({ clientIds }: OldState, sequence: number, frame: Buffer): void {
   visitEntries(frame, readFrameHeader(frame), {
     ...IGNORED_ENTRIES,
@@ -130,7 +130,7 @@ function findAccepted({ clientIds }: OldState, sequence: number, frame: Buffer):
   });
 }
 
-/** Sets the keys of unanswered asks whose frames are trimmed. Their replies could not be matched to them otherwise. */
+/** Sets the deduplication keys of unanswered asks whose frames are trimmed, so that their replies can be matched. */
 function findPending({ actors, undelivered, clientIds }: OldState): void {
   const messages = [...actors.values()].flatMap(({ inbox, handlers }) => [
     ...inbox.values(),

@@ -80,7 +80,7 @@ export function applyOldControl(
   }
 }
 
-/** Records that message `n` of the stream that NATS clients publish to needs no further work. */
+/** Marks message `n` as processed, in the stream to which NATS clients publish. */
 export function passStreamed({ stream }: OldState, n: number, storedS: number): void {
   if (n > stream.upTo) Object.assign(stream, { upTo: n, upToS: storedS });
   else stream.waiting.delete(n);

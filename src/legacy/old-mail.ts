@@ -19,7 +19,7 @@ import type { OldActor, OldDeadLetter, OldHandler, OldMessage, OldState } from "
 export type Revisions = (id: number) => AgentRevision;
 
 interface Located {
-  /** Undefined for a message that could not be delivered. */
+  /** The receiving actor. Undefined for a message that could not be delivered. */
   readonly actor: OldActor | undefined;
   readonly message: OldMessage;
 }
@@ -48,7 +48,7 @@ export class OldMail {
     }
   }
 
-  /** Takes ownership of the envelope, so the caller must not change it. */
+  /** Queues a message for its actor, or records it as undelivered. The caller must not change `envelope` afterwards. */
   deliver(envelope: Buffer, position: number): void {
     const { state } = this;
     const flags = envelopeFlags(envelope, 0);
@@ -109,7 +109,7 @@ export class OldMail {
     return { actor, message };
   }
 
-  /** Ignores the limits on dead letters. They apply when the partition reads its checkpoint. */
+  /** Dead-letters a message without checking the limits, which apply when the partition reads its checkpoint. */
   deadLetter(
     message: OldMessage,
     { attempts, atMs, code, reason }: Omit<OldDeadLetter, "seq" | "position" | "envelope">,

@@ -140,7 +140,7 @@ export class OldRecovery implements EntryVisitor {
     this.mail.endHandler(actor, handler, "NO_REPLY", "the handler ended without a reply");
   }
 
-  /** `at` is the offset of the effect, and `sent` that of its message. */
+  /** Applies an effect that sends a message. `at` is the effect's offset in the frame, and `sent` the message's. */
   private send(actor: OldActor, own: OldHandler, frame: Buffer, at: number, sent: number): void {
     const kind = frame[at + EFFECT_AT_KIND];
     if (kind === EFFECT_ASK) {

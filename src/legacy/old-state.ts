@@ -77,7 +77,7 @@ export interface OldClientId {
   readonly frame: number;
   readonly wantsReply: boolean;
   outcome: ClientOutcome | undefined;
-  /** Key and digest in today's format. Undefined until the message is found. */
+  /** The message's deduplication key and digest, in the current format. Undefined until the message is found. */
   message: ClientMessage | undefined;
 }
 

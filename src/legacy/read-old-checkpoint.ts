@@ -97,7 +97,7 @@ function readActor(actor: OldActor, reader: BinaryReader, packs: readonly OldPac
   actor.turns = reader.list(() => [reader.f64(), reader.f64(), reader.u32()] as const);
   for (const [seq, { root, replied }] of readHandlers(reader, false)) {
     const { flags, logPosition: position, envelope } = root;
-    // The content was not stored. Fixes the header's lengths to match, because the message may become a dead letter.
+    // Corrects the header's lengths, as the message was stored without its content and may become a dead letter.
     envelope.writeUInt32LE(envelope.length, AT_TOTAL);
     envelope.writeUInt32LE(0, AT_CONTENT_BYTES);
     actor.handlers.set(seq, { root: { seq, flags, position, envelope }, replied });

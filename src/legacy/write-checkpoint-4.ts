@@ -168,7 +168,7 @@ function writeFailure(
   writer: BinaryWriter,
   { code, reason }: { readonly code: string; readonly reason: string },
 ): void {
-  // TURN_TIMEOUT no longer exists: today, only running out of fuel ends a long turn.
+  // Replaces the obsolete TURN_TIMEOUT: today, only running out of fuel ends a long turn.
   writer.latin1(code === "TURN_TIMEOUT" ? "FUEL_EXHAUSTED" : code);
   writer.utf8(reason);
 }

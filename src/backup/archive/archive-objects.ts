@@ -37,7 +37,7 @@ export class ArchiveObjects {
     this.keys = keys;
   }
 
-  /** For the objects that identify the archive's owner. They hold no user data and must outlive every key. */
+  /** Unencrypted access, for the objects that identify the owner. They hold no user data and must outlive every key. */
   get unencrypted(): ArchiveObjects {
     return new ArchiveObjects(this.bucket, [NO_KEY]);
   }
@@ -145,7 +145,7 @@ class Seal {
     this.#key = secret && Buffer.from(hkdfSync("sha256", secret, salt, name, 32));
   }
 
-  /** Returns the stored block in pieces, which saves a copy. */
+  /** Compresses a block, then encrypts or checksums it. Returns the result in pieces, to avoid copying it. */
   async close(number: number, block: Uint8Array): Promise<Buffer[]> {
     const packed = await compressBlock(block);
     if (this.#key === undefined) return [packed, this.#checksum(number, packed)];

@@ -59,12 +59,12 @@ export class ArchiveReader implements PastSource {
     this.log = new ArchivedLog(index);
   }
 
-  /** Returns the restorable time range. Undefined until the first base of each partition is complete. */
+  /** Returns the restorable time range. Undefined until each track's first full backup (base) is complete. */
   span(): Promise<ArchiveSpan | undefined> {
     return this.#index.span();
   }
 
-  /** Returns the end of a partition's frames. Undefined if it has no base. */
+  /** Returns the position of a partition's newest archived frame. Undefined if it has no full backup (base). */
   async end(partition: number): Promise<TrackEnd | undefined> {
     return (await this.#index.ends()).get(partition);
   }
@@ -77,7 +77,7 @@ export class ArchiveReader implements PastSource {
       .map(({ stateNo, sha256, timeMs }) => ({ stateFrameNo: stateNo, sha256, timeMs }));
   }
 
-  /** Returns the complete bases of the records track, oldest first. */
+  /** Returns the completed full backups (bases) of the records, oldest first. */
   async recordBases(): Promise<ListedBase[]> {
     await this.#index.ends();
     return this.#index.bases(RECORDS_TRACK);
@@ -90,7 +90,7 @@ export class ArchiveReader implements PastSource {
 
   /**
    * Returns the records with all changes before `atMs`, in the order of their keys. Changes of the next half second may
-   * be included. For a time before the span, returns the oldest records.
+   * be included. For a time before the restorable range, returns the oldest records.
    */
   async records(atMs: number): Promise<ArchivedRecord[]> {
     const bases = await this.recordBases();
@@ -115,7 +115,7 @@ export class ArchiveReader implements PastSource {
   async revision(id: number): Promise<RevisionRecord | undefined> {
     await this.#index.ends();
     let corruption: Error | undefined;
-    // Includes base announcements, because expiry keeps the revisions that are still needed in them.
+    // Searches announcements too: expiry turns an old base into one to keep the revisions that are still needed.
     const bases = await this.#index.allBases(RECORDS_TRACK);
     for (const { stateNo: newestId, name, isComplete } of bases) {
       if (newestId < id) continue;
@@ -123,7 +123,7 @@ export class ArchiveReader implements PastSource {
         const stored = (await this.#index.open<BaseHead>(name)).head.revisions?.[id];
         if (stored !== undefined) return readRevision(Buffer.from(stored));
       } catch (error) {
-        // This base may have expired since the listing, and later ones mostly have the revision too.
+        // Skips an unreadable base: it may have expired since it was listed, and later bases usually have the revision.
         if (!hasCode(error, "ARCHIVE_DAMAGED") && !hasCode(error, "ARCHIVE_KEY_WRONG")) throw error;
         if (isComplete) corruption ??= error as Error;
       }
@@ -132,7 +132,9 @@ export class ArchiveReader implements PastSource {
     return undefined;
   }
 
-  /** Yields records frames from a base on. Ends without error at a corrupt frame with no changes before `atMs`. */
+  /**
+   * Yields the records track's frames from a base on. Stops silently at a corrupt one with no changes before `atMs`.
+   */
   async *recordChanges(
     { floor, upTo }: ListedBase,
     atMs: number,

@@ -15,7 +15,7 @@ import { mapAhead } from "./read-ahead.ts";
 import { TimelineIndex } from "./timeline-index.ts";
 
 export interface ListedTimeline extends Timeline {
-  /** Set if the timeline object is corrupt. The parent is then unknown, and `createdAtMs` up to a second early. */
+  /** Set if the timeline's object is corrupt. `parent` is then unknown, and `createdAtMs` up to a second too early. */
   readonly damage?: CaxtonError | undefined;
 }
 
@@ -55,7 +55,7 @@ export class Archive {
     this.objects.bucket.close();
   }
 
-  /** If the object is corrupt, only the parent is lost: the id holds the time, and the server object the rest. */
+  /** Reads a timeline's object. If it is corrupt, rebuilds all but `parent` from the id and the server object. */
   async #timeline(id: string): Promise<ListedTimeline | undefined> {
     const { unencrypted } = this.objects;
     try {

@@ -31,7 +31,7 @@ interface StoredRun extends FrameRun {
 export class ArchivedLog {
   readonly #index: TimelineIndex;
   readonly #blocks = new LruCache<string, Promise<Buffer[]>>(CACHED_BYTES_MAX);
-  /** Cache of located runs. A replay reads ranges of the frames that a scan has just read. */
+  /** Cache of where runs of frames are stored. A replay reads parts of the frames that a scan has just read. */
   #known: StoredRun[] = [];
 
   constructor(index: TimelineIndex) {
@@ -143,7 +143,7 @@ export class ArchivedLog {
         return end !== undefined && end.frameNo < next;
       },
     );
-    // A corrupt batch matters only if no other batch has the frame.
+    // Remembers the error of a corrupt batch, and throws it only if no other batch has the frame.
     let corruption: unknown;
     const read = ({ name }: ListedBatch) =>
       this.#runsIn(name).catch((error: unknown) => {

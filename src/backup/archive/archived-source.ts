@@ -12,9 +12,9 @@ import type { Archive } from "./archive.ts";
 import type { Timeline } from "./layout.ts";
 import type { HistoryStart, PastSource } from "../../history/index.ts";
 
-/** Time for which a listing, or its failure, is cached. */
+/** Time for which the list of the archive's timelines, or the failure to read it, is cached. */
 const LISTED_MS = 5000;
-/** Timeout after which a request is answered without the archive. The listing continues for the next request. */
+/** Timeout after which a request is answered without the archive. Listing it continues, for the next request. */
 const LISTING_WAIT_MS = 3000;
 
 export interface ArchivedSourcePorts {
@@ -106,7 +106,7 @@ export class ArchivedSource implements PastSource {
       });
       ({ parent } = timeline);
     }
-    // Caches the slow part of the listings too, so that a slow bucket is not queried repeatedly.
+    // Preloads where each timeline ends, which is slow to find, so that this is cached with the timelines.
     await Promise.all(layers.map(({ reader }) => reader.end(0)));
     return layers;
   }
@@ -140,11 +140,11 @@ export class ArchivedSource implements PastSource {
       }
       if (next > before) continue;
       if (relistedAt !== next) {
-        // The frames may have been archived and trimmed since the listing.
+        // Lists the archive again, once per gap: the frames may have been archived and trimmed since the last listing.
         [relistedAt, this.#listed] = [next, undefined];
         continue;
       }
-      // The caller sees the gap.
+      // Skips the frames that the archive lacks too. The caller detects the gap by the sequence numbers.
       next = afterHole.sequence;
     }
   }

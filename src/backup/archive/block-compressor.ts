@@ -11,7 +11,7 @@ const OPTIONS = {
   flush: constants.ZSTD_e_end,
   // While the output buffer has space for the worst case, zstd reads a block in place instead of copying it.
   chunkSize: 3 * 1024 * 1024,
-  // The output is read when a write has ended, so a write must not wait for a reader.
+  // Disables backpressure: the output is read only after a write has ended, so a write must not wait for a reader.
   readableHighWaterMark: Number.MAX_SAFE_INTEGER,
 };
 
@@ -19,14 +19,14 @@ let stream: ZstdCompress | undefined;
 
 /** The block must not be empty, and must not change until the promise has settled. */
 export function compressBlock(block: Uint8Array): Promise<Buffer> {
-  // The stream fails only when out of memory. That unhandled error ends the thread, which fails its pending calls.
+  // Has no error listener: the stream fails only when out of memory, which ends the thread and fails its pending calls.
   const zstd = (stream ??= createZstdCompress(OPTIONS));
   return new Promise((resolve, reject) => {
     zstd.write(block, (error) => (error ? reject(error) : resolve(outputOf(zstd))));
   });
 }
 
-/** Passes a size, because `read()` would return only the first chunk of output that spans several buffers. */
+/** Reads all buffered output. Without a size, `read()` would return only the first of several buffers. */
 function outputOf(zstd: ZstdCompress): Buffer {
   return zstd.read(zstd.readableLength) as Buffer;
 }

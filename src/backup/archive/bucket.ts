@@ -7,7 +7,7 @@ import { FolderBucket } from "./folder-bucket.ts";
 export interface ArchiveLocation extends Pick<BackupConfig, "keyFile" | "s3"> {
   readonly url: string;
   readonly egress: EgressConfig;
-  /** Set by long jobs that one failed read would abort. Other callers report the failure at once and retry later. */
+  /** Whether failed reads are retried. Set by long jobs; other callers report the failure at once and retry later. */
   readonly retriesReads?: boolean;
 }
 

@@ -41,7 +41,7 @@ export interface ExpiryRun {
   faultPoint(name: string): void;
 }
 
-/** After expiring, rejects if a partition gets no uploads. No other step sees the whole archive to check this. */
+/** Deletes expired objects. Then rejects if a partition gets no uploads: only this step sees the whole archive. */
 export async function expireArchive(archive: Archive, run: ExpiryRun): Promise<void> {
   const { bucket } = archive.objects;
   const { nowMs } = run;
@@ -56,7 +56,7 @@ export async function expireArchive(archive: Archive, run: ExpiryRun): Promise<v
     const isOld = /^\d{14}-/.test(file) && file < stamp(nowMs - run.keepMs);
     if (isOld) await bucket.delete(`${PARTIAL_FOLDER}/${file}`);
   }
-  // Until a restored server's own timeline can be restored, its parent may be the only backup.
+  // Expires other timelines only once this server's own is restorable. Until then its parent may be the only backup.
   for (const index of indexes.filter((each) => each !== own && span !== undefined)) {
     const { keepMs } = (await index.newestClaim()) ?? run;
     const silentMs = nowMs - Math.max(index.timeline.createdAtMs, await index.newestMs());
@@ -110,7 +110,7 @@ class TimelineExpiry {
     const partitions = this.#index.tracks.filter((track) => track !== RECORDS_TRACK);
     const ends = await this.#index.ends();
     await mapAhead(partitions, (track) => expire(track, Infinity));
-    // A partition with no frames after its oldest base needs only revisions that still exist.
+    // Finds each partition's time from which to keep deleted revisions. With no frames after its base, it needs none.
     const changed = await mapAhead(partitions, async (track) => {
       const oldest = anchors.get(track) ?? (await this.#index.bases(track))[0];
       return oldest && oldest.upTo < ends.get(track)!.frameNo ? oldest.atMs : Infinity;
@@ -138,7 +138,8 @@ class TimelineExpiry {
       ...heads.flatMap((head, i) => (expired[i]!.atMs >= heldFromMs && head?.blobs) || []),
     ]);
     const unused = new Set(heads.flatMap((head) => head?.blobs ?? [])).difference(used);
-    // Checkpoints never reuse a dropped pack. But agent code can be reused, and a fenced owner may add an older state.
+    // Whether a base after the anchor may reference a blob that the anchor does not. Checkpoints never reuse a dropped
+    // pack, but agent code can be deployed again, and a fenced owner may upload an older state.
     const canReturn =
       anchor.track === RECORDS_TRACK ||
       expired.some(({ stateNo }) => stateNo > anchor.stateNo) ||

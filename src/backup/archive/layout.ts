@@ -39,10 +39,10 @@ export interface Timeline extends ServerHead {
 
 export interface ClaimHead {
   readonly number: number;
-  /** Number of the first claim since the archive was empty. If it changes, writers must upload from scratch. */
+  /** Number of the first claim since the archive was last empty. If it changes, writers must upload from scratch. */
   readonly firstNumber: number;
   readonly token: string;
-  /** The writer's `backup.keepMs`. Servers on other timelines apply it to this one. */
+  /** The writer's `backup.keepMs`. Servers on other timelines use this value when they expire this timeline. */
   readonly keepMs: number;
 }
 
@@ -60,17 +60,17 @@ export interface TrackEnd {
   readonly crc: number;
   /** Time before which everything that became durable in the track is archived. */
   readonly untilMs: number;
-  /** Records track only: the writer's newest observation. An idle node reports it here, without writing a frame. */
+  /** Records track only: the newest observed end of the NATS streams. An idle node reports it here, without a frame. */
   readonly observation?: StreamsObservation | undefined;
 }
 
-/** The end of the NATS streams. A copy with equal `lastSequences` has every message stored before `begunMs`. */
+/** The end of the NATS streams at `begunMs`. A copy with the same `lastSequences` was still up to date at that time. */
 export type StreamsObservation = Pick<StreamsCopy, "begunMs" | "lastSequences">;
 
 export interface BatchHead {
   /** One item for each block. */
   readonly runs: readonly FrameRun[];
-  /** The ends of all tracks of the writer, also of those without frames in this batch. */
+  /** The end of each track that the writing node uploads, including tracks without frames in this batch. */
   readonly ends: readonly (readonly [track: number, end: TrackEnd])[];
 }
 
@@ -220,17 +220,17 @@ export interface RecordChanges {
   /** The changes were made after this time. 0 in the frames of a base. */
   readonly afterMs: number;
   readonly values: readonly (readonly [key: string, value: string | null])[];
-  /** A frame with a chunk or a copy of the NATS streams has no values. */
+  /** Messages copied from a NATS stream. A frame with `chunk` or `copy` has no `values`. */
   readonly chunk?: WaitingChunk;
   readonly copy?: ArchivedCopy;
-  /** Shared by a copy and its chunks. They follow the newest base with `atMs <= edition`, or a later base. */
+  /** Id that links a `copy` to its chunks. All are stored after the newest base with `atMs <= edition`. */
   readonly edition?: number;
-  /** In a copy's frame: the last observation before the copy. In a base: the previous writer's last observation. */
+  /** The last observed end of the streams: before this frame's `copy`, or, in a base, by the previous writer. */
   readonly observation?: StreamsObservation | undefined;
 }
 
 export interface ArchivedCopy extends StreamsCopy {
-  /** The time, and the newest frame of each partition, after the chunks were read. */
+  /** `atMs` and `ends` (each partition's newest frame number) are taken after the copy's chunks were read. */
   readonly atMs: number;
   readonly ends: readonly number[];
   /** The writer's `backup.intervalMs`. */

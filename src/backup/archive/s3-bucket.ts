@@ -25,7 +25,7 @@ import { readNetworkSettings } from "../../base/network/network-settings.ts";
 import type { ArchiveLocation, Bucket } from "./bucket.ts";
 import { isArchiveName } from "./layout.ts";
 
-/** The client asks for credentials again five minutes before they expire. */
+/** Lifetime reported for credentials. The S3 client reloads them five minutes before they expire, so once a minute. */
 const CREDENTIALS_VALID_MS = 6 * 60_000;
 const CONNECTIONS_MAX = 50;
 const RETRY_MS_MIN = 100;
@@ -47,7 +47,7 @@ export class S3Bucket implements Bucket {
     this.#prefix = prefix;
     this.#timeoutMs = timeoutMs;
     this.#retriesReads = retriesReads;
-    // A restore may run with a node's settings on a machine that lacks the CA file of its agents.
+    // Ignores a missing CA file: a restore may run with a node's settings on a machine that lacks the file.
     const caFile =
       egress.caFile !== undefined && existsSync(egress.caFile) ? egress.caFile : undefined;
     const network = readNetworkSettings({ ...egress, caFile }, config.useProxy);
@@ -63,7 +63,7 @@ export class S3Bucket implements Bucket {
           expiration: new Date(systemClock.wallMs() + CREDENTIALS_VALID_MS),
         }),
       }),
-      // Objects carry their own checksums, and many S3-compatible services don't support S3's newer ones.
+      // Turns off S3's newer checksums, which many S3-compatible services don't support. Objects carry their own.
       requestChecksumCalculation: "WHEN_REQUIRED",
       responseChecksumValidation: "WHEN_REQUIRED",
       requestHandler: {
@@ -101,7 +101,7 @@ export class S3Bucket implements Bucket {
     try {
       return await this.#read(async () => {
         const body = (await this.#client.send(new GetObjectCommand(input))).Body as IncomingMessage;
-        // The client's timeout may cover only the response headers, not the body.
+        // Sets a timeout on the body, because the client's timeout may cover only the response headers.
         if (!body.complete)
           body.setTimeout(this.#timeoutMs, () => body.destroy(new Error("timed out")));
         return buffer(body);
@@ -162,7 +162,10 @@ export class S3Bucket implements Bucket {
     } while (ContinuationToken !== undefined && ContinuationToken !== "");
   }
 
-  /** The client itself retries for only a second, and never the body. Fails fast if no read has succeeded yet. */
+  /**
+   * Retries transient failures if `retriesReads` is set and a read has succeeded before. The S3 client itself retries
+   * for only a second, and never while reading the body.
+   */
   async #read<T>(attempt: () => Promise<T>): Promise<T> {
     let deadlineMs: number | undefined;
     for (let retry = 0; ; retry++) {
@@ -192,7 +195,7 @@ export class S3Bucket implements Bucket {
   };
 }
 
-/** A bucket with Object Lock refuses a PUT without a checksum. MD5 is the one that all services support. */
+/** Returns the checksum for a PUT. Object Lock requires one, and MD5 is the only kind that all services support. */
 function md5Of(content: readonly Uint8Array[]): string {
   return content.reduce(updateHash, createHash("md5")).digest("base64");
 }

@@ -40,7 +40,7 @@ export class TimelineIndex {
   readonly #heads = new LruCache<string, Promise<OpenObject<unknown>>>(HEADS_MAX);
   readonly #listings = new LruCache<string, Promise<string[]>>(LISTED_NAMES_MAX);
   readonly #ends = new LruCache<string, Promise<Map<number, TrackEnd>>>(1);
-  /** The batches whose ends could not be read, by their names. */
+  /** The corrupt batches found while reading the ends of the tracks, by object name. */
   readonly #damaged = new Map<string, { readonly atMs: number; readonly error: CaxtonError }>();
 
   constructor(objects: ArchiveObjects, timeline: Timeline) {
@@ -77,13 +77,13 @@ export class TimelineIndex {
     return (await this.list(`log/${hour}`)).flatMap((file) => parseBatch(hour, file) ?? []);
   }
 
-  /** Returns the claim of the server that has started last on this timeline. */
+  /** Returns the newest write claim on this timeline, which belongs to the server that started last. */
   async newestClaim(): Promise<ClaimHead | undefined> {
     const { bucket, unencrypted } = this.objects;
     for (;;) {
       const file = (await bucket.list(this.path("claims"))).at(-1);
       if (file === undefined) return undefined;
-      // A newer claim may replace this one meanwhile.
+      // Lists again if the claim is gone: a newer claim may have replaced it meanwhile.
       const claim = await unencrypted.find<ClaimHead>(this.path(`claims/${file}`));
       if (claim !== undefined) return claim.head;
     }
@@ -98,7 +98,7 @@ export class TimelineIndex {
     return 0;
   }
 
-  /** Returns the ends that the last batch of each writer in an hour reports. */
+  /** Returns the end of each track as of one hour, read from each writer's last batch in that hour. */
   async endsIn(hour: string): Promise<Map<number, TrackEnd>> {
     const ends = new Map<number, TrackEnd>();
     const writers = Map.groupBy(await this.batches(hour), ({ writer }) => writer);
@@ -113,7 +113,7 @@ export class TimelineIndex {
     return this.#ends.load("", () => this.#findEnds());
   }
 
-  /** Returns undefined while a track has no base yet. */
+  /** Returns the restorable time range. Undefined while any track has no full backup (base) yet. */
   async span(): Promise<ArchiveSpan | undefined> {
     const ends = await this.ends();
     if (ends.size < this.tracks.length) return undefined;
@@ -167,7 +167,7 @@ export class TimelineIndex {
     }
     const newest = await mapAhead(this.tracks, async (track) => (await this.bases(track)).at(-1));
     const bases = newest.filter((base) => base !== undefined);
-    // A track is missing from recent batches if its writer lost ownership and no other node has archived it since.
+    // Searches older batches for tracks that recent ones lack: their writer lost ownership, and no node has taken over.
     const isMissing = (atMs: number) => bases.some((b) => !ends.has(b.track) && b.atMs <= atMs);
     for (const hour of hours) {
       if (!bases.some((b) => !ends.has(b.track) && hourOf(b.atMs) <= hour)) break;
@@ -178,10 +178,10 @@ export class TimelineIndex {
     const found = await mapAhead(bases, async ({ track, name, upTo, atMs, timeMs }) => {
       if ((ends.get(track)?.frameNo ?? 0) < upTo) {
         const { crc } = (await this.open<BaseHead>(name)).head;
-        // Record changes that follow a base may be older than the timestamp in the base's name.
+        // For the records, uses the time of the base's state: the changes after it may be older than its upload time.
         const untilMs = track === RECORDS_TRACK ? timeMs : atMs;
         mergeEnd(ends, track, { frameNo: upTo, crc, untilMs });
-        // The batches with the frames before this base may be newer than the listings.
+        // Drops the cached lists of batches: those with the frames before this base may have been uploaded since.
         for (const key of this.#listings.keys())
           if (key.startsWith("log")) this.#listings.delete(key);
       }
@@ -190,7 +190,7 @@ export class TimelineIndex {
     return new Map(found);
   }
 
-  /** Returns false if the batch is corrupt or was replaced meanwhile. The ends in earlier batches remain valid. */
+  /** Merges a batch's track ends into `ends`. Returns false, and changes nothing, if it is corrupt or was replaced. */
   async #addEnds(ends: Map<number, TrackEnd>, { name, atMs }: ListedBatch): Promise<boolean> {
     try {
       for (const [track, end] of (await this.open<BatchHead>(name)).head.ends) {

@@ -1,4 +1,4 @@
-/** The records in which a server stores its timeline and claim. They are not archived. */
+/** The records in which a server stores its timeline and its claim to write to it. These records are not archived. */
 import { JsonRecord } from "../../storage/index.ts";
 import type { Timeline, TimelineParent } from "./layout.ts";
 
@@ -9,9 +9,9 @@ export const TIMELINE_PARENT = new JsonRecord<TimelineParent>(TIMELINE_PARENT_KE
 
 export interface OwnTimeline {
   readonly timeline: Timeline;
-  /** Copied from the node identity. If the two differ, the data was restored and needs a new timeline. */
+  /** The node identity's `restoredAtS` when the timeline began. If that has changed, a new timeline is needed. */
   readonly restoredAtS: number;
-  /** The newest claim, which is confirmed once the archive has it with this token. */
+  /** The server's newest claim on the timeline. It is confirmed once the archive stores it with this token. */
   readonly claim: {
     readonly number: number;
     readonly token: string;

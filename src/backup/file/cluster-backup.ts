@@ -15,7 +15,7 @@ import { cutEntries } from "../restore/cut-entries.ts";
 import type { RecordValues } from "../restore/fit-records.ts";
 import { isDamage } from "../restore/partition-ends.ts";
 
-/** Attempts, as long as no frame has been copied. A deletion that began before the hold can fail the first ones. */
+/** Attempts allowed before the first frame is copied. A deletion that began before the hold can fail early ones. */
 const ATTEMPTS_MAX = 5;
 
 export interface ClusterBackupPorts {
@@ -93,7 +93,7 @@ export class ClusterBackup implements BackupOperations {
     const after = await list();
     return cutEntries({
       source: storedSource(storage),
-      // There is no other checkpoint to fall back to, so the next attempt must read newer ones.
+      // Fails the attempt if a checkpoint is unusable: no older one is known, so the next attempt reads newer ones.
       find: ([damage]) => (damage === undefined ? Promise.resolve(cut) : Promise.reject(damage[1])),
       listings: () => Promise.resolve([after, before]),
       cursors,

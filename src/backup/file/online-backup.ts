@@ -16,7 +16,7 @@ import { replaceCursors } from "../../actors/feeds/index.ts";
 import { streamEntries } from "../streams-copy.ts";
 import { HISTORY_PREFIX } from "../../actors/log/index.ts";
 
-/** Attempts to read the records unchanged. They change rarely: on deployments and when event cursors are saved. */
+/** Limit on attempts to read the same records twice in a row. Only deployments and event cursors change them. */
 const SNAPSHOT_TRIES_MAX = 100;
 
 /** The state of the storage at one moment. Omits the blobs, because none are deleted during a backup. */
@@ -101,7 +101,7 @@ async function* blobEntries(
   for (const sha256 of await blobs.list()) {
     const content = await blobs.get(sha256);
     checkHold(hold);
-    // Skips a blob whose deletion began before the backup. The copy does not reference such a blob.
+    // Skips a blob whose deletion began before the backup. The backup does not reference such a blob.
     if (content === undefined) continue;
     yield writer.entry({ kind: "blob", sha256 }, content);
   }

@@ -55,7 +55,7 @@ export async function restoreBackup(
   await frames.finish();
   faultPoint?.("restore.before-records");
   const identity = decodeJson<NodeIdentity>(records.get(NODE_RECORD)!);
-  // Message ids begin with this time, so it must increase even if the clock is behind.
+  // Makes the restore time later than the previous one even if the clock is behind, because message ids begin with it.
   const restoredAtS = Math.max(Math.floor(nowMs / 1000), (identity.restoredAtS ?? 0) + 1);
   const restoresAtS = [...(identity.restoresAtS ?? []), restoredAtS];
   const times = { restoredAtS, restoresAtS, restoredToMs: request.restoredToMs() };
@@ -65,7 +65,7 @@ export async function restoreBackup(
     if (key !== RESTORING_RECORD) await to.records.delete(key, null);
   }
   for (const [key, value] of records) await to.records.put(key, value, null);
-  // Written last: earlier releases don't know the marker record, but they refuse logs without an identity.
+  // Writes the identity last: earlier releases don't know the marker record, but they refuse logs without an identity.
   await to.records.put(NODE_RECORD, encodeJson({ ...identity, ...times }), null);
   await to.records.delete(RESTORING_RECORD, null);
 }

@@ -92,7 +92,7 @@ export class ServerPause {
     return readLaterErasures(this.#ports.storage, page);
   }
 
-  /** A server that was restored without a pause resumes at its first start. */
+  /** Reads or creates the record `node/resumed`. A server restored without a pause resumes at its first start. */
   async #resumption(): Promise<Resumption> {
     const { storage, clock } = this.#ports;
     const { value } = await RESUMED.read(storage);
@@ -100,7 +100,7 @@ export class ServerPause {
     const atMs = this.restore?.resumed?.atMs ?? clock.wallMs();
     const resumed = { atMs, stoppedAtMs: atMs, repeatsCalls: false, endedPause: false };
     await RESUMED.write(storage, resumed, 0).catch((error: unknown) => {
-      // A node with a full storage must start, to free space. The next check writes the record.
+      // Ignores a full storage: the node must start in order to free space. The next check writes the record.
       if (!hasCode(error, "STORAGE_FULL")) throw error;
     });
     return resumed;

@@ -25,7 +25,7 @@ import {
 import { isDamage, undefinedIfDamaged } from "./partition-ends.ts";
 import { namesInCut } from "./restored-names.ts";
 
-/** Records are also read this long before the cut, in case an agent was changed just after the cut. */
+/** The records are also read as of this long before the restore time, in case an agent was changed just after it. */
 const EARLIER_LISTINGS_MS = [1000, 10_000];
 /** Number of earlier times that are tried in order to suggest one that can be restored. */
 const SUGGESTIONS_MAX = 3;
@@ -38,7 +38,7 @@ export interface ArchiveRestoreOptions extends StreamsRequest {
 
 export class ArchiveRestore {
   readonly timeline: Timeline;
-  /** Later than the restores that created other timelines. A floor for message ids, in case this clock is behind. */
+  /** A time after the creation of every timeline. A lower bound for new message ids, in case this clock is behind. */
   readonly notBeforeMs: number;
   readonly #index: TimelineIndex;
   readonly #reader: ArchiveReader;
@@ -80,7 +80,7 @@ export class ArchiveRestore {
         const [span, endDamage] = [await index.span(), await index.endDamage()];
         timelines.push({ ...timeline, span, endDamage });
       } catch (error) {
-        // Another timeline may be damaged, or have another key.
+        // Tolerates corruption or a wrong key only in timelines other than the one that the operator has named.
         const isMeant = (options.timeline ?? timeline.id) === timeline.id;
         if (isMeant || !(error instanceof CaxtonError) || hasCode(error, "ARCHIVE_UNAVAILABLE"))
           throw error;
@@ -90,12 +90,12 @@ export class ArchiveRestore {
     return new ArchiveRestore(archive, timelines, options);
   }
 
-  /** The cut that is being read. It has no partitions before the first entry. */
+  /** The log ends (cut) that are being restored. Has no partitions until the first entry has been read. */
   get cut(): Cut {
     return this.#cut;
   }
 
-  /** `currentUntilMs` of the NATS streams' copy, known after the first entry. Undefined if no copies were made. */
+  /** Time up to which the restored NATS streams are complete. Set with the first entry, if streams were archived. */
   get streamsUntilMs(): number | undefined {
     return this.#streamsUntilMs;
   }
@@ -154,7 +154,7 @@ export class ArchiveRestore {
     };
   }
 
-  /** Yields the copy of the streams first, as in a backup file. Replaces a corrupt checkpoint with an older one. */
+  /** Yields the entries as of `toMs`, the NATS streams first. Replaces a corrupt checkpoint with an older one. */
   async *#entriesAt(toMs: number, isTrial: boolean): AsyncGenerator<BackupEntry> {
     const find = async (unusable?: ReadonlyMap<string, CaxtonError>): Promise<Cut> => {
       const cut = await findCut(this.#request(toMs), unusable);
@@ -163,7 +163,7 @@ export class ArchiveRestore {
       return cut;
     };
     const first = await find();
-    // A trial accepts a stale copy of the streams, so that it finds the latest time that the corruption allows.
+    // A trial run accepts an outdated copy of the NATS streams, so that only corruption limits the time it finds.
     const options = isTrial ? { ...this.#options, acceptsOldCopy: true } : this.#options;
     const { found: streams, currentUntilMs } =
       (await findStreams(this.#reader, first, options)) ?? {};
@@ -178,7 +178,7 @@ export class ArchiveRestore {
       listings: async ({ partitions }) => {
         const lastMs = maxOf(partitions.map(({ end }) => end.wallMs));
         const others = [lastMs + 1, ...EARLIER_LISTINGS_MS.map((ms) => toMs - ms)];
-        // If a node stopped before it had uploaded the record of a new agent, only the next base has it.
+        // Also reads the next base: only it has a new agent's record if the node stopped before uploading the change.
         const later = (await this.#reader.recordBases()).find(({ timeMs }) => timeMs > toMs);
         if (later !== undefined) others.push(later.timeMs);
         const listings = await Promise.all(others.map((ms) => recordsIfIntact(this.#reader, ms)));
@@ -213,7 +213,7 @@ export class ArchiveRestore {
     }
   }
 
-  /** The latest time before `failedMs` with intact frames and records, or else one before the last deployment. */
+  /** Returns the last time with intact frames and records. If that is `failedMs`, a time before the last deployment. */
   async #beforeDamage(failedMs: number): Promise<number> {
     const cut = await findCut(this.#request(failedMs)).catch(undefinedIfDamaged);
     const { fromMs } = this.#span;
@@ -223,7 +223,7 @@ export class ArchiveRestore {
   }
 }
 
-/** Used if frames and records are intact, so a blob is corrupt. Most likely, only the newest code needs that blob. */
+/** Returns a time just before the newest deployment. Used if a blob is corrupt: most likely only new code needs it. */
 function beforeNewestDeployment({ partitions, reachedMs }: Cut): number {
   const agents = partitions.flatMap(({ end }) => [...end.dependencies.agents.values()]);
   // A generation is the time of its deployment, unless a clock went back.

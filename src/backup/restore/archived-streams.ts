@@ -1,4 +1,4 @@
-/** Finds the copy of the NATS streams that fits a cut of an archive. See ../archive/upload/streams-watch.ts. */
+/** Finds the archived copy of the NATS streams that fits the restored logs. See ../archive/upload/streams-watch.ts. */
 import { CaxtonError } from "../../base/errors.ts";
 import type { ArchiveReader } from "../archive/archive-reader.ts";
 import {
@@ -13,7 +13,7 @@ import { isoTime, refusalOf } from "./choose-timeline.ts";
 import type { Cut } from "./find-cut.ts";
 import { isDamage, missing, undefinedIfDamaged } from "./partition-ends.ts";
 
-/** Time allowed for copying. Added to `backup.intervalMs`, it gives the maximum age of a copy. */
+/** Time allowed for copying the NATS streams. A copy's maximum age is this plus `backup.intervalMs`. */
 const COPYING_MS_MAX = 10_000;
 
 type Reader = Pick<ArchiveReader, "recordBases" | "recordChanges" | "end" | "span">;
@@ -23,14 +23,14 @@ interface ArchivedStreams extends Pick<WaitingMessages, "read"> {
 }
 
 export interface StreamsAtCut {
-  /** Undefined if the archive lacks a copy. */
+  /** The archived copy of the NATS streams. Undefined if the archive has none that fits the cut. */
   readonly found: ArchivedStreams | undefined;
   /** The copy has every message that was stored before this time. 0 without a copy. */
   readonly currentUntilMs: number;
 }
 
 export interface StreamsRequest {
-  /** Undefined for the end of the timeline. */
+  /** The time to restore to. Undefined for the end of the timeline. */
   readonly toMs: number | undefined;
   /** Leaves out the messages that waited in the streams of NATS. */
   readonly dropsWaiting?: boolean;
@@ -38,20 +38,20 @@ export interface StreamsRequest {
   readonly acceptsOldCopy?: boolean;
 }
 
-/** The copies that were archived after one base (a full snapshot of the records). */
+/** The copies of the NATS streams that were archived after one full backup (base) of the records. */
 interface Copies {
   /** False if the node that wrote the base makes no copies: it has no streams, or runs an earlier release. */
   isCopying: boolean;
-  /** The newest copy that fits the cut. */
+  /** The newest copy of the streams that was completed before the restored log ends (the cut). */
   found?: ArchivedStreams | undefined;
   /** The first copy after the cut, if the streams had never had a message until then. */
   emptyCopy?: ArchivedStreams;
 }
 
 /**
- * Returns undefined if the writer at the cut made no copies. Rejects with RESTORE_TIME_UNAVAILABLE if the operator has
- * chosen a time whose copy is beyond the maximum age, or if there is no copy. An old copy is accepted at the end of the
- * timeline, because no better one exists.
+ * Returns the copy of the NATS streams to restore with `cut`, or undefined if the server made no copies at that time.
+ * Rejects with RESTORE_TIME_UNAVAILABLE if there is no copy, or if the operator has chosen a time whose copy is too
+ * old. An old copy is accepted at the end of the timeline, because no better one exists.
  */
 export async function findStreams(
   reader: Reader,
@@ -138,7 +138,7 @@ async function laterObservations(
   return { currentUntilMs: Math.min(currentUntilMs, reachedMs) };
 }
 
-/** Reads the frames of the last of `bases`. */
+/** Searches the frames from the last of `bases` on for a copy of the NATS streams that fits the cut. */
 async function copiesAfter(
   reader: Reader,
   bases: readonly ListedBase[],
@@ -150,10 +150,10 @@ async function copiesAfter(
   for await (const frame of reader.recordChanges(bases.at(-1)!, reachedMs)) {
     const { copy } = frame;
     copies.isCopying ||= frame.edition !== undefined;
-    // The base's own frames have the time 0, and show whether its writer makes copies.
+    // Stops after the base's own frames (`afterMs` 0) if they show that its writer does not copy the streams.
     if (!copies.isCopying && frame.afterMs > 0) return copies;
     if (copy === undefined) continue;
-    // The cut must contain everything accepted before the copy. Compares frames, because the nodes' clocks differ.
+    // A copy fits only if the cut includes the log ends noted in it. Compares frame numbers, as node clocks differ.
     const isInCut = copy.ends.every((end, each) => end <= partitions[each]!.end.frameNo);
     if (copy.atMs > reachedMs || !isInCut) {
       if (copy.lastSequences === "") copies.emptyCopy = fittedToCut(copy, partitions);
@@ -166,7 +166,7 @@ async function copiesAfter(
   const first = bases.findLastIndex(({ atMs }) => atMs <= edition);
   const source = { reader, bases: bases.slice(Math.max(0, first)), edition, reachedMs };
   const found: ArchivedStreams = { copy: fitting, read: (range) => chunksOf(source, range) };
-  // The edition is older than the oldest base, so its first chunks may have expired.
+  // If the chunks begin before the oldest base, checks that all exist: the first ones may have expired.
   return { ...copies, found: first < 0 ? await ifWhole(found).catch(undefinedIfDamaged) : found };
 }
 
@@ -199,7 +199,7 @@ async function* chunksOf(
   for (const base of source.bases) {
     for await (const { chunk, edition } of source.reader.recordChanges(base, source.reachedMs)) {
       if (chunk?.stream !== stream || edition !== source.edition) continue;
-      // An upload that reported failure may still have been stored, so chunks can be duplicated.
+      // Skips chunks without the next message. Duplicates exist, because a failed upload may still have been stored.
       if (chunk.first > next || chunk.last < next) continue;
       const end = Math.min(chunk.last, last);
       const messages = chunk.messages.filter(([seq]) => seq >= next && seq <= end);

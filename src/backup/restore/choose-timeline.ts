@@ -36,14 +36,14 @@ export function chooseTimeline(
   const { toMs } = wanted;
   let timeline =
     wanted.timeline === undefined ? only(timelines, toMs) : named(timelines, wanted.timeline);
-  // Up to its fork, a timeline shares the history of its parent.
+  // Moves to the parent timeline for a time up to the restore point, because the parent holds that history.
   while (toMs !== undefined && timeline.parent !== undefined && toMs <= timeline.parent.atMs) {
     const parent = timelines.find(({ id }) => id === timeline.parent!.timeline);
     if (parent === undefined) break;
     timeline = parent;
   }
   const { id, span, endDamage, damage } = timeline;
-  // The first timeline has no parent in the archive.
+  // Fails if the time precedes this timeline and corruption hides its parent. The oldest timeline has no parent to try.
   const isEarlier = toMs !== undefined && toMs < (span?.fromMs ?? Infinity);
   if (damage !== undefined && isEarlier && timeline !== timelines[0]) {
     const text = `${damage.message} It named the timeline that has the past of ${id}. Choose that one with --timeline.`;

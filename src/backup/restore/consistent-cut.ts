@@ -10,11 +10,11 @@
  * that includes given frames.
  */
 
-/** A partition's newest message numbers as of one frame, indexed by the other partition. */
+/** A partition's highest message sequence numbers as of one frame, indexed by the other partition. */
 export interface MessageNumbers {
   readonly sent: ArrayLike<number>;
   readonly accepted: ArrayLike<number>;
-  /** Messages that a recovery would not send again. */
+  /** Sequence number up to which sent messages are acknowledged, so that a recovery would not send them again. */
   readonly acknowledged: ArrayLike<number>;
 }
 
@@ -22,8 +22,8 @@ export interface MessageNumbers {
 type Logs = readonly (readonly MessageNumbers[])[];
 
 /**
- * Returns the index of each partition's end. The cut includes all of `wanted` that any consistent cut includes, and as
- * little else as possible. Returns undefined if no cut is consistent.
+ * Returns a consistent cut, as an index into each of `logs`. It reaches the `wanted` indexes as far as consistency
+ * allows, and goes beyond them only as far as consistency requires. Returns undefined if no cut is consistent.
  */
 export function consistentCut(logs: Logs, wanted: readonly number[]): number[] | undefined {
   const latest = latestCut(logs);
@@ -32,7 +32,7 @@ export function consistentCut(logs: Logs, wanted: readonly number[]): number[] |
   for (let isChanged = true; isChanged;) {
     isChanged = false;
     for (const [needing, giving] of pairsOf(logs)) {
-      // Never passes the latest cut, which satisfies the dependencies of all earlier ends.
+      // Extends `giving` until it has all that `needing` depends on. This never goes beyond `latest`.
       for (; lacks(logs, ends, needing, giving); isChanged = true) ends[giving]!++;
     }
   }

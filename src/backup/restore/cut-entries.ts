@@ -25,10 +25,10 @@ export interface CutCopy {
   readonly source: PastSource;
   /** Calls `findCut`, and rejects if the cut is insufficient. Called again if a checkpoint's blobs are corrupt. */
   find(unusable: ReadonlyMap<string, CaxtonError>): Promise<Cut>;
-  /** Returns the listings for `fitRecords` and `fitTombstones`. */
+  /** Returns the records as read at several times around the cut, for `fitRecords` and `fitTombstones`. */
   listings(cut: Cut): Promise<readonly RecordValues[]>;
   readonly dropsLaterTombstones?: boolean;
-  /** The event cursors of the copy of the NATS streams, if there is one. */
+  /** The event cursors (consumer offsets) saved with the copy of the NATS streams, if there is such a copy. */
   readonly cursors?: Cursors | undefined;
 }
 
@@ -81,7 +81,10 @@ export async function* cutEntries(copy: CutCopy): AsyncGenerator<BackupEntry> {
   for (const [key, body] of records) yield { head: { kind: "record", key }, body };
 }
 
-/** Copies a cut's checkpoints and packs, and returns the cut. A node later deletes the blobs of abandoned cuts. */
+/**
+ * Yields a cut's checkpoints and packs, and returns the cut. If one is corrupt, tries another cut. The restored node
+ * later deletes the blobs that only the abandoned cuts needed.
+ */
 async function* checkpointEntries(
   copy: CutCopy,
   blobEntries: (hashes: readonly string[]) => AsyncGenerator<BackupEntry>,
@@ -123,7 +126,7 @@ export async function revisionsOfCut(
   return revisions;
 }
 
-/** Points the frame headers at the cut's checkpoint, because the copy lacks later ones. Adds to `erasures`. */
+/** Yields a partition's frames, pointed at the cut's checkpoint as later ones aren't restored. Fills `erasures`. */
 async function* frames(
   source: PastSource,
   partition: number,

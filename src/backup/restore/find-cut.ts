@@ -19,7 +19,7 @@ const MARGIN_FACTOR = 8;
 const PARTITIONS_AT_ONCE = 4;
 
 export interface CutRequest extends Omit<EndsRequest, "fromMs" | "untilMs"> {
-  /** Infinity for the latest cut. */
+  /** The time to restore to. Infinity for the latest consistent cut. */
   readonly toMs: number;
   /** Time around which the cut is expected: `toMs`, or the end of the source. */
   readonly nearMs: number;
@@ -89,7 +89,7 @@ export async function findCut(
 }
 
 interface PartitionLog extends PartitionEnds {
-  /** Whether a wider window would give earlier ends. */
+  /** Whether a wider time window would find earlier possible log ends. */
   readonly hasEarlier: boolean;
 }
 
@@ -134,7 +134,7 @@ async function readPartition(
     if (lastOf(best) >= starts.at(-1)!.stateFrameNo || (isOlder && best !== undefined)) break;
   }
   if (best === undefined) throw damage;
-  // A later checkpoint proves that frames are missing, even if reading ended without an error.
+  // Reports corruption if the frames end before the newest checkpoint, even if reading ended without an error.
   const isShort = lastOf(best) < starts.at(-1)!.stateFrameNo && !best.hasMore;
   return {
     ...best,

@@ -23,7 +23,10 @@ export type RecordValues = ReadonlyMap<string, Uint8Array>;
 
 const NAMESPACES_KEY: RecordKey = "namespaces";
 
-/** `listings`: the first one after the cut, then others, best first. The caller handles revisions and tombstones. */
+/**
+ * Returns the records to restore. `listings` holds the records as read at several times: first those just after the
+ * cut, then fallbacks, best first. The caller handles revisions and tombstones.
+ */
 export function fitRecords(
   partitions: readonly Pick<CutPartition, "end">[],
   listings: readonly RecordValues[],
@@ -54,7 +57,7 @@ export function fitRecords(
   return { records, agents };
 }
 
-/** Clamps an event cursor to its log end, after which the restored server writes new frames. Other records pass. */
+/** Clamps an event cursor to its log end, where the restored server writes new frames. Other records are unchanged. */
 export function cursorWithinLog(
   key: string,
   value: Uint8Array,
@@ -80,7 +83,7 @@ function fitAgent(
   return record && withFlags(withStatus(record, shares), shares);
 }
 
-/** Rebuilds the record of an agent that changed twice between two listings. Ends any rollout, which the log lacks. */
+/** Builds the record for a logged agent version that no listing of records has. Ends any rollout: the log lacks it. */
 function withVersionOf(logged: LoggedAgent, other: AgentRecord): AgentRecord {
   const { revision, generation, canary } = logged;
   const { namespace, name, status, reason, origin, earlier = [] } = other;

@@ -80,7 +80,7 @@ export async function planFit(
   const erasures = await UndoneErasures.read(stores);
   for (let partition = 0; partition < layout.partitions; partition++) {
     try {
-      // The recovery may read past this frame. Later frames come from a live owner, whose checkpoints must be kept.
+      // Notes the log end first. Any later frames that the recovery reads are a live owner's, whose checkpoints stay.
       const lastFrameNo = await stores.log.lastSequence(partition);
       ends[partition] = lastFrameNo;
       const [recovered, state] = await data.recover(partition, lastFrameNo);
@@ -102,7 +102,7 @@ export async function planFit(
 /** Called by each node of a recovered cluster, before it reads the agents. */
 export async function fitStores(stores: Stores, layout: StoresLayout, log: Logger): Promise<void> {
   const { damaged, fallbacks, records, undeployed } = await planBesideOthers(stores, layout);
-  // Does not abort the node's startup: a partition that really is corrupt refuses to open.
+  // Logs damaged partitions without aborting the startup: a partition that really is corrupt refuses to open.
   for (const facts of damaged) log.error(facts, "found no complete start of a partition");
   for (const fallback of fallbacks) {
     if (await fallBack(stores.log, fallback)) log.warn(fallback, "chose an older checkpoint");
@@ -117,7 +117,7 @@ export async function fitStores(stores: Stores, layout: StoresLayout, log: Logge
   }
 }
 
-/** Plans again if a revision that a replay has just read is missing, which means that a live node has deleted it. */
+/** Runs `planFit`, and retries if data is missing: a live node may have deleted a revision that a replay just read. */
 async function planBesideOthers(stores: Stores, layout: StoresLayout): Promise<StoresFit> {
   for (let plans = 1; ; plans++) {
     try {
@@ -171,13 +171,13 @@ async function planRecords(
     else incomplete.push(id);
   }
   const wanted = new Map<string, Uint8Array | undefined>();
-  // Nodes don't load retired revisions, but an older checkpoint may need one.
+  // Restores the records of retired revisions that an older checkpoint needs: nodes don't load retired ones.
   for (const revision of await revisionsOfCut(source, { partitions }, [])) {
     if (!whole.has(revision.id)) wanted.set(revisionKey(revision.id), writeRevision(revision));
     whole.add(revision.id);
   }
   const agents = under(AGENT_PREFIX).map(readAgent);
-  // A listing is not atomic: during a deployment, it can contain the agent's record but not its revision.
+  // Looks up missing revisions again: listing records is not atomic, so it can return an agent without its revision.
   for (const id of new Set(agents.flatMap(revisionsOf)).difference(whole)) {
     if (await source.revision(id)) whole.add(id);
   }
@@ -189,7 +189,7 @@ async function planRecords(
     const fitted = logged.get(name);
     logged.delete(name);
     const isIncomplete = revisionsOf(record).some((id) => !whole.has(id));
-    // If the record is ahead of the logs, the nodes finish that change themselves.
+    // Keeps a complete record that is not behind the logs. If it is ahead, the nodes finish that change themselves.
     if (!isIncomplete && (record.generation ?? 0) >= (fitted?.generation ?? 0)) continue;
     if (isIncomplete) undeployed.push(name);
     wanted.set(AGENT_PREFIX + name, fitted && writeAgent(withRevisionsOf(whole, fitted)));
@@ -199,7 +199,8 @@ async function planRecords(
   const withTombstones = new Map(values);
   fitTombstones(withTombstones, [], [], ends);
   for (const [key, value] of withTombstones) {
-    // Lagging logs and blobs may still hold data that an erasure round removed, or lack the frames that it waits for.
+    // Clamps cursors to the log ends, and restarts erasure: lagging logs and blobs may still hold data that an erasure
+    // round removed, or lack the frames that the round waits for.
     const fitted =
       key === PROGRESS_KEY ? asProgressOfCopy(value) : cursorWithinLog(key, value, ends);
     if (Buffer.compare(fitted, values.get(key)!) !== 0) wanted.set(key, fitted);

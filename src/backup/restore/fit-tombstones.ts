@@ -17,8 +17,9 @@ import { logPosition, sequenceOf } from "../../actors/partition/index.ts";
 import type { RecordValues } from "./fit-records.ts";
 
 /**
- * Uses both `listings`, the records from other times, and the erasures in the frames: an erasure may be older than the
- * cut's frames, and if two erasures followed each other during an outage, no listing has the first.
+ * Updates the tombstones in `records` from `listings` (the records at other times) and from the erasures in the frames.
+ * Both are needed: an erasure may be older than the restored frames, and if two erasures followed each other during an
+ * outage, no listing has the first.
  *
  * A tombstone from after the cut may have replaced an earlier one, or may complete an agent's removal from before the
  * cut. So it is kept although it hides too much, unless `dropsLater` requests the records as of the cut.

@@ -26,7 +26,7 @@ interface TimelineRecords {
 }
 
 export interface LaterChanges {
-  /** The newest records of each timeline, plus the oldest if the timeline does not continue from the restore point. */
+  /** The newest records of each timeline, and also its oldest if the timeline branched off before the restore point. */
   readonly records: readonly TimelineRecords[];
   /** Escaped addresses of the actors, and names of the agents, that were erased later. Sorted. */
   readonly erased: readonly string[];
@@ -63,7 +63,7 @@ export async function readLaterChanges(
     const { span, endDamage, createdAtMs } = timeline;
     const index = new TimelineIndex(archive.objects, timeline);
     const hiddenAfter = async (ms = createdAtMs): Promise<void> => {
-      // A timeline that ended before the restore point is irrelevant. Its batch names show that without a key.
+      // Ignores a timeline that ended before the restore point. Its batch names show this without the encryption key.
       if (Math.max(ms, await index.newestMs()) >= moment.atMs) knownUntilMs.push(ms);
     };
     if (endDamage !== undefined) await hiddenAfter(span?.toMs);
@@ -71,7 +71,7 @@ export async function readLaterChanges(
     const continues = continuing.has(timeline.id);
     const reader = new ArchiveReader(index);
     const endMs = Math.max(moment.atMs, span.toMs);
-    // The records may reach further than the slowest partition.
+    // Reads the newest records, which may be archived beyond the restorable range: the slowest partition limits that.
     const newest = await recordsIfIntact(reader, endMs + YEAR_MS);
     const intact = newest ? undefined : await newestIntactRecords(reader, moment.atMs, endMs);
     if (newest === undefined) await hiddenAfter(intact?.atMs);
@@ -92,7 +92,10 @@ export async function readLaterChanges(
   return { records, erased, unnamed: names.size - erased.length, unknownAfterMs };
 }
 
-/** Finds names for tombstones with unreadable frames. Misses receivers of messages in an outbox or a NATS stream. */
+/**
+ * Resolves tombstones whose frames are unreadable, by hashing the names in the restored data. Misses actors that occur
+ * only as receivers of messages in an outbox or a NATS stream.
+ */
 async function addRestoredNames(
   names: Map<string, string | undefined>,
   moment: RestoredMoment,
@@ -147,7 +150,7 @@ function* laterTombstones(
   }
 }
 
-/** Finds the name for a tombstone, which stores only a hash, in the log entry that the tombstone points to. */
+/** Returns an erased name from the log entry that its tombstone points to. The tombstone stores only a hash. */
 async function erasedIn(
   { log }: ArchiveReader,
   partition: number,

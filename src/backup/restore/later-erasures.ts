@@ -20,12 +20,15 @@ import {
 } from "../../actors/log/index.ts";
 
 const PREFIX = "restore/erasures/" satisfies RecordKey;
-/** Keeps a record below 256 KiB. */
+/** Names per record. Keeps a record below 256 KiB. */
 const PAGE_NAMES_MAX = 250;
 
 type WithRecords = Pick<Storage, "records">;
 
-/** Called by every restore. Keeps already listed names only if their server was paused and had not erased them. */
+/**
+ * Stores `names` in `records`. Called by every restore. Names stored by an earlier restore are kept only if the server
+ * was still paused and had not erased them again.
+ */
 export function addLaterErasures(records: Map<string, Uint8Array>, names: readonly string[]): void {
   const pause = records.get("node/pause" satisfies RecordKey);
   const inherited = new Set<string>();
@@ -65,7 +68,10 @@ export function listedIds(records: Iterable<readonly [string, Uint8Array]>): Set
   return new Set(listedNames(records).map(tombstoneIdOf));
 }
 
-/** Flags listed tombstones as reapplied. Deletes the last page first, so the rest stays readable after a crash. */
+/**
+ * Deletes the stored names, after flagging their tombstones as reapplied erasures. Deletes the last page first, so that
+ * the rest stays readable after a crash.
+ */
 export async function dropLaterErasures(storage: WithRecords): Promise<void> {
   const pages = await storage.records.list(PREFIX);
   const listed = listedIds(pages.map(({ key, value }) => [key, value]));

@@ -82,7 +82,7 @@ export function missing(what: string): CaxtonError {
   return new CaxtonError("STORAGE_CORRUPT", `${what} is missing.`);
 }
 
-/** Also returns the state after the last frame read. It is large, so callers hold only one partition's at a time. */
+/** Returns the possible log ends and the final state. The state is large, so callers hold only one at a time. */
 export async function readEnds(
   request: EndsRequest,
   partition: number,
@@ -136,7 +136,7 @@ class EndsReader {
         visitEntries(frame, header, { ...IGNORED_ENTRIES, turn, upgrade: turn });
         continue;
       }
-      // A superseded epoch frame changes nothing, and may be older than the frames before it.
+      // Ignores the time of a superseded epoch frame: it changes nothing, and may be older than the frames before it.
       if (isValid) this.#wallMs = sealedMs(header, this.#recovery.state.time.lastNowMs);
       if (this.#wallMs > fromMs || this.#ends.length > 0) this.#listNewest();
       await this.#apply(record.sequence, frame);

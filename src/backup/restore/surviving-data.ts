@@ -46,13 +46,13 @@ export class SurvivingData {
     this.#request = { ...layout, ...times, source, code: new PastCode(source) };
   }
 
-  /** Recovers at least up to frame `last`, from the newest usable checkpoint. Else rejects with the first error. */
+  /** Recovers up to frame `last` or beyond, from the newest usable checkpoint. Without one, throws the first error. */
   async recover(partition: number, last: number): Promise<[CutPartition, PartitionState]> {
     let damage: CaxtonError | undefined;
     for await (const start of this.#starts(partition, last)) {
       const [log, state] = await readEnds(this.#request, partition, start);
       const end = log.ends.at(-1);
-      // A replay from an older checkpoint would stop at the same frame.
+      // Fails without trying older checkpoints: their replays would stop at the same frame.
       if (end !== undefined && end.frameNo < last)
         throw log.damage ?? missing(`Frame ${end.frameNo + 1}`);
       const pack = end && (await this.#firstMissing(end.dependencies.packs));

@@ -39,7 +39,7 @@ export class UndoneErasures {
   /** Called with the state at the end of each partition's log. */
   add(state: PartitionState, { frameNo, wallMs }: PossibleEnd): void {
     const { id: partition } = state;
-    // An erasure round writes to every log before it drops its tombstones.
+    // A log that ends before tombstones were last dropped may lack their erasures: a round first writes to every log.
     if (frameNo > 0 && wallMs < this.#droppedMs)
       this.unnamed.push({ partition, fromMs: wallMs, toMs: this.#droppedMs });
     const later = new Set<string>();

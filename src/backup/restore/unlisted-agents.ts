@@ -1,4 +1,4 @@
-/** Rebuilds the records of agents that were deployed and deleted between two listings, so only the logs have them. */
+/** Rebuilds the records of agents that only the logs have: they were deployed and deleted between two record reads. */
 import {
   AGENT_PREFIX,
   type AgentRecord,
@@ -10,7 +10,7 @@ import type { Cut } from "./find-cut.ts";
 import type { RecordValues } from "./fit-records.ts";
 import { missing } from "./partition-ends.ts";
 
-/** A revision does not distinguish AssemblyScript from other modules. */
+/** The language for each kind of guest. AssemblyScript counts as "wasm", because a revision does not distinguish it. */
 const LANGUAGES: Readonly<Record<GuestKind, string>> = {
   core: "wasm",
   component: "wasm",
@@ -19,7 +19,7 @@ const LANGUAGES: Readonly<Record<GuestKind, string>> = {
   python: "python",
 };
 
-/** Returns an extra listing for `fitRecords`, which then fills in status, flags and version from the logs. */
+/** Returns the rebuilt records, as an extra listing. `fitRecords` fills in status, flags and version from the logs. */
 export async function unlistedAgents(
   source: PastSource,
   { partitions }: Pick<Cut, "partitions">,

@@ -1,4 +1,4 @@
-/** Counts the topic messages that a JetStream server would still deliver from its log, and an embedded one never. */
+/** Counts the topic messages in the log that a JetStream server would still deliver, but an embedded one would not. */
 import type { BackupEntry } from "../../base/backup-format.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { isSuperseded, readFrameHeader } from "../../storage/frame-codec.ts";
@@ -34,9 +34,9 @@ const ENTRIES_MAX = 1_000_000;
 
 export class UnpublishedTopics {
   readonly #cursors: ReadonlyMap<number | undefined, number>;
-  /** The events after the cursors. */
+  /** Events in frames after their partition's consumer offset (cursor), which may not have been delivered yet. */
   readonly #events: (EventPosition & { readonly topic: string; readonly revision: number })[] = [];
-  /** The deliveries of these events that the log has. */
+  /** The deliveries of `#events` to subscribers that the log shows as accepted. */
   readonly #accepted = new Set<string>();
   readonly #manifests = new Map<number, AgentManifest>();
   /** The stable revision of each agent. Only its topics are in effect. */

@@ -64,7 +64,7 @@ export class ActorAdmin implements ActorOperations {
       ...this.locate(address),
     });
     if (actor !== undefined) return actor;
-    // Rejects with AGENT_NOT_FOUND if the agent is missing too. Another node may have deployed or deleted it.
+    // Reports AGENT_NOT_FOUND if the agent is missing too. Refreshes first, in case another node has changed the agent.
     const { namespace, agent } = parsePlainAddress(address);
     await this.announcer.refresh();
     this.registry.get(namespace, agent);

@@ -43,7 +43,7 @@ export class DeadLetterAdmin implements DeadLetterOperations {
     try {
       await this.dispose(id, "dead-letter-retry");
     } catch (error) {
-      // The partition also skips the retry if a reason to refuse it arose after the check. Reports that reason.
+      // Checks again, to report the real reason: a partition that refuses the retry also answers DEAD_LETTER_NOT_FOUND.
       if (hasCode(error, "DEAD_LETTER_NOT_FOUND")) checkRetry(await this.get(id).catch(() => ({})));
       throw error;
     }

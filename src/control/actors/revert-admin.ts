@@ -64,7 +64,7 @@ export class RevertAdmin implements ReplacementOperations {
     const prepared = await this.#prepare("revert", address, to, address);
     const { seen, copied, request } = prepared;
     const isAsExpected = ifTurn === undefined || ifTurn === seen.turns;
-    // Reads the turns first, so that no revert takes place whose effects can't be listed.
+    // Lists the effects of the turns to undo first, so that a revert fails if they can't be listed.
     const range = { address, turn: copied.turn, newestTurn: ifTurn ?? seen.turns };
     let taken = await inspector.first("takenBack", range);
     let turn: number | undefined = seen.turns + 1;
@@ -155,7 +155,10 @@ export class RevertAdmin implements ReplacementOperations {
     };
   }
 
-  /** A deletion in flight also counts, because the history shows the deleted turns until the tombstone is complete. */
+  /**
+   * Returns a test for whether the actor was deleted since this call. A deletion in flight counts too, because the
+   * history shows the deleted turns until the tombstone is complete.
+   */
   async #watchDeletions(address: string): Promise<Prepared["isSourceDeleted"]> {
     const { tombstones, partitions } = this.#ports;
     const partition = partitions.of(address);

@@ -10,7 +10,7 @@ import {
 } from "../../actors/partition/index.ts";
 import type { PartitionAccess } from "../../actors/pool/index.ts";
 
-/** A short timeout, because the counters matter most while a node is down. */
+/** Time to wait for a partition's counters. Short, because the counters matter most while a node is down. */
 const ANSWER_MS_MAX = 1500;
 
 export async function readActivity(

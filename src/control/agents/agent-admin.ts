@@ -136,7 +136,7 @@ export class AgentAdmin implements AgentOperations {
     const agent = fullName({ namespace, name });
     const times = await controller.exclusively(async () => {
       const isGone = registry.find(namespace, name) === undefined;
-      // An erasure can be retried, and can follow a deletion that did not erase.
+      // Erases the remains of an agent that is already deleted: by an interrupted erasure, or without erasure.
       if (isGone && erases && (await erasure.hasRemainsOfAgent(agent)))
         return erasure.deleteAgent(agent, true, () => controller.reconcile(agent));
       const record = registry.get(namespace, name);

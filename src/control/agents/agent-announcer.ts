@@ -18,7 +18,7 @@ export class AgentAnnouncer {
     if (this.registry.isShared) this.announce(await this.registry.refresh());
   });
 
-  /** Returns the blobs of all revisions. Reads the retired ones second, to catch a revision retired meanwhile. */
+  /** Returns the blobs of all revisions. Reads retired revisions last, so that one retired meanwhile is not missed. */
   async currentBlobs(): Promise<string[]> {
     await this.refresh();
     await this.registry.retired.refresh();
@@ -35,7 +35,7 @@ export class AgentAnnouncer {
     this.announceEphemeral();
   }
 
-  /** Sends the names of the agents whose turns are not logged to every worker. */
+  /** Tells every worker which agents are ephemeral. */
   announceEphemeral(): void {
     this.workers.broadcast({ kind: "ephemeral", agents: this.registry.ephemeral() });
   }

@@ -69,7 +69,7 @@ export class AgentController {
     change: string,
   ): Promise<AgentRecord> {
     const { registry, announcer } = this.#ports;
-    // The storage's compare-and-set uses the registry's latest read, which may be newer than `before`.
+    // Compares with `before` first: the compare-and-set checks only the registry's latest read, which may be newer.
     if (registry.find(record.namespace, record.name) !== before) throw conflict(fullName(record));
     await registry.put(record);
     this.#ports.faultPoint(`${change}.after-record`);
@@ -114,7 +114,9 @@ export class AgentController {
     requireFeature(this.#versionFor(record), feature, subject);
   }
 
-  /** A record with a generation proves that the cluster version was raised, even if this node does not know yet. */
+  /**
+   * Returns the cluster version. A record with a generation proves it was raised, even if this node has not seen it.
+   */
   #versionFor(record: AgentRecord | undefined): number {
     return Math.max(this.clusterVersion, record?.generation === undefined ? 0 : SINCE.rollouts);
   }

@@ -37,8 +37,8 @@ export function missingEntries(
 }
 
 /**
- * Returns true if the record has been changed again since this change was made. In a cluster, a change may reach a
- * partition after a later one from another node, and would then undo it.
+ * Returns true if the agent's record has changed again since `control` was derived from it. In a cluster, a control
+ * entry may reach a partition after a later one from another node, and would then undo that later change.
  */
 export function isSuperseded(control: Control, record: AgentRecord | undefined): boolean {
   if (control.kind === "deploy") {
@@ -46,10 +46,10 @@ export function isSuperseded(control: Control, record: AgentRecord | undefined):
     return control.generation !== record.generation;
   }
   if (control.kind === "pin" && control.revision !== undefined) {
-    // A revision that the record no longer lists may have been deleted.
+    // Rejects a pin to a revision that the record no longer lists, because that revision may have been deleted.
     return record === undefined || !revisionsOf(record).includes(control.revision);
   }
-  // A partition ignores stale flags itself, but a deleted agent's flags must not reach a new agent of that name.
+  // Rejects a deleted agent's flags, which a new agent of that name must not get. Partitions ignore other stale flags.
   if (control.kind === "flags") return record?.flags === undefined;
   if (control.kind === "suspend") return record?.status !== "suspended";
   if (control.kind === "resume") return record?.status !== "running";

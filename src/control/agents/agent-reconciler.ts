@@ -52,7 +52,7 @@ export class AgentReconciler {
     });
   }
 
-  /** Does not await the partitions, so that a partition that can't write does not delay the others. */
+  /** Reconciles outdated partitions in the background, so that one that can't write does not delay the others. */
   async check(): Promise<void> {
     const { registry, announcer, pool, own, tasks } = this.#ports;
     await announcer.refresh();

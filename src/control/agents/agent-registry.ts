@@ -164,7 +164,7 @@ export class AgentRegistry {
     const deploying = new Set(
       (await this.storage.records.list(DEPLOYING_PREFIX)).map(({ key }) => key),
     );
-    // A deployment can no longer write the agent's record once a later deployment has written it.
+    // A deployment also counts as ended once a later one has written the agent's record, as its own write must fail.
     const isSettled = ({ id, agent }: AgentRevision): boolean => {
       if (!this.isShared || !deploying.has(DEPLOYING_PREFIX + id)) return true;
       const record = this.agents.get(agent)?.value;
@@ -204,7 +204,7 @@ export class AgentRegistry {
     }
     this.modules.keepOnly(this.allRevisions());
     for (const sha256 of this.blobs()) blobs.delete(sha256);
-    // Another node may have stored the same blob for its next revision. A cluster leaves the blobs to BlobSweep.
+    // In a cluster, leaves the blobs to BlobSweep: another node may have stored the same blob for its next revision.
     for (const sha256 of this.isShared ? [] : blobs) await this.storage.blobs.delete(sha256);
     return unused.length > 0;
   }
@@ -309,7 +309,7 @@ export class AgentRegistry {
       const { records } = this.storage;
       if (this.isShared)
         await records.put(DEPLOYING_PREFIX + record.id, Buffer.from(record.agent), null);
-      // The id may still be taken: nodes of earlier releases use ids without reserving them.
+      // Writes only if the id is free: nodes of earlier releases use ids without reserving them.
       const written = await records.put(revisionKey(record.id), writeRevision(record), 0);
       if (written.kind === "written") {
         await this.modules.load(record);
@@ -341,7 +341,7 @@ export class AgentRegistry {
     }
   }
 
-  /** Called once the agent's record references the revision, or never will. An unused revision can then be deleted. */
+  /** Removes a revision's in-flight marker. Called once the agent's record references the revision, or never will. */
   async endDeployment(revision: number): Promise<void> {
     if (this.isShared) await this.storage.records.delete(DEPLOYING_PREFIX + revision, null);
   }

@@ -4,7 +4,7 @@ import { CaxtonError } from "../../base/errors.ts";
 import { type AgentManifest, type AgentRecord, newestRevision } from "../../actors/agent/index.ts";
 import type { AgentRegistry } from "./agent-registry.ts";
 
-/** During a rollout, the longer time of the two versions applies. */
+/** Returns an agent's history retention. During a rollout, the longer one of its two versions applies. */
 export function keepMsOf(registry: AgentRegistry, agent: AgentRecord, defaultMs: number): number {
   const times = [agent.revision, newestRevision(agent)].map(
     (id) => registry.revision(id).manifest.history?.keepMs ?? defaultMs,
@@ -12,7 +12,7 @@ export function keepMsOf(registry: AgentRegistry, agent: AgentRecord, defaultMs:
   return maxOf(times);
 }
 
-/** Agents share the logs, so the logs are retained for the longest time that any agent requests. */
+/** Returns the longest retention that any agent requests. The logs are kept that long, because agents share them. */
 export function longestKeepMs(registry: AgentRegistry, defaultMs: number): number {
   const times = registry.all().map((agent) => keepMsOf(registry, agent, defaultMs));
   return times.length === 0 ? defaultMs : maxOf(times);

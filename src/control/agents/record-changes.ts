@@ -46,7 +46,7 @@ export function passStep(before: RollingRecord, baseline: UsageCounts, nowMs: nu
 
 export function promote(before: RollingRecord, reason: string, nowMs: number): AgentRecord {
   const { rollout } = before;
-  // The version's new schedules begin now.
+  // Sets the deployment time to now, because the version's new schedules start from that time.
   const record = switchTo(before, { ...rollout.to, deployedAtMs: nowMs });
   return { ...record, rollout: { ...rollout, state: "promoted", reason, changedAtMs: nowMs } };
 }

@@ -68,7 +68,7 @@ export class RetiredRevisions {
     );
   }
 
-  /** Does nothing if the storage is full: history has lower priority. `shared` has the blobs that stay anyway. */
+  /** Stores a retired revision, unless the storage is full: history has low priority. `shared` blobs stay anyway. */
   async add(revision: RevisionRecord, shared: ReadonlySet<string>): Promise<void> {
     const { records, blobs } = this.#storage;
     let retiredBytes = 0;

@@ -18,7 +18,7 @@ interface DelayPorts {
 export class ErasureDelays {
   readonly #ports: DelayPorts;
   readonly #lines = new RateLimiter(WARN_EVERY_MS);
-  /** Names no actors, because callers of all namespaces may read the status. */
+  /** The warning for the node's status. It names no actors, because callers of all namespaces may read the status. */
   warning: string | undefined;
 
   constructor(ports: DelayPorts) {

@@ -70,7 +70,7 @@ export class ErasureRounds {
     };
     const isCopy = progress.round > 0 && progress.dataId !== this.#ports.dataId;
     if (!isCopy) await this.#dropTombstones(deletions, progress, save);
-    // On copied data, a round begins without the minimum spacing, because the copied round may lack its key.
+    // On restored or copied data, begins a new round at once: the round in progress may have lost its encryption key.
     const next = await (isCopy
       ? this.#begin(deletions, { ...progress, beganMs: 0 }, 0)
       : this.#advance(deletions, progress));
@@ -103,7 +103,7 @@ export class ErasureRounds {
         await this.#ports.eraseStreams(deletions);
         if (now.key !== undefined) {
           await storage.blobs.delete(now.key, stage.begun);
-          // A running backup postpones deletions, and `finish` would store the key and the expired excerpts again.
+          // Waits until the key is gone: a backup defers deletions, and `finish` would store it and old excerpts again.
           if ((await storage.blobs.get(now.key)) !== undefined) {
             this.#expiredRound = 0;
             return undefined;
@@ -126,7 +126,7 @@ export class ErasureRounds {
     const waiting = [...tombstones].filter(
       ([id, { atMs, round = Infinity }]) => !isKeptId(id) && atMs > 0 && round > doneRound,
     );
-    // A restore may have dropped the tombstones for which a copied round began.
+    // Repeats an unfinished round even without tombstones, because a restore may have dropped them.
     if (waiting.length === 0 && !isUnfinished(last)) return undefined;
     if (Math.abs(nowMs() - last.beganMs) < spacingMs) return undefined;
     const round = last.round + 1;
@@ -148,7 +148,7 @@ export class ErasureRounds {
     );
   }
 
-  /** Returns each partition's renewed checkpoint, or undefined if one is missing. That partition then writes it. */
+  /** Requests a new checkpoint from each partition. Returns their frame numbers, or undefined until all are written. */
   async #renew(
     { round, stage }: ErasureProgress,
     replacesPacks: boolean,
@@ -189,7 +189,8 @@ export class ErasureRounds {
     const { partitions } = this.#ports;
     // If the archive is down, the tombstones are kept, and the next round is not delayed.
     const oldest = await oldestArchived(this.#ports, partitions.ids).catch(() => [0]);
-    // Any partition's log may have messages of the actor, but the archive exposes its history only through its own.
+    // Keeps a tombstone while the archive has a checkpoint from before it. Checks only the actor's own partition: other
+    // logs may have its messages, but the archive exposes its history only through that one.
     const spent = erased.filter(
       ([, { positions, pending }]) =>
         pending === undefined &&

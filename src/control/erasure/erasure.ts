@@ -37,7 +37,7 @@ const CHECK_MS = 3000;
 const PENDING_MS_MAX = 60_000;
 /** Time allowed for a round, besides its wait for retention: this many checkpoint intervals, plus WORK_MS. */
 const WORK_CHECKPOINTS = 10;
-/** Includes three minutes after which NATS servers have compacted the Raft logs of their streams. */
+/** Fixed part of the time allowed for a round. Includes three minutes for NATS servers to compact their Raft logs. */
 const WORK_MS = 300_000;
 
 export interface ErasurePorts
@@ -88,7 +88,7 @@ export class Erasure implements ErasureOperations {
   async readDeletions(): Promise<PastDeletions> {
     const { tombstones, storage } = this.#ports;
     const deletions = await tombstones.read();
-    // Read second, because a tombstone is added to `dropped` before it is removed.
+    // Reads `dropped` after the tombstones, because a tombstone is added to `dropped` before it is removed.
     const { dropped } = await readProgress(storage);
     let newestMs = dropped.atMs;
     for (const [, { atMs }] of deletions.tombstones) newestMs = Math.max(newestMs, atMs);
@@ -135,7 +135,7 @@ export class Erasure implements ErasureOperations {
     const { partitions, clusterVersion, log } = this.#ports;
     if (erases) requireFeature(clusterVersion(), "erasure", "Erasing an agent");
     const id = erases ? tombstoneIdOf(agent) : keptIdOf(agent);
-    // Deleting an agent is a way to free space, so it must work even if the storage is full.
+    // Skips the tombstone if the storage is full: deleting an agent is a way to free space, so it must still work.
     const unlessFull = (error: unknown): undefined => {
       if (!hasCode(error, "STORAGE_FULL")) throw error;
       log.warn({ agent }, "kept the history of a deleted agent: the storage is full");
@@ -159,7 +159,7 @@ export class Erasure implements ErasureOperations {
     return (await Promise.all(letters)).flat().length > 0;
   }
 
-  /** Allows for two rounds, because a deletion may have to wait for a round that has just begun. */
+  /** The deadlines for erasing data deleted now. Allows for two rounds, because one may have just begun. */
   get #times(): ErasureTimes {
     const erasedByMs = Math.ceil(this.#ports.nowMs() + 2 * this.#roundMs);
     const delayMs = archiveDelayMs(this.#ports.backup);
@@ -168,7 +168,7 @@ export class Erasure implements ErasureOperations {
 
   async #hasRemains(address: string, partition: number): Promise<boolean> {
     const deletions = await this.#ports.tombstones.read();
-    // An agent that was deleted without erasure has left the traces and log lines of its actors.
+    // Checks the agent's tombstones too: a deletion without erasure leaves the traces and log lines of its actors.
     const ofAgent = [tombstoneIdOf, keptIdOf].map((idOf) =>
       deletions.tombstones.get(idOf(agentOf(address))),
     );
@@ -234,7 +234,7 @@ export class Erasure implements ErasureOperations {
     const times = { snapshotsMs: WORK_CHECKPOINTS * checkpointMs, roundMs: this.#roundMs };
     await this.#delays.review(before, times);
     await this.#rounds.step(deletions);
-    // Set last, so that a step that keeps failing also fails each check, and becomes a warning.
+    // Delays the next step only after a success, so that a failing step fails every check and becomes a warning.
     this.#nextStepMs = nextStepMs;
   }
 

@@ -21,7 +21,7 @@ export async function eraseNodeFiles(
   const path = join(directory, "agent-logs", "erased-round");
   const last = Number(await readFile(path, "utf8").catch(() => "0"));
   if (last === round) return;
-  // A node that was down may have missed tombstones. It can't tell whose they were, so it drops all lines that old.
+  // If tombstones were dropped while this node was down, erases all lines up to their time: their actors are unknown.
   const missedMs = last >= dropped.round ? 0 : dropped.atMs;
   await eraseLines((address, timeMs) => timeMs <= missedMs || deletions.covers(address, timeMs));
   for (const name of ["before-upgrade", "before-upgrade.unfinished"]) {
@@ -30,8 +30,8 @@ export async function eraseNodeFiles(
       log.warn({ name }, "removed the copy from before an upgrade, which may have deleted actors");
     }
   }
-  // Without this file, every startup would delete the pre-upgrade copy, even that of a later upgrade. A node on NATS
-  // may have no directory.
+  // Records the erased round, or every startup would delete the pre-upgrade copy, even that of a later upgrade.
+  // Tolerates a missing data directory, which a node on NATS may not have.
   await mkdir(dirname(path), { mode: 0o700 }).catch(() => undefined);
   await writeFile(path, String(round)).catch(ifMissing);
 }

@@ -35,7 +35,7 @@ export async function beginTombstone(
   const pending = { sinceMs: nowMs(), after: Object.fromEntries(await Promise.all(ends)) };
   let kept: PendingDeletion = pending;
   await tombstones.change([id], (tombstone) => {
-    // An interrupted deletion may have left entries, which must still be found.
+    // Keeps the start positions of an interrupted deletion, so that its log entries are still found.
     kept = { ...pending, after: tombstone?.pending?.after ?? pending.after };
     return { atMs: 0, positions: {}, ...tombstone, pending: kept };
   });
@@ -99,7 +99,7 @@ export async function restoreTombstones(
       for await (const { header, frame } of scanInTimeOrder(log, ranges))
         erasures.add(frame, header);
     } catch (error) {
-      // A damaged partition must not keep the others from opening.
+      // Skips the rest of a damaged log, so that the other partitions can still open.
       if (!isDamage(error)) throw error;
     }
     const { newest } = erasures;

@@ -40,7 +40,7 @@ export class ShadowReplayAdmin implements RehearsalOperations {
     return this.#inspector.run("record", range, signal);
   }
 
-  /** On timeout, ends with the results so far. */
+  /** Runs a shadow replay on a sample of actors. On timeout, ends with the results so far. */
   async *#sample(
     trial: Trial,
     scope: RehearsalSample,

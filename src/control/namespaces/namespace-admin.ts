@@ -91,7 +91,7 @@ export class NamespaceAdmin implements NamespaceOperations {
     const after = namespaceText(wanted);
     let before = "";
     await this.#change(isDryRun === true, () => {
-      // An existing record proves that the cluster version is high enough, even if this node does not know yet.
+      // Checks the cluster version only for the first namespace: an existing record proves that it is high enough.
       if (namespaces.generation === 0) {
         requireFeature(controller.clusterVersion, "namespaces", "A namespace");
       }
@@ -125,7 +125,7 @@ export class NamespaceAdmin implements NamespaceOperations {
     });
   }
 
-  /** Writes to the partitions even if `update` changes nothing, because the call may retry an interrupted one. */
+  /** Updates the record, then all partitions, even if `update` changes nothing: this may retry an interrupted call. */
   #change(isDryRun: boolean, update: () => DeclaredNamespace[] | undefined): Promise<void> {
     const { namespaces, controller, partitions } = this.#ports;
     return controller.exclusively(async () => {
@@ -151,7 +151,7 @@ export class NamespaceAdmin implements NamespaceOperations {
   #control(): NamespacesControl {
     const { generation, all } = this.#ports.namespaces;
     const rules = all.map(({ name, callers, quota }) => [name, { callers, quota }] as const);
-    // The storage's limit for a frame may have been lowered.
+    // Checks the size again, because the storage's limit for a frame may have been lowered since the last change.
     this.#checkSize(rules);
     return { kind: "namespaces", generation, rules };
   }

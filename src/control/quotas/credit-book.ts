@@ -15,7 +15,7 @@ const RATIONED_MS = 10_000;
 export class CreditBook {
   /** The time up to which the mailboxes of an agent in a partition are rationed. */
   readonly #untilMs = new Map<string, number>();
-  /** The reports from which the last round has given credit. */
+  /** The worker reports on which the last round's credits were based. */
   #divided = new Set<WorkerReport>();
 
   /** Returns the credits for one round. Each worker gets the same ones. A partition stays rationed while it moves. */
@@ -35,7 +35,8 @@ export class CreditBook {
     const rationed = backlogs.filter((backlog) => this.#untilMs.has(keyOf(backlog)));
     const reaches = reachedFrom(new Set(rationed.map(({ agent }) => agent)), reports);
     const credits = rationed.map(({ agent, partition, bytes, bytesMax }) => {
-      // A stale report would hand out the same space twice. Even a fresh one misses sends made with the last credit.
+      // Grants nothing on a report already used, which would hand out the same space twice. Grants only half on a fresh
+      // one, because it misses the sends made with the last credit.
       const share = divided.has(reportsByPartition.get(partition)!) ? 0 : 0.5 / reports.length;
       const free = CREDIT_UP_TO * bytesMax - bytes;
       return {

@@ -25,7 +25,7 @@ export class QuotaAdmin implements QuotaOperations {
   readonly keeper: QuotaKeeper;
   readonly #ports: QuotaAdminPorts;
   readonly #inCluster: UseReader;
-  /** Replaced when the node's partitions change, because a reader would keep counting those that have moved away. */
+  /** Reads this node's usage. Replaced when its partitions change, or it would keep counting those that moved away. */
   #onNode: { readonly partitions: string; readonly read: UseReader } | undefined;
 
   constructor(ports: QuotaAdminPorts) {

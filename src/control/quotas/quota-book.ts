@@ -88,7 +88,7 @@ export class QuotaBook {
     const grants = new Map(this.reports.map((report) => [report, [] as NamedGrant[]]));
     const balances = new Map<string, number>();
     for (const [name, parts] of this.parts()) {
-      // A worker that has not seen a quota change yet still has the old quota, and ignores its grant.
+      // Takes the quota from a fresh report. A worker that still has an older quota ignores its grant.
       const { quota } = parts.reduce((a, b) => (isChanged(b) ? b : a)).use;
       const balance = balanceOf(quota, this.balances.get(name), parts, nowMs - this.dividedAtMs);
       balances.set(name, balance);

@@ -64,7 +64,7 @@ export class QuotaKeeper {
       this.#granting.add(worker);
       void ports
         .query({ kind: "quota-grants", partition, worker, grants, mail, allowsStale: true })
-        // The next round sends new grants.
+        // Ignores a failure, because the next round sends new grants.
         .catch(() => undefined)
         .then(() => this.#granting.delete(worker));
     }

@@ -57,7 +57,7 @@ export class UseCollector {
           })
           .catch(() => undefined);
         this.#late.delete(partition);
-        // Nodes of earlier releases don't know the query.
+        // Skips a partition whose query failed, as it does on nodes of earlier releases.
         if (report === undefined) return;
         this.book.take(report);
         fresh.add(report);

@@ -65,7 +65,7 @@ export interface NodeAdminOptions {
 
 export class NodeAdmin implements NodeOperations {
   readonly processWatch = new ProcessWatch();
-  /** The latest divergence that a standby found between its state and the owner's. A warning until the next restart. */
+  /** The latest divergence that a standby found between its state and the owner's. Reported until a restart. */
   divergence: string | undefined;
   private readonly config: Config;
   private readonly storage: Storage;
@@ -135,7 +135,7 @@ export class NodeAdmin implements NodeOperations {
     try {
       return await this.partitions.query({ kind: "supervisor", partition, actorsMax });
     } catch (error) {
-      // The partition is being recovered, or moves to another node.
+      // Shows the partition as recovering if it is being recovered or is moving to another node.
       if (!hasCode(error, "PARTITION_UNAVAILABLE") && !hasCode(error, "PARTITION_FENCED"))
         throw error;
       const name = String(partition);
@@ -211,7 +211,7 @@ export class NodeAdmin implements NodeOperations {
     };
     const answered = await Promise.all(this.pool.owned.map(read));
     if (answered.length > 0 && !answered.includes(true)) return undefined;
-    // Without partitions, the node does not know which agents were deleted.
+    // Drops the counts of deleted agents, unless the node has no partitions and so can't tell which were deleted.
     for (const name of answered.length > 0 ? this.turns.keys() : []) {
       if (!byAgent.has(name)) this.turns.delete(name);
     }

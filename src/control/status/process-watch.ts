@@ -8,7 +8,7 @@ const MINUTE_MS = 60_000;
 
 export class ProcessWatch {
   readonly #usableCores = usableCores();
-  /** Taken when the kernel is created, to exclude the time for loading the program. */
+  /** CPU time and uptime at the last sample. First taken when the kernel is created, to exclude program loading. */
   #last = times();
   #busiest: number | undefined;
 

@@ -5,7 +5,7 @@ import { CaxtonError } from "../../base/errors.ts";
 import { BinaryReader, BinaryWriter } from "../../actors/message/index.ts";
 
 const MAGIC = 0x31455843; // "CXE1"
-/** A nonce makes each blob unique, so a former partition owner can't delete a blob that the new owner references. */
+/** Size of the nonce that makes each blob unique, so a former partition owner can't delete the new owner's blob. */
 const NONCE_BYTES = 16;
 
 const STATE = 1;

@@ -95,7 +95,7 @@ class NamespaceSplitter {
     return { parts, inexact, overBudget, written: this.#written, lastMs: this.#lastMs };
   }
 
-  /** Checks the actors again, because a fork creates an actor without delivering a message. */
+  /** Whether the namespace still has no actors. Looks again, because a fork creates an actor without a message. */
   #isAbsent(namespace: string): boolean {
     return this.#absent.has(namespace) && actorsOf(this.#recovery.state, namespace).length === 0;
   }
@@ -171,7 +171,7 @@ class NamespaceSplitter {
     this.#builders.delete(namespace);
   }
 
-  /** Notes a message from before the checkpoint: replays read it from the log (below the log floor, a moved copy). */
+  /** Marks a message from before the checkpoint for copying, unless below the log floor, where a moved copy is used. */
   #noteOlder({ olderRanges }: PartBuilder, { logPosition, length }: PendingMessage): void {
     const sequence = sequenceOf(logPosition);
     if (sequence > this.#request.start.stateFrameNo || sequence < this.#recovery.state.logFloor)

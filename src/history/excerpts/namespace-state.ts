@@ -16,7 +16,7 @@ export function receiverNamespace(bytes: Buffer, offset: number): string {
   return namespaceOf(bytes.toString("latin1", receiver, extensions));
 }
 
-/** Whether the receiver disallows the caller. Such a message leaves no state, so it must not use up its share. */
+/** Whether the receiver disallows the caller. Such a message leaves no state, and is not charged to the receiver. */
 export function isUnwanted({ code }: Undeliverable): boolean {
   return code === "CALLER_NOT_ALLOWED";
 }

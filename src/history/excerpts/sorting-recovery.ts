@@ -64,7 +64,7 @@ export class SortingRecovery extends PartitionRecovery {
     return undefined;
   }
 
-  /** Every entry about a message looks the message up here, so this is where the entry's owner is set. */
+  /** Looks up a pending message, and sets the current entry's owner. Every entry about a message calls this. */
   protected override pending(seq: number): Located {
     const located = super.pending(seq);
     const { actor, message } = located;
@@ -114,7 +114,7 @@ export class SortingRecovery extends PartitionRecovery {
       case "cluster-version":
       case "settings":
         return ALL;
-      // A "namespaces" entry has the rules of all namespaces. The caller splits it.
+      // These entries have no owner. A "namespaces" entry has the rules of all namespaces, and the caller splits it.
       case "namespaces":
       case "digest":
       case "clock-set":

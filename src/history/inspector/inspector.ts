@@ -15,7 +15,7 @@ import { servedSource } from "./remote-source.ts";
 import { ThreadCalls } from "../../base/thread-calls.ts";
 
 const IDLE_MS = 60_000;
-/** Large enough that a partition copy with tens of thousands of actors is collected in the young generation. */
+/** Size of the thread's young GC generation. It fits a partition copy with tens of thousands of actors. */
 const YOUNG_MEGABYTES = 192;
 const RETRY_AFTER_MS = 1000;
 

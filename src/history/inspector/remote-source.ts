@@ -78,7 +78,7 @@ async function* ungrouped(groups: AsyncGenerator<FrameGroup>): AsyncGenerator<Lo
   try {
     for (let next = await groups.next(); next.done !== true;) {
       const { sequences, lengths, bytes } = next.value;
-      // The main thread reads the next group while this one is applied.
+      // Prefetches the next group, so that the main thread reads it while this one is applied.
       const ahead = groups.next();
       ahead.catch(() => undefined);
       let at = 0;

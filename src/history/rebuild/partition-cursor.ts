@@ -78,7 +78,7 @@ export class PartitionCursor {
     this.#starts = starts;
   }
 
-  /** Don't cache the result: the cursor may replace the state object when it passes a retained checkpoint. */
+  /** The partition's state at the cursor. Don't cache it: the object may be replaced at a retained checkpoint. */
   get state(): PartitionState {
     return this.#recovery.state;
   }
@@ -161,7 +161,7 @@ export class PartitionCursor {
       this.#ports.signal?.throwIfAborted();
       const next = this.#starts.find(({ stateFrameNo }) => stateFrameNo === excerpt.lastFrameNo);
       try {
-        // The caller may have begun with an excerpt from an older list than `#starts`.
+        // `#starts` may lack the next starting point, if the caller began with an excerpt from an older list.
         if (next === undefined) throw noLongerKept("A checkpoint");
         await this.begin({ ...next, timeMs: this.timeMs });
       } catch (error) {

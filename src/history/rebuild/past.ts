@@ -22,7 +22,7 @@ import type { PastMemoryPorts } from "./past-memory.ts";
 import { type HistoryBounds, Seek } from "./seek.ts";
 import type { HistoryStart, PastSource } from "./source.ts";
 
-/** A job uses few instances at a time. The byte limit also bounds its garbage. */
+/** Limits on a job's live instances. It uses few at a time, and the byte limit also bounds its garbage. */
 const LIVE_INSTANCES = { actorsMax: 256, bytesMax: 512 * 1024 * 1024 };
 
 export interface PastPorts extends CursorPorts {
@@ -82,7 +82,7 @@ export class Past {
       const kept = new Set((await source.starts(partition, namespace)).map(({ sha256 }) => sha256));
       if (starts.every(({ sha256 }) => kept.has(sha256))) throw error;
       const other = await this.open(address, at, tries);
-      // A gap in the log can move the new cursor past the requested position.
+      // Fails if a gap in the log has moved the new cursor past the requested position.
       if (at.kind === "position" && other.position !== at.position) throw error;
       // Forgets the old cursor, so that a long job does not accumulate states. The caller closes it.
       this.#cursors.delete(cursor);

@@ -11,7 +11,7 @@ export interface HistoryStart {
   readonly sha256: string | undefined;
   /** Time of the frame `stateFrameNo`, or of the first frame. May be slightly too late, but never too early. */
   readonly timeMs: number;
-  /** Set if only one namespace's history is kept up to the next starting point. `sha256` is then its last blob's. */
+  /** Set if only one namespace's history is kept up to the next start. `sha256` is then the hash of its last blob. */
   readonly excerpt?: Excerpt;
 }
 

@@ -18,7 +18,7 @@ interface Handling {
   readonly message: Buffer;
   /** Envelope of the message that began the handler. It is `message` unless an open handler continues. */
   readonly root: Buffer;
-  /** Set for a cancel message from the node. Says which of its two purposes the message has. */
+  /** Set for a cancel message from the node. Says whether it ends handlers or starts imported timers. */
   readonly notice: StepNotice | undefined;
 }
 

@@ -117,7 +117,7 @@ class SpanCheck {
     await this.cursor.advance({ stopsBefore: (frame, at) => frame[at] === ENTRY_CHECKPOINT });
   }
 
-  /** Whether the actor has turns not yet replayed. Without snapshots, each round would replay all its turns again. */
+  /** Whether the actor has turns not yet replayed. Keeps actors without snapshots from being replayed in each round. */
   readonly #hasTurns = (actor: Actor): boolean =>
     actor.isDirty && this.#ranUntil.get(actor) !== actor.turns.newest && !this.#diverged.has(actor);
   readonly #ranUntil = new WeakMap<Actor, number>();

@@ -49,7 +49,7 @@ export async function* copyActor(
   // Copies the bytes, because a view would be sent to another thread with its whole frame.
   const state = new Map([...(actor?.state ?? [])].map(([k, v]) => [k, Uint8Array.from(v)]));
   const { isUpgraded, ...memory } = await memoryOf(past, point, request);
-  // The same timers survive an upgrade as in `PartitionState.resetMemory`. The new code sets the others again.
+  // Keeps the timers that survive an upgrade, as in `PartitionState.resetMemory`. The new code sets the others again.
   const kept = timers.filter(({ isOfActor }) => !isUpgraded || !(isOfActor || actor!.hasPromises));
   const importsTimers = isUpgraded && timers.some(({ isOfActor }) => isOfActor);
   const copy = { ...memory, importsTimers, state, timers: kept, atMs };

@@ -24,7 +24,7 @@ export const BLANK_LIMITS = { memoryPagesMax: 32, tableElementsMax: 100_000, cal
 const BLANK_PROGRAM = `const host = ${HOST_OBJECT}; delete globalThis.${HOST_OBJECT};
 const load = () => host.evaluate("")((name) => (name === "host" ? host : undefined));
 host.serve(load, load, load);`;
-/** Added to the GC threshold. A collection would run again in every copy, and dominate a small script's time. */
+/** Added to the GC threshold to avoid a collection, which would run in every copy and dominate a script's time. */
 const HEAP_BYTES = 512 * 1024;
 const COMPILED_MAX = 16;
 

@@ -14,7 +14,7 @@ import {
  * interpreters leave such pages alone, and ask for new ones after them.
  */
 const SPARE_PAGES_MAX = 32;
-/** More than one, because a search alternates between the actors of a few revisions. */
+/** Number of instances kept. More than one, because a search alternates between the actors of a few revisions. */
 const INSTANCES_MAX = 4;
 
 export class ScratchInstances {
@@ -41,7 +41,7 @@ export class ScratchInstances {
   }
 
   private moduleFor(loaded: LoadedModule, pagesMax: number, pages: number): WebAssembly.Module {
-    // The limit may have been lowered since the actor grew. Rounds up, so that few modules are compiled.
+    // Raises the limit for an actor that grew before it was lowered. Rounds up, so that few modules are compiled.
     const own = pages > pagesMax ? 2 ** Math.ceil(Math.log2(pages)) : pagesMax;
     return largerModule(loaded, pagesMax, own + this.extraPages);
   }

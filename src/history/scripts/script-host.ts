@@ -77,7 +77,7 @@ export class ScriptHost {
       const part = this.parts.has("connect") ? "connect" : guest.textOf(guest.readU32(at))!;
       const bytecode = this.parts.get(part) ?? refuse(name);
       this.parts.delete(part);
-      // The compiler has wrapped the code in a function.
+      // Evaluates the bytecode and calls the result, because the compiler has wrapped the code in a function.
       return guest.calls.qjs_call(guest.evaluate(bytecode), guest.calls.qjs_get_undefined(), 0, 0);
     };
     return { ...imports, env: { ...imports.env, host_call: call } };

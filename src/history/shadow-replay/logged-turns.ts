@@ -84,7 +84,7 @@ async function* eventsOf(
   end: number,
   endsHandlers: boolean,
 ): AsyncGenerator<HistoryEvent> {
-  // Only the last attempt at a message counts, and a later entry shows which one that is.
+  // The newest failed attempt, held back until a later entry shows that it was the last. Only the last one counts.
   let attempt: (HistoryEvent & { kind: "turn" }) | undefined;
   for (let extra = endsHandlers ? HANDLER_TURNS_MAX : 0; ;) {
     const before = cursor.actor;
@@ -96,7 +96,7 @@ async function* eventsOf(
     if (step.kind === "failed") attempt = failedTurn(cursor, step);
     else if (step.kind === "turn") {
       attempt = undefined;
-      // The turn that starts imported timers completes an upgrade. A replay session runs its own when it starts.
+      // Treats the turn that starts imported timers as part of an upgrade: a replay session runs that turn itself.
       yield step.notice === "import-timers" ? { kind: "replaced" } : doneTurn(cursor, step);
     } else if (step.kind === "dead-letter") {
       if (attempt?.input.seq === step.failure.seq) yield attempt;

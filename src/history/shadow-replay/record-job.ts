@@ -62,7 +62,10 @@ function isUnexpectedFailure({ outcome: { failure } }: LoggedTurn): boolean {
   return failure !== undefined && failure.code !== "AGENT_REFUSED";
 }
 
-/** After the first failure only success is expected: the logged effects are those of an actor that missed a message. */
+/**
+ * Converts a turn for the file. From the first failure on, it expects only "success", because the logged effects are
+ * those of an actor that missed a message.
+ */
 function recorded(turn: number, logged: LoggedTurn, hasFailed: boolean): RecordedTurn {
   const { input, waits, cancels, isUndone, outcome } = logged;
   const { effects, failure } = outcome;

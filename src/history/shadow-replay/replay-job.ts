@@ -43,7 +43,7 @@ export async function* rehearse(
   yield tally.report(true);
 }
 
-/** Only current code is compared: turns of earlier versions would show earlier deployments' changes as differences. */
+/** Whether a revision has the deployed code, config and flags. Other revisions would show past changes as new. */
 function isCurrent({ current }: Trial, revision: AgentRevision): boolean {
   return current.some(
     (one) =>
@@ -89,12 +89,12 @@ async function* replaySample(
     if (tally.counts.actors >= actorsMax) return;
     try {
       yield* replayActor(past, ports, { address }, turnsMax);
-      // The run above mostly tests the new code on data that it wrote itself. This one tests it on the old code's data.
+      // Replays the newest turn alone, to test the new code on the old code's data. Above, it mostly read its own data.
       const last = new Tally();
       if (turnsMax > 1) yield* replayActor(past, { ...ports, tally: last }, { address }, 1);
       tally.mergeSecondRun(last);
     } catch (error) {
-      // One actor whose history is damaged or was just deleted must not block all deployments.
+      // Reports an unreadable history as a finding: one damaged or just deleted actor must not block all deployments.
       if (!(error instanceof CaxtonError) || ERRORS[error.code].retryable) throw error;
       tally.ended({ address, turn }, `its history can't be read: ${error.code}: ${error.message}`);
     }

@@ -24,7 +24,7 @@ import {
   withInstructions,
 } from "../../actors/wasm/index.ts";
 
-/** Large enough that nothing is evicted: the sandbox has one shadow actor at a time, and one copy that exports. */
+/** Instance limits at which nothing is evicted: the sandbox has one shadow actor and one exporting copy at a time. */
 const LIVE_INSTANCES = { actorsMax: 4, bytesMax: 2 ** 34 };
 /** Id of the dummy target revision of an export. That revision only selects the export's format. */
 const RECEIVER_ID = -1;

@@ -120,7 +120,7 @@ export class ReplaySession {
       waits.map(({ id, timer }) => byInterval(id, timer?.everyMs)),
     );
     for (const wait of waits) if (unmatched.has(wait.key)) this.#extra.set(wait.key, wait);
-    // The log may still fire an unmatched timer. The session then ends, because the new code has lost that timer.
+    // Forgets logged timers that the new code did not set, so that the session ends if the log fires one of them.
     for (const [key, match] of this.#matches) if (match === null) this.#matches.delete(key);
   }
 
@@ -162,7 +162,7 @@ export class ReplaySession {
       }
     }
     this.#hasCommitted ||= !turn.isUndone;
-    // Cancellations are the last effects.
+    // Removes the cancellations of extra timers from the effects, in which cancellations always come last.
     for (const key of outcome.cancels) if (this.#extra.delete(key)) outcome.effects.pop();
   }
 
@@ -215,7 +215,7 @@ export class ReplaySession {
     const match = this.#matches.get(key);
     this.#cancelled.add(key);
     if (match) this.#unlogged.add(match.key);
-    // The new code can't cancel a timer that it did not inherit from the old code, so that is not a difference.
+    // Adds the cancellation of a timer that the new code did not inherit, so that it is not reported as a difference.
     const isLost = match === undefined && this.#shadow.actor.hasPromises;
     if (isLost && !outcome.isUndone) outcome.effects.push(TIMER_CANCELLED);
   }

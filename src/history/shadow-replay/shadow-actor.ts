@@ -72,7 +72,7 @@ export class ShadowActor {
     const { batch, executor } = this.#sandbox;
     const message = this.#deliver(input, wait);
     const handler = replayedHandler(this.#handlers, message);
-    // The logged send number gives unchanged code the same event tokens. It is raised if the new code has sent more.
+    // Uses the logged send number, so unchanged code gets the same event tokens, unless the new code has sent more.
     const nextSendNo = Math.max(this.#nextSendNo, input.sendNo);
     const counter = { idPrefix: ID_PREFIX, nextSendNo, freeBytes: Infinity };
     actor.flags!.variants = [...input.variants, ...this.#declared];
@@ -110,7 +110,7 @@ export class ShadowActor {
     const { actor } = this;
     const { id, rootSeq, timer } = wait;
     this.waits.set(key, wait);
-    // These are placeholders: host calls only count them, to enforce the agent's limits.
+    // Adds a placeholder timer or ask to the actor. Host calls only count these, to enforce the agent's limits.
     if (timer !== undefined)
       actor.timers.set(id, { id, actor, rootSeq, ...timer, payload: NO_BYTES });
     else actor.asks.set(Number(id), { number: Number(id), actor, rootSeq, deadlineMs: Infinity });

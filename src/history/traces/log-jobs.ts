@@ -17,7 +17,7 @@ import { keysThatDiffer } from "../../actors/partition/index.ts";
 import type { Past } from "../rebuild/past.ts";
 import { JobPacer } from "../views/pace.ts";
 
-/** A partition's frames in the node's storage. A scan from the archive would rarely reach the present in time. */
+/** A partition's frames in the node's storage. Scans omit the archive, or they would rarely finish in time. */
 export interface StoredRange {
   readonly partition: number;
   readonly first: number;
@@ -84,7 +84,7 @@ export async function* stateChanges(
       if (each.frame >= after.frame) logged.push(each);
     });
   let history = begin();
-  // After a gap the list starts again, to match the history's reach, which the caller reads afterwards.
+  // Restarts the list after a gap, so that it matches the start of the history that the caller reports.
   const skipped = (): void => {
     found.length = 0;
     history = begin();

@@ -29,7 +29,7 @@ import {
 
 type Cause = Pick<StateChange, "messageId" | "sender" | "performative">;
 
-/** The log entry of a restore has no state, so its changes must be looked up in the actor's past. */
+/** The log entry that restores an actor's state. It contains no state, so the changes are looked up in the past. */
 export interface LoggedRestore {
   readonly position: number;
   readonly atMs: number;

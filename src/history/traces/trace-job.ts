@@ -21,7 +21,7 @@ export async function* explain(
   const add = (event: Handled, facts: Partial<Handled>): void => {
     explained.set(event, { ...explained.get(event)!, ...facts });
   };
-  // One cursor per partition and namespace is enough to find the versions, however many actors the trace has.
+  // Groups the turns by partition and namespace: one cursor per group finds the versions of all its actors.
   const copyOf = ({ partition, receiver }: Handled): string =>
     `${partition} ${namespaceOf(receiver)}`;
   for (const turns of Map.groupBy(handled, copyOf).values()) {

@@ -50,7 +50,7 @@ const CONTROL_NAMES: Readonly<Partial<Record<Control["kind"], string>>> = {
   remove: "removal",
 };
 
-/** Must be called exactly once for each step of its copy, because an HTTP call spans several steps. */
+/** Describes steps. Call `logged` or `replayed` exactly once per step, because an HTTP call spans several steps. */
 export class StepViews {
   readonly #past: Past;
   readonly #copy: ActorPast;
@@ -113,7 +113,7 @@ export class StepViews {
         if (isAnswer(step.message)) this.#calls.answered(Number(numberOf(step.message)));
         const bytes = rerun?.effects ?? step.effects;
         const failure = handlerFailure(bytes);
-        // Source maps are loaded only for code that has run.
+        // Maps the stack trace only after a replay, because source maps are loaded only for code that has run.
         if (failure && rerun)
           failure.reason = this.#past.executor.mapTrace(actor!.revision, failure.reason);
         const effects = [...effectOffsets(bytes)].flatMap((at) => this.#effect(bytes, at) ?? []);

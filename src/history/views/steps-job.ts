@@ -21,7 +21,7 @@ export async function* steps(past: Past, request: StepsRequest): AsyncGenerator<
       return () => isShown(searched) && counts(views.logged());
     });
     copy = await past.open(address, { kind: "position", position }).catch((error: unknown) => {
-      // A busy node may have trimmed its log meanwhile.
+      // Falls back to the earliest moment, because a busy node may have trimmed its log meanwhile.
       if (!hasCode(error, "HISTORY_UNAVAILABLE")) throw error;
       return past.open(address, { kind: "earliest" });
     });

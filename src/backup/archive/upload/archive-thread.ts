@@ -26,7 +26,7 @@ export class ArchiveThread {
     }
   };
 
-  /** Does not wait for the thread, because a request to a folder on a lost file server may never return. */
+  /** Terminates the thread without waiting, because a request to a folder on a lost file server may never return. */
   stop(): void {
     this.#isStopped = true;
     this.#thread?.port.unref();

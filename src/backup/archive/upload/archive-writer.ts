@@ -60,7 +60,7 @@ export class ArchiveWriter {
     return (await this.#index(timeline)).newestClaim();
   }
 
-  /** Writes a claim unless its number is taken. Returns the stored claim, which may be another server's. */
+  /** Claims the timeline unless the claim number is taken. Returns the stored claim, which may be another server's. */
   async claim(timeline: Timeline, wanted: Omit<ClaimHead, "firstNumber">): Promise<ClaimHead> {
     const firstNumber = (await this.newestClaim(timeline))?.firstNumber ?? wanted.number;
     const claim = { ...wanted, firstNumber };

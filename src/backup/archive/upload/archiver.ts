@@ -29,7 +29,7 @@ import { type SessionPorts, UploadSession } from "./upload-session.ts";
 import type { PartitionUpload } from "./partition-upload.ts";
 
 const TICK_MS_MAX = 250;
-/** Number of intervals after which an idle node writes a heartbeat, and after which a refused node retries. */
+/** Upload intervals after which an idle node writes a heartbeat, and a node refused with ARCHIVE_FOREIGN retries. */
 const QUIET_INTERVALS = 5;
 /** Buffered bytes at which an upload begins early, and at which the buffers are dropped. */
 const EARLY_BYTES = 16 * 1024 * 1024;
@@ -49,7 +49,7 @@ export interface ArchiverPorts extends Pick<SessionPorts, "newestFrame" | "nowMs
   readonly log: Logger;
   /** Returns the partitions that are open on this node. */
   open(): readonly number[];
-  /** Whether partitions wait for space. The disk may be full before the log is. */
+  /** Whether partitions are waiting for log space. This can be true at a low log usage, if the disk is full. */
   isLogFull(): boolean;
   readonly faultPoint: (name: string) => void;
 }
@@ -59,7 +59,7 @@ export class Archiver implements ArchiveOperations {
   readonly #recent = new Map<number, FrameBlocks>();
   readonly #running = new Map<Step, Promise<void>>();
   readonly #failing = new Map<Step, string>();
-  /** Blob deletions that are deferred, because a base being uploaded needs the blob. */
+  /** Blob deletions that are deferred, because a full backup (base) being uploaded needs the blob. */
   readonly #postponed = new Map<string, () => Promise<void>>();
   #lastError: (Omit<BackupFailure, "resolved"> & { readonly step: Step }) | undefined;
   #session: UploadSession | undefined;
@@ -93,7 +93,7 @@ export class Archiver implements ArchiveOperations {
     this.#cancelTick();
     const partitions = [...this.#ports.open(), ...this.#recent.keys()];
     const report = watchLastUpload(this.#ports, partitions, () => this.#session?.partitions);
-    // In a cluster, partition 0 has been handed over by now, and its next owner copies the streams.
+    // Copies the NATS streams only if partition 0 is still open here. In a cluster, its next owner copies them.
     const streams = this.#ports.open().includes(0) ? this.#watch?.streams : undefined;
     if (streams === undefined) this.#watch?.streams?.close();
     streams?.hurry();
@@ -107,7 +107,7 @@ export class Archiver implements ArchiveOperations {
     const copyStreams = async (): Promise<void> => {
       if (streams === undefined) return;
       await this.#running.get("streams");
-      // A large copy takes several batches.
+      // Repeats until the copy of the streams is archived: a large one takes several batches.
       while (!areStreamsCopied) {
         await this.#run("streams", () => streams.poll());
         if (!(await upload()) || this.#failing.has("streams")) return;
@@ -117,7 +117,7 @@ export class Archiver implements ArchiveOperations {
     const finish = async (): Promise<void> => {
       await Promise.all([this.#running.get("log"), this.#running.get("records")]);
       const base = this.#running.get("base");
-      // Uploads frames first: a copy may wait for NATS, and a base may be large or wait for those frames.
+      // Uploads frames first: copying the streams may wait for NATS, and a base may be large or wait for those frames.
       if (!(await upload())) return;
       await copyStreams();
       if (base !== undefined) await base.then(upload);
@@ -134,7 +134,7 @@ export class Archiver implements ArchiveOperations {
   committed(frames: readonly PostedFrame[]): void {
     if (this.#isRefused) return;
     for (const { partition, frameNo, frame, expectedSequence } of frames) {
-      // Another node may have archived the partition before this epoch.
+      // Resets the upload state when an epoch begins: another node may have archived the partition meanwhile.
       if (expectedSequence === null) this.#forget(partition);
       this.#recentOf(partition).add(frameNo, frame);
     }
@@ -208,7 +208,7 @@ export class Archiver implements ArchiveOperations {
     for (const [sha256, remove] of this.#postponed) {
       if (this.#isPinned(sha256)) continue;
       this.#postponed.delete(sha256);
-      // The storage reports its own failures, and a sweep finds the blob.
+      // Ignores a failed deletion: the storage reports it, and a later blob sweep deletes the blob.
       remove().catch(() => undefined);
     }
     if (session !== undefined && open.includes(0) && this.#ticks >= this.#due.expiry) {
@@ -225,7 +225,7 @@ export class Archiver implements ArchiveOperations {
   }
 
   #copyStreams(streams: StreamsWatch): void {
-    // A large copy continues as soon as a batch has taken its chunks.
+    // Makes the next upload and poll due at once while a large copy of the streams waits for its chunks to be uploaded.
     if (streams.isBehind && !this.#failing.has("log")) this.#due.round = this.#due.streams = 0;
     if (this.#ticks < this.#due.streams || this.#running.has("streams")) return;
     this.#due.streams = this.#after(this.#ports.config.intervalMs);
@@ -259,7 +259,7 @@ export class Archiver implements ArchiveOperations {
       this.#isRefused = false;
       const open = ports.open();
       await session.adopt(open, this.#watch);
-      // The restorable span only becomes visible with the first batch after a base.
+      // Requests a heartbeat after each base: the base becomes restorable only with the next batch.
       const heartbeatSoon = (): void => void (this.#due.heartbeat = 0);
       if (!this.#failing.has("log"))
         void this.#run("base", () => session.uploadBases(heartbeatSoon));
@@ -269,7 +269,7 @@ export class Archiver implements ArchiveOperations {
       else if (outcome !== "idle") this.#due.heartbeat = this.#after(quietMs);
       this.#isBehind = outcome === "behind";
       if (this.#isBehind) this.#due.round = 0;
-      // Partitions closed before this round have had their final upload. Their next owners upload what remains.
+      // Forgets partitions closed before this round, which was their last upload. Their next owners upload the rest.
       for (const partition of [...session.partitions.keys(), 0]) {
         if (!open.includes(partition)) this.#forget(partition);
       }
@@ -285,7 +285,7 @@ export class Archiver implements ArchiveOperations {
     this.#session?.drop(partition);
     this.#recent.delete(partition);
     if (partition !== 0) return;
-    // The next owner of partition 0 takes over these steps.
+    // Clears the failures of the steps that the next owner of partition 0 takes over.
     for (const step of ["records", "streams", "expiry"] as const) this.#failing.delete(step);
     this.#watch?.close();
     this.#watch = undefined;
@@ -365,7 +365,7 @@ function watchLastUpload(
   uploads: () => ReadonlyMap<number, PartitionUpload> | undefined,
 ): (areStreamsCopied: boolean) => void {
   const stopMs = Math.floor(nowMs());
-  // The last round drops the uploads of closed partitions.
+  // Saves the upload states now, because the last upload round drops those of closed partitions.
   const before = new Map(uploads());
   return (areStreamsCopied) => {
     const all = new Map([...before, ...(uploads() ?? [])]);

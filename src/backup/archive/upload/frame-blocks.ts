@@ -26,7 +26,7 @@ export function recycleBlocks(blocks: readonly FrameBlock[]): void {
 }
 
 export interface FrameBlock extends FrameRun {
-  /** Has a buffer of its own, which is shared or can be transferred. */
+  /** The length-prefixed frames. The block has its own buffer, which is shared memory or can be transferred. */
   readonly bytes: Buffer;
   readonly lastFrame: Buffer;
 }
@@ -65,7 +65,7 @@ export class FrameBlocks {
       this.#blocks.push((block = { memory, first: sequence, last: 0, lastAt: 0, length: 0 }));
     }
     block.lastAt = block.memory.writeUInt32LE(frame.length, block.length);
-    // `copy` moves shared memory in atomic words, and takes twice as long. No other thread writes these bytes.
+    // Uses `fill`: `copy` writes shared memory in atomic words, at half the speed. No other thread writes these bytes.
     block.memory.fill(frame, block.lastAt, block.length + needed);
     block.last = sequence;
     block.length += needed;

@@ -18,7 +18,7 @@ export async function checkKeyFits(
   const { objects } = archive;
   if (keyFile !== undefined) {
     if (objects.keys[0]!.id === NO_KEY.id) return;
-    // A timeline with a base may outlive the other timelines' keys. Reading its own objects detects a wrong key.
+    // Skips the check if the own timeline has a base: reading that detects a wrong key, and older keys may be retired.
     if ((await newestKeyId(new TimelineIndex(objects, own))) !== undefined) return;
   }
   const timelines = await archive.timelines().catch((error: unknown) => {
@@ -40,7 +40,7 @@ export async function checkKeyFits(
   throw new CaxtonError("ARCHIVE_KEY_WRONG", text);
 }
 
-/** Returns the key's id from the newest base of the first track that has an intact one. */
+/** Returns the id of the key that encrypts a timeline, read from the first track whose newest base is intact. */
 async function newestKeyId(index: TimelineIndex): Promise<string | undefined> {
   for (const track of index.tracks) {
     const base = (await index.bases(track)).at(-1);

@@ -39,7 +39,7 @@ export interface TrackShare {
 export class PartitionUpload {
   readonly partition: number;
   end: TrackEnd | undefined;
-  /** Blobs of the base in progress. They must not be deleted. */
+  /** Blobs of the full backup (base) that is being uploaded. They must not be deleted. */
   pinned: readonly string[] = [];
   /** Set when the node no longer uploads this partition, or must read its end from the archive again. */
   isClosed = false;
@@ -48,7 +48,7 @@ export class PartitionUpload {
   #base: NewestBase | undefined;
   /** True if the frame after `end` was trimmed. */
   #isBroken = false;
-  /** First frame of the base in progress. */
+  /** Number of the first frame of the base that is being uploaded. */
   #baseFloor = Infinity;
 
   constructor(
@@ -64,7 +64,7 @@ export class PartitionUpload {
     this.#base = archived?.base;
   }
 
-  /** The lowest frame that must not be trimmed. Includes the last archived frame, which is compared at startup. */
+  /** The lowest frame that must not be trimmed. Keeps the last archived frame: startup compares it with the archive. */
   get keptFrom(): number {
     return Math.min(this.#baseFloor, this.end?.frameNo ?? 0);
   }
@@ -74,7 +74,7 @@ export class PartitionUpload {
     return this.end !== undefined && !this.#isBroken && this.end.frameNo < newest;
   }
 
-  /** A base from before `dueMs` is due for replacement. */
+  /** Whether a new base is needed: none is usable, frames were lost, or the last is from before `dueMs` and behind. */
   needsBase(newest: number, dueMs: number): boolean {
     const base = this.#base;
     if (base?.blobs === undefined || this.#isBroken) return true;
@@ -145,7 +145,7 @@ export class PartitionUpload {
     }
   }
 
-  /** Lowers the floor to include events from before the checkpoint that are still unpublished, as during a pause. */
+  /** Returns a base's first frame: `logFloor`, or an earlier frame with unpublished events, as during a pause. */
   async #floorOf(stateFrameNo: number, logFloor: number): Promise<number> {
     const { engine, log, records } = this.#ports.storage;
     if (engine === "embedded") return logFloor;
@@ -164,9 +164,10 @@ export class PartitionUpload {
     const others = this.end === undefined ? await this.#otherBases(base) : [];
     // If another owner completed a base, `UploadSession.adopt` replaces this upload with one that continues from it.
     if (others.some(({ isComplete }) => isComplete)) this.isClosed = true;
-    // The other owner may have missed this base and would leave a hole after it. A retry gets a newer time and frames.
+    // Gives up if another owner announced a newer base: that owner may not have seen this one, and would leave a hole
+    // after it. The retry gets a newer time and newer frames.
     if (others.some((other) => other.atMs >= atMs || other.upTo > upTo)) return;
-    // Completing a base asserts that all earlier frames are archived, unless the base declares a gap.
+    // Waits until the frames before the base are archived: a complete base implies that, unless it declares a gap.
     while (this.isBehind(floor - 1) && !this.isClosed) await wait(CATCH_UP_POLL_MS);
     if (this.isClosed) return;
     const { end } = this;
@@ -186,7 +187,7 @@ export class PartitionUpload {
   async #otherBases(own: Base): Promise<ListedBase[]> {
     const bases = await this.#writer.allBases(this.partition);
     this.#writer.observeTime(bases.at(-1)?.atMs ?? 0);
-    // An announcement from before `cluster recover` may have frames that the log has lost.
+    // Ignores bases that reach beyond the log end: one from before `cluster recover` may have frames the log has lost.
     const newest = await this.#ports.storage.log.lastSequence(this.partition);
     const ownName = baseName(own, false);
     return bases.filter(({ name, upTo }) => name !== ownName && upTo <= newest);
@@ -195,11 +196,11 @@ export class PartitionUpload {
   async #read(from: number, to: number, bytesMax: number): Promise<FrameBlock[]> {
     if (from > to || bytesMax <= 0) return [];
     const blocks = new FrameBlocks(this.partition);
-    // The range is unbounded, because only a later frame reveals that the next one was trimmed.
+    // Reads without an upper bound, because a trimmed frame shows as a gap only when a later frame is read.
     const range = { partition: this.partition, from, to: Infinity };
     for await (const read of readLog(this.#ports.storage.log, range)) {
       if (read.isGap) {
-        // A base may have moved `end` meanwhile.
+        // Marks the track as broken, unless a base has moved `end` past the gap meanwhile.
         if (read.first === from) this.#isBroken = this.end!.frameNo === from - 1;
         break;
       }

@@ -12,13 +12,13 @@ const CHANGE_OVERHEAD_BYTES = 256;
 
 export interface PendingChanges {
   readonly afterMs: number;
-  /** A deleted record has no value. */
+  /** The new values by key. Undefined for a deleted record. */
   readonly values: ReadonlyMap<string, Uint8Array | undefined>;
 }
 
 export class RecordWatch {
   readonly archived = new Map<string, Uint8Array>();
-  /** A time at which the records were as in `archived`. */
+  /** A time at which the stored records were equal to `archived`. */
   archivedAtMs = 0;
   pending: readonly PendingChanges[] = [];
   /** Time at which the last `look` began. 0 before the first one. */

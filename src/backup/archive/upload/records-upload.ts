@@ -23,7 +23,7 @@ const BASE_FRAME_BYTES = 1024 * 1024;
 export class RecordsUpload {
   readonly #watch: RecordWatch;
   readonly #writer: TimelineWriter;
-  /** The previous writer's last observation. Added to each base, or it would be lost with the heartbeat holding it. */
+  /** The previous writer's last observed end of the NATS streams. Each base repeats it, as heartbeats get deleted. */
   readonly #inherited: readonly Buffer[];
   #lastFrameNo: number;
   #base: NewestBase | undefined;
@@ -44,13 +44,13 @@ export class RecordsUpload {
     watch.streams?.inherit(observation);
   }
 
-  /** A base from before `dueMs` is due for replacement. */
+  /** Returns true if there is work to upload. A full backup (base) older than `dueMs` is due for replacement. */
   hasWork(dueMs: number): boolean {
     const { pending, streams } = this.#watch;
     return pending.length + (streams?.pending.length ?? 0) > 0 || this.#needsBase(dueMs);
   }
 
-  /** Called with the newest base's time. If a former owner wrote that base, later changes need a new one. */
+  /** Called with the time of the newest archived base. If a former owner wrote it, this node must write a new base. */
   sawBase(atMs: number): void {
     this.#writer.observeTime(atMs);
     if (atMs > (this.#base?.atMs ?? 0)) this.#revisions = undefined;
@@ -74,7 +74,7 @@ export class RecordsUpload {
     const frames = [...pending.map(encodeChanges), ...ofStreams.map(({ frame }) => frame)];
     const frameNo = this.#lastFrameNo + frames.length;
     frames.forEach((frame, i) => blocks.add(this.#lastFrameNo + 1 + i, frame));
-    // A failed batch may still have been stored, and `pending` may differ on retry, so a retry begins with a new base.
+    // Forces a new base unless this batch succeeds: a failed one may still be stored, and a retry may differ from it.
     const known = this.#revisions;
     if (frames.length > 0) this.#revisions = undefined;
     const stored = (): void => {
@@ -119,7 +119,7 @@ export class RecordsUpload {
       sha256: undefined,
     };
     const wanted = [...new Set(records.flatMap(blobsOfRevision))];
-    // The blobs of a revision are missing if it was deleted while the archive was unreachable.
+    // Leaves out missing blobs: they belong to a revision that was deleted while the archive was unreachable.
     const missing = await writer.beginBase(base, wanted, this.#base?.blobs);
     const blobs = wanted.filter((sha256) => !missing.includes(sha256));
     const revisions = Object.fromEntries(

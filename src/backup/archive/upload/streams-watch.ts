@@ -45,18 +45,18 @@ interface Edition {
 
 export class StreamsWatch {
   pending: readonly StreamsFrame[] = [];
-  /** Frame of the newest archived copy. Every base includes it, which also shows that the writer copies streams. */
+  /** Frame of the newest archived copy of the streams. Each base includes it, to show that its writer makes copies. */
   archived = frameOf({ edition: 0 });
-  /** Whether the last `poll` has begun and completed a copy. */
+  /** Whether the last `poll` both began and completed a copy of the streams. */
   isCurrent = false;
-  /** The newest observation that matches the last complete copy, which may be that of the previous writer. */
+  /** The newest observation that matches the last complete copy of the streams, by this writer or the previous one. */
   observation: StreamsObservation | undefined;
   #lastObserved: StreamsObservation | undefined;
   readonly #ports: StreamsWatchPorts;
   readonly #hurry = new AbortController();
   #isClosed = false;
   #edition: Edition = { id: 0, copied: new Map() };
-  /** The copy whose chunks are being read. */
+  /** An unfinished copy of the streams, which the next `poll` continues. */
   #begun: StreamsCopy | undefined;
   #newest: unknown;
   #pendingBytes = 0;
@@ -90,7 +90,7 @@ export class StreamsWatch {
     }
   }
 
-  /** Called with the previous writer's last observation, when the archive has been read. */
+  /** Adopts the previous writer's last observation, unless this node has its own. Called after reading the archive. */
   inherit(observation: StreamsObservation | undefined): void {
     this.#advance(this.observation ?? observation);
   }
@@ -153,7 +153,7 @@ export class StreamsWatch {
     this.observation = isUnchanged ? this.#lastObserved : ofCopy;
   }
 
-  /** Returns false if the stream was replaced, or if messages were lost or erased. */
+  /** Whether the edition's chunks are still valid: the stream was not replaced, and no message was lost or erased. */
   #continues({ stream, created, first, last, deleted }: WaitingRange): boolean {
     const known = this.#edition.copied.get(stream);
     if (known === undefined) return true;

@@ -51,7 +51,7 @@ export async function claimTimeline(ports: ClaimPorts): Promise<ClaimedTimeline>
       await OWN_TIMELINE.write(storage, { ...own, claim }, revision);
       continue;
     }
-    // The unconfirmed claim may be another node's, or left over from a crash during startup.
+    // Completes the pending claim first, even if it is another node's or was left by a crash during startup.
     const { isConfirmed: _, ...claim } = own.claim;
     const found = await thread.call("claim", [timeline, { ...claim, keepMs: config.keepMs }]);
     if (found.token !== claim.token) throw takenOver(timeline);
@@ -85,8 +85,9 @@ export async function checkLogHas({ log }: Storage, partition: number, end: Trac
 }
 
 /**
- * Runs before the claim, so that an outdated copy of the data does not displace the original. A cluster whose operator
- * has accepted the loss of its newest data is exempt: it leaves its timeline untouched and begins a new one.
+ * Returns the timeline to write to, after checking that the archive matches this server's data. Runs before the claim,
+ * so that a server with outdated data does not displace the original. If the check fails after `cluster recover`, where
+ * the operator has accepted the loss of data, leaves the old timeline untouched and begins a new one.
  */
 async function timelineToContinue(ports: ClaimPorts): Promise<Timeline> {
   const { storage, thread } = ports;

@@ -76,7 +76,7 @@ export class TimelineWriter {
       await this.#delete(this.#heartbeats.shift()!);
   }
 
-  /** Announces a base and uploads its blobs, except `uploaded` ones still archived. Returns those the storage lacks. */
+  /** Announces a base and uploads its blobs, except `uploaded` ones still archived. Returns blobs the storage lacks. */
   async beginBase(base: Base, blobs: readonly string[], uploaded: readonly string[] = []) {
     const { thread, storage } = this.#ports;
     await this.#write(baseName(base, false), { blobs });
@@ -110,10 +110,10 @@ export class TimelineWriter {
     return undefined;
   }
 
-  /** `gap` is known only now, because log uploads continue while a base is uploaded. */
+  /** Marks a base as complete. `gap` is known only now, because batches are uploaded concurrently with the base. */
   async finishBase(base: Base, head: BaseHead, gap?: Gap): Promise<void> {
     await this.#write(baseName({ ...base, ...gap }, true), head);
-    // Expiry deletes the announcement if this fails.
+    // Deletes the base's announcement. If this fails, expiry deletes it later.
     await this.#delete(baseName(base, false)).catch(() => undefined);
   }
 

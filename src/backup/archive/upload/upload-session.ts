@@ -85,7 +85,7 @@ export class UploadSession {
       uploads.some((each) => each.isBehind(ports.newestFrame(each.partition) ?? Infinity));
     if (uploads.length === 0 || !(hasWork || needsHeartbeat)) return "idle";
     if (await this.#wasEmptied()) return "lost";
-    // Asks the storage, because a fenced owner does not know that its partition has grown.
+    // Reads the log ends from the storage, because a fenced owner does not know that its partition has grown.
     const atMs = ports.nowMs();
     const { log } = ports.storage;
     const newest = await Promise.all(uploads.map(({ partition }) => log.lastSequence(partition)));

@@ -79,7 +79,7 @@ export interface Deployed {
   readonly upgrade?: UpgradePreview | undefined;
   readonly rehearsal?: RehearsalReport | undefined;
   readonly differences?: readonly Difference[] | undefined;
-  /** The agent in each partition, after the deployment. */
+  /** The agent's state in each partition, after the deployment. */
   readonly shares: readonly AgentShareInfo[];
 }
 
@@ -185,7 +185,7 @@ export class Deployer {
     const [stable, newest] = [trial.current[0]!, trial.current[1]!];
     if (revision.version === newest.version) return undefined;
     rollouts.checkDeployment(before, { ...request, version: revision.version, manifest });
-    // If the memory can't be upgraded, the deployment is refused for that reason, or no existing actor is upgraded.
+    // Skips the replay if memory can't be upgraded: the deployment is then refused, or upgrades no existing actor.
     const hasWay = hasSameMemory(stable, revision) || wayBetween(stable, revision) !== undefined;
     if (!hasWay && !request.resetMemory) return undefined;
     const report = await this.ports.rehearse(trial, sample);
@@ -265,7 +265,7 @@ export class Deployer {
     const { source } = request;
     const agent = fullName(manifest);
     const before = registry.find(manifest.namespace, manifest.name);
-    // Finishes an interrupted change. A new agent must not get the actors of a deleted one with its name.
+    // Finishes any interrupted change first, so that a new agent does not get the actors of a deleted one of that name.
     await controller.reconcile(agent);
     const existing = await controller.sharesOf(agent);
     const stable = before && registry.revision(before.revision);
@@ -291,7 +291,7 @@ export class Deployer {
     }
     const language = source.kind === "source" ? source.language : "wasm";
     const sendsOutside = supports(controller.clusterVersion, "streams") || undefined;
-    // If only the manifest changes, actors keep their memory, including upgrade marks that can't be trusted.
+    // Leaves `hasHeapUpgrades` off if actors keep memory from a revision without it: its write marks are unreliable.
     const memoryKey = added.memoryKey ?? templateKeyOfCode(added.code);
     const isUntrusted =
       newest !== undefined && newest.hasHeapUpgrades !== true && memoryKeyOf(newest) === memoryKey;

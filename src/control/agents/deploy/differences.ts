@@ -87,7 +87,7 @@ function packedFiles(program: Buffer): Map<string, string> {
     const [, path, length] = /^(.*) (\d+)\n$/s.exec(program.toString("utf8", at, start)) ?? [];
     if (path === undefined) break;
     at = start + Number(length);
-    // This file ends with a hash of the library's files, so it changes whenever they do.
+    // Lets library.py stand for the whole library: it ends with a hash of the library's files, so it changes with them.
     const name =
       path === "caxton/library.py" ? LIBRARY : path.startsWith("caxton/") ? RUNTIME : path;
     append(files, name, program.toString("utf8", start, at));

@@ -41,7 +41,8 @@ export function judgeDryRun(
     ...new Set(reports.flatMap(list)),
   ];
   const added = names((report) => report.added);
-  // New code can't fix a failing export, and an actor that is already stuck must not block all later deployments.
+  // Ignores actors that stay on their version anyway: new code can't fix a failing export, and an actor that is already
+  // stuck must not block all later deployments.
   const stays = ({ outcome, hasFailedBefore }: RehearsedActor): boolean =>
     hasFailedBefore ||
     outcome.failsLikeRollback === true ||
@@ -66,7 +67,7 @@ export function judgeDryRun(
   return {
     actorsTried: actors.length,
     kept,
-    // After a rollback, only some actors have a variable.
+    // Omits variables that some actors already have, as happens after a rollback.
     added: added.filter((name) => !kept.includes(name)),
     gone: names((report) => report.gone),
     migrations: names((report) => report.migrations),
@@ -80,7 +81,10 @@ function problemsOf(actor: RehearsedActor): Finding[] {
   return messages.map((message) => ({ at: plainAddress(address), message }));
 }
 
-/** For a busy actor, only missing variables and classes count: its handlers will probably end before the upgrade. */
+/**
+ * Returns the data an actor would lose. For a busy actor, only missing variables and classes count, because its
+ * handlers will probably end before the upgrade.
+ */
 function lossesOf({ outcome, isBusy }: RehearsedActor): readonly LostData[] {
   const lost = outcome.kind === "done" ? (outcome.report?.lost ?? []) : [];
   return lost.filter(({ reason }) => !isBusy || reason === "gone" || reason === "class");
@@ -145,7 +149,7 @@ function remedies(
       const newName = byNewName.get(known.get(name))!.length === 1 ? known.get(name) : undefined;
       return [name, newName ?? guessName(name, missing, added)] as const;
     });
-    // A name can't be both source and target of renames. The earlier rename can go, because the lineage records it.
+    // Omits earlier renames that chain with new ones: no name may be both source and target. The lineage keeps them.
     const earlier = Object.entries(settings.rename ?? {}).filter(
       ([from, to]) => !missing.includes(to) && guesses.every(([, guess]) => guess !== from),
     );
@@ -197,7 +201,7 @@ function remedies(
   return findings;
 }
 
-/** A field such as `Cart.items` can only become another field of `Cart`. */
+/** Guesses the new name of a missing variable. A field such as `Cart.items` can only become a field of `Cart`. */
 function guessName(name: string, missing: readonly string[], added: readonly string[]): string {
   const owner = ownerOf(name);
   const ofOwner = (names: readonly string[]): string[] =>

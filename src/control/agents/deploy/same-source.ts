@@ -24,7 +24,7 @@ export function startsLike({ code }: BuiltCode, revision: RevisionRecord): boole
   return templateKeyOfCode(code) === templateKeyOf(revision);
 }
 
-/** Revisions from earlier releases have no source hash, so their blobs are compared instead. */
+/** Whether the build has the revision's source. Compares blobs for revisions of earlier releases, which lack a hash. */
 export async function hasSameSource(
   built: BuiltCode,
   revision: RevisionRecord,
@@ -96,7 +96,7 @@ async function moduleWithLimits(
   if (changed.length === 0) return blobs.blob(earlier.moduleSha256);
   if (code.plainSha256 === (earlier.plainSha256 ?? earlier.originalSha256))
     return code.module.bytes;
-  // The node no longer has the revision's original interpreter, so it can only patch the memory limit.
+  // Patches the stored module, as the revision's original interpreter is gone. Only the memory limit can be patched.
   if (changed.some((name) => name !== "memoryPagesMax")) return undefined;
   const module = await blobs.blob(earlier.moduleSha256);
   return withMemoryLimit(module, before.memoryPagesMax, limits.memoryPagesMax);

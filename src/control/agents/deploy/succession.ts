@@ -36,7 +36,7 @@ const DRY_RUN_ACTORS = 32;
 export interface Predecessors {
   /** The agent's stable revision. Undefined for a new agent. */
   readonly revision: AgentRevision | undefined;
-  /** The agent in each partition. Empty if the deployment deletes the memory of the actors. */
+  /** The agent's state in each partition. Empty if the deployment deletes the memory of the actors. */
   readonly shares: readonly AgentShareInfo[];
   /** True while the cluster has nodes of earlier releases, which know only `exportState`. */
   readonly isLimited: boolean;
@@ -83,11 +83,11 @@ export class Succession {
     return all.flatMap((one) => (hasSameMemory(one, stable) ? one.id : []));
   }
 
-  /** A new name in `dropOnce` yields a unique memory key, so even actors that run the same source are upgraded. */
+  /** Returns a unique memory key if `dropOnce` has a new name, so even actors with the same source are upgraded. */
   #keyForDropOnce({ code }: BuiltCode, { upgrade, durability }: AgentManifest): string | undefined {
     const { revision } = this.#before;
     const haveVariables = revision?.migrations !== undefined && code.migrations !== undefined;
-    // An upgrade would reset the whole memory of an ephemeral actor.
+    // Forces no upgrade of ephemeral actors, because it would reset their whole memory.
     if (!haveVariables || durability === "ephemeral") return undefined;
     const names = newDropOnce(revision.manifest.upgrade, upgrade);
     const text = JSON.stringify([templateKeyOfCode(code), revision.id, names]);

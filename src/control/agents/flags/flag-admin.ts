@@ -100,7 +100,7 @@ export class FlagAdmin implements FlagOperations {
     throw new CaxtonError("FLAG_NOT_FOUND", text);
   }
 
-  /** Uses the clock, so that a new agent's generations exceed those of a deleted agent with the same name. */
+  /** Returns the flags' next generation. Uses the clock, to exceed those of a deleted agent with the same name. */
   #nextGeneration({ flags }: AgentRecord): number {
     return Math.max((flags?.generation ?? 0) + 1, Math.floor(this.#ports.nowMs()));
   }

@@ -24,7 +24,7 @@ const SIGNIFICANCE = 0.05;
 
 type Measure = Pick<FlagComparison, "measure" | "outcome">;
 
-/** One measure over some actors. */
+/** The count, sum and sum of squares of one measure, over a group of actors. */
 interface Sample {
   actors: number;
   sum: number;

@@ -155,7 +155,7 @@ function sumRestores(shares: readonly AgentShareInfo[]): RestoredActors | undefi
   return {
     restored: parts.reduce((sum, part) => sum + part.restored, 0),
     unrestored: parts.reduce((sum, part) => sum + part.unrestored, 0),
-    // Nodes of earlier releases don't count these.
+    // Defaults to 0, because nodes of earlier releases don't report `restoredAtUnpin`.
     restoredAtUnpin: parts.reduce((sum, part) => sum + (part.restoredAtUnpin || 0), 0),
     unrestoredExamples: parts
       .flatMap((part) => part.unrestoredExamples)

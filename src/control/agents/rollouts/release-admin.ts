@@ -75,7 +75,7 @@ export class ReleaseAdmin implements ReleaseOperations {
       controller.require(before, "rollouts", "A rollback");
       const next = this.#rolledBack(before, request);
       const changed = next !== before;
-      // Writes the record even if a partition does not answer. A retry finishes an interrupted one.
+      // Runs both at once, so the record is written even if a partition does not answer. A retry only reconciles.
       const [sharesBefore] = await Promise.all([
         controller.sharesOf(agent),
         changed ? controller.retarget(before, next, "rollback") : controller.reconcile(agent),
@@ -89,7 +89,7 @@ export class ReleaseAdmin implements ReleaseOperations {
     });
   }
 
-  /** Idempotent: returns `before` if the rollback is already done, so a retry does not go back further. */
+  /** Returns the rolled-back record. Idempotent: returns `before` if already done, so a retry goes back no further. */
   #rolledBack(before: AgentRecord, { to, restore }: RollbackRequest): AgentRecord {
     const { registry } = this.#ports;
     const nowMs = this.#ports.nowMs();
@@ -203,7 +203,7 @@ function pinResult({ pendingRestore }: ActorInfo, actor: ActorInfo): PinResult {
   return { actor, restores: pendingRestore !== undefined && actor.pendingRestore !== "at-unpin" };
 }
 
-/** An ephemeral version would drop the memory of durable actors. */
+/** Throws if the versions differ in durability: an ephemeral version would drop the memory of durable actors. */
 function checkDurability(current: AgentRevision, wanted: AgentRevision): void {
   const [now, then] = [current.manifest.durability, wanted.manifest.durability];
   if (now === then) return;

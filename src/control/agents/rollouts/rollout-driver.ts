@@ -35,7 +35,7 @@ export class RolloutDriver {
   }
 
   start(): void {
-    // Not awaited, so that one agent does not delay the others. `Rollouts` blocks steps while the server is paused.
+    // Does not await the check, so one agent does not delay the others. `Rollouts` blocks steps during a server pause.
     const begin = (): void => void this.check();
     this.#ports.tasks.every("checking rollouts", CHECK_MS, begin, { singleton: true });
   }

@@ -22,7 +22,7 @@ export type Verdict =
 
 type Limits = NonNullable<UpgradeSettings["rollbackIf"]>;
 
-/** `isHeld` says that the step has lasted for its `holdMs`. */
+/** Decides whether a step passes, waits or is rolled back. `isHeld` says that it has lasted for its `holdMs`. */
 export function judge(limits: Limits | undefined, evidence: Evidence, isHeld: boolean): Verdict {
   const findings = limits ? JUDGES.map((each) => each(limits, evidence)) : [];
   const bad = findings.find(({ kind }) => kind === "roll-back");
@@ -39,7 +39,10 @@ const PASS: Verdict = { kind: "pass" };
 
 const JUDGES = [judgeFailures, judgeFuel, judgeUnfinished];
 
-/** The new version's messages, minus unfinished ones above the old version's rate (some agents wait for days). */
+/**
+ * Counts the new version's finished messages. Unfinished ones count too, up to the old version's rate of them, because
+ * some agents wait for days.
+ */
 function finishedOf({ stable, canary }: Evidence): number {
   const usual = (canary.messages * (stable.unfinished ?? 0)) / Math.max(1, stable.messages);
   return canary.messages - Math.max(0, Math.ceil((canary.unfinished ?? 0) - usual));
@@ -56,7 +59,10 @@ function tooFew(
   return { kind: "wait", reason };
 }
 
-/** Only blocks a step: a hanging handler may still finish, and a remote timeout may be due to another version. */
+/**
+ * Delays the step if the new version leaves clearly more messages unfinished. Never rolls back: a hanging handler may
+ * still finish, and a remote timeout may be due to another version.
+ */
 function judgeUnfinished(limits: Limits, evidence: Evidence): Verdict {
   const [stable, canary] = [evidence.stable, evidence.canary].map((counts): UsageCounts => ({
     ...counts,
@@ -100,7 +106,7 @@ function failuresText(counts: UsageCounts): string {
   return `${counts.failures} of ${sampleOf(counts)} messages (${(100 * rateOf(counts)).toFixed(1)} %)`;
 }
 
-/** Failures can exceed `messages`, which omits asks that time out in a mailbox and handlers that began earlier. */
+/** Returns the sample size. `messages` can be below `failures`: it omits mailbox timeouts and earlier handlers. */
 function sampleOf({ messages, failures }: UsageCounts): number {
   return Math.max(messages, failures);
 }

@@ -53,7 +53,7 @@ export class Rollouts {
       const text = `Version ${shortVersion(version)} of ${fullName(before)} was rolled back: ${known.rolledBack}.`;
       throw new CaxtonError("VERSION_ROLLED_BACK", text);
     }
-    // Nodes of earlier releases would ignore these keys, and upgrade actors without them.
+    // Refuses these keys while nodes of earlier releases run, which would ignore them when they upgrade actors.
     const key = UPGRADE_KEYS.find((each) => manifest.upgrade[each] !== undefined);
     if (key !== undefined) controller.require(before, "rollouts", `spec.upgrade.${key}`);
     const later = CHECK_KEYS.find((each) => manifest.upgrade[each] !== undefined);
@@ -67,7 +67,7 @@ export class Rollouts {
   deployedOver(record: AgentRecord, to: KeptVersion, candidate: Candidate): AgentRecord {
     const before = resumedByNewCode(record);
     const { version, resetMemory } = candidate;
-    // Nodes of earlier releases would delete the revisions of earlier versions.
+    // Keeps no earlier versions while nodes of earlier releases run, because those nodes would delete the revisions.
     if (!this.#ports.controller.hasGenerations(before)) return { ...before, ...to, resetMemory };
     const earlier = (before.earlier ?? []).filter((each) => this.#versionOf(each) !== version);
     const steps = stepsOf(candidate);
