@@ -1,10 +1,10 @@
 /**
  * Backups and point-in-time recovery: backup files, the continuous archive, restores, and the pause after a restore.
  *
- * - **timeline**: the archived history of a server since its creation or restore. Each restore begins a new timeline.
+ * - **timeline**: the archived history of a server since its creation or restore. Restores and recoveries begin new ones.
  * - **claim**: a numbered token with which a server takes the sole right to write to its timeline.
  * - **track**: one series of frames in a timeline. Each partition has a track, and the records have one more.
- * - **base**: a full backup of one track. An **announcement** marks a base whose upload has begun but not finished.
+ * - **base**: a full backup of one track. An **announcement** stands for a base that is unfinished or has expired.
  * - **batch**: one upload of a node, with the new frames of all its tracks. A batch without frames is a **heartbeat**.
  * - **cut**: the last frame to restore in each partition's log, chosen so that the partitions are consistent.
  * - **listing**: all records as read at one time (in `restore/`), or the object names in a folder (in `archive/`).

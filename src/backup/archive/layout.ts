@@ -223,7 +223,7 @@ export interface RecordChanges {
   /** Messages copied from a NATS stream. A frame with `chunk` or `copy` has no `values`. */
   readonly chunk?: WaitingChunk;
   readonly copy?: ArchivedCopy;
-  /** Id that links a `copy` to its chunks. All are stored after the newest base with `atMs <= edition`. */
+  /** Id that links a `copy` to its chunks. They follow the newest base with `atMs <= edition`, or a later one. */
   readonly edition?: number;
   /** The last observed end of the streams: before this frame's `copy`, or, in a base, by the previous writer. */
   readonly observation?: StreamsObservation | undefined;

@@ -16,7 +16,7 @@ import { replaceCursors } from "../../actors/feeds/index.ts";
 import { streamEntries } from "../streams-copy.ts";
 import { HISTORY_PREFIX } from "../../actors/log/index.ts";
 
-/** Limit on attempts to read the same records twice in a row. Only deployments and event cursors change them. */
+/** Limit on attempts to read the same records twice in a row. Deployments, cursors and the audit log change them. */
 const SNAPSHOT_TRIES_MAX = 100;
 
 /** The state of the storage at one moment. Omits the blobs, because none are deleted during a backup. */

@@ -80,7 +80,7 @@ export class ArchiveRestore {
         const [span, endDamage] = [await index.span(), await index.endDamage()];
         timelines.push({ ...timeline, span, endDamage });
       } catch (error) {
-        // Tolerates corruption or a wrong key only in timelines other than the one that the operator has named.
+        // Tolerates corruption or a wrong key only if the operator has named another timeline.
         const isMeant = (options.timeline ?? timeline.id) === timeline.id;
         if (isMeant || !(error instanceof CaxtonError) || hasCode(error, "ARCHIVE_UNAVAILABLE"))
           throw error;

@@ -26,7 +26,7 @@ interface TimelineRecords {
 }
 
 export interface LaterChanges {
-  /** The newest records of each timeline, and also its oldest if the timeline branched off before the restore point. */
+  /** The newest records of each timeline, and also its oldest unless it continues from the restore point. */
   readonly records: readonly TimelineRecords[];
   /** Escaped addresses of the actors, and names of the agents, that were erased later. Sorted. */
   readonly erased: readonly string[];

@@ -63,7 +63,7 @@ function isUnexpectedFailure({ outcome: { failure } }: LoggedTurn): boolean {
 }
 
 /**
- * Converts a turn for the file. From the first failure on, it expects only "success", because the logged effects are
+ * Converts a turn for the file. From the first failure on, it expects only "success" or a refusal, because the logged effects are
  * those of an actor that missed a message.
  */
 function recorded(turn: number, logged: LoggedTurn, hasFailed: boolean): RecordedTurn {

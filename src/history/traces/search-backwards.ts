@@ -33,7 +33,7 @@ export async function searchBackwards(
     const fromMs = maxOf(tails.map((tail) => tail.fromMs));
     if (fromMs === 0) return trace;
     last = { ...trace, complete: false, searchedFromMs: fromMs };
-    // Stops once the traced message is found. For a conversation, stops only when a wider round finds nothing new.
+    // A message's trace is whole once that message is found, a conversation's once a wider round finds nothing new.
     const [first] = found;
     const isWhole = first && first.atMs > fromMs && (first.messageId === id || isNothingNew);
     if (!trace.complete || (isWhole && bytes > CHEAP_BYTES)) return last;

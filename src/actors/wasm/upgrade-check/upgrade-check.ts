@@ -19,7 +19,7 @@ const EXPORT = /^(exportState|export_state)\d*$/;
 
 /**
  * Returns the names that the author's `exportState` or `export_state` can read, also through the top-level declarations
- * that it uses. Takes a JavaScript bundle or Python. The names lack the numbers that the bundler appends.
+ * that it uses. Takes a JavaScript bundle or Python. Includes each name without the bundler's number.
  */
 function exportedNames(source: string): Set<string> {
   const statements = Map.groupBy(source.split(STATEMENT), (text) => DECLARED.exec(text)?.[1] ?? "");

@@ -22,7 +22,7 @@ const BYTES_HEADER = "Caxton-Bytes";
 const CHUNK_BYTES_HEADER = "Caxton-Chunk-Bytes";
 
 /**
- * Encodes and decodes the head of a blob: the message with the blob's size, and with its content if the blob is small.
+ * The head of a blob: the message with the blob's size, and with its content if the blob is small.
  */
 interface BlobHead {
   readonly bytes: number;
