@@ -124,6 +124,8 @@ export class Ledger {
   readonly drifted = new Set<string>();
   /** Agents that were removed, and actors that were deleted. Only an agent forgets the ids of its clients. */
   private readonly removed = new Set<string>();
+  /** `removed` before a log lost its end. A receiver may keep the messages that followed a restore whose entry is lost. */
+  private removedEarlier = new Set<string>();
   hash = 0;
   /**
    * True while the ledger is rebuilt after the log end was lost. During this time, an accepted message may be missing
@@ -154,9 +156,7 @@ export class Ledger {
   anew(): Ledger {
     const ledger = new Ledger(this.ports);
     ledger.mayBeTorn = true;
-    // A receiver may keep the messages that followed a restore or a retry, although the sender's log has lost that entry.
-    for (const name of this.removed) ledger.removed.add(name);
-    ledger.retries = this.retries;
+    ledger.removedEarlier = this.removed.union(this.removedEarlier);
     return ledger;
   }
 
@@ -401,6 +401,7 @@ export class Ledger {
     if (note.place === undefined || this.ports.isEphemeral(note.sender)) return;
     if (before !== undefined || this.ports.isOutOfOrder(token) || this.hasStartedOver(note.sender))
       return;
+    if ([agentOf(note.sender), note.sender].some((name) => this.removedEarlier.has(name))) return;
     const place = actor.places.get(note.sender) ?? -1;
     promise(note.place > place, () => `${where}: ${token} of ${note.sender} came after ${place}`);
     actor.places.set(note.sender, note.place);
