@@ -69,7 +69,9 @@ export function createKernel(
   const partitions = new PartitionAccess(cluster.calls, config.partitions.count);
   const inspector = openInspector(options, data);
   const clusterVersion = (): number => pool.clusterVersion;
-  const isDriver = tasks.runsSingletons;
+  const isDriver = (): boolean => tasks.runsSingletons();
+  const positionIdentity = positionIdentityOf(identity);
+  const checkpointMs = config.snapshots.intervalMs;
 
   const actors = new ActorAdmin(registry, partitions, announcer);
   const erasure = new Erasure({
@@ -80,12 +82,12 @@ export function createKernel(
     faultPoint,
     actors,
     directory: config.storage.directory,
-    checkpointMs: config.snapshots.intervalMs,
+    checkpointMs,
     hasStreams: options.expectedConsumer !== undefined,
     isClustered: config.cluster.enabled,
     backup: config.backup,
     egress: config.egress,
-    dataId: `${storage.engine} ${positionIdentityOf(identity)}`,
+    dataId: `${storage.engine} ${positionIdentity}`,
     keepMs: () => longestKeepMs(registry, retentionOf(options).logMs),
     clusterVersion,
     isDriver,
@@ -132,7 +134,6 @@ export function createKernel(
     log,
     erasure,
   });
-  const checkpointMs = config.snapshots.intervalMs;
   const reconciler = new AgentReconciler({
     registry,
     announcer,
@@ -170,7 +171,7 @@ export function createKernel(
     log: storage.log,
     partitions: partitions.count,
     tombstones,
-    incarnation: positionIdentityOf(identity),
+    incarnation: positionIdentity,
     clock: systemClock,
     durable: () => cluster.durable(partitions.count),
     durableAsOfNow: () => cluster.durableAsOfNow?.(),
@@ -186,7 +187,7 @@ export function createKernel(
     partitions,
     tombstones,
     recent: runtime.outputs,
-    key: `outputs ${positionIdentityOf(identity)} ${identity.eventKey}`,
+    key: `outputs ${positionIdentity} ${identity.eventKey}`,
   });
 
   const node = new NodeAdmin({ ...options, pause, erasure }, pool, own, health, cluster);
@@ -197,7 +198,7 @@ export function createKernel(
     log,
     agentBlobs: () => announcer.currentBlobs(),
   });
-  /** Refreshes the tombstones, as another node may have just deleted an actor. Works while the storage is down. */
+  /** Tries to refresh the tombstones, which other nodes change. Log lines must be served even if storage is down. */
   const logPart = async (request: AgentLogRequest): Promise<AgentLogPart | undefined> => {
     if (request.after === 0)
       await withTimeout(

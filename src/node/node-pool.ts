@@ -3,13 +3,21 @@ import { systemClock } from "../base/clock.ts";
 import { supports } from "../base/cluster-version.ts";
 import { systemScheduler } from "../base/scheduler.ts";
 import type { Tasks } from "../base/tasks.ts";
-import type { StorageAvailability } from "../storage/index.ts";
-import { repeatUntil, type Storage, withRetries } from "../storage/index.ts";
+import {
+  repeatUntil,
+  type Storage,
+  type StorageAvailability,
+  withRetries,
+} from "../storage/index.ts";
 import { Archiver } from "../backup/index.ts";
 import { NO_WATCHER } from "../actors/contract/index.ts";
 import { keepMsByNamespace, longestKeepMs } from "../control/index.ts";
-import type { LogAppender } from "../actors/log/index.ts";
-import { LogRetention, PURGE_DELAY_MS, sendNoMinOf } from "../actors/log/index.ts";
+import {
+  type LogAppender,
+  LogRetention,
+  PURGE_DELAY_MS,
+  sendNoMinOf,
+} from "../actors/log/index.ts";
 import type { EventFeed, RecentOutputs } from "../actors/feeds/index.ts";
 import type { Inspector } from "../history/index.ts";
 import { openInspector } from "./node-inspector.ts";
@@ -51,7 +59,7 @@ interface NodePool {
   /** Retries its calls while the storage servers are unreachable. */
   readonly storage: Storage;
   readonly archiver: Archiver | undefined;
-  /** Writes the history excerpts. Separate from the API's inspector, which callers could keep busy. */
+  /** Computes the history excerpts. Separate from the API's inspector, which callers could keep busy. */
   readonly excerptReader: Inspector;
 }
 

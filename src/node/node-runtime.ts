@@ -8,14 +8,12 @@ import { Rates } from "../base/rates/rates.ts";
 import { systemScheduler } from "../base/scheduler.ts";
 import { Tasks } from "../base/tasks.ts";
 import { StorageAvailability } from "../storage/index.ts";
-import type { Archiver } from "../backup/index.ts";
-import { ServerPause } from "../backup/index.ts";
+import { type Archiver, ServerPause } from "../backup/index.ts";
 import { AgentAnnouncer } from "../control/index.ts";
 import { HttpGateway, type SecretSharing, SecretStore } from "../actors/egress/index.ts";
 import { LogAppender } from "../actors/log/index.ts";
 import { EventFeed, RecentOutputs } from "../actors/feeds/index.ts";
 import type { KernelData, KernelOptions } from "./kernel-options.ts";
-import type { NodeHealth, WorkerPool } from "../actors/pool/index.ts";
 import {
   ClockWatch,
   type Cluster,
@@ -23,10 +21,12 @@ import {
   IngressRouter,
   LocalPartitions,
   MessageFeed,
+  type NodeHealth,
   OwnershipCheck,
   type PartitionHost,
   ScheduleRunner,
   SingleNode,
+  type WorkerPool,
 } from "../actors/pool/index.ts";
 import type { FromWorker } from "../actors/worker/index.ts";
 import { Late } from "./late.ts";

@@ -147,9 +147,13 @@ export function retiredKey(id: number): string {
   return RETIRED_PREFIX + String(id).padStart(10, "0");
 }
 
-export function blobsOfRevision(e: RevisionRecord): string[] {
-  const optional = [e.templateSha256, e.sourceMapSha256, e.library?.sha256];
-  return [e.moduleSha256, e.originalSha256, ...optional.filter((sha256) => sha256 !== undefined)];
+export function blobsOfRevision(revision: RevisionRecord): string[] {
+  const optional = [revision.templateSha256, revision.sourceMapSha256, revision.library?.sha256];
+  return [
+    revision.moduleSha256,
+    revision.originalSha256,
+    ...optional.filter((sha256) => sha256 !== undefined),
+  ];
 }
 
 export type RollingRecord = AgentRecord & { readonly rollout: Rollout };

@@ -154,7 +154,7 @@ export class ArchiveRestore {
     };
   }
 
-  /** Yields the entries as of `toMs`, the NATS streams first. Replaces a corrupt checkpoint with an older one. */
+  /** Yields the entries as of `toMs`, streams first. If a checkpoint is corrupt, an older one gives the same cut. */
   async *#entriesAt(toMs: number, isTrial: boolean): AsyncGenerator<BackupEntry> {
     const find = async (unusable?: ReadonlyMap<string, CaxtonError>): Promise<Cut> => {
       const cut = await findCut(this.#request(toMs), unusable);

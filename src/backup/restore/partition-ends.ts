@@ -61,7 +61,7 @@ export interface EndsRequest extends CursorPorts {
   readonly visit?: (frame: Buffer, header: FrameHeader) => void;
   /** The reading stops after this frame. */
   readonly lastFrameNo?: number;
-  /** Of the frames up to this time, only the last one is listed as an end, to save memory. */
+  /** The list of possible ends begins with the last frame up to this time. Omitting earlier frames saves memory. */
   readonly fromMs: number;
   /** The reading stops at the first frame after this time. */
   readonly untilMs: number;

@@ -5,7 +5,7 @@ import { RehearsalFindingKind, type RehearsalReport } from "../../../gen/caxton/
 import { type AgentManifest, fullName } from "../../../actors/agent/index.ts";
 import { actorCount } from "./dry-run-verdict.ts";
 
-/** Warns if a shadow replay passed, but compared fewer turns than the manifest requests. */
+/** Warns if a shadow replay passed, but ran out of time or found no turns to compare. */
 export function shadowReplayWarnings(report: RehearsalReport | undefined): Finding[] {
   const at = "spec.upgrade.rehearse";
   if (report?.outOfTime === true) {
