@@ -30,6 +30,21 @@ const FAULTS: Record<string, readonly [first: string, right: string, wrong: stri
   deque: ["c.deque()", "v.extend(range(200))", "v.extend([*range(199), 0])"],
   set: ["set()", "v.update([Box(1), Box(2)])", "v.update([Box(1), Box(3)])"],
   "member beside first ones": ["{Box(2)}", "v.add(Box(1))", "v.add(Box(3))"],
+  "reference to a first row": [
+    "{'rows': [{'id': 'a'}]}",
+    "v['open'] = v['rows'][0]",
+    "v['open'] = {'id': 'a'}",
+  ],
+  "reference to a copied row": [
+    "[{'id': 'a'}]",
+    "v = [{**v[0]}]; v.append([v[0]])",
+    "v = [v[0], [{**v[0]}]]",
+  ],
+  "write in a row of a replaced list": [
+    "[{'id': 'a', 'n': 0}]",
+    "v = [*v, 1]; v[0]['n'] = 1",
+    "v = [*v, 1]",
+  ],
   "shared list": ["0", "v = [[]] * 2", "v = [[], []]"],
   attribute: ["Box(0)", "v.n = 1", ""],
   "attribute after vars": ["Box(0)", "vars(v).update((str(i), i) for i in range(40))", ""],

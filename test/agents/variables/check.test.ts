@@ -76,6 +76,21 @@ const FAULTS: Record<string, readonly [first: string, right: string, wrong: stri
   "member of a set": ["new Set()", "v.add(1)", "v.add('1')"],
   "entry of a WeakMap": ["[new WeakMap(), {}]", "v[0].set(v[1], 1)", ""],
   "shared object": ["0", "v = [{}]; v.push(v[0])", "v = [{}, {}]"],
+  "reference to a first row": [
+    "{ rows: [{ id: 'a' }] }",
+    "v.open = v.rows[0]",
+    "v.open = { id: 'a' }",
+  ],
+  "reference to a row of a replaced list": [
+    "{ rows: [{ id: 'a' }] }",
+    "v.rows = [...v.rows, 1]; v.open = v.rows[0]",
+    "v.rows = [...v.rows, 1]; v.open = { id: 'a' }",
+  ],
+  "write in a row of a replaced list": [
+    "[{ id: 'a', tags: [] }]",
+    "v = [...v, 1]; v[0].tags.push(1)",
+    "v = [...v, 1]",
+  ],
   "separate objects": ["0", "v = [{}, {}]", "v = [{}]; v.push(v[0])"],
   class: ["0", "v = [new Box(1)]", "v = [new Other(1)]"],
   "private field": ["new Box(0)", "v.set(1)", ""],

@@ -5,6 +5,7 @@
  * 2. The other slots of an object of the top level may take the new code's values.
  * 3. A list that handlers have only appended to must end with what they have appended. Any other changed list must be the same.
  * 4. Objects of classes may get new fields, and other objects the keys that their first value has gained.
+ * 5. A stored reference to an object of the top level must lead to its counterpart, and not to a copy.
  */
 import {
   AUTHOR,
@@ -17,10 +18,11 @@ import {
   type Scalar,
   type Value,
 } from "../heap/heap.ts";
-import { indexOfKeys, isCode, isEmpty, type Keys } from "./contents.ts";
+import { areEqual, indexOfKeys, isCode, isCodeLike, isEmpty, type Keys } from "./contents.ts";
 import { Counterparts, DROPPED, type Sides } from "./counterparts.ts";
 import type { Change } from "./first-state.ts";
 import { holdsNoData } from "./known-caches.ts";
+import { type ListHeads, listHeadsOf } from "./list-heads.ts";
 import type { LostNames } from "./lost-names.ts";
 import { type Place, placeIn, wayTo } from "./place.ts";
 import { SetOrder } from "./set-order.ts";
@@ -29,6 +31,7 @@ export interface Difference {
   readonly place: Place;
   /**
    * - `shared`: one object has become two, or two have become one.
+   * - `split`: a stored reference leads to a copy of the object at `home`.
    * - `retyped`: the value has the type that JSON would give it.
    * - `unnamed`, `unknown`: the value has arrived, but the new code lacks the name of its field, or the string itself.
    * - `channel`: likewise for a key of the state or a node in a checkpoint of LangGraph.
@@ -38,6 +41,7 @@ export interface Difference {
     | "changed"
     | "unreadable"
     | "shared"
+    | "split"
     | "retyped"
     | "unnamed"
     | "unknown"
@@ -45,6 +49,7 @@ export interface Difference {
   readonly was: Value | undefined;
   /** Undefined for a key that the actor does not have. */
   readonly now: Value | undefined;
+  readonly home?: Place;
 }
 
 export interface Findings {
@@ -75,6 +80,7 @@ const NOTHING: Content = {
 export class Comparison {
   readonly #sides: Sides;
   readonly #changes: readonly Change[];
+  readonly #heads: ListHeads;
   readonly #findings: Findings;
   readonly #lostNames: LostNames;
   readonly #counterparts: Counterparts;
@@ -91,9 +97,10 @@ export class Comparison {
   constructor(sides: Sides, changes: readonly Change[], findings: Findings, lostNames: LostNames) {
     this.#lostNames = lostNames;
     this.#sides = sides;
-    this.#changes = changes;
+    this.#heads = listHeadsOf(sides.first, sides.old, changes);
+    this.#changes = [...changes, ...this.#heads.changes];
     this.#findings = findings;
-    this.#counterparts = new Counterparts(sides, changes);
+    this.#counterparts = new Counterparts(sides, this.#changes);
     this.#orders = { old: new SetOrder(sides.old), next: new SetOrder(sides.next) };
   }
 
@@ -178,6 +185,9 @@ export class Comparison {
     else {
       this.#successors.set(address, successor);
       this.#taken.add(successor);
+      const home = isFirst ? first.placeOf(address) : this.#heads.places.get(address);
+      if (home !== undefined && this.#isSplit(home, address, successor))
+        this.#findings.add({ place, problem: "split", was, now: address, home });
     }
     if (problem !== undefined) {
       if (!isStandIn(old, address) && !isStandIn(next, successor))
@@ -209,6 +219,16 @@ export class Comparison {
     const expected = this.#counterparts.of(home);
     if (expected === DROPPED) return isCell || !this.#isChanged(home);
     return (isCell || isAround) && expected === successor;
+  }
+
+  /** A copy is right if the edit has removed the object from `home`, or has put a different one there. */
+  #isSplit(home: Place, address: number, successor: number): boolean {
+    const { next } = this.#sides;
+    const expected = home.origin === AUTHOR ? this.#counterparts.of(home) : undefined;
+    if (typeof expected !== "number" || expected === successor) return false;
+    // A handler's copy of a row is data, so it must stay in its list even if the row is edited.
+    const isSameRow = this.#heads.copies.has(address) || areEqual(next, expected, successor);
+    return isSameRow && !this.#sides.isNewFirst(successor);
   }
 
   #isChanged(home: Place): boolean {
@@ -423,11 +443,6 @@ export class Comparison {
     for (const [i, item] of items.entries())
       this.#compareSlot(place, now, from + i, undefined, item, others[start + i]);
   }
-}
-
-/** Whether an object of the top level stands for code: a function, or a client, a schema or an agent of a known package. */
-function isCodeLike(content: Content): boolean {
-  return isCode(content) || content.kind === "unreadable" || holdsNoData(content.origin ?? "");
 }
 
 /** After a rollback, the runtime of Python keeps a value whose class the earlier code lacks in such an object. */

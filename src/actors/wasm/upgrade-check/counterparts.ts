@@ -12,6 +12,8 @@ export interface Sides {
   readonly old: Heap;
   readonly next: Heap;
   readonly declared: DeclaredChanges;
+  /** Whether an object of the new memory is one of its top level. The first call is slow. */
+  isNewFirst(address: number): boolean;
 }
 
 /** Stands for a place that a manifest drops. */

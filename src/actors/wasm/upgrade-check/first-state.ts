@@ -6,7 +6,7 @@
  */
 import { AUTHOR, type Content, type Heap, LAZY, type Value, type Variable } from "../heap/heap.ts";
 import { hasMarks } from "../heap/write-marks.ts";
-import { indexOfKeys, variableId } from "./contents.ts";
+import { indexOfKeys, isAlike, variableId } from "./contents.ts";
 import type { FirstIndex } from "./first-index.ts";
 import { type Place, placeIn, placeOf } from "./place.ts";
 
@@ -66,8 +66,8 @@ export class FirstState {
   }
 
   /** Whether the actor's object is one of its top level. Call it after `changes`. */
-  has(address: number): boolean {
-    const number = this.#first.index.numbers.get(address);
+  has(value: Value): boolean {
+    const number = typeof value === "number" ? this.#first.index.numbers.get(value) : undefined;
     return number !== undefined && this.#parents[number] !== NOT_SEEN;
   }
 
@@ -228,10 +228,6 @@ export class FirstState {
     for (const [i, was] of first.items.entries()) add(i, was, content.items[i]);
     return { content, steps };
   }
-}
-
-function isAlike(a: Content, b: Content): boolean {
-  return a.kind === b.kind && a.type === b.type;
 }
 
 function wordsOf({ buffer, byteOffset, length }: Buffer): Int32Array {

@@ -1,9 +1,10 @@
 /** Decides which differences between an actor's old and new memory are losses, and names them for the author. */
 import type { Rename, VariableChanges } from "../../agent/lineage.ts";
 import type { LostData, VariablesReport } from "../../contract/upgrades.ts";
-import { AUTHOR, type Heap, KEY, nameOfKey, RUNTIME, type Variable } from "../heap/heap.ts";
+import { AUTHOR, KEY, nameOfKey, RUNTIME, type Variable } from "../heap/heap.ts";
 import { Caches } from "./caches.ts";
 import { Comparison, type Difference, type Findings } from "./comparison.ts";
+import type { Sides } from "./counterparts.ts";
 import { DeclaredChanges } from "./declared-changes.ts";
 import type { FirstState } from "./first-state.ts";
 import { ImportedPlaces } from "./imported-places.ts";
@@ -41,6 +42,7 @@ const PROBLEMS = {
   missing: "would be lost",
   changed: "would get another value",
   shared: "would change whether it is the same object as another",
+  split: "would no longer be the same object as",
   unreadable: "can't be read",
   retyped: "would lose its type",
   unnamed: "is in a field whose name the new code lacks",
@@ -49,10 +51,7 @@ const PROBLEMS = {
     "has a checkpoint with a key of the state, or a node, that the new code lacks. Leave an old key in the state and read both. Leave an old node until no thread waits for it, and then list the variable in spec.upgrade.keep",
 };
 
-export interface CheckedUpgrade {
-  readonly first: FirstState;
-  readonly old: Heap;
-  readonly next: Heap;
+export interface CheckedUpgrade extends Omit<Sides, "declared"> {
   readonly changes: VariableChanges;
   /** The packages in `spec.upgrade.caches`. */
   readonly caches: readonly string[];
@@ -97,14 +96,14 @@ export class UpgradeCheck implements Findings {
 
   /** Returns at most one loss for each variable, package and lost name. Throws UnreadableMemory. */
   run(): LostData[] {
-    const { first, old, next } = this.#upgrade;
+    const { first } = this.#upgrade;
     // A package that only a handler has loaded has no first state to compare with.
     const changes = first.changes().filter(({ place: { variable } }) => {
       const { origin } = variable;
       return origin === AUTHOR || (first.hadRun(variable) && !this.#parked.has(packageOf(origin)));
     });
     new Comparison(
-      { first, old, next, declared: this.#declared },
+      { ...this.#upgrade, declared: this.#declared },
       changes,
       this,
       this.#upgrade.lostNames,
@@ -117,10 +116,12 @@ export class UpgradeCheck implements Findings {
   }
 
   add(difference: Difference): void {
-    const { place } = difference;
+    const { place, home } = difference;
     if (this.isSettled(place) || this.#isAccepted(difference)) return;
     this.#upgrade.old.memory.spend(place.depth);
     if (this.#isInParkedVariable(place)) return;
+    // A migration may put copies in either place.
+    if (home !== undefined && this.#isLeftToRuntime({ ...difference, place: home })) return;
     const isAllowed =
       !place.isOfPackage && (this.#isImported(difference) || this.#isLeftToRuntime(difference));
     // `importTimers` writes the new id, and `exportState` has no reason to keep the old one.
@@ -154,7 +155,7 @@ export class UpgradeCheck implements Findings {
     const isKept =
       ["*", place.holder?.type].some((owner) => keep.includes(`${owner}.${field}`)) ||
       this.#isAmong(place.variable, keep);
-    return ["retyped", "unnamed", "unknown", "channel"].includes(problem) && isKept;
+    return ["split", "retyped", "unnamed", "unknown", "channel"].includes(problem) && isKept;
   }
 
   /** Whether the program's own `importState` has decided what becomes of the place. */
@@ -209,7 +210,7 @@ export class UpgradeCheck implements Findings {
     return names.some((name) => own.includes(name.replace(/.*:/, "")));
   }
 
-  #lossOf({ place, problem, now }: Difference): LostData {
+  #lossOf({ place, problem, now, home }: Difference): LostData {
     const { variable, origin, isOfPackage, isHidden } = place;
     const content = typeof now === "number" ? this.#upgrade.old.read(now) : undefined;
     const name = this.#declared.nameOf(variable);
@@ -218,6 +219,10 @@ export class UpgradeCheck implements Findings {
       return { name: `*.${nameOfKey(String(place.step))}`, reason: "gone", detail: path };
     if (problem === "channel")
       return { name, reason: "changed", detail: `${name} ${PROBLEMS.channel}` };
+    if (home !== undefined) {
+      const other = this.#declared.nameOf(home.variable) + stepsText(home);
+      return { name, reason: "changed", detail: `${path} ${PROBLEMS.split} ${other}` };
+    }
     if (problem === "unknown" || problem === "retyped")
       return { name, reason: "changed", detail: `${path} ${PROBLEMS[problem]}` };
     const detail = `${path} ${PROBLEMS[problem]}`;
