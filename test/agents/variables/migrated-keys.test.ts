@@ -45,3 +45,19 @@ test.for([
     expect([last.report!.lost, shown(last)]).toEqual([[], "a,2 b,2 c,2 d,1 e,2 own,1"]);
   },
 );
+
+test.for([
+  ["", migration("x.v.n++"), [], "new"],
+  [", 'b'", migration("x.v.n++"), [], "new"],
+  [", 'b'", "", ["v"], "old"],
+] as const)(
+  "a subclass of a package's class gains its new fields: %s %s",
+  async ([field, more, keep, text]) => {
+    const top = `import { Index } from "index"; class Notes extends Index { n = 0; text = "«old|new»"; «|tags = [];» }
+    const v = new Notes({ fields: ['a'«|${field}»] }); «|${more}»`;
+    const actor = await upgraded([top, "v.add({ a: 1 })", "[v.tags, v.text, v.find('a')]"], {
+      keep,
+    });
+    expect([actor.report!.lost, shown(actor)]).toEqual([[], [[], text, [1]]]);
+  },
+);

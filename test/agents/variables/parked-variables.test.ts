@@ -398,3 +398,16 @@ test.for([
   );
   expect(shown(await roundTrip(actor, agent(rows, "", "rows")))).toEqual(expected);
 });
+
+test.for([
+  ["rows.reverse()", 1],
+  ["rows = rows.filter(({ id }) => id === 'a')", 0],
+  ["rows = [...rows, {}]", 0],
+  ["rows = [{}, ...rows]", 1],
+] as const)("an alias of an unchanged row comes back after %s", async ([change, at]) => {
+  const rows = "let rows = [{ id: 'a', tags: [] }, { id: 'b', tags: [] }];";
+  const top = `${rows} const byId = new Map(rows.map((row) => [row.id, row])), { tags } = rows[0];`;
+  const view = "[rows.indexOf(byId.get('a')), rows.findIndex((row) => row.tags === tags)]";
+  const actor = await changed(agent(top, change, view));
+  expect(shown(await roundTrip(actor, agent(rows, "", "rows")))).toEqual([at, at]);
+});

@@ -61,6 +61,8 @@ const WEAK: readonly number[] = [CLASS.weakMap, CLASS.weakSet];
 export class Copier {
   /** The new value for each object of the old memory that has the same one in all places. */
   readonly made = new Map<Ref, Word>();
+  /** The numbers of the objects of the top level that stored references reach. */
+  readonly referenced = new Set<number>();
   readonly instances: Instances;
   readonly parking: Parking;
   readonly packages: ParkedPackages;
@@ -90,6 +92,7 @@ export class Copier {
     this.#forms.check(held, place);
     if (typeof held !== "number") return this.plain(held);
     const number = this.#sides.writes.numberOf(held);
+    if (number !== undefined) this.referenced.add(number);
     const found =
       number === undefined ? this.#ofHead(held, place) : this.#ofTopLevel(held, number, place);
     return found ?? this.made.get(held) ?? this.#make(held, place);

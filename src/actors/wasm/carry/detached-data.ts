@@ -1,17 +1,20 @@
 /**
- * Finds data in objects that both versions have, but that handlers have taken out of their common place. With `selected = rows[0]` at
- * the top level, `rows.shift()` leaves the row to `selected`. So a rollback to code without `selected` must park that variable.
+ * Finds the objects that both versions have, but that handlers have taken out of their common place. With `selected = rows[0]` at
+ * the top level, `rows.shift()` leaves the row to `selected`. So a rollback to code without `selected` must park that variable
+ * if the row has data, or if data references it.
  */
 import { slotsById } from "./items.ts";
 import type { Sides } from "./sides.ts";
 
-/** Returns the numbers of such objects, and of the objects and cells that lead to them without a function in between. */
-export function leadingToDetachedData(sides: Sides): Set<number> {
-  const { first, writes, pairs } = sides;
+/** Takes the numbers of first objects. */
+export function detachedAmong(sides: Sides, numbers: Iterable<number>): number[] {
   const inPlace = objectsInPlace(sides);
-  const numbers = new Set(
-    [...writes.changes.keys()].filter((one) => pairs.of(one) !== 0 && !inPlace.has(one)),
-  );
+  return [...numbers].filter((one) => sides.pairs.of(one) !== 0 && !inPlace.has(one));
+}
+
+/** Returns these numbers, and those of the objects and cells that lead to them without a function in between. */
+export function leadingTo({ first }: Sides, targets: readonly number[]): Set<number> {
+  const numbers = new Set(targets);
   for (const number of numbers)
     for (const holder of first.index.holdersOf(number))
       if (!first.objects.isCode(first.index.refs[holder]!)) numbers.add(holder);

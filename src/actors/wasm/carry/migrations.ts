@@ -10,7 +10,7 @@ import { addressOf, failUpgrade, own, refOf, UNDEFINED, type Word } from "./buil
 import { type Held, IS_CELL, type Ref, refsOf } from "./items.ts";
 import { MigrationInputs } from "./migration-inputs.ts";
 import { keysOf, ownVariablesOf } from "./names.ts";
-import type { OldView } from "./old-view.ts";
+import type { OldView, Withheld } from "./old-view.ts";
 import type { Placer, PlacerParts } from "./placer.ts";
 import { placeIn, upFrom } from "./places.ts";
 import type { TopVariable } from "./scopes.ts";
@@ -319,6 +319,24 @@ export class Migrations {
     return !(this.#copies ??= new Set(this.#parts.copier.made.values())).has(own(ref));
   }
 
+  /** Takes an object of a package, and gives back the edits of the fields of the author's subclass. Returns true if there are no others. */
+  #giveOwnFields(number: number, { edit, ...all }: Withheld, onlyNew: boolean): boolean {
+    const fields = this.#parts.owners.newFieldsOf(number);
+    const gained = all.gained.filter(({ name }) => fields.has(name));
+    const slots = new Map(
+      all.slots.entries().filter(([, { name }]) => !onlyNew && fields.has(name)),
+    );
+    const count = gained.length + slots.size;
+    if (count > 0)
+      this.#settling.giveBack(this.#sides.pairs.of(number), {
+        edit,
+        gained,
+        slots,
+        head: undefined,
+      });
+    return all.head === undefined && count === all.gained.length + all.slots.size;
+  }
+
   #settle(): void {
     const { builder, pairs, writes, report, first, next } = this.#sides;
     const { oldView, placer, manifests, owners } = this.#parts;
@@ -335,19 +353,11 @@ export class Migrations {
         (one) => placer.usedOwners.has(one.holder!) && owners.of(one) !== undefined,
       );
       if (stay.has(number) || isInPackage) {
-        // The author's subclass still needs its new fields.
-        const ref = writes.refOf(number);
-        const gained = placer.usedOwners.has(ref)
-          ? withheld.gained.filter((slot) => !owners.of(placeIn(place, ref, slot)))
-          : [];
-        if (gained.length > 0)
-          settling.giveBack(pairs.of(number), {
-            ...withheld,
-            gained,
-            slots: new Map(),
-            head: undefined,
-          });
-        if (!this.#isReplaced(place.root.key))
+        const isSubclass = placer.usedOwners.has(writes.refOf(number));
+        const isComplete =
+          isSubclass &&
+          this.#giveOwnFields(number, withheld, stay.has(number) || manifests.isKept(place));
+        if (!isComplete && !this.#isReplaced(place.root.key))
           report.note(
             place.root.key,
             "has data that its edit would change, so the edit arrives only in new actors",

@@ -118,7 +118,9 @@ export class OldView {
         next.objects.isCode(value);
       const isHidden =
         kind === "entry" ||
-        (kind === "field" && key === undefined && (hidesNewFields || isOfPackage));
+        (kind === "field" &&
+          key === undefined &&
+          (hidesNewFields || (isOfPackage && !owners.newFieldsOf(number).has(name))));
       return (
         isHidden &&
         !isCode &&

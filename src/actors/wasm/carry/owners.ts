@@ -3,6 +3,7 @@ import { AUTHOR, RUNTIME } from "../heap/heap.ts";
 import { isPart } from "../upgrade-check/known-caches.ts";
 import { classAround, sourceOf } from "./code-matches.ts";
 import type { Ref } from "./items.ts";
+import type { Objects } from "./objects.ts";
 import { type Place, stepName, upFrom } from "./places.ts";
 import type { Sides } from "./sides.ts";
 
@@ -63,19 +64,15 @@ export class Owners {
 
   lineageOf(object: Ref): Lineage {
     const { actor, first } = this.#sides;
-    return this.#lineages.getOrInsertComputed(actor.prototypeOf(object), (prototype) => {
-      const classes = actor.chainOf(prototype).map((one) => actor.classOf(one));
-      const fields = classes.flatMap(({ origin, maker }) =>
-        origin === AUTHOR
-          ? (classAround(sourceOf(first, actor.bytecodeOf(maker!)))?.fields ?? [])
-          : [],
-      );
-      const origin = classes.map((one) => one.origin).find(isPackage);
-      const isEmitter = actor
-        .chainOf(prototype)
-        .some((one) => actor.field(one, "_eventsCount") !== undefined);
-      return origin === undefined && isEmitter ? EMITTER : { origin, fields: new Set(fields) };
-    });
+    return this.#lineages.getOrInsertComputed(actor.prototypeOf(object), (prototype) =>
+      lineageIn(actor, first, prototype),
+    );
+  }
+
+  /** Takes the number of an object of the top level. Returns the fields that the author's classes give to its counterpart. */
+  newFieldsOf(number: number): Lineage["fields"] {
+    const { next, pairs } = this.#sides;
+    return lineageIn(next.objects, next, next.objects.prototypeOf(pairs.of(number))).fields;
   }
 
   /** Returns the names by which a manifest knows the object that has this slot: its class, and its path. */
@@ -92,4 +89,17 @@ export class Owners {
       ...(isCell ? [root.key] : []),
     ];
   }
+}
+
+function lineageIn(objects: Objects, version: Sides["first"], prototype: Ref): Lineage {
+  const chain = objects.chainOf(prototype);
+  const classes = chain.map((one) => objects.classOf(one));
+  const fields = classes.flatMap(({ origin, maker }) =>
+    origin === AUTHOR
+      ? (classAround(sourceOf(version, objects.bytecodeOf(maker!)))?.fields ?? [])
+      : [],
+  );
+  const origin = classes.map((one) => one.origin).find(isPackage);
+  const isEmitter = chain.some((one) => objects.field(one, "_eventsCount") !== undefined);
+  return origin === undefined && isEmitter ? EMITTER : { origin, fields: new Set(fields) };
 }

@@ -3,6 +3,7 @@ import { PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
 import type { Word } from "./builder.ts";
 import { chanceOf } from "./chance.ts";
 import type { Copier } from "./copier.ts";
+import { detachedAmong, leadingTo } from "./detached-data.ts";
 import { type Held, type Ref, type Slot, slotsById } from "./items.ts";
 import { staticsOf } from "./parking.ts";
 import { placeIn } from "./places.ts";
@@ -17,8 +18,8 @@ import type { OldVariable } from "./variables.ts";
 export function parkConstants(sides: Sides, copier: Copier, left: readonly OldVariable[]): void {
   const { actor, first, writes, names, report } = sides;
   const { isRollback } = names.changes;
-  const referenced =
-    isRollback && left.length > 0 ? leadingToCopies(sides, copier) : new Set<number>();
+  const stored = isRollback && left.length > 0 ? storedWithoutPlace(sides, copier) : [];
+  const referenced = leadingTo(sides, stored);
   const isNeeded = ({ root, number, parked }: OldVariable): boolean => {
     if (parked !== undefined) return parked.unwritten === CONSTANT;
     const isRandom = isRollback && chanceOf(first, root.variable!).length > 0;
@@ -37,13 +38,15 @@ export function parkConstants(sides: Sides, copier: Copier, left: readonly OldVa
   copier.finish();
 }
 
-/** Returns the numbers of the first objects that were copied, and of those that lead to them without a function in between. */
-function leadingToCopies({ writes, first }: Sides, { made }: Copier): Set<number> {
-  const numbers = new Set([...made.keys()].flatMap((ref) => writes.numberOf(ref) ?? []));
-  for (const number of numbers)
-    for (const holder of first.index.holdersOf(number))
-      if (!first.objects.isCode(first.index.refs[holder]!)) numbers.add(holder);
-  return numbers;
+/** Returns the numbers of the first objects that stored references reach, and that have no place in the new top level. */
+function storedWithoutPlace(sides: Sides, { made, referenced }: Copier): number[] {
+  const { writes, first } = sides;
+  const isData = (number: number): boolean => !first.objects.isCode(first.index.refs[number]!);
+  const reached = new Set(referenced.values().filter(isData));
+  for (const number of reached)
+    for (const child of first.index.childrenOf(number)) if (isData(child)) reached.add(child);
+  const copied = [...made.keys()].flatMap((ref) => writes.numberOf(ref) ?? []);
+  return [...copied, ...detachedAmong(sides, reached)];
 }
 
 /** Gives the stand-in of a class or function those of its fields that have data, or that stored references reach. */

@@ -29,7 +29,7 @@ export function shellOf(
   if (item.id === CLASS.proxy)
     return builder.take(calls.JS_NewProxy(context, inner("target"), inner("handler")));
   const shell = item.id === CLASS.array ? builder.list() : exoticOf(builder, item, inner);
-  if (shell !== undefined) calls.JS_SetPrototype(context, shell, prototype);
+  if (shell !== undefined) builder.setPrototype(shell, prototype);
   return shell;
 }
 

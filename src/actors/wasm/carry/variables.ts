@@ -1,7 +1,7 @@
 /** Lists the author's variables of an actor, and says what becomes of those that the new code lacks. */
 import { AUTHOR } from "../heap/heap.ts";
 import { CLASS, PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
-import { leadingToDetachedData } from "./detached-data.ts";
+import { detachedAmong, leadingTo } from "./detached-data.ts";
 import { type Held, isEmpty, type Item, type Ref, slotsById } from "./items.ts";
 import type { Binding, MigrationParts } from "./migrations.ts";
 import { failUndoing, isOwn, keysOf, type Names, ownVariablesOf } from "./names.ts";
@@ -129,7 +129,8 @@ export class Variables {
       );
     });
     const mayPark = names.changes.isRollback && this.all.some(({ successor }) => !successor);
-    const gone = mayPark ? placer.gone.union(leadingToDetachedData(this.#sides)) : placer.gone;
+    const detached = mayPark ? detachedAmong(this.#sides, this.#sides.writes.changes.keys()) : [];
+    const gone = placer.gone.union(leadingTo(this.#sides, detached));
     this.#refuseConflicts();
     for (const old of this.all) {
       const { root, successor, parked, number, isCode } = old;
