@@ -328,10 +328,10 @@ test("a copy of a nested prompt stays apart from its constant, and takes a later
   const actor = actorAfter(version("Be terse."), "global v; v = copy.deepcopy(v) + [1]");
   expect(actor.upgrade(`${version("Be terse.")}; added = 1`).lost).toEqual([]);
   expect(actor.run("v[0] is SYSTEM")).toBe("False");
-  expect([actor.upgrade(version("Be kind.")).lost, actor.run("v == [SYSTEM, 1]")]).toEqual([
-    [],
-    "True",
-  ]);
+  expect([
+    actor.upgrade(version("Be kind.")).lost,
+    actor.run("v == [SYSTEM, 1] and v[0]['content'] is not SYSTEM['content']"),
+  ]).toEqual([[], "True"]);
 });
 
 test("a copied row gains the new field of another variable that has it", () => {
@@ -353,3 +353,44 @@ test("a migration that converts a replaced row to a class leaves its table alone
   ).toEqual([]);
   expect(actor.run("game['rooms']['hall'].n, game['here'].n")).toBe("(1, 2)");
 });
+
+test.for(["{'role': 'system', 'content': [{'text': TEXT}]}", "Turn('system', [TEXT])"])(
+  "a stored reference to a copy of %s stays in its list, or the edit is refused",
+  (row) => {
+    const version = (text: string) =>
+      `import copy, dataclasses\n@dataclasses.dataclass\nclass Turn:\n  role: str\n  content: list\nSYSTEM = ${row.replace("TEXT", `'${text}'`)}\nv = [SYSTEM]\nhead = None`;
+    const actor = actorAfter(
+      version("Be terse."),
+      "global v, head; v = copy.deepcopy(v) + [1]; head = v[0]",
+    );
+    expect(actor.upgrade(`${version("Be terse.")}; added = 1`).lost).toEqual([]);
+    expect(actor.run("head is v[0], head is SYSTEM")).toBe("(True, False)");
+    expect(actor.upgrade(version("Be kind.")).lost).toMatchObject([
+      { name: "head", detail: "head would no longer be the same object as v[0]" },
+    ]);
+    expect(actor.upgrade(version("Be kind."), { keep: ["head"] }).lost).toEqual([]);
+    expect(actor.run("'terse' in str(head), v[0] == SYSTEM")).toBe("(True, True)");
+  },
+);
+
+test.for([
+  ["q = []", "q = [1]", "EMPTY = deque()", "v['q'] = deque(v['q'])", "(deque([1]), deque([]))"],
+  [
+    "q = {'a': []}",
+    "q = {'a': [1]}",
+    "EMPTY = {'a': deque()}",
+    "v['q']['a'] = deque(v['q']['a'])",
+    "({'a': deque([1])}, {'a': deque([])})",
+  ],
+] as const)(
+  "a replaced value is not converted into a constant: %s",
+  ([old, write, top, code, data]) => {
+    const actor = actorAfter(old, `global q; ${write}`);
+    const version = `from collections import deque\n${top}\nq = EMPTY`;
+    expect(actor.upgrade(version).lost).toMatchObject([{ reason: "value" }]);
+    expect([actor.upgrade(migrating(version, code)).lost, actor.run("q, EMPTY")]).toEqual([
+      [],
+      data,
+    ]);
+  },
+);

@@ -6,7 +6,7 @@ from typing import Any
 import _caxton  # type: ignore[import-not-found]
 
 from .assignments import owners_of
-from .compare import shared_among
+from .compare import shared_in
 from .fields import is_model
 from .files import assigned as assigned_names
 from .files import is_own
@@ -41,7 +41,7 @@ def forget_assigned(variables: list[Variable], in_place: dict[str, bool]) -> Non
         if has_models or any(_caxton.assigned_in(part) for value in variable.objects for part in owners_of(value)):
             spans = {id(value): (start, end) for value, start, end in variable.spans()}
             if shared is None:
-                shared = shared_among(part for one in variables if one.origin is None for part in (one.initial, *one.contents))
+                shared = shared_in(variables)
             merged, foreign = _objects_of(variable, dict(spans))
             for one in foreign:
                 for name, is_data in _assigned_slots(one):

@@ -7,6 +7,7 @@ from itertools import islice
 from operator import is_
 from typing import TYPE_CHECKING, Any
 
+from . import initial
 from .classes import Missing
 from .closures import Closure, class_of
 from .shapes import (
@@ -32,6 +33,7 @@ from .shapes import (
     split,
     text_of,
 )
+from .variable import Variable
 
 if TYPE_CHECKING:
     from .migration_inputs import MigrationInputs
@@ -90,7 +92,11 @@ class Base:
 
     @cached_property
     def shared(self) -> set[int]:
-        return shared_among(self._parts)
+        return _shared_among(self._parts)
+
+    @cached_property
+    def shared_in_new(self) -> set[int]:
+        return shared_in(initial.variables)
 
     def _note_written(self, value: Any, first: list[Any]) -> None:
         now = content_of(value) if shapes[type(value)].kind >= OBJECT or is_buffer(value) else []
@@ -274,7 +280,12 @@ def copied_rows(items: list[Any], first: list[Any]) -> list[Any]:
     return [row for item, row in zip(items, first, strict=False) if item is not row and has_parts(row)]
 
 
-def shared_among(parts: Iterable[Any]) -> set[int]:
+def shared_in(variables: Iterable[Variable]) -> set[int]:
+    """Returns the ids of the objects that this version's top level has put in several places."""
+    return _shared_among(part for one in variables if one.origin is None for part in (one.initial, *one.contents))
+
+
+def _shared_among(parts: Iterable[Any]) -> set[int]:
     """Takes the first values and their parts. Returns the ids of the objects that are in several places."""
     return {key for key, count in Counter(id(part) for part in parts if type(part) not in ATOMS).items() if count > 1}
 

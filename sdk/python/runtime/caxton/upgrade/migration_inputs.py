@@ -213,9 +213,8 @@ class MigrationInputs:
         return id(ours) in self.homes or self._is_borrowed(theirs, place)
 
     def is_split(self, first: Any, theirs: Any) -> bool:
-        """Whether a handler has replaced an old first object in one of its several places. The others must not get that data."""
-        is_alike = type(first) is type(theirs) or shapes[type(theirs)].kind == OBJECT
-        return is_alike and id(first) in self._replaced and id(first) in self._base.shared
+        """Whether a handler has replaced a first object that has further places in the new code. These must not get the data."""
+        return id(first) in self._replaced and id(theirs) in self._base.shared_in_new
 
     def _is_borrowed(self, theirs: Any, place: Place) -> bool:
         """Whether a new first value belongs to an earlier variable, as in `plan = FREE`."""

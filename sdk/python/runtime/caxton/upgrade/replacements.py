@@ -11,11 +11,13 @@ from .compare import has_parts, is_equal_leaf
 from .forms import fits
 from .overlap import is_prompt
 from .pairs import Place, attribute_step, entry_step, reader_of
+from .row_copies import copy_like, share_texts
 from .shapes import (
     ABSENT,
     COMPOSITE,
     MAPPING,
     NAMED,
+    OBJECT,
     OPAQUE,
     SEQUENCE,
     SET,
@@ -42,6 +44,8 @@ class Replacements:
         self._merge = merge
         # Ids of the objects that have got their new fields.
         self._extended: set[int] = set()
+        # The new first values on the way to the one that `extend` is at.
+        self._way: list[Any] = []
 
     def extend(self, ours: Any, base: Any, theirs: Any, place: Place, level: int = 0) -> None:
         """Takes the written value, and the old and the new first one."""
@@ -55,9 +59,10 @@ class Replacements:
         if is_reference or id(ours) in merge.moved or id(ours) in self._extended or level > _LEVELS_MAX:
             return
         self._extended.add(id(ours))
+        self._way[level:] = [theirs]
         if is_alike and type(base) is not type(theirs):
-            # Only the new code's object has the class that the new code expects.
-            if not merge.is_free(ours, theirs):
+            # Only the new code's object has the class that the new code expects. Its other places must not get the data.
+            if not merge.is_free(ours, theirs) or not merge.base.shared_in_new.isdisjoint(map(id, self._way)):
                 merge.refuse_form(ours, theirs, place)
             else:
                 merge.pair(ours, base, theirs, place)
@@ -98,17 +103,17 @@ class Replacements:
 
     def _first_row(self, item: Any, row: Any, new: Any) -> Any:
         """Chooses between the actor's item and the new first row. Data may reference a copy of an unedited row."""
-        base = self._merge.base
-        if item is row or item is new or not has_parts(row) or base.is_edited(row, new):
+        merge, base = self._merge, self._merge.base
+        if item is row or item is new or not has_parts(row):
             return new
-        # The next upgrade recognises a copy only by the identity of its texts.
-        if type(item) is dict and not any(map(has_parts, content_of(new))):
-            self._merge.edits[:0] = item.clear, partial(item.update, {**new})
-        elif is_prompt(row, base.content):
-            from copy import deepcopy
-
+        if base.is_edited(row, new):
             # Writes to the copy must not reach a constant.
-            return deepcopy(new) if id(row) in base.shared else new
+            new = copy_like(item, new, base.objects)
+            merge.taken.add(id(new))
+            return new
+        if shapes[type(row)].kind < OBJECT and is_prompt(row, base.content):
+            return new
+        merge.edits.append(partial(share_texts, item, new, base.objects))
         return item
 
     def _fields(
