@@ -394,3 +394,12 @@ test.for([
     ]);
   },
 );
+
+test("dicts that a migration has swapped gain only new keys", () => {
+  const version = (more: string) => `a = {'ann': 1${more}}\nb = {'bob': 1}`;
+  const actor = actorAfter(version(""), "a['ann'] += 1");
+  const { lost } = actor.upgrade(
+    migrating(version(", 'new': 0"), "v['a'], v['b'] = v['b'], v['a']"),
+  );
+  expect([lost, actor.run("a == {'bob': 1, 'new': 0}, b")]).toEqual([[], "(True, {'ann': 2})"]);
+});

@@ -321,10 +321,12 @@ export class Migrations {
 
   /** Takes an object of a package, and gives back the edits of the fields of the author's subclass. Returns true if there are no others. */
   #giveOwnFields(number: number, { edit, ...all }: Withheld, onlyNew: boolean): boolean {
-    const fields = this.#parts.owners.newFieldsOf(number);
+    const { owners } = this.#parts;
+    const fields = owners.newFieldsOf(number);
+    const oldFields = owners.lineageOf(this.#sides.writes.refOf(number)).fields;
     const gained = all.gained.filter(({ name }) => fields.has(name));
     const slots = new Map(
-      all.slots.entries().filter(([, { name }]) => !onlyNew && fields.has(name)),
+      all.slots.entries().filter(([, { name }]) => !onlyNew && oldFields.has(name)),
     );
     const count = gained.length + slots.size;
     if (count > 0)
@@ -352,18 +354,17 @@ export class Migrations {
       const isInPackage = upFrom(placeIn(place, writes.refOf(number), 0)).some(
         (one) => placer.usedOwners.has(one.holder!) && owners.of(one) !== undefined,
       );
+      const isKept = manifests.isKept(place) || manifests.random.has(writes.refOf(number));
       if (stay.has(number) || isInPackage) {
-        const isSubclass = placer.usedOwners.has(writes.refOf(number));
         const isComplete =
-          isSubclass &&
-          this.#giveOwnFields(number, withheld, stay.has(number) || manifests.isKept(place));
+          placer.usedOwners.has(writes.refOf(number)) &&
+          this.#giveOwnFields(number, withheld, isKept || stay.has(number));
         if (!isComplete && !this.#isReplaced(place.root.key))
           report.note(
             place.root.key,
             "has data that its edit would change, so the edit arrives only in new actors",
           );
-      } else if (!manifests.isKept(place) && !manifests.random.has(writes.refOf(number)))
-        settling.giveBack(pairs.of(number), withheld);
+      } else if (!isKept) settling.giveBack(pairs.of(number), withheld);
     }
     const cells = ownVariablesOf(next.objects).map(({ cell }) => cell);
     const uses = settling.usesFrom([...cells, ...this.#openCells()]);

@@ -18,7 +18,15 @@ import {
   type Scalar,
   type Value,
 } from "../heap/heap.ts";
-import { areEqual, indexOfKeys, isCode, isCodeLike, isEmpty, type Keys } from "./contents.ts";
+import {
+  areEqual,
+  indexOfKeys,
+  isCode,
+  isCodeLike,
+  isEmpty,
+  isEqualScalar,
+  type Keys,
+} from "./contents.ts";
 import { Counterparts, DROPPED, type Sides } from "./counterparts.ts";
 import type { Change } from "./first-state.ts";
 import { holdsNoData } from "./known-caches.ts";
@@ -91,6 +99,8 @@ export class Comparison {
   readonly #taken = new Set<number>();
   /** The same for objects that may be copied or shared. */
   readonly #copies = new Map<number, Set<number>>();
+  /** The places that have got a copy of an object of the top level. */
+  readonly #inCopies = new Set<Place>();
   /** The places of the changes, and those on the way to them. */
   #changed: ReadonlySet<Place> | undefined;
 
@@ -147,10 +157,7 @@ export class Comparison {
 
   #isSameScalar(now: Value, arrived: Value | undefined): boolean {
     if (typeof now !== "object" || typeof arrived !== "object") return false;
-    return (
-      (now.type === arrived.type && Object.is(now.value, arrived.value)) ||
-      this.#isRenamedMember(now, arrived)
-    );
+    return isEqualScalar(now, arrived) || this.#isRenamedMember(now, arrived);
   }
 
   /** A member of an enum has its class as its type, and its name, or the sorted names of its flags, as its value. */
@@ -186,7 +193,7 @@ export class Comparison {
       this.#successors.set(address, successor);
       this.#taken.add(successor);
       const home = isFirst ? first.placeOf(address) : this.#heads.places.get(address);
-      if (home !== undefined && this.#isSplit(home, address, successor))
+      if (home !== undefined && this.#isSplit(place, home, address, successor))
         this.#findings.add({ place, problem: "split", was, now: address, home });
     }
     if (problem !== undefined) {
@@ -222,13 +229,15 @@ export class Comparison {
   }
 
   /** A copy is right if the edit has removed the object from `home`, or has put a different one there. */
-  #isSplit(home: Place, address: number, successor: number): boolean {
-    const { next } = this.#sides;
-    const expected = home.origin === AUTHOR ? this.#counterparts.of(home) : undefined;
+  #isSplit(place: Place, home: Place, address: number, successor: number): boolean {
+    const isCopy = this.#heads.copies.has(address);
+    if (home.origin !== AUTHOR || (!isCopy && this.#sides.isNewFirst(successor))) return false;
+    // Only the outermost object of a copy is judged, so that a chain is not compared again for each link.
+    if (this.#inCopies.add(place).has(place.parent!)) return false;
+    const expected = this.#counterparts.of(home);
     if (typeof expected !== "number" || expected === successor) return false;
     // A handler's copy of a row is data, so it must stay in its list even if the row is edited.
-    const isSameRow = this.#heads.copies.has(address) || areEqual(next, expected, successor);
-    return isSameRow && !this.#sides.isNewFirst(successor);
+    return isCopy || areEqual(this.#sides.next, expected, successor);
   }
 
   #isChanged(home: Place): boolean {

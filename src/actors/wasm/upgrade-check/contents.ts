@@ -1,5 +1,12 @@
 /** Small questions about the objects that a heap has read. */
-import { type Content, EMPTY_TYPE, type Heap, type Value, type Variable } from "../heap/heap.ts";
+import {
+  type Content,
+  EMPTY_TYPE,
+  type Heap,
+  type Scalar,
+  type Value,
+  type Variable,
+} from "../heap/heap.ts";
 import { holdsNoData } from "./known-caches.ts";
 
 export type Keys = ReadonlyMap<string, Value>;
@@ -40,13 +47,17 @@ export function isAlike(a: Content, b: Content): boolean {
   return a.kind === b.kind && a.type === b.type;
 }
 
+export function isEqualScalar(a: Scalar, b: Scalar): boolean {
+  return a.type === b.type && Object.is(a.value, b.value);
+}
+
 /** Whether two objects of one memory have equal contents at all depths. */
 export function areEqual(heap: Heap, one: number, other: number): boolean {
   const pairs = new Map([[one, other]]);
   const isSame = (a: Value, b: Value | undefined): boolean => {
     if (a === b) return true;
     if (typeof a === "number") return typeof b === "number" && pairs.getOrInsert(a, b) === b;
-    return typeof b === "object" && a.type === b.type && Object.is(a.value, b.value);
+    return typeof b === "object" && isEqualScalar(a, b);
   };
   return pairs.entries().every((pair) => {
     const [a, b] = [heap.read(pair[0]), heap.read(pair[1])];

@@ -12,7 +12,7 @@ export interface Sides {
   readonly old: Heap;
   readonly next: Heap;
   readonly declared: DeclaredChanges;
-  /** Whether an object of the new memory is one of its top level. The first call is slow. */
+  /** Whether an object of the new memory is one of its top level. The first call may run that top level. */
   isNewFirst(address: number): boolean;
 }
 
@@ -25,6 +25,11 @@ type Rows = ReadonlyMap<string, readonly number[]>;
 
 /** The keys that lead to a scalar in a row, or in an object of the row. */
 type Field = readonly string[];
+
+interface RankedField {
+  readonly field: Field;
+  readonly rank: number;
+}
 
 /** Fields that usually say which row of a table an object is, the likeliest first. */
 const LABELS = ["id", "key", "name", "slug", "sku", "code", "title", "type", "role"];
@@ -41,6 +46,9 @@ export class Counterparts {
   readonly #contents = new Map<number, Content>();
   readonly #keys = new WeakMap<Content, Keys>();
   readonly #rows = new Map<Content, Map<string, Rows>>();
+  readonly #kinds = new WeakMap<readonly number[], Rows>();
+  /** The likeliest labels of the objects in rows. All rows of a table may share one large object. */
+  readonly #innerFields = new Map<string, RankedField[]>();
   /** The address in the first state of each object that has changed, by its address in the actor. */
   readonly #firstAddresses: ReadonlyMap<Value, Value | undefined>;
 
@@ -116,9 +124,7 @@ export class Counterparts {
     const address = table.items[index] as number;
     const row = old.read(address);
     const keys = fieldsOf(row);
-    const fields = this.#unwrittenFields(address, [])
-      .toSorted((a, b) => a.rank - b.rank)
-      .map(({ field }) => field);
+    const fields = this.#unwrittenFields(address, []).map(({ field }) => field);
     const alike = (heap: Heap, rows: Content, by: readonly Field[]): readonly number[] =>
       this.#rowsOf(heap, rows, by, keys).get(this.#labelOf(old, row, by, keys)) ?? [];
     const label = fields
@@ -132,36 +138,43 @@ export class Counterparts {
     // Functions without names differ by the variables that they have captured, and other rows by their classes.
     if (before.length !== after.length) {
       const kindOf = (one: Content): string =>
-        isCode(row) ? cellsOf(one) : this.#sides.declared.renamed(one.type);
-      const isAlike =
-        (heap: Heap, { items }: Content) =>
-        (i: number): boolean =>
-          kindOf(heap.read(items[i] as number)) === kindOf(row);
-      [before, after] = [before.filter(isAlike(old, table)), after.filter(isAlike(next, newTable))];
+        isCode(one) ? cellsOf(one) : this.#sides.declared.renamed(one.type);
+      const ofKind = (heap: Heap, { items }: Content, rows: readonly number[]): readonly number[] =>
+        this.#kinds
+          .getOrInsertComputed(rows, () =>
+            Map.groupBy(rows, (i) => kindOf(heap.read(items[i] as number))),
+          )
+          .get(kindOf(row)) ?? [];
+      [before, after] = [ofKind(old, table, before), ofKind(next, newTable, after)];
     }
     if (before.length !== after.length) return undefined;
     return newTable.items[after[indexIn(before, index)] ?? -1];
   }
 
-  /** The order of the ranks: own labels, nested labels, own strings, other own values, nested strings, other nested values. */
-  #unwrittenFields(address: number, above: Field): { field: Field; rank: number }[] {
+  /** Sorts by rank: own labels, nested labels, own strings, other own values, nested strings, other nested values. */
+  #unwrittenFields(address: number, above: Field): RankedField[] {
     const { first, old } = this.#sides;
     const was = this.#firstAddresses.get(address);
     const content = old.read(address);
     const keys = fieldsOf(content);
     const firstKeys = typeof was === "number" ? fieldsOf(first.read(was)) : keys;
-    return [...keys].flatMap(([key, value]) => {
+    const fields = [...keys].flatMap(([key, value]) => {
       const field = [...above, key];
       if (firstKeys !== keys && !first.isSame(firstKeys.get(key), value)) return [];
       if (typeof value === "number")
-        return above.length > 0 || isCode(content) || isCode(old.read(value))
+        return above.length > 0 || isCode(content)
           ? []
-          : this.#unwrittenFields(value, field);
+          : this.#innerFields.getOrInsertComputed(`${value} ${key}`, () =>
+              isCode(old.read(value))
+                ? []
+                : this.#unwrittenFields(value, field).slice(0, CANDIDATES_MAX),
+            );
       const label = LABELS.indexOf(nameOfKey(key));
       const otherRank =
         2 * (LABELS.length + above.length) + Number(typeof value.value !== "string");
       return [{ field, rank: label < 0 ? otherRank : label + above.length * LABELS.length }];
     });
+    return fields.toSorted((a, b) => a.rank - b.rank);
   }
 
   #rowsOf(heap: Heap, table: Content, by: readonly Field[], oldKeys: Keys): Rows {

@@ -9,7 +9,7 @@ import {
   type Value,
   type Variable,
 } from "../heap/heap.ts";
-import { indexOfKeys, variableId } from "./contents.ts";
+import { indexOfKeys, isEqualScalar, variableId } from "./contents.ts";
 import { packageOf } from "./known-caches.ts";
 
 /** A value of each memory. */
@@ -144,8 +144,7 @@ function areEqualScalars([x, y]: Pair, withMarks: boolean): boolean {
   return (
     typeof x === "object" &&
     typeof y === "object" &&
-    x.type === y.type &&
-    Object.is(x.value, y.value) &&
+    isEqualScalar(x, y) &&
     (!withMarks || x.isUnwritten === y.isUnwritten)
   );
 }

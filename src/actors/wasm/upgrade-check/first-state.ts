@@ -6,7 +6,7 @@
  */
 import { AUTHOR, type Content, type Heap, LAZY, type Value, type Variable } from "../heap/heap.ts";
 import { hasMarks } from "../heap/write-marks.ts";
-import { indexOfKeys, isAlike, variableId } from "./contents.ts";
+import { indexOfKeys, isAlike, isEqualScalar, variableId } from "./contents.ts";
 import type { FirstIndex } from "./first-index.ts";
 import { type Place, placeIn, placeOf } from "./place.ts";
 
@@ -71,6 +71,11 @@ export class FirstState {
     return number !== undefined && this.#parents[number] !== NOT_SEEN;
   }
 
+  /** Whether the top level has left an object at this address, wherever that is now. */
+  had(address: number): boolean {
+    return this.#first.index.numbers.has(address);
+  }
+
   /** Returns the place of an object for which `has` is true. */
   placeOf(address: number): Place {
     return this.#placeOf(this.#first.index.numbers.get(address)!);
@@ -109,7 +114,7 @@ export class FirstState {
     if (typeof was === "number" && typeof now === "number")
       return was === now || (!hasAddresses && isAlike(this.read(was), this.#actor.read(now)));
     if (typeof was === "number" || typeof now === "number") return false;
-    const isEqual = was.type === now.type && Object.is(was.value, now.value);
+    const isEqual = isEqualScalar(was, now);
     if (hasAddresses && was.isUnwritten === true && hasMarks(this.#actor.memory.bytes))
       return isEqual && now.isUnwritten === true;
     return isEqual && (was.address === now.address || !hasAddresses || mayHaveCopies);
@@ -164,6 +169,8 @@ export class FirstState {
     let number = 0;
     const visitChild = (child: number): unknown =>
       this.#visit(child, index.addresses[child]!, number);
+    const visitKept = (was: number, now: number): unknown =>
+      this.#visit(index.numbers.get(was)!, now, number);
     this.#due = starts;
     for (number of starts) {
       const [was, now] = [index.addresses[number]!, this.#addresses[number]!];
@@ -174,17 +181,16 @@ export class FirstState {
       const [first, present] = [this.read(was), this.#actor.read(now)];
       // The first object was freed then, and another one has got its address and its place.
       const isReplaced = !isAlike(first, present);
-      if (isReplaced || this.#differs(number, first, present))
+      if (isReplaced || this.differs(first, present, visitKept))
         changes.push({ place: this.#placeOf(number), was, now, isReplaced });
     }
   }
 
-  /** Also visits the children that are still in their slots. */
-  #differs(number: number, first: Content, present: Content): boolean {
-    const { numbers } = this.#first.index;
+  /** Whether an object's slots differ from its first ones. `onKept` gets the children that are still in their slots. */
+  differs(first: Content, present: Content, onKept?: (was: number, now: number) => void): boolean {
     const keep = (was: Value, now: Value | undefined): boolean => {
       const isSame = this.isSame(was, now);
-      if (isSame && typeof was === "number") this.#visit(numbers.get(was)!, now as number, number);
+      if (isSame && typeof was === "number") onKept?.(was, now as number);
       return isSame;
     };
     const keys = indexOfKeys(present);

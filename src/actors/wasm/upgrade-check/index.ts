@@ -136,16 +136,12 @@ function findLosses(
     const beforeImport = way === "hooks" ? firstStateOf(after, next) : undefined;
     let text: string | undefined;
     const source = (): string => (text ??= sourceOf(before.loaded));
-    let newFirst: FirstState | undefined;
-    const isNewFirst = (address: number): boolean => {
-      if (newFirst === undefined) (newFirst = firstStateOf(after, next)).changes();
-      return newFirst.has(address);
-    };
+    let newFirst = beforeImport;
     return new UpgradeCheck({
       first,
       old,
       next,
-      isNewFirst,
+      isNewFirst: (address) => (newFirst ??= firstStateOf(after, next)).had(address),
       changes,
       caches,
       source,

@@ -16,7 +16,7 @@ export interface ListHeads {
   readonly changes: readonly Change[];
 }
 
-type Slot = readonly [step: string | number, was: Value, now: Value | undefined];
+type CommonSlot = readonly [step: string | number, was: Value, now: Value | undefined];
 
 /** `starts` is the result of `first.changes`. */
 export function listHeadsOf(first: FirstState, actor: Heap, starts: readonly Change[]): ListHeads {
@@ -34,16 +34,13 @@ export function listHeadsOf(first: FirstState, actor: Heap, starts: readonly Cha
     seen.add(now);
     const present = actor.read(now);
     if (!isAlike(before, present) || isCodeLike(present)) continue;
-    const slots = commonSlots(first, before, present);
     const isCopy = !first.isSame(was, now);
     if (isInHead) {
       places.set(now, place);
-      const kept = slots.filter(([, a, b]) => first.isSame(a, b)).length;
       if (isCopy) copies.add(now);
-      else if (kept < Math.max(sizeOf(before), sizeOf(present)))
-        changes.push({ place, was, now, isReplaced: false });
+      else if (first.differs(before, present)) changes.push({ place, was, now, isReplaced: false });
     }
-    for (const [step, a, b] of slots)
+    for (const [step, a, b] of commonSlots(first, before, present))
       if (typeof b === "number" && !first.has(b))
         due.push({
           place: placeIn(place, present, step, true),
@@ -56,15 +53,11 @@ export function listHeadsOf(first: FirstState, actor: Heap, starts: readonly Cha
 }
 
 /** Returns the first keys, and the first items of a list that handlers have at most appended to. */
-function commonSlots(first: FirstState, was: Content, now: Content): Slot[] {
+function commonSlots(first: FirstState, was: Content, now: Content): CommonSlot[] {
   const keys = indexOfKeys(now);
   const head = was.kind !== "bag" && first.hasHead(was, now) ? was.items : [];
   return [
-    ...[...indexOfKeys(was)].map(([key, value]): Slot => [key, value, keys.get(key)]),
-    ...head.map((item, i): Slot => [i, item, now.items[i]]),
+    ...[...indexOfKeys(was)].map(([key, value]): CommonSlot => [key, value, keys.get(key)]),
+    ...head.map((item, i): CommonSlot => [i, item, now.items[i]]),
   ];
-}
-
-function sizeOf({ keys, items }: Content): number {
-  return keys.length + items.length;
 }

@@ -121,7 +121,7 @@ class Base:
         """Whether the new first value changes one of the `written_slots` of an object, or removes one that is data."""
         if id(old) not in self.written_slots:
             return False
-        keys, first, after = self.written_slots[id(old)], _slots_of(old, self.content(old)), _slots_of(new, content_of(new))
+        keys, first, after = self.written_slots[id(old)], slots_of(old, self.content(old)), slots_of(new, content_of(new))
         counted = (key for key, is_data in keys.items() if is_data or (key in first and key in after))
         return any(key not in first or self.is_edited(first[key], after.get(key, ABSENT)) for key in counted)
 
@@ -147,12 +147,14 @@ class Base:
     def replace(self, value: Any, content: list[Any]) -> None:
         self._changed[id(value)] = content
 
-    def note_rewritten(self, variables: list[tuple[Any, Any]]) -> None:
+    def note_rewritten(self, variables: list[tuple[Any, Any]], is_prompt: Callable[[Any], bool]) -> None:
         """Takes values with their first ones, before the migrations. A migration may hide the change of a list or an order."""
         for value, first in variables + [(self.objects[key],) * 2 for key in self._changed.keys() & self.objects.keys()]:
             if shapes[type(value)].kind == shapes[type(first)].kind == SEQUENCE:
                 items = split(self.content(first))[1]
-                if not self.has_head([*islice(items_of(value), len(items))], items):
+                start = [*islice(items_of(value), len(items))]
+                is_refilled = value is first and not self._has_copies and copied_rows(start, items) and not is_prompt(start[0])
+                if is_refilled or not self.has_head(start, items):
                     self.rewritten.add(id(first))
             elif value is first and shapes[type(value)].kind == MAPPING and self.has_changed(value):
                 if order_of(value, entries_of(split(self.content(value))[1]))[1]:
@@ -310,7 +312,7 @@ def is_equal(value: Any, new: Any) -> bool:
     return not _differs(value, new, lambda one, other: _paired(_is_set(one), content_of(one), content_of(other)))
 
 
-def _slots_of(value: Any, content: list[Any]) -> dict[Any, Any]:
+def slots_of(value: Any, content: list[Any]) -> dict[Any, Any]:
     (attributes, items), kind = split(content), shapes[type(value)].kind
     entries = entries_of(items) if kind == MAPPING else dict.fromkeys(items) if kind == SET else {}
     return attributes | entries

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 from . import initial
 from .classes import Missing
 from .closures import Closure
-from .compare import Base, copied_rows, has_parts, is_equal, is_equal_leaf, is_iterator, order_of
+from .compare import Base, copied_rows, has_parts, is_equal, is_equal_leaf, is_iterator, order_of, slots_of
 from .constants import first_objects
 from .files import is_own
 from .forms import fits, give_state, has_other_form, is_code, mixes_bool, takes_state
@@ -27,6 +27,7 @@ from .overlap import hides, is_prompt, may_repeat, repeats_text, takes_id
 from .packages import editable_attribute
 from .pairs import Pair, Place, Slots, attribute_step, entry_step, reader_of
 from .replacements import Replacements
+from .row_copies import copy_like, share_texts
 from .rows import is_other_row, match_rows
 from .shapes import (
     ABSENT,
@@ -124,6 +125,8 @@ class Merge:
         self._marks: dict[int, set[Any]] = {}
         # By the id of a list that a handler has put in a slot: the plan of that slot, and its key.
         self._list_slots: dict[int, tuple[Slots, Any]] = {}
+        # By the id of a first collection that a migration has moved: the keys of the old first value in its new place.
+        self._old_keys: dict[int, Container[Any]] = {}
         self._replacements = Replacements(self)
         self._owners: dict[int, Pair] = {}
         self._queues: tuple[deque[Callable[[], None]], ...] = (deque(), deque(), deque(), deque(), deque([self._rejoin]))
@@ -220,7 +223,7 @@ class Merge:
                 initial.assumed[place.path] = ours
             else:
                 self.notes.append((place, _ASSUMED))
-        may_fill = not is_data and not (inputs and (inputs.is_split(base, theirs) or inputs.stays_apart(ours, theirs, place)))
+        may_fill = not is_data and not (inputs and (inputs.has_other_places(base, theirs) or inputs.stays_apart(ours, theirs, place)))
         if is_unwritten and not (place.is_whole and self.base.is_edited(base, theirs)):
             slots.unwritten.add(key)
             follow = partial(self._follow, ours, theirs, place.released(), partial(self._leave_in_slot, slots, key, holder))
@@ -399,14 +402,16 @@ class Merge:
             return False
         if id(ours) in self.base.objects:
             # A migration has put a first object here. It may still be in its old place too.
-            self.later(partial(self._fill_with_first, ours, theirs, place))
+            self.later(partial(self._fill_with_first, ours, base, theirs, place))
             return False
         self.pair(ours, base if shapes[type(base)].kind == shapes[type(ours)].kind else ABSENT, theirs, place)
         return True
 
-    def _fill_with_first(self, ours: Any, theirs: Any, place: Place) -> None:
+    def _fill_with_first(self, ours: Any, base: Any, theirs: Any, place: Place) -> None:
         if self.is_free(ours, theirs) and not shapes[type(ours)].package:
             self._judged.add(id(ours))
+            if shapes[type(ours)].kind == shapes[type(base)].kind in (MAPPING, SET):
+                self._old_keys[id(ours)] = slots_of(base, self.base.content(base))
             self.pair(ours, ABSENT, theirs, place)
 
     def _keep(self, slots: Slots, ours: Any, base: Any, theirs: Any, place: Place) -> None:
@@ -494,6 +499,7 @@ class Merge:
         gained = [key for key in theirs if key not in base and read(key) is ABSENT]
         # A collection in a new place does not get back what handlers have removed from its source.
         deleted = inputs.deleted_from(ours, gained) if inputs and pair.base is ABSENT and slots is pair.entries else {}
+        deleted |= {key: True for key in gained if key in self._old_keys.get(id(ours), ())}
         for key, first in (dict.fromkeys(theirs, ABSENT) | base).items():
             value = read(key)
             if value is first and type(value) in ATOMS and not place.is_whole and not inputs:
@@ -568,6 +574,10 @@ class Merge:
             pair.head = len(theirs)
         elif is_appended and self.takes_head(pair.ours, base, theirs, place):
             pair.head = len(base)
+            for at, item, row in self.copies_in(pair.ours, base, theirs):
+                if inputs and not is_prompt(base[0], self.base.content) and not inputs.stays_apart(item, theirs[at], place):
+                    self._fill(item, row, theirs[at], place.at(f"[{at}]"))
+                self._queues[_LAST].append(partial(self._keep_row, pair, at, item, row, theirs[at]))
             self.pair_rows(base, theirs, place)
         elif may_become and (pair.base is ABSENT or (inputs and not is_appended)) and self._begins_with(pair.ours, theirs):
             pair.head = len(theirs)
@@ -577,6 +587,7 @@ class Merge:
                     self._follow(row, new, place.at(f"[{at}]"), None)
                 else:
                     self._fill(row, firsts.get(at, ABSENT), new, place.at(f"[{at}]"))
+                    self._queues[_LAST].append(partial(self._keep_row, pair, at, row, ABSENT, new))
         else:
             self.write_list(pair.ours, base, theirs, place, pair.base is not ABSENT and not is_appended)
             if theirs:
@@ -587,6 +598,33 @@ class Merge:
         limit = pair.theirs.maxlen if isinstance(pair.theirs, deque) else None
         if limit is not None and pair.length() > limit:
             self.conflicts.append(("changed", place, f" would have more items than the {limit} that the new code allows"))
+
+    def copies_in(self, ours: Any, base: list[Any], theirs: list[Any]) -> list[tuple[int, Any, Any]]:
+        """Takes a list with its head. For each copy of a first row, returns the row's new position, the copy and the old row."""
+        start = [*islice(items_of(ours), len(base))]
+        if not copied_rows(start, base):
+            return []
+        matches = match_rows(self.base, base, theirs)
+        return [(other, start[at], base[at]) for at, other in matches.items() if start[at] is not base[at]]
+
+    def kept_copy(self, item: Any, row: Any, new: Any) -> Any:
+        """Returns the successor of a copy of a first row. Data may reference the copy, and writes to it must reach no constant."""
+        if self.base.is_edited(row, new):
+            item = copy_like(item, new, self.base.objects)
+            self.taken.add(id(item))
+        elif isinstance(item, tuple):
+            return share_texts(item, new, self.base.objects)
+        else:
+            self.edits.append(partial(share_texts, item, new, self.base.objects))
+        return item
+
+    def _keep_row(self, pair: Pair, at: int, item: Any, row: Any, new: Any) -> None:
+        """Leaves an item in the head of its list if it and the new first row stand for two different objects."""
+        is_apart = self.moved[id(item)][1] is not new if id(item) in self.moved else self.is_claimed(new)
+        if is_apart and shapes[type(item)].kind >= OBJECT and not is_hashed(type(item)):
+            # Another first object is a stored reference, which takes no edit of this row unless that is a prompt.
+            is_reference = id(item) in self.base.objects and not is_prompt(item)
+            pair.rows[at] = item if is_reference else self.kept_copy(item, row, new)
 
     def _is_refilled(self, ours: Any, start: list[Any], base: list[Any]) -> bool:
         """Whether a handler has replaced rows of a first list with equal ones, unless the list begins with a prompt."""

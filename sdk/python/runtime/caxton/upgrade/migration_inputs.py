@@ -212,7 +212,7 @@ class MigrationInputs:
             return False
         return id(ours) in self.homes or self._is_borrowed(theirs, place)
 
-    def is_split(self, first: Any, theirs: Any) -> bool:
+    def has_other_places(self, first: Any, theirs: Any) -> bool:
         """Whether a handler has replaced a first object that has further places in the new code. These must not get the data."""
         return id(first) in self._replaced and id(theirs) in self._base.shared_in_new
 

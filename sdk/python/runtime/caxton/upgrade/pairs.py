@@ -64,13 +64,15 @@ class Slots:
 
 
 class Pair:
-    __slots__ = ("attributes", "base", "entries", "head", "is_reordered", "ours", "place", "theirs")
+    __slots__ = ("attributes", "base", "entries", "head", "is_reordered", "ours", "place", "rows", "theirs")
 
     def __init__(self, ours: Any, base: Any, theirs: Any, place: Place) -> None:
         self.ours, self.base, self.theirs, self.place = ours, base, theirs, place
         self.attributes, self.entries = Slots(), Slots()
         # The number of items at the start of a sequence that give way to the new code's. None if it is written as a whole.
         self.head: int | None = None
+        # The items that take the place of new first rows, by position.
+        self.rows: dict[int, Any] = {}
         self.is_reordered = False
 
     def length(self) -> int:
@@ -112,6 +114,8 @@ class Pair:
         if kind == SEQUENCE:
             if self.head is None:
                 base.clear(theirs)
+            for at, row in self.rows.items():
+                base.__setitem__(theirs, at, row)
             base.extend(theirs, ours if type(ours) is list and not self.head else self.written_items())
         elif kind == SET:
             set.difference_update(theirs, self._new(self.entries.deleted))

@@ -20,6 +20,7 @@ from .keys import is_one_value, last_name, move_everywhere, move_key
 from .memos import stale_names
 from .migrations import Migration, check_order, run
 from .old import Old
+from .overlap import is_prompt
 from .own import OWN
 from .parking import DETACHED, REMOVED
 from .reader import Reader
@@ -240,7 +241,7 @@ class Import:
             for found in (base.tested, base.extended, base.ordered):
                 found.update([prefix + new for prefix in ("", ":") if prefix + old in found])
         if has_migrations:
-            base.note_rewritten([(value, self._old[key].base) for key, value in self._values.items()])
+            base.note_rewritten([(value, self._old[key].base) for key, value in self._values.items()], is_prompt)
         base.assumed = header.get("assumed", {})
         base.first_items = self._first_items
         base.added_fields = cache(self._classes.added_fields)

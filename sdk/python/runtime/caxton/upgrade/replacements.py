@@ -9,15 +9,12 @@ from typing import TYPE_CHECKING, Any
 from .closures import Closure
 from .compare import has_parts, is_equal_leaf
 from .forms import fits
-from .overlap import is_prompt
 from .pairs import Place, attribute_step, entry_step, reader_of
-from .row_copies import copy_like, share_texts
 from .shapes import (
     ABSENT,
     COMPOSITE,
     MAPPING,
     NAMED,
-    OBJECT,
     OPAQUE,
     SEQUENCE,
     SET,
@@ -25,7 +22,6 @@ from .shapes import (
     attributes_of,
     content_of,
     entries_of,
-    items_of,
     set_attribute,
     shapes,
     split,
@@ -45,7 +41,7 @@ class Replacements:
         # Ids of the objects that have got their new fields.
         self._extended: set[int] = set()
         # The new first values on the way to the one that `extend` is at.
-        self._way: list[Any] = []
+        self._ancestors: list[Any] = []
 
     def extend(self, ours: Any, base: Any, theirs: Any, place: Place, level: int = 0) -> None:
         """Takes the written value, and the old and the new first one."""
@@ -59,10 +55,10 @@ class Replacements:
         if is_reference or id(ours) in merge.moved or id(ours) in self._extended or level > _LEVELS_MAX:
             return
         self._extended.add(id(ours))
-        self._way[level:] = [theirs]
+        self._ancestors[level:] = [theirs]
         if is_alike and type(base) is not type(theirs):
             # Only the new code's object has the class that the new code expects. Its other places must not get the data.
-            if not merge.is_free(ours, theirs) or not merge.base.shared_in_new.isdisjoint(map(id, self._way)):
+            if not merge.is_free(ours, theirs) or not merge.base.shared_in_new.isdisjoint(map(id, self._ancestors)):
                 merge.refuse_form(ours, theirs, place)
             else:
                 merge.pair(ours, base, theirs, place)
@@ -93,28 +89,13 @@ class Replacements:
             if is_appended and merge.takes_head(ours, items, their_items, place):
                 merge.pair_rows(items, their_items, place)
                 merge.taken.update(map(id, their_items))
-                if len(items) == len(their_items):
-                    their_items = [*map(self._first_row, items_of(ours), items, their_items)]
+                for at, item, row in merge.copies_in(ours, items, their_items):
+                    their_items[at] = merge.kept_copy(item, row, their_items[at])
                 # The survey must not take the first items for stored references.
                 _replace_start(ours, len(items), their_items)
             else:
                 merge.write_list(ours, items, their_items, place, not is_appended)
                 merge.stay_written(ours, base, theirs, place)
-
-    def _first_row(self, item: Any, row: Any, new: Any) -> Any:
-        """Chooses between the actor's item and the new first row. Data may reference a copy of an unedited row."""
-        merge, base = self._merge, self._merge.base
-        if item is row or item is new or not has_parts(row):
-            return new
-        if base.is_edited(row, new):
-            # Writes to the copy must not reach a constant.
-            new = copy_like(item, new, base.objects)
-            merge.taken.add(id(new))
-            return new
-        if shapes[type(row)].kind < OBJECT and is_prompt(row, base.content):
-            return new
-        merge.edits.append(partial(share_texts, item, new, base.objects))
-        return item
 
     def _fields(
         self,

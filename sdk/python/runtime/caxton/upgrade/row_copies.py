@@ -1,75 +1,94 @@
-"""Keeps a handler's copy of a first row, as after `history = deepcopy(FIRST)`, apart from the row itself.
+"""Keeps a copy of a first row, as after `history = deepcopy(FIRST)`, apart from the row itself.
 
 An upgrade recognises such a copy by the identity of its texts. So the copy needs the texts of each new version.
 """
 
+from collections import deque
 from collections.abc import Callable, Container
+from itertools import chain, repeat
 from typing import Any
 
 from .compare import is_equal
 from .shapes import (
     ABSENT,
     MAPPING,
+    NAMED,
     OBJECT,
-    SEQUENCE,
+    SET,
     add_items,
     attributes_of,
-    is_immutable,
+    compose,
     items_of,
     set_attribute,
     shapes,
 )
 
+# Gets a part of one object, and the part of another in the same slot or ABSENT. Returns the value for that slot.
+Choice = Callable[[Any, Any], Any]
 
-def share_texts(copy: Any, row: Any, firsts: Container[int]) -> None:
-    """Replaces the immutable parts of a copy with the equal ones of the new row. `firsts` has the ids of the old first objects."""
-    todo, seen = [(copy, row)], {id(copy)}
+
+def share_texts(copy: Any, row: Any, firsts: Container[int]) -> Any:
+    """Gives a copy the equal plain values of the new row, and returns it. `firsts` has the ids of the old first objects."""
+    todo: list[tuple[Any, Any]] = []
+    seen: set[int] = set()
 
     def choose(part: Any, new: Any) -> Any:
-        if is_immutable(new):
+        if shapes[type(new)].kind <= NAMED:
             return new if is_equal(part, new) else part
-        if id(part) not in seen:
+        if _is_copy(part, new, firsts) and id(part) not in seen:
+            if isinstance(part, tuple):
+                return compose(type(part), _chosen_items(part, new, choose))
             seen.add(id(part))
             todo.append((part, new))
         return part
 
-    for one, new in todo:
-        if _is_copy(one, new, firsts):
-            _replace_parts(one, new, choose)
+    result = choose(copy, row)
+    for part, new in todo:
+        _fill(part, part, new, choose)
+    return result
 
 
 def copy_like(copy: Any, row: Any, firsts: Container[int]) -> Any:
-    """Copies an edited row to the depth to which the handler has copied the old one."""
-    from copy import copy as shallow_copy
-
+    """Copies an edited row to the depth to which `copy` has copied the old one. Runs no code of the author."""
+    todo: list[tuple[Any, Any]] = []
     made: dict[int, Any] = {}
 
     def choose(new: Any, part: Any) -> Any:
-        if id(new) not in made and _is_copy(part, new, firsts):
-            made[id(new)] = shallow_copy(new)
-            _replace_parts(made[id(new)], part, choose)
+        if _is_copy(part, new, firsts) and id(new) not in made:
+            if isinstance(new, tuple):
+                return compose(type(new), _chosen_items(new, part, choose))
+            made[id(new)] = shapes[type(new)].base.__new__(type(new))
+            if isinstance(new, deque):
+                deque.__init__(made[id(new)], (), new.maxlen)
+            todo.append((new, part))
         return made.get(id(new), new)
 
-    return choose(row, copy)
+    result = choose(row, copy)
+    for new, part in todo:
+        _fill(made[id(new)], new, part, choose)
+    return result
 
 
 def _is_copy(value: Any, new: Any, firsts: Container[int]) -> bool:
-    return value is not new and type(value) is type(new) and shapes[type(new)].kind >= OBJECT and id(value) not in firsts
+    is_open = shapes[type(new)].kind >= OBJECT or shapes[type(new)].base is tuple
+    return is_open and value is not new and type(value) is type(new) and id(value) not in firsts
 
 
-def _replace_parts(target: Any, other: Any, choose: Callable[[Any, Any], Any]) -> None:
-    """`choose` gets each part of `target`, and the part of `other` in the same slot or ABSENT."""
-    shape, attributes = shapes[type(target)], attributes_of(other)
-    for name, part in [*attributes_of(target).items()]:
-        if (new := choose(part, attributes.get(name, ABSENT))) is not part:
-            set_attribute(target, name, new)
+def _fill(target: Any, source: Any, other: Any, choose: Choice) -> None:
+    """Gives `target` the slots of `source`, which may be the same object."""
+    shape, attributes = shapes[type(source)], attributes_of(other)
+    for name, part in [*attributes_of(source).items()]:
+        set_attribute(target, name, choose(part, attributes.get(name, ABSENT)))
+    if shape.kind > OBJECT:
+        items = _chosen_items(source, other, choose)
+        shape.base.clear(target)
+        add_items(target, items)
+
+
+def _chosen_items(source: Any, other: Any, choose: Choice) -> list[Any]:
+    shape = shapes[type(source)]
+    others = [] if shape.kind == SET else [*items_of(other)]
     if shape.kind == MAPPING:
-        keys, own = {key: key for key in dict.keys(other)}, [*shape.base.keys(target)]
+        keys, own = {key: key for key in dict.keys(other) if shapes[type(key)].kind <= NAMED}, [*shape.base.keys(source)]
         others = [keys.get(key, ABSENT) for key in own] + [dict.get(other, key, ABSENT) for key in own]
-    elif shape.kind == SEQUENCE:
-        others = [*items_of(other), *[ABSENT] * shape.base.__len__(target)]
-    else:
-        return
-    items = [*map(choose, items_of(target), others)]
-    shape.base.clear(target)
-    add_items(target, items)
+    return [*map(choose, items_of(source), chain(others, repeat(ABSENT)))]

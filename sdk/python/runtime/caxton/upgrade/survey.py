@@ -107,7 +107,7 @@ class Survey:
         cached = attributes.keys() & cached_properties(pair.ours).keys()
         if cached and is_own(type(pair.ours)) and self._merge.is_edited(pair):
             self._check_cached(path, pair.place, cached)
-        self._walk(path, self._tracked(chain(attributes.values(), pair.written_items())), pair.place)
+        self._walk(path, self._tracked(chain(attributes.values(), pair.rows.values(), pair.written_items())), pair.place)
         return self._losses()
 
     def _losses(self) -> Losses:
