@@ -10,24 +10,23 @@ A value has three versions: the actor's (`ours`), the old first one (`base`) and
 from collections import deque
 from collections.abc import Callable, Container
 from functools import partial
-from itertools import islice, zip_longest
+from itertools import islice
 from typing import TYPE_CHECKING, Any
 
 from . import initial
 from .classes import Missing
 from .closures import Closure
-from .compare import Base, copied_rows, has_parts, is_equal, is_equal_leaf, is_iterator, order_of, slots_of
+from .compare import Base, has_parts, is_equal_leaf, is_iterator, order_of, slots_of
 from .constants import first_objects
 from .files import is_own
 from .forms import fits, give_state, has_other_form, is_code, mixes_bool, takes_state
 from .keys import last_name
+from .lists import Lists
 from .memos import AGAIN, cached_properties, can_be_made_again
-from .mutations import names_in
-from .overlap import hides, is_prompt, may_repeat, repeats_text, takes_id
+from .overlap import hides
 from .packages import editable_attribute
 from .pairs import Pair, Place, Slots, attribute_step, entry_step, reader_of
 from .replacements import Replacements
-from .row_copies import copy_like, share_texts
 from .rows import is_other_row, match_rows
 from .shapes import (
     ABSENT,
@@ -45,12 +44,11 @@ from .shapes import (
     entries_of,
     is_buffer,
     is_hashed,
-    is_immutable,
     items_of,
     shapes,
     split,
 )
-from .tombstones import remember_deleted, remember_items, remember_order
+from .tombstones import remember_deleted, remember_order
 from .variable import package_in, written_objects, written_slots
 
 if TYPE_CHECKING:
@@ -65,12 +63,7 @@ LEFT_TO_CHECK = "is an object of a package and starts anew"
 MISSED = "keeps what a handler has written, so the edit of its first value reaches only new actors"
 _ASSUMED = "counts as written because a migration has assigned it, so its edit reaches only new actors"
 _BUILT = "was built by a handler and has data, so only its functions get edits. Create its checkpointer or store at the top level"
-_REWRITTEN = "is a list that handlers have changed other than by appending, and the new code has edited its first items"
 _MAYBE_DELETED = " is new, but handlers have deleted that key in data that a migration has used. To add it, assign it there"
-_REPEATED = "was empty and handlers have filled it, perhaps with their own version of the first item that the new code adds"
-_SAME_ID = "has a row that a handler has appended, and the new code adds a first row with the same id"
-_SAME_TEXT = "has a string that a handler has appended, and the new code adds the same string to its first items"
-_ORDERED = "is a heap or a sorted list that handlers have added to, and the edit of its first items may break its order"
 _BUFFER = " is a buffer that handlers may have written to, and the new code has edited its first bytes"
 _OTHER_BUFFER = " has a buffer that handlers may have written to, and the new code has another one in its place"
 _HIDDEN = "is a collection that a handler has added, so it would lack the first items that the new code gives it"
@@ -122,9 +115,8 @@ class Merge:
         # The objects from which no unpaired buffer is reachable, by their ids.
         self._searched: dict[int, Any] = {}
         # The `choices` for the new code's objects that have no `Pair`.
-        self._marks: dict[int, set[Any]] = {}
-        # By the id of a list that a handler has put in a slot: the plan of that slot, and its key.
-        self._list_slots: dict[int, tuple[Slots, Any]] = {}
+        self.marks: dict[int, set[Any]] = {}
+        self.lists = Lists(self)
         # By the id of a first collection that a migration has moved: the keys of the old first value in its new place.
         self._old_keys: dict[int, Container[Any]] = {}
         self._replacements = Replacements(self)
@@ -205,7 +197,11 @@ class Merge:
         """Runs a step when all objects in unwritten slots are paired."""
         self._queues[_WRITTEN].append(step)
 
-    def _inputs(self, place: Place) -> "MigrationInputs | None":
+    def last(self, step: Callable[[], None]) -> None:
+        """Runs a step when all pairs are known."""
+        self._queues[_LAST].append(step)
+
+    def inputs(self, place: Place) -> "MigrationInputs | None":
         """Returns None unless migrations may have computed the value of the place."""
         is_migrated = place.is_filled and not (place.is_by_chance or place.is_whole or place.owner)
         return self.base.inputs if is_migrated else None
@@ -213,22 +209,24 @@ class Merge:
     def _slot(self, slots: Slots, key: Any, ours: Any, base: Any, theirs: Any, place: Place, holder: Pair | None = None) -> None:
         """Takes a slot that the actor has. Each of the other two values may be ABSENT."""
         self.note_counter(ours, base, theirs, place)
-        inputs = self._inputs(place)
+        inputs = self.inputs(place)
         is_data = inputs and shapes[type(ours)].kind == LEAF and inputs.is_data(holder, key, ours, base, theirs, place)
         if inputs and id(ours) in inputs.chosen and ours is not base:
-            self._queues[_LAST].append(partial(self._note_choice, slots, key, ours, theirs))
-        is_unwritten = self.base.is_unwritten(ours, base) and not self._is_stuck(ours) and not is_data
+            self.last(partial(self._note_choice, slots, key, ours, theirs))
+        is_unwritten = self.base.is_unwritten(ours, base) and not self.is_stuck(ours) and not is_data
         if not is_unwritten and theirs is not ABSENT and is_equal_leaf(ours, self.base.assumed.get(place.path, ABSENT)):
             if is_equal_leaf(ours, theirs):
                 initial.assumed[place.path] = ours
             else:
                 self.notes.append((place, _ASSUMED))
-        may_fill = not is_data and not (inputs and (inputs.has_other_places(base, theirs) or inputs.stays_apart(ours, theirs, place)))
+        may_fill = not is_data and not (
+            inputs and (inputs.has_other_places(base, theirs) or inputs.stays_apart(ours, theirs, place))
+        )
         if is_unwritten and not (place.is_whole and self.base.is_edited(base, theirs)):
             slots.unwritten.add(key)
-            follow = partial(self._follow, ours, theirs, place.released(), partial(self._leave_in_slot, slots, key, holder))
+            follow = partial(self.follow, ours, theirs, place.released(), partial(self._leave_in_slot, slots, key, holder))
             self._queues[_ALIASES].append(follow) if holder and self._is_alias(ours, theirs) else follow()
-        elif place.is_filled and not place.is_whole and may_fill and self._fill(ours, base, theirs, place):
+        elif place.is_filled and not place.is_whole and may_fill and self.fill(ours, base, theirs, place):
             slots.unwritten.add(key)
         elif theirs is None and ours is not None and (base is None or base is ABSENT) and self._is_stale(key, place):
             if can_be_made_again(ours, self.base):
@@ -238,21 +236,21 @@ class Merge:
         elif ours is theirs:
             slots.chosen.add(key)
         elif place.is_whole:
-            self._queues[_LAST].append(partial(self._find_lists, ours, base, theirs, place))
+            self.last(partial(self.lists.keep_all_in, ours, base, theirs, place))
         elif theirs is not ABSENT:
             if base is ABSENT and not place.is_filled and has_parts(ours):
-                self._queues[_LAST].append(partial(self._find_lists, ours, base, theirs, place))
-                self._queues[_LAST].append(partial(self._note_choice, slots, key, ours, theirs))
+                self.last(partial(self.lists.keep_all_in, ours, base, theirs, place))
+                self.last(partial(self._note_choice, slots, key, ours, theirs))
             is_plain_choice = base is ABSENT and type(ours) in ATOMS and not place.is_filled
             has_changed_form = (type(ours) is type(base) or is_plain_choice) and has_other_form(ours, theirs)
             if (has_changed_form and not fits(ours, theirs)) or (type(ours) is type(base) and mixes_bool(ours, theirs)):
                 self.refuse_form(ours, theirs, place)
             elif _has_iterator(base) and _has_iterator(ours) and self.base.is_edited(base, theirs):
-                self.missed_edits += [] if self._is_from_migration(ours, place) else [(place, ADVANCED)]
+                self.missed_edits += [] if self.is_from_migration(ours, place) else [(place, ADVANCED)]
             elif has_parts(ours) and base is not ABSENT:
                 self.later(partial(self._replacements.extend, ours, base, theirs, place))
         if not is_unwritten and shapes[type(theirs)].kind == SEQUENCE:
-            self._list_slots[id(ours)] = slots, key
+            self.lists.slots[id(ours)] = slots, key
 
     def _is_alias(self, ours: Any, theirs: Any) -> bool:
         """Whether a slot shares its object with another place, such as a table, and seems to get another row."""
@@ -268,54 +266,10 @@ class Merge:
         if id(ours) in self.moved and self.moved[id(ours)][1] is theirs:
             slots.chosen.add(key)
 
-    def has_first_items(self, ours: Any, base: Any) -> bool:
-        items = split(self.base.content(base))[1] if shapes[type(ours)].kind == shapes[type(base)].kind == SEQUENCE else []
-        return not items or self.has_head([*islice(items_of(ours), len(items))], items)
-
-    def _find_lists(self, ours: Any, base: Any, theirs: Any, place: Place) -> None:
-        """Takes a value that is kept whole without a merge. Calls `stay_written` for its lists."""
-        seen: set[int] = set()
-        todo = [(ours, base, theirs)]
-        for one, first, new in todo:
-            shape = shapes[type(one)]
-            if id(one) in self.moved or id(one) in seen or shape.kind < OBJECT or shape.package or not fits(one, new):
-                continue
-            seen.add(id(one))
-            if shape.kind == SEQUENCE:
-                if self._may_be_edited(first, new) or not self.has_first_items(one, first):
-                    self.stay_written(one, first, new, place)
-            elif has_parts(one):
-                attributes, items = split(self.base.content(first) if type(first) is type(one) else [0])
-                levels = [(attributes_of(one), attributes, attributes_of(new))]
-                levels += [(one, entries_of(items), new)] if shape.kind == MAPPING else []
-                for now, before, after in levels:
-                    todo += [(dict.get(now, key), before.get(key, ABSENT), part) for key, part in dict.items(after)]
-
-    def stay_written(self, ours: Any, base: Any, theirs: Any, place: Place) -> None:
-        """Takes a list that is kept whole. The next version must not take its start for its first items."""
-        if place.owner is None and (id(base) in self.base.rewritten or not self._is_from_migration(ours, place)):
-            self._queues[_LAST].append(partial(self._mark_list, ours, base, theirs))
-
-    def _mark_list(self, ours: Any, base: Any, theirs: Any) -> None:
-        items = [*items_of(theirs)]
-        start = [self.moved.get(id(item), (None, item))[1] for item in islice(items_of(ours), len(items))]
-        if not is_equal(start, items):
-            return
-        is_shared = self.is_claimed(theirs) and self.moved.get(id(ours), (None, None))[1] is not theirs
-        if is_shared or (base is ABSENT and id(ours) in self._list_slots):
-            # Marks the slot instead. Another one may have this first list, as after `rows = DEFAULTS`, and must take its edits.
-            if items and id(ours) in self._list_slots:
-                slots, key = self._list_slots[id(ours)]
-                slots.chosen.add(key)
-        elif items:
-            self._marks[id(theirs)] = {0}
-        elif shapes[type(base)].kind == SEQUENCE:
-            remember_items(theirs, self.base.first_items.get(id(base)) or split(self.base.content(base))[1])
-
     def choices(self) -> dict[int, set[Any]]:
         """Returns the slots in which the actor has written what is now the first value, by the id of the new code's object."""
         found = {id(pair.theirs): keys for pair in self.pairs.values() if (keys := pair.attributes.chosen | pair.entries.chosen)}
-        return found | self._marks
+        return found | self.marks
 
     def _leave_in_slot(self, slots: Slots, key: Any, holder: Pair | None) -> None:
         slots.unwritten.discard(key)
@@ -326,14 +280,14 @@ class Merge:
         """Whether the code fills a variable or attribute on demand, and that code is edited."""
         return not place.is_kept and type(key) is str and last_name(key) in self.stale
 
-    def _is_stuck(self, value: Any) -> bool:
+    def is_stuck(self, value: Any) -> bool:
         """Whether a first value has changed in a way that can't be written into another object, as a counter does."""
         if shapes[type(value)].kind == COMPOSITE:
-            return any(self._is_stuck(item) for item in items_of(value) if type(item) not in ATOMS)
+            return any(self.is_stuck(item) for item in items_of(value) if type(item) not in ATOMS)
         is_closed = type(value) is Missing or shapes[type(value)].kind == OPAQUE
         return is_closed and self.base.has_changed(value) and not takes_state(value)
 
-    def _follow(self, ours: Any, theirs: Any, place: Place, keep: Callable[[], None] | None) -> None:
+    def follow(self, ours: Any, theirs: Any, place: Place, keep: Callable[[], None] | None) -> None:
         """Takes the first value in an unwritten slot. `keep` leaves the actor's object in that slot."""
         kind = shapes[type(ours)].kind
         if ours is theirs or kind <= NAMED:
@@ -344,7 +298,7 @@ class Merge:
         elif self.is_free(ours, theirs) and fits(ours, theirs):
             self.pair(ours, ours, theirs, place)
         elif id(ours) not in self.moved or self.moved[id(ours)][1] is not theirs:
-            self._queues[_LAST].append(partial(self._settle, ours, theirs, place, keep))
+            self.last(partial(self._settle, ours, theirs, place, keep))
 
     def _settle(self, ours: Any, theirs: Any, place: Place, keep: Callable[[], None] | None) -> None:
         """Decides about a first object that the new code does not have in its slot."""
@@ -353,7 +307,7 @@ class Merge:
                 self.conflicts.append(("changed", place, " has data, and the new code no longer shares it with another place"))
         elif self.base.same(ours, ours, self.moved):
             self.removed.add(id(ours))
-            self._refuse_replaced_buffer(ours, theirs, place)
+            self.refuse_replaced_buffer(ours, theirs, place)
         elif (
             shapes[type(ours)].is_definition
             or place.is_in_definition
@@ -367,7 +321,7 @@ class Merge:
         else:
             keep()
 
-    def _refuse_replaced_buffer(self, ours: Any, theirs: Any, place: Place) -> None:
+    def refuse_replaced_buffer(self, ours: Any, theirs: Any, place: Place) -> None:
         """Only the code suggests a write to a buffer, so an unpaired one counts only if the new value has an unpaired one too."""
         if self.base.buffers and self._has_buffer(ours, lambda one: id(one) in self.base.buffers and id(one) not in self.moved):
             if self._has_buffer(theirs, lambda one: not self.is_claimed(one)):
@@ -386,9 +340,9 @@ class Merge:
         self._searched |= seen
         return False
 
-    def _fill(self, ours: Any, base: Any, theirs: Any, place: Place) -> bool:
+    def fill(self, ours: Any, base: Any, theirs: Any, place: Place) -> bool:
         """Lets a value from a migration or from random numbers become the new code's. Returns False if it stays as it is."""
-        if (base is ABSENT or self._inputs(place)) and is_equal_leaf(ours, theirs):
+        if (base is ABSENT or self.inputs(place)) and is_equal_leaf(ours, theirs):
             return True
         if id(ours) in self._replaced or not self.is_free(ours, theirs):
             return False
@@ -417,14 +371,14 @@ class Merge:
     def _keep(self, slots: Slots, ours: Any, base: Any, theirs: Any, place: Place) -> None:
         is_free = self.is_free(ours, theirs) and (ours is base or base is ABSENT)
         is_alike = type(ours) is type(theirs) and (not isinstance(ours, deque) or ours.maxlen == theirs.maxlen)
-        if is_free and is_alike and shapes[type(ours)].kind >= OBJECT and has_parts(ours) and self._may_be_edited(base, theirs):
+        if is_free and is_alike and shapes[type(ours)].kind >= OBJECT and has_parts(ours) and self.may_be_edited(base, theirs):
             slots.unwritten.add(place.name)
             self._judged.add(id(ours))
             self.pair(ours, base, theirs, place)
         else:
             self._slot(slots, place.name, ours, base, theirs, place)
 
-    def _may_be_edited(self, base: Any, theirs: Any) -> bool:
+    def may_be_edited(self, base: Any, theirs: Any) -> bool:
         return base is ABSENT or self.base.is_edited(base, theirs)
 
     def pair(self, ours: Any, base: Any, theirs: Any, place: Place) -> None:
@@ -445,7 +399,7 @@ class Merge:
             if is_changed:
                 self.edits.append(partial(give_state, ours, theirs))
                 # The state may equal the new first one, whose digest is the only item of the object.
-                self._marks[id(theirs)] = {*content_of(theirs)[1:]}
+                self.marks[id(theirs)] = {*content_of(theirs)[1:]}
                 self._note_written(place)
             elif id(ours) in self.base.buffers:
                 self.conflicts += [("changed", place, _BUFFER)] if self.base.is_edited(ours, theirs) else []
@@ -468,17 +422,17 @@ class Merge:
         if shape.has_dict or shape.slots:
             self._fields(pair, pair.attributes, attributes_of(ours), attributes, their_attributes)
             self._forget_cached_properties(pair, attributes)
-            if inputs := self._inputs(place):
+            if inputs := self.inputs(place):
                 inputs.unset_fields(pair)
         if shape.kind in (MAPPING, SET):
             self._entries(pair, items, their_items)
         elif shape.kind == SEQUENCE:
-            self._sequence(pair, items, their_items)
+            self.lists.plan(pair, items, their_items)
         elif (shape.base is tuple and not hasattr(ours, "_fields")) or shape.base is frozenset:
-            self.pair_rows(items, their_items, place)
+            self.lists.pair_rows(items, their_items, place)
         elif shape.kind == COMPOSITE:
             for at, (item, other) in enumerate(zip(items, their_items, strict=False)):
-                self._follow(item, other, place.at(f".{ours._fields[at]}" if shape.base is tuple else ""), None)
+                self.follow(item, other, place.at(f".{ours._fields[at]}" if shape.base is tuple else ""), None)
         # An unchanged object counts as written if it holds one that can't be paired.
         if shape.kind != COMPOSITE and (is_changed or pair.written_attributes() or [*islice(pair.written_items(), 1)]):
             self._add(pair)
@@ -495,7 +449,7 @@ class Merge:
         """`ours` has the actor's attributes, entries or members."""
         place = pair.place
         step = attribute_step if slots is pair.attributes else entry_step
-        read, inputs = reader_of(ours), self._inputs(place)
+        read, inputs = reader_of(ours), self.inputs(place)
         gained = [key for key in theirs if key not in base and read(key) is ABSENT]
         # A collection in a new place does not get back what handlers have removed from its source.
         deleted = inputs.deleted_from(ours, gained) if inputs and pair.base is ABSENT and slots is pair.entries else {}
@@ -517,13 +471,13 @@ class Merge:
                     remember_deleted(pair.theirs, key, slots is pair.attributes)
             if value is not ABSENT and key not in theirs and not place.is_whole and place.owner is None:
                 names = [place.path + step(one) for one in gained if type(one) is type(key) is str]
-                self._queues[_LAST].append(partial(self._note_orphan, slots, key, place.at(step(key)), names))
+                self.last(partial(self._note_orphan, slots, key, place.at(step(key)), names))
 
     def _forget_cached_properties(self, pair: Pair, first: dict[str, Any]) -> None:
         """The values that a client or a tool has computed from its settings would hide an edit of these."""
         if shapes[type(pair.ours)].is_definition:
             cached = cached_properties(pair.ours).keys() & attributes_of(pair.ours).keys() - first.keys()
-            pair.attributes.unwritten.update(cached if cached and self._may_be_edited(pair.base, pair.theirs) else ())
+            pair.attributes.unwritten.update(cached if cached and self.may_be_edited(pair.base, pair.theirs) else ())
 
     def _note_orphan(self, slots: Slots, key: Any, place: Place, gained: list[str]) -> None:
         if key not in slots.unwritten:
@@ -538,7 +492,7 @@ class Merge:
             new = [key for key in theirs if key not in base and has_parts(key)]
             for at, other in match_rows(self.base, objects, new).items():
                 if not is_hashed(type(objects[at])):
-                    self._follow(objects[at], new[other], pair.place.at("[…]"), None)
+                    self.follow(objects[at], new[other], pair.place.at("[…]"), None)
             old_keys = {id(self.moved[id(key)][1]): key for key in objects if id(key) in self.moved}
             pair.entries.new_keys = {old_keys[id(key)]: key for key in theirs if id(key) in old_keys}
             theirs = {old_keys.get(id(key), key): value for key, value in theirs.items()}
@@ -554,188 +508,18 @@ class Merge:
         pair.head, is_moved = order_of(pair.ours, first_keys)
         is_known = id(pair.ours if pair.base is ABSENT else pair.base) in self.base.reordered
         pair.is_reordered = is_moved or is_known or pair.place.is_whole
-        if pair.place.owner is None and (is_known or (is_moved and not self._is_from_migration(pair.ours, pair.place))):
+        if pair.place.owner is None and (is_known or (is_moved and not self.is_from_migration(pair.ours, pair.place))):
             self.edits.append(partial(remember_order, pair.theirs))
 
-    def _sequence(self, pair: Pair, base: list[Any], theirs: list[Any]) -> None:
-        place = pair.place
-        start = [*islice(items_of(pair.ours), len(base))]
-        is_appended = pair.base is not ABSENT and not place.is_whole and self.has_head(start, base)
-        is_appended &= id(pair.base) not in self.base.rewritten
-        is_appended = is_appended and not (pair.ours is pair.base and self._is_refilled(pair.ours, start, base))
-        inputs = self._inputs(place)
-        is_written = inputs and (inputs.has_written_head(pair) or inputs.has_rows_apart(pair, theirs))
-        may_become = place.is_filled and not is_written and not (inputs and inputs.has_data_in(pair, theirs))
-        has_become = pair.base is not ABSENT and self._has_become(pair.ours, theirs, place)
-        # The rows that a migration has copied are paired one by one below, because data may reference them.
-        has_copies = inputs and may_become and copied_rows(start, base) and self._begins_with(pair.ours, theirs)
-        is_appended = is_appended and not (is_written or has_become or (has_copies and len(base) == len(theirs)))
-        if has_become and may_become:
-            pair.head = len(theirs)
-        elif is_appended and self.takes_head(pair.ours, base, theirs, place):
-            pair.head = len(base)
-            for at, item, row in self.copies_in(pair.ours, base, theirs):
-                if inputs and not is_prompt(base[0], self.base.content) and not inputs.stays_apart(item, theirs[at], place):
-                    self._fill(item, row, theirs[at], place.at(f"[{at}]"))
-                self._queues[_LAST].append(partial(self._keep_row, pair, at, item, row, theirs[at]))
-            self.pair_rows(base, theirs, place)
-        elif may_become and (pair.base is ABSENT or (inputs and not is_appended)) and self._begins_with(pair.ours, theirs):
-            pair.head = len(theirs)
-            firsts = {other: base[at] for at, other in match_rows(self.base, base, theirs).items()}
-            for at, (row, new) in enumerate(zip(items_of(pair.ours), theirs if inputs else (), strict=False)):
-                if row is firsts.get(at):
-                    self._follow(row, new, place.at(f"[{at}]"), None)
-                else:
-                    self._fill(row, firsts.get(at, ABSENT), new, place.at(f"[{at}]"))
-                    self._queues[_LAST].append(partial(self._keep_row, pair, at, row, ABSENT, new))
-        else:
-            self.write_list(pair.ours, base, theirs, place, pair.base is not ABSENT and not is_appended)
-            if theirs:
-                # The next version must not take the start of the list for its first items.
-                pair.entries.chosen.add(0)
-            else:
-                self.stay_written(pair.ours, inputs.first_of(pair) if inputs else pair.base, pair.theirs, place)
-        limit = pair.theirs.maxlen if isinstance(pair.theirs, deque) else None
-        if limit is not None and pair.length() > limit:
-            self.conflicts.append(("changed", place, f" would have more items than the {limit} that the new code allows"))
-
-    def copies_in(self, ours: Any, base: list[Any], theirs: list[Any]) -> list[tuple[int, Any, Any]]:
-        """Takes a list with its head. For each copy of a first row, returns the row's new position, the copy and the old row."""
-        start = [*islice(items_of(ours), len(base))]
-        if not copied_rows(start, base):
-            return []
-        matches = match_rows(self.base, base, theirs)
-        return [(other, start[at], base[at]) for at, other in matches.items() if start[at] is not base[at]]
-
-    def kept_copy(self, item: Any, row: Any, new: Any) -> Any:
-        """Returns the successor of a copy of a first row. Data may reference the copy, and writes to it must reach no constant."""
-        if self.base.is_edited(row, new):
-            item = copy_like(item, new, self.base.objects)
-            self.taken.add(id(item))
-        elif isinstance(item, tuple):
-            return share_texts(item, new, self.base.objects)
-        else:
-            self.edits.append(partial(share_texts, item, new, self.base.objects))
-        return item
-
-    def _keep_row(self, pair: Pair, at: int, item: Any, row: Any, new: Any) -> None:
-        """Leaves an item in the head of its list if it and the new first row stand for two different objects."""
-        is_apart = self.moved[id(item)][1] is not new if id(item) in self.moved else self.is_claimed(new)
-        if is_apart and shapes[type(item)].kind >= OBJECT and not is_hashed(type(item)):
-            # Another first object is a stored reference, which takes no edit of this row unless that is a prompt.
-            is_reference = id(item) in self.base.objects and not is_prompt(item)
-            pair.rows[at] = item if is_reference else self.kept_copy(item, row, new)
-
-    def _is_refilled(self, ours: Any, start: list[Any], base: list[Any]) -> bool:
-        """Whether a handler has replaced rows of a first list with equal ones, unless the list begins with a prompt."""
-        is_replaced = bool(copied_rows(start, base))
-        return is_replaced and id(ours) not in self.base.migrated and not is_prompt(base[0], self.base.content)
-
-    def may_be_chosen(self, ours: Any, base: Any, theirs: list[Any], place: Place) -> bool:
-        """Whether a list that a handler has assigned may begin with its first items by chance, and the edit changes these."""
-        first = split(self.base.content(base))[1]
-        if ours is base or self._is_from_migration(ours, place) or not self.base.is_edited(first, theirs):
-            return False
-        names = {f":{name}" if place.path.endswith("]") and not name.endswith("[]") else name for name in names_in(place.path)}
-        if is_prompt(first[0], self.base.content) or not self.base.extended.isdisjoint(names):
-            return False
-        rows = [*zip(first, items_of(ours), strict=False)]
-        if len(first) == len(theirs) and all(self._is_same_row(*row, new) for row, new in zip(rows, theirs, strict=True)):
-            return False
-        # A mutable row that only this list had must come from this list.
-        return any(row is not item or shapes[type(row)].kind < OBJECT or id(row) in self.base.shared for row, item in rows)
-
-    def _is_same_row(self, row: Any, item: Any, new: Any) -> bool:
-        """Whether the edit leaves a chosen item in its position. An edit inside a mutable row does not change the choice."""
-        is_paired = row is item and shapes[type(row)].kind >= OBJECT and id(row) in self.moved and self.moved[id(row)][1] is new
-        return is_paired or not self.base.is_edited(row, new)
-
-    def takes_head(self, ours: Any, base: list[Any], theirs: list[Any], place: Place) -> bool:
-        """Takes a list that handlers have at most appended to. Returns False if it must stay without the new first items."""
-        if not theirs or shapes[type(ours)].base.__len__(ours) == len(base):
-            return True
-        if not base and self._begins_with(ours, theirs):
-            return False
-        if takes_id(self.base, islice(items_of(ours), len(base), None), base, theirs):
-            self.missed_edits.append((place, _SAME_ID))
-        elif not base and may_repeat(next(iter(items_of(ours))), theirs[0], place.path, self.base.tested):
-            self.missed_edits.append((place, _REPEATED))
-        elif repeats_text(islice(items_of(ours), len(base), None), base, theirs):
-            self.missed_edits.append((place, _SAME_TEXT))
-        elif not self.base.ordered.isdisjoint(names_in(place.path)) and self.base.is_edited(base, theirs):
-            self.missed_edits.append((place, _ORDERED))
-        else:
-            return True
-        return False
-
-    def _has_become(self, ours: Any, theirs: list[Any], place: Place) -> bool:
-        """Whether a migration has given a list the very items with which the new code begins it."""
-        is_flat = shapes[type(ours)].base.__len__(ours) == len(theirs) and not any(map(has_parts, theirs))
-        return is_flat and not place.is_whole and self._is_from_migration(ours, place) and self._begins_with(ours, theirs)
-
-    def _begins_with(self, ours: Any, theirs: list[Any]) -> bool:
-        return is_equal([*islice(items_of(ours), len(theirs))], theirs)
-
-    def has_head(self, start: list[Any], base: list[Any]) -> bool:
-        # A copy of a first row can't stand for that row once a handler has changed the original.
-        if not self.base.has_head(start, base) or not all(self.base.same(row, row) for row in copied_rows(start, base)):
-            return False
-        return not any(self._is_stuck(item) for item in start if type(item) not in ATOMS)
-
-    def pair_rows(self, base: list[Any], theirs: list[Any], place: Place) -> None:
-        matches = match_rows(self.base, base, theirs)
-        for at, row in enumerate(base):
-            if at in matches or has_parts(row):
-                self._follow(row, theirs[matches[at]] if at in matches else ABSENT, place.at(f"[{at}]"), None)
-        if self.base.buffers and len(matches) < len(base):
-            self._queues[_LAST].append(partial(self._refuse_replaced_buffer, base, theirs, place))
-        if len(base) == len(theirs) and any(is_code(row) and not has_parts(row) for row in base):
-            # Locks and the like have nothing to tell them apart, so they are paired only in a list without edits.
-            for row, other in zip(base, theirs, strict=True) if not self.base.is_edited(base, theirs) else ():
-                self._follow(row, other, place, None)
-
-    def write_list(self, ours: Any, base: list[Any], theirs: list[Any], place: Place, has_base: bool) -> None:
-        for at, other in match_rows(self.base, base, theirs).items():
-            self.later(partial(self.reunite, base[at], theirs[other], place.at(f"[{at}]")))
-        if not theirs and all(item is ABSENT for item in base):
-            # No first item is left that the edit could remove.
-            return
-        first = self.base.first_items.get(id(ours), base)
-        if first is not base:
-            # A mutable row that a handler has chosen is still in the list, so an edit of its position is refused until `keep`.
-            base = [old if place.is_kept or is_immutable(row) else row for row, old in zip(first, base, strict=True)]
-            # An immutable first object that a handler has put there is a stored reference, which the survey judges.
-            rows = zip_longest(first, islice(items_of(ours), len(first)))
-            first = [ABSENT if row is item and has_parts(row) and is_immutable(row) else row for row, item in rows]
-        if has_base and not place.is_whole and place.owner is None and self.base.is_edited(first, theirs):
-            has_edit = len(theirs) >= len(base) and self._begins_with(ours, theirs)
-            has_old_head = bool(base) and self._begins_with(ours, base) and not has_edit
-            if self._concerns(ours, base, theirs):
-                self.missed_edits.append((place, _REWRITTEN))
-            elif has_old_head or not self._is_from_migration(ours, place):
-                self.note_edit(place)
-
-    def _is_from_migration(self, ours: Any, place: Place) -> bool:
+    def is_from_migration(self, ours: Any, place: Place) -> bool:
         is_new = id(ours) not in self.base.objects and id(ours) not in self._replaced
         return id(ours) in self.base.migrated or (is_new and place.is_filled and not place.is_by_chance)
 
-    def _concerns(self, ours: Any, base: list[Any], theirs: list[Any]) -> bool:
-        """Whether the edit of a written list adds items to a list that began with the first ones, or changes one that is left."""
-        items = [*items_of(ours)]
-        if is_equal(items, theirs):
-            return False
-        present = {*map(id, items)}
-        is_left = [id(item) in present for item in base]
-        if len(theirs) > len(base):
-            return any(is_left) or id(ours) in self.base.objects
-        rows = zip_longest(is_left, base, theirs, fillvalue=ABSENT)
-        return any(left and self.base.is_edited(old, new) for left, old, new in rows)
-
     def reunite(self, ours: Any, theirs: Any, place: Place) -> None:
         """Takes a first value inside a written one. It is the new code's object if that makes no difference."""
-        if self.is_free(ours, theirs) and not self._is_stuck(ours):
+        if self.is_free(ours, theirs) and not self.is_stuck(ours):
             if type(ours) is Closure or shapes[type(ours)].is_definition or not self.base.is_edited(ours, theirs):
-                self._follow(ours, theirs, place.released(), lambda: None)
+                self.follow(ours, theirs, place.released(), lambda: None)
 
     def note_edit(self, place: Place) -> None:
         self.notes.append((place, MISSED))

@@ -81,21 +81,21 @@ class Replacements:
                 if key not in new and not dict.__contains__(ours, key):
                     remember_deleted(theirs, key)
         elif kind == SEQUENCE:
-            is_appended = bool(items) and id(base) not in merge.base.rewritten and merge.has_first_items(ours, base)
+            is_appended = bool(items) and id(base) not in merge.base.rewritten and merge.lists.has_first_items(ours, base)
             # More first items would push others out of a full deque.
             if isinstance(ours, deque) and ours.maxlen is not None:
                 is_appended &= len(ours) + len(their_items) - len(items) <= ours.maxlen
-            is_appended = is_appended and not merge.may_be_chosen(ours, base, their_items, place)
-            if is_appended and merge.takes_head(ours, items, their_items, place):
-                merge.pair_rows(items, their_items, place)
+            is_appended = is_appended and not merge.lists.may_be_chosen(ours, base, their_items, place)
+            if is_appended and merge.lists.takes_head(ours, items, their_items, place):
+                merge.lists.pair_rows(items, their_items, place)
                 merge.taken.update(map(id, their_items))
-                for at, item, row in merge.copies_in(ours, items, their_items):
-                    their_items[at] = merge.kept_copy(item, row, their_items[at])
+                for at, item, row in merge.lists.copies_in(ours, items, their_items):
+                    their_items[at] = merge.lists.kept_copy(item, row, their_items[at])
                 # The survey must not take the first items for stored references.
                 _replace_start(ours, len(items), their_items)
             else:
-                merge.write_list(ours, items, their_items, place, not is_appended)
-                merge.stay_written(ours, base, theirs, place)
+                merge.lists.write_list(ours, items, their_items, place, not is_appended)
+                merge.lists.stay_written(ours, base, theirs, place)
 
     def _fields(
         self,
