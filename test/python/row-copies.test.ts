@@ -44,3 +44,17 @@ test.for([
     }
   },
 );
+
+test.for(["v", "v[:]"])("a copy in %s takes the edit of its label, and stays a copy", (target) => {
+  const version = (role: string) => `${TOP}SYSTEM = {'role': '${role}'}\nv = [SYSTEM]`;
+  const actor = actorAfter(version("system"), `global v; ${target} = deepcopy(v) + [1]`);
+  expect(actor.upgrade(version("developer")).lost).toEqual([]);
+  expect(actor.run("v == [SYSTEM, 1], v[0] is SYSTEM")).toBe("(True, False)");
+});
+
+test("a tuple in a copy keeps its reference to a constant", () => {
+  const top = "PART = {'text': 'a'}\nv = [{'role': 'system', 'content': (PART,)}]";
+  const actor = actorAfter(top, "global v; v = [{**v[0], 'content': (PART,)}, 1]");
+  expect(actor.upgrade(`${top}\nadded = 1`).lost).toEqual([]);
+  expect(actor.run("v[0]['content'][0] is PART")).toBe("True");
+});

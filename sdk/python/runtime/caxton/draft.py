@@ -30,7 +30,9 @@ def encoded(content) -> tuple[int, bytes]:
             json.loads(text, object_pairs_hook=unique_keys)
     except (TypeError, ValueError, RecursionError) as error:
         error.code = "INVALID_CONTENT"
-        error.add_note(f"(INVALID_CONTENT: This {type(content).__name__} is the content of a message or the result of handle. Convert it to JSON values first, such as with str().)")
+        error.add_note(
+            f"(INVALID_CONTENT: This {type(content).__name__} is the content of a message or the result of handle. Convert it to JSON values first, such as with str().)"
+        )
         raise
     # Half of a surrogate pair becomes an escape sequence of JSON.
     return codes.JSON, text.encode("utf-8", "backslashreplace")

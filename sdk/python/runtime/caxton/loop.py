@@ -142,7 +142,9 @@ class Loop(asyncio.AbstractEventLoop):
 
 def _absent(name):
     def method(self, *arguments, **options):
-        raise NotImplementedError(f"{name}() is not there: agents have no sockets and processes, and their event loop runs already")
+        raise NotImplementedError(
+            f"{name}() is not there: agents have no sockets and processes, and their event loop runs already"
+        )
 
     return method
 

@@ -1,5 +1,5 @@
 /** Finds the rows of a table in its new version: by their content, or by the field that names them. Never by their position alone. */
-import type { Ref } from "./items.ts";
+import type { Item, Ref } from "./items.ts";
 import type { Objects } from "./objects.ts";
 
 /** Fields that usually say which row an object is, the likeliest first. */
@@ -23,6 +23,9 @@ type Values = ReadonlyMap<string, string>;
 
 /** An old row and a new one. If they only resemble each other, the new one is either the old one with an edit, or another row. */
 export type RowPair = readonly [was: Ref, fresh: Ref, onlyResemble: boolean];
+
+type Start = Pick<Item, "slots" | "items" | "bytecode">;
+const largeObjects = new WeakMap<Objects, Map<Ref, Start>>();
 
 export function matchRows(old: Table, next: Table): RowPair[] {
   const [before, after] = [old, next].map(
@@ -109,18 +112,27 @@ export function haveOtherIds(a: Values, b: Values): boolean {
     : common.some((name) => a.get(name) !== b.get(name));
 }
 
+/** Reads the first values of an object. A large one is read only once, because each row may reference it. */
+function startOf(objects: Objects, ref: Ref): Start {
+  const known = largeObjects.getOrInsertComputed(objects, () => new Map());
+  const { slots, items, bytecode } = known.get(ref) ?? objects.read(ref);
+  const start = { slots: slots.slice(0, VALUES_MAX), items: items.slice(0, VALUES_MAX), bytecode };
+  if (slots.length + items.length > VALUES_MAX) known.set(ref, start);
+  return start;
+}
+
 function valuesOf(table: Table, row: Ref): Values {
   const { objects } = table;
   const values = new Map<string, string>();
   const due: [Ref, string, number][] = [[row, "", 0]];
   for (const [ref, path, depth] of due) {
-    const { slots, items, bytecode } = objects.read(ref);
+    const { slots, items, bytecode } = startOf(objects, ref);
     if (bytecode !== 0 && depth === 0) values.set("", table.codeName(bytecode));
     // A closure of a factory differs from its siblings by what it has captured.
     const own = bytecode === 0 ? slots : slots.filter(({ kind }) => kind === "cell" && depth === 0);
     const parts = [
-      ...own.slice(0, VALUES_MAX).map(({ name, value }) => [name, value] as const),
-      ...items.slice(0, VALUES_MAX).map((item, i) => [String(i), item] as const),
+      ...own.map(({ name, value }) => [name, value] as const),
+      ...items.map((item, i) => [String(i), item] as const),
     ];
     for (const [name, value] of parts) {
       const inner = path === "" ? name : `${path}\0${name}`;

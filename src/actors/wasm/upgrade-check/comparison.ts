@@ -230,14 +230,13 @@ export class Comparison {
 
   /** A copy is right if the edit has removed the object from `home`, or has put a different one there. */
   #isSplit(place: Place, home: Place, address: number, successor: number): boolean {
-    const isCopy = this.#heads.copies.has(address);
-    if (home.origin !== AUTHOR || (!isCopy && this.#sides.isNewFirst(successor))) return false;
+    const expected = home.origin === AUTHOR ? this.#counterparts.of(home) : undefined;
+    if (typeof expected !== "number" || expected === successor) return false;
     // Only the outermost object of a copy is judged, so that a chain is not compared again for each link.
     if (this.#inCopies.add(place).has(place.parent!)) return false;
-    const expected = this.#counterparts.of(home);
-    if (typeof expected !== "number" || expected === successor) return false;
     // A handler's copy of a row is data, so it must stay in its list even if the row is edited.
-    return isCopy || areEqual(this.#sides.next, expected, successor);
+    if (this.#heads.copies.has(address)) return true;
+    return !this.#sides.isNewFirst(successor) && areEqual(this.#sides.next, expected, successor);
   }
 
   #isChanged(home: Place): boolean {

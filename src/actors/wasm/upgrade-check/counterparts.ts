@@ -49,6 +49,7 @@ export class Counterparts {
   readonly #kinds = new WeakMap<readonly number[], Rows>();
   /** The likeliest labels of the objects in rows. All rows of a table may share one large object. */
   readonly #innerFields = new Map<string, RankedField[]>();
+  readonly #innerKeys = new Map<Heap, Map<number, Keys>>();
   /** The address in the first state of each object that has changed, by its address in the actor. */
   readonly #firstAddresses: ReadonlyMap<Value, Value | undefined>;
 
@@ -187,6 +188,12 @@ export class Counterparts {
       .getOrInsertComputed(JSON.stringify(by), () => Map.groupBy(table.items.keys(), labelAt));
   }
 
+  #innerKeysOf(heap: Heap, address: number): Keys {
+    return this.#innerKeys
+      .getOrInsertComputed(heap, () => new Map())
+      .getOrInsertComputed(address, () => fieldsOf(heap.read(address)));
+  }
+
   /** Has the name of a function too, which in Python is no field. */
   #labelOf(heap: Heap, row: Content, by: readonly Field[], oldKeys: Keys): string {
     const { declared } = this.#sides;
@@ -194,7 +201,7 @@ export class Counterparts {
     const texts = by.map(([key, inner]) => {
       let value = keys.get(declared.newKeyOf(key!, oldKeys, keys));
       if (inner !== undefined)
-        value = typeof value === "number" ? fieldsOf(heap.read(value)).get(inner) : undefined;
+        value = typeof value === "number" ? this.#innerKeysOf(heap, value).get(inner) : undefined;
       const text = typeof value === "object" ? entryKey(value) : "";
       heap.memory.spend(text.length);
       return text;

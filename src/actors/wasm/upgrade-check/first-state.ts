@@ -72,7 +72,7 @@ export class FirstState {
   }
 
   /** Whether the top level has left an object at this address, wherever that is now. */
-  had(address: number): boolean {
+  isFirstAddress(address: number): boolean {
     return this.#first.index.numbers.has(address);
   }
 

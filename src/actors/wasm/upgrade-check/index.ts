@@ -141,7 +141,7 @@ function findLosses(
       first,
       old,
       next,
-      isNewFirst: (address) => (newFirst ??= firstStateOf(after, next)).had(address),
+      isNewFirst: (address) => (newFirst ??= firstStateOf(after, next)).isFirstAddress(address),
       changes,
       caches,
       source,

@@ -38,6 +38,11 @@ from .variable import Variable
 if TYPE_CHECKING:
     from .migration_inputs import MigrationInputs
 
+# An object with more parts is compared only once, because each row of a table may reference it.
+_SMALL_PARTS_MAX = 32
+# The large objects that were found equal, by the ids of both. Holding them keeps the ids valid.
+Equals = dict[tuple[int, int], tuple[Any, Any]]
+
 
 class Base:
     """The old first values. Their objects are the actor's, so this keeps the contents that they had."""
@@ -78,6 +83,8 @@ class Base:
         self.assumed: dict[str, Any] = {}
         # The `MigrationInputs`, if migrations run.
         self.inputs: MigrationInputs | None = None
+        # The results of each kind of comparison. Set only while the merge plans, because no first object changes then.
+        self.equals: dict[str, Equals] | None = None
         self.objects: dict[int, Any] = {}
         self._parts = todo = [*values]
         for value in todo:
@@ -219,7 +226,10 @@ class Base:
 
     def is_edited(self, old: Any, new: Any) -> bool:
         """Whether the new code's first value differs from the old code's, apart from the code of functions."""
-        return _differs(old, new, self._first_parts)
+        return _differs(old, new, self._first_parts, self._equals_of("edits"))
+
+    def _equals_of(self, kind: str) -> Equals | None:
+        return None if self.equals is None else self.equals.setdefault(kind, {})
 
     def is_edited_beside(self, old: Any, new: Any, name: str | None) -> bool:
         """Like `is_edited`, but this attribute may get another number, or further keys that the actor lacks."""
@@ -241,7 +251,8 @@ class Base:
 
     def would_change(self, old: Any, new: Any, may_gain: bool) -> bool:
         """Whether the merge would change the data of a first object. Ignores new attributes, and new keys with `may_gain`."""
-        return _differs(old, new, lambda one, other: self._unwritten_parts(one, other, may_gain))
+        equals = self._equals_of("old keys" if may_gain else "all keys")
+        return _differs(old, new, lambda one, other: self._unwritten_parts(one, other, may_gain), equals)
 
     def _first_parts(self, old: Any, new: Any) -> list[tuple[Any, Any]] | None:
         if shapes[type(old)].kind == OPAQUE and self.has_changed(old) and not is_iterator(old):
@@ -328,8 +339,11 @@ def is_equal_leaf(one: Any, other: Any) -> bool:
     return bool(one == other) if type(one) in ATOMS and type(one) is not float else text_of(one) == text_of(other)
 
 
-def _differs(old: Any, new: Any, parts_of: Callable[[Any, Any], list[tuple[Any, Any]] | None]) -> bool:
+def _differs(
+    old: Any, new: Any, parts_of: Callable[[Any, Any], list[tuple[Any, Any]] | None], equals: Equals | None = None
+) -> bool:
     seen = set()
+    large: Equals = {}
     todo = [(old, new)]
     while todo:
         one, other = todo.pop()
@@ -345,12 +359,16 @@ def _differs(old: Any, new: Any, parts_of: Callable[[Any, Any], list[tuple[Any, 
         elif kind == LEAF:
             if not is_equal_leaf(one, other):
                 return True
-        elif has_parts(one):
+        elif has_parts(one) and not (equals and (id(one), id(other)) in equals):
             seen.add((id(one), id(other)))
             parts = parts_of(one, other)
             if parts is None or (_limit_of(one) != _limit_of(other)):
                 return True
+            if len(parts) > _SMALL_PARTS_MAX and one is not old:
+                large[id(one), id(other)] = one, other
             todo += parts
+    if equals is not None:
+        equals |= large
     return False
 
 

@@ -1,6 +1,6 @@
 """The part of the merge that decides whether a list gets the new first items, called its head, or stays whole."""
 
-from collections import deque
+from collections import ChainMap, deque
 from functools import partial
 from itertools import islice, zip_longest
 from typing import TYPE_CHECKING, Any
@@ -11,7 +11,7 @@ from .mutations import names_in
 from .overlap import is_prompt, may_repeat, repeats_text, takes_id
 from .pairs import Pair, Place, Slots
 from .row_copies import copy_like, share_texts
-from .rows import match_rows
+from .rows import is_other_row, match_rows
 from .shapes import (
     ABSENT,
     ATOMS,
@@ -63,7 +63,8 @@ class Lists:
         elif is_appended and self.takes_head(pair.ours, base, theirs, place):
             pair.head = len(base)
             for at, item, row in self.copies_in(pair.ours, base, theirs):
-                if inputs and not is_prompt(base[0], self._base.content) and not inputs.stays_apart(item, theirs[at], place):
+                is_table_row = not is_prompt(base[0], self._base.content) and not is_other_row(self._base, row, theirs[at])
+                if inputs and is_table_row and not inputs.stays_apart(item, theirs[at], place):
                     self._merge.fill(item, row, theirs[at], place.at(f"[{at}]"))
                 self._merge.last(partial(self._keep_row, pair, at, item, row, theirs[at]))
             self.pair_rows(base, theirs, place)
@@ -88,11 +89,15 @@ class Lists:
             self._merge.conflicts.append(("changed", place, f" would have more items than the {limit} that the new code allows"))
 
     def copies_in(self, ours: Any, base: list[Any], theirs: list[Any]) -> list[tuple[int, Any, Any]]:
-        """Takes a list with its head. For each copy of a first row, returns the row's new position, the copy and the old row."""
+        """For each copy of a first row at the start of a list, returns the row's new position, the copy and the old row."""
         start = [*islice(items_of(ours), len(base))]
         if not copied_rows(start, base):
             return []
         matches = match_rows(self._base, base, theirs)
+        if len(base) == len(theirs):
+            # An edit may change what tells a row from the others. A constant in that position still needs a copy.
+            free = {*range(len(base))} - matches.keys() - {*matches.values()}
+            matches |= {at: at for at in free if has_parts(base[at]) and id(theirs[at]) in self._base.shared_in_new}
         return [(other, start[at], base[at]) for at, other in matches.items() if start[at] is not base[at]]
 
     def kept_copy(self, item: Any, row: Any, new: Any) -> Any:
@@ -103,12 +108,15 @@ class Lists:
         elif isinstance(item, tuple):
             return share_texts(item, new, self._base.objects)
         else:
-            self._merge.edits.append(partial(share_texts, item, new, self._base.objects))
+            # The survey rebuilds a tuple with a first object, and must still find it in its slot.
+            self._merge.edits.append(partial(share_texts, item, new, ChainMap(self._base.objects, self._merge.moved)))
         return item
 
     def _keep_row(self, pair: Pair, at: int, item: Any, row: Any, new: Any) -> None:
         """Leaves an item in the head of its list if it and the new first row stand for two different objects."""
-        is_apart = self._merge.moved[id(item)][1] is not new if id(item) in self._merge.moved else self._merge.is_claimed(new)
+        merge = self._merge
+        has_other_place = merge.is_claimed(new) or (row is not ABSENT and id(new) in self._base.shared_in_new)
+        is_apart = merge.moved[id(item)][1] is not new if id(item) in merge.moved else has_other_place
         if is_apart and shapes[type(item)].kind >= OBJECT and not is_hashed(type(item)):
             # Another first object is a stored reference, which takes no edit of this row unless that is a prompt.
             is_reference = id(item) in self._base.objects and not is_prompt(item)
@@ -224,7 +232,7 @@ class Lists:
         rows = zip_longest(is_left, base, theirs, fillvalue=ABSENT)
         return any(left and self._base.is_edited(old, new) for left, old, new in rows)
 
-    def keep_all_in(self, ours: Any, base: Any, theirs: Any, place: Place) -> None:
+    def mark_lists_in(self, ours: Any, base: Any, theirs: Any, place: Place) -> None:
         """Takes a value that is kept whole without a merge. Calls `stay_written` for its lists."""
         seen: set[int] = set()
         todo = [(ours, base, theirs)]

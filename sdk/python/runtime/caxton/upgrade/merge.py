@@ -80,6 +80,7 @@ class Merge:
         migrations, have put in place of first values. `stale` is the result of `memos.stale_names`."""
         self.stale = stale
         self.base = base
+        base.equals = {}
         self.caches = caches
         self._replaced = replaced
         # The pairs that have something to write, by the id of the actor's object.
@@ -178,6 +179,7 @@ class Merge:
         self.pairs = {key: pair for key, pair in self.pairs.items() if not is_unwanted(pair)}
 
     def apply(self) -> None:
+        self.base.equals = None
         for edit in self.edits:
             edit()
         for pair in self.pairs.values():
@@ -236,10 +238,10 @@ class Merge:
         elif ours is theirs:
             slots.chosen.add(key)
         elif place.is_whole:
-            self.last(partial(self.lists.keep_all_in, ours, base, theirs, place))
+            self.last(partial(self.lists.mark_lists_in, ours, base, theirs, place))
         elif theirs is not ABSENT:
             if base is ABSENT and not place.is_filled and has_parts(ours):
-                self.last(partial(self.lists.keep_all_in, ours, base, theirs, place))
+                self.last(partial(self.lists.mark_lists_in, ours, base, theirs, place))
                 self.last(partial(self._note_choice, slots, key, ours, theirs))
             is_plain_choice = base is ABSENT and type(ours) in ATOMS and not place.is_filled
             has_changed_form = (type(ours) is type(base) or is_plain_choice) and has_other_form(ours, theirs)
@@ -453,7 +455,7 @@ class Merge:
         gained = [key for key in theirs if key not in base and read(key) is ABSENT]
         # A collection in a new place does not get back what handlers have removed from its source.
         deleted = inputs.deleted_from(ours, gained) if inputs and pair.base is ABSENT and slots is pair.entries else {}
-        deleted |= {key: True for key in gained if key in self._old_keys.get(id(ours), ())}
+        deleted |= {key: True for key in gained if slots is pair.entries and key in self._old_keys.get(id(ours), ())}
         for key, first in (dict.fromkeys(theirs, ABSENT) | base).items():
             value = read(key)
             if value is first and type(value) in ATOMS and not place.is_whole and not inputs:

@@ -28,7 +28,7 @@ Choice = Callable[[Any, Any], Any]
 
 
 def share_texts(copy: Any, row: Any, firsts: Container[int]) -> Any:
-    """Gives a copy the equal plain values of the new row, and returns it. `firsts` has the ids of the old first objects."""
+    """Gives a copy the equal plain values of the new row, and returns it. `firsts` has the ids of objects to leave alone."""
     todo: list[tuple[Any, Any]] = []
     seen: set[int] = set()
 
@@ -44,7 +44,7 @@ def share_texts(copy: Any, row: Any, firsts: Container[int]) -> Any:
 
     result = choose(copy, row)
     for part, new in todo:
-        _fill(part, part, new, choose)
+        _copy_slots(part, part, new, choose)
     return result
 
 
@@ -65,16 +65,16 @@ def copy_like(copy: Any, row: Any, firsts: Container[int]) -> Any:
 
     result = choose(row, copy)
     for new, part in todo:
-        _fill(made[id(new)], new, part, choose)
+        _copy_slots(made[id(new)], new, part, choose)
     return result
 
 
 def _is_copy(value: Any, new: Any, firsts: Container[int]) -> bool:
-    is_open = shapes[type(new)].kind >= OBJECT or shapes[type(new)].base is tuple
-    return is_open and value is not new and type(value) is type(new) and id(value) not in firsts
+    is_copyable = shapes[type(new)].kind >= OBJECT or shapes[type(new)].base is tuple
+    return is_copyable and value is not new and type(value) is type(new) and id(value) not in firsts
 
 
-def _fill(target: Any, source: Any, other: Any, choose: Choice) -> None:
+def _copy_slots(target: Any, source: Any, other: Any, choose: Choice) -> None:
     """Gives `target` the slots of `source`, which may be the same object."""
     shape, attributes = shapes[type(source)], attributes_of(other)
     for name, part in [*attributes_of(source).items()]:

@@ -16,6 +16,7 @@ _LABELS = ("id", "key", "name", "slug", "sku", "code", "title", "type", "role")
 # Number of first items of a row that count as its fields, as in `("alice", {"n": 0})`.
 _ITEMS_MAX = 8
 _FIELDS_MAX = 32
+_INNER_FIELDS_MAX = 200
 _LEVELS_MAX = 3
 # The keys of the fields for the class of a row, and for the fingerprint of a function.
 _CLASS, _CODE = "<class>", "<code>"
@@ -29,15 +30,15 @@ def match_rows(base: Base, old: list[Any], new: list[Any]) -> dict[int, int]:
     wanted = [at for at, row in enumerate(old) if has_parts(row)]
     if not wanted or (len(old) == len(new) and not any(map(base.is_edited, old, new))):
         return {at: at for at in wanted}
-    tables = _Tables({at: _fields(old[at], base.content) for at in wanted}, new)
-    matches = {at: tables.find(at, _fields(old[at], content_of)) for at in wanted}
+    tables = _Tables(_fields_of_rows(old, base.content), _fields_of_rows(new, content_of))
+    matches = {at: tables.find(at, now) for at, now in _fields_of_rows(old, content_of).items()}
     return {at: other for at, other in matches.items() if other is not None}
 
 
 def is_other_row(base: Base, old: Any, new: Any) -> bool:
     """Whether two first objects differ in their likeliest label. Reads only their direct fields."""
     last_level = (None,) * (_LEVELS_MAX - 1)
-    first, after = _fields(old, base.content, last_level), _fields(new, content_of, last_level)
+    first, after = _fields(old, base.content, last_level, {}), _fields(new, content_of, last_level, {})
     label = min(first, key=_rank(first), default=())
     return bool(first.get(label) != after.get(label))
 
@@ -45,9 +46,9 @@ def is_other_row(base: Base, old: Any, new: Any) -> bool:
 class _Tables:
     """The fields of the rows of the old and the new first table, by their positions."""
 
-    def __init__(self, old: dict[int, dict[Field, Any]], new: list[Any]) -> None:
+    def __init__(self, old: dict[int, dict[Field, Any]], new: dict[int, dict[Field, Any]]) -> None:
         self._old = old
-        self._new = {at: _fields(row, content_of) for at, row in enumerate(new) if has_parts(row)}
+        self._new = new
         self._indexes: dict[tuple[Field, ...], list[dict[Any, list[int]]]] = {}
 
     def find(self, at: int, now: dict[Field, Any]) -> int | None:
@@ -94,7 +95,15 @@ def _rank(fields: dict[Field, Any]) -> Callable[[Field], tuple[int, ...]]:
     return rank
 
 
-def _fields(row: Any, content: Callable[[Any], list[Any]], above: Field = ()) -> dict[Field, Any]:
+def _fields_of_rows(rows: list[Any], content: Callable[[Any], list[Any]]) -> dict[int, dict[Field, Any]]:
+    known: dict[tuple[int, Field], Any] = {}
+    return {at: _fields(row, content, (), known) for at, row in enumerate(rows) if has_parts(row)}
+
+
+def _fields(row: Any, content: Callable[[Any], list[Any]], above: Field, known: dict[tuple[int, Field], Any]) -> dict[Field, Any]:
+    """`known` has the likeliest labels of large inner objects, because each row may reference the same one."""
+    if (id(row), above) in known:
+        return dict(known[id(row), above][1])
     fields: dict[Field, Any] = {}
     if type(row) is Closure and class_of(row) is FunctionType:
         identity = row._caxton_parts[0]
@@ -116,5 +125,8 @@ def _fields(row: Any, content: Callable[[Any], list[Any]], above: Field = ()) ->
         elif shapes[type(value)].kind == NAMED and (type(value) not in FUNCTIONS or has_name(value)):
             fields[*above, key] = (id(value),)
         elif len(above) + 1 < _LEVELS_MAX and has_parts(value):
-            fields |= _fields(value, content, (*above, key))
+            fields |= _fields(value, content, (*above, key), known)
+    if above and max(len(fields), len(items)) > _INNER_FIELDS_MAX:
+        fields = {field: fields[field] for field in sorted(fields, key=_rank(fields))[:_FIELDS_MAX]}
+        known[id(row), above] = row, fields
     return fields
