@@ -58,3 +58,15 @@ test("a tuple in a copy keeps its reference to a constant", () => {
   expect(actor.upgrade(`${top}\nadded = 1`).lost).toEqual([]);
   expect(actor.run("v[0]['content'][0] is PART")).toBe("True");
 });
+
+test.for([
+  ["{hero: 10}", "v[hero] = 9"],
+  ["{}", "v[hero] = 9"],
+  ["set()", "v.add(hero)"],
+] as const)("a kept %s still finds its key after an edit of that object", ([first, change]) => {
+  const version = (name: string) =>
+    `class Hero:\n  def __init__(self, name): self.name = name\nhero = Hero('${name}')\nv = ${first}`;
+  const actor = actorAfter(version("Al"), change);
+  expect(actor.upgrade(version("Ali"), { keep: ["v"] }).lost).toEqual([]);
+  expect(actor.run("hero in v, len(v)")).toBe("(True, 1)");
+});

@@ -61,3 +61,16 @@ test.for([
     expect([actor.report!.lost, shown(actor)]).toEqual([[], [[], text, [1]]]);
   },
 );
+
+test.for([
+  ["new Map([[hero, 10]])", "v.set(hero, 9)"],
+  ["new Map()", "v.set(hero, 9)"],
+  ["new Set()", "v.add(hero)"],
+] as const)(
+  "a kept %s still finds its key after an edit of that object",
+  async ([first, change]) => {
+    const top = `const hero = { name: "«Al|Ali»" }; const v = ${first};`;
+    const actor = await upgraded([top, change, "[v.has(hero), v.size]"], { keep: ["v"] });
+    expect([actor.report!.lost, shown(actor)]).toEqual([[], [true, 1]]);
+  },
+);

@@ -56,7 +56,6 @@ export interface CopierParts {
 
 /** Prototypes, proxies and bound functions are made before the objects that need them. A longer chain of these is damaged. */
 const NESTING_MAX = 500;
-const WEAK: readonly number[] = [CLASS.weakMap, CLASS.weakSet];
 
 export class Copier {
   /** The new value for each object of the old memory that has the same one in all places. */
@@ -148,11 +147,10 @@ export class Copier {
     )
       return counterpart;
     const isWhole = manifests.isKept(place);
-    // Nothing can tell a constant from its copy, except a comparison with `===`. A WeakMap would lose the entry of a copy.
-    const isWeakKey =
-      (place.step as Slot | undefined)?.key === ref && WEAK.includes(actor.classId(place.holder!));
+    // Nothing can tell a constant from its copy, except a comparison with `===`. A map or set would not find the constant by a copy.
+    const isKey = (place.step as Slot | undefined)?.key === ref;
     const isCopied =
-      manifests.isRigid(number) || (isWhole && !isWeakKey && !writes.leadsToChange(number));
+      manifests.isRigid(number) || (isWhole && !isKey && !writes.leadsToChange(number));
     if (!isWhole || !isCopied)
       report.conflict(
         place,

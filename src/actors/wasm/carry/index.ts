@@ -227,7 +227,7 @@ function build(
   placer.takeWeakEntries();
   if (to.migrations.length === 0) noteEntriesWithoutRun(sides);
   if (isMigrating) {
-    migrations.run(to.migrations, from.migrations.length);
+    migrations.run(to.migrations, from.migrations.length, request.checksNames !== false);
     losses.forgetRemovedFields();
   }
   variables.settle(migrations.bindings);

@@ -4,18 +4,21 @@
  * 1. A migration's argument reads and assigns the variables of the new code, by the names that they had at that point of the lineage.
  * 2. A variable has its old value, in all its parts, from the first time that a migration uses it. Edits arrive afterwards.
  */
+import { nameIn, type Rename } from "../../agent/lineage.ts";
 import { AUTHOR } from "../heap/heap.ts";
 import { HostTrap } from "../host/turn-context.ts";
 import { addressOf, failUpgrade, own, refOf, UNDEFINED, type Word } from "./builder.ts";
 import { type Held, IS_CELL, type Ref, refsOf } from "./items.ts";
 import { MigrationInputs } from "./migration-inputs.ts";
 import { keysOf, ownVariablesOf } from "./names.ts";
+import { oldNameProblem, withoutOldFields } from "./old-names.ts";
 import type { OldView, Withheld } from "./old-view.ts";
 import type { Placer, PlacerParts } from "./placer.ts";
 import { placeIn, upFrom } from "./places.ts";
 import type { TopVariable } from "./scopes.ts";
 import { Settling } from "./settling.ts";
 import { agentModule, type Sides } from "./sides.ts";
+import { StaleAliases } from "./stale-aliases.ts";
 import type { OldVariable } from "./variables.ts";
 
 export interface MigrationParts extends PlacerParts {
@@ -40,10 +43,10 @@ const ARGUMENT = `(host) => [new Proxy({}, {
   get: (_, name) => (typeof name === "string" ? host("get", name) : undefined),
   set: (_, name, value) => (host("set", name, value), true),
   deleteProperty: (_, name) => (host("delete", name), true),
-  has: (_, name) => host("names").split("\\n").includes(name),
+  has: (_, name) => typeof name === "string" && host("names", name).split("\\n").includes(name),
   ownKeys: () => host("names").split("\\n").filter(Boolean),
   getOwnPropertyDescriptor: (_, name) => host("names").split("\\n").includes(name)
-    ? { get: () => host("get", name), enumerable: true, configurable: true } : undefined,
+    ? { __proto__: null, get: () => host("get", name), enumerable: true, configurable: true } : undefined,
 }), () => { host = () => { throw new TypeError("the argument of a migration was used after its end"); }; }]`;
 /** Returns the keys of the result, unless that is the argument. */
 const RUN = `(migration, variables, selected) => {
@@ -74,6 +77,9 @@ export class Migrations {
   readonly #parts: MigrationParts;
   readonly #variables: readonly OldVariable[];
   readonly #settling: Settling;
+  readonly #aliases: StaleAliases;
+  /** The renames whose old names the running migration must not use. */
+  #renames: readonly Rename[] = [];
   /** The bindings by their names for the running migration. */
   #named = new Map<string, Binding>();
   readonly #addedNames = new Map<Binding, string>();
@@ -96,6 +102,7 @@ export class Migrations {
       (ref) => this.#isMade(ref),
       () => (this.#inputs ??= new MigrationInputs(sides, this.#used())),
     );
+    this.#aliases = new StaleAliases(sides, this.#settling);
     this.bindings = variables
       .filter(({ isCode }) => !isCode)
       .map((old) => ({ old, successor: old.successor, cell: undefined, isDeleted: false }));
@@ -116,8 +123,9 @@ export class Migrations {
     }
   }
 
-  run(all: readonly string[], first: number): void {
-    const { builder, report, next } = this.#sides;
+  /** `isStrict` is false for a version that an earlier release has accepted, whose actors would otherwise stay behind. */
+  run(all: readonly string[], first: number, isStrict: boolean): void {
+    const { builder, report, next, names } = this.#sides;
     const exports = agentModule(this.#sides);
     const made = builder.run(ARGUMENT, builder.callback());
     const argument = builder.get(made, "0");
@@ -129,10 +137,18 @@ export class Migrations {
       const name = all[this.#index]!;
       const before = valuesOf();
       this.#name();
+      this.#renames = names.changes.renames.filter(
+        (one) => isStrict && one.beforeMigration <= this.#index,
+      );
       this.#isUsed = false;
       try {
         const migration = builder.get(builder.get(exports, "migrations"), String(this.#index));
-        this.#requireNoResult(builder.run(RUN, migration, argument, this.#selected(migration)));
+        const selected = this.#selected(migration);
+        this.#requireNoResult(
+          withoutOldFields(this.#sides, this.#renames, migration, () =>
+            builder.run(RUN, migration, argument, selected),
+          ),
+        );
       } catch (error) {
         if (!(error instanceof HostTrap)) throw error;
         throw new HostTrap(error.code, `the migration "${name}" failed: ${error.message}`);
@@ -149,6 +165,7 @@ export class Migrations {
     }
     builder.call(builder.get(made, "1"), UNDEFINED, []);
     this.#settle();
+    if (isStrict) this.#aliases.refuse((variable) => this.#isReplaced(variable));
   }
 
   #selected(migration: Word): Word {
@@ -212,6 +229,7 @@ export class Migrations {
     if (action === "lost")
       failUpgrade(`it reads what can't be carried: ${this.#parts.losses.describe(Number(name))}`);
     this.#isUsed = true;
+    if (action !== "delete" && !this.#named.has(name)) this.#refuseOldName(name);
     if (action === "names")
       return builder.string(
         [...this.#named].flatMap(([key, one]) => (one.isDeleted ? [] : key)).join("\n"),
@@ -223,6 +241,11 @@ export class Migrations {
     binding.isDeleted = action === "delete";
     if (action === "set") builder.store(slot, args[2] ?? UNDEFINED);
     return builder.load(slot);
+  }
+
+  #refuseOldName(name: string): void {
+    const rename = this.#renames.find(({ from }) => from === name || nameIn(from) === name);
+    if (rename !== undefined) failUpgrade(oldNameProblem(name, rename.to));
   }
 
   #add(name: string): Binding {
@@ -263,6 +286,7 @@ export class Migrations {
       heldBack.flatMap((number) => [number, ...this.#restore(number)]),
     );
     report.conflicts.delete(key);
+    if (successor !== undefined) this.#aliases.watch(successor);
     return cell;
   }
 
@@ -298,8 +322,7 @@ export class Migrations {
   }
 
   /** Whether a migration has given a variable an object that it has made. */
-  #isReplaced(key: string): boolean {
-    const { successor } = this.bindings.find(({ old }) => old?.root.key === key) ?? {};
+  #isReplaced(successor: TopVariable | undefined): boolean {
     const value = successor && this.#settling.live.cellValue(successor.cell);
     return (
       typeof value === "number" &&
@@ -359,7 +382,7 @@ export class Migrations {
         const isComplete =
           placer.usedOwners.has(writes.refOf(number)) &&
           this.#giveOwnFields(number, withheld, isKept || stay.has(number));
-        if (!isComplete && !this.#isReplaced(place.root.key))
+        if (!isComplete && !this.#isReplaced(pairs.successors.get(place.root.variable?.id ?? "")))
           report.note(
             place.root.key,
             "has data that its edit would change, so the edit arrives only in new actors",

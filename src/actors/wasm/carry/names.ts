@@ -13,7 +13,7 @@ export const ANY_OWNER = "*";
 type Named = Pick<TopVariable, "id" | "name">;
 
 const dotted = (name: string): string => name.replaceAll(/\[(\d+)\]/g, ".$1");
-const lastPart = (name: string): string => name.slice(name.lastIndexOf(".") + 1);
+export const lastPart = (name: string): string => name.slice(name.lastIndexOf(".") + 1);
 /** Takes the ids of two variables, which begin with the paths of their files. */
 const areNested = (a: string, b: string): boolean => a.endsWith(`/${b}`) || b.endsWith(`/${a}`);
 

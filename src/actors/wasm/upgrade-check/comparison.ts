@@ -64,6 +64,8 @@ export interface Findings {
   add(difference: Difference): void;
   /** True if further differences of the place's variable are of no interest. */
   isSettled(place: Place): boolean;
+  /** True if a migration could change the object through another variable than the place's. */
+  isMigratedElsewhere(place: Place, address: number): boolean;
 }
 
 /** One place in the first state, in the actor's old memory and in its new one. */
@@ -175,6 +177,7 @@ export class Comparison {
     const [address, successor] = [addresses.now as number, addresses.arrived as number];
     if (this.#successors.get(address) === successor || this.#copies.get(address)?.has(successor))
       return;
+    if (this.#findings.isMigratedElsewhere(place, address)) return;
     const [now, arrived] = [old.read(address), next.read(successor)];
     const before = typeof was === "number" ? first.read(was) : undefined;
     const isFirst = first.has(address);

@@ -4,6 +4,7 @@ import type { LostData, VariablesReport } from "../../contract/upgrades.ts";
 import { AUTHOR, KEY, nameOfKey, RUNTIME, type Variable } from "../heap/heap.ts";
 import { Caches } from "./caches.ts";
 import { Comparison, type Difference, type Findings } from "./comparison.ts";
+import { childrenOf, isCodeLike } from "./contents.ts";
 import type { Sides } from "./counterparts.ts";
 import { DeclaredChanges } from "./declared-changes.ts";
 import type { FirstState } from "./first-state.ts";
@@ -73,6 +74,9 @@ export class UpgradeCheck implements Findings {
   readonly #losses = new Map<string, LostData>();
   readonly #settled = new Set<Variable>();
   readonly #imported: ImportedPlaces | undefined;
+  /** The variables that migrations have used, and the objects that these reach. */
+  readonly #migrated: ReadonlySet<Variable>;
+  #migratedObjects: ReadonlySet<number> | undefined;
   #exported: ReadonlySet<string> | undefined;
   /** The variables in which the runtime may not have carried an object. */
   readonly #doubted: readonly string[];
@@ -86,6 +90,10 @@ export class UpgradeCheck implements Findings {
     this.#caches = new Caches({ first, old, listed: caches, source });
     const successors = old.variables().flatMap((one) => this.#declared.successorOf(one) ?? []);
     this.#imported = beforeImport && new ImportedPlaces(beforeImport, next, successors);
+    const { migrated = [], migrations } = upgrade.report;
+    const own =
+      migrations.length > 0 ? old.variables().filter(({ origin }) => origin === AUTHOR) : [];
+    this.#migrated = new Set(own.filter((one) => this.#isAmong(one, migrated)));
     const doubts = upgrade.report.notes.filter(isGuessedLoss);
     this.#doubted = doubts.map(({ name }) => name.replace(STEPS_IN_VARIABLE, ""));
     const present = new Set(next.variables().map(({ origin }) => packageOf(origin)));
@@ -113,6 +121,25 @@ export class UpgradeCheck implements Findings {
 
   isSettled({ variable }: Place): boolean {
     return this.#losses.size >= LOSSES_MAX || this.#settled.has(variable);
+  }
+
+  isMigratedElsewhere({ variable }: Place, address: number): boolean {
+    if (this.#migrated.size === 0 || this.#migrated.has(variable)) return false;
+    return (this.#migratedObjects ??= this.#objectsOf(this.#migrated)).has(address);
+  }
+
+  #objectsOf(variables: ReadonlySet<Variable>): Set<number> {
+    const due = new Set(
+      [...variables].map(({ value }) => value).filter((one) => typeof one === "number"),
+    );
+    const found = new Set<number>();
+    for (const address of due) {
+      const content = this.#upgrade.old.read(address);
+      if (isCodeLike(content)) continue;
+      found.add(address);
+      for (const child of childrenOf(content)) due.add(child);
+    }
+    return found;
   }
 
   add(difference: Difference): void {

@@ -26,7 +26,7 @@ from .removed_rows import find_removed, rejoin
 from .report import Report
 from .retyped import misfit_of_global
 from .row_numbers import RowEdits
-from .shapes import ABSENT, COMPOSITE, MAPPING, NAMED, is_immutable, items_of, shapes
+from .shapes import ABSENT, COMPOSITE, MAPPING, NAMED, SET, is_immutable, items_of, shapes
 from .side_effects import Effects, refuse_overwritten
 from .successors import ANY_CLASS, ANY_FUNCTION, guess_new_field, guess_successor, has_only_new_constants, may_have_successor
 from .survey import Losses, Survey
@@ -223,8 +223,13 @@ class Assignment:
         if not kept:
             return set()
         stored: dict[int, set[str]] = {}
+        # A dict or set would not find the constant by a copy.
+        keys: set[int] = set()
 
         def note(slot: Slot) -> str:
+            key = slot.value if shapes[type(slot.holder)].kind == SET else slot.key
+            if id(key) in self._base.objects:
+                keys.add(id(key))
             if id(slot.value) in self._base.objects:
                 stored.setdefault(id(slot.value), set()).update(names_for(slot))
             return ""
@@ -237,7 +242,7 @@ class Assignment:
         rows = ((value, path) for value, _, path in self._first_objects() if id(value) in stored)
         live = {id(value) for value, path in rows if may_be_changed(value, stored[id(value)] | names_in(path), changed)}
         live.update(id(value) for value, _, _ in first_objects(self._base, with_data))
-        return (stored.keys() & live) | {id(self._values[key]) for key in kept}
+        return (stored.keys() & live) | keys | {id(self._values[key]) for key in kept}
 
     def _first_objects(self) -> Iterator[tuple[Any, str, str]]:
         return first_objects(self._base, {key: old.base for key, old in self._old.items() if not old.is_imported})

@@ -64,6 +64,7 @@ MISSED = "keeps what a handler has written, so the edit of its first value reach
 _ASSUMED = "counts as written because a migration has assigned it, so its edit reaches only new actors"
 _BUILT = "was built by a handler and has data, so only its functions get edits. Create its checkpointer or store at the top level"
 _MAYBE_DELETED = " is new, but handlers have deleted that key in data that a migration has used. To add it, assign it there"
+_STALE_ALIAS = " is shared with another place, and a migration replaces it in only one. Change it in place, or assign both"
 _BUFFER = " is a buffer that handlers may have written to, and the new code has edited its first bytes"
 _OTHER_BUFFER = " has a buffer that handlers may have written to, and the new code has another one in its place"
 _HIDDEN = "is a collection that a handler has added, so it would lack the first items that the new code gives it"
@@ -131,8 +132,15 @@ class Merge:
             self._keep(slots, ours, base, theirs, place)
         else:
             self._slot(slots, place.name, ours, base, theirs, place)
+            if (inputs := self.inputs(place)) and inputs.is_part_of_data(base, theirs, place):
+                self.last(partial(self._refuse_stale_alias, ours, base, theirs, place))
         while queue := self._queues[_OWN] or self._queues[_ALIASES]:
             queue.popleft()()
+
+    def _refuse_stale_alias(self, ours: Any, base: Any, theirs: Any, place: Place) -> None:
+        is_made = fits(ours, theirs) and id(ours) not in self.base.objects and self.is_from_migration(ours, place)
+        if is_made and id(base) in self.moved and self.moved[id(base)][1] is theirs:
+            self.conflicts.append(("value", place, _STALE_ALIAS))
 
     def finish(self) -> None:
         while queue := next(filter(None, self._queues), None):
@@ -318,6 +326,8 @@ class Merge:
             self.notes.append((place, LEFT_TO_CHECK))
         elif theirs is not ABSENT and has_other_form(ours, theirs):
             self.refuse_form(ours, theirs, place)
+        elif self.base.inputs and id(theirs) in self._claimed:
+            self.conflicts.append(("value", place, _STALE_ALIAS))
         elif keep is None or place.owner is not None or id(theirs) in self._claimed:
             self.conflicts.append(("changed", place, " has data, but the new first value has nothing that is clearly the same"))
         else:

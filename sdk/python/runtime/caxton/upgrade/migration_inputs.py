@@ -216,6 +216,13 @@ class MigrationInputs:
         """Whether a handler has replaced a first object that has further places in the new code. These must not get the data."""
         return id(first) in self._replaced and id(theirs) in self._base.shared_in_new
 
+    def is_part_of_data(self, first: Any, theirs: Any, place: Place) -> bool:
+        """Whether a variable still was an alias such as `rows = state.rows` when the migrations began. Constants don't count."""
+        if id(first) in self._replaced or not self._is_borrowed(theirs, place):
+            return False
+        home = self.homes[id(theirs)]
+        return home.initial is not theirs and not home.name.isupper() and shapes[type(theirs)].kind >= OBJECT
+
     def _is_borrowed(self, theirs: Any, place: Place) -> bool:
         """Whether a new first value belongs to an earlier variable, as in `plan = FREE`."""
         target, home = self.targets[place.name], self.homes.get(id(theirs))

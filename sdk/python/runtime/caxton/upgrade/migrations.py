@@ -59,15 +59,19 @@ def check_order(done: list[str], names: list[str], is_rollback: bool) -> None:
     raise ValueError(f"the actor has run the migrations [{', '.join(done)}], but this version has [{', '.join(names)}]. {fix}")
 
 
-def run(name: str, migration: Migration, variables: dict[str, Any], effects: SideEffects) -> tuple[set[str], frozenset[str]]:
+def run(
+    name: str, migration: Migration, variables: dict[str, Any], effects: SideEffects, renamed: dict[str, str]
+) -> tuple[set[str], frozenset[str]]:
     """Returns the names of the variables that it has used, and of those that it has assigned."""
     # Only migrations need this module, so it is not in the initial memory.
-    from .watched import Watched
+    from .watched import Watched, refuse_old_fields
 
     watched = Watched(variables)
+    watched.renamed = renamed
     named = {one for code in _codes(migration) for one in code.co_names}
     read = Watched.read = set()
     try:
+        refuse_old_fields(_codes(migration), renamed)
         with effects.watching():
             result = migration(watched)
         Watched.read = None

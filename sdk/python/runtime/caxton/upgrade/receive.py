@@ -278,8 +278,9 @@ class Import:
                 base.inputs = MigrationInputs(base, [(self._old[key], one) for key, one in self._values.items() if key[0] != "<"])
             hidden = {key: self._values.pop(key) for key, value in [*self._values.items()] if value is ABSENT or key[0] == "<"}
             before = dict(self._values)
+            renamed = {without_file(one["from"]): one["to"] for one in self._renames if one["beforeMigration"] <= at}
             with self._classes.showing_removed_fields():
-                used, assigned = run(name, migration, self._values, effects)
+                used, assigned = run(name, migration, self._values, effects, renamed)
             self._report.migrated += sorted(map(str, used))
             used_variables.update(self._old[key] for key in used if key in self._old)
             assigned_variables.update(self._old[key] for key in assigned if key in self._old)

@@ -1,0 +1,62 @@
+/** Renames apply before a migration. This file fails a migration that still uses an old name, which would read as undefined. */
+import { isField, type Rename } from "../../agent/lineage.ts";
+import { failUpgrade, refOf, UNDEFINED, type Word } from "./builder.ts";
+import { sourceOf } from "./code-matches.ts";
+import { lastPart } from "./names.ts";
+import type { Sides } from "./sides.ts";
+import { sourcesOf } from "./sources.ts";
+
+/** Makes reading `from` throw on objects that have `to` instead. Returns the function that undoes this. */
+const TRAP = `(from, to, problem) => {
+  if (from in Object.prototype) return () => {};
+  Object.defineProperty(Object.prototype, from, {
+    __proto__: null,
+    configurable: true,
+    get() { if (Object.hasOwn(this, to)) throw new TypeError(problem); },
+    set(value) { Object.defineProperty(this, from, { __proto__: null, value, writable: true, enumerable: true, configurable: true }); },
+  });
+  return () => delete Object.prototype[from];
+}`;
+
+export function oldNameProblem(from: string, to: string): string {
+  return `it uses ${from}, but spec.upgrade.rename applies first. Use ${to} in the migration, or remove the rename`;
+}
+
+/** Calls `run`, during which the old names of the fields in `renames` can't be read. */
+export function withoutOldFields<T>(
+  { builder, next }: Sides,
+  renames: readonly Rename[],
+  migration: Word,
+  run: () => T,
+): T {
+  const { buffer, byteOffset, length } = next.program;
+  const program = Buffer.from(buffer, byteOffset, length);
+  const undoers: Word[] = [];
+  for (const rename of renames.filter(({ from }) => isField(from))) {
+    const [from, to] = [lastPart(rename.from), lastPart(rename.to)];
+    const problem = oldNameProblem(from, to);
+    // The trap would make such a test true for all objects, so the migration's text must tell instead.
+    if (!program.includes(`"${from}" in `))
+      undoers.push(
+        builder.run(TRAP, builder.string(from), builder.string(to), builder.string(problem)),
+      );
+    else if (readsField(textOf(next, builder.get(migration, "run")), from)) failUpgrade(problem);
+  }
+  const result = run();
+  for (const undo of undoers) builder.call(undo, UNDEFINED, []);
+  return result;
+}
+
+function textOf(next: Sides["next"], code: Word): string {
+  const ref = refOf(code) ?? 0;
+  const source = next.index.numbers.has(ref) && sourceOf(next, next.objects.bytecodeOf(ref));
+  return source ? sourcesOf(next.program).textOf(source) : "";
+}
+
+/** Finds `row.name`, `"name"`, and `{ name }` as a pattern. */
+function readsField(code: string, field: string): boolean {
+  const name = RegExp.escape(field);
+  return new RegExp(
+    `(?<!\\.)\\.${name}\\b|"${name}"|\\{[^{};]*\\b${name}\\b[^{};]*\\}(\\) =>| = | of )`,
+  ).test(code);
+}

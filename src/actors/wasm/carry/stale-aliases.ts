@@ -1,0 +1,79 @@
+/**
+ * Refuses a migration that replaces an object in only one of the variables that share it. With `billing = { rows: orders }` at the top
+ * level, assigning `orders` would leave `billing` with the old list, and later orders would never reach it.
+ */
+import { type Ref, refsOf } from "./items.ts";
+import { keysOf, ownVariablesOf } from "./names.ts";
+import type { Objects } from "./objects.ts";
+import type { TopVariable } from "./scopes.ts";
+import type { Settling } from "./settling.ts";
+import type { Sides } from "./sides.ts";
+import { isMergeable } from "./unwritten.ts";
+
+/** An object of the new top level, the first variable that reaches it, and a later one. */
+interface Link {
+  readonly ref: Ref;
+  readonly home: TopVariable;
+  readonly alias: TopVariable;
+}
+
+export class StaleAliases {
+  readonly #sides: Sides;
+  readonly #settling: Settling;
+  #links: readonly Link[] | undefined;
+  /** The links whose objects each variable still had when a migration first used it. */
+  readonly #watched = new Map<TopVariable, Link[]>();
+
+  constructor(sides: Sides, settling: Settling) {
+    this.#sides = sides;
+    this.#settling = settling;
+  }
+
+  watch(variable: TopVariable): void {
+    this.#links ??= linksIn(this.#sides.next.objects);
+    const links = this.#links.filter(({ home, alias }) => home === variable || alias === variable);
+    if (links.length === 0) return;
+    this.#settling.refresh();
+    const uses = this.#settling.usesFrom([variable.cell]);
+    this.#watched.set(
+      variable,
+      links.filter(({ ref }) => uses.has(ref)),
+    );
+  }
+
+  /** Call it after the migrations. `isReplaced` says whether they have given a variable an object that they have made. */
+  refuse(isReplaced: (variable: TopVariable) => boolean): void {
+    const { next, names, report } = this.#sides;
+    const keys = keysOf(ownVariablesOf(next.objects));
+    const uses = new Map<Ref, ReadonlyMap<Ref, number>>();
+    const has = ({ cell }: TopVariable, ref: Ref): boolean =>
+      uses.getOrInsertComputed(cell, () => this.#settling.usesFrom([cell])).has(ref);
+    // After `settings = DEFAULTS`, a copy is meant to leave the constant behind. After `rows = state.rows` it is not.
+    const isPartOfData = ({ ref, home }: Link): boolean =>
+      next.objects.cellValue(home.cell) !== ref && home.name !== home.name!.toUpperCase();
+    for (const [variable, links] of this.#watched)
+      for (const link of links) {
+        const other = link.home === variable ? link.alias : link.home;
+        if (other === link.home && !(isPartOfData(link) && isReplaced(variable))) continue;
+        const name = keys.get(other)!;
+        if (names.isKept(name) || has(variable, link.ref) || !has(other, link.ref)) continue;
+        const detail = `${name} shares an object with ${keys.get(variable)!}, and a migration replaces or removes it only there. Change the object in place, or assign both`;
+        report.lose({ name, reason: "changed", detail });
+      }
+  }
+}
+
+function linksIn(objects: Objects): Link[] {
+  const homes = new Map<Ref, TopVariable>();
+  const links: Link[] = [];
+  for (const alias of ownVariablesOf(objects)) {
+    const reached = new Set([objects.cellValue(alias.cell)]);
+    for (const ref of reached) {
+      if (!isMergeable(objects, ref)) continue;
+      const home = homes.getOrInsert(ref, alias);
+      if (home !== alias) links.push({ ref, home, alias });
+      else for (const child of refsOf(objects.read(ref))) reached.add(child);
+    }
+  }
+  return links;
+}
