@@ -411,3 +411,20 @@ test.for([
   const actor = await changed(agent(top, change, view));
   expect(shown(await roundTrip(actor, agent(rows, "", "rows")))).toEqual([at, at]);
 });
+
+test.for([0, 1])(
+  "class %i of two gains a private field with the other's name, and keeps it through a rollback",
+  async (at) => {
+    const version = (more: string) => {
+      const bodies = ["#n = 0; old() { return ++this.#n; }"].toSpliced(at, 0, more);
+      const top = `class B { ${bodies[0]} } class A extends B { ${bodies[1]} } let one;`;
+      return agent(top, "(one = new A()).old()", "[one.old(), one.more?.()]");
+    };
+    const actor = await upgrade(
+      await changed(version("")),
+      version("#n = 100; more() { return ++this.#n; }"),
+    );
+    expect([actor.report!.lost, shown(actor)]).toEqual([[], [3, 101]]);
+    expect(shown(await roundTrip(actor, version("")))).toEqual([4, 102]);
+  },
+);

@@ -24,11 +24,20 @@ export interface InstanceParts {
   readonly parking: Parking;
 }
 
+interface PrivateField {
+  readonly name: string;
+  readonly symbol: Ref;
+  readonly maker: Ref;
+  readonly isOwn: boolean;
+}
+
 /** A class together with those that it extends. */
 interface Layout {
   /** The class that declares each field. */
   readonly fields: ReadonlyMap<string, { readonly maker: Ref; readonly isOwn: boolean }>;
   readonly privates: ReadonlyMap<string, Ref>;
+  /** All private fields. Two classes may each declare the same name. */
+  readonly declared: readonly PrivateField[];
   /** The keys that mark the objects of classes with private methods. */
   readonly brands: readonly Ref[];
   /** The names of methods and accessors. */
@@ -44,6 +53,8 @@ interface Plan {
   readonly next: Layout;
   /** The fields that only the new class has. */
   readonly added: readonly string[];
+  /** The new private fields whose names another of the classes has too. */
+  readonly namesakes: readonly PrivateField[];
   /** A field of a package's class that its objects don't have, or that may have another meaning now. */
   readonly misfit: string | undefined;
 }
@@ -66,6 +77,8 @@ export class Instances {
   readonly #makers = new Map<string, Word>();
   readonly #unmade: { readonly object: Word; readonly key: string | Word; readonly make: Word }[] =
     [];
+  /** These are added last, because the check tells fields of one name apart by their order. */
+  readonly #namesakes: [Plan, Word, PrivateField][] = [];
   readonly #locked: [Word, Item][] = [];
 
   constructor(sides: Sides, parts: InstanceParts) {
@@ -93,6 +106,7 @@ export class Instances {
           variableOf(home),
           `has objects whose new field ${plan.name}.${name} stays undefined, because no constructor runs. A migration can set it`,
         );
+    for (const field of plan.namesakes) this.#namesakes.push([plan, shell, field]);
     let isMarked = false;
     return (slot, place) => {
       if (plan.misfit !== undefined && !isMarked)
@@ -164,7 +178,9 @@ export class Instances {
       (next.fields.has(name) || !old.fields.has(name))
     )
       return slot;
-    const key = next.privates.get(name);
+    const key =
+      plan.namesakes.findLast((one) => one.name === name)?.symbol ??
+      (this.#hasPrivate(item, name) ? undefined : next.privates.get(name));
     if (key !== undefined) return { name, key: own(key), flags: PROPERTY_FLAG.all };
     if (name !== slot.name && !name.startsWith("#"))
       return { name, key: undefined, flags: PROPERTY_FLAG.all };
@@ -182,6 +198,13 @@ export class Instances {
         added.map((one) => `${plan.name}.${one}`),
       );
     return isLost ? { name, key: undefined, flags: HIDDEN } : slot;
+  }
+
+  /** Whether an object has a private field of this name that the new code has too. */
+  #hasPrivate({ slots }: Item, field: string): boolean {
+    return slots.some(
+      ({ name, key }) => name === field && typeof key === "number" && !this.#isLost(key),
+    );
   }
 
   #converts({ prototype }: Item, { name }: Slot): boolean {
@@ -203,9 +226,12 @@ export class Instances {
   }
 
   /** Lets a field get its first value later. Returns false if the class has no expression for it. */
-  #make({ next }: Plan, object: Word, name: string): boolean {
+  #make({ next }: Plan, object: Word, name: string, namesake?: PrivateField): boolean {
     const { builder } = this.#sides;
-    const [field, symbol] = [next.fields.get(name), next.privates.get(name)];
+    const [field, symbol] = [
+      namesake ?? next.fields.get(name),
+      namesake?.symbol ?? next.privates.get(name),
+    ];
     const key = symbol === undefined ? name : own(symbol);
     // A private field can't be assigned unless it exists.
     if (symbol !== undefined) builder.define(object, key, UNDEFINED, PROPERTY_FLAG.all);
@@ -225,6 +251,8 @@ export class Instances {
   /** Runs when all variables have their values, because the first value of a field may read them. */
   finish(): void {
     const { builder } = this.#sides;
+    for (const [plan, object, field] of this.#namesakes.splice(0))
+      if (!builder.hasOwn(object, own(field.symbol))) this.#make(plan, object, field.name, field);
     for (const { object, key, make } of this.#unmade.splice(0)) {
       if (builder.hasOwn(object, key) && builder.get(object, key) !== UNDEFINED) continue;
       builder.define(
@@ -264,6 +292,11 @@ export class Instances {
       old,
       next: fresh,
       added,
+      namesakes: fresh.declared.filter(
+        (one) =>
+          !pairs.hasPredecessor(one.symbol) &&
+          fresh.declared.some((other) => other.name === one.name && other.symbol !== one.symbol),
+      ),
       misfit: isChecked ? misfit : undefined,
     };
   }
@@ -284,6 +317,7 @@ function layoutOf(version: Version, prototype: Ref): Layout {
   const layout = {
     fields: new Map(),
     privates: new Map(),
+    declared: [] as PrivateField[],
     brands: [] as Ref[],
     members: new Set<string>(),
   } satisfies Partial<Layout>;
@@ -306,8 +340,10 @@ function layoutOf(version: Version, prototype: Ref): Layout {
     const code = setter && objects.cellValue(setter.value as Ref);
     for (const { value } of typeof code === "number" ? cells(code) : []) {
       const symbol = objects.cellValue(value as Ref);
-      if (typeof symbol === "number" && objects.classId(symbol) === SYMBOL)
-        layout.privates.set(objects.values.string(symbol - IS_SYMBOL), symbol);
+      if (typeof symbol !== "number" || objects.classId(symbol) !== SYMBOL) continue;
+      const name = objects.values.string(symbol - IS_SYMBOL);
+      layout.privates.set(name, symbol);
+      layout.declared.push({ name, symbol, maker: maker!, isOwn: origin === AUTHOR });
     }
   }
   return { ...layout, packageText: () => texts.map((text) => text()).join() };
