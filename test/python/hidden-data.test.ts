@@ -100,3 +100,26 @@ policy = {"limit": ${n}, "chosen": ${n}, "inner": {"used": 0, "max": ${n}}}`;
     );
   }
 });
+
+test("a counter that moves to a base class is refused, until a rename", () => {
+  const version = (base: string, own: string, owner: string) =>
+    `class B: ${base}\nclass A(B): ${own}\ndef count(): ${owner}.made += 1`;
+  const actor = actorAfter(version("pass", "made = 0", "A"), "count()");
+  const next = version("made = 0", "pass", "B");
+  expect(actor.upgrade(next).lost[0]!.detail).toContain("rename: { A.made: B.made }");
+  expect(actor.upgrade(next, rename("A.made", "B.made")).lost).toEqual([]);
+  expect(actor.run("count()", "A.made, B.made")).toBe("(2, 2)");
+});
+
+test.for(["(id(row), 'x')", "f'row{id(row)}'"])(
+  "keys such as %s are refused, until a migration",
+  (key) => {
+    const top = `rows, scores = [], {}\ndef key(row): return ${key}\n`;
+    const actor = actorAfter(top, "rows.append(['a']); scores[key(rows[0])] = 5");
+    expect(actor.upgrade(top).lost[0]!.detail).toContain("scores has id() of objects as keys");
+    const migration =
+      "def one(v): v['scores'] = {row[0]: v['scores'][key(row)] for row in v['rows']}";
+    expect(actor.upgrade(`${top}${migration}\nmigrations = [one]`).lost).toEqual([]);
+    expect(actor.run("scores")).toBe("{'a': 5}");
+  },
+);

@@ -15,6 +15,7 @@ from .variable import Variable
 
 # Objects are aligned, and the memory has 32 bits. Built-in objects such as `None` have the lowest addresses.
 _ADDRESSES = range(min(id(None), id(object), id(0)) // 8 * 4, 1 << 32, 4)
+_NUMBER = r"(?<![0-9])[0-9]{6,10}(?![0-9])"
 _MARKS = {"LOAD_GLOBAL": "$", "LOAD_ATTR": "."}
 _WITHOUT_IDENTITY = ATOMS - {str, bytes}
 
@@ -38,6 +39,10 @@ def replace_ids(variables: list[Variable], by_id: set[str]) -> list[Variable]:
         positions = _positions_of_ids(items[:count], objects, any(uses))
         for at in positions:
             items[at] = Missing(["call", id, objects[items[at]]], "")
+        if wrapped := not positions and _wrapped_ids(items[:count], objects):
+            for at, ids in wrapped.items():
+                items[at] = Missing(["call", with_new_ids, items[at], ids, *map(objects.get, ids)], "")
+            positions = [*wrapped]
         if positions or (id(holder) in named and _are_plausible([key for key in items[:count] if type(key) is int])):
             found[variable] = None
         if positions:
@@ -83,6 +88,24 @@ def _positions_of_ids(keys: list[Any], objects: dict[int, Any], is_expected: boo
     numbers = {at: key for at, key in enumerate(keys) if type(key) is int}
     positions = [at for at, key in numbers.items() if key in objects]
     return positions if _are_plausible([*numbers.values()]) and (is_expected or 2 * len(positions) > len(numbers)) else []
+
+
+def _wrapped_ids(keys: list[Any], objects: dict[int, Any]) -> dict[int, tuple[int, ...]]:
+    """Returns the ids in keys such as `(id(row), 1)` and `f"row{id(row)}"` by position, if most keys have one."""
+    found = {}
+    for at, key in enumerate(keys):
+        parts = key if type(key) is tuple else map(int, re.findall(_NUMBER, key)) if type(key) is str else ()
+        if ids := tuple(part for part in parts if type(part) is int and part in objects):
+            found[at] = ids
+    return found if 2 * len(found) > len(keys) else {}
+
+
+def with_new_ids(key: Any, ids: tuple[int, ...], *objects: Any) -> Any:
+    """Exports name this function. Takes a key of `_wrapped_ids`, its old ids, and their objects."""
+    new = dict(zip(ids, map(id, objects), strict=True))
+    if type(key) is tuple:
+        return tuple(new.get(part, part) if type(part) is int else part for part in key)
+    return re.sub(_NUMBER, lambda match: str(new.get(int(match[0]), match[0])), key)
 
 
 def _are_plausible(numbers: list[int]) -> bool:

@@ -5,7 +5,7 @@ from collections.abc import Container, Iterable, Iterator
 from . import initial
 from .files import is_own
 from .pairs import Pair, Place
-from .shapes import MAPPING, SET, shapes
+from .shapes import ABSENT, MAPPING, SET, shapes
 from .variable import Variable
 
 # The file and the name of a variable.
@@ -29,6 +29,18 @@ def shadowed(old: dict[Home, Home], with_data: dict[Home, str], used: Container[
             line = f'rename: {{ "{":".join(was)}": "{":".join(home)}" }}'
             text = f" has data, but {name[0]} now imports a new variable of that name"
             yield Place(with_data[was]), f"{text}. To move the data there, add to spec.upgrade: {line}"
+
+
+def left_behind(declared: dict[str, Variable], used: Container[Home]) -> Iterator[tuple[Place, str]]:
+    """Takes the successors of the declared variables with data. A class may have passed its attribute on, as to its base."""
+    for key, target in declared.items():
+        for new in initial.variables if target.initial is ABSENT and isinstance(target.holder, type) else ():
+            if new.name.endswith(f".{target.key}") and new.origin is None and (new.file, new.name) not in used:
+                line = f"rename: {{ {key}: {new.name} }}"
+                yield (
+                    Place(key),
+                    f" has data, but the new code declares {new.name}. To move the data, add to spec.upgrade: {line}",
+                )
 
 
 def with_new_key_methods(pairs: Iterable[Pair]) -> Iterator[tuple[Place, str]]:

@@ -279,6 +279,8 @@ class Import:
             hidden = {key: self._values.pop(key) for key, value in [*self._values.items()] if value is ABSENT or key[0] == "<"}
             before = dict(self._values)
             renamed = {without_file(one["from"]): one["to"] for one in self._renames if one["beforeMigration"] <= at}
+            # The new code may use a name again that an earlier or undone rename has freed.
+            renamed = {old: new for old, new in renamed.items() if all(one.name != old for one in initial.variables)}
             with self._classes.showing_removed_fields():
                 used, assigned = run(name, migration, self._values, effects, renamed)
             self._report.migrated += sorted(map(str, used))
@@ -330,6 +332,8 @@ class Import:
                         self._old[name].file = name.rpartition(":")[0] or key.rpartition(":")[0] or self._old[name].file
                     if key in self._values:
                         self._values[name] = self._values.pop(key)
+                    owner, new_owner = (without_file(one).rpartition(".")[0] for one in (old, new))
+                    self._emptied += [owner] * bool(owner and new_owner and owner != new_owner)
                 elif self._is_rollback and not is_one_value(self._values.get(key), self._values.get(name)):
                     if self._has_data(base, key) or self._has_data(base, name):
                         self._classes.refuse_reused_name(old, new)
