@@ -20,7 +20,7 @@ test.for([
   const upgrade = (text: string) =>
     actor.upgrade(migrating("owed, rows = 0, []", text), { renames });
   expect(() => upgrade(code)).toThrow(`it uses ${name}, but spec.upgrade.rename applies first`);
-  expect(upgrade("x['owed'] *= 100; x['rows'][0]['cents'] *= 100").lost).toEqual([]);
+  expect(upgrade("was = 'euros'; x['owed'] *= 100; x['rows'][0]['cents'] *= 100").lost).toEqual([]);
   expect(actor.run("owed, rows")).toBe("(300, [{'cents': 200}])");
 });
 
@@ -30,7 +30,8 @@ test.for(["rows = []; bill = {'rows': rows}", "bill = {'rows': []}; rows = bill[
     const actor = actorAfter(top, "rows.append(2)");
     const upgrade = (target: string) =>
       actor.upgrade(migrating(top, `${target} = [n * 100 for n in x['rows']]`)).lost;
-    expect(upgrade("x['rows']")).toMatchObject([{ reason: "value" }]);
+    for (const one of ["x['rows']", "x['bill']['rows']"])
+      expect(upgrade(one)).toMatchObject([{ reason: "value" }]);
     expect(upgrade("x['bill']['rows'] = x['rows']")).toEqual([]);
     expect(actor.run("rows, rows is bill['rows']")).toBe("([200], True)");
   },

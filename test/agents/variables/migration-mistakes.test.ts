@@ -49,6 +49,7 @@ test.for([
       { keep },
     );
   expect((await run("x.rows")).report!.lost).toMatchObject([{ name: "bill", reason: "changed" }]);
+  expect((await run("x.bill.rows")).report!.lost).toMatchObject([{ name: "rows" }]);
   const [both, kept] = [await run("x.bill.rows = x.rows"), await run("x.rows", ["bill"])];
   expect([both.report!.lost, shown(both)]).toEqual([[], [[200], [200], true]]);
   expect([kept.report!.lost, shown(kept)]).toEqual([[], [[200], [2], false]]);
@@ -58,4 +59,33 @@ test("a migration may change a row that another variable references", async () =
   const top = `const rows = []; let open; «|${migration("x.rows[0].n *= 100")}»`;
   const actor = await upgraded([top, "rows.push((open = { n: 2 }))", "[open.n, open === rows[0]]"]);
   expect([actor.report!.lost, shown(actor)]).toEqual([[], [200, true]]);
+});
+
+test.for([
+  ["let a = []; const b = { a }", "a.push(2)", "x.b.a[0]++", [[3], { a: [3] }]],
+  [
+    "const a = { free: { n: 1 } }; let b = a.free",
+    "",
+    "x.b = { n: 3 }",
+    [{ free: { n: 1 } }, { n: 3 }],
+  ],
+  ["let a = [{ id: 1 }]; const b = [...a]", "", "x.a = []", [[], [{ id: 1 }]]],
+] as const)(
+  "a migration of shared objects is accepted: %s; %s; %s",
+  async ([top, change, code, data]) => {
+    const actor = await upgraded([`${top}; «|${migration(code)}»`, change, "[a, b]"]);
+    expect([actor.report!.lost, shown(actor)]).toEqual([[], data]);
+  },
+);
+
+test("a migration of a table does not change a stored row of it", async () => {
+  const top = `const PRICES = { tea: { n: 2 } }, bought = []; «|${migration("x.PRICES.tea.n = 5")}»`;
+  const actor = await upgraded([top, "bought.push(PRICES.tea)", "bought"]);
+  expect(actor.report!.lost).toMatchObject([{ name: "bought" }]);
+});
+
+test("a migration fills a new variable whose name a rename has freed", async () => {
+  const top = `let a = 0«|, b = 0; ${migration("x.a = x.b * 100")}»`;
+  const renames = [{ from: "a", to: "b", beforeMigration: 0 }];
+  expect(shown(await upgraded([top, "a = 3", "[a«|, b»]"], { renames }))).toEqual([300, 3]);
 });

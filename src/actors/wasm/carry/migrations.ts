@@ -82,7 +82,8 @@ export class Migrations {
   #renames: readonly Rename[] = [];
   /** The bindings by their names for the running migration. */
   #named = new Map<string, Binding>();
-  readonly #addedNames = new Map<Binding, string>();
+  /** The name under which a migration has added each variable, and the argument `since` of `Names.renamed` for it. */
+  readonly #addedNames = new Map<Binding, { name: string; since: number }>();
   /** The objects whose edits stay withheld if the variable still refers to them, by its name. */
   readonly #heldBack = new Map<string, number[]>();
   /** The objects of handlers, unlike those that migrations have made. */
@@ -123,8 +124,8 @@ export class Migrations {
     }
   }
 
-  /** `isStrict` is false for a version that an earlier release has accepted, whose actors would otherwise stay behind. */
-  run(all: readonly string[], first: number, isStrict: boolean): void {
+  /** For `checksNames`, see `CheckSettings`. */
+  run(all: readonly string[], first: number, checksNames: boolean): void {
     const { builder, report, next, names } = this.#sides;
     const exports = agentModule(this.#sides);
     const made = builder.run(ARGUMENT, builder.callback());
@@ -138,7 +139,7 @@ export class Migrations {
       const before = valuesOf();
       this.#name();
       this.#renames = names.changes.renames.filter(
-        (one) => isStrict && one.beforeMigration <= this.#index,
+        (one) => checksNames && one.beforeMigration <= this.#index,
       );
       this.#isUsed = false;
       try {
@@ -165,7 +166,7 @@ export class Migrations {
     }
     builder.call(builder.get(made, "1"), UNDEFINED, []);
     this.#settle();
-    if (isStrict) this.#aliases.refuse((variable) => this.#isReplaced(variable));
+    if (checksNames) this.#aliases.refuse((variable) => this.#isReplaced(variable));
   }
 
   #selected(migration: Word): Word {
@@ -201,7 +202,7 @@ export class Migrations {
     // A function may read any variable, and a migration may have added one that the old memory lacks.
     const isOpen = named.some(({ value }) => typeof value === "number" && actor.isCode(value));
     const used = this.bindings.flatMap((one) => {
-      if (one.old === undefined) return this.#addedNames.get(one)!;
+      if (one.old === undefined) return this.#addedNames.get(one)!.name;
       return report.migrated.has(one.old.root.key) ? (keys.get(one.old.root.key) ?? []) : [];
     });
     return used.find((name) => isOpen || words.has(name));
@@ -215,9 +216,10 @@ export class Migrations {
     const keys = names.newKeys(new Map(olds), this.#index);
     this.#named = new Map();
     for (const binding of this.bindings) {
+      const added = this.#addedNames.get(binding)!;
       const name = binding.old
         ? keys.get(binding.old.root.key)!
-        : names.renamed(this.#addedNames.get(binding)!, this.#index);
+        : names.renamed(added.name, this.#index, added.since);
       if (!binding.isDeleted || !this.#named.has(name)) this.#named.set(name, binding);
     }
   }
@@ -245,12 +247,19 @@ export class Migrations {
 
   #refuseOldName(name: string): void {
     const rename = this.#renames.find(({ from }) => from === name || nameIn(from) === name);
-    if (rename !== undefined) failUpgrade(oldNameProblem(name, rename.to));
+    if (rename !== undefined && !this.#isDeclared(name))
+      failUpgrade(oldNameProblem(name, rename.to));
+  }
+
+  #isDeclared(name: string): boolean {
+    return ownVariablesOf(this.#sides.next.objects).some((one) => one.name === name);
   }
 
   #add(name: string): Binding {
     const { names, next } = this.#sides;
-    const final = names.renamed(name);
+    // The new code may use a name again that an earlier or undone rename has freed.
+    const since = this.#isDeclared(name) ? this.#index : -1;
+    const final = names.renamed(name, Infinity, since);
     const keys = keysOf(ownVariablesOf(next.objects));
     const successor = [...keys].find(([{ id }, key]) => key === final || id === final)?.[0];
     const binding = this.bindings.find(
@@ -261,7 +270,7 @@ export class Migrations {
       cell: undefined,
       isDeleted: false,
     };
-    if (binding.old === undefined) this.#addedNames.set(binding, name);
+    if (binding.old === undefined) this.#addedNames.set(binding, { name, since });
     if (!this.bindings.includes(binding)) this.bindings.push(binding);
     this.#named.set(name, binding);
     return binding;

@@ -49,11 +49,11 @@ export class Names {
     this.#fields = new Set(all.filter((name) => name.includes(".")).map(lastPart));
   }
 
-  /** Returns the name of a variable or a class after the renames that precede the migration with this index. */
-  renamed(name: string, migration = Infinity): string {
+  /** Returns the name of a variable or a class after the renames that precede the migration with this index, and follow the migration `since`. */
+  renamed(name: string, migration = Infinity, since = -1): string {
     return this.changes.renames.reduce(
       (now, { from, to, beforeMigration }) =>
-        now === from && beforeMigration <= migration ? to : now,
+        now === from && beforeMigration > since && beforeMigration <= migration ? to : now,
       name,
     );
   }

@@ -35,12 +35,16 @@ export function withoutOldFields<T>(
   for (const rename of renames.filter(({ from }) => isField(from))) {
     const [from, to] = [lastPart(rename.from), lastPart(rename.to)];
     const problem = oldNameProblem(from, to);
-    // The trap would make such a test true for all objects, so the migration's text must tell instead.
-    if (!program.includes(`"${from}" in `))
+    const code = textOf(next, builder.get(migration, "run"));
+    const isRead = readsField(code, from);
+    const isInHelper = rename.from.startsWith("*.") && sourcesOf(next.program).members.has(from);
+    // The trap would make `in` true for all objects, so the migration's text must tell instead.
+    if (program.includes(`"${from}" in `) || /(?<!(const|let|var) \w+) in /.test(code)) {
+      if (isRead) failUpgrade(problem);
+    } else if (isRead || isInHelper)
       undoers.push(
         builder.run(TRAP, builder.string(from), builder.string(to), builder.string(problem)),
       );
-    else if (readsField(textOf(next, builder.get(migration, "run")), from)) failUpgrade(problem);
   }
   const result = run();
   for (const undo of undoers) builder.call(undo, UNDEFINED, []);
@@ -57,6 +61,6 @@ function textOf(next: Sides["next"], code: Word): string {
 function readsField(code: string, field: string): boolean {
   const name = RegExp.escape(field);
   return new RegExp(
-    `(?<!\\.)\\.${name}\\b|"${name}"|\\{[^{};]*\\b${name}\\b[^{};]*\\}(\\) =>| = | of )`,
+    `(?<!\\.)\\.${name}\\b(?! = )|"${name}"|\\{[^{};]*\\b${name}\\b[^{};]*\\}(\\) =>| = | of )`,
   ).test(code);
 }

@@ -2,6 +2,7 @@
  * Refuses a migration that replaces an object in only one of the variables that share it. With `billing = { rows: orders }` at the top
  * level, assigning `orders` would leave `billing` with the old list, and later orders would never reach it.
  */
+import { CLASS } from "../heap/quickjs-layout.ts";
 import { type Ref, refsOf } from "./items.ts";
 import { keysOf, ownVariablesOf } from "./names.ts";
 import type { Objects } from "./objects.ts";
@@ -43,18 +44,25 @@ export class StaleAliases {
 
   /** Call it after the migrations. `isReplaced` says whether they have given a variable an object that they have made. */
   refuse(isReplaced: (variable: TopVariable) => boolean): void {
-    const { next, names, report } = this.#sides;
+    const { next, names, report, writes, pairs } = this.#sides;
     const keys = keysOf(ownVariablesOf(next.objects));
     const uses = new Map<Ref, ReadonlyMap<Ref, number>>();
     const has = ({ cell }: TopVariable, ref: Ref): boolean =>
       uses.getOrInsertComputed(cell, () => this.#settling.usesFrom([cell])).has(ref);
-    // After `settings = DEFAULTS`, a copy is meant to leave the constant behind. After `rows = state.rows` it is not.
-    const isPartOfData = ({ ref, home }: Link): boolean =>
-      next.objects.cellValue(home.cell) !== ref && home.name !== home.name!.toUpperCase();
+    const withData = new Set(writes.dirty.values().map((number) => pairs.of(number)));
+    // This actor may not have used a collection yet.
+    const isForData = (ref: Ref): boolean =>
+      withData.has(ref) ||
+      next.objects.classId(ref) !== CLASS.object ||
+      next.objects.read(ref).slots.length === 0;
     for (const [variable, links] of this.#watched)
-      for (const link of links) {
+      for (const link of links.filter(({ ref }) => isForData(ref))) {
         const other = link.home === variable ? link.alias : link.home;
-        if (other === link.home && !(isPartOfData(link) && isReplaced(variable))) continue;
+        // A copy is meant to leave `DEFAULTS` behind, and `here = rooms.hall` may move on to another row.
+        const isCursor =
+          variable === link.alias && next.objects.cellValue(variable.cell) === link.ref;
+        if (other.name === other.name!.toUpperCase() || (isCursor && !isReplaced(variable)))
+          continue;
         const name = keys.get(other)!;
         if (names.isKept(name) || has(variable, link.ref) || !has(other, link.ref)) continue;
         const detail = `${name} shares an object with ${keys.get(variable)!}, and a migration replaces or removes it only there. Change the object in place, or assign both`;

@@ -128,7 +128,7 @@ export class Comparison {
       )
         this.#findings.add({ place, problem: "unknown", was, now });
       if (isReplaced) this.#compareValues(place, was, now, arrived);
-      else {
+      else if (!this.#findings.isMigratedElsewhere(place, now as number)) {
         const contents = { was: first.read(was as number), now: old.read(now as number) };
         const content = typeof arrived === "number" ? next.read(arrived) : NOTHING;
         this.#compareContents({ place, ...contents, arrived: content }, true);
@@ -177,7 +177,9 @@ export class Comparison {
     const [address, successor] = [addresses.now as number, addresses.arrived as number];
     if (this.#successors.get(address) === successor || this.#copies.get(address)?.has(successor))
       return;
-    if (this.#findings.isMigratedElsewhere(place, address)) return;
+    // A migration converts data for all that reference it. Its change of a constant is an edit, which must not reach stored data.
+    const isData = (): boolean => !first.has(address) || this.#isChanged(first.placeOf(address));
+    if (this.#findings.isMigratedElsewhere(place, address) && isData()) return;
     const [now, arrived] = [old.read(address), next.read(successor)];
     const before = typeof was === "number" ? first.read(was) : undefined;
     const isFirst = first.has(address);

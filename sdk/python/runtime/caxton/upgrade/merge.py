@@ -64,7 +64,7 @@ MISSED = "keeps what a handler has written, so the edit of its first value reach
 _ASSUMED = "counts as written because a migration has assigned it, so its edit reaches only new actors"
 _BUILT = "was built by a handler and has data, so only its functions get edits. Create its checkpointer or store at the top level"
 _MAYBE_DELETED = " is new, but handlers have deleted that key in data that a migration has used. To add it, assign it there"
-_STALE_ALIAS = " is shared with another place, and a migration replaces it in only one. Change it in place, or assign both"
+_STALE_ALIAS = " and another place have two objects, where the new code has one. In a migration, assign one object to both"
 _BUFFER = " is a buffer that handlers may have written to, and the new code has edited its first bytes"
 _OTHER_BUFFER = " has a buffer that handlers may have written to, and the new code has another one in its place"
 _HIDDEN = "is a collection that a handler has added, so it would lack the first items that the new code gives it"
@@ -132,8 +132,6 @@ class Merge:
             self._keep(slots, ours, base, theirs, place)
         else:
             self._slot(slots, place.name, ours, base, theirs, place)
-            if (inputs := self.inputs(place)) and inputs.is_part_of_data(base, theirs, place):
-                self.last(partial(self._refuse_stale_alias, ours, base, theirs, place))
         while queue := self._queues[_OWN] or self._queues[_ALIASES]:
             queue.popleft()()
 
@@ -221,6 +219,8 @@ class Merge:
         self.note_counter(ours, base, theirs, place)
         inputs = self.inputs(place)
         is_data = inputs and shapes[type(ours)].kind == LEAF and inputs.is_data(holder, key, ours, base, theirs, place)
+        if inputs and ours is not base and inputs.is_alias_of_data(base, theirs, place):
+            self.last(partial(self._refuse_stale_alias, ours, base, theirs, place))
         if inputs and id(ours) in inputs.chosen and ours is not base:
             self.last(partial(self._note_choice, slots, key, ours, theirs))
         is_unwritten = self.base.is_unwritten(ours, base) and not self.is_stuck(ours) and not is_data

@@ -216,12 +216,14 @@ class MigrationInputs:
         """Whether a handler has replaced a first object that has further places in the new code. These must not get the data."""
         return id(first) in self._replaced and id(theirs) in self._base.shared_in_new
 
-    def is_part_of_data(self, first: Any, theirs: Any, place: Place) -> bool:
-        """Whether a variable still was an alias such as `rows = state.rows` when the migrations began. Constants don't count."""
-        if id(first) in self._replaced or not self._is_borrowed(theirs, place):
+    def is_alias_of_data(self, first: Any, theirs: Any, place: Place) -> bool:
+        """Whether a place still shared another variable's collection or changed object when the migrations began."""
+        kind = shapes[type(first)].kind
+        if kind < OBJECT or first is ABSENT or id(first) in self._replaced or not self._is_borrowed(theirs, place):
             return False
-        home = self.homes[id(theirs)]
-        return home.initial is not theirs and not home.name.isupper() and shapes[type(theirs)].kind >= OBJECT
+        is_for_data = kind > MAPPING or self._base.content(first) == [0] or not self._base.same(first, first)
+        # A copy is meant to leave `DEFAULTS` behind.
+        return is_for_data and not self.homes[id(theirs)].name.isupper()
 
     def _is_borrowed(self, theirs: Any, place: Place) -> bool:
         """Whether a new first value belongs to an earlier variable, as in `plan = FREE`."""

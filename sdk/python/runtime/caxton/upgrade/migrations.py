@@ -71,7 +71,7 @@ def run(
     named = {one for code in _codes(migration) for one in code.co_names}
     read = Watched.read = set()
     try:
-        refuse_old_fields(_codes(migration), renamed)
+        refuse_old_fields(_codes(migration), renamed, variables)
         with effects.watching():
             result = migration(watched)
         Watched.read = None

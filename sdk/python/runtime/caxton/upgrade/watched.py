@@ -1,10 +1,10 @@
 """Learns which keys of a dict the author's code reads, and fails a migration that uses an old name of a `rename`."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
 from types import CodeType
 from typing import Any
 
-from .files import own_codes
+from .files import instructions, own_codes
 from .keys import last_name
 
 
@@ -71,13 +71,25 @@ class Watched(dict[Any, Any]):
         return super().values()
 
 
-def refuse_old_fields(codes: list[CodeType], renamed: Mapping[str, str]) -> None:
-    """Takes the code of a migration. `row.get("old", 0)` would not fail, so this looks for a string that no other code has."""
+def refuse_old_fields(codes: list[CodeType], renamed: Mapping[str, str], variables: Container[str]) -> None:
+    """Takes the code of a migration. Other objects may have a field of the same name, if other code uses that."""
+    optional = {key for code in codes if renamed for key in _optional_keys(code)}
     for old, new in renamed.items():
         field = last_name(old)
-        if "." in old and any(field in code.co_consts for code in codes):
-            if not any(field in (*code.co_consts, *code.co_names) for code in own_codes() if code not in codes):
+        if "." in old and field in optional and field not in variables:
+            others = () if old.startswith("*.") else (code for code in own_codes() if code not in codes)
+            if not any(field in (*code.co_consts, *code.co_names) for code in others):
                 raise _old_name_error(field, last_name(new))
+
+
+def _optional_keys(code: CodeType) -> Iterator[Any]:
+    """Yields the keys whose absence raises nothing, as in `row.get("a")`, `getattr(row, "a", 0)` and `"a" in row`."""
+    steps = [step[1:] for step in instructions(code)]
+    words = [code.co_names[argument >> 1] if name in ("LOAD_ATTR", "LOAD_GLOBAL") else name for name, argument in steps]
+    for at in (at for at, word in enumerate(words) if word == "LOAD_CONST"):
+        is_read = words[at - 1] in ("get", "pop", "setdefault") or words[at - 2] in ("getattr", "hasattr")
+        if is_read or "CONTAINS_OP" in words[at + 2 : at + 5]:
+            yield code.co_consts[steps[at][1]]
 
 
 def _old_name_error(old: str, new: str) -> NameError:
