@@ -418,13 +418,13 @@ test.for([0, 1])(
     const version = (more: string) => {
       const bodies = ["#n = 0; old() { return ++this.#n; }"].toSpliced(at, 0, more);
       const top = `class B { ${bodies[0]} } class A extends B { ${bodies[1]} } let one;`;
-      return agent(top, "(one = new A()).old()", "[one.old(), one.more?.()]");
+      return agent(top, "one ??= new A()", "[one.old(), one.more?.()]");
     };
     const actor = await upgrade(
       await changed(version("")),
       version("#n = 100; more() { return ++this.#n; }"),
     );
-    expect([actor.report!.lost, shown(actor)]).toEqual([[], [3, 101]]);
+    expect([actor.report!.lost, shown(actor)]).toEqual([[], [2, 101]]);
     expect(shown(await roundTrip(actor, version("")))).toEqual([4, 102]);
   },
 );
