@@ -7,6 +7,7 @@ const migrating = (top: string, code: string) => `${top}\ndef one(x): ${code}\nm
 test.for([
   ["x['owed'] = x.get('fine', 0) * 100", "fine"],
   ["x['owed'] *= 100 if 'fine' in x else 1", "fine"],
+  ["x['owed'] = 'euros' in x['rows'][0]", "euros"],
   ["x['rows'] = [{'cents': row.get('euros', 0) * 100} for row in x['rows']]", "euros"],
 ] as const)("a migration can't use the old name of a rename: %s", ([code, name]) => {
   const renames = [

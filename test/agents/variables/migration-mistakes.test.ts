@@ -9,7 +9,7 @@ test.for([
   ["if ('fine' in x) x.owed *= 100", "fine"],
   ["for (const row of x.rows) if ('euros' in row) row.cents *= 100", "euros"],
   ["for (const row of x.rows) row.euros *= 100", "euros"],
-  ["x.rows = x.rows.map(({ euros }) => ({ cents: euros * 100 }))", "euros"],
+  ["x.rows = x.rows.map(({ euros }, i) => ({ cents: euros * 100 }))", "euros"],
   [
     "x.owed *= 100; delete x.fine; const k = {}; k.euros ??= 100; ({ ...x }).rows[0].cents *= k.euros",
     "",
@@ -69,6 +69,12 @@ test.for([
     "x.b = { n: 3 }",
     [{ free: { n: 1 } }, { n: 3 }],
   ],
+  [
+    "const a = { p: [1], q: [] }, b = { at: a.p }",
+    "",
+    "x.b.at = x.a.q",
+    [{ p: [1], q: [] }, { at: [] }],
+  ],
   ["let a = [{ id: 1 }]; const b = [...a]", "", "x.a = []", [[], [{ id: 1 }]]],
 ] as const)(
   "a migration of shared objects is accepted: %s; %s; %s",
@@ -88,4 +94,11 @@ test("a migration fills a new variable whose name a rename has freed", async () 
   const top = `let a = 0«|, b = 0; ${migration("x.a = x.b * 100")}»`;
   const renames = [{ from: "a", to: "b", beforeMigration: 0 }];
   expect(shown(await upgraded([top, "a = 3", "[a«|, b»]"], { renames }))).toEqual([300, 3]);
+});
+
+test("an alias can't be left behind in an actor that has not used it yet", async () => {
+  const top = `let stats = { n: 0 }; const APP = { stats }; «|${migration("x.stats = { ...x.stats }")}»`;
+  expect((await upgraded([top, "if (m.never) stats.n++", "APP"])).report!.lost).toMatchObject([
+    { name: "APP" },
+  ]);
 });

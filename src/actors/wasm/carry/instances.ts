@@ -251,9 +251,11 @@ export class Instances {
   /** Runs when all variables have their values, because the first value of a field may read them. */
   finish(): void {
     const { builder } = this.#sides;
+    // Other new fields may read these.
+    const others = this.#unmade.splice(0);
     for (const [plan, object, field] of this.#namesakes.splice(0))
       if (!builder.hasOwn(object, own(field.symbol))) this.#make(plan, object, field.name, field);
-    for (const { object, key, make } of this.#unmade.splice(0)) {
+    for (const { object, key, make } of [...this.#unmade.splice(0), ...others]) {
       if (builder.hasOwn(object, key) && builder.get(object, key) !== UNDEFINED) continue;
       builder.define(
         object,

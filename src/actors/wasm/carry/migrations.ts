@@ -82,7 +82,7 @@ export class Migrations {
   #renames: readonly Rename[] = [];
   /** The bindings by their names for the running migration. */
   #named = new Map<string, Binding>();
-  /** The name under which a migration has added each variable, and the argument `since` of `Names.renamed` for it. */
+  /** The name under which a migration has added each variable, and the last migration whose preceding renames don't apply to it. */
   readonly #addedNames = new Map<Binding, { name: string; since: number }>();
   /** The objects whose edits stay withheld if the variable still refers to them, by its name. */
   readonly #heldBack = new Map<string, number[]>();

@@ -1,5 +1,6 @@
 /** Renames apply before a migration. This file fails a migration that still uses an old name, which would read as undefined. */
 import { isField, type Rename } from "../../agent/lineage.ts";
+import { AUTHOR } from "../heap/heap.ts";
 import { failUpgrade, refOf, UNDEFINED, type Word } from "./builder.ts";
 import { sourceOf } from "./code-matches.ts";
 import { lastPart } from "./names.ts";
@@ -17,6 +18,10 @@ const TRAP = `(from, to, problem) => {
   });
   return () => delete Object.prototype[from];
 }`;
+
+const STRING = /(["'`])(?:\\.|(?!\1)[^\\])*\1/g;
+/** Finds `word in counts`, but neither `"a" in row` nor a loop. */
+const TEST_OF_ANY_KEY = /(?<!"|(const|let|var) \w+) in /;
 
 export function oldNameProblem(from: string, to: string): string {
   return `it uses ${from}, but spec.upgrade.rename applies first. Use ${to} in the migration, or remove the rename`;
@@ -36,12 +41,10 @@ export function withoutOldFields<T>(
     const [from, to] = [lastPart(rename.from), lastPart(rename.to)];
     const problem = oldNameProblem(from, to);
     const code = textOf(next, builder.get(migration, "run"));
-    const isRead = readsField(code, from);
-    const isInHelper = rename.from.startsWith("*.") && sourcesOf(next.program).members.has(from);
     // The trap would make `in` true for all objects, so the migration's text must tell instead.
-    if (program.includes(`"${from}" in `) || /(?<!(const|let|var) \w+) in /.test(code)) {
-      if (isRead) failUpgrade(problem);
-    } else if (isRead || isInHelper)
+    if (program.includes(`"${from}" in `) || TEST_OF_ANY_KEY.test(code.replaceAll(STRING, '""'))) {
+      if (readsField(code, from)) failUpgrade(problem);
+    } else if (isMentioned(next.program, from))
       undoers.push(
         builder.run(TRAP, builder.string(from), builder.string(to), builder.string(problem)),
       );
@@ -49,6 +52,12 @@ export function withoutOldFields<T>(
   const result = run();
   for (const undo of undoers) builder.call(undo, UNDEFINED, []);
   return result;
+}
+
+function isMentioned(program: Uint8Array, field: string): boolean {
+  const sources = sourcesOf(program);
+  const word = new RegExp(`\\b${RegExp.escape(field)}\\b`);
+  return sources.top.some((one) => one.origin === AUTHOR && word.test(sources.textOf(one)));
 }
 
 function textOf(next: Sides["next"], code: Word): string {
@@ -61,6 +70,6 @@ function textOf(next: Sides["next"], code: Word): string {
 function readsField(code: string, field: string): boolean {
   const name = RegExp.escape(field);
   return new RegExp(
-    `(?<!\\.)\\.${name}\\b(?! = )|"${name}"|\\{[^{};]*\\b${name}\\b[^{};]*\\}(\\) =>| = | of )`,
+    `(?<!\\.)\\.${name}\\b(?! = )|"${name}"|\\{[^{};]*\\b${name}\\b[^{};]*\\}([\\w, ]*\\) =>| = | of )`,
   ).test(code);
 }

@@ -67,6 +67,8 @@ export class Sources {
   readonly assignedMembers = new Set<string>();
   /** The same with the name before each, such as `prefs.sms`. */
   readonly assignedPaths = new Set<string>();
+  /** The members that `++` or `--` changes. */
+  readonly countedMembers = new Set<string>();
   /** The assigned members, and the fields of object literals and classes. */
   readonly setFields = new Set<string>();
   readonly storedForms: StoredForms;
@@ -110,6 +112,8 @@ export class Sources {
             ? "constructor"
             : nameOf(node.object),
         );
+      if (isNamedMember(node) && way.at(-2)?.type === "UpdateExpression")
+        this.countedMembers.add(nameOf(node));
       if (isNamedMember(node)) this.members.add(nameOf(node));
       else if (inBundle.length > 0) this.firstUses.add(inBundle);
     });

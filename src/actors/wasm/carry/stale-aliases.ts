@@ -9,6 +9,7 @@ import type { Objects } from "./objects.ts";
 import type { TopVariable } from "./scopes.ts";
 import type { Settling } from "./settling.ts";
 import type { Sides } from "./sides.ts";
+import { sourcesOf } from "./sources.ts";
 import { isMergeable } from "./unwritten.ts";
 
 /** An object of the new top level, the first variable that reaches it, and a later one. */
@@ -50,25 +51,34 @@ export class StaleAliases {
     const has = ({ cell }: TopVariable, ref: Ref): boolean =>
       uses.getOrInsertComputed(cell, () => this.#settling.usesFrom([cell])).has(ref);
     const withData = new Set(writes.dirty.values().map((number) => pairs.of(number)));
-    // This actor may not have used a collection yet.
-    const isForData = (ref: Ref): boolean =>
-      withData.has(ref) ||
-      next.objects.classId(ref) !== CLASS.object ||
-      next.objects.read(ref).slots.length === 0;
+    const holds = ({ cell }: TopVariable, ref: Ref): boolean =>
+      next.objects.cellValue(cell) === ref;
+    // A copy is meant to leave `DEFAULTS` behind, and `here = rooms.hall` may move on to another row.
+    const mayLeave = ({ home, alias, ref }: Link): boolean =>
+      home.name === home.name!.toUpperCase() ||
+      ((holds(alias, ref) || !holds(home, ref)) && !isReplaced(alias));
     for (const [variable, links] of this.#watched)
-      for (const link of links.filter(({ ref }) => isForData(ref))) {
+      for (const link of links) {
+        if (variable === link.alias && mayLeave(link)) continue;
         const other = link.home === variable ? link.alias : link.home;
-        // A copy is meant to leave `DEFAULTS` behind, and `here = rooms.hall` may move on to another row.
-        const isCursor =
-          variable === link.alias && next.objects.cellValue(variable.cell) === link.ref;
-        if (other.name === other.name!.toUpperCase() || (isCursor && !isReplaced(variable)))
-          continue;
         const name = keys.get(other)!;
         if (names.isKept(name) || has(variable, link.ref) || !has(other, link.ref)) continue;
+        if (!withData.has(link.ref) && !mayGetData(next, link.ref)) continue;
         const detail = `${name} shares an object with ${keys.get(variable)!}, and a migration replaces or removes it only there. Change the object in place, or assign both`;
         report.lose({ name, reason: "changed", detail });
       }
   }
+}
+
+/** Whether a first object is a collection, or has a field that the code assigns. This actor may not have used it yet. */
+function mayGetData({ objects, program }: Sides["next"], ref: Ref): boolean {
+  const { id, slots } = objects.read(ref);
+  const { assignedMembers, countedMembers } = sourcesOf(program);
+  return (
+    id !== CLASS.object ||
+    slots.length === 0 ||
+    slots.some(({ name }) => assignedMembers.has(name) || countedMembers.has(name))
+  );
 }
 
 function linksIn(objects: Objects): Link[] {

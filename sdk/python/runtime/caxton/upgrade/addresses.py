@@ -16,6 +16,8 @@ from .variable import Variable
 # Objects are aligned, and the memory has 32 bits. Built-in objects such as `None` have the lowest addresses.
 _ADDRESSES = range(min(id(None), id(object), id(0)) // 8 * 4, 1 << 32, 4)
 _NUMBER = r"(?<![0-9])[0-9]{6,10}(?![0-9])"
+# A collection that begins with so many other keys is not searched further.
+_MISSES_MAX = 20
 _MARKS = {"LOAD_GLOBAL": "$", "LOAD_ATTR": "."}
 _WITHOUT_IDENTITY = ATOMS - {str, bytes}
 
@@ -92,8 +94,13 @@ def _positions_of_ids(keys: list[Any], objects: dict[int, Any], is_expected: boo
 
 def _wrapped_ids(keys: list[Any], objects: dict[int, Any]) -> dict[int, tuple[int, ...]]:
     """Returns the ids in keys such as `(id(row), 1)` and `f"row{id(row)}"` by position, if most keys have one."""
-    found = {}
+    found: dict[int, tuple[int, ...]] = {}
     for at, key in enumerate(keys):
+        # Most keys are the names of fields.
+        if type(key) is str and key.isalpha():
+            continue
+        if at > 2 * len(found) + _MISSES_MAX:
+            break
         parts = key if type(key) is tuple else map(int, re.findall(_NUMBER, key)) if type(key) is str else ()
         if ids := tuple(part for part in parts if type(part) is int and part in objects):
             found[at] = ids

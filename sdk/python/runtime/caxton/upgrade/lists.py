@@ -10,7 +10,6 @@ from .forms import fits, is_code
 from .mutations import names_in
 from .overlap import is_prompt, may_repeat, repeats_text, takes_id
 from .pairs import Pair, Place, Slots
-from .row_copies import copy_like, share_texts
 from .rows import is_other_row, match_rows
 from .shapes import (
     ABSENT,
@@ -102,6 +101,9 @@ class Lists:
 
     def kept_copy(self, item: Any, row: Any, new: Any) -> Any:
         """Returns the successor of a copy of a first row. Data may reference it, and writes to it must reach no constant."""
+        # Few actors need this module, so it is not in the initial memory.
+        from .row_copies import copy_like, share_texts
+
         if self._base.is_edited(row, new):
             item = copy_like(item, new, self._base.objects)
             self._merge.taken.add(id(item))

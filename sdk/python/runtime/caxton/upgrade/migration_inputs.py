@@ -15,7 +15,7 @@ from . import initial
 from .compare import Base, has_parts, is_equal, is_equal_leaf
 from .constants import first_objects
 from .migrated_slots import FIELDS_SET, MigratedSlots
-from .mutations import names_in
+from .mutations import changed_names, may_be_changed, names_in
 from .old import Old
 from .overlap import is_prompt
 from .pairs import Pair, Place
@@ -222,8 +222,13 @@ class MigrationInputs:
         if kind < OBJECT or first is ABSENT or id(first) in self._replaced or not self._is_borrowed(theirs, place):
             return False
         is_for_data = kind > MAPPING or self._base.content(first) == [0] or not self._base.same(first, first)
+        is_for_data = is_for_data or may_be_changed(first, names_in(place.path), self._changed_names)
         # A copy is meant to leave `DEFAULTS` behind.
         return is_for_data and not self.homes[id(theirs)].name.isupper()
+
+    @cached_property
+    def _changed_names(self) -> set[Any]:
+        return changed_names()
 
     def _is_borrowed(self, theirs: Any, place: Place) -> bool:
         """Whether a new first value belongs to an earlier variable, as in `plan = FREE`."""

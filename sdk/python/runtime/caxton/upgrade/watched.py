@@ -4,7 +4,7 @@ from collections.abc import Container, Iterator, Mapping
 from types import CodeType
 from typing import Any
 
-from .files import instructions, own_codes
+from .files import consumer_of, instructions, own_codes
 from .keys import last_name
 
 
@@ -77,7 +77,9 @@ def refuse_old_fields(codes: list[CodeType], renamed: Mapping[str, str], variabl
     for old, new in renamed.items():
         field = last_name(old)
         if "." in old and field in optional and field not in variables:
-            others = () if old.startswith("*.") else (code for code in own_codes() if code not in codes)
+            # No rename reaches the keys in a JSON text.
+            is_gone = old.startswith("*.") and all("loads" not in code.co_names for code in codes)
+            others = () if is_gone else (code for code in own_codes() if code not in codes)
             if not any(field in (*code.co_consts, *code.co_names) for code in others):
                 raise _old_name_error(field, last_name(new))
 
@@ -85,10 +87,10 @@ def refuse_old_fields(codes: list[CodeType], renamed: Mapping[str, str], variabl
 def _optional_keys(code: CodeType) -> Iterator[Any]:
     """Yields the keys whose absence raises nothing, as in `row.get("a")`, `getattr(row, "a", 0)` and `"a" in row`."""
     steps = [step[1:] for step in instructions(code)]
-    words = [code.co_names[argument >> 1] if name in ("LOAD_ATTR", "LOAD_GLOBAL") else name for name, argument in steps]
+    words = [code.co_names[argument >> 1] if name == "LOAD_ATTR" else name for name, argument in steps]
     for at in (at for at, word in enumerate(words) if word == "LOAD_CONST"):
-        is_read = words[at - 1] in ("get", "pop", "setdefault") or words[at - 2] in ("getattr", "hasattr")
-        if is_read or "CONTAINS_OP" in words[at + 2 : at + 5]:
+        is_read = words[at - 1] in ("get", "pop", "setdefault") or {"getattr", "hasattr"} & {*code.co_names}
+        if is_read or words[consumer_of(steps, at + 1, 1)] == "CONTAINS_OP":
             yield code.co_consts[steps[at][1]]
 
 
