@@ -55,8 +55,11 @@ def handle(message, ctx):
     return repr(eval(last, globals() | scope))
 `;
 
+/** All programs share one runtime, so it needs the files that only some programs get. */
+const OPTIONAL_PARTS = "import caxton.vectors\nmigrations = []";
+
 const runtime = collectPython(
-  new Map(OWN_FILES.map((path) => [path, path === "agent.py" ? HANDLER : "import caxton.vectors"])),
+  new Map(OWN_FILES.map((path) => [path, path === "agent.py" ? HANDLER : OPTIONAL_PARTS])),
   Infinity,
 );
 if (runtime.kind === "failed") throw new Error(runtime.findings[0]!.message);

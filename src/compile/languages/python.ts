@@ -38,6 +38,8 @@ const LIBRARY_READER = "caxton/library.py";
 const VECTORS = "caxton/vectors.py";
 const VECTORS_IMPORT =
   /^[ \t]*(?:(?:from|import)\s[^#\n]*\bcaxton\.vectors|from caxton import\s*(?:\([^)]*|[^#\n]*)\bvectors)\b/m;
+/** Included only in programs that may have migrations, because even code that is never imported takes memory in each actor. */
+const OF_MIGRATIONS = ["caxton/upgrade/migration_inputs.py", "caxton/upgrade/migrated_slots.py"];
 const FILES_MAX = 50_000;
 
 /** Maps the Python names of the functions that the server calls to their export names. */
@@ -87,7 +89,9 @@ export function collectPython(
   const hasVectors = [...files.values()].some(
     (source) => source.includes("caxton") && VECTORS_IMPORT.test(source),
   );
-  const runtime = runtimeFiles(library).filter(([path]) => hasVectors || path !== VECTORS);
+  const mayMigrate = files.values().some((source) => source.includes("migrations"));
+  const unused = [...(hasVectors ? [] : [VECTORS]), ...(mayMigrate ? [] : OF_MIGRATIONS)];
+  const runtime = runtimeFiles(library).filter(([path]) => !unused.includes(path));
   const program = packed([
     [entry, text],
     ...inProgram,
