@@ -44,7 +44,7 @@ export const NAMESPACE_ERRORS = define({
     retryable: false,
     effect: "never",
     text: "The message would create an actor, and its agent or namespace has as many as its quota allows.",
-    hint: "Send to an existing actor, raise spec.quota.actorsMax, or delete an agent with its actors. See docs/operate/quotas.md.",
+    hint: "Send to an existing actor, raise spec.quota.actorsMax, or delete actors that you no longer need. See docs/operate/quotas.md.",
   },
   STORAGE_QUOTA_EXCEEDED: {
     grpc: "RESOURCE_EXHAUSTED",

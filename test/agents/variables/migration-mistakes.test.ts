@@ -102,3 +102,16 @@ test("an alias can't be left behind in an actor that has not used it yet", async
     { name: "APP" },
   ]);
 });
+
+test.for([
+  ["x.rows[0].cents = 1", 0],
+  ["x.rows[0].cent = 1", 1],
+] as const)(
+  "a new field causes a warning unless a migration sets it: %s",
+  async ([code, count]) => {
+    const top = `class Row { constructor(«|public cents») {} } const rows = []; «|${migration(code)}»`;
+    expect((await upgraded([top, "rows.push(new Row())", "rows"])).report!.notes).toHaveLength(
+      count,
+    );
+  },
+);

@@ -79,6 +79,8 @@ export class Instances {
     [];
   /** These are added last, because the check tells fields of one name apart by their order. */
   readonly #namesakes: [Plan, Word, PrivateField][] = [];
+  /** The new fields without an expression, which only a migration can set. */
+  readonly #unset: { plan: Plan; object: Word; name: string; home: Place }[] = [];
   readonly #locked: [Word, Item][] = [];
 
   constructor(sides: Sides, parts: InstanceParts) {
@@ -88,7 +90,7 @@ export class Instances {
 
   /** Gives the shell of an object what only its new class has. */
   keysFor(ref: Ref, item: Item, shell: Word, home: Place): KeyFor {
-    const { builder, report } = this.#sides;
+    const { builder } = this.#sides;
     const plan =
       item.id < 0 || item.bytecode !== 0
         ? undefined
@@ -102,10 +104,7 @@ export class Instances {
         plan.next.fields.get(name)!.isOwn &&
         !this.#isTaken(name, item, placeIn(home, ref, 0))
       )
-        report.note(
-          variableOf(home),
-          `has objects whose new field ${plan.name}.${name} stays undefined, because no constructor runs. A migration can set it`,
-        );
+        this.#unset.push({ plan, object: shell, name, home });
     for (const field of plan.namesakes) this.#namesakes.push([plan, shell, field]);
     let isMarked = false;
     return (slot, place) => {
@@ -264,6 +263,12 @@ export class Instances {
         PROPERTY_FLAG.all,
       );
     }
+    for (const { plan, object, name, home } of this.#unset.splice(0))
+      if (!builder.hasOwn(object, name))
+        this.#sides.report.note(
+          variableOf(home),
+          `has objects whose new field ${plan.name}.${name} stays undefined, because no constructor runs. A migration can set it`,
+        );
     for (const [object, item] of this.#locked.splice(0))
       builder.run(`Object.${lockOf(item)}`, object);
   }
