@@ -115,3 +115,27 @@ test.for([
     );
   },
 );
+
+test.for(["const rows = [], tools = { rows };", "const tools = { rows: [] }, { rows } = tools;"])(
+  "a migration can't split new variables: %s",
+  async (top) => {
+    const run = (code: string) =>
+      upgraded([
+        `«const old = [];|${top} ${migration(`${code}; delete x.old`)}»`,
+        "«old.push(1)|»",
+        "«old|[rows, rows === tools.rows]»",
+      ]);
+    expect((await run("x.rows = x.old")).report!.lost).toMatchObject([{ name: "tools" }]);
+    const both = await run("tools.rows = x.rows = x.old");
+    expect([both.report!.lost, shown(both)]).toEqual([[], [[1], true]]);
+  },
+);
+
+test("a row that both a migration and the edit add is refused, unless the list is kept", async () => {
+  const top = `const rows = [{ id: "a" }«|, { id: "b" }»]; «|${migration("x.rows.push({ id: 'b', n: 1 })")}»`;
+  expect((await upgraded([top, "", "rows"])).report!.lost).toMatchObject([
+    { name: "rows", reason: "changed" },
+  ]);
+  const kept = await upgraded([top, "", "rows"], { keep: ["rows"] });
+  expect([kept.report!.lost, shown(kept)]).toEqual([[], [{ id: "a" }, { id: "b", n: 1 }]]);
+});

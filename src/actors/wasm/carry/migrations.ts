@@ -282,7 +282,10 @@ export class Migrations {
     const { copier } = this.#parts;
     const { old, successor } = binding;
     const cell = (binding.cell = successor === undefined ? builder.cell() : own(successor.cell));
-    if (old === undefined) return cell;
+    if (old === undefined) {
+      if (successor !== undefined) this.#aliases.watch(successor);
+      return cell;
+    }
     const { key } = old.root;
     report.migrated.add(key);
     if (successor === undefined)
@@ -396,7 +399,14 @@ export class Migrations {
             place.root.key,
             "has data that its edit would change, so the edit arrives only in new actors",
           );
-      } else if (!isKept) settling.giveBack(pairs.of(number), withheld);
+      } else if (!isKept) {
+        if (settling.wouldRepeatRow(pairs.of(number), withheld))
+          report.conflict(
+            place,
+            "has an item from a migration that the edit would add a second time",
+          );
+        settling.giveBack(pairs.of(number), withheld);
+      }
     }
     const cells = ownVariablesOf(next.objects).map(({ cell }) => cell);
     const uses = settling.usesFrom([...cells, ...this.#openCells()]);

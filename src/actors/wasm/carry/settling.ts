@@ -20,6 +20,7 @@ import {
   slotsById,
 } from "./items.ts";
 import type { MigrationInputs } from "./migration-inputs.ts";
+import { twinRowsIn } from "./new-rows.ts";
 import { Objects } from "./objects.ts";
 import { replaceHead, type Withheld } from "./old-view.ts";
 import type { PlacerParts } from "./placer.ts";
@@ -112,8 +113,7 @@ export class Settling {
     );
     if (missing.length > 0) this.#insert(ref, missing, edit.fresh);
     for (const slot of missing) given.add(slot);
-    const hasOldHead =
-      head?.every((item, i) => i < now.items.length && own(now.items[i]!) === item) === true;
+    const hasOldHead = head !== undefined && beginsWith(now, head);
     if (hasOldHead) replaceHead(builder, target, head.length, edit.fresh.items.map(own));
     const isHeadUnwritten =
       hasOldHead || (head !== undefined && !this.#hasDataIn(edit.fresh.items, edit.was.items));
@@ -131,6 +131,16 @@ export class Settling {
       ref,
       (slot) => (slot === undefined ? isHeadUnwritten : isUnwritten(slot)),
       edit.fresh,
+    );
+  }
+
+  /** Whether `giveBack` would add a first item that a migration has appended too. */
+  wouldRepeatRow(ref: Ref, { edit, head }: Withheld): boolean {
+    if (head === undefined) return false;
+    const now = this.live.read(ref);
+    return (
+      beginsWith(now, head) &&
+      twinRowsIn({ ...this.#sides, actor: this.live }, edit, now) !== undefined
     );
   }
 
@@ -321,6 +331,10 @@ export class Settling {
       )
     );
   }
+}
+
+function beginsWith({ items }: Item, head: readonly Word[]): boolean {
+  return head.every((item, i) => i < items.length && own(items[i]!) === item);
 }
 
 /** Returns a function that finds a slot of an object by the kind of another slot, and a name. */

@@ -53,10 +53,15 @@ export class StaleAliases {
     const withData = new Set(writes.dirty.values().map((number) => pairs.of(number)));
     const holds = ({ cell }: TopVariable, ref: Ref): boolean =>
       next.objects.cellValue(cell) === ref;
+    const hasOwnObject = ({ home, alias, ref }: Link): boolean => {
+      const value = this.#settling.live.cellValue(alias.cell);
+      if (typeof value !== "number" || has(home, value)) return false;
+      return isReplaced(alias) || (holds(alias, ref) && !next.index.numbers.has(value));
+    };
     // A copy is meant to leave `DEFAULTS` behind, and `here = rooms.hall` may move on to another row.
     const mayLeave = ({ home, alias, ref }: Link): boolean =>
       home.name === home.name!.toUpperCase() ||
-      ((holds(alias, ref) || !holds(home, ref)) && !isReplaced(alias));
+      ((holds(alias, ref) || !holds(home, ref)) && !hasOwnObject({ home, alias, ref }));
     for (const [variable, links] of this.#watched)
       for (const link of links) {
         if (variable === link.alias && mayLeave(link)) continue;
