@@ -386,7 +386,7 @@ test.each<readonly [string, ...Program, note: string | undefined]>([
     `let s = { model: «"a"|"b"», n: 0 };`,
     "s = { ...s, n: 1 }",
     "s.model",
-    "the edit of s.model misses the actors that have assigned it",
+    "the edit of s.model does not reach the actors that have assigned it",
   ],
   [
     "an object that is made on demand",

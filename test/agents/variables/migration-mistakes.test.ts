@@ -75,6 +75,18 @@ test.for([
     "x.b.at = x.a.q",
     [{ p: [1], q: [] }, { at: [] }],
   ],
+  [
+    "class Plan { constructor(n) { this.n = n; } } const a = new Plan(1); let b = a",
+    "",
+    "x.b = new Plan(5)",
+    [{ n: 1 }, { n: 5 }],
+  ],
+  [
+    "let b = 0, a = ['p'«|, 'q'»]",
+    "a.push('q')",
+    "x.a = x.a.map((one) => one + 1)",
+    [["p1", "q1"], 0],
+  ],
   ["let a = [{ id: 1 }]; const b = [...a]", "", "x.a = []", [[], [{ id: 1 }]]],
 ] as const)(
   "a migration of shared objects is accepted: %s; %s; %s",
@@ -138,4 +150,11 @@ test("a row that both a migration and the edit add is refused, unless the list i
   ]);
   const kept = await upgraded([top, "", "rows"], { keep: ["rows"] });
   expect([kept.report!.lost, shown(kept)]).toEqual([[], [{ id: "a" }, { id: "b", n: 1 }]]);
+});
+
+test("a migration can't split a list that two objects share", async () => {
+  const top = `const a = { rows: [] }, b = { rows: a.rows }; «|${migration("x.b.rows = [...x.b.rows]")}»`;
+  expect((await upgraded([top, "a.rows.push(1)", "b"])).report!.lost).toMatchObject([
+    { name: "a" },
+  ]);
 });

@@ -422,7 +422,7 @@ test.for([0, 1])(
     };
     const actor = await upgrade(
       await changed(version("")),
-      version("#n = 100; more() { return ++this.#n; }"),
+      version("a = 50; #n = this.a * 2; more() { return ++this.#n; }"),
     );
     expect([actor.report!.lost, shown(actor)]).toEqual([[], [2, 101]]);
     expect(shown(await roundTrip(actor, version("")))).toEqual([4, 102]);

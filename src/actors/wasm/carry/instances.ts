@@ -36,6 +36,8 @@ interface Layout {
   /** The class that declares each field. */
   readonly fields: ReadonlyMap<string, { readonly maker: Ref; readonly isOwn: boolean }>;
   readonly privates: ReadonlyMap<string, Ref>;
+  /** The class and the name of each field, in the order of their declarations. */
+  readonly order: readonly string[];
   /** All private fields. Two classes may each declare the same name. */
   readonly declared: readonly PrivateField[];
   /** The keys that mark the objects of classes with private methods. */
@@ -75,8 +77,7 @@ export class Instances {
   readonly #plans = new Map<Ref, Plan | undefined>();
   readonly #getters = new Map<string, boolean>();
   readonly #makers = new Map<string, Word>();
-  readonly #unmade: { readonly object: Word; readonly key: string | Word; readonly make: Word }[] =
-    [];
+  readonly #unmade: { object: Word; key: string | Word; make: Word; rank: number }[] = [];
   /** These are added last, because the check tells fields of one name apart by their order. */
   readonly #namesakes: [Plan, Word, PrivateField][] = [];
   /** The new fields without an expression, which only a migration can set. */
@@ -240,7 +241,8 @@ export class Instances {
       const shapes = objects.cellValue(runtimeCell(objects, "variables/classes.ts:shapes")!);
       return builder.run(MAKER, own(shapes), own(field.maker), builder.string(name));
     });
-    return refOf(make) !== undefined && this.#unmade.push({ object, key, make }) > 0;
+    const rank = next.order.indexOf(`${field.maker} ${name}`);
+    return refOf(make) !== undefined && this.#unmade.push({ object, key, make, rank }) > 0;
   }
 
   lock(object: Word, item: Item): void {
@@ -250,11 +252,12 @@ export class Instances {
   /** Runs when all variables have their values, because the first value of a field may read them. */
   finish(): void {
     const { builder } = this.#sides;
-    // Other new fields may read these.
-    const others = this.#unmade.splice(0);
+    const hasNamesakes = this.#namesakes.length > 0;
     for (const [plan, object, field] of this.#namesakes.splice(0))
       if (!builder.hasOwn(object, own(field.symbol))) this.#make(plan, object, field.name, field);
-    for (const { object, key, make } of [...this.#unmade.splice(0), ...others]) {
+    // A field may read those that are declared before it.
+    if (hasNamesakes) this.#unmade.sort((a, b) => a.rank - b.rank);
+    for (const { object, key, make } of this.#unmade.splice(0)) {
       if (builder.hasOwn(object, key) && builder.get(object, key) !== UNDEFINED) continue;
       builder.define(
         object,
@@ -325,6 +328,7 @@ function layoutOf(version: Version, prototype: Ref): Layout {
     fields: new Map(),
     privates: new Map(),
     declared: [] as PrivateField[],
+    order: [] as string[],
     brands: [] as Ref[],
     members: new Set<string>(),
   } satisfies Partial<Layout>;
@@ -333,8 +337,10 @@ function layoutOf(version: Version, prototype: Ref): Layout {
     const { maker, origin } = objects.classOf(one);
     if (origin === undefined) continue;
     const source = classAround(sourceOf(version, objects.bytecodeOf(maker!)));
-    for (const name of source?.fields ?? [])
+    for (const name of source?.fields ?? []) {
       layout.fields.set(name, { maker, isOwn: origin === AUTHOR });
+      layout.order.push(`${maker!} ${name}`);
+    }
     if (source !== undefined && isPackage(origin))
       texts.push(() => sourcesOf(program).stemsOf(source));
     for (const slot of objects.read(one).slots)

@@ -82,7 +82,7 @@ export class Migrations {
   #renames: readonly Rename[] = [];
   /** The bindings by their names for the running migration. */
   #named = new Map<string, Binding>();
-  /** The name under which a migration has added each variable, and the last migration whose preceding renames don't apply to it. */
+  /** The name under which a migration has added each variable. Only the renames after the migration `since` apply to it. */
   readonly #addedNames = new Map<Binding, { name: string; since: number }>();
   /** The objects whose edits stay withheld if the variable still refers to them, by its name. */
   readonly #heldBack = new Map<string, number[]>();
@@ -378,6 +378,9 @@ export class Migrations {
     const { builder, pairs, writes, report, first, next } = this.#sides;
     const { oldView, placer, manifests, owners } = this.#parts;
     const settling = this.#settling;
+    let reached: ReadonlyMap<Ref, number> | undefined;
+    const isInUse = (ref: Ref): boolean =>
+      (reached ??= settling.usesFrom(this.#openCells())).has(ref);
     const stay = new Set<number>();
     for (const binding of this.bindings) {
       const numbers = this.#heldBack.get(binding.old?.root.key ?? "") ?? [];
@@ -400,7 +403,7 @@ export class Migrations {
             "has data that its edit would change, so the edit arrives only in new actors",
           );
       } else if (!isKept) {
-        if (settling.wouldRepeatRow(pairs.of(number), withheld))
+        if (settling.wouldDuplicateRow(pairs.of(number), withheld) && isInUse(pairs.of(number)))
           report.conflict(
             place,
             "has an item from a migration that the edit would add a second time",

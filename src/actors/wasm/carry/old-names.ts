@@ -41,10 +41,11 @@ export function withoutOldFields<T>(
     const [from, to] = [lastPart(rename.from), lastPart(rename.to)];
     const problem = oldNameProblem(from, to);
     const code = textOf(next, builder.get(migration, "run"));
+    const own = ownFunctionsOf(next.program);
     // The trap would make `in` true for all objects, so the migration's text must tell instead.
-    if (program.includes(`"${from}" in `) || TEST_OF_ANY_KEY.test(code.replaceAll(STRING, '""'))) {
+    if (program.includes(`"${from}" in `) || TEST_OF_ANY_KEY.test(own.replaceAll(STRING, '""'))) {
       if (readsField(code, from)) failUpgrade(problem);
-    } else if (isMentioned(next.program, from))
+    } else if (own.includes(from))
       undoers.push(
         builder.run(TRAP, builder.string(from), builder.string(to), builder.string(problem)),
       );
@@ -54,10 +55,11 @@ export function withoutOldFields<T>(
   return result;
 }
 
-function isMentioned(program: Uint8Array, field: string): boolean {
+function ownFunctionsOf(program: Uint8Array): string {
   const sources = sourcesOf(program);
-  const word = new RegExp(`\\b${RegExp.escape(field)}\\b`);
-  return sources.top.some((one) => one.origin === AUTHOR && word.test(sources.textOf(one)));
+  return sources.top
+    .flatMap((one) => (one.origin === AUTHOR ? sources.textOf(one) : []))
+    .join("\n");
 }
 
 function textOf(next: Sides["next"], code: Word): string {

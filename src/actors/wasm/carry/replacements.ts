@@ -238,7 +238,7 @@ export class Replacements {
   }
 
   #note(place: Place): void {
-    const text = `has been assigned by a handler, so the edit of ${pathOf(place)} misses the actors that have assigned it`;
+    const text = `has been assigned by a handler, so the edit of ${pathOf(place)} does not reach the actors that have assigned it`;
     this.#sides.report.note(variableOf(place), text);
     this.#sides.report.missedEdits.push({ name: variableOf(place), path: pathOf(place) });
   }

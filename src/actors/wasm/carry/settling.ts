@@ -135,7 +135,7 @@ export class Settling {
   }
 
   /** Whether `giveBack` would add a first item that a migration has appended too. */
-  wouldRepeatRow(ref: Ref, { edit, head }: Withheld): boolean {
+  wouldDuplicateRow(ref: Ref, { edit, head }: Withheld): boolean {
     if (head === undefined) return false;
     const now = this.live.read(ref);
     return (

@@ -67,8 +67,8 @@ export class Sources {
   readonly assignedMembers = new Set<string>();
   /** The same with the name before each, such as `prefs.sms`. */
   readonly assignedPaths = new Set<string>();
-  /** The members that `++` or `--` changes. */
-  readonly countedMembers = new Set<string>();
+  /** The members that are assigned or incremented outside constructors. */
+  readonly changedMembers = new Set<string>();
   /** The assigned members, and the fields of object literals and classes. */
   readonly setFields = new Set<string>();
   readonly storedForms: StoredForms;
@@ -112,8 +112,7 @@ export class Sources {
             ? "constructor"
             : nameOf(node.object),
         );
-      if (isNamedMember(node) && way.at(-2)?.type === "UpdateExpression")
-        this.countedMembers.add(nameOf(node));
+      if (isNamedMember(node) && isChangedAt(way)) this.changedMembers.add(nameOf(node));
       if (isNamedMember(node)) this.members.add(nameOf(node));
       else if (inBundle.length > 0) this.firstUses.add(inBundle);
     });
@@ -285,4 +284,15 @@ function flattenedIn(node: AnyNode): Sources["flattened"] {
       ] as const,
     ];
   });
+}
+
+/** Takes the way to a member. */
+function isChangedAt(way: readonly AnyNode[]): boolean {
+  const parent = way.at(-2);
+  const isTarget =
+    parent?.type === "UpdateExpression" ||
+    (parent?.type === "AssignmentExpression" && parent.left === way.at(-1));
+  return (
+    isTarget && !way.some((one) => one.type === "MethodDefinition" && one.kind === "constructor")
+  );
 }

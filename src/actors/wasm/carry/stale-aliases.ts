@@ -3,7 +3,7 @@
  * level, assigning `orders` would leave `billing` with the old list, and later orders would never reach it.
  */
 import { CLASS } from "../heap/quickjs-layout.ts";
-import { type Ref, refsOf } from "./items.ts";
+import { type Held, type Ref, refsOf, slotsById } from "./items.ts";
 import { keysOf, ownVariablesOf } from "./names.ts";
 import type { Objects } from "./objects.ts";
 import type { TopVariable } from "./scopes.ts";
@@ -17,6 +17,8 @@ interface Link {
   readonly ref: Ref;
   readonly home: TopVariable;
   readonly alias: TopVariable;
+  /** The cell or object in which `alias` has it. */
+  readonly holder: Ref;
 }
 
 export class StaleAliases {
@@ -43,6 +45,13 @@ export class StaleAliases {
     );
   }
 
+  /** Returns what an object now has in the slot of each of its first values. */
+  #successorsIn(holder: Ref): Map<Held, Held | undefined> {
+    const now = slotsById(this.#settling.live.read(holder));
+    const first = slotsById(this.#sides.next.objects.read(holder));
+    return new Map(first.entries().map(([id, { value }]) => [value, now.get(id)?.value]));
+  }
+
   /** Call it after the migrations. `isReplaced` says whether they have given a variable an object that they have made. */
   refuse(isReplaced: (variable: TopVariable) => boolean): void {
     const { next, names, report, writes, pairs } = this.#sides;
@@ -53,23 +62,26 @@ export class StaleAliases {
     const withData = new Set(writes.dirty.values().map((number) => pairs.of(number)));
     const holds = ({ cell }: TopVariable, ref: Ref): boolean =>
       next.objects.cellValue(cell) === ref;
-    const hasOwnObject = ({ home, alias, ref }: Link): boolean => {
-      const value = this.#settling.live.cellValue(alias.cell);
-      if (typeof value !== "number" || has(home, value)) return false;
-      return isReplaced(alias) || (holds(alias, ref) && !next.index.numbers.has(value));
+    const successors = new Map<Ref, ReadonlyMap<Held, Held | undefined>>();
+    const hasOwnObject = ({ home, alias, holder, ref }: Link): boolean => {
+      const value = successors
+        .getOrInsertComputed(holder, () => this.#successorsIn(holder))
+        .get(ref);
+      if (value === ref) return isReplaced(alias);
+      return typeof value === "number" && !has(home, value) && !next.index.numbers.has(value);
     };
     // A copy is meant to leave `DEFAULTS` behind, and `here = rooms.hall` may move on to another row.
-    const mayLeave = ({ home, alias, ref }: Link): boolean =>
-      home.name === home.name!.toUpperCase() ||
-      ((holds(alias, ref) || !holds(home, ref)) && !hasOwnObject({ home, alias, ref }));
+    const mayLeave = (link: Link): boolean =>
+      link.home.name === link.home.name!.toUpperCase() ||
+      ((holds(link.alias, link.ref) || !holds(link.home, link.ref)) && !hasOwnObject(link));
     for (const [variable, links] of this.#watched)
       for (const link of links) {
-        if (variable === link.alias && mayLeave(link)) continue;
         const other = link.home === variable ? link.alias : link.home;
         const name = keys.get(other)!;
         if (names.isKept(name) || has(variable, link.ref) || !has(other, link.ref)) continue;
         if (!withData.has(link.ref) && !mayGetData(next, link.ref)) continue;
-        const detail = `${name} shares an object with ${keys.get(variable)!}, and a migration replaces or removes it only there. Change the object in place, or assign both`;
+        if (variable === link.alias && mayLeave(link)) continue;
+        const detail = `${name} shares an object with ${keys.get(variable)!}, and a migration replaces or removes it only there. Change the object in place, or assign both. If they should differ, keep ${name}`;
         report.lose({ name, reason: "changed", detail });
       }
   }
@@ -78,11 +90,9 @@ export class StaleAliases {
 /** Whether a first object is a collection, or has a field that the code assigns. This actor may not have used it yet. */
 function mayGetData({ objects, program }: Sides["next"], ref: Ref): boolean {
   const { id, slots } = objects.read(ref);
-  const { assignedMembers, countedMembers } = sourcesOf(program);
+  const { changedMembers } = sourcesOf(program);
   return (
-    id !== CLASS.object ||
-    slots.length === 0 ||
-    slots.some(({ name }) => assignedMembers.has(name) || countedMembers.has(name))
+    id !== CLASS.object || slots.length === 0 || slots.some(({ name }) => changedMembers.has(name))
   );
 }
 
@@ -90,12 +100,12 @@ function linksIn(objects: Objects): Link[] {
   const homes = new Map<Ref, TopVariable>();
   const links: Link[] = [];
   for (const alias of ownVariablesOf(objects)) {
-    const reached = new Set([objects.cellValue(alias.cell)]);
-    for (const ref of reached) {
+    const reached = new Map([[objects.cellValue(alias.cell), alias.cell]]);
+    for (const [ref, holder] of reached) {
       if (!isMergeable(objects, ref)) continue;
       const home = homes.getOrInsert(ref, alias);
-      if (home !== alias) links.push({ ref, home, alias });
-      else for (const child of refsOf(objects.read(ref))) reached.add(child);
+      if (home !== alias) links.push({ ref, home, alias, holder });
+      else for (const child of refsOf(objects.read(ref))) reached.getOrInsert(child, ref);
     }
   }
   return links;

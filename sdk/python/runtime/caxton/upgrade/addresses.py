@@ -95,15 +95,18 @@ def _positions_of_ids(keys: list[Any], objects: dict[int, Any], is_expected: boo
 def _wrapped_ids(keys: list[Any], objects: dict[int, Any]) -> dict[int, tuple[int, ...]]:
     """Returns the ids in keys such as `(id(row), 1)` and `f"row{id(row)}"` by position, if most keys have one."""
     found: dict[int, tuple[int, ...]] = {}
+    misses = 0
     for at, key in enumerate(keys):
         # Most keys are the names of fields.
         if type(key) is str and key.isalpha():
             continue
-        if at > 2 * len(found) + _MISSES_MAX:
-            break
         parts = key if type(key) is tuple else map(int, re.findall(_NUMBER, key)) if type(key) is str else ()
-        if ids := tuple(part for part in parts if type(part) is int and part in objects):
+        numbers = [part for part in parts if type(part) is int and part in _ADDRESSES]
+        if ids := tuple(filter(objects.__contains__, numbers)):
             found[at] = ids
+        misses += not numbers
+        if misses > len(found) + _MISSES_MAX:
+            break
     return found if 2 * len(found) > len(keys) else {}
 
 

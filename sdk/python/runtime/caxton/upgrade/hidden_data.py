@@ -39,7 +39,7 @@ def left_behind(declared: dict[str, Variable], used: Container[Home]) -> Iterato
                 line = f"rename: {{ {key}: {new.name} }}"
                 yield (
                     Place(key),
-                    f" has data, but the new code declares {new.name}. If it uses only that one, add: {line}",
+                    f" has data, but the new code declares {new.name}. If it uses only that one, add to spec.upgrade: {line}",
                 )
 
 

@@ -87,9 +87,10 @@ def refuse_old_fields(codes: list[CodeType], renamed: Mapping[str, str], variabl
 def _optional_keys(code: CodeType) -> Iterator[Any]:
     """Yields the keys whose absence raises nothing, as in `row.get("a")`, `getattr(row, "a", 0)` and `"a" in row`."""
     steps = [step[1:] for step in instructions(code)]
-    words = [code.co_names[argument >> 1] if name == "LOAD_ATTR" else name for name, argument in steps]
+    words = [code.co_names[argument >> 1] if name in ("LOAD_ATTR", "LOAD_GLOBAL") else name for name, argument in steps]
+    calls = [range(at, consumer_of(steps, at, 0)) for at, word in enumerate(words) if word in ("getattr", "hasattr")]
     for at in (at for at, word in enumerate(words) if word == "LOAD_CONST"):
-        is_read = words[at - 1] in ("get", "pop", "setdefault") or {"getattr", "hasattr"} & {*code.co_names}
+        is_read = words[at - 1] in ("get", "pop", "setdefault") or any(at in call for call in calls)
         if is_read or words[consumer_of(steps, at + 1, 1)] == "CONTAINS_OP":
             yield code.co_consts[steps[at][1]]
 
