@@ -74,3 +74,10 @@ test.for([
     expect([actor.report!.lost, shown(actor)]).toEqual([[], [true, 1]]);
   },
 );
+
+test("a new field reads that of an earlier object, also beside private fields of one name", async () => {
+  const top = `class Cfg { a = 0; «|rate = 2;» } class Row { «|r = all[0].rate;» }
+    class A { #n = 0; } class B extends A { «|#n = 1;» } const all = [];`;
+  const actor = await upgraded([top, "all.push(new Cfg(), new Row(), new B())", "all[1]"]);
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], { r: 2 }]);
+});

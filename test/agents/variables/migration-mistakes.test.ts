@@ -158,3 +158,26 @@ test("a migration can't split a list that two objects share", async () => {
     { name: "a" },
   ]);
 });
+
+test.for([
+  ["const a = { rows: [] }, b = [a.rows]", "x.b[0] = [...x.b[0]]"],
+  [
+    "let b = { n: 0 }; const a = { b }; export class T { constructor() { this.id = ++b.n; } }",
+    "x.b = { ...x.b }",
+  ],
+  ["const a = ['p'«|, 'q'»]; let b = a", "x.b.push('q'); x.b = null"],
+] as const)(
+  "a migration can't split or duplicate another variable's data: %s",
+  async ([top, code]) => {
+    const actor = await upgraded([`${top}; «|${migration(code)}»`, "", "[a, b]"]);
+    expect(actor.report!.lost).toMatchObject([{ reason: "changed" }]);
+  },
+);
+
+test("a helper can't read an old field in a program that tests for keys", async () => {
+  const top = `const rows = []; «|const convert = (row) => row.euros * 100; ${migration("for (const row of x.rows) row.cents = convert(row)")}»`;
+  const renames = [{ from: "*.euros", to: "*.cents", beforeMigration: 0 }];
+  await expect(
+    upgraded([top, "rows.push({ «euros|cents»: 2 })", "m.text in rows"], { renames }),
+  ).rejects.toThrow("it uses euros");
+});

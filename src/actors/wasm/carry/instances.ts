@@ -256,8 +256,12 @@ export class Instances {
     for (const [plan, object, field] of this.#namesakes.splice(0))
       if (!builder.hasOwn(object, own(field.symbol))) this.#make(plan, object, field.name, field);
     // A field may read those that are declared before it.
-    if (hasNamesakes) this.#unmade.sort((a, b) => a.rank - b.rank);
-    for (const { object, key, make } of this.#unmade.splice(0)) {
+    let due = this.#unmade.splice(0);
+    if (hasNamesakes)
+      due = [...Map.groupBy(due, ({ object }) => object).values()].flatMap((fields) =>
+        fields.toSorted((a, b) => a.rank - b.rank),
+      );
+    for (const { object, key, make } of due) {
       if (builder.hasOwn(object, key) && builder.get(object, key) !== UNDEFINED) continue;
       builder.define(
         object,

@@ -378,9 +378,9 @@ export class Migrations {
     const { builder, pairs, writes, report, first, next } = this.#sides;
     const { oldView, placer, manifests, owners } = this.#parts;
     const settling = this.#settling;
+    const cells = [...ownVariablesOf(next.objects).map(({ cell }) => cell), ...this.#openCells()];
     let reached: ReadonlyMap<Ref, number> | undefined;
-    const isInUse = (ref: Ref): boolean =>
-      (reached ??= settling.usesFrom(this.#openCells())).has(ref);
+    const isInUse = (ref: Ref): boolean => (reached ??= settling.usesFrom(cells)).has(ref);
     const stay = new Set<number>();
     for (const binding of this.bindings) {
       const numbers = this.#heldBack.get(binding.old?.root.key ?? "") ?? [];
@@ -411,8 +411,7 @@ export class Migrations {
         settling.giveBack(pairs.of(number), withheld);
       }
     }
-    const cells = ownVariablesOf(next.objects).map(({ cell }) => cell);
-    const uses = settling.usesFrom([...cells, ...this.#openCells()]);
+    const uses = settling.usesFrom(cells);
     for (const { old, successor, cell, isDeleted } of this.bindings) {
       if (cell === undefined || successor === undefined) continue;
       const fresh: Held = next.objects.cellValue(successor.cell);

@@ -62,10 +62,20 @@ function ownFunctionsOf(program: Uint8Array): string {
     .join("\n");
 }
 
+/** Returns the text of a function, and of the top-level functions that it names, directly or not. */
 function textOf(next: Sides["next"], code: Word): string {
   const ref = refOf(code) ?? 0;
   const source = next.index.numbers.has(ref) && sourceOf(next, next.objects.bytecodeOf(ref));
-  return source ? sourcesOf(next.program).textOf(source) : "";
+  const sources = sourcesOf(next.program);
+  const byName = Map.groupBy(
+    sources.top.filter(({ origin }) => origin === AUTHOR),
+    ({ label }) => label,
+  );
+  const texts = new Set(source ? [sources.textOf(source)] : []);
+  for (const text of texts)
+    for (const word of new Set(text.match(/[\w$]+/g)))
+      for (const helper of byName.get(word) ?? []) texts.add(sources.textOf(helper));
+  return [...texts].join("\n");
 }
 
 /** Finds `row.name`, `"name"`, and `{ name }` as a pattern. */

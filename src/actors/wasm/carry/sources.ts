@@ -67,7 +67,7 @@ export class Sources {
   readonly assignedMembers = new Set<string>();
   /** The same with the name before each, such as `prefs.sms`. */
   readonly assignedPaths = new Set<string>();
-  /** The members that are assigned or incremented outside constructors. */
+  /** The members that are assigned or incremented, except by their own constructor. */
   readonly changedMembers = new Set<string>();
   /** The assigned members, and the fields of object literals and classes. */
   readonly setFields = new Set<string>();
@@ -292,7 +292,8 @@ function isChangedAt(way: readonly AnyNode[]): boolean {
   const isTarget =
     parent?.type === "UpdateExpression" ||
     (parent?.type === "AssignmentExpression" && parent.left === way.at(-1));
-  return (
-    isTarget && !way.some((one) => one.type === "MethodDefinition" && one.kind === "constructor")
-  );
+  if (!isTarget || (way.at(-1) as MemberExpression).object.type !== "ThisExpression")
+    return isTarget;
+  const method = way[way.findLastIndex(({ type }) => SOURCE_TYPE.test(type)) - 1];
+  return method?.type !== "MethodDefinition" || method.kind !== "constructor";
 }

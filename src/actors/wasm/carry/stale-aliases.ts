@@ -47,9 +47,11 @@ export class StaleAliases {
 
   /** Returns what an object now has in the slot of each of its first values. */
   #successorsIn(holder: Ref): Map<Held, Held | undefined> {
-    const now = slotsById(this.#settling.live.read(holder));
-    const first = slotsById(this.#sides.next.objects.read(holder));
-    return new Map(first.entries().map(([id, { value }]) => [value, now.get(id)?.value]));
+    const [first, now] = [this.#sides.next.objects.read(holder), this.#settling.live.read(holder)];
+    const successors = new Map(first.items.map((item, i) => [item, now.items[i]]));
+    for (const [id, { value }] of slotsById(first))
+      successors.set(value, slotsById(now).get(id)?.value);
+    return successors;
   }
 
   /** Call it after the migrations. `isReplaced` says whether they have given a variable an object that they have made. */
