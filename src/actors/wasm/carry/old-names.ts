@@ -34,16 +34,19 @@ export function withoutOldFields<T>(
   migration: Word,
   run: () => T,
 ): T {
+  const fields = renames.filter(({ from }) => isField(from));
+  if (fields.length === 0) return run();
+  const code = textOf(next, builder.get(migration, "run"));
+  const own = ownFunctionsOf(next.program);
+  const testsAnyKey = TEST_OF_ANY_KEY.test(own.replaceAll(STRING, '""'));
   const { buffer, byteOffset, length } = next.program;
   const program = Buffer.from(buffer, byteOffset, length);
   const undoers: Word[] = [];
-  for (const rename of renames.filter(({ from }) => isField(from))) {
+  for (const rename of fields) {
     const [from, to] = [lastPart(rename.from), lastPart(rename.to)];
     const problem = oldNameProblem(from, to);
-    const code = textOf(next, builder.get(migration, "run"));
-    const own = ownFunctionsOf(next.program);
     // The trap would make `in` true for all objects, so the migration's text must tell instead.
-    if (program.includes(`"${from}" in `) || TEST_OF_ANY_KEY.test(own.replaceAll(STRING, '""'))) {
+    if (program.includes(`"${from}" in `) || testsAnyKey) {
       if (readsField(code, from)) failUpgrade(problem);
     } else if (own.includes(from))
       undoers.push(

@@ -36,6 +36,7 @@ export function isPackage(origin: string | undefined): origin is string {
 export class Owners {
   readonly #sides: Sides;
   readonly #lineages = new Map<Ref, Lineage>();
+  readonly #newLineages = new Map<Ref, Lineage>();
 
   constructor(sides: Sides) {
     this.#sides = sides;
@@ -72,7 +73,10 @@ export class Owners {
   /** Takes the number of an object of the top level. Returns the fields that the author's classes give to its counterpart. */
   newFieldsOf(number: number): Lineage["fields"] {
     const { next, pairs } = this.#sides;
-    return lineageIn(next.objects, next, next.objects.prototypeOf(pairs.of(number))).fields;
+    return this.#newLineages.getOrInsertComputed(
+      next.objects.prototypeOf(pairs.of(number)),
+      (prototype) => lineageIn(next.objects, next, prototype),
+    ).fields;
   }
 
   /** Returns the names by which a manifest knows the object that has this slot: its class, and its path. */

@@ -21,10 +21,11 @@ interface Link {
   readonly holder: Ref;
 }
 
+const linksOfVersions = new WeakMap<Objects, readonly Link[]>();
+
 export class StaleAliases {
   readonly #sides: Sides;
   readonly #settling: Settling;
-  #links: readonly Link[] | undefined;
   /** The links whose objects each variable still had when a migration first used it. */
   readonly #watched = new Map<TopVariable, Link[]>();
 
@@ -34,8 +35,8 @@ export class StaleAliases {
   }
 
   watch(variable: TopVariable): void {
-    this.#links ??= linksIn(this.#sides.next.objects);
-    const links = this.#links.filter(({ home, alias }) => home === variable || alias === variable);
+    const all = linksOfVersions.getOrInsertComputed(this.#sides.next.objects, linksIn);
+    const links = all.filter(({ home, alias }) => home === variable || alias === variable);
     if (links.length === 0) return;
     this.#settling.refresh();
     const uses = this.#settling.usesFrom([variable.cell]);

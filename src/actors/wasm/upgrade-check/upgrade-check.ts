@@ -4,7 +4,7 @@ import type { LostData, VariablesReport } from "../../contract/upgrades.ts";
 import { AUTHOR, KEY, nameOfKey, RUNTIME, type Variable } from "../heap/heap.ts";
 import { Caches } from "./caches.ts";
 import { Comparison, type Difference, type Findings } from "./comparison.ts";
-import { childrenOf, isCodeLike } from "./contents.ts";
+import { childrenOf, isCodeLike, isEqualScalar } from "./contents.ts";
 import type { Sides } from "./counterparts.ts";
 import { DeclaredChanges } from "./declared-changes.ts";
 import type { FirstState } from "./first-state.ts";
@@ -287,8 +287,7 @@ export function isGuessedLoss({ text }: { readonly text: string }): boolean {
 /** An assignment of the first value counts only as a choice: in a place of the author that the new code still has. */
 function isIdleAssignment({ place, problem, was, now }: Difference): boolean {
   if (typeof was !== "object" || typeof now !== "object" || was.isUnwritten !== true) return false;
-  const isEqual =
-    was.type === now.type && Object.is(was.value, now.value) && was.address === now.address;
+  const isEqual = isEqualScalar(was, now) && was.address === now.address;
   return isEqual && (problem === "missing" || place.origin !== AUTHOR);
 }
 
