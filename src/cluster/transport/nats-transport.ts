@@ -70,6 +70,7 @@ export class NatsTransport implements Transport {
   private readonly reminders = new RateLimiter(AWAITED_MS);
   /** Senders and ids of the requests that this node works on. */
   private readonly working = new Set<string>();
+  private isClosed = false;
 
   constructor(options: TransportOptions, random: SeededRandom, handler: TransportHandler) {
     const { connection, config } = options;
@@ -146,6 +147,7 @@ export class NatsTransport implements Transport {
   }
 
   close(): void {
+    this.isClosed = true;
     this.batches.flush();
     for (const subscription of this.subscriptions) subscription.unsubscribe();
     this.failRequests();
@@ -260,7 +262,8 @@ export class NatsTransport implements Transport {
         kind === "ask" ? ((answer as Partial<AskResult>).reply?.content.length ?? 0) : 0;
       this.sendCall(from, kind, { type: "answer", id, answer }, bytes);
     } catch (thrown) {
-      const failure = failureOf(id, thrown);
+      // A node that must leave fails its calls with the reason, such as a duplicate id. Another node can still serve them.
+      const failure = failureOf(id, this.isClosed ? unanswered(this.self) : thrown);
       // A node that is refused for its version could not read a batch.
       if (!supports(versionMax, "callBatches")) this.send(from, failure);
       else this.sendCall(from, kind, failure, 0);

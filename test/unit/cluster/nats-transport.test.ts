@@ -2,6 +2,7 @@ import { pino } from "pino";
 import { expect, test } from "vitest";
 import { systemClock } from "../../../src/base/clock.ts";
 import { loadConfig } from "../../../src/base/config/config.ts";
+import { usedId } from "../../../src/base/errors.ts";
 import { SeededRandom } from "../../../src/base/random.ts";
 import { systemScheduler } from "../../../src/base/scheduler.ts";
 import { NatsTransport } from "../../../src/cluster/transport/nats-transport.ts";
@@ -96,3 +97,12 @@ test.for([
     expect(carried).toBe(messages);
   },
 );
+
+test("a node that leaves the cluster lets the caller retry, instead of answering with its own failure", async () => {
+  const work = Promise.withResolvers();
+  const twin = nodeOf("twin", 1, () => work.promise);
+  const request = nodeOf("forwarder", 2).request("twin", "ask", {} as never, 86_400_000);
+  twin.close();
+  work.reject(usedId("twin"));
+  await expect(request).rejects.toMatchObject({ code: "PARTITION_UNAVAILABLE" });
+});
