@@ -8,6 +8,8 @@ test.for([
   ["x['owed'] = x.get('fine', 0) * 100", "fine"],
   ["x['owed'] *= 100 if 'fine' in x else 1", "fine"],
   ["x['owed'] = 'euros' in x['rows'][0]", "euros"],
+  ["key = 'euros'; x['owed'] = getattr(x['rows'][0], key, 0)", "euros"],
+  ["x['owed'] = [x['rows'][0].get(key, 0) for key in ('tip', 'euros')]", "euros"],
   ["x['owed'] = getattr(x['rows'][0], 'euros', 0)", "euros"],
   ["x['rows'] = [{'cents': row.get('euros', 0) * 100} for row in x['rows']]", "euros"],
 ] as const)("a migration can't use the old name of a rename: %s", ([code, name]) => {
@@ -23,8 +25,7 @@ test.for([
     actor.upgrade(migrating("owed, rows = 0, []", text), { renames });
   expect(() => upgrade(code)).toThrow(`it uses ${name}, but spec.upgrade.rename applies first`);
   expect(
-    upgrade("was = hasattr(x, 'a') or 'euros'; x['owed'] *= 100; x['rows'][0]['cents'] *= 100")
-      .lost,
+    upgrade("print(hasattr(x, 'a'), 'euros'); x['owed'] *= 100; x['rows'][0]['cents'] *= 100").lost,
   ).toEqual([]);
   expect(actor.run("owed, rows")).toBe("(300, [{'cents': 200}])");
 });

@@ -70,6 +70,20 @@ def add(text):
     expect(actor.run("history, by")).toBe("([{'content': 'a'}], {'a': 1})");
   });
 
+  test("is followed through parameters, unless calls differ or the function converts them", () => {
+    const [old, next] = versions(`jobs, tasks, mixed, converted = [], [], [], []
+class Task:
+    def __init__(self, due): self.due = due
+def plan(due): jobs.append({"due": due}); tasks.append(Task(due=due))
+def mix(one): mixed.append(one)
+def convert(one): one = one.strip(); converted.append(one)
+def add(text):
+    plan(«text|int(text)»)
+    mix(text); mix(«text|1»)
+    convert(«text|Task(1)»)`);
+    expect(names(actorAfter(old, "add('1')").upgrade(next))).toEqual(["jobs", "tasks"]);
+  });
+
   test("is refused in the keys of dicts, unless they are unknown, constant or still stored", () => {
     const [old, next] = versions(`from collections import Counter, defaultdict
 us, first, lists, counts, pairs = {}, {}, defaultdict(list), Counter(), defaultdict(dict)

@@ -87,6 +87,18 @@ test.for([
     "x.a = x.a.map((one) => one + 1)",
     [["p1", "q1"], 0],
   ],
+  [
+    "const a = { p: { n: 0 } }, b = [a.p]",
+    "a.p.n++; b.push({ n: 5 })",
+    "x.b.shift()",
+    [{ p: { n: 1 } }, [{ n: 5 }]],
+  ],
+  [
+    "class Sum { n = 0; constructor(all) { all.forEach((k) => (this.n += k)); } } const a = new Sum([1]); let b = a",
+    "",
+    "x.b = new Sum([5])",
+    [{ n: 1 }, { n: 5 }],
+  ],
   ["let a = [{ id: 1 }]; const b = [...a]", "", "x.a = []", [[], [{ id: 1 }]]],
 ] as const)(
   "a migration of shared objects is accepted: %s; %s; %s",
@@ -165,6 +177,8 @@ test.for([
     "let b = { n: 0 }; const a = { b }; export class T { constructor() { this.id = ++b.n; } }",
     "x.b = { ...x.b }",
   ],
+  ["const a = { rows: [] }, b = [a.rows]", "x.b.unshift(0); x.b[1] = [...x.b[1]]"],
+  ["const a = { rows: [] }, b = { view: { rows: a.rows } }", "x.b.view = { rows: [...x.a.rows] }"],
   ["const a = ['p'«|, 'q'»]; let b = a", "x.b.push('q'); x.b = null"],
 ] as const)(
   "a migration can't split or duplicate another variable's data: %s",
@@ -174,10 +188,23 @@ test.for([
   },
 );
 
-test("a helper can't read an old field in a program that tests for keys", async () => {
-  const top = `const rows = []; «|const convert = (row) => row.euros * 100; ${migration("for (const row of x.rows) row.cents = convert(row)")}»`;
-  const renames = [{ from: "*.euros", to: "*.cents", beforeMigration: 0 }];
-  await expect(
-    upgraded([top, "rows.push({ «euros|cents»: 2 })", "m.text in rows"], { renames }),
-  ).rejects.toThrow("it uses euros");
-});
+test.for([
+  ["const convert = (row) => row.euros * 100", "convert(row)", true],
+  ["const größe = (row) => row.euros * 100", "größe(row)", true],
+  ["const util = { convert: (row) => row.euros * 100 }", "util.convert(row)", true],
+  ["const util = { convert: (row) => row.euros * 100 }", "row.id in x || util.convert(row)", true],
+  ["export const cents = (json) => json.euros", "row.id in x || row.cents * 100", false],
+  ["const scale = (n, unit = 'euros') => n * 100", "scale(row.cents)", false],
+] as const)(
+  "a helper can't read an old field in a program that tests for keys: %s; %s",
+  async ([helper, value, isRefused]) => {
+    const top = `const rows = []; «|${helper}; ${migration(`for (const row of x.rows) row.cents = ${value}`)}»`;
+    const renames = [{ from: "*.euros", to: "*.cents", beforeMigration: 0 }];
+    const result = upgraded([top, "rows.push({ «euros|cents»: 2 })", "m.text in rows || rows"], {
+      renames,
+    });
+    expect(await result.then(shown, String)).toEqual(
+      isRefused ? expect.stringContaining("it uses euros") : [{ cents: 200 }],
+    );
+  },
+);

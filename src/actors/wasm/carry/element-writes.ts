@@ -14,7 +14,7 @@ import { fullAncestor } from "acorn-walk";
 import { AUTHOR } from "../heap/heap.ts";
 import { bundleOf, parseProgram } from "../heap/program-outline.ts";
 import { declarationOf, dottedName, returnsIn } from "./expression-forms.ts";
-import { AWAIT_WRAPPER, keyName, nameOf } from "./node-names.ts";
+import { AWAIT_WRAPPER, isAssigned, keyName, nameOf } from "./node-names.ts";
 import { sourcesOf } from "./sources.ts";
 
 const WRITING_METHOD = /^(set(\w+\d)?|fill|copyWithin|sort|reverse)$/;
@@ -52,19 +52,13 @@ export function elementWritesOf(program: Uint8Array): ReadonlySet<string> {
 function writtenBy(member: MemberExpression, way: readonly AnyNode[]): string[] {
   const parent = way.at(-2);
   const isCall = parent?.type === "CallExpression" && WRITING_FUNCTION.test(dottedName(member));
-  const isWrite = member.computed ? isAssigned(member, way) : WRITING_METHOD.test(nameOf(member));
+  const isWrite = member.computed ? isAssigned(way) : WRITING_METHOD.test(nameOf(member));
   const target = isCall ? parent.arguments[0] : isWrite ? member.object : undefined;
   const start = way.findLastIndex((one) => "params" in one);
   if (target === undefined || start < 0) return [];
   // A function that fills an object that it has just made is building a table.
   const local = declarationOf(target, way.slice(start));
   return originsOf((local?.kind === "const" && local.init) || target);
-}
-
-function isAssigned(member: MemberExpression, way: readonly AnyNode[]): boolean {
-  const parent = way.at(-2)!;
-  if (/^(UpdateExpression|ArrayPattern|ObjectPattern|RestElement)$/.test(parent.type)) return true;
-  return /^(Assignment|For)/.test(parent.type) && "left" in parent && parent.left === member;
 }
 
 /** A function's name stands for its result, and `name 0` for its first argument. */

@@ -6,6 +6,7 @@ import { own, refOf, UNDEFINED, type Word } from "./builder.ts";
 import type { CacheWrites } from "./cache-writes.ts";
 import { classAround, FIELD_SETTER, sourceOf, type Version } from "./code-matches.ts";
 import type { NewKey } from "./copier.ts";
+import { type FieldDefault, fillDefaults } from "./field-defaults.ts";
 import { IS_SYMBOL, isBrand, isEmpty, type Item, type Ref, type Slot, SYMBOL } from "./items.ts";
 import type { Losses } from "./losses.ts";
 import type { Manifests } from "./manifests.ts";
@@ -51,6 +52,7 @@ interface Layout {
 /** What changes for the objects of one class. */
 interface Plan {
   readonly name: string;
+  readonly prototype: Ref;
   readonly old: Layout;
   readonly next: Layout;
   /** The fields that only the new class has. */
@@ -76,8 +78,8 @@ export class Instances {
   readonly #parts: InstanceParts;
   readonly #plans = new Map<Ref, Plan | undefined>();
   readonly #getters = new Map<string, boolean>();
-  readonly #makers = new Map<string, Word>();
-  readonly #unmade: { object: Word; key: string | Word; make: Word; rank: number }[] = [];
+  readonly #defaults = new Map<string, FieldDefault>();
+  readonly #unmade = new Map<Word, FieldDefault[]>();
   /** These are added last, because the check tells fields of one name apart by their order. */
   readonly #namesakes: [Plan, Word, PrivateField][] = [];
   /** The new fields without an expression, which only a migration can set. */
@@ -106,6 +108,8 @@ export class Instances {
         !this.#isTaken(name, item, placeIn(home, ref, 0))
       )
         this.#unset.push({ plan, object: shell, name, home });
+    // Reserves the object's place in the order of initialization.
+    if (plan.namesakes.length > 0) this.#unmade.getOrInsert(shell, []);
     for (const field of plan.namesakes) this.#namesakes.push([plan, shell, field]);
     let isMarked = false;
     return (slot, place) => {
@@ -226,7 +230,7 @@ export class Instances {
   }
 
   /** Lets a field get its first value later. Returns false if the class has no expression for it. */
-  #make({ next }: Plan, object: Word, name: string, namesake?: PrivateField): boolean {
+  #make({ next, prototype }: Plan, object: Word, name: string, namesake?: PrivateField): boolean {
     const { builder } = this.#sides;
     const [field, symbol] = [
       namesake ?? next.fields.get(name),
@@ -236,13 +240,14 @@ export class Instances {
     // A private field can't be assigned unless it exists.
     if (symbol !== undefined) builder.define(object, key, UNDEFINED, PROPERTY_FLAG.all);
     if (field?.isOwn !== true) return false;
-    const make = this.#makers.getOrInsertComputed(`${field.maker} ${name}`, () => {
+    const id = `${field.maker} ${name}`;
+    const found = this.#defaults.getOrInsertComputed(`${prototype} ${id}`, () => {
       const { objects } = this.#sides.next;
       const shapes = objects.cellValue(runtimeCell(objects, "variables/classes.ts:shapes")!);
-      return builder.run(MAKER, own(shapes), own(field.maker), builder.string(name));
+      const make = builder.run(MAKER, own(shapes), own(field.maker), builder.string(name));
+      return { prototype, key, make, rank: next.order.indexOf(id) };
     });
-    const rank = next.order.indexOf(`${field.maker} ${name}`);
-    return refOf(make) !== undefined && this.#unmade.push({ object, key, make, rank }) > 0;
+    return refOf(found.make) !== undefined && this.#unmade.getOrInsert(object, []).push(found) > 0;
   }
 
   lock(object: Word, item: Item): void {
@@ -252,24 +257,10 @@ export class Instances {
   /** Runs when all variables have their values, because the first value of a field may read them. */
   finish(): void {
     const { builder } = this.#sides;
-    const hasNamesakes = this.#namesakes.length > 0;
     for (const [plan, object, field] of this.#namesakes.splice(0))
       if (!builder.hasOwn(object, own(field.symbol))) this.#make(plan, object, field.name, field);
-    // A field may read those that are declared before it.
-    let due = this.#unmade.splice(0);
-    if (hasNamesakes)
-      due = [...Map.groupBy(due, ({ object }) => object).values()].flatMap((fields) =>
-        fields.toSorted((a, b) => a.rank - b.rank),
-      );
-    for (const { object, key, make } of due) {
-      if (builder.hasOwn(object, key) && builder.get(object, key) !== UNDEFINED) continue;
-      builder.define(
-        object,
-        key,
-        builder.call(make, object, [], "the first value of a new field fails: "),
-        PROPERTY_FLAG.all,
-      );
-    }
+    fillDefaults(builder, this.#unmade);
+    this.#unmade.clear();
     for (const { plan, object, name, home } of this.#unset.splice(0))
       if (!builder.hasOwn(object, name))
         this.#sides.report.note(
@@ -303,6 +294,7 @@ export class Instances {
       isPackage(next.objects.originOf(fresh.fields.get(misfit!)?.maker ?? counterpart));
     return {
       name: names.renamed(name),
+      prototype: counterpart,
       old,
       next: fresh,
       added,

@@ -11,6 +11,7 @@ import { addressOf, failUpgrade, own, refOf, UNDEFINED, type Word } from "./buil
 import { type Held, IS_CELL, type Ref, refsOf } from "./items.ts";
 import { MigrationInputs } from "./migration-inputs.ts";
 import { keysOf, ownVariablesOf } from "./names.ts";
+import { wordsOf } from "./node-names.ts";
 import { oldNameProblem, withoutOldFields } from "./old-names.ts";
 import type { OldView, Withheld } from "./old-view.ts";
 import type { Placer, PlacerParts } from "./placer.ts";
@@ -166,7 +167,7 @@ export class Migrations {
     }
     builder.call(builder.get(made, "1"), UNDEFINED, []);
     this.#settle();
-    if (checksNames) this.#aliases.refuse((variable) => this.#isReplaced(variable));
+    if (checksNames) this.#aliases.refuse();
   }
 
   #selected(migration: Word): Word {
@@ -197,7 +198,7 @@ export class Migrations {
     keys: ReadonlyMap<string, string>,
   ): string | undefined {
     const { actor, report } = this.#sides;
-    const words = new Set(expression.match(/[\p{ID_Continue}$]+/gu));
+    const words = wordsOf(expression);
     const named = olds.filter(({ root }) => words.has(keys.get(root.key)!));
     // A function may read any variable, and a migration may have added one that the old memory lacks.
     const isOpen = named.some(({ value }) => typeof value === "number" && actor.isCode(value));

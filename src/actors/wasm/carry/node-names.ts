@@ -30,3 +30,14 @@ export function isEmptyLiteral(node: AnyNode): boolean {
   if (node.type === "Literal") return node.raw === "null" || node.value === false;
   return node.type === "UnaryExpression" ? node.operator === "void" : nameOf(node) === "undefined";
 }
+
+/** Takes the way to an expression. */
+export function isAssigned(way: readonly AnyNode[]): boolean {
+  const parent = way.at(-2)!;
+  if (/^(UpdateExpression|ArrayPattern|ObjectPattern|RestElement)$/.test(parent.type)) return true;
+  return /^(Assignment|For)/.test(parent.type) && "left" in parent && parent.left === way.at(-1);
+}
+
+export function wordsOf(code: string): Set<string> {
+  return new Set(code.match(/[\p{ID_Continue}$]+/gu));
+}

@@ -4,6 +4,7 @@ import { AUTHOR } from "../heap/heap.ts";
 import { failUpgrade, refOf, UNDEFINED, type Word } from "./builder.ts";
 import { sourceOf } from "./code-matches.ts";
 import { lastPart } from "./names.ts";
+import { wordsOf } from "./node-names.ts";
 import type { Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
 
@@ -20,6 +21,7 @@ const TRAP = `(from, to, problem) => {
 }`;
 
 const STRING = /(["'`])(?:\\.|(?!\1)[^\\])*\1/g;
+const MEMBER = /(?<!\.)\.[\w$]+/g;
 /** Finds `word in counts`, but neither `"a" in row` nor a loop. */
 const TEST_OF_ANY_KEY = /(?<!"|(const|let|var) \w+) in /;
 
@@ -36,9 +38,8 @@ export function withoutOldFields<T>(
 ): T {
   const fields = renames.filter(({ from }) => isField(from));
   if (fields.length === 0) return run();
-  const code = textOf(next, builder.get(migration, "run"));
-  const own = ownFunctionsOf(next.program);
-  const testsAnyKey = TEST_OF_ANY_KEY.test(own.replaceAll(STRING, '""'));
+  const code = textWithHelpers(next, builder.get(migration, "run"));
+  const testsAnyKey = TEST_OF_ANY_KEY.test(code.replaceAll(STRING, '""'));
   const { buffer, byteOffset, length } = next.program;
   const program = Buffer.from(buffer, byteOffset, length);
   const undoers: Word[] = [];
@@ -48,7 +49,7 @@ export function withoutOldFields<T>(
     // The trap would make `in` true for all objects, so the migration's text must tell instead.
     if (program.includes(`"${from}" in `) || testsAnyKey) {
       if (readsField(code, from)) failUpgrade(problem);
-    } else if (own.includes(from))
+    } else if (isNamedInFunctions(next.program, from))
       undoers.push(
         builder.run(TRAP, builder.string(from), builder.string(to), builder.string(problem)),
       );
@@ -58,25 +59,24 @@ export function withoutOldFields<T>(
   return result;
 }
 
-function ownFunctionsOf(program: Uint8Array): string {
+/** A computed key, as in `counts[word]`, may equal an old name by chance. */
+function isNamedInFunctions(program: Uint8Array, name: string): boolean {
   const sources = sourcesOf(program);
-  return sources.top
-    .flatMap((one) => (one.origin === AUTHOR ? sources.textOf(one) : []))
-    .join("\n");
+  return sources.top.some((one) => one.origin === AUTHOR && sources.textOf(one).includes(name));
 }
 
-/** Returns the text of a function, and of the top-level functions that it names, directly or not. */
-function textOf(next: Sides["next"], code: Word): string {
+/** Returns the text of a function, and of the functions in the top-level variables that it names, directly or not. */
+function textWithHelpers(next: Sides["next"], code: Word): string {
   const ref = refOf(code) ?? 0;
   const source = next.index.numbers.has(ref) && sourceOf(next, next.objects.bytecodeOf(ref));
   const sources = sourcesOf(next.program);
   const byName = Map.groupBy(
     sources.top.filter(({ origin }) => origin === AUTHOR),
-    ({ label }) => label,
+    ({ label }) => label.split(" ", 1)[0],
   );
   const texts = new Set(source ? [sources.textOf(source)] : []);
   for (const text of texts)
-    for (const word of new Set(text.match(/[\w$]+/g)))
+    for (const word of wordsOf(text.replaceAll(MEMBER, "")))
       for (const helper of byName.get(word) ?? []) texts.add(sources.textOf(helper));
   return [...texts].join("\n");
 }

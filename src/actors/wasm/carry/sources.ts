@@ -6,7 +6,7 @@ import { AUTHOR } from "../heap/heap.ts";
 import { bundleOf, outlineOf, parseProgram, runtimeOutlineOf } from "../heap/program-outline.ts";
 import { type NumberedObject, numberedObjectIn } from "./enum-objects.ts";
 import { FirstUses } from "./first-uses.ts";
-import { AWAIT_WRAPPER, keyName, nameOf } from "./node-names.ts";
+import { AWAIT_WRAPPER, isAssigned, keyName, nameOf } from "./node-names.ts";
 import { StoredForms } from "./stored-forms.ts";
 
 /** A function, a class or a static block. */
@@ -67,7 +67,7 @@ export class Sources {
   readonly assignedMembers = new Set<string>();
   /** The same with the name before each, such as `prefs.sms`. */
   readonly assignedPaths = new Set<string>();
-  /** The members that are assigned or incremented, except by their own constructor. */
+  /** The members that are assigned or incremented, except through `this` in a constructor. */
   readonly changedMembers = new Set<string>();
   /** The assigned members, and the fields of object literals and classes. */
   readonly setFields = new Set<string>();
@@ -88,7 +88,10 @@ export class Sources {
       return (line < bundle.firstLine ? runtime : bundle).fileAt(line);
     };
     const tree = parseProgram(text);
-    this.storedForms = new StoredForms(bundleOf(tree));
+    this.storedForms = new StoredForms(
+      bundleOf(tree),
+      ({ start }) => this.fileAt(start).origin === AUTHOR,
+    );
     fullAncestor(tree, (node, _, way) => {
       if (SOURCE_TYPE.test(node.type) && way.length > WRAPPER_DEPTH)
         this.#add(way, this.fileAt(node.start));
@@ -288,12 +291,11 @@ function flattenedIn(node: AnyNode): Sources["flattened"] {
 
 /** Takes the way to a member. */
 function isChangedAt(way: readonly AnyNode[]): boolean {
-  const parent = way.at(-2);
-  const isTarget =
-    parent?.type === "UpdateExpression" ||
-    (parent?.type === "AssignmentExpression" && parent.left === way.at(-1));
-  if (!isTarget || (way.at(-1) as MemberExpression).object.type !== "ThisExpression")
-    return isTarget;
-  const method = way[way.findLastIndex(({ type }) => SOURCE_TYPE.test(type)) - 1];
+  if (!isAssigned(way)) return false;
+  if ((way.at(-1) as MemberExpression).object.type !== "ThisExpression") return true;
+  const isLoop = (node: AnyNode | undefined): boolean =>
+    node?.type === "CallExpression" && nameOf(node.callee) === "forEach";
+  const method =
+    way[way.findLastIndex(({ type }, i) => SOURCE_TYPE.test(type) && !isLoop(way[i - 1])) - 1];
   return method?.type !== "MethodDefinition" || method.kind !== "constructor";
 }

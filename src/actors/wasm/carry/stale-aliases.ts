@@ -3,7 +3,7 @@
  * level, assigning `orders` would leave `billing` with the old list, and later orders would never reach it.
  */
 import { CLASS } from "../heap/quickjs-layout.ts";
-import { type Held, type Ref, refsOf, slotsById } from "./items.ts";
+import { type Ref, refsOf } from "./items.ts";
 import { keysOf, ownVariablesOf } from "./names.ts";
 import type { Objects } from "./objects.ts";
 import type { TopVariable } from "./scopes.ts";
@@ -17,17 +17,17 @@ interface Link {
   readonly ref: Ref;
   readonly home: TopVariable;
   readonly alias: TopVariable;
-  /** The cell or object in which `alias` has it. */
-  readonly holder: Ref;
 }
+
+type Uses = ReadonlyMap<Ref, number>;
 
 const linksOfVersions = new WeakMap<Objects, readonly Link[]>();
 
 export class StaleAliases {
   readonly #sides: Sides;
   readonly #settling: Settling;
-  /** The links whose objects each variable still had when a migration first used it. */
-  readonly #watched = new Map<TopVariable, Link[]>();
+  /** For each variable, as a migration first found it: its objects, and the links to those. */
+  readonly #watched = new Map<TopVariable, { uses: Uses; links: Link[] }>();
 
   constructor(sides: Sides, settling: Settling) {
     this.#sides = sides;
@@ -40,44 +40,33 @@ export class StaleAliases {
     if (links.length === 0) return;
     this.#settling.refresh();
     const uses = this.#settling.usesFrom([variable.cell]);
-    this.#watched.set(
-      variable,
-      links.filter(({ ref }) => uses.has(ref)),
-    );
+    this.#watched.set(variable, { uses, links: links.filter(({ ref }) => uses.has(ref)) });
   }
 
-  /** Returns what an object now has in the slot of each of its first values. */
-  #successorsIn(holder: Ref): Map<Held, Held | undefined> {
-    const [first, now] = [this.#sides.next.objects.read(holder), this.#settling.live.read(holder)];
-    const successors = new Map(first.items.map((item, i) => [item, now.items[i]]));
-    for (const [id, { value }] of slotsById(first))
-      successors.set(value, slotsById(now).get(id)?.value);
-    return successors;
-  }
-
-  /** Call it after the migrations. `isReplaced` says whether they have given a variable an object that they have made. */
-  refuse(isReplaced: (variable: TopVariable) => boolean): void {
+  /** Call it after the migrations. */
+  refuse(): void {
     const { next, names, report, writes, pairs } = this.#sides;
     const keys = keysOf(ownVariablesOf(next.objects));
-    const uses = new Map<Ref, ReadonlyMap<Ref, number>>();
-    const has = ({ cell }: TopVariable, ref: Ref): boolean =>
-      uses.getOrInsertComputed(cell, () => this.#settling.usesFrom([cell])).has(ref);
+    const uses = new Map<Ref, Uses>();
+    const usesOf = ({ cell }: TopVariable): Uses =>
+      uses.getOrInsertComputed(cell, () => this.#settling.usesFrom([cell]));
+    const has = (variable: TopVariable, ref: Ref): boolean => usesOf(variable).has(ref);
     const withData = new Set(writes.dirty.values().map((number) => pairs.of(number)));
     const holds = ({ cell }: TopVariable, ref: Ref): boolean =>
       next.objects.cellValue(cell) === ref;
-    const successors = new Map<Ref, ReadonlyMap<Held, Held | undefined>>();
-    const hasOwnObject = ({ home, alias, holder, ref }: Link): boolean => {
-      const value = successors
-        .getOrInsertComputed(holder, () => this.#successorsIn(holder))
-        .get(ref);
-      if (value === ref) return isReplaced(alias);
-      return typeof value === "number" && !has(home, value) && !next.index.numbers.has(value);
-    };
+    const gains = new Map<string, boolean>();
+    const hasOwnObject = ({ home, alias }: Link): boolean =>
+      gains.getOrInsertComputed(`${home.cell} ${alias.cell}`, () => {
+        const known = [this.#watched.get(alias)!.uses, usesOf(home), next.index.numbers];
+        return usesOf(alias)
+          .keys()
+          .some((ref) => !known.some((refs) => refs.has(ref)));
+      });
     // A copy is meant to leave `DEFAULTS` behind, and `here = rooms.hall` may move on to another row.
     const mayLeave = (link: Link): boolean =>
       link.home.name === link.home.name!.toUpperCase() ||
       ((holds(link.alias, link.ref) || !holds(link.home, link.ref)) && !hasOwnObject(link));
-    for (const [variable, links] of this.#watched)
+    for (const [variable, { links }] of this.#watched)
       for (const link of links) {
         const other = link.home === variable ? link.alias : link.home;
         const name = keys.get(other)!;
@@ -103,12 +92,12 @@ function linksIn(objects: Objects): Link[] {
   const homes = new Map<Ref, TopVariable>();
   const links: Link[] = [];
   for (const alias of ownVariablesOf(objects)) {
-    const reached = new Map([[objects.cellValue(alias.cell), alias.cell]]);
-    for (const [ref, holder] of reached) {
+    const reached = new Set([objects.cellValue(alias.cell)]);
+    for (const ref of reached) {
       if (!isMergeable(objects, ref)) continue;
       const home = homes.getOrInsert(ref, alias);
-      if (home !== alias) links.push({ ref, home, alias, holder });
-      else for (const child of refsOf(objects.read(ref))) reached.getOrInsert(child, ref);
+      if (home !== alias) links.push({ ref, home, alias });
+      else for (const child of refsOf(objects.read(ref))) reached.add(child);
     }
   }
   return links;

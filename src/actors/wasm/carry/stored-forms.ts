@@ -1,11 +1,13 @@
 /** Notes which form of value the author's code stores in each variable, collection and field, as far as its text tells. */
 import type { AnyNode } from "acorn";
+import { CallSites } from "./call-sites.ts";
 import {
   declarationOf,
   dottedName,
   ExpressionForms,
   type Form,
   formOfNode,
+  tupleLength,
 } from "./expression-forms.ts";
 import { isEmptyLiteral, keyName, nameOf } from "./node-names.ts";
 
@@ -45,8 +47,8 @@ export class StoredForms {
   readonly #forms: ExpressionForms;
 
   /** Takes the statements of the bundle's top level. */
-  constructor(statements: readonly AnyNode[]) {
-    this.#forms = new ExpressionForms(statements);
+  constructor(statements: readonly AnyNode[], isOwn: (statement: AnyNode) => boolean) {
+    this.#forms = new ExpressionForms(statements, new CallSites(statements.filter(isOwn)));
   }
 
   /** Takes the way to each node of the author's files. It begins within the bundle. */
@@ -102,12 +104,6 @@ export class StoredForms {
       this.onlyGrows.set(name, grows && this.onlyGrows.get(name) !== false);
     }
   }
-}
-
-function tupleLength(node: AnyNode): number | undefined {
-  const elements = node.type === "ArrayExpression" ? node.elements : [];
-  const isFixed = elements.length > 1 && elements.every((one) => one?.type !== "SpreadElement");
-  return isFixed ? elements.length : undefined;
 }
 
 /** Returns `a` for `[...a, b]` and for `a.concat(b)`. */

@@ -7,7 +7,7 @@ from types import CodeType, FunctionType
 from typing import Any
 
 from .classes import Missing
-from .files import consumer_of, instructions, mentioned, own_codes
+from .files import consumer_of, mentioned, own_codes, steps_of
 from .keys import last_name
 from .shapes import ATOMS, MAPPING, OPAQUE, SET, add_items, items_of, shapes
 from .targets import field_in
@@ -69,7 +69,7 @@ def with_stored_hashes(variables: list[Variable]) -> list[Variable]:
 
 
 def _stores_hash(code: CodeType) -> bool:
-    steps = [step[1:] for step in instructions(code)]
+    steps = steps_of(code)
     words = [
         _MARKS[operation] + code.co_names[argument >> 1] if operation in _MARKS else operation for operation, argument in steps
     ]
@@ -124,7 +124,7 @@ def _are_plausible(numbers: list[int]) -> bool:
 
 def _uses_of_id(code: CodeType) -> Iterator[bool]:
     """Yields for each use of `id` whether its result may become a key or a member."""
-    steps = [step[1:] for step in instructions(code)]
+    steps = steps_of(code)
     names = [code.co_names[argument >> 1] if operation == "LOAD_GLOBAL" else "" for operation, argument in steps]
     for start in (at for at, name in enumerate(names) if name == "id"):
         end = consumer_of(steps, start, 0)

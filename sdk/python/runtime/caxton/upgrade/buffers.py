@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from types import CodeType
 from typing import Any
 
-from .files import consumer_of, instructions, own_codes
+from .files import consumer_of, own_codes, steps_of
 from .shapes import MAPPING, OBJECT, attributes_of, is_buffer, shapes
 from .variable import Variable, sole_buffers
 
@@ -38,7 +38,7 @@ def _fields_in(variable: Variable) -> Iterator[tuple[str, Any]]:
 def _passed_names() -> Iterator[Any]:
     """Yields the globals, attributes and constant keys that functions use other than to read their items."""
     for code in own_codes():
-        steps = [step[1:] for step in instructions(code)]
+        steps = steps_of(code)
         # The name of each value that is loaded, the step after that, and the step that takes the value.
         uses = []
         for at, (operation, argument) in enumerate(steps):

@@ -7,7 +7,7 @@ from typing import Any
 
 from ..json_values import dataclass_fields
 from .branches import conditional_offsets
-from .files import instructions, is_own, locals_of
+from .files import instructions, is_own, locals_of, steps_of
 from .shapes import ATOMS, attributes_of, defaults_of, shapes
 
 # Makes the default of a field for an object.
@@ -85,7 +85,7 @@ def set_afterwards(cls: Any) -> set[str]:
 
 def _called_on_self(code: CodeType, cls: Any) -> Iterator[str]:
     """Yields `name` for `self.name(…)`, `super().name(…)` and `Class.name(self)`."""
-    steps = [step[1:] for step in instructions(code)]
+    steps = steps_of(code)
     for (before, loaded), (operation, argument), (after, _) in zip(steps, steps[1:], steps[2:], strict=False):
         if operation == "LOAD_SUPER_ATTR":
             yield code.co_names[argument >> 2]

@@ -135,6 +135,10 @@ def instructions(code: CodeType) -> Iterator[tuple[int, str, int]]:
             high = 0
 
 
+def steps_of(code: CodeType) -> list[tuple[str, int]]:
+    return [step[1:] for step in instructions(code)]
+
+
 def nested_codes(outer: CodeType) -> list[CodeType]:
     codes = [outer]
     for code in codes:

@@ -7,7 +7,7 @@ from types import CodeType
 from typing import NamedTuple
 
 from .branches import conditional_offsets
-from .files import consumer_of, instructions, locals_of
+from .files import consumer_of, instructions, locals_of, steps_of
 
 _STORES = ("STORE_SUBSCR", "setdefault")
 _BY_KEY = ("CONTAINS_OP", "BINARY_SUBSCR", "get", *_STORES)
@@ -65,7 +65,7 @@ def is_memo(code: CodeType, name: str) -> bool:
 
 def _uses(code: CodeType, name: str) -> dict[int, _Use]:
     """Returns the uses of the value of this name, by the index of the step that takes it."""
-    steps = [step[1:] for step in instructions(code)]
+    steps = steps_of(code)
     found: dict[int, _Use] = {}
     for at, (operation, argument) in enumerate(steps):
         is_named = operation in ("LOAD_GLOBAL", "LOAD_ATTR")

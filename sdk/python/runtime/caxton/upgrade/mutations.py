@@ -3,7 +3,7 @@
 from typing import Any
 
 from .fields import INITIALIZERS
-from .files import instructions, own_codes
+from .files import own_codes, steps_of
 from .keys import last_name, name_of
 from .shapes import MAPPING, OBJECT, SEQUENCE, attributes_of, is_immutable, shapes
 from .stored_forms import ANY_FIELD, ANY_KEY, read_uses
@@ -15,7 +15,7 @@ def changed_names() -> set[Any]:
     Also returns `Uses.changed`."""
     found: set[Any] = read_uses().changed
     for code in own_codes():
-        steps = [step[1:] for step in instructions(code)] if code.co_name not in INITIALIZERS else []
+        steps = steps_of(code) if code.co_name not in INITIALIZERS else []
         for (operation, argument), (second, _), (third, _) in zip(steps, steps[1:], [*steps[2:], ("", 0)], strict=False):
             if operation == "STORE_ATTR":
                 found.add(code.co_names[argument])

@@ -43,6 +43,7 @@ _RESULTS |= dict.fromkeys("sorted split splitlines".split(), "a list")
 _RESULTS |= dict.fromkeys("datetime.now utcnow today fromisoformat fromtimestamp strptime".split(), "a date")
 _ADDING = ("append", "appendleft", "add", "insert", "setdefault")
 # Until all functions are read, the form of a function's result is this, followed by the id of its code.
+# That of a parameter has the parameter's name too.
 _CALL = "("
 # The results of these operators are stored where they were read. Each has its operator as its head.
 _IN_PLACE = ("+=", "|=", "-=", "&=", "^=")
@@ -120,7 +121,9 @@ def read_uses() -> Uses:
     uses = Uses({}, set(), set(), {}, set(), {})
     returned: dict[str, list[_Returned]] = {}
     stored: list[tuple[str, tuple[str, ...]]] = []
-    results: dict[str, str] = {}
+    # The forms that each result and parameter may have.
+    pending: dict[str, set[str]] = {}
+    passed: dict[tuple[str, int | str], set[str]] = {}
     used = {name for code in own_codes() for name in code.co_names}
     for file in files.values():
         names = vars(builtins) | vars(file.module)
@@ -130,8 +133,14 @@ def read_uses() -> Uses:
             function.read()
             returned.setdefault(code.co_name, []).extend(function.returned)
             stored += function.stored_calls
-            if len(function.results) == 1 and not code.co_flags & _SUSPENDING:
-                results[f"{_CALL}{id(code)}"] = function.results.pop()
+            for slot, form in function.passed:
+                passed.setdefault(slot, set()).add(form)
+            if not code.co_flags & _SUSPENDING:
+                pending[f"{_CALL}{id(code)}"] = function.results
+    for code in own_codes():
+        callee, parameters = code.co_qualname.removesuffix(".__init__").rpartition(".")[2], parameters_of(code)
+        for at, name in enumerate(parameters, -(parameters[:1] in (("self",), ("cls",)))):
+            pending[f"{_CALL}{id(code)} {name}"] = {form for key in (at, name) for form in passed.get((callee, key), ())}
     # A returned field counts only where a caller stores the result, as in `state = add(state)`.
     for target, (callee, *paths) in stored:
         for name, parameters, root, steps in returned.get(callee, ()):
@@ -145,10 +154,16 @@ def read_uses() -> Uses:
         uses.in_place.update((name, False) for name in [*uses.in_place] if name.startswith(":"))
     for sites in uses.sites.values():
         for at, (form, *rest) in enumerate(sites):
-            if form.startswith(_CALL):
-                found = results.get(form, "")
-                sites[at] = ("" if found.startswith(_CALL) else found, *rest)  # type: ignore[assignment]
+            sites[at] = (_resolved(form, pending), *rest)  # type: ignore[assignment]
     return uses
+
+
+def _resolved(form: str, pending: dict[str, set[str]]) -> str:
+    if not form.startswith(_CALL):
+        return form
+    # The entry is missing meanwhile, which ends a recursion.
+    forms = pending[form] = {_resolved(one, pending) for one in pending.pop(form, ())}
+    return min(forms) if len(forms) == 1 else ""
 
 
 def _loaded_names(returned: dict[str, list[_Returned]]) -> Counter[str]:
@@ -177,6 +192,8 @@ class _Function:
         self.stored_calls: list[tuple[str, tuple[str, ...]]] = []
         # The forms of the values that it returns, except None.
         self.results: set[str] = set()
+        # The forms of its arguments, except None, each with the callee's name and the position or keyword.
+        self.passed: list[tuple[tuple[str, int | str], str]] = []
         self._steps = [*instructions(code)]
         self._stack: list[_Value] = []
         self._locals: dict[str, _Value] = {name: _Value(name=name, path=name) for name in ("self", "ctx")}
@@ -184,7 +201,10 @@ class _Function:
         self._targets: list[str] = []
         self._fields: list[tuple[str, str]] = []
         self._stores = Counter(name for step in self._steps if "STORE" in step[1] for name in locals_of(code, *step[1:])[0])
-        self._stores.update(parameters_of(code))
+        for name in parameters_of(code):
+            if name not in self._stores:
+                self._locals.setdefault(name, _Value(f"{_CALL}{id(code)} {name}", path=name))
+            self._stores[name] += 1
 
     def read(self) -> None:
         # The stacks with which jumps arrive, by offset.
@@ -315,6 +335,10 @@ class _Function:
         return _Value(_BUILT[operation]) if operation in _BUILT else _UNKNOWN
 
     def _call(self, callee: _Value, arguments: list[_Value], keywords: tuple[str, ...]) -> _Value:
+        keys: tuple[int | str, ...] = (*range(len(arguments) - len(keywords)), *keywords)
+        self.passed += [
+            ((callee.name, key), one.form) for key, one in zip(keys, arguments, strict=False) if one.known is not None
+        ]
         if isinstance(cls := callee.known, type):
             # Dataclasses and named tuples store their arguments as they are.
             if fields := vars(cls).get("__match_args__"):

@@ -4,7 +4,7 @@ from collections.abc import Container, Iterator, Mapping
 from types import CodeType
 from typing import Any
 
-from .files import consumer_of, instructions, own_codes
+from .files import consumer_of, own_codes, steps_of
 from .keys import last_name
 
 
@@ -86,13 +86,18 @@ def refuse_old_fields(codes: list[CodeType], renamed: Mapping[str, str], variabl
 
 def _optional_keys(code: CodeType) -> Iterator[Any]:
     """Yields the keys whose absence raises nothing, as in `row.get("a")`, `getattr(row, "a", 0)` and `"a" in row`."""
-    steps = [step[1:] for step in instructions(code)]
+    steps = steps_of(code)
     words = [code.co_names[argument >> 1] if name in ("LOAD_ATTR", "LOAD_GLOBAL") else name for name, argument in steps]
     calls = [range(at, consumer_of(steps, at, 0)) for at, word in enumerate(words) if word in ("getattr", "hasattr")]
+    is_optional = calls or {"get", "pop", "setdefault", "CONTAINS_OP"} & {*words}
     for at in (at for at, word in enumerate(words) if word == "LOAD_CONST"):
+        key = code.co_consts[steps[at][1]]
         is_read = words[at - 1] in ("get", "pop", "setdefault") or any(at in call for call in calls)
         if is_read or words[consumer_of(steps, at + 1, 1)] == "CONTAINS_OP":
-            yield code.co_consts[steps[at][1]]
+            yield key
+        # A local may carry the key to such a place, as in `for key in ("a", "b")`.
+        elif is_optional and words[at + 1].startswith(("STORE_FAST", "STORE_DEREF", "GET_ITER")):
+            yield from key if type(key) is tuple else [key]
 
 
 def _old_name_error(old: str, new: str) -> NameError:

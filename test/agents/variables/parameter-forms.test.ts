@@ -1,0 +1,18 @@
+/** A stored value changes its form in the caller of the function that stores it. */
+import { expect, test } from "vitest";
+import { upgraded } from "./edited-programs.ts";
+
+const DUE = "«m.text|new Date(0)»";
+
+test.for([
+  ["function add(due) { jobs.push({ due }); }", `add(${DUE})`, 1],
+  ["const add = (due) => jobs.push(due), plan = (n, due) => add(due);", `plan(1, ${DUE})`, 1],
+  ["class Job { constructor(public due) {} }", `jobs.push(new Job(${DUE}), new Job(null))`, 1],
+  ["const planner = { plan(due) { jobs.push({ due }); } };", `planner.plan(${DUE})`, 1],
+  ["const add = (due) => jobs.push({ due });", `add(m.text); add(${DUE})`, 0],
+  ["function add(due) { due = `${due}`; jobs.push({ due }); }", `add(${DUE})`, 0],
+  ["function add(due, n) { jobs.push({ due }); if (n) add(due); }", "add(«m.text|'a'», 1)", 0],
+] as const)("forms are followed through parameters: %s %s", async ([top, change, count]) => {
+  const actor = await upgraded([`const jobs = []; ${top}`, change, "jobs"]);
+  expect(actor.report!.lost).toMatchObject(Array.from({ length: count }, () => ({ name: "jobs" })));
+});
