@@ -25,7 +25,7 @@ test.for([
     actor.upgrade(migrating("owed, rows = 0, []", text), { renames });
   expect(() => upgrade(code)).toThrow(`it uses ${name}, but spec.upgrade.rename applies first`);
   expect(
-    upgrade("print(hasattr(x, 'a'), 'euros'); x['owed'] *= 100; x['rows'][0]['cents'] *= 100").lost,
+    upgrade("was = x.get('a') or 'euros'; x['owed'] *= 100; x['rows'][0]['cents'] *= 100").lost,
   ).toEqual([]);
   expect(actor.run("owed, rows")).toBe("(300, [{'cents': 200}])");
 });

@@ -70,16 +70,16 @@ def add(text):
     expect(actor.run("history, by")).toBe("([{'content': 'a'}], {'a': 1})");
   });
 
-  test("is followed through parameters, unless calls differ or the function converts them", () => {
+  test("is followed through parameters, unless a call is only added or the function converts them", () => {
     const [old, next] = versions(`jobs, tasks, mixed, converted = [], [], [], []
 class Task:
     def __init__(self, due): self.due = due
 def plan(due): jobs.append({"due": due}); tasks.append(Task(due=due))
-def mix(one): mixed.append(one)
+def mix(one=()): mixed.append(one)
 def convert(one): one = one.strip(); converted.append(one)
 def add(text):
     plan(«text|int(text)»)
-    mix(text); mix(«text|1»)
+    mix(); «pass|mix([text])»
     convert(«text|Task(1)»)`);
     expect(names(actorAfter(old, "add('1')").upgrade(next))).toEqual(["jobs", "tasks"]);
   });

@@ -262,7 +262,7 @@ export class NatsTransport implements Transport {
         kind === "ask" ? ((answer as Partial<AskResult>).reply?.content.length ?? 0) : 0;
       this.sendCall(from, kind, { type: "answer", id, answer }, bytes);
     } catch (thrown) {
-      // A node that must leave fails its calls with the reason, such as a duplicate id. Another node can still serve them.
+      // The reason for which this node has left, such as a duplicate id, is not the caller's error. It retries at the next owner.
       const failure = failureOf(id, this.isClosed ? unanswered(this.self) : thrown);
       // A node that is refused for its version could not read a batch.
       if (!supports(versionMax, "callBatches")) this.send(from, failure);

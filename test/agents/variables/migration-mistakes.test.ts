@@ -99,6 +99,15 @@ test.for([
     "x.b = new Sum([5])",
     [{ n: 1 }, { n: 5 }],
   ],
+  [
+    "const a = { p: { n: 0 }, q: { n: 0 } }, b = { at: a.p }",
+    "a.p.n++",
+    "x.b.at = x.a.q; x.b.bag = []",
+    [
+      { p: { n: 1 }, q: { n: 0 } },
+      { at: { n: 0 }, bag: [] },
+    ],
+  ],
   ["let a = [{ id: 1 }]; const b = [...a]", "", "x.a = []", [[], [{ id: 1 }]]],
 ] as const)(
   "a migration of shared objects is accepted: %s; %s; %s",
@@ -208,3 +217,11 @@ test.for([
     );
   },
 );
+
+test("a method that a migration calls may count a word that equals an old name", async () => {
+  const top = `class Tally { n = {}; add(word) { this.n[word] = word in this.n ? this.n[word] + 1 : 1; } }
+    const rows = [], tally = new Tally(); «|${migration("x.tally.add(x.rows[0].unit)")}»`;
+  const renames = [{ from: "*.euros", to: "*.cents", beforeMigration: 0 }];
+  const program = [top, "rows.push({ «euros|cents»: 2, unit: 'euros' })", "tally.n"] as const;
+  expect(shown(await upgraded(program, { renames }))).toEqual({ euros: 1 });
+});

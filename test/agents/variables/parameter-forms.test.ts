@@ -9,7 +9,14 @@ test.for([
   ["const add = (due) => jobs.push(due), plan = (n, due) => add(due);", `plan(1, ${DUE})`, 1],
   ["class Job { constructor(public due) {} }", `jobs.push(new Job(${DUE}), new Job(null))`, 1],
   ["const planner = { plan(due) { jobs.push({ due }); } };", `planner.plan(${DUE})`, 1],
-  ["const add = (due) => jobs.push({ due });", `add(m.text); add(${DUE})`, 0],
+  ["const add = (due) => jobs.push({ due });", "add('a'); «add(1)|»", 0],
+  ["const add = (due) => jobs.push(due);", "add(['a', 'b'«|, 'c'»])", 0],
+  [
+    "const add = (due) => (Array.isArray(due) ? jobs.push(...due) : jobs.push(due));",
+    "add(«'a'|['a']»)",
+    0,
+  ],
+  ["const go = { add: (due) => jobs.push(due) };", `go.add(m.text); new Set().add(${DUE})`, 0],
   ["function add(due) { due = `${due}`; jobs.push({ due }); }", `add(${DUE})`, 0],
   ["function add(due, n) { jobs.push({ due }); if (n) add(due); }", "add(«m.text|'a'», 1)", 0],
 ] as const)("forms are followed through parameters: %s %s", async ([top, change, count]) => {

@@ -1,20 +1,18 @@
-/** Finds the arguments that the author's code passes to a parameter. Calls are matched by name, so it may find too many. */
-import type { AnyNode, CallExpression, Function as Code, NewExpression } from "acorn";
+/** Finds the arguments that the author's code passes to a parameter. Calls are matched by name, so it may find too many or too few. */
+import type { AnyNode, CallExpression, NewExpression } from "acorn";
 import { fullAncestor } from "acorn-walk";
+import { declarationOf, type Located } from "./expression-forms.ts";
 import { isAssigned, keyName, nameOf } from "./node-names.ts";
 
-/** An expression, with the way to it from within the bundle. */
-export interface Located {
-  readonly node: AnyNode;
-  readonly way: readonly AnyNode[];
-}
+/** Calls of these methods mostly go to built-in collections. */
+const OF_COLLECTIONS = /^\.(add|set|get|has|delete|push|unshift)$/;
 
 export class CallSites {
   /** The ways to the calls, by callee. The name of a method begins with a dot. */
   readonly #calls = new Map<string, AnyNode[][]>();
   readonly #names = new Map<AnyNode, string>();
-  /** The identifiers that each function assigns. */
-  readonly #assigned = new Map<AnyNode, Set<string>>();
+  /** The identifiers that each function assigns, or whose type it tests. It may convert those. */
+  readonly #converted = new Map<AnyNode, Set<string>>();
 
   constructor(statements: readonly AnyNode[]) {
     for (const statement of statements)
@@ -22,30 +20,30 @@ export class CallSites {
         if (node.type === "CallExpression" || node.type === "NewExpression")
           this.#calls.getOrInsert(calleeName(node.callee, way), []).push([...way]);
         else if ("params" in node) this.#names.set(node, declaredName(way));
-        else if (node.type === "Identifier" && isAssigned(way))
+        else if (node.type === "Identifier" && (isAssigned(way) || isTypeTest(way.at(-2))))
           for (const code of way.filter((one) => "params" in one))
-            this.#assigned.getOrInsert(code, new Set()).add(node.name);
+            this.#converted.getOrInsert(code, new Set()).add(node.name);
       });
   }
 
-  /** Takes a use of a parameter. `passed` returns nothing if the parameter may get other values too. */
-  parameterAt({ node, way }: Located): { parameter: AnyNode; passed: () => Located[] } {
-    const name = node.type === "Identifier" ? node.name : "";
-    const isNamed = (one: AnyNode): boolean => one.type === "Identifier" && one.name === name;
-    const code = way.findLast((one) => "params" in one && one.params.some(isNamed)) as AnyNode &
-      Code;
-    const index = code.params.findIndex(isNamed);
-    const passed = (): Located[] => {
-      const callee = this.#names.get(code);
-      if (!callee || this.#assigned.get(code)?.has(name)) return [];
-      return (this.#calls.get(callee) ?? []).flatMap((call) => {
-        const all = (call.at(-1) as CallExpression | NewExpression).arguments;
-        const argument = all.find(({ type }, i) => i === index || type === "SpreadElement");
-        return argument ? { node: argument, way: call } : [];
-      });
-    };
-    return { parameter: code.params[index]!, passed };
+  /** Returns nothing unless the expression is a parameter. */
+  argumentsFor({ node, way }: Located): Located[] {
+    if (node.type !== "Identifier") return [];
+    const { code, index } = declarationOf(node, way) ?? {};
+    const callee = code && this.#names.get(code);
+    if (!callee || OF_COLLECTIONS.test(callee) || this.#converted.get(code)?.has(node.name))
+      return [];
+    return (this.#calls.get(callee) ?? []).flatMap((call) => {
+      const all = (call.at(-1) as CallExpression | NewExpression).arguments;
+      const argument = all.find(({ type }, i) => i === index || type === "SpreadElement");
+      return argument ? { node: argument, way: call } : [];
+    });
   }
+}
+
+function isTypeTest(node: AnyNode | undefined): boolean {
+  if (node?.type === "CallExpression") return nameOf(node.callee) === "isArray";
+  return node !== undefined && "operator" in node && /^(type|instance)of$/.test(node.operator);
 }
 
 function calleeName(callee: AnyNode, way: readonly AnyNode[]): string {

@@ -1,7 +1,6 @@
 /** Tells which form the value of an expression has, as far as the program's text shows it. */
 import type { AnyNode, ReturnStatement } from "acorn";
 import { simple } from "acorn-walk";
-import type { CallSites, Located } from "./call-sites.ts";
 import { isEmptyLiteral, nameOf } from "./node-names.ts";
 
 export type Form =
@@ -23,17 +22,19 @@ const ANY_ARRAY: AnyNode = { type: "ArrayExpression", elements: [], start: 0, en
 /** Number of constants and calls through which an expression is followed. */
 const STEPS_MAX = 8;
 
+/** An expression, with the way to it from within the bundle. */
+export interface Located {
+  readonly node: AnyNode;
+  readonly way: readonly AnyNode[];
+}
+
 export class ExpressionForms {
   /** The functions of the bundle's top level, by their identifiers. */
   readonly #functions = new Map<string, AnyNode>();
   readonly #results = new Map<AnyNode, AnyNode | undefined>();
-  readonly #calls: CallSites;
-  /** By parameter. */
-  readonly #arguments = new Map<AnyNode, Located | undefined>();
 
   /** Takes the statements of the bundle's top level. */
-  constructor(statements: readonly AnyNode[], calls: CallSites) {
-    this.#calls = calls;
+  constructor(statements: readonly AnyNode[]) {
     for (const one of statements) {
       if (one.type === "FunctionDeclaration" && one.id) this.#functions.set(one.id.name, one);
       for (const { id, init } of one.type === "VariableDeclaration" ? one.declarations : [])
@@ -42,7 +43,7 @@ export class ExpressionForms {
     }
   }
 
-  /** Returns the expression that makes the value: that of a constant or an argument, what a function returns, or the default of a lookup in `collection`. */
+  /** Returns the expression that makes the value: that of a constant, what a function returns, or the default of a lookup in `collection`. */
   makerOf(start: Located, collection?: string): Located {
     let maker = start;
     for (let i = 0, next; i < STEPS_MAX && (next = this.#step(maker, collection)); i++)
@@ -72,25 +73,7 @@ export class ExpressionForms {
       return isOwn ? { node: node.right, way } : undefined;
     }
     const local = declarationOf(node, way);
-    if (local?.kind === "parameter") return this.#argumentFor({ node, way });
     return local?.kind === "const" && local.init ? { node: local.init, way } : undefined;
-  }
-
-  /** Takes a use of a parameter. Returns undefined unless all calls pass the same form. */
-  #argumentFor(use: Located): Located | undefined {
-    const { parameter, passed } = this.#calls.parameterAt(use);
-    if (!this.#arguments.has(parameter)) {
-      // Ends a recursion.
-      this.#arguments.set(parameter, undefined);
-      const makers = passed()
-        .map((one) => this.makerOf(one))
-        .filter(({ node }) => !isEmptyLiteral(node));
-      const forms = makers.map((one) =>
-        String([formOfNode(one.node), tupleLength(one.node), this.itemsOf(one)]),
-      );
-      if (new Set(forms).size === 1) this.#arguments.set(parameter, makers[0]);
-    }
-    return this.#arguments.get(parameter);
   }
 
   /** Returns undefined unless the callee is a plain function with one `return`. */
@@ -120,13 +103,13 @@ export function dottedName(node: AnyNode | undefined): string {
 export function declarationOf(
   node: AnyNode,
   way: readonly AnyNode[],
-): { kind: string; init: AnyNode | undefined } | undefined {
+): { kind: string; init?: AnyNode | undefined; code?: AnyNode; index?: number } | undefined {
   const isNamed = (id: AnyNode): boolean =>
     id.type === "Identifier" && node.type === "Identifier" && id.name === node.name;
   const start = node.type === "Identifier" ? way.findIndex((one) => "params" in one) : -1;
   for (const outer of start < 0 ? [] : way.slice(start).toReversed()) {
     if ("params" in outer && outer.params.some(isNamed))
-      return { kind: "parameter", init: undefined };
+      return { kind: "parameter", code: outer, index: outer.params.findIndex(isNamed) };
     for (const statement of outer.type === "BlockStatement" ? outer.body : []) {
       if (statement.type !== "VariableDeclaration") continue;
       const found = statement.declarations.find(({ id }) => isNamed(id));
@@ -160,12 +143,6 @@ export function formOfNode(node: AnyNode): Form | undefined {
   return name === undefined || /^(Array|Object|Proxy)$/.test(name)
     ? undefined
     : "an object of a class";
-}
-
-export function tupleLength(node: AnyNode): number | undefined {
-  const elements = node.type === "ArrayExpression" ? node.elements : [];
-  const isFixed = elements.length > 1 && elements.every((one) => one?.type !== "SpreadElement");
-  return isFixed ? elements.length : undefined;
 }
 
 function formOfCall(callee: AnyNode): Form | undefined {

@@ -236,7 +236,7 @@ function build(
     requireSameNames(sides, request.hasState === true);
   }
   builder.allowCollection();
-  copier.instances.finish();
+  copier.instances.finish(isMigrating);
   const blocked = carryTimers(sides, parts, request);
   builder.runJobs();
   copier.packages.finish(isMigrating);

@@ -6,7 +6,7 @@ import { own, refOf, UNDEFINED, type Word } from "./builder.ts";
 import type { CacheWrites } from "./cache-writes.ts";
 import { classAround, FIELD_SETTER, sourceOf, type Version } from "./code-matches.ts";
 import type { NewKey } from "./copier.ts";
-import { type FieldDefault, fillDefaults } from "./field-defaults.ts";
+import { type FieldDefault, fillDefaults, refuseEarlyReads } from "./field-defaults.ts";
 import { IS_SYMBOL, isBrand, isEmpty, type Item, type Ref, type Slot, SYMBOL } from "./items.ts";
 import type { Losses } from "./losses.ts";
 import type { Manifests } from "./manifests.ts";
@@ -78,7 +78,7 @@ export class Instances {
   readonly #parts: InstanceParts;
   readonly #plans = new Map<Ref, Plan | undefined>();
   readonly #getters = new Map<string, boolean>();
-  readonly #defaults = new Map<string, FieldDefault>();
+  readonly #defaults = new Map<string, FieldDefault | undefined>();
   readonly #unmade = new Map<Word, FieldDefault[]>();
   /** These are added last, because the check tells fields of one name apart by their order. */
   readonly #namesakes: [Plan, Word, PrivateField][] = [];
@@ -108,8 +108,6 @@ export class Instances {
         !this.#isTaken(name, item, placeIn(home, ref, 0))
       )
         this.#unset.push({ plan, object: shell, name, home });
-    // Reserves the object's place in the order of initialization.
-    if (plan.namesakes.length > 0) this.#unmade.getOrInsert(shell, []);
     for (const field of plan.namesakes) this.#namesakes.push([plan, shell, field]);
     let isMarked = false;
     return (slot, place) => {
@@ -237,17 +235,20 @@ export class Instances {
       namesake?.symbol ?? next.privates.get(name),
     ];
     const key = symbol === undefined ? name : own(symbol);
-    // A private field can't be assigned unless it exists.
-    if (symbol !== undefined) builder.define(object, key, UNDEFINED, PROPERTY_FLAG.all);
-    if (field?.isOwn !== true) return false;
-    const id = `${field.maker} ${name}`;
+    const id = `${field?.maker} ${name}`;
     const found = this.#defaults.getOrInsertComputed(`${prototype} ${id}`, () => {
+      if (field?.isOwn !== true) return undefined;
       const { objects } = this.#sides.next;
       const shapes = objects.cellValue(runtimeCell(objects, "variables/classes.ts:shapes")!);
       const make = builder.run(MAKER, own(shapes), own(field.maker), builder.string(name));
-      return { prototype, key, make, rank: next.order.indexOf(id) };
+      return refOf(make) === undefined
+        ? undefined
+        : { prototype, name, key, make, rank: next.order.indexOf(id) };
     });
-    return refOf(found.make) !== undefined && this.#unmade.getOrInsert(object, []).push(found) > 0;
+    if (found !== undefined) this.#unmade.getOrInsert(object, []).push(found);
+    // A migration can't assign a private field unless it exists.
+    if (symbol !== undefined) builder.define(object, key, UNDEFINED, PROPERTY_FLAG.all);
+    return found !== undefined;
   }
 
   lock(object: Word, item: Item): void {
@@ -255,10 +256,11 @@ export class Instances {
   }
 
   /** Runs when all variables have their values, because the first value of a field may read them. */
-  finish(): void {
+  finish(isMigrated = false): void {
     const { builder } = this.#sides;
     for (const [plan, object, field] of this.#namesakes.splice(0))
       if (!builder.hasOwn(object, own(field.symbol))) this.#make(plan, object, field.name, field);
+    if (isMigrated) refuseEarlyReads(builder, this.#unmade);
     fillDefaults(builder, this.#unmade);
     this.#unmade.clear();
     for (const { plan, object, name, home } of this.#unset.splice(0))

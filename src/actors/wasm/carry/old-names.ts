@@ -21,7 +21,8 @@ const TRAP = `(from, to, problem) => {
 }`;
 
 const STRING = /(["'`])(?:\\.|(?!\1)[^\\])*\1/g;
-const MEMBER = /(?<!\.)\.[\w$]+/g;
+/** Finds a member that is not called. */
+const FIELD = /(?<!\.)\.[\w$]+(?![\w$(])/g;
 /** Finds `word in counts`, but neither `"a" in row` nor a loop. */
 const TEST_OF_ANY_KEY = /(?<!"|(const|let|var) \w+) in /;
 
@@ -65,18 +66,18 @@ function isNamedInFunctions(program: Uint8Array, name: string): boolean {
   return sources.top.some((one) => one.origin === AUTHOR && sources.textOf(one).includes(name));
 }
 
-/** Returns the text of a function, and of the functions in the top-level variables that it names, directly or not. */
+/** Returns the text of a function, and of the functions and methods that it names, directly or not. */
 function textWithHelpers(next: Sides["next"], code: Word): string {
   const ref = refOf(code) ?? 0;
   const source = next.index.numbers.has(ref) && sourceOf(next, next.objects.bytecodeOf(ref));
   const sources = sourcesOf(next.program);
   const byName = Map.groupBy(
-    sources.top.filter(({ origin }) => origin === AUTHOR),
-    ({ label }) => label.split(" ", 1)[0],
+    sources.all.filter(({ origin, parent }) => origin === AUTHOR && (!parent || parent.fields)),
+    ({ label }) => label.split(" ").at(-1),
   );
   const texts = new Set(source ? [sources.textOf(source)] : []);
   for (const text of texts)
-    for (const word of wordsOf(text.replaceAll(MEMBER, "")))
+    for (const word of wordsOf(text.replaceAll(FIELD, "")))
       for (const helper of byName.get(word) ?? []) texts.add(sources.textOf(helper));
   return [...texts].join("\n");
 }

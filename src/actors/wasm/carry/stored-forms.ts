@@ -7,7 +7,7 @@ import {
   ExpressionForms,
   type Form,
   formOfNode,
-  tupleLength,
+  type Located,
 } from "./expression-forms.ts";
 import { isEmptyLiteral, keyName, nameOf } from "./node-names.ts";
 
@@ -44,11 +44,23 @@ export class StoredForms {
   readonly fields: Sites = new Map();
   /** For each name that is assigned: whether it only gets longer copies of itself, as in `history = [...history, text]`. */
   readonly onlyGrows = new Map<string, boolean>();
+  readonly #calls: CallSites;
   readonly #forms: ExpressionForms;
 
   /** Takes the statements of the bundle's top level. */
   constructor(statements: readonly AnyNode[], isOwn: (statement: AnyNode) => boolean) {
-    this.#forms = new ExpressionForms(statements, new CallSites(statements.filter(isOwn)));
+    this.#calls = new CallSites(statements.filter(isOwn));
+    this.#forms = new ExpressionForms(statements);
+  }
+
+  /** Returns the expressions that calls pass to a parameter, directly or through other parameters. Each counts as a further site. */
+  #passedTo(start: Located): AnyNode[] {
+    const makers = new Map([[start.node, start]]);
+    for (const maker of makers.values())
+      for (const one of this.#calls.argumentsFor(maker))
+        if (!isEmptyLiteral(one.node))
+          makers.getOrInsertComputed(one.node, () => this.#forms.makerOf(one));
+    return [...makers.values()].slice(1).map(({ node }) => node);
   }
 
   /** Takes the way to each node of the author's files. It begins within the bundle. */
@@ -65,6 +77,8 @@ export class StoredForms {
       const maker = this.#forms.makerOf({ node: value, way }, isItem ? name : undefined);
       const length = isItem ? tupleLength(maker.node) : undefined;
       sites.getOrInsert(name, []).push({ form: formOfNode(maker.node), isItem, length, ...facts });
+      for (const passed of this.#passedTo(maker))
+        sites.get(name)!.push({ form: formOfNode(passed), isItem, ...facts });
       const form = isItem ? undefined : this.#forms.itemsOf(maker);
       // The length of a mapped tuple is not known.
       if (form !== undefined && form !== "an array")
@@ -104,6 +118,12 @@ export class StoredForms {
       this.onlyGrows.set(name, grows && this.onlyGrows.get(name) !== false);
     }
   }
+}
+
+function tupleLength(node: AnyNode): number | undefined {
+  const elements = node.type === "ArrayExpression" ? node.elements : [];
+  const isFixed = elements.length > 1 && elements.every((one) => one?.type !== "SpreadElement");
+  return isFixed ? elements.length : undefined;
 }
 
 /** Returns `a` for `[...a, b]` and for `a.concat(b)`. */

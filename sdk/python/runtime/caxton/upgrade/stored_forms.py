@@ -44,7 +44,7 @@ _RESULTS |= dict.fromkeys("datetime.now utcnow today fromisoformat fromtimestamp
 _ADDING = ("append", "appendleft", "add", "insert", "setdefault")
 # Until all functions are read, the form of a function's result is this, followed by the id of its code.
 # That of a parameter has the parameter's name too.
-_CALL = "("
+_PENDING = "("
 # The results of these operators are stored where they were read. Each has its operator as its head.
 _IN_PLACE = ("+=", "|=", "-=", "&=", "^=")
 # The functions of `heapq` and `bisect` that rely on the order of a list begin with these.
@@ -121,9 +121,9 @@ def read_uses() -> Uses:
     uses = Uses({}, set(), set(), {}, set(), {})
     returned: dict[str, list[_Returned]] = {}
     stored: list[tuple[str, tuple[str, ...]]] = []
-    # The forms that each result and parameter may have.
-    pending: dict[str, set[str]] = {}
-    passed: dict[tuple[str, int | str], set[str]] = {}
+    # The forms that each pending form stands for.
+    pending: dict[str, list[str]] = {}
+    passed: dict[tuple[str, int | str], list[str]] = {}
     used = {name for code in own_codes() for name in code.co_names}
     for file in files.values():
         names = vars(builtins) | vars(file.module)
@@ -134,13 +134,18 @@ def read_uses() -> Uses:
             returned.setdefault(code.co_name, []).extend(function.returned)
             stored += function.stored_calls
             for slot, form in function.passed:
-                passed.setdefault(slot, set()).add(form)
-            if not code.co_flags & _SUSPENDING:
-                pending[f"{_CALL}{id(code)}"] = function.results
+                passed.setdefault(slot, []).append(form)
+            if len(function.results) == 1 and not code.co_flags & _SUSPENDING:
+                pending[f"{_PENDING}{id(code)}"] = [*function.results]
     for code in own_codes():
         callee, parameters = code.co_qualname.removesuffix(".__init__").rpartition(".")[2], parameters_of(code)
-        for at, name in enumerate(parameters, -(parameters[:1] in (("self",), ("cls",)))):
-            pending[f"{_CALL}{id(code)} {name}"] = {form for key in (at, name) for form in passed.get((callee, key), ())}
+        positional = [name for name in parameters[: code.co_argcount] if name not in ("self", "cls")]
+        # A function that tests types may convert its arguments.
+        for key, name in (
+            () if "isinstance" in code.co_names else (*enumerate(positional), *zip(parameters, parameters, strict=True))
+        ):
+            # Each call counts as a site, and "" stands for the default and for indirect calls.
+            pending.setdefault(f"{_PENDING}{id(code)} {name}", [""]).extend(passed.get((callee, key), ()))
     # A returned field counts only where a caller stores the result, as in `state = add(state)`.
     for target, (callee, *paths) in stored:
         for name, parameters, root, steps in returned.get(callee, ()):
@@ -153,17 +158,17 @@ def read_uses() -> Uses:
     if "update" in used:
         uses.in_place.update((name, False) for name in [*uses.in_place] if name.startswith(":"))
     for sites in uses.sites.values():
-        for at, (form, *rest) in enumerate(sites):
-            sites[at] = (_resolved(form, pending), *rest)  # type: ignore[assignment]
+        sites[:] = [(form, *site[1:]) for site in sites for form in _resolved(site[0], pending)]
     return uses
 
 
-def _resolved(form: str, pending: dict[str, set[str]]) -> str:
-    if not form.startswith(_CALL):
-        return form
-    # The entry is missing meanwhile, which ends a recursion.
-    forms = pending[form] = {_resolved(one, pending) for one in pending.pop(form, ())}
-    return min(forms) if len(forms) == 1 else ""
+def _resolved(start: str, pending: dict[str, list[str]]) -> list[str]:
+    forms, seen = [start], set()
+    for form in forms:
+        if form.startswith(_PENDING) and form not in seen:
+            seen.add(form)
+            forms += pending.get(form, [""])
+    return [form for form in forms if not form.startswith(_PENDING)]
 
 
 def _loaded_names(returned: dict[str, list[_Returned]]) -> Counter[str]:
@@ -203,7 +208,7 @@ class _Function:
         self._stores = Counter(name for step in self._steps if "STORE" in step[1] for name in locals_of(code, *step[1:])[0])
         for name in parameters_of(code):
             if name not in self._stores:
-                self._locals.setdefault(name, _Value(f"{_CALL}{id(code)} {name}", path=name))
+                self._locals.setdefault(name, _Value(f"{_PENDING}{id(code)} {name}", path=name))
             self._stores[name] += 1
 
     def read(self) -> None:
@@ -336,9 +341,11 @@ class _Function:
 
     def _call(self, callee: _Value, arguments: list[_Value], keywords: tuple[str, ...]) -> _Value:
         keys: tuple[int | str, ...] = (*range(len(arguments) - len(keywords)), *keywords)
-        self.passed += [
-            ((callee.name, key), one.form) for key, one in zip(keys, arguments, strict=False) if one.known is not None
-        ]
+        # Calls of these methods mostly go to built-in collections.
+        if callee.name not in (*_MUTATORS, "get") or callee.known is not ABSENT:
+            self.passed += [
+                ((callee.name, key), one.form) for key, one in zip(keys, arguments, strict=False) if one.known is not None
+            ]
         if isinstance(cls := callee.known, type):
             # Dataclasses and named tuples store their arguments as they are.
             if fields := vars(cls).get("__match_args__"):
@@ -368,7 +375,7 @@ class _Function:
             item = _item_of(holder, arguments[0])
             return item._replace(default=arguments[-1].form) if len(arguments) == 2 else item
         if type(callee.known) is FunctionType and is_own(callee.known):
-            return _Value(f"{_CALL}{id(callee.known.__code__)}")
+            return _Value(f"{_PENDING}{id(callee.known.__code__)}")
         return _Value(_RESULTS.get(callee.name) or _RESULTS.get(f"{callee.owner}.{callee.name}", ""))
 
     def _note_entry(self, owner: _Value, key: _Value, value: _Value) -> None:
@@ -387,7 +394,7 @@ class _Function:
     def _note_change(self, holder: _Value, if_unknown: str) -> None:
         if holder.key is not None and holder.name:
             self._note_key(holder.name.removesuffix("[]"), holder.key)
-        is_just_made = holder.form and not holder.form.startswith(_CALL)
+        is_just_made = holder.form and not holder.form.startswith(_PENDING)
         if not is_just_made and (name := if_unknown if holder.name in ("", "self") else holder.name):
             self._changed.add(ANY_FIELD if name == "__dict__" else name)
 

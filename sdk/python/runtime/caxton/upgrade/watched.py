@@ -89,14 +89,18 @@ def _optional_keys(code: CodeType) -> Iterator[Any]:
     steps = steps_of(code)
     words = [code.co_names[argument >> 1] if name in ("LOAD_ATTR", "LOAD_GLOBAL") else name for name, argument in steps]
     calls = [range(at, consumer_of(steps, at, 0)) for at, word in enumerate(words) if word in ("getattr", "hasattr")]
-    is_optional = calls or {"get", "pop", "setdefault", "CONTAINS_OP"} & {*words}
+
+    def is_key(at: int) -> bool:
+        is_read = words[at - 1] in ("get", "pop", "setdefault") or any(at in call for call in calls)
+        return is_read or words[consumer_of(steps, at + 1, 1)] == "CONTAINS_OP"
+
+    # A local may hold the key, as in `for key in ("a", "b")`.
+    has_local_key = any(word in ("LOAD_FAST", "LOAD_DEREF") and is_key(at) for at, word in enumerate(words))
     for at in (at for at, word in enumerate(words) if word == "LOAD_CONST"):
         key = code.co_consts[steps[at][1]]
-        is_read = words[at - 1] in ("get", "pop", "setdefault") or any(at in call for call in calls)
-        if is_read or words[consumer_of(steps, at + 1, 1)] == "CONTAINS_OP":
+        if is_key(at):
             yield key
-        # A local may carry the key to such a place, as in `for key in ("a", "b")`.
-        elif is_optional and words[at + 1].startswith(("STORE_FAST", "STORE_DEREF", "GET_ITER")):
+        elif has_local_key and words[at + 1].startswith(("STORE_FAST", "STORE_DEREF", "GET_ITER")):
             yield from key if type(key) is tuple else [key]
 
 
