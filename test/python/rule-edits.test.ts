@@ -71,17 +71,19 @@ def add(text):
   });
 
   test("is followed through parameters, unless a call is only added or the function converts them", () => {
-    const [old, next] = versions(`jobs, tasks, mixed, converted = [], [], [], []
+    const [old, next] = versions(`jobs, tasks, mixed, converted, counts = [], [], [], [], []
 class Task:
     def __init__(self, due): self.due = due
 def plan(due): jobs.append({"due": due}); tasks.append(Task(due=due))
+def count(n): counts.append({"n": «n|int(n)»})
 def mix(one=()): mixed.append(one)
 def convert(one): one = one.strip(); converted.append(one)
 def add(text):
     plan(«text|int(text)»)
+    count(text); count(0)
     mix(); «pass|mix([text])»
     convert(«text|Task(1)»)`);
-    expect(names(actorAfter(old, "add('1')").upgrade(next))).toEqual(["jobs", "tasks"]);
+    expect(names(actorAfter(old, "add('1')").upgrade(next))).toEqual(["jobs", "tasks", "counts"]);
   });
 
   test("is refused in the keys of dicts, unless they are unknown, constant or still stored", () => {

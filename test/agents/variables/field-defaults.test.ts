@@ -36,17 +36,31 @@ test.for(["n", "#n"])("a new field reads the dropped field %s", async (name) => 
   expect([actor.report!.lost, shown(actor)]).toEqual([[], 2]);
 });
 
-test("a new field reads the same field along a long list, but not around a ring", async () => {
-  const run = (end: string) =>
+test.for([
+  ["class Row { prev = all.pop(); «|n = (this.prev?.n ?? 0) + 1» }", 3000, [3000]],
+  ["class Row { «|n = Math.max(...all.map((row) => row.n ?? 0)) + 1» }", 3, [1, 2, 3]],
+  ["class Base { «|k = 1; n = this.k * 0» } class Row extends Base { «|k = 5» }", 1, [0]],
+  [
+    "const seats = [1, 2]; class Part { «|k = 10» } class Row { part = new Part(); «|n = seats.shift() * this.part.k» }",
+    2,
+    [10, 20],
+  ],
+] as const)("new fields are initialized in a working order: %s", async ([top, count, values]) => {
+  const change = `for (let i = 0; i < ${count}; i++) all.push(new Row())`;
+  expect(
+    shown(await upgraded([`const all = []; ${top}`, change, "all.map(({ n }) => n)"])),
+  ).toEqual(values);
+});
+
+test("an object that a migration freezes gets its new private field, and is refused for a public one", async () => {
+  const run = (name: string) =>
     upgraded([
-      "class Link { prev = last; «|depth = (this.prev?.depth ?? 0) + 1» } let last;",
-      `for (let i = 0; i < 3000; i++) last = new Link(); ${end}`,
-      "last.depth",
+      `class Row { «|${name} = 1; get k() { return this.${name}; }» } const all = []; «|${migration("x.all.forEach(Object.freeze)")}»`,
+      "all.push(new Row())",
+      "all[0].k",
     ]);
-  expect(shown(await run(""))).toBe(3000);
-  await expect(run("last.prev.prev = last")).rejects.toThrow(
-    "depth of another object has no value",
-  );
+  expect(shown(await run("#n"))).toBe(1);
+  await expect(run("n")).rejects.toThrow("before it has the new field n");
 });
 
 test.for(["sum", "#sum"])(

@@ -188,6 +188,10 @@ test.for([
   ],
   ["const a = { rows: [] }, b = [a.rows]", "x.b.unshift(0); x.b[1] = [...x.b[1]]"],
   ["const a = { rows: [] }, b = { view: { rows: a.rows } }", "x.b.view = { rows: [...x.a.rows] }"],
+  [
+    "const a = { at: { n: 0 } }, b = { at: a.at }; export const add = () => a.at.n++",
+    "x.b.at = { N: x.b.at.n }",
+  ],
   ["const a = ['p'«|, 'q'»]; let b = a", "x.b.push('q'); x.b = null"],
 ] as const)(
   "a migration can't split or duplicate another variable's data: %s",

@@ -7,6 +7,9 @@ const DUE = "«m.text|new Date(0)»";
 test.for([
   ["function add(due) { jobs.push({ due }); }", `add(${DUE})`, 1],
   ["const add = (due) => jobs.push(due), plan = (n, due) => add(due);", `plan(1, ${DUE})`, 1],
+  ["const add = (due) => jobs.push(«due|{ due }»);", "add('a'); add(1)", 1],
+  ["const add = (due) => jobs.push({ due });", "add('a'); add(«1|'b'»)", 0],
+  ["const go = { log: (due) => jobs.push(due) };", `go.log(m.text); console.log(${DUE})`, 0],
   ["class Job { constructor(public due) {} }", `jobs.push(new Job(${DUE}), new Job(null))`, 1],
   ["const planner = { plan(due) { jobs.push({ due }); } };", `planner.plan(${DUE})`, 1],
   ["const add = (due) => jobs.push({ due });", "add('a'); «add(1)|»", 0],

@@ -6,6 +6,7 @@ import { isAssigned, keyName, nameOf } from "./node-names.ts";
 
 /** Calls of these methods mostly go to built-in collections. */
 const OF_COLLECTIONS = /^\.(add|set|get|has|delete|push|unshift)$/;
+const FOREIGN = /^(console|ctx|log|JSON|Math|Object|Array|Date|Promise)$/;
 
 export class CallSites {
   /** The ways to the calls, by callee. The name of a method begins with a dot. */
@@ -47,7 +48,8 @@ function isTypeTest(node: AnyNode | undefined): boolean {
 }
 
 function calleeName(callee: AnyNode, way: readonly AnyNode[]): string {
-  if (callee.type === "MemberExpression") return `.${nameOf(callee)}`;
+  if (callee.type === "MemberExpression")
+    return FOREIGN.test(nameOf(callee.object)) ? "" : `.${nameOf(callee)}`;
   const named =
     callee.type === "Super"
       ? way.findLast((one) => one.type === "ClassDeclaration" || one.type === "ClassExpression")

@@ -1,6 +1,6 @@
 /**
- * Evaluates the initializers of new fields for carried objects, in the order of their declarations. An initializer throws if it reads
- * a field that another object does not have yet, and is retried when other fields have their values.
+ * Evaluates the initializers of new fields for carried objects, in the order of their declarations. An initializer may read a new field
+ * of another object. A public one is then evaluated on demand. Reading a private one throws, and the reader is retried later.
  */
 import { PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
 import { type Builder, failUpgrade, own, UNDEFINED, type Word } from "./builder.ts";
@@ -16,71 +16,120 @@ export interface FieldDefault {
   readonly rank: number;
 }
 
-/** Makes reading a missing public field throw, as reading a private one does. Returns the function that undoes this. */
-const TRAP = `(state, prototype, key) => {
+/** Returns the function that removes the getter. It throws instead of recursing, because a linked list would overflow the stack. */
+const ON_DEMAND = `(state, prototype, key, make) => {
+  const define = (object, value) => (Reflect.defineProperty(object, key, { __proto__: null, value, writable: true, enumerable: true, configurable: true }), value);
+  let isRunning = false;
   const isAdded = !(key in prototype) && Reflect.defineProperty(prototype, key, {
     __proto__: null,
     configurable: true,
-    get() { if (this !== state.object) throw new TypeError(key + " of another object has no value yet"); },
-    set(value) { Reflect.defineProperty(this, key, { __proto__: null, value, writable: true, enumerable: true, configurable: true }); },
+    get() {
+      if (this === state.object) return undefined;
+      if (isRunning || make === state.make || Object.getPrototypeOf(this) !== prototype) throw state;
+      isRunning = true;
+      try { return define(this, make.call(this)); } finally { isRunning = false; }
+    },
+    set(value) { define(this, value); },
   });
   return () => isAdded && delete prototype[key];
 }`;
 /** Returns `state` if the initializer throws. */
 const ATTEMPT = `(state, object, make) => {
-  try { return make.call(state.object = object); } catch (error) { state.error = error; return state; }
+  try { return (state.make = make).call(state.object = object); } catch { return state; }
 }`;
-
 /** Returns undefined unless a value looks like a sum with `undefined`. */
 const FROM_UNDEFINED = `(value) => value !== value || (typeof value === "string" && /^undefined./.test(value)) || undefined`;
 
-/** Initializers run after the migrations, whose results they may read. So a migration's `row.total += 1` would store NaN. */
-export function refuseEarlyReads(builder: Builder, due: ReadonlyMap<Word, FieldDefault[]>): void {
-  for (const [object, fields] of due)
-    for (const { name, key } of fields)
+export class FieldDefaults {
+  readonly #builder: Builder;
+  /** By object. */
+  readonly #due = new Map<Word, FieldDefault[]>();
+
+  constructor(builder: Builder) {
+    this.#builder = builder;
+  }
+
+  add(object: Word, field: FieldDefault): void {
+    this.#due.getOrInsert(object, []).push(field);
+  }
+
+  /** Initializers run after the migrations, whose results they may read. So a migration's `row.total += 1` would store NaN. */
+  refuseEarlyReads(carried: ReadonlySet<string>): void {
+    for (const [object, { name, key }] of this.#all()) {
+      const value = this.#valueOf(object, key);
       if (
-        builder.hasOwn(object, key) &&
-        builder.run(FROM_UNDEFINED, builder.get(object, key)) !== UNDEFINED
+        value !== UNDEFINED &&
+        this.#builder.run(FROM_UNDEFINED, value) !== UNDEFINED &&
+        !carried.has(name)
       )
         failUpgrade(
           `a migration leaves NaN or "undefined…" in the new field ${name}. New fields get their defaults after the migrations, so assign them before you read them`,
         );
-}
-
-/** Takes the fields by object, and skips those that have a value. */
-export function fillDefaults(builder: Builder, due: ReadonlyMap<Word, FieldDefault[]>): void {
-  if (due.size === 0) return;
-  const state = builder.run("() => ({ __proto__: null })");
-  const undoers: Word[] = [];
-  for (const { prototype, key } of new Set(due.values().flatMap((fields) => fields)))
-    if (typeof key === "string")
-      undoers.push(builder.run(TRAP, state, own(prototype), builder.string(key)));
-  const fill = (object: Word, { key, make }: FieldDefault): boolean => {
-    if (builder.hasOwn(object, key) && builder.get(object, key) !== UNDEFINED) return true;
-    const value = builder.run(ATTEMPT, state, object, make);
-    if (value !== state) builder.define(object, key, value, PROPERTY_FLAG.all);
-    return value !== state;
-  };
-  for (const [object, fields] of due) {
-    fields.sort((a, b) => a.rank - b.rank);
-    for (const { key } of fields)
-      if (
-        typeof key !== "string" &&
-        builder.hasOwn(object, key) &&
-        builder.get(object, key) === UNDEFINED
-      )
-        builder.remove(object, key);
-  }
-  for (let waiting = [...due]; waiting.length > 0;) {
-    let filled = 0;
-    for (const [object, fields] of waiting)
-      for (; fields.length > 0 && fill(object, fields[0]!); filled++) fields.shift();
-    // With alternating directions, a linked list takes two rounds.
-    waiting = waiting.filter(([, fields]) => fields.length > 0).toReversed();
-    if (filled === 0 && waiting.length > 0) {
-      const rethrow = builder.run("(state) => () => { throw state.error; }", state);
-      builder.call(rethrow, UNDEFINED, [], "the first value of a new field fails: ");
     }
   }
-  for (const undo of undoers) builder.call(undo, UNDEFINED, []);
+
+  /** Skips the fields that have a value. */
+  fill(): void {
+    if (this.#due.size === 0) return;
+    const builder = this.#builder;
+    for (const fields of this.#due.values()) fields.sort((a, b) => a.rank - b.rank);
+    for (const [object, key] of this.#emptyPrivates())
+      if (builder.run("(one) => Object.isExtensible(one) || undefined", object) !== UNDEFINED)
+        builder.remove(object, key);
+    this.#fillByDependency();
+    // The rest fail, or read each other, as an id does that exceeds those of all other rows.
+    for (const [object, key] of this.#emptyPrivates())
+      builder.define(object, key, UNDEFINED, PROPERTY_FLAG.all);
+    for (const [object, field] of this.#all())
+      if (this.#valueOf(object, field.key) === UNDEFINED)
+        this.#set(
+          object,
+          field,
+          builder.call(field.make, object, [], "the first value of a new field fails: "),
+        );
+    this.#due.clear();
+  }
+
+  #fillByDependency(): void {
+    const builder = this.#builder;
+    const state = builder.run("() => ({ __proto__: null })");
+    const undoers: Word[] = [];
+    for (const { prototype, key, make } of new Set(this.#all().map(([, field]) => field)))
+      if (typeof key === "string")
+        undoers.push(builder.run(ON_DEMAND, state, own(prototype), builder.string(key), make));
+    const attempt = (object: Word, field: FieldDefault): boolean => {
+      if (this.#valueOf(object, field.key) !== UNDEFINED) return true;
+      const value = builder.run(ATTEMPT, state, object, field.make);
+      if (value !== state) this.#set(object, field, value);
+      return value !== state;
+    };
+    for (let waiting = [...this.#due], filled = 1; filled > 0;) {
+      filled = 0;
+      for (const [object, fields] of waiting)
+        for (; fields.length > 0 && attempt(object, fields[0]!); filled++) fields.shift();
+      // With alternating directions, a linked list takes two rounds.
+      waiting = waiting.filter(([, fields]) => fields.length > 0).toReversed();
+    }
+    for (const undo of undoers) builder.call(undo, UNDEFINED, []);
+  }
+
+  *#all(): Generator<[Word, FieldDefault]> {
+    for (const [object, fields] of this.#due) for (const field of fields) yield [object, field];
+  }
+
+  *#emptyPrivates(): Generator<[object: Word, key: Word]> {
+    for (const [object, { key }] of this.#all())
+      if (typeof key !== "string" && this.#valueOf(object, key) === UNDEFINED) yield [object, key];
+  }
+
+  #valueOf(object: Word, key: string | Word): Word {
+    return this.#builder.hasOwn(object, key) ? this.#builder.get(object, key) : UNDEFINED;
+  }
+
+  #set(object: Word, { name, key }: FieldDefault, value: Word): void {
+    if (!this.#builder.define(object, key, value, PROPERTY_FLAG.all) && value !== UNDEFINED)
+      failUpgrade(
+        `a migration freezes an object before it has the new field ${name}. Assign the field first`,
+      );
+  }
 }

@@ -42,7 +42,9 @@ export class FormChanges {
     const successor = this.#successors
       .getOrInsert(sites!, new Map())
       .getOrInsertComputed(form, () =>
-        isStillMade(form, sites!) ? undefined : successorOf(form, sites!),
+        viewsOf(sites!)
+          .map((one) => (isStillMade(form, one) ? undefined : successorOf(form, one)))
+          .find(Boolean),
       );
     const other = successor ?? (form === "an array" && this.#otherTuple(held as Ref, sites!));
     if (!other) return;
@@ -154,6 +156,13 @@ export class FormChanges {
       fields: edited(old.fields, fresh.fields),
     };
   }
+}
+
+/** Returns the sites without the arguments of calls, and then with them, unless the old calls passed several forms. */
+function viewsOf(sites: EditedSites): EditedSites[] {
+  const direct = (some: readonly Site[]): Site[] => some.filter(({ isPassed }) => !isPassed);
+  const passed = new Set(sites[0].flatMap(({ form, isPassed }) => (isPassed && form) || []));
+  return [[direct(sites[0]), direct(sites[1])], ...(passed.size > 1 ? [] : [sites])];
 }
 
 /** A collection may have items of several forms, and a site of unknown form may have made another one all along. */

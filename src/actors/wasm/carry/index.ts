@@ -236,7 +236,7 @@ function build(
     requireSameNames(sides, request.hasState === true);
   }
   builder.allowCollection();
-  copier.instances.finish(isMigrating);
+  copier.instances.finish(isMigrating && request.checksNames !== false);
   const blocked = carryTimers(sides, parts, request);
   builder.runJobs();
   copier.packages.finish(isMigrating);

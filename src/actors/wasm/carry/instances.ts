@@ -6,7 +6,7 @@ import { own, refOf, UNDEFINED, type Word } from "./builder.ts";
 import type { CacheWrites } from "./cache-writes.ts";
 import { classAround, FIELD_SETTER, sourceOf, type Version } from "./code-matches.ts";
 import type { NewKey } from "./copier.ts";
-import { type FieldDefault, fillDefaults, refuseEarlyReads } from "./field-defaults.ts";
+import { type FieldDefault, FieldDefaults } from "./field-defaults.ts";
 import { IS_SYMBOL, isBrand, isEmpty, type Item, type Ref, type Slot, SYMBOL } from "./items.ts";
 import type { Losses } from "./losses.ts";
 import type { Manifests } from "./manifests.ts";
@@ -37,7 +37,7 @@ interface Layout {
   /** The class that declares each field. */
   readonly fields: ReadonlyMap<string, { readonly maker: Ref; readonly isOwn: boolean }>;
   readonly privates: ReadonlyMap<string, Ref>;
-  /** The class and the name of each field, in the order of their declarations. */
+  /** The `fieldId` of each field, in the order of their declarations. */
   readonly order: readonly string[];
   /** All private fields. Two classes may each declare the same name. */
   readonly declared: readonly PrivateField[];
@@ -79,7 +79,9 @@ export class Instances {
   readonly #plans = new Map<Ref, Plan | undefined>();
   readonly #getters = new Map<string, boolean>();
   readonly #defaults = new Map<string, FieldDefault | undefined>();
-  readonly #unmade = new Map<Word, FieldDefault[]>();
+  readonly #unmade: FieldDefaults;
+  /** The new names of renamed fields. */
+  readonly #newNames = new Set<string>();
   /** These are added last, because the check tells fields of one name apart by their order. */
   readonly #namesakes: [Plan, Word, PrivateField][] = [];
   /** The new fields without an expression, which only a migration can set. */
@@ -89,6 +91,7 @@ export class Instances {
   constructor(sides: Sides, parts: InstanceParts) {
     this.#sides = sides;
     this.#parts = parts;
+    this.#unmade = new FieldDefaults(sides.builder);
   }
 
   /** Gives the shell of an object what only its new class has. */
@@ -172,6 +175,7 @@ export class Instances {
       added.includes(twin) && !item.slots.some((one) => one.name === twin && one.flags !== HIDDEN);
     if (!next.fields.has(name) && (old.fields.get(name)?.isOwn ?? true))
       name = twinsOf(name).find((twin) => isFree(twin) && !this.#converts(item, slot)) ?? name;
+    if (name !== slot.name) this.#newNames.add(name);
     const isHidden = slot.key === undefined && name.startsWith("#");
     if (
       name === slot.name &&
@@ -235,7 +239,7 @@ export class Instances {
       namesake?.symbol ?? next.privates.get(name),
     ];
     const key = symbol === undefined ? name : own(symbol);
-    const id = `${field?.maker} ${name}`;
+    const id = fieldId(field?.maker, name);
     const found = this.#defaults.getOrInsertComputed(`${prototype} ${id}`, () => {
       if (field?.isOwn !== true) return undefined;
       const { objects } = this.#sides.next;
@@ -245,7 +249,7 @@ export class Instances {
         ? undefined
         : { prototype, name, key, make, rank: next.order.indexOf(id) };
     });
-    if (found !== undefined) this.#unmade.getOrInsert(object, []).push(found);
+    if (found !== undefined) this.#unmade.add(object, found);
     // A migration can't assign a private field unless it exists.
     if (symbol !== undefined) builder.define(object, key, UNDEFINED, PROPERTY_FLAG.all);
     return found !== undefined;
@@ -256,13 +260,12 @@ export class Instances {
   }
 
   /** Runs when all variables have their values, because the first value of a field may read them. */
-  finish(isMigrated = false): void {
+  finish(checksMigrations = false): void {
     const { builder } = this.#sides;
     for (const [plan, object, field] of this.#namesakes.splice(0))
       if (!builder.hasOwn(object, own(field.symbol))) this.#make(plan, object, field.name, field);
-    if (isMigrated) refuseEarlyReads(builder, this.#unmade);
-    fillDefaults(builder, this.#unmade);
-    this.#unmade.clear();
+    if (checksMigrations) this.#unmade.refuseEarlyReads(this.#newNames);
+    this.#unmade.fill();
     for (const { plan, object, name, home } of this.#unset.splice(0))
       if (!builder.hasOwn(object, name))
         this.#sides.report.note(
@@ -310,6 +313,11 @@ export class Instances {
   }
 }
 
+/** A subclass may redeclare a public field, but each class has its own private ones. */
+function fieldId(maker: Ref | undefined, name: string): string {
+  return name.startsWith("#") ? `${maker} ${name}` : name;
+}
+
 /** Returns the function of `Object` that has locked an object. */
 function lockOf({ id, slots }: Item): string {
   const fields = slots.filter(({ kind, key }) => kind === "field" && key === undefined);
@@ -337,7 +345,7 @@ function layoutOf(version: Version, prototype: Ref): Layout {
     const source = classAround(sourceOf(version, objects.bytecodeOf(maker!)));
     for (const name of source?.fields ?? []) {
       layout.fields.set(name, { maker, isOwn: origin === AUTHOR });
-      layout.order.push(`${maker!} ${name}`);
+      layout.order.push(fieldId(maker, name));
     }
     if (source !== undefined && isPackage(origin))
       texts.push(() => sourcesOf(program).stemsOf(source));

@@ -75,6 +75,8 @@ function textWithHelpers(next: Sides["next"], code: Word): string {
     sources.all.filter(({ origin, parent }) => origin === AUTHOR && (!parent || parent.fields)),
     ({ label }) => label.split(" ").at(-1),
   );
+  // All migrations have this name.
+  byName.delete("run");
   const texts = new Set(source ? [sources.textOf(source)] : []);
   for (const text of texts)
     for (const word of wordsOf(text.replaceAll(FIELD, "")))

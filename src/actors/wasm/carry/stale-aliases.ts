@@ -54,20 +54,21 @@ export class StaleAliases {
     const withData = new Set(writes.dirty.values().map((number) => pairs.of(number)));
     const holds = ({ cell }: TopVariable, ref: Ref): boolean =>
       next.objects.cellValue(cell) === ref;
-    const gains = new Map<string, ReadonlySet<string>>();
-    const hasCopy = ({ home, alias, ref }: Link): boolean => {
-      const { live } = this.#settling;
-      const gained = gains.getOrInsertComputed(`${home.cell} ${alias.cell}`, () => {
-        const known = [this.#watched.get(alias)!.uses, usesOf(home), next.index.numbers];
-        const made = usesOf(alias)
-          .keys()
-          .filter((one) => !known.some((refs) => refs.has(one)));
-        return new Set(made.flatMap((one) => traitsOf(live, one)));
+    const copies = new Map<string, boolean>();
+    // The alias has gained objects, and none of them is another row of `home`.
+    const hasCopy = ({ home, alias }: Link): boolean =>
+      copies.getOrInsertComputed(`${home.cell} ${alias.cell}`, () => {
+        const before = this.#watched.get(alias)!.uses;
+        const gained = [
+          ...usesOf(alias)
+            .keys()
+            .filter((ref) => !before.has(ref)),
+        ];
+        return (
+          gained.some((ref) => !next.index.numbers.has(ref)) &&
+          !gained.some((ref) => has(home, ref) && isMergeable(this.#settling.live, ref))
+        );
       });
-      // A variable or a table without fixed fields may get a copy under other keys.
-      const isOpen = holds(alias, ref) || next.objects.read(ref).slots.length === 0;
-      return isOpen ? gained.size > 0 : traitsOf(live, ref).some((trait) => gained.has(trait));
-    };
     // A copy is meant to leave `DEFAULTS` behind, and `here = rooms.hall` may move on to another row.
     const mayLeave = (link: Link): boolean =>
       link.home.name === link.home.name!.toUpperCase() ||
@@ -83,12 +84,6 @@ export class StaleAliases {
         report.lose({ name, reason: "changed", detail });
       }
   }
-}
-
-/** A converted copy probably has a field name of its original. "" stands for any collection. */
-function traitsOf(objects: Objects, ref: Ref): string[] {
-  const { id, slots } = objects.read(ref);
-  return id === CLASS.object && slots.length > 0 ? slots.map(({ name }) => name) : [""];
 }
 
 /** Whether a first object is a collection, or has a field that the code assigns. This actor may not have used it yet. */

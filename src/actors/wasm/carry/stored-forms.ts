@@ -17,6 +17,8 @@ export interface Site {
   readonly form: Form | undefined;
   /** True if it is stored in a collection. */
   readonly isItem?: boolean;
+  /** True for an argument whose parameter is stored. */
+  readonly isPassed?: boolean;
   /** The length of an array literal that may be a tuple. */
   readonly length?: number | undefined;
   /** True if it is stored in a variable of a function, or in the collection of one. */
@@ -78,7 +80,7 @@ export class StoredForms {
       const length = isItem ? tupleLength(maker.node) : undefined;
       sites.getOrInsert(name, []).push({ form: formOfNode(maker.node), isItem, length, ...facts });
       for (const passed of this.#passedTo(maker))
-        sites.get(name)!.push({ form: formOfNode(passed), isItem, ...facts });
+        sites.get(name)!.push({ form: formOfNode(passed), isItem, isPassed: true, ...facts });
       const form = isItem ? undefined : this.#forms.itemsOf(maker);
       // The length of a mapped tuple is not known.
       if (form !== undefined && form !== "an array")

@@ -18,7 +18,7 @@ const PURPOSES = {
 const TO_FOLLOW =
   "To give the edited constant its new value in all actors, and let stored references follow it";
 const HINTS: Partial<Record<LostData["reason"], string>> = {
-  gone: "If it has moved into another object, or has another form, move it in a migration: see docs/agents/upgrades.md.",
+  gone: "If it has moved into another object, or has another form, move it in a migration: see docs/agents/upgrades.md. In TypeScript, export a variable that the code declares but no longer uses: the bundler leaves it out.",
   class:
     "In TypeScript, export a class that the code declares but no longer uses: the bundler leaves it out. If its static fields or its objects have moved, move them in a migration, which in TypeScript can read them with `select`, and dropOnce the class: see docs/agents/upgrades.md.",
   changed:

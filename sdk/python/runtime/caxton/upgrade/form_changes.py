@@ -1,11 +1,12 @@
 """Finds stored values whose form the new code no longer gives to their place, such as a string where it now stores a dict."""
 
 from collections import Counter
+from collections.abc import Iterator
 from typing import Any
 
 from .files import is_own
 from .shapes import NAMED, shapes
-from .stored_forms import Site, Sites, form_of, read_uses, tuple_form
+from .stored_forms import PASSED, Site, Sites, form_of, read_uses, tuple_form
 from .written import ATTRIBUTE, ENTRY, ITEM, KEY, VARIABLE, Slot
 
 
@@ -36,10 +37,9 @@ class FormChanges:
     def judge(self, slot: Slot) -> str:
         """Returns the end of a sentence if another form has taken the place of the value's, or else ""."""
         cls = type(slot.value)
-        for place in filter(self.edited.__contains__, _places_of(slot)):
+        for place, old, new in self._forms_for(slot):
             # `False` is a usual value of a variable that is empty.
             form = "" if shapes[cls].kind == NAMED or (cls is bool and slot.kind == VARIABLE) else form_of(cls)
-            old, new = ([site[0] for site in sites if _fits(site, slot)] for sites in self.edited[place])
             # A named tuple serves as a plain one too.
             as_tuple = ("a tuple", tuple_form(len(slot.value))) if isinstance(slot.value, tuple) else ()
             # A collection may have items of several forms, and a site of unknown form may have made another one all along.
@@ -50,6 +50,14 @@ class FormChanges:
                 verb = "has a key that is" if slot.kind == KEY else "is"
                 return f" {verb} {tuple_form(len(slot.value)) if cls is tuple else form}, but the new code stores {other} there"
         return ""
+
+    def _forms_for(self, slot: Slot) -> Iterator[tuple[str, list[str], list[str]]]:
+        """Yields the old and new forms without the arguments of calls, then with them, unless the old calls passed several."""
+        for place in filter(self.edited.__contains__, _places_of(slot)):
+            old, new = ([site[0] for site in sites if _fits(site, slot)] for sites in self.edited[place])
+            yield place, [one for one in old if one[:1] != PASSED], [one for one in new if one[:1] != PASSED]
+            if len({one for one in old if one[:1] == PASSED != one}) < 2:
+                yield place, [one.lstrip(PASSED) for one in old], [one.lstrip(PASSED) for one in new]
 
     def _is_key_dropped(self, slot: Slot, forms: set[str], old: list[str], new: list[str]) -> bool:
         """Whether only the old code computes keys of these forms. A dict may have a record's fields beside computed keys."""

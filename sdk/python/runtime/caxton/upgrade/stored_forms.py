@@ -12,6 +12,8 @@ from .files import code_lists, files, instructions, is_own, locals_of, own_codes
 from .shapes import ABSENT, parameters_of
 
 OF_CLASS = "an object of a class"
+# Begins the form of an argument whose parameter is stored.
+PASSED = ">"
 # Fields that tell the kind of a dict.
 TAGS = ("role", "type", "kind")
 # Stand for a collection and an object without a known name, such as a parameter, that the code changes by a computed key.
@@ -168,7 +170,8 @@ def _resolved(start: str, pending: dict[str, list[str]]) -> list[str]:
         if form.startswith(_PENDING) and form not in seen:
             seen.add(form)
             forms += pending.get(form, [""])
-    return [form for form in forms if not form.startswith(_PENDING)]
+    own, *passed = [form for form in forms if not form.startswith(_PENDING)] or [""]
+    return [own, *(PASSED + form for form in passed)]
 
 
 def _loaded_names(returned: dict[str, list[_Returned]]) -> Counter[str]:
@@ -342,7 +345,7 @@ class _Function:
     def _call(self, callee: _Value, arguments: list[_Value], keywords: tuple[str, ...]) -> _Value:
         keys: tuple[int | str, ...] = (*range(len(arguments) - len(keywords)), *keywords)
         # Calls of these methods mostly go to built-in collections.
-        if callee.name not in (*_MUTATORS, "get") or callee.known is not ABSENT:
+        if is_own(callee.known) if isinstance(callee.known, (type, FunctionType)) else callee.name not in (*_MUTATORS, "get"):
             self.passed += [
                 ((callee.name, key), one.form) for key, one in zip(keys, arguments, strict=False) if one.known is not None
             ]

@@ -95,7 +95,9 @@ def _optional_keys(code: CodeType) -> Iterator[Any]:
         return is_read or words[consumer_of(steps, at + 1, 1)] == "CONTAINS_OP"
 
     # A local may hold the key, as in `for key in ("a", "b")`.
-    has_local_key = any(word in ("LOAD_FAST", "LOAD_DEREF") and is_key(at) for at, word in enumerate(words))
+    has_local_key = any(
+        word in ("LOAD_FAST", "LOAD_DEREF") and words[at + 1] != "CONTAINS_OP" and is_key(at) for at, word in enumerate(words)
+    )
     for at in (at for at, word in enumerate(words) if word == "LOAD_CONST"):
         key = code.co_consts[steps[at][1]]
         if is_key(at):
