@@ -498,3 +498,45 @@ test("environment variables of handlers are kept, and those of imports follow ed
     "['c', 'c', 'own', None]",
   );
 });
+
+describe("a first object that the edit gives a subclass", () => {
+  const STORES = `class Store:
+    def __init__(self): self.rows = []
+class Counted(Store):
+    def __init__(self): super().__init__(); self.calls = 0
+`;
+
+  test.for([
+    ["store = «Store|Counted»()", "store"],
+    ["app = {'db': «Store|Counted»()}", "app['db']"],
+  ] as const)("gets it, and loses no data in a rollback: %s", ([top, path]) => {
+    const [old, next] = versions(STORES + top);
+    const actor = actorAfter(old, `${path}.rows.append(1)`);
+    const show = () => actor.run(`type(${path}).__name__, vars(${path})`);
+    expect(actor.upgrade(next)).toMatchObject(FINE);
+    expect(show()).toBe("('Counted', {'rows': [1], 'calls': 0})");
+    actor.run(`setattr(${path}, "calls", 2)`);
+    expect(actor.upgrade(old, { isRollback: true }).lost).toEqual([]);
+    expect(show()).toBe("('Store', {'rows': [1], 'calls': 2})");
+  });
+
+  test.for([
+    ["a built-in base", "class A(dict): pass\nclass B(A): pass", "store['n'] = 1"],
+    [
+      "a property for an attribute",
+      "class A:\n    n = 0\nclass B(A):\n    n = property(lambda self: 5)",
+      "store.n = 1",
+    ],
+    [
+      "other fields",
+      "class A:\n    def __init__(self): self.n = 0\nclass B(A):\n    def __init__(self): self.k = 0",
+      "store.n = 1",
+    ],
+  ] as const)("is refused if it has %s", ([, classes, change]) => {
+    const [old, next] = versions(`${classes}\nstore = «A|B»()`);
+    const actor = actorAfter(old, change);
+    expect(actor.upgrade(next).lost).toHaveLength(1);
+    expect(actor.upgrade(next, { keep: ["store"] }).lost).toEqual([]);
+    expect(actor.run("type(store).__name__")).toBe("'A'");
+  });
+});

@@ -4,6 +4,7 @@ import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
 import { bundleAgent } from "../../src/base/bundling/bundling.ts";
+import { side } from "../agents/variables/edited-programs.ts";
 import { build, Running } from "../agents/variables/versions.ts";
 import { WITH_CACHES, WITH_DATA } from "./programs-with-caches.ts";
 import { STATEFUL } from "./programs-with-data.ts";
@@ -162,5 +163,62 @@ test.each(["ajv", "immutable", "nanostores", "yjs"])(
       [],
       actor.ask("b"),
     ]);
+  },
+);
+
+test.for([
+  [`import { Record } from "immutable"; const Row = Record({ a: 1«|, b: 2» });`, "Row()"],
+  [
+    `import { Record } from "immutable"; class Row extends Record({ a: 1«|, b: 2» }) {}`,
+    "new Row()",
+  ],
+  [
+    `import Ajv from "ajv"; const ajv = new Ajv(), S = { properties: { a: true«|, b: false» } };`,
+    "ajv.validate(S, { b: 1 })",
+  ],
+  [
+    `import Ajv from "ajv"; const ajv = new Ajv().addSchema({ properties: { a: true«|, b: false» } }, "s");`,
+    "ajv.validate('s', { b: 1 })",
+  ],
+  [
+    `import memoize from "lodash/memoize"; const S = { a: 1«|, b: 2» }, keys = memoize((one) => Object.keys(one));`,
+    "keys(S)",
+  ],
+  [
+    `import { createSelector } from "@reduxjs/toolkit"; const S = { a: 1«|, b: 2» }, keys = createSelector([(one) => one], (one) => Object.keys(one));`,
+    "keys(S)",
+  ],
+  [
+    `import { computed, reactive } from "@vue/reactivity"; const S = reactive({ a: 1«|, b: 2» }), keys = computed(() => Object.keys(S));`,
+    "keys.value",
+  ],
+  [
+    `import { z } from "zod"; const S = z.object({ a: z.number()«|, b: z.number()» });`,
+    "S.parse({ a: 1, b: 2 })",
+  ],
+  [
+    `import H from "handlebars/dist/cjs/handlebars"; const f = H.compile("{{a}}", { strict: true«|, noEscape: true» });`,
+    "f({ a: '<' })",
+  ],
+  [
+    `import Fuse from "fuse.js"; const f = new Fuse(["abcd"], { distance: 9«|, threshold: 0» });`,
+    "f.search('abd')",
+  ],
+  [
+    `import { createActor, createMachine } from "xstate"; const m = createMachine({ initial: "a", states: { a: { on: { x: "a"«|, y: "b"» } }, b: {} } });`,
+    "createActor(m).start().getSnapshot().can({ type: 'y' })",
+  ],
+] as const)(
+  "a package does not miss a new field of a definition that it read on first use: %s",
+  async ([top, view]) => {
+    const source = `${top} export const onMessage = () => JSON.stringify(${view});`;
+    const actor = new Running(await built(side(source, 0)));
+    actor.ask("a");
+    const edited = await built(side(source, 1));
+    let next = actor.upgrade(edited);
+    const drop = next.report!.lost.map(({ name }) => name);
+    expect(actor.upgrade(edited, { keep: drop }).report!.lost).toEqual([]);
+    if (drop.length > 0) next = actor.upgrade(edited, { drop });
+    expect([next.report!.lost, next.ask("a")]).toEqual([[], new Running(edited).ask("a")]);
   },
 );

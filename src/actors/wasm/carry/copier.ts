@@ -36,6 +36,7 @@ import {
 import type { Losses } from "./losses.ts";
 import type { Manifests } from "./manifests.ts";
 import { fieldNoter } from "./missed-edits.ts";
+import type { Owners } from "./owners.ts";
 import { ParkedPackages } from "./parked-packages.ts";
 import { Parking } from "./parking.ts";
 import { type Place, pathOf, placeIn, upFrom } from "./places.ts";
@@ -46,6 +47,7 @@ import { movedArgument } from "./stored-arguments.ts";
 
 export interface CopierParts {
   readonly edits: Edits;
+  readonly owners: Owners;
   readonly manifests: Manifests;
   readonly cacheWrites: CacheWrites;
   readonly losses: Losses;
@@ -73,6 +75,8 @@ export class Copier {
   readonly #strings = new Map<number, Word>();
   readonly #due: { readonly ref: Ref; readonly item: Item; readonly place: Place }[] = [];
   readonly #order: Ref[] = [];
+  /** Whether each object is a function or a prototype. */
+  readonly #results = new Map<Ref, boolean>();
   #nesting = 0;
 
   constructor(sides: Sides, parts: CopierParts) {
@@ -137,6 +141,13 @@ export class Copier {
     const isCode = actor.classId(ref) < 0 || edits.isDefinition(number);
     if (home.root.variable !== undefined && this.#isApart(number, place, isCode)) return undefined;
     if (isCode) return counterpart;
+    const stale = edits.within(number, "compiled");
+    if (stale !== undefined && this.#isCompiled(ref, number, place) && !manifests.isKept(home))
+      report.conflict(
+        place,
+        `is a package's result for ${pathOf(home)}, and the edit changes ${pathOf(home)}${stale}`,
+        number,
+      );
     const edit = place.parent === undefined ? undefined : edits.within(number, "stored");
     if (edit === undefined) return counterpart;
     const isAround = upFrom(place).some(({ holder }) => holder === ref);
@@ -159,6 +170,28 @@ export class Copier {
         home.root,
       );
     return isCopied ? undefined : counterpart;
+  }
+
+  /** Whether a package has derived something from a constant, such as a validator from a schema. It is then a key, or a field of the result. */
+  #isCompiled(ref: Ref, number: number, place: Place): boolean {
+    const { actor, first, writes } = this.#sides;
+    const { root, holder, step } = place;
+    if (root.origin !== AUTHOR || typeof step !== "object" || actor.originOf(ref) !== undefined)
+      return false;
+    // A selector also has the first state of a store as a weak key, long after handlers have replaced it.
+    const isKey =
+      step.key === ref && (step.kind !== "weak" || first.index.holdersOf(number).length === 1);
+    const isOfResult =
+      step.kind === "field" &&
+      this.#results.getOrInsertComputed(
+        holder!,
+        (one) => actor.isCode(one) || actor.field(one, "constructor") !== undefined,
+      );
+    return (
+      (isKey || isOfResult) &&
+      !writes.leadsToChange(number) &&
+      this.#parts.owners.of(place) !== undefined
+    );
   }
 
   /** Whether a prototype is a plain object of the author, as in `Object.create(DEFAULTS)`. Inheriting from that is a stored reference. */

@@ -18,8 +18,11 @@ export interface Edit extends Pair {
   readonly isListEdited: boolean;
 }
 
-/** For a stored reference, only unwritten data counts, and new fields may arrive. Within an object of a package, all counts. */
-type Strictness = "stored" | "package";
+/**
+ * For a stored reference, only unwritten data counts, and new fields may arrive. Within an object of a package, all counts, except new
+ * fields of the author's literals. In a constant that a package has compiled, these count too.
+ */
+type Strictness = "stored" | "package" | "compiled";
 
 const DERIVING = /^(computed|atom|derived|createSelector)$/;
 /** The function `computed` of this package has another name in the bundle. */
@@ -33,6 +36,7 @@ export class Edits {
   #formulas: Map<number, string> | undefined;
   readonly #found = {
     stored: new Map<number, string | undefined>(),
+    compiled: new Map<number, string | undefined>(),
     package: new Map<number, string | undefined>(),
   };
 
@@ -210,6 +214,7 @@ export class Edits {
       gained.find(
         (one) =>
           !mayGain ||
+          strictness === "compiled" ||
           one.kind === "entry" ||
           (strictness === "stored" && this.#isOptional(one, was)),
       );

@@ -5,8 +5,8 @@ from typing import Any
 
 from .classes import Missing, is_stand_in
 from .closures import Closure, class_of
-from .files import is_standard
-from .shapes import ABSENT, ATOMS, NAMED, OBJECT, REMADE, shapes
+from .files import is_own, is_standard
+from .shapes import ABSENT, ATOMS, NAMED, OBJECT, REMADE, attributes_of, shapes
 
 
 def is_code(value: Any) -> bool:
@@ -20,6 +20,21 @@ def fits(ours: Any, theirs: Any) -> bool:
     kind = shapes[type(ours)].kind
     is_converted = kind > OBJECT and kind == shapes[type(theirs)].kind and not shapes[type(theirs)].package
     return theirs is not ABSENT and (type(ours) is type(theirs) or (is_converted and is_standard(type(ours).__module__)))
+
+
+def has_related_class(ours: Any, theirs: Any) -> bool:
+    classes = type(ours), type(theirs)
+    return classes[0] is not classes[1] and object not in classes and (issubclass(*classes) or issubclass(*classes[::-1]))
+
+
+def takes_class(ours: Any, theirs: Any) -> bool:
+    """Whether a first object can become one of a subclass or base class. A package's base class may depend on the fields."""
+    classes = (*type(ours).__mro__[:-1], *type(theirs).__mro__[:-1])
+    is_plain = all(is_own(cls) or cls.__module__ in ("abc", "typing") for cls in classes)
+    if not (is_plain and has_related_class(ours, theirs) and shapes[type(theirs)].has_dict):
+        return False
+    # A property would hide the attribute of its name.
+    return not any(hasattr(getattr(type(theirs), name, None), "__set__") for name in attributes_of(ours))
 
 
 def has_other_form(ours: Any, theirs: Any) -> bool:

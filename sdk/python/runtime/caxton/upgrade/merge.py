@@ -19,7 +19,7 @@ from .closures import Closure
 from .compare import Base, has_parts, is_equal_leaf, is_iterator, order_of, slots_of
 from .constants import first_objects
 from .files import is_own
-from .forms import fits, give_state, has_other_form, is_code, mixes_bool, takes_state
+from .forms import fits, give_state, has_other_form, has_related_class, is_code, mixes_bool, takes_class, takes_state
 from .keys import last_name
 from .lists import Lists
 from .memos import AGAIN, cached_properties, can_be_made_again
@@ -305,7 +305,7 @@ class Merge:
         if not has_parts(ours):
             if theirs is not ABSENT and shapes[type(theirs)].kind != LEAF:
                 self.moved.setdefault(id(ours), (ours, theirs))
-        elif self.is_free(ours, theirs) and fits(ours, theirs):
+        elif self.is_free(ours, theirs) and (fits(ours, theirs) or takes_class(ours, theirs)):
             self.pair(ours, ours, theirs, place)
         elif id(ours) not in self.moved or self.moved[id(ours)][1] is not theirs:
             self.last(partial(self._settle, ours, theirs, place, keep))
@@ -328,6 +328,8 @@ class Merge:
             self.refuse_form(ours, theirs, place)
         elif self.base.inputs and id(theirs) in self._claimed:
             self.conflicts.append(("value", place, _STALE_ALIAS))
+        elif has_related_class(ours, theirs) and not place.is_kept:
+            self.conflicts.append(("changed", place, f" has data, and the edit makes it a {type(theirs).__name__}"))
         elif keep is None or place.owner is not None or id(theirs) in self._claimed:
             self.conflicts.append(("changed", place, " has data, but the new first value has nothing that is clearly the same"))
         else:

@@ -125,7 +125,7 @@ def read_uses() -> Uses:
     stored: list[tuple[str, tuple[str, ...]]] = []
     # The forms that each pending form stands for.
     pending: dict[str, list[str]] = {}
-    passed: dict[tuple[str, int | str], list[str]] = {}
+    passed: dict[tuple[str, object], list[str]] = {}
     used = {name for code in own_codes() for name in code.co_names}
     for file in files.values():
         names = vars(builtins) | vars(file.module)
