@@ -521,6 +521,11 @@ class Counted(Store):
   });
 
   test.for([
+    [
+      "an inner object",
+      "class A: pass\nclass B(A):\n    def __init__(self): self.inner = A()",
+      "store.n = 1",
+    ],
     ["a built-in base", "class A(dict): pass\nclass B(A): pass", "store['n'] = 1"],
     [
       "a property for an attribute",

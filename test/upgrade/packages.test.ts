@@ -4,6 +4,7 @@ import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
 import { bundleAgent } from "../../src/base/bundling/bundling.ts";
+import { checked } from "../agents/variables/checked.ts";
 import { side } from "../agents/variables/edited-programs.ts";
 import { build, Running } from "../agents/variables/versions.ts";
 import { WITH_CACHES, WITH_DATA } from "./programs-with-caches.ts";
@@ -181,6 +182,10 @@ test.for([
     "ajv.validate('s', { b: 1 })",
   ],
   [
+    `import Ajv from "ajv"; const S = { properties: { a: true«|, b: false» } }; let check;`,
+    "(check ??= new Ajv().compile(S))({ b: 1 })",
+  ],
+  [
     `import memoize from "lodash/memoize"; const S = { a: 1«|, b: 2» }, keys = memoize((one) => Object.keys(one));`,
     "keys(S)",
   ],
@@ -222,3 +227,23 @@ test.for([
     expect([next.report!.lost, next.ask("a")]).toEqual([[], new Running(edited).ask("a")]);
   },
 );
+
+test("a row gains a field although a store has it as a key", async () => {
+  const source = `import { createStore } from "zustand/vanilla"; const TEA = { a: 1«|, b: 2» }, store = createStore(() => ({}));
+    export function onMessage({ text }) { if (text === "a") store.setState({ cart: new Map([[TEA, 3]]) }); return JSON.stringify([...store.getState().cart]); }`;
+  const actor = new Running(await built(side(source, 0)));
+  actor.ask("a");
+  const next = actor.upgrade(await built(side(source, 1)));
+  expect([next.report!.lost, next.ask("b")]).toEqual([[], '[[{"a":1,"b":2},3]]']);
+});
+
+test("an upgrade that would lose a graph that a handler has made, with its checkpoints is refused", async () => {
+  const [top, write] = WITH_DATA["LangGraph with a graph that a handler has made"]!;
+  const { actor, edited } = await usedAndEdited(
+    `${top} export async function onMessage({ text }) { ${write}; return "first"; }`,
+  );
+  const empty = new Running(actor.code).upgrade(edited);
+  expect(checked(actor.solo, empty.solo, empty.report!).lost).toContainEqual(
+    expect.objectContaining({ name: "agent" }),
+  );
+});

@@ -39,6 +39,7 @@ test.for(["n", "#n"])("a new field reads the dropped field %s", async (name) => 
 test.for([
   ["class Row { prev = all.pop(); «|n = (this.prev?.n ?? 0) + 1» }", 3000, [3000]],
   ["class Row { «|n = Math.max(...all.map((row) => row.n ?? 0)) + 1» }", 3, [1, 2, 3]],
+  ["class Base { «|n = 0» } class Row extends Base { «|k = 5; n = this.k» }", 1, [5]],
   ["class Base { «|k = 1; n = this.k * 0» } class Row extends Base { «|k = 5» }", 1, [0]],
   [
     "const seats = [1, 2]; class Part { «|k = 10» } class Row { part = new Part(); «|n = seats.shift() * this.part.k» }",
@@ -78,3 +79,11 @@ test.for(["sum", "#sum"])(
       await expect(run(`x.all[0].n += ${term}`)).rejects.toThrow(`in the new field ${name}.`);
   },
 );
+
+test("a new field that gets no value in time is refused", async () => {
+  const top = `class Seat { «|id = Math.max(...all.map((row) => row.seat.id ?? 0)) + 1» }
+    class Row { seat = new Seat(); «|label = "seat " + this.seat.id» } const all = [];`;
+  await expect(upgraded([top, "all.push(new Row(), new Row())", "all"])).rejects.toThrow(
+    "the new field label reads one",
+  );
+});

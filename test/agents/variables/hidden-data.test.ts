@@ -1,6 +1,6 @@
 /** Edits after which data arrives whole, but where the new code would not find it. */
 import { expect, test } from "vitest";
-import { upgraded } from "./edited-programs.ts";
+import { migration, upgraded } from "./edited-programs.ts";
 import { agent, changed, rename, shown, upgrade } from "./versions.ts";
 
 test("code that turns to a new variable with the name of one with data is refused, until a rename", async () => {
@@ -158,4 +158,19 @@ test("an unwritten variable with an equal value does not stand in for a renamed 
       isRollback: true,
     }),
   ).rejects.toThrow("can't be undone");
+});
+
+test("an object with data that the edit wraps in a subclass needs a migration", async () => {
+  const run = (more: string) =>
+    upgraded([
+      `class Store { rows = []; } class Cached extends Store { constructor(public inner) { super(); } }
+      const store = «new Store()|new Cached(new Store()); ${more}»;`,
+      "store.rows.push(1)",
+      "store.inner?.rows ?? 0",
+    ]);
+  expect((await run("")).report!.lost).toMatchObject([{ name: "store", reason: "value" }]);
+  const moved = await run(
+    migration("x.store = new Cached(Object.assign(new Store(), { rows: x.store.rows }))"),
+  );
+  expect([moved.report!.lost, shown(moved)]).toEqual([[], [1]]);
 });

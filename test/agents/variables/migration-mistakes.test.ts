@@ -192,6 +192,10 @@ test.for([
     "const a = { at: { n: 0 } }, b = { at: a.at }; export const add = () => a.at.n++",
     "x.b.at = { N: x.b.at.n }",
   ],
+  [
+    "const a = { rows: [{}] }, b = { rows: a.rows }",
+    "x.b.rows[0].tags = []; x.b.rows = [...x.b.rows]",
+  ],
   ["const a = ['p'«|, 'q'»]; let b = a", "x.b.push('q'); x.b = null"],
 ] as const)(
   "a migration can't split or duplicate another variable's data: %s",

@@ -1,12 +1,12 @@
 /** Finds the arguments that the author's code passes to a parameter. Calls are matched by name, so it may find too many or too few. */
 import type { AnyNode, CallExpression, NewExpression } from "acorn";
 import { fullAncestor } from "acorn-walk";
-import { declarationOf, type Located } from "./expression-forms.ts";
+import { declarationOf, dottedName, type Located } from "./expression-forms.ts";
 import { isAssigned, keyName, nameOf } from "./node-names.ts";
 
 /** Calls of these methods mostly go to built-in collections. */
 const OF_COLLECTIONS = /^\.(add|set|get|has|delete|push|unshift)$/;
-const FOREIGN = /^(console|ctx|log|JSON|Math|Object|Array|Date|Promise)$/;
+const FOREIGN = /^(console|ctx|ctx\.log|JSON|Math|Object|Array|Date|Promise)$/;
 
 export class CallSites {
   /** The ways to the calls, by callee. The name of a method begins with a dot. */
@@ -49,7 +49,7 @@ function isTypeTest(node: AnyNode | undefined): boolean {
 
 function calleeName(callee: AnyNode, way: readonly AnyNode[]): string {
   if (callee.type === "MemberExpression")
-    return FOREIGN.test(nameOf(callee.object)) ? "" : `.${nameOf(callee)}`;
+    return FOREIGN.test(dottedName(callee.object)) ? "" : `.${nameOf(callee)}`;
   const named =
     callee.type === "Super"
       ? way.findLast((one) => one.type === "ClassDeclaration" || one.type === "ClassExpression")

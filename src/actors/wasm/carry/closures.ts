@@ -2,12 +2,13 @@
 import { AUTHOR } from "../heap/heap.ts";
 import { withoutNumber } from "../heap/program-outline.ts";
 import { own, type Word } from "./builder.ts";
-import { sourceOf } from "./code-matches.ts";
-import type { Item, Slot } from "./items.ts";
+import { classAround, FIELD_SETTER, sourceOf } from "./code-matches.ts";
+import type { Item, Ref, Slot } from "./items.ts";
 import { isPackage } from "./owners.ts";
 import type { Place } from "./places.ts";
 import type { Code, TopName } from "./scopes.ts";
 import type { Sides } from "./sides.ts";
+import type { Source } from "./sources.ts";
 import { type UnusedCell, UnusedCells } from "./unused-cells.ts";
 import { packageOf } from "../upgrade-check/known-caches.ts";
 
@@ -19,6 +20,8 @@ export class Closures {
   readonly #sides: Sides;
   readonly #save: (bytecode: number) => string;
   readonly #loaded = new Map<number, number>();
+  /** The cells that the members of each class have captured. */
+  readonly #ofClasses = new Map<Source, Slot[]>();
 
   /** `save` returns the serialised form of a bytecode of the old memory. */
   constructor(sides: Sides, save: (bytecode: number) => string) {
@@ -53,7 +56,11 @@ export class Closures {
           pairs.code.renamedCell(item.bytecode, bytecode, code.identifiers[i]!));
       const slot = stored.find(({ name }) => name === old);
       const top =
-        typeof captured === "string" ? undefined : next.objects.scopes.cellsById().get(captured.id);
+        typeof captured === "string"
+          ? slot
+            ? undefined
+            : this.#ofClass(bytecode, captured)
+          : next.objects.scopes.cellsById().get(captured.id);
       const found = top === undefined ? slot && cellFor(slot) : own(top);
       const cell =
         found ?? (TOP_LEVEL_FLAG.test(code.identifiers[i]!) ? builder.cell() : undefined);
@@ -69,6 +76,34 @@ export class Closures {
     const heirs = this.#heirs(item.bytecode, code);
     for (const slot of unused) this.unused.due.push({ item, slot, shell, place, heirs });
     return shell;
+  }
+
+  /**
+   * Returns the cell of a private name, or of `_Cart`, the bundler's name for a class within itself.
+   * All objects of a top-level class share it, so a function need not have captured it.
+   */
+  #ofClass(bytecode: number, name: string): Ref | undefined {
+    const { next } = this.#sides;
+    const { objects, index } = next;
+    let around = sourceOf(next, bytecode);
+    while (around !== undefined && around.fields === undefined) around = around.parent;
+    if (around?.origin !== AUTHOR || around.parent !== undefined) return undefined;
+    if (!name.startsWith("#") && name !== `_${around.label}`) return undefined;
+    const cellsOf = (ref: Ref): Slot[] =>
+      objects.read(ref).slots.filter(({ kind }) => kind === "cell");
+    const cells = this.#ofClasses.getOrInsertComputed(around, () => {
+      const members = [...index.refs].filter(
+        (ref) =>
+          objects.isCode(ref) && classAround(sourceOf(next, objects.bytecodeOf(ref))) === around,
+      );
+      return members.flatMap(cellsOf).flatMap((cell) => {
+        const setter = cell.name === FIELD_SETTER && objects.cellValue(cell.value as Ref);
+        return typeof setter === "number" ? cellsOf(setter) : cell;
+      });
+    });
+    // A class in a loop has several.
+    const found = new Set(cells.flatMap((one) => (one.name === name ? (one.value as Ref) : [])));
+    return found.size === 1 ? [...found][0] : undefined;
   }
 
   #heirs(bytecode: number, { captured }: Code): UnusedCell["heirs"] {

@@ -39,7 +39,7 @@ import { fieldNoter } from "./missed-edits.ts";
 import type { Owners } from "./owners.ts";
 import { ParkedPackages } from "./parked-packages.ts";
 import { Parking } from "./parking.ts";
-import { type Place, pathOf, placeIn, upFrom } from "./places.ts";
+import { type Place, pathOf, placeIn, stepName, upFrom } from "./places.ts";
 import type { Replacements } from "./replacements.ts";
 import { describeUncarried, NULL, setInner, shellOf } from "./shells.ts";
 import type { Sides } from "./sides.ts";
@@ -75,8 +75,7 @@ export class Copier {
   readonly #strings = new Map<number, Word>();
   readonly #due: { readonly ref: Ref; readonly item: Item; readonly place: Place }[] = [];
   readonly #order: Ref[] = [];
-  /** Whether each object is a function or a prototype. */
-  readonly #results = new Map<Ref, boolean>();
+  readonly #arePrototypes = new Map<Ref, boolean>();
   #nesting = 0;
 
   constructor(sides: Sides, parts: CopierParts) {
@@ -145,7 +144,7 @@ export class Copier {
     if (stale !== undefined && this.#isCompiled(ref, number, place) && !manifests.isKept(home))
       report.conflict(
         place,
-        `is a package's result for ${pathOf(home)}, and the edit changes ${pathOf(home)}${stale}`,
+        `is a package's result for ${pathOf(home)}, and the edit changes ${pathOf(home)}${stale}. Drop the result to have it computed again`,
         number,
       );
     const edit = place.parent === undefined ? undefined : edits.within(number, "stored");
@@ -178,20 +177,18 @@ export class Copier {
     const { root, holder, step } = place;
     if (root.origin !== AUTHOR || typeof step !== "object" || actor.originOf(ref) !== undefined)
       return false;
-    // A selector also has the first state of a store as a weak key, long after handlers have replaced it.
-    const isKey =
-      step.key === ref && (step.kind !== "weak" || first.index.holdersOf(number).length === 1);
-    const isOfResult =
-      step.kind === "field" &&
-      this.#results.getOrInsertComputed(
+    if (writes.leadsToChange(number)) return false;
+    if (step.kind === "field" && actor.isCode(holder!)) return actor.originOf(holder!) !== AUTHOR;
+    if (this.#parts.owners.of(place) === undefined) return false;
+    if (step.kind === "field")
+      return this.#arePrototypes.getOrInsertComputed(
         holder!,
-        (one) => actor.isCode(one) || actor.field(one, "constructor") !== undefined,
+        (one) => actor.field(one, "constructor") !== undefined,
       );
-    return (
-      (isKey || isOfResult) &&
-      !writes.leadsToChange(number) &&
-      this.#parts.owners.of(place) !== undefined
-    );
+    if (step.key !== ref) return false;
+    // A selector also has the first state of a store as a weak key, long after handlers have replaced it.
+    if (actor.classId(holder!) === CLASS.weakMap) return first.index.holdersOf(number).length === 1;
+    return upFrom(place).some((one) => /cache/i.test(stepName(one.step)));
   }
 
   /** Whether a prototype is a plain object of the author, as in `Object.create(DEFAULTS)`. Inheriting from that is a stored reference. */

@@ -24,7 +24,7 @@ const ON_DEMAND = `(state, prototype, key, make) => {
     __proto__: null,
     configurable: true,
     get() {
-      if (this === state.object) return undefined;
+      if (this === state.object && (isRunning || make === state.make)) return undefined;
       if (isRunning || make === state.make || Object.getPrototypeOf(this) !== prototype) throw state;
       isRunning = true;
       try { return define(this, make.call(this)); } finally { isRunning = false; }
@@ -38,7 +38,7 @@ const ATTEMPT = `(state, object, make) => {
   try { return (state.make = make).call(state.object = object); } catch { return state; }
 }`;
 /** Returns undefined unless a value looks like a sum with `undefined`. */
-const FROM_UNDEFINED = `(value) => value !== value || (typeof value === "string" && /^undefined./.test(value)) || undefined`;
+const FROM_UNDEFINED = `(value) => value !== value || (typeof value === "string" && /^undefined.|.undefined$/.test(value)) || undefined`;
 
 export class FieldDefaults {
   readonly #builder: Builder;
@@ -54,13 +54,13 @@ export class FieldDefaults {
   }
 
   /** Initializers run after the migrations, whose results they may read. So a migration's `row.total += 1` would store NaN. */
-  refuseEarlyReads(carried: ReadonlySet<string>): void {
+  refuseEarlyReads(renamed: ReadonlySet<string>): void {
     for (const [object, { name, key }] of this.#all()) {
       const value = this.#valueOf(object, key);
       if (
         value !== UNDEFINED &&
         this.#builder.run(FROM_UNDEFINED, value) !== UNDEFINED &&
-        !carried.has(name)
+        !renamed.has(name)
       )
         failUpgrade(
           `a migration leaves NaN or "undefined…" in the new field ${name}. New fields get their defaults after the migrations, so assign them before you read them`,
@@ -80,13 +80,15 @@ export class FieldDefaults {
     // The rest fail, or read each other, as an id does that exceeds those of all other rows.
     for (const [object, key] of this.#emptyPrivates())
       builder.define(object, key, UNDEFINED, PROPERTY_FLAG.all);
-    for (const [object, field] of this.#all())
-      if (this.#valueOf(object, field.key) === UNDEFINED)
-        this.#set(
-          object,
-          field,
-          builder.call(field.make, object, [], "the first value of a new field fails: "),
+    for (const [object, field] of this.#all()) {
+      if (this.#valueOf(object, field.key) !== UNDEFINED) continue;
+      const value = builder.call(field.make, object, [], "the first value of a new field fails: ");
+      if (builder.run(FROM_UNDEFINED, value) !== UNDEFINED)
+        failUpgrade(
+          `the new field ${field.name} reads one that has no value yet. Assign it in a migration`,
         );
+      this.#set(object, field, value);
+    }
     this.#due.clear();
   }
 

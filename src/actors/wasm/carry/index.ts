@@ -29,7 +29,7 @@ import {
   objectsOf,
 } from "./first-states.ts";
 import { requireSameNames } from "./function-names.ts";
-import { refuseNewKeyMethods, refuseShadowed } from "./hidden-data.ts";
+import { refuseNewKeyMethods, refuseShadowed, refuseWrapped } from "./hidden-data.ts";
 import type { Held } from "./items.ts";
 import { Losses } from "./losses.ts";
 import { Manifests } from "./manifests.ts";
@@ -211,6 +211,7 @@ function build(
   parts.replacements.record();
   refuseSplitAliases(sides, parts);
   refuseShadowed(sides);
+  refuseWrapped(sides, manifests);
   refuseNewKeyMethods(sides, manifests);
   if (hasData()) refusePassedIds(sides, manifests, isMigrating);
   copier.finish();

@@ -37,7 +37,7 @@ interface Layout {
   /** The class that declares each field. */
   readonly fields: ReadonlyMap<string, { readonly maker: Ref; readonly isOwn: boolean }>;
   readonly privates: ReadonlyMap<string, Ref>;
-  /** The `fieldId` of each field, in the order of their declarations. */
+  /** The class and the name of each field, in the order of their declarations. */
   readonly order: readonly string[];
   /** All private fields. Two classes may each declare the same name. */
   readonly declared: readonly PrivateField[];
@@ -239,7 +239,7 @@ export class Instances {
       namesake?.symbol ?? next.privates.get(name),
     ];
     const key = symbol === undefined ? name : own(symbol);
-    const id = fieldId(field?.maker, name);
+    const id = `${field?.maker} ${name}`;
     const found = this.#defaults.getOrInsertComputed(`${prototype} ${id}`, () => {
       if (field?.isOwn !== true) return undefined;
       const { objects } = this.#sides.next;
@@ -313,11 +313,6 @@ export class Instances {
   }
 }
 
-/** A subclass may redeclare a public field, but each class has its own private ones. */
-function fieldId(maker: Ref | undefined, name: string): string {
-  return name.startsWith("#") ? `${maker} ${name}` : name;
-}
-
 /** Returns the function of `Object` that has locked an object. */
 function lockOf({ id, slots }: Item): string {
   const fields = slots.filter(({ kind, key }) => kind === "field" && key === undefined);
@@ -345,7 +340,7 @@ function layoutOf(version: Version, prototype: Ref): Layout {
     const source = classAround(sourceOf(version, objects.bytecodeOf(maker!)));
     for (const name of source?.fields ?? []) {
       layout.fields.set(name, { maker, isOwn: origin === AUTHOR });
-      layout.order.push(fieldId(maker, name));
+      layout.order.push(`${maker!} ${name}`);
     }
     if (source !== undefined && isPackage(origin))
       texts.push(() => sourcesOf(program).stemsOf(source));

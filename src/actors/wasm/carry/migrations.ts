@@ -146,10 +146,9 @@ export class Migrations {
       try {
         const migration = builder.get(builder.get(exports, "migrations"), String(this.#index));
         const selected = this.#selected(migration);
+        const run = (): Word => builder.run(RUN, migration, argument, selected);
         this.#requireNoResult(
-          withoutOldFields(this.#sides, this.#renames, migration, () =>
-            builder.run(RUN, migration, argument, selected),
-          ),
+          checksNames ? withoutOldFields(this.#sides, this.#renames, migration, run) : run(),
         );
       } catch (error) {
         if (!(error instanceof HostTrap)) throw error;

@@ -1,4 +1,4 @@
-/** Renames apply before a migration. This file fails a migration that still uses an old name, which would read as undefined. */
+/** Fails a migration that uses a name which would read as undefined: the old name of a rename, or that of a private field as a string. */
 import { isField, type Rename } from "../../agent/lineage.ts";
 import { AUTHOR } from "../heap/heap.ts";
 import { failUpgrade, refOf, UNDEFINED, type Word } from "./builder.ts";
@@ -20,6 +20,18 @@ const TRAP = `(from, to, problem) => {
   return () => delete Object.prototype[from];
 }`;
 
+/** A private field that the new class lacks is an own property with such a name, and so hides this trap. */
+const PRIVATE_TRAP = `(key, problem) => {
+  const check = (object) => { if (Object.getPrototypeOf(object) !== Object.prototype) throw new TypeError(problem); };
+  Object.defineProperty(Object.prototype, key, {
+    __proto__: null,
+    configurable: true,
+    get() { check(this); },
+    set(value) { check(this); Object.defineProperty(this, key, { __proto__: null, value, writable: true, enumerable: true, configurable: true }); },
+  });
+  return () => delete Object.prototype[key];
+}`;
+
 const STRING = /(["'`])(?:\\.|(?!\1)[^\\])*\1/g;
 /** Finds a member that is not called. */
 const FIELD = /(?<!\.)\.[\w$]+(?![\w$(])/g;
@@ -30,7 +42,7 @@ export function oldNameProblem(from: string, to: string): string {
   return `it uses ${from}, but spec.upgrade.rename applies first. Use ${to} in the migration, or remove the rename`;
 }
 
-/** Calls `run`, during which the old names of the fields in `renames` can't be read. */
+/** Calls `run`, during which the old names of the fields in `renames` can't be read, nor can private fields by strings. */
 export function withoutOldFields<T>(
   { builder, next }: Sides,
   renames: readonly Rename[],
@@ -38,7 +50,6 @@ export function withoutOldFields<T>(
   run: () => T,
 ): T {
   const fields = renames.filter(({ from }) => isField(from));
-  if (fields.length === 0) return run();
   const code = textWithHelpers(next, builder.get(migration, "run"));
   const testsAnyKey = TEST_OF_ANY_KEY.test(code.replaceAll(STRING, '""'));
   const { buffer, byteOffset, length } = next.program;
@@ -54,6 +65,14 @@ export function withoutOldFields<T>(
       undoers.push(
         builder.run(TRAP, builder.string(from), builder.string(to), builder.string(problem)),
       );
+  }
+  const declared = new Set(
+    sourcesOf(next.program).all.flatMap((one) => (one.origin === AUTHOR && one.fields) || []),
+  );
+  for (const name of /["`]#/.test(code) ? declared : []) {
+    if (!name.startsWith("#")) continue;
+    const problem = `"${name}" as a string does not reach the private field. Call a method of its class, or use spec.upgrade.rename`;
+    undoers.push(builder.run(PRIVATE_TRAP, builder.string(name), builder.string(problem)));
   }
   const result = run();
   for (const undo of undoers) builder.call(undo, UNDEFINED, []);

@@ -55,7 +55,7 @@ export class StaleAliases {
     const holds = ({ cell }: TopVariable, ref: Ref): boolean =>
       next.objects.cellValue(cell) === ref;
     const copies = new Map<string, boolean>();
-    // The alias has gained objects, and none of them is another row of `home`.
+    // The alias has gained an object of its own, and no other first row of `home`.
     const hasCopy = ({ home, alias }: Link): boolean =>
       copies.getOrInsertComputed(`${home.cell} ${alias.cell}`, () => {
         const before = this.#watched.get(alias)!.uses;
@@ -64,9 +64,10 @@ export class StaleAliases {
             .keys()
             .filter((ref) => !before.has(ref)),
         ];
+        const isFirst = (ref: Ref): boolean => next.index.numbers.has(ref);
         return (
-          gained.some((ref) => !next.index.numbers.has(ref)) &&
-          !gained.some((ref) => has(home, ref) && isMergeable(this.#settling.live, ref))
+          gained.some((ref) => !isFirst(ref) && !has(home, ref)) &&
+          !gained.some((ref) => isFirst(ref) && has(home, ref) && isMergeable(next.objects, ref))
         );
       });
     // A copy is meant to leave `DEFAULTS` behind, and `here = rooms.hall` may move on to another row.

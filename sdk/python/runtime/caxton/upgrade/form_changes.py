@@ -56,7 +56,7 @@ class FormChanges:
         for place in filter(self.edited.__contains__, _places_of(slot)):
             old, new = ([site[0] for site in sites if _fits(site, slot)] for sites in self.edited[place])
             yield place, [one for one in old if one[:1] != PASSED], [one for one in new if one[:1] != PASSED]
-            if len({one for one in old if one[:1] == PASSED != one}) < 2:
+            if len({one for one in old if one[:1] == PASSED} - {PASSED}) < 2:
                 yield place, [one.lstrip(PASSED) for one in old], [one.lstrip(PASSED) for one in new]
 
     def _is_key_dropped(self, slot: Slot, forms: set[str], old: list[str], new: list[str]) -> bool:

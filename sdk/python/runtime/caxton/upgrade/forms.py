@@ -33,6 +33,9 @@ def takes_class(ours: Any, theirs: Any) -> bool:
     is_plain = all(is_own(cls) or cls.__module__ in ("abc", "typing") for cls in classes)
     if not (is_plain and has_related_class(ours, theirs) and shapes[type(theirs)].has_dict):
         return False
+    # A wrapper would delegate to an empty object.
+    if any(type(one) is type(ours) for one in attributes_of(theirs).values()):
+        return False
     # A property would hide the attribute of its name.
     return not any(hasattr(getattr(type(theirs), name, None), "__set__") for name in attributes_of(ours))
 
