@@ -86,6 +86,16 @@ def add(text):
     expect(names(actorAfter(old, "add('1')").upgrade(next))).toEqual(["jobs", "tasks", "counts"]);
   });
 
+  test("is inferred from comparisons and from branches that agree", () => {
+    const [old, next] = versions(`levels, flags, either = [], [], []
+def add(text):
+    levels.append({"muted": «text == "on"|"all" if text else "none"», "text": text})
+    flags.append(«text|text == "on"»)
+    either.append(«text|text if text else 0»)
+    print(text)`);
+    expect(names(actorAfter(old, "add('on')").upgrade(next))).toEqual(["levels", "flags"]);
+  });
+
   test("is refused in the keys of dicts, unless they are unknown, constant or still stored", () => {
     const [old, next] = versions(`from collections import Counter, defaultdict
 us, first, lists, counts, pairs = {}, {}, defaultdict(list), Counter(), defaultdict(dict)
@@ -544,4 +554,43 @@ class Counted(Store):
     expect(actor.upgrade(next, { keep: ["store"] }).lost).toEqual([]);
     expect(actor.run("type(store).__name__")).toBe("'A'");
   });
+});
+
+test.for([
+  ["E.Element('feed', title='«a|b»')", "E.SubElement(one, 'item')", "len(one)", "1"],
+  [
+    "E.ElementTree(E.Element('«a|b»'))",
+    "E.SubElement(one.getroot(), 'item')",
+    "len(one.getroot())",
+    "1",
+  ],
+  [
+    "E.XML('<«a|b»><c/></«a|b»>')",
+    "one[0].append(E.XML('<d k=\"1\">x&amp;y</d>'))",
+    "one[0][0].text",
+    "'x&y'",
+  ],
+  ["io.StringIO('«a|b»')", "one.write('x')", "one.getvalue()", "'x'"],
+  ["array.array('i', [0] * «2|3»)", "one[0] = 1", "one[0]", "1"],
+  ["bytearray(«2|3»)", "one[0] = 1", "one[0]", "1"],
+] as const)(
+  "an edit of a changed native object is refused until it is kept: %s",
+  ([value, change, view, kept]) => {
+    const [old, next] = versions(`import array, io, xml.etree.ElementTree as E\none = ${value}`);
+    const actor = actorAfter(old, change);
+    expect(actor.upgrade(`${old}\nmore = 1`)).toMatchObject(FINE);
+    expect(names(actor.upgrade(next))).toEqual(["one"]);
+    expect(actor.upgrade(next, { keep: ["one"] }).lost).toEqual([]);
+    expect(actor.run(view)).toBe(kept);
+  },
+);
+
+test("a key with data that becomes a global needs a migration", () => {
+  const [old, next] = versions(
+    "state = {'n': 0«, 'rows': []|»}\n«|rows = []»\ndef show(): return {'rows': 1}",
+  );
+  const actor = actorAfter(old, "state['rows'].append(1)");
+  expect(names(actor.upgrade(next))).toEqual(["state"]);
+  expect(actor.upgrade(next + migration("v['rows'] = v['state'].pop('rows')"))).toMatchObject(FINE);
+  expect(actor.run("state, rows")).toBe("({'n': 0}, [1])");
 });

@@ -103,10 +103,16 @@ numbers, data, text = array.array("B", b"${text}"), io.BytesIO(b"${text}"), io.S
     version("a"),
     "raw[0] = rows[0][0] = numbers[0] = 98; data.write(b'b'); data.seek(0); text.write('b'); text.seek(0)",
   );
-  // A stream is an iterator, so its edit is refused.
-  const keep = ["data", "text"];
-  for (const text of ["b", "b", "c"])
-    expect(actor.upgrade(version(text), { keep }).lost).toEqual([]);
+  const keep = ["raw", "rows", "numbers", "data", "text"];
+  expect(actor.upgrade(version("b"), { keep }).lost).toEqual([]);
+  expect(actor.upgrade(version("b")).lost).toEqual([]);
+  expect(
+    actor
+      .upgrade(version("c"))
+      .lost.map(({ name }) => name)
+      .toSorted(),
+  ).toEqual(keep.toSorted());
+  expect(actor.upgrade(version("c"), { keep }).lost).toEqual([]);
   expect(
     actor.run("b''.join([raw, *rows, numbers, data.read(), text.read().encode(), unwritten])"),
   ).toBe("b'bbbbbc'");

@@ -65,6 +65,9 @@ const FAULTS: Record<string, readonly [first: string, right: string, wrong: stri
   array: ["array.array('f', [0])", "v[0] = 1", ""],
   "text file": ["io.StringIO()", "v.write('a')", "v.write('b')"],
   "binary file": ["io.BytesIO()", "v.write(b'a')", "v.write(b'b')"],
+  "child in XML": ["E.XML('<a><b/></a>')", "v[0].append(E.Element('c'))", ""],
+  "attribute in XML": ["E.Element('a')", "v.set('k', 'a')", "v.set('k', 'b')"],
+  "text in XML": ["0", "v = E.XML('<a>x&amp;y</a>')", "v = E.XML('<a>x&amp;z</a>')"],
   counter: ["itertools.count()", "next(v)", ""],
   "iterator of a range": ["iter(range(9))", "next(v)", ""],
   dice: ["random.Random(1)", "v.random()", ""],
@@ -75,6 +78,7 @@ const FAULTS: Record<string, readonly [first: string, right: string, wrong: stri
 describe("an upgrade that has failed to carry", () => {
   const code = `
 import array, asyncio, collections as c, datetime as d, decimal, enum, functools, io, itertools, random, uuid
+import xml.etree.ElementTree as E
 Color = enum.Enum("Color", "RED BLUE")
 Point = c.namedtuple("Point", "x y")
 class Box:

@@ -174,3 +174,41 @@ test("an object with data that the edit wraps in a subclass needs a migration", 
   );
   expect([moved.report!.lost, shown(moved)]).toEqual([[], [1]]);
 });
+
+test.for([
+  ["«globalThis.rows ??=|const rows =» [];", "«globalThis.|»rows"],
+  ["«|const rows = [];»", "«(globalThis.rows ??= [])|rows»"],
+  ["«globalThis.rows ??=|const all =» [];", "«globalThis.rows|all»"],
+  ["globalThis.«rows|all» ??= [];", "globalThis.«rows|all»"],
+  ["", "(globalThis.«rows|all» ??= [])"],
+  ["const state = { n: 0«, rows: []|» }; «|const rows = [];»", "(state.n++, «state.|»rows)"],
+  [
+    "class State { n = 0; «rows = []|» } const state = new State(); «|const rows = [];»",
+    "(state.n++, «state.|»rows)",
+  ],
+  [
+    "let state = { n: 0«, rows: []|» }; «|const rows = [];»",
+    "(state = { ...state }, «state.|»rows)",
+  ],
+  ["const state = { n: 0 }; «|const rows = [];»", "(state.n++, «state.rows ??= []|rows»)"],
+] as const)(
+  "a property with data that gets another home is refused: %s %s",
+  async ([top, list]) => {
+    const actor = await upgraded([top, `${list}.push(1)`, `{ rows: ${list} }`]);
+    expect(actor.report!.lost).toHaveLength(1);
+  },
+);
+
+test("a migration moves a field into a variable, and an unwritten field needs none", async () => {
+  const top = "const state = { n: 0«, rows: []|» }; «|let rows = [];»";
+  const code = migration("x.rows = x.state.rows; delete x.state.rows");
+  const actor = await upgraded([`${top} «|${code}»`, "«state.|»rows.push(1)", "[state«|, rows»]"]);
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], [{ n: 0 }, [1]]]);
+  expect((await upgraded([top, "state.n++", "«state.|»rows"])).report!.lost).toEqual([]);
+});
+
+test("a migration moves a property of the global object into a variable", async () => {
+  const top = `«globalThis.rows = [];|let rows = []; export const migrations = [{ name: "m", select: "globalThis.rows", run(x, old) { x.rows = old; } }];»`;
+  const actor = await upgraded([top, "rows.push(1)", "rows"], { drop: ["globalThis.rows"] });
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], [1]]);
+});

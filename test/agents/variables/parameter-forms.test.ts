@@ -1,4 +1,4 @@
-/** A stored value changes its form in the caller of the function that stores it. */
+/** A stored value changes its form through a parameter or an operator. */
 import { expect, test } from "vitest";
 import { upgraded } from "./edited-programs.ts";
 
@@ -25,4 +25,18 @@ test.for([
 ] as const)("forms are followed through parameters: %s %s", async ([top, change, count]) => {
   const actor = await upgraded([`const jobs = []; ${top}`, change, "jobs"]);
   expect(actor.report!.lost).toMatchObject(Array.from({ length: count }, () => ({ name: "jobs" })));
+});
+
+test.for([
+  ["«m.text === 'go'|m.text ? 'all' : 'none'»", 1],
+  ["«m.text|m.text ? new Date(0) : null»", 1],
+  ["«m.text|+m.text»", 1],
+  ["«m.text|m.text * 100»", 1],
+  ["«m.text.length|'no. ' + m.text.length»", 1],
+  ["«m.text|m.text.includes('a') && !m.more»", 1],
+  ["«m.text|m.text ? m.text : 0»", 0],
+  ["«m.text|m.text + 1»", 0],
+] as const)("forms are inferred from operators: %s", async ([value, count]) => {
+  const actor = await upgraded(["const jobs = [];", `jobs.push({ due: ${value} })`, "jobs"]);
+  expect(actor.report!.lost).toHaveLength(count);
 });

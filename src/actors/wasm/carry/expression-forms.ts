@@ -1,5 +1,5 @@
 /** Tells which form the value of an expression has, as far as the program's text shows it. */
-import type { AnyNode, ReturnStatement } from "acorn";
+import type { AnyNode, BinaryExpression, ReturnStatement, UnaryExpression } from "acorn";
 import { simple } from "acorn-walk";
 import { isEmptyLiteral, nameOf } from "./node-names.ts";
 
@@ -13,8 +13,9 @@ const TO_STRING =
   /^(String|JSON\.stringify|randomUUID)$|\.(randomUUID|trim|toFixed|to\w*String|to(Lower|Upper)Case)$/;
 const TO_NUMBER = /^(Number|(Number\.)?parse(Int|Float)|(Date|Math)\.\w+)$|\.getTime$/;
 const TO_ARRAY = /^(Array\.from|Object\.(keys|values|entries))$|\.(split|toSorted|toReversed)$/;
+const TESTING = /^Boolean$|\.(includes|(starts|ends)With)$/;
 /** The operators whose result is a boolean. */
-const TO_BOOLEAN = /^(!|[=!]==?|[<>]=?)$/;
+const TO_BOOLEAN = /^(!|[=!]==?|[<>]=?|in|instanceof)$/;
 
 /** Stands for the value of `rest` in `const [first, ...rest] = words`. */
 const ANY_ARRAY: AnyNode = { type: "ArrayExpression", elements: [], start: 0, end: 0 };
@@ -136,8 +137,10 @@ export function formOfNode(node: AnyNode): Form | undefined {
   if (node.type === "TemplateLiteral") return "a string";
   if (node.type === "CallExpression") return formOfCall(node.callee);
   if (node.type === "Literal") return plainForm(typeof node.value);
+  if (node.type === "ConditionalExpression") return commonForm([node.consequent, node.alternate]);
+  if (node.type === "LogicalExpression") return commonForm([node.left, node.right]);
   if (node.type === "BinaryExpression" || node.type === "UnaryExpression")
-    return TO_BOOLEAN.test(node.operator) ? "a boolean" : undefined;
+    return formOfOperation(node);
   const name = node.type === "NewExpression" ? nameOf(node.callee) : undefined;
   if (name === "Map" || name === "Set" || name === "Date") return `a ${name}`;
   return name === undefined || /^(Array|Object|Proxy)$/.test(name)
@@ -145,9 +148,24 @@ export function formOfNode(node: AnyNode): Form | undefined {
     : "an object of a class";
 }
 
+function commonForm(branches: readonly AnyNode[]): Form | undefined {
+  const forms = new Set(branches.filter((one) => !isEmptyLiteral(one)).map(formOfNode));
+  return forms.size === 1 ? [...forms][0] : undefined;
+}
+
+function formOfOperation(node: BinaryExpression | UnaryExpression): Form | undefined {
+  if (TO_BOOLEAN.test(node.operator)) return "a boolean";
+  if (node.type === "UnaryExpression") return node.operator === "+" ? "a number" : undefined;
+  const forms = [node.left, node.right].map(formOfNode);
+  if (node.operator !== "+") return forms.find((one) => one === "a number" || one === "a bigint");
+  if (forms.includes("a string")) return "a string";
+  return forms.every((one) => one === "a number") ? "a number" : undefined;
+}
+
 function formOfCall(callee: AnyNode): Form | undefined {
   const name = dottedName(callee);
   if (TO_STRING.test(name)) return "a string";
+  if (TESTING.test(name)) return "a boolean";
   if (name === "BigInt") return "a bigint";
   if (TO_NUMBER.test(name)) return "a number";
   return TO_ARRAY.test(name) ? "an array" : undefined;

@@ -30,6 +30,7 @@ import {
 } from "./first-states.ts";
 import { requireSameNames } from "./function-names.ts";
 import { refuseNewKeyMethods, refuseShadowed, refuseWrapped } from "./hidden-data.ts";
+import { refuseHoistedFields } from "./hoisted-fields.ts";
 import type { Held } from "./items.ts";
 import { Losses } from "./losses.ts";
 import { Manifests } from "./manifests.ts";
@@ -211,6 +212,7 @@ function build(
   parts.replacements.record();
   refuseSplitAliases(sides, parts);
   refuseShadowed(sides);
+  refuseHoistedFields(sides, manifests);
   refuseWrapped(sides, manifests);
   refuseNewKeyMethods(sides, manifests);
   if (hasData()) refusePassedIds(sides, manifests, isMigrating);

@@ -392,6 +392,15 @@ export class PythonHeap implements Heap {
             slots.add(KEY.field + name, this.#value(items[i]!));
         return slots.items.length === items.length ? "tuple" : "record";
       }
+      case "xml.etree.ElementTree.Element": {
+        const { texts, attributes, children } = values.element(address);
+        for (const [i, name] of ["tag", "text", "tail"].entries())
+          slots.add(KEY.field + name, this.#value(texts[i]!));
+        for (const [key, value] of attributes === 0 ? [] : values.dict(attributes))
+          slots.addEntry(this.#key(key), this.#value(value));
+        addItems(children);
+        return "list";
+      }
       default: {
         const upcoming = upcomingItems(this.memory, values, this.#types, address);
         addItems(upcoming ?? []);

@@ -49,6 +49,9 @@ const KEYS = { indexBits: 5, kind: 6, count: 16, index: 20, general: 0 };
 const VALUES = { size: 1, isValid: 3, first: 4 };
 const SET = { mask: 16, table: 20, deletedHash: -1 };
 const DEQUE = { firstBlock: 12, firstIndex: 20, blockItems: 64 };
+/** The lowest bit of a pointer to a text says that it is a list of parts. */
+const ELEMENT = { tag: 8, text: 12, tail: 16, extra: 20 };
+const ELEMENT_EXTRA = { attributes: 0, length: 4, children: 12 };
 const INT = { digits: 12, countShift: 3, negative: 2 };
 const DECIMAL = { flags: 12, exponent: 16, words: 24, data: 32, signAndSpecial: 15 };
 const TEXT_FILE = { buffer: 8, position: 12, length: 16, state: 24, writer: 28, accumulating: 2 };
@@ -154,6 +157,21 @@ export class PythonValues {
     const content =
       buffer === 0 ? "" : memory.text(buffer + 16, memory.u32(address + TEXT_FILE.length));
     return `${memory.u32(address + TEXT_FILE.position)} ${content}`;
+  }
+
+  /** Returns the parts of an XML element. Its attributes are 0 until it has any. */
+  element(address: number): { texts: number[]; attributes: number; children: number[] } {
+    const memory = this.#memory;
+    const texts = [ELEMENT.tag, ELEMENT.text, ELEMENT.tail].map(
+      (offset) => (memory.u32(address + offset) & ~1) >>> 0,
+    );
+    const extra = memory.u32(address + ELEMENT.extra);
+    if (extra === 0) return { texts, attributes: 0, children: [] };
+    const children = this.#pointers(
+      memory.u32(extra + ELEMENT_EXTRA.children),
+      memory.u32(extra + ELEMENT_EXTRA.length),
+    );
+    return { texts, attributes: memory.u32(extra + ELEMENT_EXTRA.attributes), children };
   }
 
   tuple(address: number): number[] {

@@ -14,9 +14,9 @@ from .files import is_own
 from .form_changes import FormChanges
 from .hidden_data import left_behind, shadowed, with_new_key_methods
 from .inner import caches, namespaces
-from .keys import name_of
+from .keys import last_name, name_of
 from .memos import AGAIN, ORDER, STALE
-from .merge import ADVANCED, LEFT_TO_CHECK, MISSED, Merge
+from .merge import INDIVISIBLE, LEFT_TO_CHECK, MISSED, Merge
 from .mutations import changed_names, may_be_changed, names_in
 from .old import Old
 from .packages import is_known
@@ -371,7 +371,7 @@ class Assignment:
         for place, text in merge.missed_edits:
             if self._is_rollback or package_in(place.name):
                 merge.note_edit(place)
-            elif text == ADVANCED or place.name not in report.migrated:
+            elif text == INDIVISIBLE or place.name not in report.migrated:
                 lost.setdefault(("changed", place.name), f"{place.path} {text}")
         for (reason, name), detail in lost.items():
             if reason == "parked":
@@ -405,10 +405,16 @@ class Assignment:
         return constants
 
     def _report_orphans(self, merge: Merge, lost: Losses) -> None:
+        added = {one.name for one in _data_variables()} - {*map(last_name, self._old)} if merge.orphans else ()
         for place, gained in merge.orphans:
             if package_in(place.name):
                 continue
-            if gained and not self._is_rollback:
+            is_hoisted = last_name(name_of(place.path)) in added and not place.is_kept and place.name not in self._report.migrated
+            if is_hoisted and not self._is_rollback:
+                lost["value", place.name] = (
+                    f"{place.path} has data, and the new code has a global instead: move it in a migration"
+                )
+            elif gained and not self._is_rollback:
                 lost["gone", name_of(place.path)] = place.path
                 self._report.added += map(name_of, gained)
             else:

@@ -255,7 +255,7 @@ class Base:
         return _differs(old, new, lambda one, other: self._unwritten_parts(one, other, may_gain), equals)
 
     def _first_parts(self, old: Any, new: Any) -> list[tuple[Any, Any]] | None:
-        if shapes[type(old)].kind == OPAQUE and self.has_changed(old) and not is_iterator(old):
+        if shapes[type(old)].kind == OPAQUE and self.has_changed(old) and not is_indivisible(old):
             return []
         return _paired(_is_set(old), self.content(old), content_of(new))
 
@@ -314,8 +314,10 @@ def has_parts(value: Any) -> bool:
     return cls in FUNCTIONS or (shapes[cls].kind > REMADE and cls is not Missing and cls is not object)
 
 
-def is_iterator(value: Any) -> bool:
-    return shapes[type(value)].kind == OPAQUE and hasattr(type(value), "__next__")
+def is_indivisible(value: Any) -> bool:
+    """Whether an edit shows in the digest of an opaque object, but can't be merged with a change. Streams are iterators too."""
+    shape = shapes[type(value)]
+    return shape.kind == OPAQUE and (hasattr(type(value), "__next__") or shape.base.__name__ in ("Element", "array", "bytearray"))
 
 
 def is_equal(value: Any, new: Any) -> bool:

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 from . import initial
 from .classes import Missing
 from .closures import Closure
-from .compare import Base, has_parts, is_equal_leaf, is_iterator, order_of, slots_of
+from .compare import Base, has_parts, is_equal_leaf, is_indivisible, order_of, slots_of
 from .constants import first_objects
 from .files import is_own
 from .forms import fits, give_state, has_other_form, has_related_class, is_code, mixes_bool, takes_class, takes_state
@@ -69,7 +69,7 @@ _BUFFER = " is a buffer that handlers may have written to, and the new code has 
 _OTHER_BUFFER = " has a buffer that handlers may have written to, and the new code has another one in its place"
 _HIDDEN = "is a collection that a handler has added, so it would lack the first items that the new code gives it"
 _PINNED = "stays without its edit, because a kept variable refers to it and handlers may change it there"
-ADVANCED = "has an iterator that a handler has advanced, and the new code has edited its first value"
+INDIVISIBLE = "has an iterator, buffer or XML element that a handler has changed, and the new code has edited its first value"
 _ON_DEMAND = f"was made on demand and is kept, but the code or a value from which it was made is edited. {AGAIN}"
 
 
@@ -255,8 +255,8 @@ class Merge:
             has_changed_form = (type(ours) is type(base) or is_plain_choice) and has_other_form(ours, theirs)
             if (has_changed_form and not fits(ours, theirs)) or (type(ours) is type(base) and mixes_bool(ours, theirs)):
                 self.refuse_form(ours, theirs, place)
-            elif _has_iterator(base) and _has_iterator(ours) and self.base.is_edited(base, theirs):
-                self.missed_edits += [] if self.is_from_migration(ours, place) else [(place, ADVANCED)]
+            elif _has_indivisible(base) and _has_indivisible(ours) and self.base.is_edited(base, theirs):
+                self.missed_edits += [] if self.is_from_migration(ours, place) else [(place, INDIVISIBLE)]
             elif has_parts(ours) and base is not ABSENT:
                 self.later(partial(self._replacements.extend, ours, base, theirs, place))
         if not is_unwritten and shapes[type(theirs)].kind == SEQUENCE:
@@ -411,9 +411,14 @@ class Merge:
             self.edits.append(partial(written_slots.update, {id(theirs): self.base.written_slots[id(ours)]}))
         if kind == OPAQUE:
             if is_changed:
+                if is_indivisible(ours) and ours is base and not place.is_kept and self.base.is_edited(ours, theirs):
+                    self.missed_edits += [] if self.is_from_migration(ours, place) else [(place, INDIVISIBLE)]
                 self.edits.append(partial(give_state, ours, theirs))
                 # The state may equal the new first one, whose digest is the only item of the object.
-                self.marks[id(theirs)] = {*content_of(theirs)[1:]}
+                if is_buffer(ours):
+                    self.edits.append(partial(written_objects.add, id(theirs)))
+                else:
+                    self.marks[id(theirs)] = {*content_of(theirs)[1:]}
                 self._note_written(place)
             elif id(ours) in self.base.buffers:
                 self.conflicts += [("changed", place, _BUFFER)] if self.base.is_edited(ours, theirs) else []
@@ -551,5 +556,5 @@ class Merge:
             self.conflicts.append(("changed", owner.place, text))
 
 
-def _has_iterator(value: Any) -> bool:
-    return is_iterator(value) or (isinstance(value, tuple) and any(map(is_iterator, items_of(value))))
+def _has_indivisible(value: Any) -> bool:
+    return is_indivisible(value) or (isinstance(value, tuple) and any(map(is_indivisible, items_of(value))))

@@ -38,6 +38,7 @@ _CLASSES: dict[Any, str] = {
 _BUILT = {"BUILD_LIST": "a list", "BUILD_SET": "a set"}
 _BUILT |= dict.fromkeys(("BUILD_MAP", "BUILD_CONST_KEY_MAP"), "a dict")
 _BUILT |= dict.fromkeys(("BUILD_STRING", "FORMAT_SIMPLE", "FORMAT_WITH_SPEC"), "a string")
+_BUILT |= dict.fromkeys(("COMPARE_OP", "CONTAINS_OP", "IS_OP", "UNARY_NOT"), "a boolean")
 # The results of functions and methods, by their names. Those of `round` and `strip` depend on the type of the value.
 _RESULTS = dict.fromkeys("repr json.dumps isoformat strftime model_dump_json".split(), "a string")
 _RESULTS |= dict.fromkeys("len timestamp time.time".split(), "a number")
@@ -224,7 +225,7 @@ class _Function:
             if arriving and min(arriving) <= offset:
                 stacks = arriving.pop(min(arriving)) + [self._stack] * is_reached
                 columns = zip(*map(reversed, stacks), strict=False)
-                self._stack = [one if all(one is other for other in rest) else _UNKNOWN for one, *rest in columns][::-1]
+                self._stack = [*map(_joined, columns)][::-1]
             elif not is_reached:
                 self._stack = []
             self._step(operation, argument)
@@ -435,6 +436,14 @@ class _Function:
             self.stored_calls += [(path, value.call)] if value.call and self._is_counted else []
         if value.known is not None:
             self._sites.setdefault(place, []).append((value.form, owner, (), ()))
+
+
+def _joined(values: tuple[_Value, ...]) -> _Value:
+    """Takes the values that several branches leave in one place of the stack."""
+    if all(one is values[0] for one in values):
+        return values[0]
+    forms = {one.form for one in values if one.known is not None}
+    return _Value(forms.pop()) if len(forms) == 1 else _UNKNOWN
 
 
 def _is_module(value: Any) -> bool:
