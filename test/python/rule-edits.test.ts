@@ -594,3 +594,11 @@ test("a key with data that becomes a global needs a migration", () => {
   expect(actor.upgrade(next + migration("v['rows'] = v['state'].pop('rows')"))).toMatchObject(FINE);
   expect(actor.run("state, rows")).toBe("({'n': 0}, [1])");
 });
+
+test("a key that a handler has added can't become a global either", () => {
+  const [old, next] = versions(`state = {}\n«|rows = []»
+def add(): «state.setdefault('rows', [])|rows».append(1); return {'rows': 1}`);
+  const actor = actorAfter(old, "add()");
+  expect(names(actor.upgrade(next))).toEqual(["state"]);
+  expect(actor.upgrade(`${old}\nrows = []`)).toMatchObject(FINE);
+});

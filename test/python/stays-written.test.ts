@@ -111,7 +111,7 @@ numbers, data, text = array.array("B", b"${text}"), io.BytesIO(b"${text}"), io.S
       .upgrade(version("c"))
       .lost.map(({ name }) => name)
       .toSorted(),
-  ).toEqual(keep.toSorted());
+  ).toEqual(["data", "numbers", "raw", "text"]);
   expect(actor.upgrade(version("c"), { keep }).lost).toEqual([]);
   expect(
     actor.run("b''.join([raw, *rows, numbers, data.read(), text.read().encode(), unwritten])"),

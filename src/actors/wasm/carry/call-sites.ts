@@ -6,7 +6,7 @@ import { isAssigned, keyName, nameOf } from "./node-names.ts";
 
 /** Calls of these methods mostly go to built-in collections. */
 const OF_COLLECTIONS = /^\.(add|set|get|has|delete|push|unshift)$/;
-const FOREIGN = /^(console|ctx|ctx\.log|JSON|Math|Object|Array|Date|Promise)$/;
+const FOREIGN = /^(console|ctx|JSON|Math|Object|Array|Date|Promise)$|\.(ctx|log)$/;
 
 export class CallSites {
   /** The ways to the calls, by callee. The name of a method begins with a dot. */

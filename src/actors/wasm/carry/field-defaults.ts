@@ -24,10 +24,10 @@ const ON_DEMAND = `(state, prototype, key, make) => {
     __proto__: null,
     configurable: true,
     get() {
-      if (this === state.object && (isRunning || make === state.make)) return undefined;
+      if (this === state.object && make === state.make && state.depth === 0) return undefined;
       if (isRunning || make === state.make || Object.getPrototypeOf(this) !== prototype) throw state;
-      isRunning = true;
-      try { return define(this, make.call(this)); } finally { isRunning = false; }
+      isRunning = true; state.depth++;
+      try { return define(this, make.call(this)); } finally { isRunning = false; state.depth--; }
     },
     set(value) { define(this, value); },
   });
@@ -38,7 +38,7 @@ const ATTEMPT = `(state, object, make) => {
   try { return (state.make = make).call(state.object = object); } catch { return state; }
 }`;
 /** Returns undefined unless a value looks like a sum with `undefined`. */
-const FROM_UNDEFINED = `(value) => value !== value || (typeof value === "string" && /^undefined.|.undefined$/.test(value)) || undefined`;
+const FROM_UNDEFINED = `(value) => value !== value || (typeof value === "string" && /^undefined.|.(?<! is | of )undefined$/.test(value)) || undefined`;
 
 export class FieldDefaults {
   readonly #builder: Builder;
@@ -94,7 +94,7 @@ export class FieldDefaults {
 
   #fillByDependency(): void {
     const builder = this.#builder;
-    const state = builder.run("() => ({ __proto__: null })");
+    const state = builder.run("() => ({ __proto__: null, depth: 0 })");
     const undoers: Word[] = [];
     for (const { prototype, key, make } of new Set(this.#all().map(([, field]) => field)))
       if (typeof key === "string")

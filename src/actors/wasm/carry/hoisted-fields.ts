@@ -2,7 +2,7 @@
 import { AUTHOR } from "../heap/heap.ts";
 import { isEmpty, type Item, type Slot, slotsById } from "./items.ts";
 import type { Manifests } from "./manifests.ts";
-import { ownVariablesOf } from "./names.ts";
+import { ownVariablesOf, twinsOf } from "./names.ts";
 import { type Place, placeIn } from "./places.ts";
 import { IN_MIGRATION } from "./report.ts";
 import type { Sides } from "./sides.ts";
@@ -34,7 +34,8 @@ export function refuseHoistedFields(sides: Sides, manifests: Manifests): void {
       return;
     const { was, fresh } = pairs.read(number);
     const renamed = manifests.renamedField(place);
-    const has = ({ slots }: Item, key: string): boolean => slots.some((one) => one.name === key);
+    const has = ({ slots }: Item, key: string): boolean =>
+      slots.some((one) => one.name === key || twinsOf(key).includes(one.name));
     const isUnused = before!.has(name) && !after!.has(renamed);
     if (
       has(fresh, renamed) ||
@@ -50,7 +51,8 @@ export function refuseHoistedFields(sides: Sides, manifests: Manifests): void {
   };
   for (const number of writes.dirty) {
     const [home, change] = [writes.placeOf(number), writes.changes.get(number)];
-    if (home.root.origin !== AUTHOR) continue;
+    // The placer refuses any lost static field.
+    if (home.root.origin !== AUTHOR || first.objects.isCode(first.index.refs[number]!)) continue;
     for (const [id, slot] of slotsById(writes.nowOf(number))) {
       const { value } = slot;
       const isWritten = change?.written.has(id) === true;

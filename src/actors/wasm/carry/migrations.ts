@@ -12,7 +12,7 @@ import { type Held, IS_CELL, type Ref, refsOf } from "./items.ts";
 import { MigrationInputs } from "./migration-inputs.ts";
 import { keysOf, ownVariablesOf } from "./names.ts";
 import { wordsOf } from "./node-names.ts";
-import { oldNameProblem, withoutOldFields } from "./old-names.ts";
+import { oldNameProblem, withNameTraps } from "./old-names.ts";
 import type { OldView, Withheld } from "./old-view.ts";
 import type { Placer, PlacerParts } from "./placer.ts";
 import { placeIn, upFrom } from "./places.ts";
@@ -148,7 +148,7 @@ export class Migrations {
         const selected = this.#selected(migration);
         const run = (): Word => builder.run(RUN, migration, argument, selected);
         this.#requireNoResult(
-          checksNames ? withoutOldFields(this.#sides, this.#renames, migration, run) : run(),
+          checksNames ? withNameTraps(this.#sides, this.#renames, migration, run) : run(),
         );
       } catch (error) {
         if (!(error instanceof HostTrap)) throw error;

@@ -43,7 +43,7 @@ export function oldNameProblem(from: string, to: string): string {
 }
 
 /** Calls `run`, during which the old names of the fields in `renames` can't be read, nor can private fields by strings. */
-export function withoutOldFields<T>(
+export function withNameTraps<T>(
   { builder, next }: Sides,
   renames: readonly Rename[],
   migration: Word,

@@ -7,7 +7,7 @@ from typing import Any
 
 from . import initial
 from .classes import Classes
-from .compare import Base
+from .compare import Base, slots_of
 from .constants import edited_step, first_objects
 from .enums import EditedMembers
 from .files import is_own
@@ -36,6 +36,7 @@ from .written import Slot, find_written, names_for
 
 # An edit of a large table would have a note for each row.
 _NOTES_MAX = 20
+_HOISTED = "has data, and the new code has a global instead: rename it, or move it in a migration"
 
 
 class Assignment:
@@ -56,6 +57,7 @@ class Assignment:
         self._places: dict[str, Place] = {}
         # The dropped variables that still held their first objects.
         self._dropped: list[str] = []
+        self._new_globals = {one.name for one in _data_variables()} - {*map(last_name, self._old)}
         self._parking = Parking(self._old, values, base, report, self._is_rollback)
 
     def run(
@@ -116,6 +118,11 @@ class Assignment:
         if forms.edited and not is_settled and (found := find(forms.judge)):
             fix = f"If it reads both, list {key} in spec.upgrade.keep. If not, convert it in a migration"
             self._report.lose(key, "value", f"{found[0]}{found[1]}. {fix}")
+        value, first = self._values[key], self._old[key].base
+        # The merge finds such a key if the first value had it.
+        for name in sorted(self._new_globals) if type(value) is type(first) is dict and not is_settled else ():
+            if (key, name) in forms.unused_keys and name in value and name not in slots_of(first, self._base.content(first)):
+                self._report.lose(key, "value", f"{key}[{name!r}] {_HOISTED}")
         if forms.gained and not is_settled and (found := find(forms.missing_keys)):
             text = f"has dicts without {found[1]}, which the new code gives only to new ones. A migration can fill them in"
             self._report.note(key, text)
@@ -405,15 +412,12 @@ class Assignment:
         return constants
 
     def _report_orphans(self, merge: Merge, lost: Losses) -> None:
-        added = {one.name for one in _data_variables()} - {*map(last_name, self._old)} if merge.orphans else ()
         for place, gained in merge.orphans:
             if package_in(place.name):
                 continue
-            is_hoisted = last_name(name_of(place.path)) in added and not place.is_kept and place.name not in self._report.migrated
+            is_hoisted = last_name(name_of(place.path)) in self._new_globals and not place.is_kept
             if is_hoisted and not self._is_rollback:
-                lost["value", place.name] = (
-                    f"{place.path} has data, and the new code has a global instead: move it in a migration"
-                )
+                lost["value", place.name] = f"{place.path} {_HOISTED}"
             elif gained and not self._is_rollback:
                 lost["gone", name_of(place.path)] = place.path
                 self._report.added += map(name_of, gained)

@@ -317,7 +317,7 @@ def has_parts(value: Any) -> bool:
 def is_indivisible(value: Any) -> bool:
     """Whether an edit shows in the digest of an opaque object, but can't be merged with a change. Streams are iterators too."""
     shape = shapes[type(value)]
-    return shape.kind == OPAQUE and (hasattr(type(value), "__next__") or shape.base.__name__ in ("Element", "array", "bytearray"))
+    return shape.kind == OPAQUE and (hasattr(type(value), "__next__") or is_buffer(value) or shape.base.__name__ == "Element")
 
 
 def is_equal(value: Any, new: Any) -> bool:

@@ -25,6 +25,11 @@ class FormChanges:
                 lost, gained = Counter(sites) - Counter(new[one]), Counter(new[one]) - Counter(sites)
                 if lost and any(site[0] for site in gained):
                     self.edited[one] = sites, new[one]
+        before_keys, keys_now = (
+            {(site[1], place[1:]) for place in one if place[0] == ":" for site in one[place]} for one in (old, new)
+        )
+        # The name of a dict and a key, for each that only the old code assigns.
+        self.unused_keys = before_keys - keys_now
         literals, now = ({frozenset(site[2]) for sites in one.values() for site in sites} for one in (old, new))
         larger = sorted(now - literals, key=sorted)
         # By the keys of each dict literal that the new code lacks: those that it has gained.
