@@ -102,3 +102,16 @@ test("built-in exceptions return to the runtime of the release, unless that woul
   expect(back).toMatchObject([[], [{ name: "errors" }]]);
   expect(actor.run("errors[1].errno, vars(errors[0])")).toBe("(2, {})");
 });
+
+test("an actor of the last release keeps a changed buffer, and a log handler without data", () => {
+  const code = `import logging
+class Log(logging.Handler):
+    def emit(self, record): lines.append(record.msg)
+lines, raw, h = [], bytearray(2), Log()
+logging.getLogger("ops").addHandler(h)`;
+  const actor = earlierActor(code, "raw[0] = 1; logging.getLogger('ops').warning('a')");
+  expect(actor.upgrade(code).lost).toEqual([]);
+  expect(actor.run("logging.getLogger('ops').warning('b') or lines, raw[0]")).toBe(
+    "(['a', 'b'], 1)",
+  );
+});

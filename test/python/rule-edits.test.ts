@@ -602,3 +602,56 @@ def add(): «state.setdefault('rows', [])|rows».append(1); return {'rows': 1}`)
   expect(names(actor.upgrade(next))).toEqual(["state"]);
   expect(actor.upgrade(`${old}\nrows = []`)).toMatchObject(FINE);
 });
+
+test.for([
+  [
+    "class Log(logging.Handler):\n    def __init__(self): super().__init__(); self.buffer = []\n    def emit(self, one): self.buffer.append(one.msg)",
+    "Log()",
+  ],
+  [
+    "class Log(logging.StreamHandler):\n    def __init__(self): super().__init__(); self.buffer = []\n    def emit(self, one): self.buffer.append(one)",
+    "Log()",
+  ],
+  ["import logging.handlers", "logging.handlers.BufferingHandler(9)"],
+] as const)("a log handler keeps its records: %s", ([top, value]) => {
+  const code = `import logging\n${top}\nh = ${value}; log = logging.getLogger("ops"); log.addHandler(h)`;
+  const actor = actorAfter(code, "log.warning('a')");
+  for (const more of ["\nn = 1", migration("v['h']")])
+    expect(actor.upgrade(code + more)).toMatchObject(FINE);
+  expect(actor.run("log.warning('b') or len(h.buffer)")).toBe("2");
+});
+
+test("a lock of the author keeps its fields", () => {
+  const code = "import asyncio\nclass Gate(asyncio.Lock): uses = 0\ngate, made = Gate(), []";
+  const actor = actorAfter(code, "gate.uses += 1; made.append(Gate()); made[0].uses = 2");
+  expect(actor.upgrade(code + migration("[*v.values()]"))).toMatchObject(FINE);
+  expect(actor.run("gate.uses, made[0].uses")).toBe("(1, 2)");
+});
+
+test("a rename of all keys of a name is refused if another kind of dict still has it", () => {
+  const [old, next] = versions(
+    "books = []\ndef add(t): books.append({'«name|title»': t, 'author': {'name': t}})",
+  );
+  expect(names(actorAfter(old, "add('a')").upgrade(next, rename("*.name", "*.title")))).toEqual([
+    "books",
+  ]);
+});
+
+test("an actor that stayed on a rolled-back version takes the fix that repeats its renames", () => {
+  const code =
+    "class Item: pass\ndef show(): pass\nheld = []\ndef add(): held.extend([Item(), show, {'title': 1}])";
+  const lines = [
+    ["Parcel", "Item"],
+    ["view", "show"],
+    ["*.name", "*.title"],
+  ] as const;
+  const renames = [
+    ...lines.flatMap(([a, b]) => rename(b, a).renames),
+    ...lines.flatMap(([a, b]) => rename(a, b).renames),
+  ];
+  const actor = actorAfter(code, "add()");
+  expect(actor.upgrade(`${code}\nn = 1`, { renames })).toMatchObject(FINE);
+  expect(actor.run("type(held[0]) is Item, held[1] is show, held[2]")).toBe(
+    "(True, True, {'title': 1})",
+  );
+});

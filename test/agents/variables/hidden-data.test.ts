@@ -212,3 +212,13 @@ test("a migration moves a property of the global object into a variable", async 
   const actor = await upgraded([top, "rows.push(1)", "rows"], { drop: ["globalThis.rows"] });
   expect([actor.report!.lost, shown(actor)]).toEqual([[], [1]]);
 });
+
+test("a rename of all fields of a name is refused if another kind of object still has it", async () => {
+  const change = "books.push({ «name|title»: 'a', author: { name: 'b' } })";
+  const actor = await upgraded(["const books = [];", change, "books"], {
+    renames: [rename("*.name", "*.title")],
+  });
+  expect(actor.report!.lost).toMatchObject([
+    { detail: expect.stringContaining("books[0].author.name") as string },
+  ]);
+});

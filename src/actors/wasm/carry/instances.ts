@@ -10,10 +10,10 @@ import { type FieldDefault, FieldDefaults } from "./field-defaults.ts";
 import { IS_SYMBOL, isBrand, isEmpty, type Item, type Ref, type Slot, SYMBOL } from "./items.ts";
 import type { Losses } from "./losses.ts";
 import type { Manifests } from "./manifests.ts";
-import { twinsOf } from "./names.ts";
+import { ANY_OWNER, twinsOf } from "./names.ts";
 import { isPackage } from "./owners.ts";
 import type { Parking } from "./parking.ts";
-import { type Place, placeIn } from "./places.ts";
+import { pathOf, type Place, placeIn, stepName } from "./places.ts";
 import { variableOf } from "./report.ts";
 import { runtimeCell, type Sides } from "./sides.ts";
 import { sourcesOf } from "./sources.ts";
@@ -128,7 +128,21 @@ export class Instances {
       return isBrand(slot) ? undefined : { name: slot.name, key: undefined, flags: HIDDEN };
     if (!this.#sides.names.mentions(slot.name)) return slot;
     if (manifests.isDroppedField(place)) return undefined;
-    return { ...slot, name: this.#renamed(slot, place, item) };
+    const name = this.#renamed(slot, place, item);
+    if (name !== slot.name) this.#refuseWideRename(place, item);
+    return { ...slot, name };
+  }
+
+  /** A rename such as `*.name` also reaches other kinds of objects, whose literals still have the old name. */
+  #refuseWideRename(place: Place, { slots }: Item): void {
+    const { next, names, report } = this.#sides;
+    const { literals } = sourcesOf(next.program);
+    const field = stepName(place.step);
+    if (names.changes.isRollback || names.renamedField([ANY_OWNER], field) === field) return;
+    if (!literals.has(slots.map(({ name }) => name).join())) return;
+    if (literals.has(slots.map(({ name }) => names.renamedAnywhere(name)).join())) return;
+    const detail = `the rename would also change ${pathOf(place)}, which the new code still uses. Rename the other fields in a migration instead`;
+    report.lose({ name: variableOf(place), reason: "value", detail });
   }
 
   /** A rename to a name that is in use has no effect. */

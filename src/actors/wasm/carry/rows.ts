@@ -1,4 +1,5 @@
 /** Finds the rows of a table in its new version: by their content, or by the field that names them. Never by their position alone. */
+import { AUTHOR } from "../heap/heap.ts";
 import type { Item, Ref } from "./items.ts";
 import type { Objects } from "./objects.ts";
 
@@ -36,11 +37,15 @@ export function matchRows(old: Table, next: Table): RowPair[] {
     const others = Map.groupBy(after!.keys(), (row) => label(after!.get(row)!));
     for (const [text, rows] of Map.groupBy(before!.keys(), (row) => label(before!.get(row)!))) {
       const found = text === undefined ? undefined : others.get(text);
-      if (found?.length !== rows.length || (onlyResemble && rows.length > 1)) continue;
-      for (const [i, row] of rows.entries()) {
-        pairs.push([row, found[i]!, onlyResemble]);
-        before!.delete(row);
-        after!.delete(found[i]!);
+      const isSingle = rows.length === 1 && found?.length === 1;
+      if (found === undefined || (onlyResemble && !isSingle)) continue;
+      const matched: RowPair[] = isSingle
+        ? [[rows[0]!, found[0]!, onlyResemble]]
+        : matchEqualRows({ ...old, rows }, { ...next, rows: found });
+      for (const pair of matched) {
+        pairs.push(pair);
+        before!.delete(pair[0]);
+        after!.delete(pair[1]);
       }
     }
   };
@@ -57,6 +62,49 @@ export function matchRows(old: Table, next: Table): RowPair[] {
   if (paths.length === 1 && !NAMING_FIELDS.includes(path))
     matchBy((values) => String([...values.keys()]), true);
   return pairs;
+}
+
+/** Rows with equal values may differ in their classes and methods. Only their order tells the rest apart, so their number must be the same. */
+function matchEqualRows(old: Table, next: Table): RowPair[] {
+  const [before, after] = [old, next].map(
+    (table) => new Map(table.rows.map((row) => [row, methodsOf(table, row)])),
+  );
+  const codesOf = (methods: readonly Values[]): string[] => methods.map((one) => one.get("")!);
+  const labels: ((methods: readonly Values[]) => string)[] = [
+    (methods) => JSON.stringify(methods.map((one) => [...one])),
+    (methods) => String(codesOf(methods)),
+    () => "",
+  ];
+  const pairs: RowPair[] = [];
+  for (const label of labels) {
+    const others = Map.groupBy(after!, ([, methods]) => label(methods));
+    for (const [text, rows] of Map.groupBy(before!, ([, methods]) => label(methods)))
+      for (const [i, [row, methods]] of others.get(text)?.length === rows.length
+        ? rows.entries()
+        : []) {
+        const [fresh, newMethods] = others.get(text)![i]!;
+        const isOther =
+          methods.length > 0 &&
+          new Set(codesOf(methods)).isDisjointFrom(new Set(codesOf(newMethods)));
+        pairs.push([row, fresh, isOther]);
+        before!.delete(row);
+        after!.delete(fresh);
+      }
+  }
+  return pairs;
+}
+
+/** Returns the code and the captured values of the author's class and functions that a row has. */
+function methodsOf(table: Table, row: Ref): Values[] {
+  const { objects } = table;
+  if (objects.classId(row) < 0 || objects.isCode(row)) return [];
+  const { slots, items } = startOf(objects, row);
+  const { maker } = objects.classOf(objects.prototypeOf(row));
+  return [maker, ...slots.map(({ value }) => value), ...items].flatMap((one) =>
+    typeof one === "number" && objects.isCode(one) && objects.originOf(one) === AUTHOR
+      ? valuesOf(table, one)
+      : [],
+  );
 }
 
 /** Returns the likeliest path at which all rows have different values. */

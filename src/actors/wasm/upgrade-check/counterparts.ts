@@ -137,7 +137,7 @@ export class Counterparts {
         : [label];
     let [before, after] = [alike(old, table, by), alike(next, newTable, by)];
     // Functions without names differ by the variables that they have captured, and other rows by their classes.
-    if (before.length !== after.length) {
+    if (before.length !== after.length || (before.length > 1 && !isCode(row))) {
       const kindOf = (one: Content): string =>
         isCode(one) ? cellsOf(one) : this.#sides.declared.renamed(one.type);
       const ofKind = (heap: Heap, { items }: Content, rows: readonly number[]): readonly number[] =>
@@ -146,7 +146,8 @@ export class Counterparts {
             Map.groupBy(rows, (i) => kindOf(heap.read(items[i] as number))),
           )
           .get(kindOf(row)) ?? [];
-      [before, after] = [ofKind(old, table, before), ofKind(next, newTable, after)];
+      const [olds, news] = [ofKind(old, table, before), ofKind(next, newTable, after)];
+      if (olds.length === news.length) [before, after] = [olds, news];
     }
     if (before.length !== after.length) return undefined;
     return newTable.items[after[indexIn(before, index)] ?? -1];

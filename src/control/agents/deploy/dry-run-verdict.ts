@@ -24,7 +24,7 @@ const HINTS: Partial<Record<LostData["reason"], string>> = {
   changed:
     "To combine the data with the edit, convert it in a migration that uses this variable. If that is refused too, add the keep line beside it. In TypeScript, read the data of a package's object with `select`: see docs/agents/upgrades.md.",
   value:
-    "To keep it, build the value again in a migration, which in TypeScript can read the old memory with `select`, and closures and private fields with `internals`: see docs/agents/upgrades.md. A renamed function needs a line in spec.upgrade.rename. If the agent has exportState or export_state, add the value there.",
+    "To keep it, build the value again in a migration, which in TypeScript can read the old memory with `select`, and closures and private fields with `internals`: see docs/agents/upgrades.md. A renamed function needs a line in spec.upgrade.rename. If the agent has exportState or export_state, add the value there. If nothing can read it, as with a running hash, spec.upgrade.existingActors: pin leaves these actors on their version.",
   unreadable: "The actors can keep their version, with spec.upgrade.existingActors: pin.",
 };
 

@@ -159,9 +159,11 @@ class Classes:
 
     def _renamed(self, file: str, name: str) -> tuple[str, str]:
         self.used_files.add(file)
+        first = name
         for old, new in self._renames:
             old = old.removeprefix(f"{file}:")
-            if (name == old or name.startswith(f"{old}.")) and new not in self.old_names:
+            # A fix may undo a rename and repeat it, which leads back to the first name.
+            if f"{name}.".startswith(f"{old}.") and (new not in self.old_names or f"{first}.".startswith(f"{new}.")):
                 file, _, new = new.rpartition(":") if ":" in new else (file, "", new)
                 name = new + name[len(old) :]
         return file, name

@@ -69,10 +69,13 @@ def move_key(base: Base, value: Any, initial: Any, old: str, new: str | None) ->
     return moved
 
 
-def move_everywhere(base: Base, roots: dict[str, list[Any]], old: str, new: str | None) -> list[str]:
-    """Renames or drops a key in all dicts that these variables reach. Returns those with a dict that has both keys."""
+def move_everywhere(
+    base: Base, roots: dict[str, list[Any]], old: str, new: str | None, literals: list[set[str]]
+) -> dict[str, str]:
+    """Renames or drops a key in all dicts that these variables reach. Returns a problem for each variable with a dict that has
+    both keys, or the keys of one of the `literals`."""
     seen: set[int] = set()
-    refused: dict[str, None] = {}
+    refused: dict[str, str] = {}
     for name, todo in roots.items():
         while todo:
             value = todo.pop()
@@ -86,8 +89,10 @@ def move_everywhere(base: Base, roots: dict[str, list[Any]], old: str, new: str 
             if kind != MAPPING:
                 continue
             if dict.__contains__(value, old) and new is not None and dict.__contains__(value, new):
-                refused[name] = None
+                refused[name] = f"with both keys {old} and {new}"
                 continue
+            if dict.keys(value) in literals:
+                refused[name] = f"whose key {old} the new code still uses, so the rename reaches too far"
             if is_first:
                 attributes, items = split(content)
                 if old in (entries := entries_of(items)):
@@ -96,7 +101,7 @@ def move_everywhere(base: Base, roots: dict[str, list[Any]], old: str, new: str 
                 items = _with_key(entries_of([*items_of(value)]), old, new)
                 shapes[type(value)].base.clear(value)
                 add_items(value, items)
-    return [*refused]
+    return refused
 
 
 def _with_key(entries: dict[Any, Any], old: str, new: str | None) -> list[Any]:

@@ -380,8 +380,14 @@ class Import:
     def _move_everywhere(self, base: Base, old: str, new: str | None) -> None:
         """`Classes` does the same for the fields of objects."""
         roots = {key: [value, self._old.get(key, Old()).base] for key, value in self._values.items() if key[0] != "<"}
-        for key in move_everywhere(base, roots, old, new):
-            self._report.lose(key, "value", f"{key} has a dict with both keys {old} and {new}: convert it in a migration")
+        # The keys of the dict literals that the edit has left with the old name. A fix may undo a rename and repeat it.
+        literals: list[set[str]] = []
+        if new and not self._is_rollback and all(before != new for before, _ in self._renamed_names):
+            sites = read_uses().sites
+            before, after = ({frozenset(site[2]) for site in sites.get(f":{key}", ())} for key in (old, new))
+            literals = [{*keys} for keys in before if keys and keys - {old} | {new} not in after]
+        for key, problem in move_everywhere(base, roots, old, new, literals).items():
+            self._report.lose(key, "value", f"{key} has a dict {problem}: convert it in a migration")
 
 
 def _note_written_extra(base: Base, model: Any, name: str) -> None:

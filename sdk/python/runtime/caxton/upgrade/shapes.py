@@ -108,6 +108,10 @@ def _kind_of(cls: type, base: type) -> int:
         return COMPOSITE
     if is_app(cls) or issubclass(cls, (type, ModuleType)) or (not is_own(cls) and hasattr(cls, "__get__")):
         return NAMED
+    # The author's locks and log handlers, and those that buffer, have fields with data.
+    has_data = is_own(cls) or cls.__name__ in ("BufferingHandler", "MemoryHandler")
+    if has_data and base is object and issubclass(cls, (*LOCKS, logging.Handler)):
+        return OBJECT
     if issubclass(cls, (*LOCKS, logging.Logger, logging.Handler, asyncio.AbstractEventLoop)) or is_cache(cls):
         return REMADE
     kind = _FILLABLE.get(base, OPAQUE)
