@@ -350,10 +350,8 @@ def buy(name): invoices.append(PLANS[name]); return [plan.price for plan in invo
   expect(actor.run("buy('pro')")).toBe("[20, 25]");
 });
 
-test("a bytearray that a migration has filled stays written in a version that begins with its content", () => {
-  const version = (text: string) =>
-    `zone = bytearray(b"${text}")\ndef fill(v): v["zone"][0] = 98\nmigrations = [fill]`;
-  const actor = actorAfter('zone = bytearray(b"a")', "0");
-  expect(actor.upgrade(version("b"), { keep: ["zone"] }).lost).toEqual([]);
-  expect(actor.upgrade(version("c")).lost).toMatchObject([{ name: "zone" }]);
+test("a bytearray stays written in a rollback to a version that begins with its content", () => {
+  const actor = actorAfter('zone = bytearray(b"a")', "zone[0] = 98");
+  expect(actor.upgrade('zone = bytearray(b"b")', { isRollback: true }).lost).toEqual([]);
+  expect(actor.upgrade('zone = bytearray(b"c")').lost).toMatchObject([{ name: "zone" }]);
 });

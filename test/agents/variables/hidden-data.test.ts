@@ -179,6 +179,7 @@ test.for([
   ["«globalThis.rows ??=|const rows =» [];", "«globalThis.|»rows"],
   ["«|const rows = [];»", "«(globalThis.rows ??= [])|rows»"],
   ["«globalThis.rows ??=|const all =» [];", "«globalThis.rows|all»"],
+  ["export function add() {} «|const rows = [];»", "(«add.rows ??= []|rows»)"],
   ["globalThis.«rows|all» ??= [];", "globalThis.«rows|all»"],
   ["", "(globalThis.«rows|all» ??= [])"],
   ["const state = { n: 0«, rows: []|» }; «|const rows = [];»", "(state.n++, «state.|»rows)"],

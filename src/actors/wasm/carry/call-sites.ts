@@ -6,7 +6,8 @@ import { isAssigned, keyName, nameOf } from "./node-names.ts";
 
 /** Calls of these methods mostly go to built-in collections. */
 const OF_COLLECTIONS = /^\.(add|set|get|has|delete|push|unshift)$/;
-const FOREIGN = /^(console|ctx|JSON|Math|Object|Array|Date|Promise)$|\.(ctx|log)$/;
+const FOREIGN = /^(console|ctx|JSON|Math|Object|Array|Date|Promise)$|\.ctx$/;
+const LOGGING = /^log\.(debug|info|warn|error)$/;
 
 export class CallSites {
   /** The ways to the calls, by callee. The name of a method begins with a dot. */
@@ -49,7 +50,9 @@ function isTypeTest(node: AnyNode | undefined): boolean {
 
 function calleeName(callee: AnyNode, way: readonly AnyNode[]): string {
   if (callee.type === "MemberExpression")
-    return FOREIGN.test(dottedName(callee.object)) ? "" : `.${nameOf(callee)}`;
+    return FOREIGN.test(dottedName(callee.object)) || LOGGING.test(dottedName(callee))
+      ? ""
+      : `.${nameOf(callee)}`;
   const named =
     callee.type === "Super"
       ? way.findLast((one) => one.type === "ClassDeclaration" || one.type === "ClassExpression")

@@ -36,6 +36,8 @@ export function refuseHoistedFields(sides: Sides, manifests: Manifests): void {
     const renamed = manifests.renamedField(place);
     const has = ({ slots }: Item, key: string): boolean =>
       slots.some((one) => one.name === key || twinsOf(key).includes(one.name));
+    // The placer refuses the loss of a declared static field.
+    if (was.bytecode !== 0 && has(was, name)) return;
     const isUnused = before!.has(name) && !after!.has(renamed);
     if (
       has(fresh, renamed) ||
@@ -51,8 +53,7 @@ export function refuseHoistedFields(sides: Sides, manifests: Manifests): void {
   };
   for (const number of writes.dirty) {
     const [home, change] = [writes.placeOf(number), writes.changes.get(number)];
-    // The placer refuses any lost static field.
-    if (home.root.origin !== AUTHOR || first.objects.isCode(first.index.refs[number]!)) continue;
+    if (home.root.origin !== AUTHOR) continue;
     for (const [id, slot] of slotsById(writes.nowOf(number))) {
       const { value } = slot;
       const isWritten = change?.written.has(id) === true;

@@ -141,7 +141,7 @@ export class Instances {
     if (names.changes.isRollback || names.renamedField([ANY_OWNER], field) === field) return;
     if (!literals.has(slots.map(({ name }) => name).join())) return;
     if (literals.has(slots.map(({ name }) => names.renamedAnywhere(name)).join())) return;
-    const detail = `the rename would also change ${pathOf(place)}, which the new code still uses. Rename the other fields in a migration instead`;
+    const detail = `the rename would also change ${pathOf(place)}, which the new code still uses. Remove the rename, and rename the intended fields in a migration`;
     report.lose({ name: variableOf(place), reason: "value", detail });
   }
 

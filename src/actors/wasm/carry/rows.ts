@@ -1,4 +1,4 @@
-/** Finds the rows of a table in its new version: by their content, or by the field that names them. Never by their position alone. */
+/** Finds the rows of a table in its new version: by their content, or by the field that names them. Only equal rows are matched by their order. */
 import { AUTHOR } from "../heap/heap.ts";
 import type { Item, Ref } from "./items.ts";
 import type { Objects } from "./objects.ts";

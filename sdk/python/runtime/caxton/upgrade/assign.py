@@ -36,7 +36,7 @@ from .written import Slot, find_written, names_for
 
 # An edit of a large table would have a note for each row.
 _NOTES_MAX = 20
-_HOISTED = "has data, and the new code has a global instead: rename it, or move it in a migration"
+_HOISTED = "has data, and the new code has a global instead: move the data with spec.upgrade.rename or a migration"
 
 
 class Assignment:
@@ -121,7 +121,7 @@ class Assignment:
         value, first = self._values[key], self._old[key].base
         # The merge finds such a key if the first value had it.
         for name in sorted(self._new_globals) if type(value) is type(first) is dict and not is_settled else ():
-            if (key, name) in forms.unused_keys and name in value and name not in slots_of(first, self._base.content(first)):
+            if (key, name) in forms.unassigned_keys and name in value and name not in slots_of(first, self._base.content(first)):
                 self._report.lose(key, "value", f"{key}[{name!r}] {_HOISTED}")
         if forms.gained and not is_settled and (found := find(forms.missing_keys)):
             text = f"has dicts without {found[1]}, which the new code gives only to new ones. A migration can fill them in"
