@@ -50,7 +50,8 @@ function isTypeTest(node: AnyNode | undefined): boolean {
 
 function calleeName(callee: AnyNode, way: readonly AnyNode[]): string {
   if (callee.type === "MemberExpression")
-    return FOREIGN.test(dottedName(callee.object)) || LOGGING.test(dottedName(callee))
+    return FOREIGN.test(dottedName(callee.object)) ||
+      (callee.object.type === "MemberExpression" && LOGGING.test(dottedName(callee)))
       ? ""
       : `.${nameOf(callee)}`;
   const named =
