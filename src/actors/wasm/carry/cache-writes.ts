@@ -10,7 +10,7 @@ import {
   isWorkingField,
   packageOf,
 } from "../upgrade-check/known-caches.ts";
-import { CELL, type Held, isEmpty, type Ref, refsOf } from "./items.ts";
+import { CELL, cellsIn, type Held, isEmpty, type Ref, refsOf } from "./items.ts";
 import type { Owners } from "./owners.ts";
 import { type Place, placeName, stepName, stepNames, upFrom } from "./places.ts";
 import type { Sides } from "./sides.ts";
@@ -99,9 +99,7 @@ export class CacheWrites {
         this.#isListed(origin);
       if (item.bytecode === 0 && !isKnown) return true;
       const children =
-        item.bytecode === 0
-          ? refsOf(item)
-          : refsOf({ ...item, slots: item.slots.filter(({ kind }) => kind === "cell") });
+        item.bytecode === 0 ? refsOf(item) : refsOf({ ...item, slots: cellsIn(item) });
       if (origin === AUTHOR && children.some((cell) => this.#isDataCell(cell))) return true;
       for (const child of children) seen.add(child);
     }

@@ -3,7 +3,7 @@ import { AUTHOR } from "../heap/heap.ts";
 import { withoutNumber } from "../heap/program-outline.ts";
 import { own, type Word } from "./builder.ts";
 import { classAround, FIELD_SETTER, sourceOf } from "./code-matches.ts";
-import type { Item, Ref, Slot } from "./items.ts";
+import { cellsIn, type Item, type Ref, type Slot } from "./items.ts";
 import { isPackage } from "./owners.ts";
 import type { Place } from "./places.ts";
 import type { Code, TopName } from "./scopes.ts";
@@ -33,7 +33,7 @@ export class Closures {
   /** Returns the end of the sentence "PATH is …" if the function can't be made. */
   shellOf(item: Item, place: Place, prototype: Word, cellFor: (slot: Slot) => Word): Word | string {
     const { actor, first, next, pairs, builder } = this.#sides;
-    const stored = item.slots.filter(({ kind }) => kind === "cell");
+    const stored = cellsIn(item);
     if (!actor.values.isOfProgram(item.bytecode)) {
       // Code from `new Function` has no new version.
       const copy = this.#loaded.getOrInsertComputed(item.bytecode, (one) =>
@@ -89,17 +89,17 @@ export class Closures {
     while (around !== undefined && around.fields === undefined) around = around.parent;
     if (around?.origin !== AUTHOR || around.parent !== undefined) return undefined;
     if (!name.startsWith("#") && name !== `_${around.label}`) return undefined;
-    const cellsOf = (ref: Ref): Slot[] =>
-      objects.read(ref).slots.filter(({ kind }) => kind === "cell");
     const cells = this.#ofClasses.getOrInsertComputed(around, () => {
       const members = [...index.refs].filter(
         (ref) =>
           objects.isCode(ref) && classAround(sourceOf(next, objects.bytecodeOf(ref))) === around,
       );
-      return members.flatMap(cellsOf).flatMap((cell) => {
-        const setter = cell.name === FIELD_SETTER && objects.cellValue(cell.value as Ref);
-        return typeof setter === "number" ? cellsOf(setter) : cell;
-      });
+      return members
+        .flatMap((ref) => cellsIn(objects.read(ref)))
+        .flatMap((cell) => {
+          const setter = cell.name === FIELD_SETTER && objects.cellValue(cell.value as Ref);
+          return typeof setter === "number" ? cellsIn(objects.read(setter)) : cell;
+        });
     });
     // A class in a loop has several.
     const found = new Set(cells.flatMap((one) => (one.name === name ? (one.value as Ref) : [])));

@@ -11,6 +11,7 @@ import { GLOBAL } from "./writes.ts";
 
 export function refuseHoistedFields(sides: Sides, manifests: Manifests): void {
   const { first, next, actor, writes, pairs, names, report } = sides;
+  if (names.changes.isRollback) return;
   const taken = new Set(pairs.successors.values());
   const added = new Set(
     ownVariablesOf(next.objects).flatMap((one) => {
@@ -19,7 +20,7 @@ export function refuseHoistedFields(sides: Sides, manifests: Manifests): void {
       return taken.has(one) || isCode ? [] : one.name!;
     }),
   );
-  if (names.changes.isRollback || added.size === 0) return;
+  if (added.size === 0) return;
   const [before, after] = [first, next].map(({ program }) => sourcesOf(program).members);
   /** `number` is that of the first object that has the field, or that the field's object has replaced. */
   const judge = (place: Place, number: number): void => {

@@ -7,7 +7,16 @@ import type { CacheWrites } from "./cache-writes.ts";
 import { classAround, FIELD_SETTER, sourceOf, type Version } from "./code-matches.ts";
 import type { NewKey } from "./copier.ts";
 import { type FieldDefault, FieldDefaults } from "./field-defaults.ts";
-import { IS_SYMBOL, isBrand, isEmpty, type Item, type Ref, type Slot, SYMBOL } from "./items.ts";
+import {
+  cellsIn,
+  IS_SYMBOL,
+  isBrand,
+  isEmpty,
+  type Item,
+  type Ref,
+  type Slot,
+  SYMBOL,
+} from "./items.ts";
 import type { Losses } from "./losses.ts";
 import type { Manifests } from "./manifests.ts";
 import { ANY_OWNER, twinsOf } from "./names.ts";
@@ -362,11 +371,9 @@ function layoutOf(version: Version, prototype: Ref): Layout {
       if (isBrand(slot)) layout.brands.push(slot.value as Ref);
       else layout.members.add(slot.name);
     // The function that sets the fields has captured all private names.
-    const cells = (code: Ref): Slot[] =>
-      objects.read(code).slots.filter(({ kind }) => kind === "cell");
-    const setter = cells(maker!).find(({ name }) => name === FIELD_SETTER);
+    const setter = cellsIn(objects.read(maker!)).find(({ name }) => name === FIELD_SETTER);
     const code = setter && objects.cellValue(setter.value as Ref);
-    for (const { value } of typeof code === "number" ? cells(code) : []) {
+    for (const { value } of typeof code === "number" ? cellsIn(objects.read(code)) : []) {
       const symbol = objects.cellValue(value as Ref);
       if (typeof symbol !== "number" || objects.classId(symbol) !== SYMBOL) continue;
       const name = objects.values.string(symbol - IS_SYMBOL);

@@ -125,6 +125,11 @@ export function isElement({ kind, name, key }: Slot): boolean {
   return kind === "field" && key === undefined && /^(0|[1-9]\d*)$/.test(name);
 }
 
+/** Returns the variables that a function has captured. */
+export function cellsIn({ slots }: Item): Slot[] {
+  return slots.filter(({ kind }) => kind === "cell");
+}
+
 export function innerOf(item: Item, name: string): Held | undefined {
   return item.slots.find((slot) => slot.kind === "inner" && slot.name === name)?.value;
 }

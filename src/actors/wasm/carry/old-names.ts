@@ -6,7 +6,7 @@ import { sourceOf } from "./code-matches.ts";
 import { lastPart } from "./names.ts";
 import { wordsOf } from "./node-names.ts";
 import type { Sides } from "./sides.ts";
-import { sourcesOf } from "./sources.ts";
+import { type Source, type Sources, sourcesOf } from "./sources.ts";
 
 /** Makes reading `from` throw on objects that have `to` instead. Returns the function that undoes this. */
 const TRAP = `(from, to, problem) => {
@@ -38,6 +38,9 @@ const FIELD = /(?<!\.)\.[\w$]+(?![\w$(])/g;
 /** Finds `word in counts`, but neither `"a" in row` nor a loop. */
 const TEST_OF_ANY_KEY = /(?<!"|(const|let|var) \w+) in /;
 
+/** The results of `textWithHelpers`, which are the same for all actors. */
+const migrationTexts = new WeakMap<Source, string>();
+
 export function oldNameProblem(from: string, to: string): string {
   return `it uses ${from}, but spec.upgrade.rename applies first. Use ${to} in the migration, or remove the rename`;
 }
@@ -66,10 +69,7 @@ export function withNameTraps<T>(
         builder.run(TRAP, builder.string(from), builder.string(to), builder.string(problem)),
       );
   }
-  const declared = new Set(
-    sourcesOf(next.program).all.flatMap((one) => (one.origin === AUTHOR && one.fields) || []),
-  );
-  for (const name of /["`]#/.test(code) ? declared : []) {
+  for (const name of /["`]#/.test(code) ? declaredFields(next.program) : []) {
     if (!name.startsWith("#")) continue;
     const problem = `"${name}" as a string does not reach the private field. Call a method of its class, or use spec.upgrade.rename`;
     undoers.push(builder.run(PRIVATE_TRAP, builder.string(name), builder.string(problem)));
@@ -77,6 +77,12 @@ export function withNameTraps<T>(
   const result = run();
   for (const undo of undoers) builder.call(undo, UNDEFINED, []);
   return result;
+}
+
+function declaredFields(program: Uint8Array): Set<string> {
+  return new Set(
+    sourcesOf(program).all.flatMap((one) => (one.origin === AUTHOR && one.fields) || []),
+  );
 }
 
 /** A computed key, as in `counts[word]`, may equal an old name by chance. */
@@ -89,14 +95,20 @@ function isNamedInFunctions(program: Uint8Array, name: string): boolean {
 function textWithHelpers(next: Sides["next"], code: Word): string {
   const ref = refOf(code) ?? 0;
   const source = next.index.numbers.has(ref) && sourceOf(next, next.objects.bytecodeOf(ref));
-  const sources = sourcesOf(next.program);
+  if (!source) return "";
+  return migrationTexts.getOrInsertComputed(source, () =>
+    joinHelpers(sourcesOf(next.program), source),
+  );
+}
+
+function joinHelpers(sources: Sources, source: Source): string {
   const byName = Map.groupBy(
     sources.all.filter(({ origin, parent }) => origin === AUTHOR && (!parent || parent.fields)),
     ({ label }) => label.split(" ").at(-1),
   );
   // All migrations have this name.
   byName.delete("run");
-  const texts = new Set(source ? [sources.textOf(source)] : []);
+  const texts = new Set([sources.textOf(source)]);
   for (const text of texts)
     for (const word of wordsOf(text.replaceAll(FIELD, "")))
       for (const helper of byName.get(word) ?? []) texts.add(sources.textOf(helper));

@@ -11,7 +11,7 @@ import { AUTHOR } from "../heap/heap.ts";
 import { CLASS } from "../heap/quickjs-layout.ts";
 import type { Edit, Edits } from "./edits.ts";
 import { parseRecord } from "./hidden-fields.ts";
-import { type Held, idOf, type Item, type Ref, type Slot, slotsById } from "./items.ts";
+import { cellsIn, type Held, idOf, type Item, type Ref, type Slot, slotsById } from "./items.ts";
 import type { Manifests } from "./manifests.ts";
 import { twinRowsIn } from "./new-rows.ts";
 import { actorRecord, parkedIn, setActorRecord } from "./parking.ts";
@@ -273,9 +273,7 @@ export class Replacements {
 
 /** Reduces a function to the variables that it has captured. */
 function stateOf(item: Item): Item {
-  return item.bytecode === 0
-    ? item
-    : { ...item, slots: item.slots.filter(({ kind }) => kind === "cell") };
+  return item.bytecode === 0 ? item : { ...item, slots: cellsIn(item) };
 }
 
 /** Names a place in one version. Unlike `keyOf`, it names rows too, because each upgrade writes their new positions. */

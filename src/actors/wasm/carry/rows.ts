@@ -78,11 +78,11 @@ function matchEqualRows(old: Table, next: Table): RowPair[] {
   const pairs: RowPair[] = [];
   for (const label of labels) {
     const others = Map.groupBy(after!, ([, methods]) => label(methods));
-    for (const [text, rows] of Map.groupBy(before!, ([, methods]) => label(methods)))
-      for (const [i, [row, methods]] of others.get(text)?.length === rows.length
-        ? rows.entries()
-        : []) {
-        const [fresh, newMethods] = others.get(text)![i]!;
+    for (const [text, rows] of Map.groupBy(before!, ([, methods]) => label(methods))) {
+      const found = others.get(text);
+      if (found?.length !== rows.length) continue;
+      for (const [i, [row, methods]] of rows.entries()) {
+        const [fresh, newMethods] = found[i]!;
         const isOther =
           methods.length > 0 &&
           new Set(codesOf(methods)).isDisjointFrom(new Set(codesOf(newMethods)));
@@ -90,6 +90,7 @@ function matchEqualRows(old: Table, next: Table): RowPair[] {
         before!.delete(row);
         after!.delete(fresh);
       }
+    }
   }
   return pairs;
 }
