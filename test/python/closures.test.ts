@@ -1,8 +1,7 @@
 /** An upgrade carries what functions in Python hold: captured variables, default arguments and cached results. */
 import { describe, expect, test } from "vitest";
+import { FINE } from "./edited-programs.ts";
 import { actorAfter, rename } from "./guest.ts";
-
-const FINE = { lost: [], notes: [] };
 
 describe("a closure of the top level", () => {
   const factory = (word: string, name = "facts") => `

@@ -1,5 +1,5 @@
 /** Helpers for programs that have their old and their new version in one text. */
-import { side } from "../agents/variables/edited-programs.ts";
+import { side } from "../support/edit-marks.ts";
 
 export const FINE = { lost: [], notes: [] };
 export const names = ({ lost }: { lost: readonly { name: string }[] }) =>

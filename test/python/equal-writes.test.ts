@@ -1,8 +1,7 @@
 /** Writes that leave a value equal to its first one, or a list with its first items at its start. */
 import { describe, expect, test } from "vitest";
+import { FINE } from "./edited-programs.ts";
 import { actorAfter, type Program } from "./guest.ts";
-
-const FINE = { lost: [], notes: [] };
 
 /** Expects that the edit of `x` is refused, also a version later, and that `keep` leaves the result of `read` as it is. */
 function expectRefused(version: (first: number) => Program, read = "x"): void {

@@ -237,13 +237,19 @@ export class PythonActor {
     const all = { renames: [], drop: [], isRollback: false, ...changes };
     const readsAll = "keep" in changes || JSON.stringify(program).includes("migrations =");
     const exported = this.export(kind, FUEL, readsAll ? EXPORT_ALL_VARIABLES : EXPORT_VARIABLES);
-    const { request, carried } = splitInstructions(withInstructions(kind, all, exported))!;
-    const next = start(version);
-    const adapter = control(next);
-    next["turn"].carried = carried;
-    const imported = parseReport(adapter.importCarried!(request));
+    const importInto = (code: LoadedModule, instructions: VariableChanges) => {
+      const { request, carried } = splitInstructions(
+        withInstructions(kind, { ...instructions, caches: changes.caches ?? [] }, exported),
+      )!;
+      const solo = start(code);
+      const adapter = control(solo);
+      solo["turn"].carried = carried;
+      return { solo, report: parseReport(adapter.importCarried!(request)), bytes: solo.memory };
+    };
+    const { solo: next, report: imported } = importInto(version, all);
     this.importFuel = Number(FUEL) - next["instance"].fuelLeft();
-    const report = checked(this.solo, next, imported, { ...changes, kind });
+    const reimport = (own: VariableChanges) => importInto(this.version, own);
+    const report = checked(this.solo, next, imported, { ...changes, kind, reimport });
     if (report.lost.length === 0) [this.solo, this.version] = [next, version];
     return report;
   }

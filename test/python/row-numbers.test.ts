@@ -1,8 +1,7 @@
 /** Ids that the top level of a Python agent takes from a counter or from positions. */
 import { expect, test } from "vitest";
+import { FINE } from "./edited-programs.ts";
 import { actorAfter, rename } from "./guest.ts";
-
-const FINE = { lost: [], notes: [] };
 
 test("a new first row is refused if handlers have taken its id from a counter", () => {
   const version = (titles: string) => `

@@ -1,8 +1,7 @@
 /** The rule of upgrades in Python, for data whose fields, declared types or places the new code changes. */
 import { describe, expect, test } from "vitest";
+import { FINE } from "./edited-programs.ts";
 import { actorAfter, rename } from "./guest.ts";
-
-const FINE = { lost: [], notes: [] };
 
 describe("fields", () => {
   const version = (name: string) => `

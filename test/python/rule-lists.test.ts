@@ -1,8 +1,8 @@
 /** The first items of a list in Python, when handlers have put the same or similar ones there. */
 import { describe, expect, test } from "vitest";
+import { FINE } from "./edited-programs.ts";
 import { actorAfter } from "./guest.ts";
 
-const FINE = { lost: [], notes: [] };
 const changed = (name: string) => [{ name, reason: "changed" }];
 
 describe("a new first item", () => {

@@ -1,8 +1,8 @@
 /** Migrations in Python that call functions which change globals and caches of the new code. */
 import { expect, test } from "vitest";
+import { FINE } from "./edited-programs.ts";
 import { actorAfter } from "./guest.ts";
 
-const FINE = { lost: [], notes: [] };
 const migrations = (...bodies: string[]) =>
   bodies.map((body, at) => `\ndef m${at}(v): ${body}`).join("") +
   `\nmigrations = [${bodies.map((_, at) => `m${at}`).join()}]`;

@@ -1,8 +1,8 @@
 /** An upgrade in Python never changes what a handler has written or stored, and each refusal has a way on. */
 import { describe, expect, test } from "vitest";
+import { FINE } from "./edited-programs.ts";
 import { actorAfter, rename } from "./guest.ts";
 
-const FINE = { lost: [], notes: [] };
 const changed = (name: string) => [{ name, reason: "changed" }];
 
 describe("nothing is paired by position", () => {

@@ -163,12 +163,13 @@ test("a field of an exception that does not arrive is a loss", () => {
   expect(actor.upgrade("v = None").lost).toMatchObject([{ name: "v" }]);
 });
 
-test("a finished task is no loss, and a global with underscores is one", () => {
+test("a finished task and a global with underscores are kept", () => {
   const code = "import asyncio\ntask, __count__ = None, 0\nasync def work(): return 1";
   const actor = actorAfter(code, "global task; task = asyncio.ensure_future(work())");
   expect(actor.upgrade(code).lost).toEqual([]);
   actor.run("global __count__; __count__ = 5", "0");
-  expect(actor.upgrade(code).lost).toMatchObject([{ name: "__count__" }]);
+  expect(actor.upgrade(code).lost).toEqual([]);
+  expect(actor.run("__count__")).toBe("5");
 });
 
 test("a global of a package that can't be carried is a loss, unless the manifest says otherwise", () => {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
 import { bundleAgent } from "../../src/base/bundling/bundling.ts";
 import { checked } from "../agents/variables/checked.ts";
-import { side } from "../agents/variables/edited-programs.ts";
+import { side } from "../support/edit-marks.ts";
 import { build, Running } from "../agents/variables/versions.ts";
 import { WITH_CACHES, WITH_DATA } from "./programs-with-caches.ts";
 import { STATEFUL } from "./programs-with-data.ts";
@@ -81,6 +81,16 @@ test("a renamed node of LangGraph is refused if a thread may wait for it", async
   expect(actor.upgrade(edited).report!.lost).toMatchObject([
     { name: "graph", detail: expect.stringContaining("Leave an old node") as string },
   ]);
+});
+
+test("a used pipeline of RxJS can be kept without a new operator", async () => {
+  const { actor, edited } = await usedAndEdited(`import { map, Subject } from "rxjs";
+    const input = new Subject(), out = [];
+    input.pipe(...[..."first"].map((letter) => map((text) => text + letter))).subscribe((text) => out.push(text));
+    export function onMessage({ text }) { input.next(text); return out.join(); }`);
+  const next = actor.upgrade(edited, { keep: ["input"] });
+  expect(next.report!.lost).toEqual([]);
+  expect(next.ask("z")).toMatch(/first,zfirst$/);
 });
 
 test("a state of valtio takes an edit after a snapshot", async () => {

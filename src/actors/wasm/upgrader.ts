@@ -11,7 +11,12 @@ import {
   hasSameMemory,
   wayBetween,
 } from "../agent/agent-revision.ts";
-import { changesBetween, dropsAfterMigrations, type RollbackRecord } from "../agent/lineage.ts";
+import {
+  changesBetween,
+  dropsAfterMigrations,
+  type RollbackRecord,
+  type VariableChanges,
+} from "../agent/lineage.ts";
 import type { VariablesReport } from "../contract/upgrades.ts";
 import { encodeEnvelope } from "../message/envelope.ts";
 import type { Actor } from "../partition/state/actor.ts";
@@ -37,6 +42,7 @@ import {
   canCheck,
   type CheckSettings,
   checkUpgrade,
+  type Reimported,
   type ScriptMemory,
 } from "./upgrade-check/index.ts";
 import {
@@ -61,6 +67,12 @@ const FUEL_PER_STATE_BYTE = 4000;
 const EXPORT_MEMORY_FACTOR = 16;
 const EXPORT_PAGES_MIN = 4096;
 const EXPORT_PAGES_MAX = 32_768;
+
+/** Rounds up, so that few modules with other limits are compiled. */
+function exportPages(pages: number): number {
+  const wanted = 2 ** Math.ceil(Math.log2(EXPORT_MEMORY_FACTOR * pages));
+  return Math.min(Math.max(EXPORT_PAGES_MIN, wanted), EXPORT_PAGES_MAX);
+}
 
 export type OldMemory = Pick<ScriptMemory, "loaded" | "bytes">;
 
@@ -241,12 +253,7 @@ export class Upgrader {
         if (live.fuelLeft() < 0) throw thrown;
       }
     }
-    // Rounds up, so that few modules with other limits are compiled.
-    const wanted = Math.max(
-      EXPORT_PAGES_MIN,
-      2 ** Math.ceil(Math.log2(EXPORT_MEMORY_FACTOR * pages)),
-    );
-    const copy = this.ports.instantiate(revision, Math.min(wanted, EXPORT_PAGES_MAX));
+    const copy = this.ports.instantiate(revision, exportPages(pages));
     copy.advance(template);
     copy.advance(changes);
     return run(copy);
@@ -305,7 +312,7 @@ export class Upgrader {
 
   /**
    * Returns the report of an import with the losses that the check finds. `before` is what `memoryToCheck` has returned, and
-   * `instance` has imported the state.
+   * `instance` has imported `state`.
    */
   check(
     actor: Actor,
@@ -313,6 +320,7 @@ export class Upgrader {
     before: OldMemory | undefined,
     instance: WasmInstance,
     report: VariablesReport | undefined,
+    state?: Buffer,
   ): VariablesReport | undefined {
     const [from, to] = [actor.revision, this.ports.revision(request.revision)];
     if (before === undefined || !canCheck(before.loaded, instance.loaded)) return report;
@@ -324,9 +332,32 @@ export class Upgrader {
     });
     instance.refresh();
     const way = this.carries(actor, request) ? "host" : wayBetween(from, to)!;
-    const settings = { ...this.settingsOf(actor, request), way } as const;
+    const common = this.settingsOf(actor, request);
+    const reimport = (changes: VariableChanges): Reimported | undefined => {
+      const { carried } = splitInstructions(state!)!;
+      const again = withInstructions("variables", { ...changes, caches: common.caches }, carried);
+      return this.reimport(actor, before, { ...request, revision: from.id, state: again });
+    };
+    const isExported = way === "variables" && from.guestKind === "python";
+    const settings = { ...common, way, ...(isExported && { reimport }) } as const;
     refuseEarlyDrops(dropsAfterMigrations(from, to), settings.changes, report);
     return checkUpgrade(memoryOf(from, before), memoryOf(to, instance), settings, report);
+  }
+
+  private reimport(
+    actor: Actor,
+    { loaded, bytes }: OldMemory,
+    imported: ReplayImport,
+  ): Reimported | undefined {
+    const instance = this.ports.instantiate(actor.revision, exportPages(bytes.length / PAGE_BYTES));
+    instance.advance(loaded.template!);
+    try {
+      const report = this.import(instance, actor, imported)!;
+      return { bytes: instance.bytes, report };
+    } catch (thrown) {
+      requireGuestFailure(thrown, instance);
+      return undefined;
+    }
   }
 
   /** Called before `export`, which may change the live memory. Returns undefined for code whose memory the host can't read. */

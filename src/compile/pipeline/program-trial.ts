@@ -38,6 +38,8 @@ const FUEL_LEAST = 50_000_000_000;
 const TIGHT_SHARE = 0.75;
 /** The interpreter has grown since earlier releases. These extra pages let actors that were near their limit still fit after an upgrade. */
 export const PYTHON_PAGES_MORE = 64;
+/** Keeps an empty program below TIGHT_SHARE. It is less than that growth, so no program gets a lower limit than before. */
+const PYTHON_PAGES_UNCOUNTED = 4;
 /** A build holds an actor's memory three times: in the instance, as changed pages, and encoded. */
 const COPIES = 3;
 /** Programs of at least this size get more memory for compiling. Python needs more for the same amount of text. */
@@ -57,8 +59,9 @@ export function tryProgram(request: SandboxRequest, limits: TopLevelLimits): Top
   const lacks = first.failure?.lacks;
   // A small program that runs out of fuel probably has an endless loop. A second run would only keep its author waiting.
   if (lacks === undefined || (lacks === "fuel" && !isLarge)) {
-    const isTight = memoryChoice === "ample" && pagesOf(first) > TIGHT_SHARE * memoryPagesMax;
     const isPython = memoryChoice === "ample" && request.guestKind === "python";
+    const pages = pagesOf(first) - (isPython ? PYTHON_PAGES_UNCOUNTED : 0);
+    const isTight = memoryChoice === "ample" && pages > TIGHT_SHARE * memoryPagesMax;
     const usual = memoryPagesMax + (isPython ? PYTHON_PAGES_MORE : 0);
     return { seen: first, memoryPagesMax: isTight ? ample(first) : usual, findings: [] };
   }

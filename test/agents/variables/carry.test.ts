@@ -1,6 +1,7 @@
 /** An upgrade keeps what a handler has written or stored, lets edits of the rest arrive, and otherwise names a way on. */
 import { describe, expect, test } from "vitest";
-import { type Program, side, upgraded } from "./edited-programs.ts";
+import { side } from "../../support/edit-marks.ts";
+import { type Program, upgraded } from "./edited-programs.ts";
 import { agent, build, changed, type Files, rename, Running, shown, upgrade } from "./versions.ts";
 
 const MEMORY = `function memory() { const facts = []; return { add: (one) => facts.push(one), all: () => facts.map((one) => «"old "|"new "» + one) }; }`;

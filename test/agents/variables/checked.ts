@@ -2,12 +2,17 @@
 import type { VariableChanges } from "../../../src/actors/agent/lineage.ts";
 import type { VariablesReport } from "../../../src/actors/contract/upgrades.ts";
 import type { LoadedModule } from "../../../src/actors/wasm/loaded-module.ts";
-import { checkUpgrade, type ScriptMemory } from "../../../src/actors/wasm/upgrade-check/index.ts";
+import {
+  type CheckSettings,
+  checkUpgrade,
+  type ScriptMemory,
+} from "../../../src/actors/wasm/upgrade-check/index.ts";
 import { DESCRIBE, parseDescription } from "../../../src/actors/wasm/upgrade-form.ts";
 import { Solo } from "../solo.ts";
 
 export interface CheckedChanges extends Partial<VariableChanges> {
   readonly kind?: "host" | "variables" | "hooks";
+  readonly reimport?: CheckSettings["reimport"];
   readonly caches?: readonly string[];
 }
 
@@ -45,12 +50,13 @@ export function checked(
   report: VariablesReport,
   changes: CheckedChanges = {},
 ): VariablesReport {
-  const { kind = "variables", caches = [], ...given } = changes;
+  const { kind = "variables", caches = [], reimport, ...given } = changes;
   const settings = {
     changes: { renames: [], drop: [], isRollback: false, ...given },
     caches,
     way: kind,
     checksNames: true,
+    ...(kind === "variables" && reimport && { reimport }),
   };
   return checkUpgrade(memoryOf(old), memoryOf(next), settings, report);
 }

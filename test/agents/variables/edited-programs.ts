@@ -1,9 +1,6 @@
 /** Programs that have their old and their new version in one text. */
+import { side } from "../../support/edit-marks.ts";
 import { agent, changed, type Changes, type Files, type Running, upgrade } from "./versions.ts";
-
-/** `«a|b»` in a program is `a` in its old version, and `b` in its new one. */
-export const side = (text: string, index: number): string =>
-  text.replaceAll(/«([^|»]*)\|([^»]*)»/g, (_, ...parts: string[]) => parts[index]!);
 
 const PACKAGES: Files = {
   "node_modules/store/index.js": `export function create(make) { let state; const set = (part) => { state = { ...state, ...part }; };

@@ -1,6 +1,7 @@
 /** The `name` of a function or class, which programs use as a key. */
 import { expect, test } from "vitest";
-import { side, upgraded } from "./edited-programs.ts";
+import { side } from "../../support/edit-marks.ts";
+import { upgraded } from "./edited-programs.ts";
 import { agent, changed, shown, upgrade } from "./versions.ts";
 
 const DECLARED = `function search() {} const find = () => {}, look = function () {}, own = function inner() {};

@@ -1,6 +1,6 @@
 /** A handler's write stays written when a migration moves or converts it to the new first value. */
 import { expect, test } from "vitest";
-import { side } from "./edited-programs.ts";
+import { side } from "../../support/edit-marks.ts";
 import { agent, changed, shown, upgrade } from "./versions.ts";
 
 const PROMPT = "You are a patient assistant of a small bookshop.";

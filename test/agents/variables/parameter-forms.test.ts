@@ -10,7 +10,12 @@ test.for([
   ["const add = (due) => jobs.push(«due|{ due }»);", "add('a'); add(1)", 1],
   ["const add = (due) => jobs.push({ due });", "add('a'); add(«1|'b'»)", 0],
   ["const go = { log: (due) => jobs.push(due) };", `go.log(m.text); console.log(${DUE})`, 0],
-  ["const app = { log: { record: (due) => jobs.push(due) } };", `app.log.record(${DUE})`, 1],
+  ["const app = { log: { info: (due) => jobs.push(due) } };", `app.log.info(${DUE})`, 1],
+  [
+    "const go = { info: (due) => jobs.push(due) };",
+    `go.info(m.text); ((c) => c.log.info(${DUE}))(ctx)`,
+    0,
+  ],
   ["const log = { info: (due) => jobs.push(due) };", `log.info(${DUE})`, 1],
   ["class Job { constructor(public due) {} }", `jobs.push(new Job(${DUE}), new Job(null))`, 1],
   ["const planner = { plan(due) { jobs.push({ due }); } };", `planner.plan(${DUE})`, 1],

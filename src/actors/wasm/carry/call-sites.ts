@@ -7,7 +7,7 @@ import { isAssigned, keyName, nameOf } from "./node-names.ts";
 /** Calls of these methods mostly go to built-in collections. */
 const OF_COLLECTIONS = /^\.(add|set|get|has|delete|push|unshift)$/;
 const FOREIGN = /^(console|ctx|JSON|Math|Object|Array|Date|Promise)$|\.ctx$/;
-const LOGGING = /^log\.(debug|info|warn|error)$/;
+const LOG_LEVEL = /^(debug|info|warn|error)$/;
 
 export class CallSites {
   /** The ways to the calls, by callee. The name of a method begins with a dot. */
@@ -48,10 +48,20 @@ function isTypeTest(node: AnyNode | undefined): boolean {
   return node !== undefined && "operator" in node && /^(type|instance)of$/.test(node.operator);
 }
 
+/** A parameter with any name may hold the context. */
+function isLogOfContext(node: AnyNode, way: readonly AnyNode[]): boolean {
+  if (node.type !== "MemberExpression" || nameOf(node) !== "log") return false;
+  const { object } = node;
+  return (
+    FOREIGN.test(dottedName(object)) ||
+    (object.type === "Identifier" && declarationOf(object, way)?.index !== undefined)
+  );
+}
+
 function calleeName(callee: AnyNode, way: readonly AnyNode[]): string {
   if (callee.type === "MemberExpression")
     return FOREIGN.test(dottedName(callee.object)) ||
-      (callee.object.type === "MemberExpression" && LOGGING.test(dottedName(callee)))
+      (LOG_LEVEL.test(nameOf(callee)) && isLogOfContext(callee.object, way))
       ? ""
       : `.${nameOf(callee)}`;
   const named =

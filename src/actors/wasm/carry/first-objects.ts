@@ -59,6 +59,8 @@ export class FirstObjects {
       for (const slot of [...itemAddressesOf(item), ...item.slots.map(({ at }) => at)])
         isMarkedUnwritten(memory, slot);
       const children = refsOf(item);
+      // The progress of a child counts as a write to this object.
+      for (const child of children) objects.progressOf(child);
       records.push(
         item.prototype === 0 ? NO_PROTOTYPE : this.#add(item.prototype),
         children.length,

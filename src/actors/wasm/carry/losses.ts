@@ -57,7 +57,10 @@ export class Losses {
     if (origin === AUTHOR)
       return this.#add(() => ({ name, reason: "class", detail }), this.#newClasses());
     const of = isPackage(origin) ? ` of the package ${packageOf(origin)}` : "";
-    return this.ofValue(place, `an object of the class ${name}${of}, which the new code lacks`);
+    return this.ofValue(
+      place,
+      `an object of the class ${name}${of}, which the new code lacks. If it is only unused, export it, so that the bundler keeps it`,
+    );
   }
 
   /** Returns the classes that only the new code has. The refusal suggests a rename to one of them. */

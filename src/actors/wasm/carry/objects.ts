@@ -111,6 +111,16 @@ export class Objects {
     return [id, memory.u32(buffer), ...range].join();
   }
 
+  /** See `QuickJsValues.progressOf`. Without `hasAddresses`, returns only what two runs of a top level have in common. */
+  progressOf(ref: Ref, hasAddresses = true): string {
+    const id = this.classId(ref);
+    if (id < 0) return "";
+    const progress = this.values.progressOf(ref);
+    if (hasAddresses || id === CLASS.proxy || hasClass(CLASS.buffers, id)) return progress;
+    // The first byte of a synchronous generator says whether it has started or ended.
+    return id === CLASS.generators[0] ? progress[0]! : "";
+  }
+
   /** Returns 0 unless it is a function with code in JavaScript. */
   bytecodeOf(ref: Ref): number {
     return hasClass(CLASS.functions, this.classId(ref)) ? this.memory.u32(ref + OBJECT.data) : 0;
@@ -305,16 +315,20 @@ export class Objects {
       add("flags", textual(values.string(memory.u32(object + OBJECT.data + 4)).slice(0, 2)));
     } else if (hasClass(CLASS.buffers, id)) {
       add("bytes", textual(memory.text(memory.u32(data + at.BUFFER.data), memory.u32(data))));
+      const bytesMax = memory.i32(data + at.BUFFER.bytesMax);
+      if (bytesMax >= 0) add("maxByteLength", integer(bytesMax));
     } else if (id >= CLASS.firstView && id <= CLASS.lastView) {
       add("buffer", memory.u32(data + at.VIEW.buffer));
       add("offset", integer(memory.u32(data + at.VIEW.offset)));
-      add("length", integer(memory.u32(data + at.VIEW.bytes)));
+      const hasLength = memory.u8(data + at.VIEW.followsBuffer) === 0;
+      add("length", hasLength ? integer(memory.u32(data + at.VIEW.bytes)) : UNDEFINED);
     } else if (id === CLASS.promise) {
       add("state", integer(memory.u32(data)));
       add("result", this.held(data + at.PROMISE.result));
     } else if (id === CLASS.proxy) {
       add("target", this.held(data));
       add("handler", this.held(data + VALUE_BYTES));
+      if (memory.u8(data + at.PROXY.isRevoked) !== 0) add("isRevoked", integer(1));
     } else if (id === CLASS.bound) {
       add("target", this.held(data));
       add("this", this.held(data + at.BOUND.this));

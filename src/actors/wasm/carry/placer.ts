@@ -111,7 +111,7 @@ export class Placer {
     this.#writeTraits();
   }
 
-  /** Repeats the calls of `Object.setPrototypeOf`, `freeze` and `seal`. */
+  /** Repeats the calls of `Object.setPrototypeOf`, `freeze` and `seal`, and continues the searches of unedited patterns. */
   #writeTraits(): void {
     const { writes, pairs, builder } = this.#sides;
     const { copier, manifests } = this.#parts;
@@ -122,6 +122,16 @@ export class Placer {
     for (const [number, ref] of writes.prototypes.entries().filter(isCarried)) {
       const place = placeIn(writes.placeOf(number), writes.refOf(number), undefined);
       builder.setPrototype(own(pairs.of(number)), copier.prototype(ref, place));
+    }
+    for (const [number, { now }] of writes.changes.entries().filter(isCarried)) {
+      const position = now.id === CLASS.regExp && slotsById(now).get("field.lastIndex");
+      if (position && this.#parts.edits.of(number).edited.size === 0)
+        copier.put(
+          own(pairs.of(number)),
+          now,
+          position,
+          placeIn(writes.placeOf(number), writes.refOf(number), position),
+        );
     }
     for (const [number, item] of writes.locked.entries().filter(isCarried))
       copier.instances.lock(own(pairs.of(number)), item);
@@ -158,7 +168,7 @@ export class Placer {
     const place = this.#slotPlace(number, change, id);
     const [was, now] = [slotsById(change.was).get(id), slotsById(change.now).get(id)];
     if (now !== undefined && hasTombstones(now)) return false;
-    // A pattern sets this property by itself.
+    // A pattern sets this property by itself, so it must not hold back an edit.
     if (change.now.id === CLASS.regExp && now?.name === "lastIndex") return false;
     return !manifests.isDroppedField(place) && !cacheWrites.contains(place, was?.value, now?.value);
   }
@@ -277,7 +287,7 @@ export class Placer {
         report.lose({
           name: variableOf(place),
           reason: "value",
-          detail: `${pathOf(place)} has been settled or revoked`,
+          detail: `${pathOf(place)} ${now.id === CLASS.promise ? "has been settled" : "has changed in a way that can't be carried"}`,
         });
       else writeBytes(builder, target, (slot.value as Plain).text!);
       if (edit.edited.has(id))

@@ -26,8 +26,14 @@ export function shellOf(
   if (item.id === CLASS.object || item.id === CLASS.error || hasClass(CLASS.boxes, item.id))
     return builder.object(prototype, item.id);
   const inner = (name: string): Word => copy(innerOf(item, name)!);
-  if (item.id === CLASS.proxy)
-    return builder.take(calls.JS_NewProxy(context, inner("target"), inner("handler")));
+  if (item.id === CLASS.proxy) {
+    const proxy = builder.take(calls.JS_NewProxy(context, inner("target"), inner("handler")));
+    if (innerOf(item, "isRevoked") !== undefined)
+      builder.bytes[
+        builder.bytes.readUInt32LE(addressOf(proxy) + OBJECT.data) + at.PROXY.isRevoked
+      ] = 1;
+    return proxy;
+  }
   const shell = item.id === CLASS.array ? builder.list() : exoticOf(builder, item, inner);
   if (shell !== undefined) builder.setPrototype(shell, prototype);
   return shell;
@@ -43,15 +49,16 @@ function exoticOf(builder: Builder, item: Item, inner: (name: string) => Word): 
     // A copy in the scratch memory may not fit beside it.
     const bytes = plain("bytes").text!;
     const buffer = builder.run(
-      "(length) => new ArrayBuffer(length)",
+      "(length, maxByteLength) => new ArrayBuffer(length, { maxByteLength })",
       wordOf(TAG.int, bytes.length),
+      innerOf(item, "maxByteLength") === undefined ? UNDEFINED : inner("maxByteLength"),
     );
     writeBytes(builder, buffer, bytes);
     return buffer;
   }
   if (id >= CLASS.firstView && id <= CLASS.lastView) {
     const View = VIEWS[id - CLASS.firstView]!;
-    const make = `(buffer, offset, bytes) => new ${View}(buffer, offset, bytes / (${View}.BYTES_PER_ELEMENT ?? 1))`;
+    const make = `(buffer, offset, bytes) => new ${View}(buffer, offset, bytes && bytes / (${View}.BYTES_PER_ELEMENT ?? 1))`;
     return builder.run(make, inner("buffer"), inner("offset"), inner("length"));
   }
   if (id === CLASS.regExp) {
@@ -106,7 +113,7 @@ export function describeUncarried(item: Item, className: string): string {
   if (hasClass(CLASS.natives, item.id))
     return "a function that the interpreter has made, such as the `resolve` of a promise";
   if (hasClass(CLASS.generators, item.id)) return "a generator";
-  if (hasClass(CLASS.iterators, item.id) || hasClass(CLASS.wrappingIterators, item.id))
+  if (hasClass([...CLASS.iterators, ...CLASS.wrappingIterators, CLASS.matchIterator], item.id))
     return "an iterator";
   return `an object of the class ${className}`;
 }

@@ -247,6 +247,7 @@ export class Writes {
       const old = before.get(id);
       const isKept =
         old !== undefined &&
+        (old.flags === slot.flags || (now.bits & IS_EXTENSIBLE) === 0) &&
         (typeof slot.key !== "number" || this.#keeps(number, old.key, slot.key)) &&
         (old.value === LAZY
           ? this.#takeLazy(ref, slot)
@@ -308,9 +309,12 @@ export class Writes {
     if (typeof was === "number" && typeof now === "number") {
       const known = this.#refs[index.numbers.get(was)!]!;
       if (known !== 0) return known === now;
+      const hasAddress = !isMoved && !this.#isLate(was);
       return (
-        (isMoved || this.#isLate(was) ? this.numberOf(now) === undefined : was === now) &&
-        this.isAlike(was, now)
+        (hasAddress ? was === now : this.numberOf(now) === undefined) &&
+        this.isAlike(was, now) &&
+        // Progress can't be written into a counterpart, so such an object counts as one that a handler has made.
+        objects.progressOf(was, hasAddress) === this.#actor.progressOf(now, hasAddress)
       );
     }
     if (typeof was === "number" || typeof now === "number") return false;

@@ -30,7 +30,7 @@ export const RESULTS = "lru_cache";
 export const WITHOUT_ARGUMENTS = entryKey(plain("tuple", "[]"));
 
 /** A further slot for each entry whose key is the address of its value. In another memory, the same number finds nothing. */
-const ID_AS_KEY = `${KEY.field}id() of its value`;
+export const ID_AS_KEY = `${KEY.field}id() of its value`;
 
 /** Attributes of modules and classes that Python and its libraries keep for themselves. */
 const SPECIAL_NAME = /^(__\w+__|_[a-z]\w*[a-z]_|_abc_impl)$/;
@@ -39,10 +39,15 @@ const OF_MODULE =
   /^__(name|doc|package|loader|spec|file|path|cached|builtins|annotations|warningregistry)__$/;
 /** Classes whose objects have no state that outlasts a handler. */
 const WITHOUT_DATA =
-  /^(logging\.|_?thread|threading\.(?!Event|local)|asyncio\.(locks\.(?!Event)|events\.|base_events\.)|concurrent\.futures\.thread|typing\.(?!Generic$|Protocol$)|_abc\.|operator\.|_contextvars\.|types\.(GenericAlias|UnionType)|\w+[_-](descriptor|wrapper)$|_?collections\._tuplegetter|code$|ellipsis$|NotImplementedType$|traceback$|frame$)|^pydantic_core\.[\w.]*(Url|UndefinedType|Validator|Serializer)$/;
+  /^(logging\.|_?thread\.(?!_local)|threading\.(?!Event)|asyncio\.(locks\.(?!Event)|events\.|base_events\.)|concurrent\.futures\.thread|typing\.(?!Generic$|Protocol$)|_abc\.|operator\.|_contextvars\.(?!Context$)|_csv\.writer$|types\.(GenericAlias|UnionType)|\w+[_-](descriptor|wrapper)$|_?collections\._tuplegetter|code$|ellipsis$|NotImplementedType$|traceback$|frame$)|^pydantic_core\.[\w.]*(Url|UndefinedType|Validator|Serializer)$/;
+/** Loggers and locks have no data, except in attributes that are not among their own. */
+const LOGGER_OR_LOCK =
+  /^(logging\.\w*(Logger|Handler)|asyncio\.locks\.\w+|threading\.\w*(Condition|Semaphore))$/;
+const OF_LOGGER_OR_LOCK =
+  /^(_|(name|level|parent|propagate|handlers|disabled|filters|manager|formatter|stream|terminator|lock|locked|acquire|release)$)/;
 /** Classes in C whose objects consist of their members and their `__dict__`. */
 const WITH_MEMBERS = new Set([
-  ...["types.SimpleNamespace", "method", "functools.partial", "slice", "range"],
+  ...["types.SimpleNamespace", "_thread._local", "method", "functools.partial", "slice", "range"],
   ...["classmethod", "staticmethod", "property", "re.Pattern", "zoneinfo.ZoneInfo"],
 ]);
 /** Classes in C whose objects have no pointers. */
@@ -50,6 +55,7 @@ const WITHOUT_POINTERS = /^(complex|range_iterator|_random\.Random|pydantic_core
 /** Immutable classes, which Python and `pickle` may share or copy. */
 const VALUE =
   /^(method|slice|range|complex|frozenset|tuple|str|int|float|bytes|re\.|zoneinfo\.|datetime\.|decimal\.|weakref\.|mappingproxy|pydantic_core\.)/;
+const VALUE_AS_KEY = /^(uuid\.UUID|pathlib\._local\.\w+Path)$/;
 const OF_PROCESS = {
   random: ["_inst"],
   sys: ["stdout", "stderr", "modules"],
@@ -111,14 +117,22 @@ export class PythonHeap implements Heap {
       if (file !== undefined) {
         // Marks the file as one that has run, also if it has no variable yet.
         own.push({ file, name: "__name__", origin, value: plain("string", "") });
-        const { keys, values } = this.#addNamespace(new Slots(), globals, OF_MODULE);
-        for (const [i, key] of keys.entries())
-          own.push({ file, name: key.slice(1), origin, value: values[i]! });
+        for (const [name, address] of this.#types.namespace(globals))
+          if (!OF_MODULE.test(name)) own.push({ file, name, origin, value: this.#global(address) });
       } else if (origin !== RUNTIME) {
         others.push({ file: origin, name: "", origin, value: globals + IS_GLOBALS });
       }
     }
     return [...own, ...others];
+  }
+
+  /** The author may keep data in `builtins`, or in a module that no import has made. */
+  #global(address: number): Value {
+    const globals = this.#types.of(address).native === "module" && this.#pointer(address);
+    const isData =
+      globals !== false &&
+      !this.#modules.entries().some(([name, one]) => one === globals && name !== "builtins");
+    return isData ? globals + IS_GLOBALS : this.#value(address);
   }
 
   /** Returns the first field of an object. */
@@ -133,6 +147,12 @@ export class PythonHeap implements Heap {
     if (scalar !== undefined) return scalar;
     if (type.isEnum) return this.memory.constant(() => this.#member(address, type));
     if (type.native === "module") return plain("module", "");
+    if (
+      this.#hasNoData(type) &&
+      LOGGER_OR_LOCK.test(type.lineage[0]!) &&
+      this.#ownSlots(address, type).keys.length > 0
+    )
+      return address;
     if (type.native === "type") {
       const { origin, name } = this.#types.at(address);
       return origin === RUNTIME ? plain("class", name) : address;
@@ -229,6 +249,11 @@ export class PythonHeap implements Heap {
 
   #attributes(address: number, type: PythonType): Entry[] {
     const { flags, dictOffset } = type;
+    if (type.native === "_thread._local") {
+      // It has a dict for each thread, and an actor has one thread.
+      const dicts = this.#values.dict(this.memory.u32(address + at.THREAD_LOCAL.dicts));
+      return dicts.flatMap(([, dict]) => this.#values.dict(dict));
+    }
     const inline =
       flags & TYPE_FLAG.inlineValues
         ? this.#values.inlineAttributes(address, type.address)
@@ -246,6 +271,13 @@ export class PythonHeap implements Heap {
     const add = (name: string, value: number): void => {
       // A path computes all its other attributes from this one.
       if (type.lineage.includes("pathlib._local.PurePath") && name !== "_raw_paths") return;
+      // A network of `ipaddress` caches what it computes from its address and mask.
+      if (
+        /^(hostmask|broadcast_address)$/.test(name) &&
+        type.lineage.some((one) => one.startsWith("ipaddress."))
+      )
+        return;
+      if (this.#hasNoData(type) && OF_LOGGER_OR_LOCK.test(name)) return;
       // Compiled templates start empty in each version.
       if (name === "cache" && type.lineage.includes("jinja2.environment.Environment")) return;
       if (/^__pydantic_(extra|private)__$/.test(name) && this.#types.of(value).native === "dict")
@@ -339,22 +371,29 @@ export class PythonHeap implements Heap {
     );
   }
 
-  /** Returns a date, or a tuple of scalars, as one scalar. */
+  /** Returns a date, a path, a UUID or a tuple of scalars, as one scalar. */
   #key(address: number, depth = 0): Value {
     const value = this.#value(address);
     if (typeof value !== "number") return value;
-    const { native, isNative } = this.#types.of(address);
+    const { native, isNative, lineage, name } = this.#types.of(address);
     if (native === "datetime.date" && isNative) {
       const [from, to] = at.MOMENTS[native]!;
       const bytes = Buffer.from(this.memory.text(address + from, to - from), "latin1");
       return plain("date", `${bytes.readUInt16BE(0)}-${bytes[2]!}-${bytes[3]!}`);
     }
+    if (VALUE_AS_KEY.test(lineage[0]!)) return plain(name, this.#textOf(value, 0));
     if (native !== "tuple" || !isNative || depth > KEY_DEPTH_MAX) return value;
     const parts = this.#values.tuple(address).map((item) => this.#key(item, depth + 1));
     if (parts.some((part) => typeof part === "number")) return value;
     const text = JSON.stringify((parts as Scalar[]).map(entryKey));
     this.memory.spend(text.length);
     return plain("tuple", text);
+  }
+
+  #textOf(value: Value, depth: number): string {
+    if (typeof value !== "number") return String(value.value);
+    const { values, items } = depth > KEY_DEPTH_MAX ? new Slots() : this.read(value);
+    return [...values, ...items].map((part) => this.#textOf(part, depth + 1)).join("/");
   }
 
   #addContent(slots: Slots, address: number, type: PythonType): Content["kind"] {
@@ -440,6 +479,9 @@ export class PythonHeap implements Heap {
       add("result", at.FUTURE.result);
       add("exception", at.FUTURE.exception);
       return memory.u32(address + at.FUTURE.state) !== at.FUTURE.pending;
+    } else if (native === "callable_iterator") {
+      add("function", OBJECT.body);
+      return false;
     } else if (/^(async_)?generator$|^coroutine$/.test(native)) {
       addBytes(this.#positionOf(address));
       return false;

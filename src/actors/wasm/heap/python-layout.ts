@@ -22,6 +22,7 @@ export const BUILT_IN = { method: 8, self: 12 };
 export const EXCEPTION = { arguments: 12, cause: 28 };
 export const GENERATOR = { state: 35, position: 64, words: 68, locals: 76 };
 export const CACHE = { entries: 36, function: 44, result: 24 };
+export const THREAD_LOCAL = { dicts: 20 };
 export const ITERATOR = { index: 8, sequence: 12 };
 export const CYCLE = { source: 8, saved: 12, index: 16, hasSavedAll: 20 };
 export const FUTURE = { exception: 24, result: 32, state: 48, pending: 0 };

@@ -358,8 +358,6 @@ export class QuickJsHeap implements Heap {
     const values = this.#values;
     const data = memory.u32(address + OBJECT.data);
     const add = (name: string, value: Value): Slots => slots.add(KEY.internal + name, value);
-    const bytes = (from: number, length: number): Value =>
-      plain("bytes", memory.text(from, length));
     if (id >= CLASS.map && id <= CLASS.weakSet) {
       if (!this.#weakMaps.has(data))
         this.#addEntries(slots, data, id === CLASS.set || id === CLASS.weakSet);
@@ -377,11 +375,15 @@ export class QuickJsHeap implements Heap {
     } else if (hasClass(CLASS.boxes, id)) {
       add("value", values.value(address + OBJECT.data));
     } else if (hasClass(CLASS.buffers, id)) {
-      add("bytes", bytes(memory.u32(data + at.BUFFER.data), memory.u32(data)));
+      add(
+        "bytes",
+        plain("bytes", memory.text(memory.u32(data + at.BUFFER.data), memory.u32(data))),
+      );
     } else if (id >= CLASS.firstView && id <= CLASS.lastView) {
       add("buffer", memory.u32(data + at.VIEW.buffer));
       add("offset", plain("number", memory.u32(data + at.VIEW.offset)));
-      add("length", plain("number", memory.u32(data + at.VIEW.bytes)));
+      if (memory.u8(data + at.VIEW.followsBuffer) === 0)
+        add("length", plain("number", memory.u32(data + at.VIEW.bytes)));
     } else if (id === CLASS.proxy) {
       add("target", values.value(data));
       add("handler", values.value(data + VALUE_BYTES));
@@ -391,8 +393,7 @@ export class QuickJsHeap implements Heap {
       if (memory.u32(data) === 0) return "unreadable";
     } else if (id !== CLASS.finalizationRegistry) {
       if (hasClass(CLASS.wrappingIterators, id)) add("source", values.value(data));
-      else if (hasClass(CLASS.iterators, id)) add("position", bytes(data, at.ITERATOR_BYTES));
-      else if (hasClass(CLASS.generators, id)) add("position", this.#positionOf(data));
+      add("position", plain("bytes", values.progressOf(address)));
       return "unreadable";
     }
     return "record";
@@ -405,15 +406,5 @@ export class QuickJsHeap implements Heap {
       const key = this.#values.value(record + at.RECORD.key);
       slots.addEntry(key, isSet ? MEMBER : this.#slot(record + at.RECORD.value));
     }
-  }
-
-  /** Returns the state, the next instruction and the local variables of a generator, as bytes. */
-  #positionOf(generator: number): Value {
-    const { memory } = this;
-    const head =
-      memory.text(generator, VALUE_BYTES) + memory.u32(generator + at.GENERATOR.position);
-    const start = memory.u32(generator + at.GENERATOR.locals);
-    const end = memory.u32(generator + at.GENERATOR.stackEnd);
-    return plain("bytes", head + (start < end ? memory.text(start, end - start) : ""));
   }
 }

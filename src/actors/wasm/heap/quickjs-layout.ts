@@ -49,11 +49,13 @@ export const MAP = { records: 4 };
 export const RECORD = { isDeleted: 4, map: 8, link: 12, key: 32, value: 40 };
 export const WEAK = { kind: 0, next: 4, record: 8, ofMap: 0 };
 export const BOUND = { this: 8, count: 16, arguments: 24 };
-export const BUFFER = { data: 12 };
-export const VIEW = { buffer: 12, offset: 16, bytes: 20 };
+export const BUFFER = { bytesMax: 4, data: 12 };
+export const VIEW = { buffer: 12, offset: 16, bytes: 20, followsBuffer: 24 };
+export const PROXY = { isRevoked: 17 };
 export const PROMISE = { isHandled: 20, result: 24 };
-export const GENERATOR = { locals: 40, position: 52, stackEnd: 64 };
-export const ITERATOR_BYTES = 16;
+const GENERATOR = { locals: 40, position: 52, stackEnd: 64 };
+const ITERATOR_BYTES = 16;
+const MATCH_ITERATOR_BYTES = 20;
 
 /** The private field in which an upgrade notes the keys that handlers have deleted. */
 export const TOMBSTONES = "<deleted>";
@@ -78,6 +80,7 @@ export const CLASS = {
   weakSet: 39,
   wrappingIterators: [42, 43],
   iterators: [44, 45, 46, 47],
+  matchIterator: 48,
   generators: [49, 60],
   proxy: 51,
   promise: 52,
@@ -168,6 +171,33 @@ export class QuickJsValues {
   prototypeSlot(id: number): number {
     const memory = this.#memory;
     return memory.u32(memory.u32(AT_CONTEXT) + CONTEXT.prototypes) + VALUE_BYTES * id;
+  }
+
+  /**
+   * Returns bytes that change when an iterator or generator advances, a buffer gets another size, or a proxy is revoked. They
+   * contain addresses. Returns "" for other objects.
+   */
+  progressOf(start: number): string {
+    const memory = this.#memory;
+    let object = start;
+    while (hasClass(CLASS.wrappingIterators, memory.u16(object + OBJECT.class))) {
+      memory.spend(1);
+      object = memory.u32(memory.u32(object + OBJECT.data));
+    }
+    const id = memory.u16(object + OBJECT.class);
+    if (id < CLASS.buffers[0]) return "";
+    const data = memory.u32(object + OBJECT.data);
+    if (hasClass(CLASS.buffers, id)) return String(memory.u32(data));
+    if (id === CLASS.proxy) return String(memory.u8(data + PROXY.isRevoked));
+    if (hasClass(CLASS.iterators, id)) return memory.text(data, ITERATOR_BYTES);
+    if (id === CLASS.matchIterator) {
+      const lastIndex = memory.u32(memory.u32(memory.u32(data) + OBJECT.slots));
+      return memory.text(data, MATCH_ITERATOR_BYTES) + lastIndex;
+    }
+    if (!hasClass(CLASS.generators, id)) return "";
+    const head = memory.text(data, VALUE_BYTES) + memory.u32(data + GENERATOR.position);
+    const [from, to] = [memory.u32(data + GENERATOR.locals), memory.u32(data + GENERATOR.stackEnd)];
+    return head + (from < to ? memory.text(from, to - from) : "");
   }
 
   atomAddress(atom: number): number {

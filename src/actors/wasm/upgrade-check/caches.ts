@@ -142,7 +142,9 @@ export class Caches {
 }
 
 function isInWorkingField(place: Place): boolean {
-  const { origin, parent } = place;
+  const { origin, parent, holder } = place;
+  // Packages note their current call in a `threading.local`, which the runtimes of earlier releases don't carry.
+  if (holder?.type === "_local" && origin !== AUTHOR) return true;
   const owner = parent?.step === KEY.internal ? parent.parent : parent;
   const names = [nameAt(place), `${owner && nameAt(owner)}.${nameAt(place)}`];
   return names.some((name) => isWorkingField(origin, name));

@@ -187,7 +187,14 @@ export class Comparison {
     const isDefinition = isFirst && isCodeLike(now);
     let problem: Difference["problem"] | undefined;
     if (this.#hasBecomePlain(now, arrived)) problem = "retyped";
-    else if (!this.#hasClass(now, arrived, before !== undefined)) problem = "changed";
+    else if (
+      !this.#hasClass(
+        now,
+        arrived,
+        before !== undefined && (was !== address || before.type === now.type),
+      )
+    )
+      problem = "changed";
     else if (isDefinition && !this.#isSameDefinition(address, successor, now, arrived))
       problem = "changed";
     else if (now.kind === "unreadable" && !isDefinition) problem = "unreadable";

@@ -37,6 +37,13 @@ export interface CheckSettings {
   readonly way: "host" | "variables" | "hooks";
   /** False for a version that an earlier release has accepted, whose actors would otherwise stay behind. */
   readonly checksNames: boolean;
+  /** Imports the exported variables into the old code again. Returns undefined if that fails. */
+  readonly reimport?: (changes: VariableChanges) => Reimported | undefined;
+}
+
+export interface Reimported {
+  readonly bytes: Buffer;
+  readonly report: VariablesReport;
 }
 
 const EMPTY_REPORT: VariablesReport = {
@@ -127,8 +134,9 @@ function publicName({ program }: LoadedModule, name: string): string {
 function findLosses(
   before: ScriptMemory,
   after: ScriptMemory,
-  { changes, caches, way, checksNames }: CheckSettings,
+  { changes, caches, way, checksNames, reimport }: CheckSettings,
   report: VariablesReport,
+  reimported?: ReadonlySet<string>,
 ): LostData[] {
   try {
     const [old, next] = [heapOf(before.loaded, before.bytes), heapOf(after.loaded, after.bytes)];
@@ -137,7 +145,8 @@ function findLosses(
     let text: string | undefined;
     const source = (): string => (text ??= sourceOf(before.loaded));
     let newFirst = beforeImport;
-    return new UpgradeCheck({
+    const check = new UpgradeCheck({
+      reimported,
       first,
       old,
       next,
@@ -153,11 +162,41 @@ function findLosses(
       report,
       beforeImport,
       migratesHidden: way === "host",
-    }).run();
+    });
+    const lost = check.run();
+    if (lost.length > 0 || check.excused.size === 0 || reimport === undefined) return lost;
+    return findExportLosses(before, { changes, caches, reimport }, check.excused);
   } catch (error) {
     if (!(error instanceof UnreadableMemory)) throw error;
     return [{ name: "the memory", reason: "unreadable", detail: error.message }];
   }
+}
+
+/**
+ * The check can't tell what a migration has removed from what the export never had. So it checks these variables in an upgrade to the
+ * old code itself, where nothing may differ.
+ */
+function findExportLosses(
+  before: ScriptMemory,
+  { changes, caches, reimport }: Required<Pick<CheckSettings, "changes" | "caches" | "reimport">>,
+  variables: ReadonlySet<string>,
+): LostData[] {
+  let own: VariableChanges = { renames: [], drop: changes.drop, isRollback: false };
+  let same = reimport(own);
+  if (same !== undefined && same.report.lost.length > 0) {
+    // The runtime knows that it can't carry these, so the migrations have dealt with them.
+    own = { ...own, drop: [...own.drop, ...same.report.lost.map(({ name }) => name)] };
+    same = reimport(own);
+  }
+  // The runtimes of earlier releases export more than they can import.
+  if (same?.report.migrated === undefined || same.report.lost.length > 0) return [];
+  const settings = { changes: own, caches, way: "variables", checksNames: false } as const;
+  const after = { ...before, bytes: same.bytes };
+  return findLosses(before, after, settings, same.report, variables).map((loss) => ({
+    ...loss,
+    reason: "value",
+    detail: `${loss.detail ?? loss.name}. The running code can't export it${changes.isRollback ? "" : ", so it is also missing in a migration"}`,
+  }));
 }
 
 function lostNamesOf(old: LoadedModule, next: LoadedModule): LostNames {

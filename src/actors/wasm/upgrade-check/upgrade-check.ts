@@ -2,9 +2,10 @@
 import type { Rename, VariableChanges } from "../../agent/lineage.ts";
 import type { LostData, VariablesReport } from "../../contract/upgrades.ts";
 import { AUTHOR, KEY, nameOfKey, RUNTIME, type Variable } from "../heap/heap.ts";
+import { ID_AS_KEY } from "../heap/python-heap.ts";
 import { Caches } from "./caches.ts";
 import { Comparison, type Difference, type Findings } from "./comparison.ts";
-import { childrenOf, isCodeLike, isEqualScalar } from "./contents.ts";
+import { childrenOf, isCodeLike, isEqualScalar, variableId } from "./contents.ts";
 import type { Sides } from "./counterparts.ts";
 import { DeclaredChanges } from "./declared-changes.ts";
 import type { FirstState } from "./first-state.ts";
@@ -65,9 +66,13 @@ export interface CheckedUpgrade extends Omit<Sides, "declared"> {
   readonly beforeImport: FirstState | undefined;
   /** True if migrations get closures and private fields too, and can change them. */
   readonly migratesHidden: boolean;
+  /** The ids of the only variables to check, if the old code has imported its own export. */
+  readonly reimported?: ReadonlySet<string> | undefined;
 }
 
 export class UpgradeCheck implements Findings {
+  /** The ids of the variables with a difference that `run` has put down to a migration or a rollback. */
+  readonly excused = new Set<string>();
   readonly #upgrade: CheckedUpgrade;
   readonly #declared: DeclaredChanges;
   readonly #caches: Caches;
@@ -104,7 +109,9 @@ export class UpgradeCheck implements Findings {
 
   /** Returns at most one loss for each variable, package and lost name. Throws UnreadableMemory. */
   run(): LostData[] {
-    const { first } = this.#upgrade;
+    const { first, old, reimported } = this.#upgrade;
+    for (const one of reimported ? old.variables() : [])
+      if (!reimported!.has(variableId(one))) this.#settled.add(one);
     // A package that only a handler has loaded has no first state to compare with.
     const changes = first.changes().filter(({ place: { variable } }) => {
       const { origin } = variable;
@@ -125,7 +132,9 @@ export class UpgradeCheck implements Findings {
 
   isMigratedElsewhere({ variable }: Place, address: number): boolean {
     if (this.#migrated.size === 0 || this.#migrated.has(variable)) return false;
-    return (this.#migratedObjects ??= this.#objectsOf(this.#migrated)).has(address);
+    const isReached = (this.#migratedObjects ??= this.#objectsOf(this.#migrated)).has(address);
+    if (isReached) this.excused.add(variableId(variable));
+    return isReached;
   }
 
   #objectsOf(variables: ReadonlySet<Variable>): Set<number> {
@@ -146,11 +155,12 @@ export class UpgradeCheck implements Findings {
     const { place, home } = difference;
     if (this.isSettled(place) || this.#isAccepted(difference)) return;
     this.#upgrade.old.memory.spend(place.depth);
-    if (this.#isInParkedVariable(place)) return;
+    if (this.#isInParkedVariable(place) || this.#isExportedWhole(difference)) return;
     // A migration may put copies in either place.
-    if (home !== undefined && this.#isLeftToRuntime({ ...difference, place: home })) return;
     const isAllowed =
-      !place.isOfPackage && (this.#isImported(difference) || this.#isLeftToRuntime(difference));
+      (home !== undefined && this.#isLeftToRuntime({ ...difference, place: home })) ||
+      (!place.isOfPackage && (this.#isImported(difference) || this.#isLeftToRuntime(difference)));
+    if (isAllowed) this.excused.add(variableId(place.variable));
     // `importTimers` writes the new id, and `exportState` has no reason to keep the old one.
     // A hidden place may be a counter with the same name.
     const isReplaceable =
@@ -161,6 +171,17 @@ export class UpgradeCheck implements Findings {
     // Further fields of the variable may need a line of their own.
     if (difference.problem !== "unnamed") this.#settled.add(place.variable);
     this.#losses.getOrInsert(loss.name, loss);
+  }
+
+  /** A migration may convert what is exported whole and still fails the check: keys from `id()`, or an unreadable object such as a `zip`. */
+  #isExportedWhole({ problem, place }: Difference): boolean {
+    const { reimported, report } = this.#upgrade;
+    if (reimported === undefined) return false;
+    if (place.holder?.keys.includes(ID_AS_KEY) === true) return true;
+    return (
+      problem === "unreadable" ||
+      (place.holder?.kind === "unreadable" && this.#isAmong(place.variable, report.kept))
+    );
   }
 
   /** Python's runtime does not see all state of a package, so only the variables that it names are parked. */
@@ -210,6 +231,8 @@ export class UpgradeCheck implements Findings {
       ? this.#isAmong(variable, report.migrated)
       : report.migrations.length > 0;
     if (isMigrated && (isGone || this.#upgrade.migratesHidden)) return true;
+    // A migration must have replaced an advanced generator, or the runtime would have refused it.
+    if (isMigrated && place.holder?.type === "generator") return true;
     // The runtimes of earlier releases can't give a field back to the variable that it was.
     const hasLeft = ({ from, to }: Rename): boolean =>
       from.startsWith(`${variable.name}.`) && !to.includes(".");

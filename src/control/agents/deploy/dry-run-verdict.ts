@@ -17,15 +17,23 @@ const PURPOSES = {
 };
 const TO_FOLLOW =
   "To give the edited constant its new value in all actors, and let stored references follow it";
-const HINTS: Partial<Record<LostData["reason"], string>> = {
-  gone: "If it has moved into another object, or has another form, move it in a migration: see docs/agents/upgrades.md. In TypeScript, export a variable that the code declares but no longer uses: the bundler leaves it out.",
-  class:
-    "In TypeScript, export a class that the code declares but no longer uses: the bundler leaves it out. If its static fields or its objects have moved, move them in a migration, which in TypeScript can read them with `select`, and dropOnce the class: see docs/agents/upgrades.md.",
+type Hints = Partial<Record<LostData["reason"], string>>;
+const HINTS: Hints = {
+  gone: "If it has moved into another object, or has another form, move it in a migration.",
+  class: "If its data has moved, move that in a migration, and dropOnce the class.",
   changed:
-    "To combine the data with the edit, convert it in a migration that uses this variable. If that is refused too, add the keep line beside it. In TypeScript, read the data of a package's object with `select`: see docs/agents/upgrades.md.",
+    "To combine the data with the edit, convert it in a migration that uses this variable. If that is refused too, add the keep line beside it.",
   value:
-    "To keep it, build the value again in a migration, which in TypeScript can read the old memory with `select`, and closures and private fields with `internals`: see docs/agents/upgrades.md. A renamed function needs a line in spec.upgrade.rename. If the agent has exportState or export_state, add the value there. If nothing can read it, as with a running hash, spec.upgrade.existingActors: pin leaves these actors on their version.",
+    "To keep it, build the value again in a migration. A renamed function needs a line in spec.upgrade.rename. If the agent exports its state itself, add the value there. If nothing can read it, spec.upgrade.existingActors: pin leaves these actors on their version.",
   unreadable: "The actors can keep their version, with spec.upgrade.existingActors: pin.",
+};
+const TYPESCRIPT_HINTS: Hints = {
+  gone: "Export a variable that the code declares but no longer uses: the bundler leaves it out.",
+  class:
+    "A migration can read the data with `select`. Export a class that the code declares but no longer uses: the bundler leaves it out.",
+  changed: "A migration can read the data of a package's object with `select`.",
+  value:
+    "A migration can read the old memory with `select`, and closures and private fields with `internals`.",
 };
 
 /** Throws if the new code fails for an actor, or would lose its data. */
@@ -117,12 +125,15 @@ function refuseLosses(
   const losses = distinct(all, ({ name }) => name).map((loss) =>
     kept.has(loss.constant!) ? { ...loss, constant: undefined } : loss,
   );
+  const hints = next.guestKind === "python" ? [HINTS] : [HINTS, TYPESCRIPT_HINTS];
   const findings: Finding[] = losses.map((loss) => ({
     at: plainAddress(loss.address),
     message: describeLoss(loss),
     // A detail that asks for a migration needs no hint.
     ...(loss.reason in HINTS &&
-      !loss.detail?.endsWith("in a migration") && { hint: HINTS[loss.reason]! }),
+      !loss.detail?.endsWith("in a migration") && {
+        hint: hints.flatMap((texts) => texts[loss.reason] ?? []).join(" "),
+      }),
   }));
   const text = `${losing.length} of ${actorCount(actors.length)} of ${next.agent} whose copies were upgraded would lose data. Nothing is deployed.`;
   throw new CaxtonError("MEMORY_STATE_WOULD_BE_LOST", text, {

@@ -6,6 +6,7 @@ from types import FunctionType
 from typing import Any
 
 from . import initial
+from .assigned_classes import restore_classes
 from .classes import Classes
 from .compare import Base, slots_of
 from .constants import edited_step, first_objects
@@ -57,7 +58,7 @@ class Assignment:
         self._places: dict[str, Place] = {}
         # The dropped variables that still held their first objects.
         self._dropped: list[str] = []
-        self._new_globals = {one.name for one in _data_variables()} - {*map(last_name, self._old)}
+        self._new_globals = sorted({one.name for one in _data_variables()} - {*map(last_name, self._old)})
         self._parking = Parking(self._old, values, base, report, self._is_rollback)
 
     def run(
@@ -104,6 +105,7 @@ class Assignment:
         self._parking.finish(merge, survey)
         for (reason, name), detail in survey.compute_fields().items():
             self._report.lose(name, reason, detail)
+        restore_classes(self._base.objects.values(), survey.final)
         self._list_added({*targets.values()})
         self._list_returned(targets)
         # The check does not follow a variable into an object.
@@ -120,8 +122,8 @@ class Assignment:
             self._report.lose(key, "value", f"{found[0]}{found[1]}. {fix}")
         value, first = self._values[key], self._old[key].base
         # The merge finds such a key if the first value had it.
-        for name in sorted(self._new_globals) if type(value) is type(first) is dict and not is_settled else ():
-            if (key, name) in forms.unassigned_keys and name in value and name not in slots_of(first, self._base.content(first)):
+        for name in self._new_globals if type(value) is type(first) is dict and not is_settled else ():
+            if (key, name) in forms.abandoned_keys and name in value and name not in slots_of(first, self._base.content(first)):
                 self._report.lose(key, "value", f"{key}[{name!r}] {_HOISTED}")
         if forms.gained and not is_settled and (found := find(forms.missing_keys)):
             text = f"has dicts without {found[1]}, which the new code gives only to new ones. A migration can fill them in"

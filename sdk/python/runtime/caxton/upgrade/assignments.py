@@ -9,7 +9,7 @@ from typing import Any
 
 import _caxton  # type: ignore[import-not-found]
 
-from .shapes import OBJECT, shapes
+from .shapes import OBJECT, dict_of, shapes
 from .variable import Variable
 
 # The interpreter has its notes in these.
@@ -40,4 +40,4 @@ def owners_of(value: Any) -> tuple[Any, ...]:
     shape = shapes[type(value)]
     if shape.kind < OBJECT:
         return ()
-    return (value, object.__getattribute__(value, "__dict__")) if shape.has_dict else (value,)
+    return (value, dict_of(value)) if shape.has_dict else (value,)

@@ -1,6 +1,7 @@
 """Finds the new code's classes and functions for those of the old code, and gives old objects the new classes' fields."""
 
 import importlib
+import threading
 from collections import namedtuple
 from collections.abc import Callable, Container, Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -48,10 +49,14 @@ class Missing:
         # The state, items and pairs that follow the recipe.
         self.rest: list[Any] = []
         self.what = what
-        self.name = name
+        # A migration reads this as the name of an enum's member.
+        self.name = name.rpartition(".")[2]
         self.is_class = is_class
         # Lets a migration tell which function this was.
         self.__name__ = name
+        if recipe[:1] == ["missing"] and len(recipe) > 2:
+            # A hash can't be continued, but a migration can read its result so far.
+            self.digest, self.hexdigest = recipe[2].__bytes__, recipe[2].hex
 
 
 def is_stand_in(cls: Any) -> bool:
@@ -366,6 +371,7 @@ class Classes:
         plan.present = (fields.keys() - old_fields.keys()) & {*names}
         is_described = any(hasattr(type(getattr(cls, name, None)), "__set__") for name in set(names) - shape.slots.keys())
         plan.is_plain = plan.names == list(names) and not plan.defaults and not is_described and "__dict__" not in names
+        plan.is_plain &= shape.base is not threading.local
         if is_model(cls) and (not plan.is_plain or has_side_values(cls) or "__pydantic_fields_set__" not in names):
             plan.renamed = {old: new for old, new in zip(names, plan.names, strict=True) if old != new}
         return plan
@@ -395,9 +401,9 @@ class Classes:
         The reason "function" says that one of the author is gone. The host gets it as "class"."""
         cls = type(value)
         if cls is Missing and value.recipe[0] == "name" and value.recipe[1] and not self._is_rollback:
-            yield "function", value.name, ""
+            yield "function", value.__name__, ""
         elif cls is Missing:
-            yield ("class", value.name, "") if value.is_class else ("value", "", f" is {value.what}")
+            yield ("class", value.__name__, "") if value.is_class else ("value", "", f" is {value.what}")
         elif is_stand_in(cls):
             yield "class", cls.__qualname__, ""
         for name in self.removed.get(id(value), (None, {}))[1]:

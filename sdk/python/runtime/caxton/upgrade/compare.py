@@ -21,12 +21,14 @@ from .shapes import (
     OBJECT,
     OPAQUE,
     REMADE,
+    SEMAPHORES,
     SEQUENCE,
     SET,
     attributes_of,
     content_of,
     entries_of,
     is_buffer,
+    is_element,
     is_hashed,
     items_of,
     shapes,
@@ -317,7 +319,9 @@ def has_parts(value: Any) -> bool:
 def is_indivisible(value: Any) -> bool:
     """Whether an edit shows in the digest of an opaque object, but can't be merged with a change. Streams are iterators too."""
     shape = shapes[type(value)]
-    return shape.kind == OPAQUE and (hasattr(type(value), "__next__") or is_buffer(value) or shape.base.__name__ == "Element")
+    return shape.kind == OPAQUE and (
+        hasattr(type(value), "__next__") or is_buffer(value) or is_element(value) or type(value) in SEMAPHORES
+    )
 
 
 def is_equal(value: Any, new: Any) -> bool:

@@ -9,6 +9,7 @@ from . import environment, initial, unrecorded
 from .addresses import replace_ids, with_stored_hashes
 from .annotations import annotations_of, texts_of, types_of
 from .arguments import own_parameters
+from .assigned_classes import store_classes
 from .buffers import written_buffers
 from .choices import forget_assigned
 from .copies import copied_fields
@@ -46,6 +47,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
     uses = read_uses()
     forget_assigned(initial.variables, uses.in_place)
     paths = [*first_fields()] if idle else []
+    store_classes()
     for variable in initial.variables:
         add_to_first_contents(variable)
     everything = [one for one in initial.variables_to_export() if _is_data(one) or one in initial.parked]

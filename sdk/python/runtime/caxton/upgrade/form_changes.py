@@ -29,7 +29,7 @@ class FormChanges:
             {(site[1], place[1:]) for place in one if place[0] == ":" for site in one[place]} for one in (old, new)
         )
         # The name of a dict and a key, for each that only the old code assigns.
-        self.unassigned_keys = before_keys - keys_now
+        self.abandoned_keys = before_keys - keys_now
         literals, now = ({frozenset(site[2]) for sites in one.values() for site in sites} for one in (old, new))
         larger = sorted(now - literals, key=sorted)
         # By the keys of each dict literal that the new code lacks: those that it has gained.

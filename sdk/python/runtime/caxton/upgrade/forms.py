@@ -1,12 +1,13 @@
 """Decides whether an object of the new code can stand for one of the actor."""
 
+from io import BytesIO, StringIO
 from types import FunctionType, NoneType
 from typing import Any
 
 from .classes import Missing, is_stand_in
 from .closures import Closure, class_of
 from .files import is_own, is_standard
-from .shapes import ABSENT, ATOMS, NAMED, OBJECT, REMADE, attributes_of, shapes
+from .shapes import ABSENT, ATOMS, NAMED, OBJECT, REMADE, SEMAPHORES, attributes_of, shapes
 
 
 def is_code(value: Any) -> bool:
@@ -56,8 +57,16 @@ def mixes_bool(ours: Any, theirs: Any) -> bool:
 
 
 def takes_state(value: Any) -> bool:
-    return type(value) is bytearray or (type(value).__module__, type(value).__name__) == ("random", "Random")
+    return type(value) in (bytearray, BytesIO, StringIO, *SEMAPHORES) or (type(value).__module__, type(value).__name__) == (
+        "random",
+        "Random",
+    )
 
 
 def give_state(ours: Any, theirs: Any) -> None:
-    theirs.setstate(ours.getstate()) if hasattr(ours, "getstate") else theirs.__init__(ours)
+    if type(ours) is bytearray:
+        theirs[:] = ours
+    elif type(ours) in SEMAPHORES:
+        theirs._value = ours._value
+    else:
+        theirs.__setstate__(ours.__getstate__())

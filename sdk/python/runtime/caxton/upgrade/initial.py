@@ -10,7 +10,7 @@ from typing import Any
 from . import environment
 from .assignments import watch
 from .files import File, constants, files, is_own, is_standard
-from .inner import add_inner, data_names, ignored, namespaces, unlisted, wrapped_by
+from .inner import add_inner, attached_to_loggers, data_names, ignored, namespaces, unlisted, wrapped_by
 from .own import OWN
 from .packages import caches_in, is_unknown_package
 from .results import CACHED, read_all
@@ -20,6 +20,7 @@ from .shapes import (
     MAPPING,
     NAMED,
     REMADE,
+    SEMAPHORES,
     content_of,
     shapes,
 )
@@ -59,6 +60,9 @@ def start(migrations: Any) -> None:
     checksum = hash(tuple(file.checksum for file in files.values()))
     ignored.append(migrations)
     homes = _record(files.values())
+    attached = attached_to_loggers(homes)
+    variables.extend(attached)
+    _remember(attached, homes)
     _record_packages([*sys.modules], homes)
     environment.watch()
     constants.clear()
@@ -99,7 +103,12 @@ def _record(new_files: Iterable[File]) -> dict[int, Variable]:
     first = len(variables)
     for file in new_files:
         _add_globals(file)
-    for variable in variables[first:]:
+    _remember(variables[first:], homes)
+    return homes
+
+
+def _remember(new: list[Variable], homes: dict[int, Variable]) -> None:
+    for variable in new:
         if variable.origin is not None:
             continue
         try:
@@ -110,11 +119,10 @@ def _record(new_files: Iterable[File]) -> dict[int, Variable]:
             # Such as for lack of memory. The program must run anyway, and the variable then counts as changed.
             variable.initial = ABSENT
     try:
-        watch(variables[first:])
+        watch(new)
     except MemoryError:
-        for variable in variables[first:]:
+        for variable in new:
             variable.initial = variable.initial if shapes[type(variable.initial)].kind == NAMED else ABSENT
-    return homes
 
 
 def _record_packages(names: list[str], homes: dict[int, Variable]) -> list[Variable]:
@@ -183,7 +191,7 @@ def _add_globals(file: File) -> None:
                 continue
         cls = type(variable.initial)
         kind = shapes[cls].kind
-        is_data = kind not in (NAMED, REMADE) and (is_own(cls) or is_standard(cls.__module__))
+        is_data = kind not in (NAMED, REMADE) and cls not in SEMAPHORES and (is_own(cls) or is_standard(cls.__module__))
         if name in file.by_chance and (kind == LEAF or is_data):
             by_chance.add(variable)
         elif name in file.by_chance and shapes[cls].package:

@@ -1,12 +1,18 @@
 """Finds the variables inside a class, a function or a web application."""
 
+import logging
+import sys
 from collections import Counter
+from collections.abc import Container
+from contextlib import suppress
+from contextvars import Context, ContextVar
 from enum import EnumType
 from functools import cached_property
+from io import StringIO
 from types import CellType, FunctionType, ModuleType
 from typing import Any
 
-from .files import assigned, is_own
+from .files import assigned, files, is_own, mentioned
 from .own import OWN
 from .packages import is_unknown_package
 from .results import CACHED, results_of
@@ -26,6 +32,10 @@ from .variable import DefaultArgument, Variable, cells, visited
 # Attributes of a web application that are not carried as a whole, even if the author assigns them.
 _APP_ATTRIBUTES = ("state", "openapi_schema")
 _LIBRARY_ATTRIBUTES = ("_abc_impl", "_is_protocol", "_is_runtime_protocol", "_fields", "_field_defaults")
+_SPECIAL_STEMS = (
+    *("all_", "annotations_", "builtins_", "cached_", "file_", "path_", "slot", "wrapped_", "signature_", "match_args_"),
+    *("firstlineno_", "static_attributes_", "objclass_", "orig_", "parameters_", "attrs_", "dataclass_", "pydantic_"),
+)
 
 # The modules, classes and functions that have variables: file, start of the variables' names, and holder.
 namespaces: list[tuple[str, str, Any]] = []
@@ -51,8 +61,14 @@ def data_names(holder: Any) -> list[str]:
     return [
         name
         for name, value in vars(holder).items()
-        if not _is_special(name) and name not in _LIBRARY_ATTRIBUTES and not hasattr(type(value), "__get__")
+        if not _is_special(name) and name not in _LIBRARY_ATTRIBUTES
+        if not hasattr(type(value), "__get__") or _is_own_field(type(value))
     ]
+
+
+def _is_own_field(cls: type) -> bool:
+    """Whether it is a descriptor of the author that may store what is assigned to it."""
+    return is_own(cls) and hasattr(cls, "__set__") and shapes[cls].kind >= OBJECT
 
 
 def is_of_member(holder: Any) -> bool:
@@ -73,7 +89,10 @@ def _member_variables(file: str, name: str, values: dict[str, Any]) -> list[Vari
 
 
 def _is_special(name: Any) -> bool:
-    return type(name) is not str or (name.startswith("__") and name.endswith("__"))
+    """A name such as `__registry__` is the author's if their code uses it, and Python gives it no meaning."""
+    if type(name) is not str or not (name.startswith("__") and name.endswith("__")):
+        return type(name) is not str
+    return name not in mentioned or name[2:].startswith(_SPECIAL_STEMS) or hasattr(type, name) or hasattr(sys, name)
 
 
 def add_inner(file: str, name: str, definition: Any, found: list[Variable]) -> None:
@@ -100,6 +119,12 @@ def add_inner(file: str, name: str, definition: Any, found: list[Variable]) -> N
         _decorated.extend([(name, definition)] if file and wrapped_by(definition) is not None else ())
         inner = _function_variables(file, name, definition)
         unlisted.update(inner if file and definition.__code__.co_filename not in OWN else ())
+    elif type(definition) is ContextVar and file:
+        visited.add(id(definition))
+        with suppress(LookupError):
+            default = Context().run(definition.get)
+            inner = [Variable(file, f"{name}.default", {"": default}, "")] if _may_hold_data(default) else []
+            unlisted.update(inner)
     elif is_app(type(definition)):
         visited.add(id(definition))
         values = attributes_of(definition)
@@ -126,6 +151,24 @@ def add_inner(file: str, name: str, definition: Any, found: list[Variable]) -> N
     found.extend(inner)
     for variable in inner:
         add_inner(file, variable.name, variable.initial, found)
+
+
+def attached_to_loggers(reached: Container[int]) -> list[Variable]:
+    """Returns variables such as `Audit.attached` for the log handlers, filters and streams that no global leads to."""
+    loggers = [logging.root, *(one for one in logging.root.manager.loggerDict.values() if isinstance(one, logging.Logger))]
+    by_class: dict[type, dict[str, Any]] = {}
+    for logger in loggers:
+        parts = [*logger.filters, *logger.handlers]
+        for handler in map(attributes_of, logger.handlers):
+            parts += (*(handler.get("filters") or ()), handler.get("stream"))
+        for part in parts:
+            if id(part) not in reached and (is_own(type(part)) or type(part) is StringIO):
+                objects = by_class.setdefault(type(part), {})
+                objects[f"{logger.name} {len(objects)}" if logger.name in objects else logger.name] = part
+    values = {cls: objects if len(objects) > 1 else objects.popitem()[1] for cls, objects in by_class.items()}
+    found = [Variable(min(files), f"{cls.__name__}.attached", {"": value}, "") for cls, value in values.items()]
+    unlisted.update(found)
+    return found
 
 
 def wrapped_by(wrapper: Any) -> Any:

@@ -36,7 +36,7 @@ def make(classes: Classes, recipe: list[Any]) -> Any:
     if maker == "member":
         return _member(classes, recipe)
     if maker in ("call", "new") and (type(arguments[0]) is Missing or is_stand_in(arguments[0])):
-        name = arguments[0].name if type(arguments[0]) is Missing else arguments[0].__qualname__
+        name = arguments[0].__name__ if type(arguments[0]) is Missing else arguments[0].__qualname__
         return Missing(recipe, f"made by {name}, which the new code does not have", name)
     try:
         if maker in ("composite", "long"):
@@ -48,8 +48,12 @@ def make(classes: Classes, recipe: list[Any]) -> Any:
         return Missing(recipe, f"an object that the new code can't make again ({type(error).__name__}: {error})")
 
 
-def restore(target: Any, state: Any, items: list[Any] | None, pairs: list[Any] | None) -> None:
-    """Does what `pickle` does with the rest of the result of `__reduce__`."""
+def restore(
+    target: Any, state: Any, items: list[Any] | None, pairs: list[Any] | None, added: dict[str, Any] | None = None
+) -> None:
+    """Does what `pickle` does with the rest of the result of `__reduce__`, and sets the attributes that it omits."""
+    for name, value in (added or {}).items():
+        set_attribute(target, name, value)
     for item in items or ():
         target.append(item)
     for key, value in pairs or ():

@@ -37,6 +37,7 @@ from .shapes import (
     NAMED,
     OBJECT,
     OPAQUE,
+    SEMAPHORES,
     SEQUENCE,
     SET,
     attributes_of,
@@ -69,7 +70,7 @@ _BUFFER = " is a buffer that handlers may have written to, and the new code has 
 _OTHER_BUFFER = " has a buffer that handlers may have written to, and the new code has another one in its place"
 _HIDDEN = "is a collection that a handler has added, so it would lack the first items that the new code gives it"
 _PINNED = "stays without its edit, because a kept variable refers to it and handlers may change it there"
-INDIVISIBLE = "has an iterator, buffer or XML element that a handler has changed, and the new code has edited its first value"
+INDIVISIBLE = "has an iterator, buffer, semaphore or XML element that a handler has changed, and its first value is edited"
 _ON_DEMAND = f"was made on demand and is kept, but the code or a value from which it was made is edited. {AGAIN}"
 
 
@@ -415,10 +416,10 @@ class Merge:
                     self.missed_edits += [] if self.is_from_migration(ours, place) else [(place, INDIVISIBLE)]
                 self.edits.append(partial(give_state, ours, theirs))
                 # The state may equal the new first one, whose digest is the only item of the object.
-                if is_buffer(ours):
-                    self.edits.append(partial(written_objects.add, id(theirs)))
-                else:
+                if not is_indivisible(ours):
                     self.marks[id(theirs)] = {*content_of(theirs)[1:]}
+                elif type(ours) not in SEMAPHORES:
+                    self.edits.append(partial(written_objects.add, id(theirs)))
                 self._note_written(place)
             elif id(ours) in self.base.buffers:
                 self.conflicts += [("changed", place, _BUFFER)] if self.base.is_edited(ours, theirs) else []

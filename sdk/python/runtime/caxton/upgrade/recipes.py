@@ -10,6 +10,7 @@ import weakref
 from collections import defaultdict
 from collections.abc import Container
 from enum import Enum, Flag
+from functools import partial
 from types import BuiltinFunctionType, CellType, FunctionType, MethodType, ModuleType
 from typing import Any
 
@@ -21,12 +22,28 @@ from .exceptions import chain_of, native_fields
 from .fields import plain_defaults
 from .files import files, is_own
 from .packages import is_cache
-from .shapes import ABSENT, COMPOSITE, FUNCTIONS, LOCKS, NAMED, OBJECT, attributes_of, follow, is_hashed, items_of, shapes
+from .shapes import (
+    ABSENT,
+    COMPOSITE,
+    FUNCTIONS,
+    LOCKS,
+    NAMED,
+    OBJECT,
+    SEMAPHORES,
+    added_attributes,
+    attributes_of,
+    follow,
+    is_hashed,
+    items_of,
+    may_be_held,
+    shapes,
+)
 from .variable import cells
 
 # The name of a maker, and its arguments.
 Recipe = list[Any]
 _ITEMS_MAX = 256
+_HASHES = ("_md5", "_sha1", "_sha2", "_sha3", "_blake2")
 
 
 class Recipes:
@@ -64,7 +81,12 @@ class Recipes:
                 return recipe, [dict(attributes_of(value)), None, None]
             if recipe and type(value) is Missing:
                 return recipe, value.rest
-            return (recipe, []) if recipe else self._reduced(value)
+            if recipe and type(value) in SEMAPHORES and not may_be_held(value):
+                return recipe, [{"_value": value._value}, None, None]
+            if recipe and recipe[0] not in ("composite", "long"):
+                return recipe, []
+            recipe, rest = (recipe, []) if recipe else self._reduced(value)
+            return recipe, _with_attributes(value, rest)
         except MemoryError:
             raise
         except Exception:
@@ -107,7 +129,7 @@ class Recipes:
         if isinstance(value, asyncio.AbstractEventLoop):
             return ["call", asyncio.get_running_loop]
         if isinstance(value, (asyncio.Semaphore, threading.Semaphore)):
-            return ["call", cls, getattr(value, "_bound_value", None) or value._value]
+            return ["call", cls, getattr(value, "_bound_value", None) or getattr(value, "_initial_value", value._value)]
         if cls in (asyncio.Condition, threading.Condition):
             # The conditions of a queue share its lock.
             return ["call", cls, vars(value)["_lock"]]
@@ -121,6 +143,8 @@ class Recipes:
             return self._named(value)
         if found := self._global(value):
             return ["name", "", *found]
+        if cls.__module__ in _HASHES and value.digest_size:
+            return ["missing", "a running hash, of which only digest() and hexdigest() can be read", value.digest()]
         if cls in (Context, State):
             raise TypeError
         return None
@@ -196,6 +220,20 @@ class Recipes:
             values = {} if values.get("__file__") in files else values
             self._globals[module] = dict(zip(map(id, values.values()), values, strict=True))
         return self._globals[module]
+
+
+def _with_attributes(value: Any, rest: list[Any]) -> list[Any]:
+    """Adds the attributes that the state lacks. Only those of a `Random` need a fourth part, which earlier releases refuse."""
+    attributes = dict(added_attributes(value))
+    state, *others = rest or (None, None, None)
+    if not attributes or isinstance(value, weakref.ref):
+        return rest
+    if isinstance(value, partial):
+        return [(*items_of(value), attributes), *others]
+    if state is None and not hasattr(value, "__setstate__"):
+        return [attributes, *others]
+    is_omitted = shapes[type(value)].base.__name__ == "Random" and attributes.keys() != {"gauss_next"}
+    return [state, *others, attributes] if is_omitted else rest
 
 
 def _has_native_reducer(cls: type) -> bool:

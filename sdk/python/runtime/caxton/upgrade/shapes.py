@@ -48,7 +48,7 @@ ATTRIBUTE = "."
 FUNCTIONS = (FunctionType, CACHED)
 
 _FILLABLE: dict[type, int] = {
-    **dict.fromkeys((object, SimpleNamespace, CellType), OBJECT),
+    **dict.fromkeys((object, SimpleNamespace, CellType, threading.local), OBJECT),
     **dict.fromkeys((dict, OrderedDict, defaultdict), MAPPING),
     **dict.fromkeys((list, deque), SEQUENCE),
     set: SET,
@@ -59,6 +59,7 @@ LOCKS = (
     *(asyncio.Lock, asyncio.Condition, asyncio.Semaphore),
     *(type(threading.Lock()), type(threading.RLock()), threading.Condition, threading.Semaphore),
 )
+SEMAPHORES = (asyncio.Semaphore, asyncio.BoundedSemaphore, threading.Semaphore, threading.BoundedSemaphore)
 _app_classes = {("starlette.applications", "Starlette"), ("starlette.routing", "Router")}
 # Flags of classes: those that are written in Python have the last one alone.
 _NO_INSTANCES, _IMMUTABLE, _BASE = 1 << 7, 1 << 8, 1 << 10
@@ -76,7 +77,7 @@ class Shape:
         self.is_definition = self.kind > REMADE and is_definition(cls)
         self.package = package_of(cls) if self.kind > REMADE else ""
         self.holds_cache = bool(self.package) and holds_cache(cls)
-        self.has_dict = cls.__dictoffset__ != 0
+        self.has_dict = cls.__dictoffset__ != 0 or self.base is threading.local
         self.slots: dict[str, Any] = {
             name: member
             for one in reversed(cls.__mro__)
@@ -102,7 +103,7 @@ def _is_native(cls: type) -> bool:
 
 
 def _kind_of(cls: type, base: type) -> int:
-    if cls in ATOMS or issubclass(cls, (Enum, complex, range)) or cls.__module__.partition(".")[0] in _LEAF_MODULES:
+    if cls in ATOMS or cls in (complex, range) or issubclass(cls, Enum) or cls.__module__.partition(".")[0] in _LEAF_MODULES:
         return LEAF
     if base in _COMPOSITES:
         return COMPOSITE
@@ -112,6 +113,8 @@ def _kind_of(cls: type, base: type) -> int:
     has_data = is_own(cls) or cls.__name__ in ("BufferingHandler", "MemoryHandler")
     if has_data and base is object and issubclass(cls, (*LOCKS, logging.Handler)):
         return OBJECT
+    if cls in SEMAPHORES:
+        return OPAQUE
     if issubclass(cls, (*LOCKS, logging.Logger, logging.Handler, asyncio.AbstractEventLoop)) or is_cache(cls):
         return REMADE
     kind = _FILLABLE.get(base, OPAQUE)
@@ -141,6 +144,15 @@ def is_buffer(value: Any) -> bool:
     return base is bytearray or base.__module__ == "array"
 
 
+def may_be_held(value: Any) -> bool:
+    """Whether a task that the upgrade ends may have acquired this semaphore. Its count is no data then."""
+    return type(value) in SEMAPHORES and bool(asyncio.all_tasks())
+
+
+def is_element(value: Any) -> bool:
+    return bool(shapes[type(value)].base.__name__ == "Element")
+
+
 def is_immutable(value: Any) -> bool:
     if type(value) in (tuple, frozenset):
         return all(map(is_immutable, value))
@@ -154,6 +166,13 @@ def follow(start: Any, path: str) -> Any:
     return start
 
 
+def dict_of(value: Any) -> dict[str, Any]:
+    """Like `vars`, but runs no code of the class."""
+    base: Any = threading.local if shapes[type(value)].base is threading.local else object
+    found: dict[str, Any] = base.__getattribute__(value, "__dict__")
+    return found
+
+
 def attributes_of(value: Any) -> dict[str, Any]:
     """Returns a dict that the caller must not change."""
     if type(value) is FunctionType:
@@ -161,7 +180,7 @@ def attributes_of(value: Any) -> dict[str, Any]:
     if type(value) is CACHED:
         return {"function": function_of(value), "cache": results_of(value)}
     shape = shapes[type(value)]
-    found: dict[str, Any] = object.__getattribute__(value, "__dict__") if shape.has_dict else {}
+    found = dict_of(value) if shape.has_dict else {}
     if found is value:
         # A dict that is its own `__dict__`.
         return {"__dict__": None}
@@ -175,6 +194,12 @@ def attributes_of(value: Any) -> dict[str, Any]:
             except (AttributeError, ValueError):
                 continue
     return found
+
+
+def added_attributes(value: Any) -> dict[str, Any]:
+    """Returns the attributes of an object with a native base, which its `__reduce__` may omit. A package knows what it needs."""
+    cls = type(value)
+    return attributes_of(value) if shapes[cls].base is not object and (is_own(cls) or cls is partial) else {}
 
 
 def parameters_of(code: CodeType) -> tuple[str, ...]:
@@ -215,7 +240,7 @@ def set_attribute(target: Any, name: str, value: Any) -> None:
         del vars(target)[name]
     elif name == "__dict__":
         object.__setattr__(target, name, target)
-    elif any(hasattr(type(vars(one).get(name)), "__set__") for one in cls.__mro__):
+    elif shapes[cls].base is threading.local or any(hasattr(type(vars(one).get(name)), "__set__") for one in cls.__mro__):
         vars(target)[name] = value
     else:
         object.__setattr__(target, name, value)
@@ -318,7 +343,8 @@ def _digest(opaque: Any) -> int:
             digest = hash((digest, text_of(value)))
         elif kind > REMADE and id(value) not in seen and "_caxton_recipe" not in vars(type(value)):
             seen[id(value)] = value
-            todo += _state_of(value) if kind == OPAQUE else content_of(value)
+            # The attributes come first, because reading them may create a `__dict__`, which is part of the state.
+            todo += [*added_attributes(value).items(), *_state_of(value)] if kind == OPAQUE else content_of(value)
     return digest
 
 
@@ -326,6 +352,8 @@ def _state_of(value: Any) -> list[Any]:
     if type(value) is GeneratorType:
         frame: Any = value.gi_frame
         return [frame.f_lasti, *gc.get_referents(value)] if frame else []
+    if type(value) in SEMAPHORES:
+        return [value._value]
     if isinstance(value, asyncio.Future):
         return [value.done()]
     if shapes[type(value)].base.__module__ in ("builtins", "array") and hasattr(value, "__buffer__"):
@@ -333,7 +361,10 @@ def _state_of(value: Any) -> list[Any]:
 
         return [binascii.crc32(value)]
     try:
-        return [value.digest()] if hasattr(value, "hexdigest") else [value.__reduce_ex__(4)]
+        if hasattr(value, "hexdigest"):
+            # A SHAKE has no length of its own.
+            return [value.digest() if value.digest_size else value.digest(16)]
+        return [value.__reduce_ex__(4)]
     except MemoryError:
         raise
     except Exception:

@@ -6,7 +6,7 @@ import weakref
 from collections.abc import Callable, Container, Iterable, Iterator
 from functools import cache, partial
 from itertools import chain
-from types import CellType, FunctionType
+from types import CellType, FunctionType, MethodWrapperType
 from typing import Any
 
 from .arguments import moved_parameter
@@ -30,8 +30,11 @@ from .shapes import (
     REMADE,
     SEQUENCE,
     add_items,
+    added_attributes,
     attributes_of,
     compose,
+    dict_of,
+    is_element,
     is_hashed,
     is_immutable,
     items_of,
@@ -66,6 +69,8 @@ class Survey:
         self._fields: Callable[[type], Iterable[str]] = cache(fields_of)
         self._seen: set[int] = set()
         self._holders: dict[int, Any] = {}
+        # The iterators that were made again for a moved source. They get their states once that has its items.
+        self._positions: list[tuple[Any, Any]] = []
         self._functions: list[tuple[Any, Closure]] = []
         # The functions that may have cells which their new code does not use, with their places and paths.
         self._with_unused_cells: list[tuple[FunctionType, Closure, Place, list[Any]]] = []
@@ -170,7 +175,15 @@ class Survey:
             if shapes[type(value)].base is weakref.ref and id(target := weakref.ref.__call__(value)) in self._merge.moved:
                 _watched.extend([target] if value.__callback__ else ())
             items = [None if item is ABSENT else item for item in map(self.final, items_of(value))]
-            self._merge.moved[id(value)] = (value, compose(type(value), items))
+            self._merge.moved[id(value)] = (value, new := compose(type(value), items))
+            for name, part in added_attributes(value).items():
+                set_attribute(new, name, self.final(part))
+        elif id(value) in self._holders and _is_cursor(value):
+            del self._holders[id(value)]
+            make, arguments, *state = value.__reduce__()[:3]
+            new = make(*map(self.final, arguments))
+            self._merge.moved[id(value)] = (value, new)
+            self._positions += [(new, one) for one in state if one is not None]
         elif id(value) in self._holders and is_hashed(type(value)):
             # Sets must hash it again.
             self._merge.moved[id(value)] = (value, value)
@@ -287,6 +300,8 @@ class Survey:
                 self._redirect(self._merge.pairs[key].theirs)
             if self.final(holder) is holder:
                 self._redirect(holder)
+        for iterator, state in self._positions:
+            iterator.__setstate__(tuple(map(self.final, state)) if type(state) is tuple else self.final(state))
         for function, closure in self._functions:
             complete(function, closure, self.final)
         # Last, because the hashes of their arguments may depend on all else.
@@ -306,6 +321,10 @@ class Survey:
                 set_attribute(holder, name, None if new is ABSENT else new)
         if shapes[type(holder)].kind > OBJECT:
             self._redirect_items(holder)
+        elif isinstance(holder, BaseException) and id(holder.args) in self._merge.moved:
+            holder.args = self.final(holder.args)
+        elif is_element(holder):
+            holder[:] = [child for child in map(self.final, holder) if child is not ABSENT]
 
     def _redirect_items(self, holder: Any) -> None:
         moved, shape = self._merge.moved, shapes[type(holder)]
@@ -333,13 +352,20 @@ def _track(value: Any) -> bool:
     return gc.is_tracked(value)
 
 
+def _is_cursor(value: Any) -> bool:
+    """Whether it is a built-in iterator, or a method such as `rows.__setitem__`. Neither can get another source."""
+    cls = type(value)
+    is_iterator = cls.__module__ in ("builtins", "itertools") and "__next__" in vars(cls)
+    return (is_iterator or cls is MethodWrapperType) and "__reduce__" in vars(cls)
+
+
 def _is_small(value: Any) -> bool:
     shape = shapes[type(value)]
     return shape.kind <= OBJECT or shape.base.__len__(value) <= _ITEMS_MAX
 
 
 def _is_dict_of(holder: Any, value: Any) -> bool:
-    return type(value) is dict and shapes[type(holder)].has_dict and object.__getattribute__(holder, "__dict__") is value
+    return type(value) is dict and shapes[type(holder)].has_dict and dict_of(holder) is value
 
 
 def _place_of(start: Place, path: list[Any], value: Any) -> Place:

@@ -10,7 +10,8 @@ from operator import is_
 from types import CellType
 from typing import Any
 
-from .files import constants
+from .assigned_classes import remember_class
+from .files import constants, is_own
 from .shapes import (
     ABSENT,
     ATOMS,
@@ -24,6 +25,7 @@ from .shapes import (
     defaults_of,
     follow,
     is_buffer,
+    may_be_held,
     set_attribute,
     shapes,
 )
@@ -91,6 +93,8 @@ class Variable:
         while todo:
             value = todo.pop()
             kind = shapes[type(value)].kind
+            if not self.is_of_package:
+                remember_class(value)
             if kind == REMADE:
                 # Only its place tells which object of the new code this is.
                 objects.append(value)
@@ -127,7 +131,7 @@ class Variable:
         """Yields the objects whose direct contents differ from the initial ones or count as written, with the initial ones."""
         for value, start, end in self.spans():
             before = list(self.contents[start:end])
-            if before and shapes[type(value)].kind != COMPOSITE:
+            if before and shapes[type(value)].kind != COMPOSITE and not may_be_held(value):
                 now = content_of(value)
                 is_written = id(value) in written_objects or id(value) in written_slots
                 if is_written or len(now) != len(before) or not all(map(is_, now, before)):
@@ -216,4 +220,9 @@ def has_name(function: Any) -> bool:
     """Whether a name leads to the function, and not only a place in some value."""
     module = sys.modules.get(getattr(function, "__module__", ""))
     top, _, rest = getattr(function, "__qualname__", "").partition(".")
-    return id(function) in visited or ("<" not in rest and follow(getattr(module, "__dict__", {}).get(top), rest) is function)
+    if id(function) in visited or "<" in rest:
+        return id(function) in visited
+    start, (path, _, name) = getattr(module, "__dict__", {}).get(top), rest.rpartition(".")
+    owner = follow(start, path)
+    # Looking up a descriptor of the author would run their code.
+    return not (isinstance(owner, type) and is_own(type(vars(owner).get(name)))) and follow(owner, name) is function

@@ -1,0 +1,59 @@
+/** Upgrades of JavaScript's objects whose state is not in their properties. */
+import { expect, test } from "vitest";
+import { migration, upgraded } from "./edited-programs.ts";
+import { shown } from "./versions.ts";
+
+const IDS = "(function* () { for (let id = 1; ; id++) yield id; })()";
+
+test.for([IDS, `${IDS}.map(String)`, "[1, 2].values()", "'aa'.matchAll(/a/g)"])(
+  "a migration does not restart an initial iterator: %s",
+  async (iterator) => {
+    const top = `const state = { ids: ${iterator} }; «|${migration("x.state.n = 1")}»`;
+    const { report } = await upgraded([top, "state.ids.next()", "0"]);
+    expect(report!.lost).toMatchObject([{ name: "state.ids", reason: "value" }]);
+  },
+);
+
+test("a migration reads an advanced generator only with select", async () => {
+  const after = (fields: string) =>
+    upgraded([
+      `«const ids = ${IDS}|let next = 1; export const migrations = [{ name: "m", ${fields} }]»;`,
+      "«ids.next()|next++»",
+      "«0|next»",
+    ]);
+  await expect(after("run(x) { x.next = x.ids.next().value; delete x.ids; }")).rejects.toThrow(
+    "ids is a generator",
+  );
+  const actor = await after(
+    "select: 'ids.next().value', run(x, id) { x.next = id; delete x.ids; }",
+  );
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], 2]);
+});
+
+test.for([
+  ["/a/g", "one.exec('aa')", "one.lastIndex", 1],
+  ["/«a|b»/g", "one.exec('aa')", "[one.source, one.lastIndex]", ["b", 0]],
+  ["{ a: 1 }", "Object.defineProperty(one, 'a', { enumerable: false })", "one", {}],
+  [
+    "new ArrayBuffer(2, { maxByteLength: 8 })",
+    "one.resize(4)",
+    "[one.byteLength, one.maxByteLength]",
+    [4, 8],
+  ],
+  [
+    "[]",
+    "one.push(new Uint8Array(new ArrayBuffer(2, { maxByteLength: 8 }))); one[0].buffer.resize(3)",
+    "(one[0].buffer.resize(«3|4»), one[0].length)",
+    4,
+  ],
+  ["new ArrayBuffer(2)", "one.transfer()", "one.byteLength", 0],
+  [
+    "Proxy.revocable({}, {})",
+    "one.revoke()",
+    "await Promise.try(() => one.proxy.a).catch(() => 'revoked')",
+    "revoked",
+  ],
+] as const)("hidden state is kept: %s, %s", async ([value, change, view, kept]) => {
+  const actor = await upgraded([`const one = ${value};`, change, view]);
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], kept]);
+});
