@@ -83,14 +83,17 @@ test("a renamed node of LangGraph is refused if a thread may wait for it", async
   ]);
 });
 
-test("a used pipeline of RxJS can be kept without a new operator", async () => {
+test("a pipeline of RxJS with a new operator can be dropped, but not kept", async () => {
   const { actor, edited } = await usedAndEdited(`import { map, Subject } from "rxjs";
     const input = new Subject(), out = [];
     input.pipe(...[..."first"].map((letter) => map((text) => text + letter))).subscribe((text) => out.push(text));
     export function onMessage({ text }) { input.next(text); return out.join(); }`);
-  const next = actor.upgrade(edited, { keep: ["input"] });
+  expect(new Running(actor.code).upgrade(edited, { keep: ["input"] }).report!.lost).toMatchObject([
+    { name: "input" },
+  ]);
+  const next = actor.upgrade(edited, { drop: ["input"] });
   expect(next.report!.lost).toEqual([]);
-  expect(next.ask("z")).toMatch(/first,zfirst$/);
+  expect(next.ask("z")).toMatch(/first,zsecond$/);
 });
 
 test("a state of valtio takes an edit after a snapshot", async () => {

@@ -7,7 +7,8 @@ import { type Held, idOf, type Plain, type Slot, slotsById } from "./items.ts";
 import { ownVariablesOf } from "./names.ts";
 import { isPackage } from "./owners.ts";
 import type { PlacerParts } from "./placer.ts";
-import { type Place, placeIn } from "./places.ts";
+import { pathOf, type Place, placeIn } from "./places.ts";
+import { variableOf } from "./report.ts";
 import type { Sides } from "./sides.ts";
 import { newKeyOf, removeSlot, writeBytes } from "./slot-changes.ts";
 import { deletedIds } from "./tombstone-record.ts";
@@ -81,6 +82,7 @@ export class OldView {
       own(pairs.of(number)),
       writes.placeOf(number),
     ];
+    if (!hidesNewFields) this.#refuseOtherClass(number, edit);
     const slots = new Map<string, { name: string; value: Word }>();
     for (const [id, slot] of slotsById(now)) {
       const [fresh, inner] = [edit.slots.get(id), placeIn(place, ref, slot)];
@@ -139,6 +141,20 @@ export class OldView {
         : undefined;
     if (slots.size + gained.length > 0 || head !== undefined)
       this.withheld.set(number, { edit, slots, gained, head });
+  }
+
+  /** The old fields of a package's object would not work with the methods of another of its classes. */
+  #refuseOtherClass(number: number, { was, fresh }: Edit): void {
+    const { first, next, writes, report } = this.#sides;
+    if (was.id !== CLASS.object) return;
+    const [before, after] = [
+      first.objects.classOf(was.prototype),
+      next.objects.classOf(fresh.prototype),
+    ];
+    if (!isPackage(before.origin) || !isPackage(after.origin) || before.name === after.name) return;
+    const place = writes.placeOf(number);
+    const detail = `${pathOf(place)} is a ${before.name}, and can't be kept in place of the new ${after.name}`;
+    report.lose({ name: variableOf(place), reason: "value", detail });
   }
 
   /** A variable would keep an object that its package no longer knows, such as a new part of a document. */

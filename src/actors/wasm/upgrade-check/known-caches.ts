@@ -44,7 +44,6 @@ const WORKING_FIELDS = new Map([
   ["lib0", ["_strBuffer"]],
   ["p-queue", ["#idAssigner"]],
   ["proxy-compare", ["objectsToTrack"]],
-  ["rxjs", ["currentObservers"]],
   ["valtio", ["snapCache"]],
 ]);
 
