@@ -1,8 +1,9 @@
-/** A node compares a fix with the rolled-back version. It relies on the report of Python's runtime for that. */
+/** The checks that a node adds to those of the runtime: of a fix against the rolled-back version, and of the input of migrations. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { CaxtonError } from "../../src/base/errors.ts";
 import { AgentKernel } from "../support/agent-kernel.ts";
 import { manifest } from "../support/wire.ts";
+import { migration } from "./edited-programs.ts";
 
 let node: AgentKernel;
 
@@ -85,3 +86,10 @@ test("the fix does not bring back a first item that a handler has removed", asyn
   expect(await deploy("coupon", version("'coupon'", "popped + assigned + rows"))).toBe("deployed");
   expect(await node.ask("coupon/a")).toBe("[]");
 }, 120_000);
+
+test("a node refuses a migration whose input lacks data", async () => {
+  const code = program("import functools\ntool = functools.partial(print)", "tool.uses = 1");
+  await deploy("tools", code);
+  await node.ask("tools/a", "go");
+  expect(await deploy("tools", code + migration("v['tool']"))).toContain("can't export it");
+});

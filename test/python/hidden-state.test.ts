@@ -19,9 +19,9 @@ class Recorded:
     def __set__(self, door, value): self.values.append(value)
 class Door:
     __registry__, events = {}, Recorded()
-    def open(self): self.__class__ = OpenDoor
-class OpenDoor(Door): pass
-doors = {"front": Door()}`;
+class Shared:
+    state = {}
+    def __init__(self): self.__dict__ = Shared.state`;
 const EDITS = [`${TOP}\nn = 1`, TOP + migration("[*v.values()]")];
 
 function after(change: string): PythonActor {
@@ -51,7 +51,11 @@ test.for([
   ["a context variable's default", "trail.get().append(1)", "trail.get()"],
   ["a descriptor", "Door().events = 1", "Door().events"],
   ["a name with underscores", "Door.__registry__['a'] = 1", "Door.__registry__"],
-  ["an assigned class", "doors['front'].open()", "type(doors['front'])"],
+  [
+    "a shared __dict__",
+    "made.append(Shared()); Shared().n = 1",
+    "setattr(Shared(), 'n', 2) or made[0].n",
+  ],
 ] as const)("an upgrade keeps %s", ([, change, view]) => {
   const actor = after(change);
   for (const code of EDITS) expect(actor.upgrade(code).lost).toEqual([]);
@@ -67,26 +71,34 @@ test.for([
   for (const code of EDITS) expect(names(after(change).upgrade(code))).toEqual([name]);
 });
 
-test("an object with an assigned class stays one object, and an edit of it is refused", () => {
+test("an object with an assigned class is refused until it is kept", () => {
   const [old, next] = versions(`class Door:
     def __init__(self): self.label = "«a|b»"
     def open(self): self.__class__ = OpenDoor
 class OpenDoor(Door): pass
-door = Door(); doors = (door,)`);
+door = Door()`);
   const actor = actorAfter(old, "door.open()");
-  expect(names(actor.upgrade(next))).toEqual(["door.label"]);
+  expect(names(actor.upgrade(next))).toEqual(["door"]);
   expect(actor.upgrade(next, { keep: ["door"] }).lost).toEqual([]);
-  expect(actor.run("doors[0] is door, type(door).__name__, vars(door)")).toBe(
-    "(True, 'OpenDoor', {'label': 'a'})",
-  );
+  expect(actor.run("type(door).__name__, vars(door)")).toBe("('OpenDoor', {'label': 'a'})");
+});
+
+test("an edited semaphore lacks the permits that are taken", () => {
+  const [old, next] = versions("import threading\nseats = threading.BoundedSemaphore(«2|9»)");
+  const actor = actorAfter(old, "seats.acquire()");
+  expect(actor.upgrade(next).lost).toEqual([]);
+  expect(actor.run("seats._value")).toBe("8");
 });
 
 test.for([
-  ["seats.acquire(); seats.release()", []],
-  ["seats.acquire()", ["seats"]],
-] as const)("the size of a semaphore can be edited unless it is held: %s", ([change, lost]) => {
-  const [old, next] = versions("import threading\nseats = threading.BoundedSemaphore(«2|9»)");
-  expect(names(actorAfter(old, change).upgrade(next))).toEqual(lost);
+  ["«calls(costs|costs(calls»(list))", "top()"],
+  ["{'run': «calls(costs|costs(calls»(list))}", "top['run']()"],
+  ["«|dict(id='z', n=0, next=»dict(id='a', n=0, next=None)«|)»", "top['n'] += 1"],
+] as const)("a new outer wrapper does not get the data of the inner one: %s", ([value, change]) => {
+  const wrapper = (name: string, step: number) =>
+    `def ${name}(inner):\n  n = [0]\n  def run(): n[0] += ${step}; inner()\n  return run\n`;
+  const [old, next] = versions(`${wrapper("calls", 1)}${wrapper("costs", 9)}top = ${value}`);
+  expect(names(actorAfter(old, change).upgrade(next))).toEqual(["top"]);
 });
 
 test("a migration converts an iterator that the check can't read", () => {

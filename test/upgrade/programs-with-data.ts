@@ -32,7 +32,7 @@ export const STATEFUL: Readonly<
   yjs: [
     `import * as Y from "yjs"; const doc = new Y.Doc(), undo = new Y.UndoManager(doc.getText("t"));`,
     `doc.getText("t").insert(0, text); doc.getMap("m").set(text, new Y.Array())`,
-    `[doc.toJSON(), doc.getText("t").toString(), undo.canUndo(), Y.encodeStateAsUpdate(doc).length]`,
+    `[doc.toJSON(), doc.getText("t").toString(), undo.canUndo(), Y.decodeUpdate(Y.encodeStateAsUpdate(doc)).structs.length]`,
   ],
   immer: [
     `import { produce } from "immer"; let state = { list: [], n: 0 };`,

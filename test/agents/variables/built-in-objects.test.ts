@@ -5,14 +5,17 @@ import { shown } from "./versions.ts";
 
 const IDS = "(function* () { for (let id = 1; ; id++) yield id; })()";
 
-test.for([IDS, `${IDS}.map(String)`, "[1, 2].values()", "'aa'.matchAll(/a/g)"])(
-  "a migration does not restart an initial iterator: %s",
-  async (iterator) => {
-    const top = `const state = { ids: ${iterator} }; «|${migration("x.state.n = 1")}»`;
-    const { report } = await upgraded([top, "state.ids.next()", "0"]);
-    expect(report!.lost).toMatchObject([{ name: "state.ids", reason: "value" }]);
-  },
-);
+test.for([
+  IDS,
+  `${IDS}.map(String)`,
+  "[1, 2].values()",
+  "((one) => (one.next(), one))((function* () { yield* [1, 2, 3]; })())",
+  "'aa'.matchAll(/a/g)",
+])("a migration does not restart an initial iterator: %s", async (iterator) => {
+  const top = `const state = { ids: ${iterator} }; «|${migration("x.state.n = 1")}»`;
+  const { report } = await upgraded([top, "state.ids.next()", "0"]);
+  expect(report!.lost).toMatchObject([{ name: "state.ids", reason: "value" }]);
+});
 
 test("a migration reads an advanced generator only with select", async () => {
   const after = (fields: string) =>

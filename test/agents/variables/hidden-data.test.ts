@@ -223,3 +223,25 @@ test("a rename of all fields of a name is refused if another kind of object stil
     { detail: expect.stringContaining("books[0].author.name") as string },
   ]);
 });
+
+test.for([
+  ["«calls(costs|costs(calls»(() => 0))", "top()"],
+  ["«new A(new B|new B(new A»(null))", "top.n++"],
+  ["«|{ id: 'z', n: 0, next: »{ id: 'a', n: 0, next: null }«| }»", "top.n++"],
+] as const)(
+  "a new outer wrapper does not get the data of the inner one: %s",
+  async ([value, change]) => {
+    const top = `const calls = (inner, n = 0) => () => inner(n++), costs = (inner, n = 0) => () => inner(n += 9);
+    class A { n = 0; constructor(public inner) {} } class B { n = 0; constructor(public inner) {} } const top = ${value};`;
+    expect((await upgraded([top, change, "0"])).report!.lost).toMatchObject([
+      { name: "top", reason: "value" },
+    ]);
+  },
+);
+
+test("a kept object keeps its class", async () => {
+  const top = "export class A { n = 0; } export class B { n = 0; } const top = new «A|B»();";
+  expect(
+    shown(await upgraded([top, "top.n++", "[top instanceof A, top.n]"], { keep: ["top"] })),
+  ).toEqual([true, 1]);
+});

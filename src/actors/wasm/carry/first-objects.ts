@@ -39,6 +39,7 @@ export class FirstObjects {
   /** For each object, the count of numbered objects before it was read. The numbers of those that it adds start there. */
   readonly #firstFound: Uint32Array;
   readonly #variableIds: ReadonlyMap<Ref, string>;
+  readonly #withGenerators = new Set<number>();
   #holders: Map<number, number[]> | undefined;
 
   constructor({ objects }: Version) {
@@ -61,6 +62,8 @@ export class FirstObjects {
       const children = refsOf(item);
       // The progress of a child counts as a write to this object.
       for (const child of children) objects.progressOf(child);
+      if (children.some((child) => objects.isAtYield(child)))
+        this.#withGenerators.add(this.numbers.get(ref)!);
       records.push(
         item.prototype === 0 ? NO_PROTOTYPE : this.#add(item.prototype),
         children.length,
@@ -122,6 +125,6 @@ export class FirstObjects {
         for (; word < records[i + 1]!; word++) if (a[word] !== b[word]) return false;
       } else if (((a[~word]! ^ b[~word]!) & records[i + 1]!) !== 0) return false;
     }
-    return true;
+    return !this.#withGenerators.has(number);
   }
 }

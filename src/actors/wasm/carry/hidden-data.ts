@@ -1,7 +1,7 @@
 /** Refuses edits after which data arrives whole, but where the new code would not find it. */
 import { AUTHOR } from "../heap/heap.ts";
 import { CLASS } from "../heap/quickjs-layout.ts";
-import type { Held, Ref } from "./items.ts";
+import type { Ref } from "./items.ts";
 import type { Manifests } from "./manifests.ts";
 import { keysOf, ownVariablesOf } from "./names.ts";
 import type { Objects } from "./objects.ts";
@@ -64,38 +64,6 @@ export function refuseNewKeyMethods(sides: Sides, manifests: Manifests): void {
       continue;
     const text = `has data, and its new class has its own ${method}, which may change keys. If that still finds the stored keys, list ${variableOf(place)} in spec.upgrade.keep. If not`;
     report.conflict(place, text + IN_MIGRATION);
-  }
-}
-
-/** After `store = new Store()` has become `new Cached(new Store())`, the wrapper would get the data, and delegate to an empty object. */
-export function refuseWrapped(
-  { first, next, writes, pairs, names, report }: Sides,
-  manifests: Manifests,
-): void {
-  const { objects } = next;
-  for (const number of names.changes.isRollback ? [] : writes.dirty) {
-    const [fresh, prototype] = [pairs.of(number), first.index.prototypeOf(number)];
-    if (
-      fresh === 0 ||
-      prototype === undefined ||
-      objects.isCode(fresh) ||
-      objects.originOf(fresh) !== AUTHOR
-    )
-      continue;
-    const hasOldClass = (value: Held): boolean =>
-      typeof value === "number" &&
-      objects.originOf(value) === AUTHOR &&
-      objects.prototypeOf(value) === pairs.of(prototype);
-    if (hasOldClass(fresh)) continue;
-    const inner = objects
-      .read(fresh)
-      .slots.find(({ value }) => hasOldClass(value) && !pairs.hasPredecessor(value as Ref));
-    const place = writes.placeOf(number);
-    if (inner !== undefined && !manifests.isDropped(place))
-      report.conflict(
-        place,
-        `has data, and the new code wraps an object of its class in the field ${inner.name}${IN_MIGRATION}`,
-      );
   }
 }
 

@@ -29,7 +29,7 @@ import {
   objectsOf,
 } from "./first-states.ts";
 import { requireSameNames } from "./function-names.ts";
-import { refuseNewKeyMethods, refuseShadowed, refuseWrapped } from "./hidden-data.ts";
+import { refuseNewKeyMethods, refuseShadowed } from "./hidden-data.ts";
 import { refuseHoistedFields } from "./hoisted-fields.ts";
 import type { Held } from "./items.ts";
 import { Losses } from "./losses.ts";
@@ -57,6 +57,7 @@ import { carryTombstones } from "./tombstones.ts";
 import { Unparking } from "./unparking.ts";
 import { rootsOf, Variables } from "./variables.ts";
 import { answerCalls } from "./workbench.ts";
+import { refuseWrapped } from "./wrappers.ts";
 import { takeWrittenBuffers } from "./written-buffers.ts";
 import { Writes } from "./writes.ts";
 

@@ -121,6 +121,12 @@ export class Objects {
     return id === CLASS.generators[0] ? progress[0]! : "";
   }
 
+  /** Whether it is a generator that waits at a `yield`. It can advance and yet return to the same position. */
+  isAtYield(ref: Ref): boolean {
+    const isGenerator = this.classId(ref) === CLASS.generators[0];
+    return isGenerator && at.AT_YIELD.includes(this.memory.u32(this.memory.u32(ref + OBJECT.data)));
+  }
+
   /** Returns 0 unless it is a function with code in JavaScript. */
   bytecodeOf(ref: Ref): number {
     return hasClass(CLASS.functions, this.classId(ref)) ? this.memory.u32(ref + OBJECT.data) : 0;

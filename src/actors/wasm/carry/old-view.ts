@@ -1,4 +1,5 @@
 /** Gives objects of the new top level the content that the actor has in the old ones: for `keep`, and for the time of a migration. */
+import { AUTHOR } from "../heap/heap.ts";
 import { CLASS } from "../heap/quickjs-layout.ts";
 import { holdsNoData } from "../upgrade-check/known-caches.ts";
 import { own, type Word } from "./builder.ts";
@@ -82,7 +83,7 @@ export class OldView {
       own(pairs.of(number)),
       writes.placeOf(number),
     ];
-    if (!hidesNewFields) this.#refuseOtherClass(number, edit);
+    if (!hidesNewFields) this.#keepClass(number, edit);
     const slots = new Map<string, { name: string; value: Word }>();
     for (const [id, slot] of slotsById(now)) {
       const [fresh, inner] = [edit.slots.get(id), placeIn(place, ref, slot)];
@@ -143,17 +144,21 @@ export class OldView {
       this.withheld.set(number, { edit, slots, gained, head });
   }
 
-  /** The old fields of a package's object would not work with the methods of another of its classes. */
-  #refuseOtherClass(number: number, { was, fresh }: Edit): void {
-    const { first, next, writes, report } = this.#sides;
+  /** An object of the author gets its old class back. That of a package may have hidden parts that only suit its new class. */
+  #keepClass(number: number, { was, fresh }: Edit): void {
+    const { first, next, writes, pairs, builder, report } = this.#sides;
     if (was.id !== CLASS.object) return;
     const [before, after] = [
       first.objects.classOf(was.prototype),
       next.objects.classOf(fresh.prototype),
     ];
+    const prototype = before.origin === AUTHOR ? pairs.of(first.index.prototypeOf(number)!) : 0;
+    const isRestorable = prototype !== 0 && was.slots.every(({ key }) => key === undefined);
+    if (isRestorable && prototype !== fresh.prototype)
+      builder.setPrototype(own(pairs.of(number)), own(prototype));
     if (!isPackage(before.origin) || !isPackage(after.origin) || before.name === after.name) return;
     const place = writes.placeOf(number);
-    const detail = `${pathOf(place)} is a ${before.name}, and can't be kept in place of the new ${after.name}`;
+    const detail = `${pathOf(place)} is an object of a package, and the new code has one of another class in its place`;
     report.lose({ name: variableOf(place), reason: "value", detail });
   }
 

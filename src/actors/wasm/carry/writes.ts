@@ -314,6 +314,7 @@ export class Writes {
         (hasAddress ? was === now : this.numberOf(now) === undefined) &&
         this.isAlike(was, now) &&
         // Progress can't be written into a counterpart, so such an object counts as one that a handler has made.
+        !objects.isAtYield(was) &&
         objects.progressOf(was, hasAddress) === this.#actor.progressOf(now, hasAddress)
       );
     }

@@ -54,6 +54,8 @@ export const VIEW = { buffer: 12, offset: 16, bytes: 20, followsBuffer: 24 };
 export const PROXY = { isRevoked: 17 };
 export const PROMISE = { isHandled: 20, result: 24 };
 const GENERATOR = { locals: 40, position: 52, stackEnd: 64 };
+/** The states of a generator at `yield` and `yield*`. */
+export const AT_YIELD = [1, 2];
 const ITERATOR_BYTES = 16;
 const MATCH_ITERATOR_BYTES = 20;
 

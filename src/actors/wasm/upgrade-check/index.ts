@@ -181,7 +181,12 @@ function findExportLosses(
   { changes, caches, reimport }: Required<Pick<CheckSettings, "changes" | "caches" | "reimport">>,
   variables: ReadonlySet<string>,
 ): LostData[] {
-  let own: VariableChanges = { renames: [], drop: changes.drop, isRollback: false };
+  let own: VariableChanges = {
+    renames: [],
+    drop: changes.drop,
+    keep: changes.keep ?? [],
+    isRollback: false,
+  };
   let same = reimport(own);
   if (same !== undefined && same.report.lost.length > 0) {
     // The runtime knows that it can't carry these, so the migrations have dealt with them.

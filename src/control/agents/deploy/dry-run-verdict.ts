@@ -24,7 +24,7 @@ const HINTS: Hints = {
   changed:
     "To combine the data with the edit, convert it in a migration that uses this variable. If that is refused too, add the keep line beside it.",
   value:
-    "To keep it, build the value again in a migration. A renamed function needs a line in spec.upgrade.rename. If the agent exports its state itself, add the value there. If nothing can read it, spec.upgrade.existingActors: pin leaves these actors on their version.",
+    "To keep it, build the value again in a migration. A renamed function needs a line in spec.upgrade.rename. If the agent exports its state itself, add the value there. As a last resort, spec.upgrade.existingActors: pin leaves these actors on their version.",
   unreadable: "The actors can keep their version, with spec.upgrade.existingActors: pin.",
 };
 const TYPESCRIPT_HINTS: Hints = {

@@ -2,11 +2,11 @@
 
 from collections.abc import Container, Iterator
 from functools import partial
+from itertools import islice
 from types import FunctionType
 from typing import Any
 
 from . import initial
-from .assigned_classes import restore_classes
 from .classes import Classes
 from .compare import Base, slots_of
 from .constants import edited_step, first_objects
@@ -27,7 +27,9 @@ from .removed_rows import find_removed, rejoin
 from .report import Report
 from .retyped import misfit_of_global
 from .row_numbers import RowEdits
+from .semaphores import apply_counts
 from .shapes import ABSENT, COMPOSITE, MAPPING, NAMED, SET, is_immutable, items_of, shapes
+from .shared_dicts import share_again
 from .side_effects import Effects, refuse_overwritten
 from .successors import ANY_CLASS, ANY_FUNCTION, guess_new_field, guess_successor, has_only_new_constants, may_have_successor
 from .survey import Losses, Survey
@@ -37,6 +39,7 @@ from .written import Slot, find_written, names_for
 
 # An edit of a large table would have a note for each row.
 _NOTES_MAX = 20
+_UNSHARED = "an object shares its __dict__, and only one of the two would change: give both the same values in a migration"
 _HOISTED = "has data, and the new code has a global instead: move the data with spec.upgrade.rename or a migration"
 
 
@@ -105,7 +108,9 @@ class Assignment:
         self._parking.finish(merge, survey)
         for (reason, name), detail in survey.compute_fields().items():
             self._report.lose(name, reason, detail)
-        restore_classes(self._base.objects.values(), survey.final)
+        for owner in islice(share_again(self._base.shared_dicts, survey.final), 1):
+            self._report.lose(type(owner).__qualname__, "value", _UNSHARED)
+        apply_counts(self._base.permits, survey.final)
         self._list_added({*targets.values()})
         self._list_returned(targets)
         # The check does not follow a variable into an object.

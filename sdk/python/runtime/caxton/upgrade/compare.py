@@ -21,7 +21,6 @@ from .shapes import (
     OBJECT,
     OPAQUE,
     REMADE,
-    SEMAPHORES,
     SEQUENCE,
     SET,
     attributes_of,
@@ -71,6 +70,10 @@ class Base:
         self.rewritten: set[int] = set()
         # Ids of the first dicts whose keys handlers have moved: in an earlier version, and in this one if migrations run.
         self.reordered: set[int] = set()
+        # The result of `shared_dicts.find_shared`.
+        self.shared_dicts: list[tuple[Any, Any]] = []
+        # The result of `semaphores.changed_counts`.
+        self.permits: list[tuple[Any, int]] = []
         # The `Merge.detached` of the last upgrade.
         self.detached: list[tuple[Any, Any]] = []
         # The results of `removed_rows.find_removed` in earlier rollbacks, if data refers to any of these rows.
@@ -319,9 +322,7 @@ def has_parts(value: Any) -> bool:
 def is_indivisible(value: Any) -> bool:
     """Whether an edit shows in the digest of an opaque object, but can't be merged with a change. Streams are iterators too."""
     shape = shapes[type(value)]
-    return shape.kind == OPAQUE and (
-        hasattr(type(value), "__next__") or is_buffer(value) or is_element(value) or type(value) in SEMAPHORES
-    )
+    return shape.kind == OPAQUE and (hasattr(type(value), "__next__") or is_buffer(value) or is_element(value))
 
 
 def is_equal(value: Any, new: Any) -> bool:

@@ -9,7 +9,6 @@ from . import environment, initial, unrecorded
 from .addresses import replace_ids, with_stored_hashes
 from .annotations import annotations_of, texts_of, types_of
 from .arguments import own_parameters
-from .assigned_classes import store_classes
 from .buffers import written_buffers
 from .choices import forget_assigned
 from .copies import copied_fields
@@ -22,8 +21,10 @@ from .overlap import tested_names
 from .parking import DETACHED, REMOVED
 from .records import FORMAT, FORMAT_WITH_PARKED_PACKAGES
 from .row_numbers import numbered_rows
+from .semaphores import changed_counts
 from .serialized import serialized_classes
 from .shapes import ABSENT, LEAF, MAPPING, NAMED, OBJECT, SEQUENCE, attributes_of, content_of, is_immutable, items_of, shapes
+from .shared_dicts import find_shared
 from .stored_forms import read_uses
 from .successors import first_fields
 from .targets import is_made_on_demand
@@ -47,7 +48,6 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
     uses = read_uses()
     forget_assigned(initial.variables, uses.in_place)
     paths = [*first_fields()] if idle else []
-    store_classes()
     for variable in initial.variables:
         add_to_first_contents(variable)
     everything = [one for one in initial.variables_to_export() if _is_data(one) or one in initial.parked]
@@ -57,6 +57,9 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
     resets = {one: [at for at, change in enumerate(found) if _is_only_reset(*change)] for one, found in changes.items()}
     changed = {one for one, found in changes.items() if len(found) > len(resets[one])}
     changed |= {one for one in everything if one.get() is not one.initial or one in initial.by_chance}
+    permits = changed_counts()
+    counted = {id(one) for one, _ in permits}
+    changed.update(one for one in everything if counted and not counted.isdisjoint(map(id, one.objects)))
     parked_constants = initial.parked.keys() - changed
     # An imported name is parked because it differs from its source. Other constants are needed only if data reaches them.
     changed.update(one for one in parked_constants if one.origin is not None)
@@ -69,8 +72,9 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
     has_parked_packages = any(one.is_of_package and one.name not in (DETACHED, REMOVED) for one in initial.parked)
     start = bytes((FORMAT_WITH_PARKED_PACKAGES if has_parked_packages else FORMAT,))
     writer = Writer(start, {id(value) for one in changed if one.is_of_package for value in one.objects})
-    # Filled after the variables, because the writer finds their bytes.
+    # Filled after the variables, because the writer finds their bytes and shared dicts.
     serialized: list[Any] = []
+    shared: list[Any] = []
     buffers: dict[int, list[Any]] = {}
     header = {
         "migrations": migrations,
@@ -121,6 +125,8 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "assumed": initial.assumed,
         "notes": [*_notes()],
         "serialized": serialized,
+        "shared": shared,
+        "permits": permits,
     }
     writer.write([header])
     # Keeps the order of the set out of the bytes.
@@ -142,6 +148,8 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         changed.update(one for one in todo if not changed.isdisjoint(one.links))
     if classes := serialized_classes(buffers):
         writer.extend(serialized, classes)
+    if pairs := find_shared(writer.nodes, writer.numbers):
+        writer.extend(shared, pairs)
     writer.write([])
     large: set[Variable] = set()
     for variable, at in numbers.items():

@@ -7,7 +7,7 @@ from typing import Any
 from .classes import Missing, is_stand_in
 from .closures import Closure, class_of
 from .files import is_own, is_standard
-from .shapes import ABSENT, ATOMS, NAMED, OBJECT, REMADE, SEMAPHORES, attributes_of, shapes
+from .shapes import ABSENT, ATOMS, NAMED, OBJECT, REMADE, attributes_of, shapes
 
 
 def is_code(value: Any) -> bool:
@@ -57,7 +57,7 @@ def mixes_bool(ours: Any, theirs: Any) -> bool:
 
 
 def takes_state(value: Any) -> bool:
-    return type(value) in (bytearray, BytesIO, StringIO, *SEMAPHORES) or (type(value).__module__, type(value).__name__) == (
+    return type(value) in (bytearray, BytesIO, StringIO) or (type(value).__module__, type(value).__name__) == (
         "random",
         "Random",
     )
@@ -66,7 +66,5 @@ def takes_state(value: Any) -> bool:
 def give_state(ours: Any, theirs: Any) -> None:
     if type(ours) is bytearray:
         theirs[:] = ours
-    elif type(ours) in SEMAPHORES:
-        theirs._value = ours._value
     else:
         theirs.__setstate__(ours.__getstate__())

@@ -20,7 +20,6 @@ from .shapes import (
     MAPPING,
     NAMED,
     REMADE,
-    SEMAPHORES,
     content_of,
     shapes,
 )
@@ -191,7 +190,7 @@ def _add_globals(file: File) -> None:
                 continue
         cls = type(variable.initial)
         kind = shapes[cls].kind
-        is_data = kind not in (NAMED, REMADE) and cls not in SEMAPHORES and (is_own(cls) or is_standard(cls.__module__))
+        is_data = kind not in (NAMED, REMADE) and (is_own(cls) or is_standard(cls.__module__))
         if name in file.by_chance and (kind == LEAF or is_data):
             by_chance.add(variable)
         elif name in file.by_chance and shapes[cls].package:

@@ -116,7 +116,7 @@ def add_inner(file: str, name: str, definition: Any, found: list[Variable]) -> N
             unlisted.update(inner)
     elif type(definition) is FunctionType and _is_recorded(definition, file):
         visited.add(id(definition))
-        _decorated.extend([(name, definition)] if file and wrapped_by(definition) is not None else ())
+        _decorated.extend([(name, definition)] if file and inner_function(definition) is not None else ())
         inner = _function_variables(file, name, definition)
         unlisted.update(inner if file and definition.__code__.co_filename not in OWN else ())
     elif type(definition) is ContextVar and file:
@@ -165,8 +165,7 @@ def attached_to_loggers(reached: Container[int]) -> list[Variable]:
             if id(part) not in reached and (is_own(type(part)) or type(part) is StringIO):
                 objects = by_class.setdefault(type(part), {})
                 objects[f"{logger.name} {len(objects)}" if logger.name in objects else logger.name] = part
-    values = {cls: objects if len(objects) > 1 else objects.popitem()[1] for cls, objects in by_class.items()}
-    found = [Variable(min(files), f"{cls.__name__}.attached", {"": value}, "") for cls, value in values.items()]
+    found = [Variable(min(files), f"{cls.__name__}.attached", {"": value}, "") for cls, value in by_class.items()]
     unlisted.update(found)
     return found
 
@@ -181,12 +180,21 @@ def wrapped_by(wrapper: Any) -> Any:
         return None
 
 
+def inner_function(wrapper: Any) -> Any:
+    """Without `functools.wraps`, this is the only function that a wrapper has captured, or None."""
+    if (wrapped := wrapped_by(wrapper)) is not None or type(wrapper) is not FunctionType:
+        return wrapped
+    found = [one for cell in wrapper.__closure__ or () for one in attributes_of(cell).values() if callable(one)]
+    found = [one for one in found if one is not wrapper]
+    return found[0] if len(found) == 1 else None
+
+
 def wrapper_labels() -> dict[Variable, str]:
     """Labels the variables in the closures of decorators. Unlike a name, a label does not depend on the other decorators."""
     labels: dict[Variable, str] = {}
     seen: set[int] = set()
     for name, function in _decorated:
-        while type(function) in FUNCTIONS and id(function) not in seen and (inner := wrapped_by(function)) is not None:
+        while type(function) in FUNCTIONS and id(function) not in seen and (inner := inner_function(function)) is not None:
             seen.add(id(function))
             for key, cell in attributes_of(function).items():
                 if id(cell) in cells:

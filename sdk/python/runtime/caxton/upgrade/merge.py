@@ -27,7 +27,7 @@ from .overlap import hides
 from .packages import editable_attribute
 from .pairs import Pair, Place, Slots, attribute_step, entry_step, reader_of
 from .replacements import Replacements
-from .rows import is_other_row, match_rows
+from .rows import is_other_row, is_wrapped, match_rows
 from .shapes import (
     ABSENT,
     ATOMS,
@@ -37,7 +37,6 @@ from .shapes import (
     NAMED,
     OBJECT,
     OPAQUE,
-    SEMAPHORES,
     SEQUENCE,
     SET,
     attributes_of,
@@ -68,9 +67,10 @@ _MAYBE_DELETED = " is new, but handlers have deleted that key in data that a mig
 _STALE_ALIAS = " and another place have two objects, where the new code has one. In a migration, assign one object to both"
 _BUFFER = " is a buffer that handlers may have written to, and the new code has edited its first bytes"
 _OTHER_BUFFER = " has a buffer that handlers may have written to, and the new code has another one in its place"
+_WRAPPED = " has data, and the new code wraps it in another object: convert it in a migration"
 _HIDDEN = "is a collection that a handler has added, so it would lack the first items that the new code gives it"
 _PINNED = "stays without its edit, because a kept variable refers to it and handlers may change it there"
-INDIVISIBLE = "has an iterator, buffer, semaphore or XML element that a handler has changed, and its first value is edited"
+INDIVISIBLE = "has an iterator, buffer or XML element that a handler has changed, and its first value is edited"
 _ON_DEMAND = f"was made on demand and is kept, but the code or a value from which it was made is edited. {AGAIN}"
 
 
@@ -307,6 +307,8 @@ class Merge:
             if theirs is not ABSENT and shapes[type(theirs)].kind != LEAF:
                 self.moved.setdefault(id(ours), (ours, theirs))
         elif self.is_free(ours, theirs) and (fits(ours, theirs) or takes_class(ours, theirs)):
+            if not place.is_kept and not place.is_filled and is_wrapped(self.base, ours, theirs):
+                self.conflicts.append(("value", place, _WRAPPED))
             self.pair(ours, ours, theirs, place)
         elif id(ours) not in self.moved or self.moved[id(ours)][1] is not theirs:
             self.last(partial(self._settle, ours, theirs, place, keep))
@@ -418,7 +420,7 @@ class Merge:
                 # The state may equal the new first one, whose digest is the only item of the object.
                 if not is_indivisible(ours):
                     self.marks[id(theirs)] = {*content_of(theirs)[1:]}
-                elif type(ours) not in SEMAPHORES:
+                else:
                     self.edits.append(partial(written_objects.add, id(theirs)))
                 self._note_written(place)
             elif id(ours) in self.base.buffers:

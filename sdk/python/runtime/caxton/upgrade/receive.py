@@ -242,6 +242,8 @@ class Import:
                 found.update([prefix + new for prefix in ("", ":") if prefix + old in found])
         if has_migrations:
             base.note_rewritten([(value, self._old[key].base) for key, value in self._values.items()], is_prompt)
+        base.shared_dicts = header.get("shared", [])
+        base.permits = header.get("permits", [])
         base.assumed = header.get("assumed", {})
         base.first_items = self._first_items
         base.added_fields = cache(self._classes.added_fields)

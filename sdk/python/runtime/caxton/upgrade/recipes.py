@@ -22,6 +22,7 @@ from .exceptions import chain_of, native_fields
 from .fields import plain_defaults
 from .files import files, is_own
 from .packages import is_cache
+from .semaphores import SEMAPHORES, has_lasting_count
 from .shapes import (
     ABSENT,
     COMPOSITE,
@@ -29,13 +30,11 @@ from .shapes import (
     LOCKS,
     NAMED,
     OBJECT,
-    SEMAPHORES,
     added_attributes,
     attributes_of,
     follow,
     is_hashed,
     items_of,
-    may_be_held,
     shapes,
 )
 from .variable import cells
@@ -81,7 +80,7 @@ class Recipes:
                 return recipe, [dict(attributes_of(value)), None, None]
             if recipe and type(value) is Missing:
                 return recipe, value.rest
-            if recipe and type(value) in SEMAPHORES and not may_be_held(value):
+            if recipe and has_lasting_count(value):
                 return recipe, [{"_value": value._value}, None, None]
             if recipe and recipe[0] not in ("composite", "long"):
                 return recipe, []
@@ -128,7 +127,7 @@ class Recipes:
             return ["call", logging.getLogger, value.name]
         if isinstance(value, asyncio.AbstractEventLoop):
             return ["call", asyncio.get_running_loop]
-        if isinstance(value, (asyncio.Semaphore, threading.Semaphore)):
+        if isinstance(value, SEMAPHORES):
             return ["call", cls, getattr(value, "_bound_value", None) or getattr(value, "_initial_value", value._value)]
         if cls in (asyncio.Condition, threading.Condition):
             # The conditions of a queue share its lock.

@@ -6,9 +6,10 @@ from types import CellType, FunctionType
 from typing import Any
 
 from .closures import Closure, class_of, fingerprint
-from .compare import Base, has_parts
+from .compare import Base, has_parts, slots_of
 from .files import is_own
-from .shapes import ATOMS, FUNCTIONS, LEAF, MAPPING, NAMED, SET, content_of, entries_of, shapes, split, text_of
+from .inner import inner_function
+from .shapes import ATOMS, FUNCTIONS, LEAF, MAPPING, NAMED, OBJECT, SET, content_of, entries_of, shapes, split, text_of
 from .variable import has_name
 
 # Fields that usually say which row of a table an object is, the likeliest first.
@@ -16,6 +17,8 @@ _LABELS = ("id", "key", "name", "slug", "sku", "code", "title", "type", "role")
 # Number of first items of a row that count as its fields, as in `("alice", {"n": 0})`.
 _ITEMS_MAX = 8
 _FIELDS_MAX = 32
+# Functions may capture each other in a cycle.
+_WRAPPERS_MAX = 16
 _INNER_FIELDS_MAX = 200
 _LEVELS_MAX = 3
 # The keys of the fields for the class of a row, and for the fingerprint of a function.
@@ -41,6 +44,27 @@ def is_other_row(base: Base, old: Any, new: Any) -> bool:
     first, after = _fields(old, base.content, last_level, {}), _fields(new, content_of, last_level, {})
     label = min(first, key=_rank(first), default=())
     return bool(first.get(label) != after.get(label))
+
+
+def is_wrapped(base: Base, old: Any, new: Any) -> bool:
+    """Whether the new object is a further link at the head of a chain, and holds one with the old one's label or code."""
+    if type(old) is Closure:
+        names: list[str] = []
+        while type(new) is FunctionType and len(names) < _WRAPPERS_MAX:
+            names.append(new.__code__.co_qualname)
+            new = inner_function(new)
+        name = old._caxton_parts[0].name
+        return name in names[1:] and name != names[0] and not base.same(old, old)
+    if shapes[type(old)].kind not in (OBJECT, MAPPING) or not base.has_changed(old):
+        return False
+    first = slots_of(old, base.content(old))
+
+    def is_like(part: Any) -> bool:
+        has_fields = type(part) is type(old) and slots_of(part, content_of(part)).keys() == first.keys()
+        return has_fields and not is_other_row(base, old, part)
+
+    parts = slots_of(new, content_of(new)).values()
+    return any(map(is_like, parts)) and is_other_row(base, old, new) and not any(map(is_like, first.values()))
 
 
 class _Tables:

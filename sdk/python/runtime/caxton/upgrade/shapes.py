@@ -59,7 +59,6 @@ LOCKS = (
     *(asyncio.Lock, asyncio.Condition, asyncio.Semaphore),
     *(type(threading.Lock()), type(threading.RLock()), threading.Condition, threading.Semaphore),
 )
-SEMAPHORES = (asyncio.Semaphore, asyncio.BoundedSemaphore, threading.Semaphore, threading.BoundedSemaphore)
 _app_classes = {("starlette.applications", "Starlette"), ("starlette.routing", "Router")}
 # Flags of classes: those that are written in Python have the last one alone.
 _NO_INSTANCES, _IMMUTABLE, _BASE = 1 << 7, 1 << 8, 1 << 10
@@ -113,8 +112,6 @@ def _kind_of(cls: type, base: type) -> int:
     has_data = is_own(cls) or cls.__name__ in ("BufferingHandler", "MemoryHandler")
     if has_data and base is object and issubclass(cls, (*LOCKS, logging.Handler)):
         return OBJECT
-    if cls in SEMAPHORES:
-        return OPAQUE
     if issubclass(cls, (*LOCKS, logging.Logger, logging.Handler, asyncio.AbstractEventLoop)) or is_cache(cls):
         return REMADE
     kind = _FILLABLE.get(base, OPAQUE)
@@ -142,11 +139,6 @@ def is_hashed(cls: Any) -> bool:
 def is_buffer(value: Any) -> bool:
     base = shapes[type(value)].base
     return base is bytearray or base.__module__ == "array"
-
-
-def may_be_held(value: Any) -> bool:
-    """Whether a task that the upgrade ends may have acquired this semaphore. Its count is no data then."""
-    return type(value) in SEMAPHORES and bool(asyncio.all_tasks())
 
 
 def is_element(value: Any) -> bool:
@@ -352,8 +344,6 @@ def _state_of(value: Any) -> list[Any]:
     if type(value) is GeneratorType:
         frame: Any = value.gi_frame
         return [frame.f_lasti, *gc.get_referents(value)] if frame else []
-    if type(value) in SEMAPHORES:
-        return [value._value]
     if isinstance(value, asyncio.Future):
         return [value.done()]
     if shapes[type(value)].base.__module__ in ("builtins", "array") and hasattr(value, "__buffer__"):

@@ -10,8 +10,8 @@ from operator import is_
 from types import CellType
 from typing import Any
 
-from .assigned_classes import remember_class
 from .files import constants, is_own
+from .semaphores import SEMAPHORES, initial_counts
 from .shapes import (
     ABSENT,
     ATOMS,
@@ -25,7 +25,6 @@ from .shapes import (
     defaults_of,
     follow,
     is_buffer,
-    may_be_held,
     set_attribute,
     shapes,
 )
@@ -93,12 +92,12 @@ class Variable:
         while todo:
             value = todo.pop()
             kind = shapes[type(value)].kind
-            if not self.is_of_package:
-                remember_class(value)
             if kind == REMADE:
                 # Only its place tells which object of the new code this is.
                 objects.append(value)
                 contents.append(0)
+                if isinstance(value, SEMAPHORES) and not self.is_of_package:
+                    initial_counts[id(value)] = value, value._value
             is_nameless = type(value) in FUNCTIONS and not has_name(value)
             if (kind <= REMADE and not is_nameless) or value is ABSENT or id(value) in cells:
                 continue
@@ -131,7 +130,7 @@ class Variable:
         """Yields the objects whose direct contents differ from the initial ones or count as written, with the initial ones."""
         for value, start, end in self.spans():
             before = list(self.contents[start:end])
-            if before and shapes[type(value)].kind != COMPOSITE and not may_be_held(value):
+            if before and shapes[type(value)].kind != COMPOSITE:
                 now = content_of(value)
                 is_written = id(value) in written_objects or id(value) in written_slots
                 if is_written or len(now) != len(before) or not all(map(is_, now, before)):
