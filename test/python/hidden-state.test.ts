@@ -129,3 +129,13 @@ test("a migration replaces an advanced generator", () => {
   expect(actor.upgrade(next + migration("v['ids'] = itertools.count(1)")).lost).toEqual([]);
   expect(actor.run("next(ids)")).toBe("1");
 });
+
+test("a task of the top level runs again only if its variable is dropped", () => {
+  const code =
+    "import asyncio\nrows = []\nasync def seed(): rows.append(1)\nasyncio.ensure_future(seed())";
+  const actor = actorAfter(code, "rows.append(2)");
+  for (const more of ["\na = 1", "\nb = 1"]) expect(actor.upgrade(code + more).lost).toEqual([]);
+  expect(actor.run("rows")).toBe("[1, 2]");
+  expect(actor.upgrade(code, { drop: ["rows"] }).lost).toEqual([]);
+  expect(actor.run("rows")).toBe("[1]");
+});

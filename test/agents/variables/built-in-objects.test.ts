@@ -1,7 +1,7 @@
 /** Upgrades of JavaScript's objects whose state is not in their properties. */
 import { expect, test } from "vitest";
-import { migration, upgraded } from "./edited-programs.ts";
-import { shown } from "./versions.ts";
+import { filesOf, migration, upgraded } from "./edited-programs.ts";
+import { shown, upgrade } from "./versions.ts";
 
 const IDS = "(function* () { for (let id = 1; ; id++) yield id; })()";
 
@@ -59,4 +59,55 @@ test.for([
 ] as const)("hidden state is kept: %s, %s", async ([value, change, view, kept]) => {
   const actor = await upgraded([`const one = ${value};`, change, view]);
   expect([actor.report!.lost, shown(actor)]).toEqual([[], kept]);
+});
+
+test.for([
+  [
+    "seed rows",
+    "const rows = [], ready = later(() => rows.push({ a: 1 }));",
+    "await ready; rows.push(2)",
+    "rows",
+    [{ a: 1 }, 2],
+  ],
+  [
+    "a migration",
+    `let n = 0; const ready = later(() => (n = 5)); «|${migration("x.n *= 2")}»`,
+    "await ready; n++",
+    "n",
+    12,
+  ],
+  [
+    "a store",
+    "const store = later(() => new Map());",
+    "(await store).set(1, 2)",
+    "await store",
+    [[1, 2]],
+  ],
+  [
+    "a random id",
+    "const id = later(() => crypto.randomUUID()); let seen;",
+    "seen = await id",
+    "seen === (await id)",
+    true,
+  ],
+] as const)(
+  "an async set-up does not run on top of data: %s",
+  async ([, top, change, view, kept]) => {
+    const program = [`const later = async (make) => make(await 0); ${top}`, change, view] as const;
+    const once = await upgraded(program);
+    for (const actor of [once, await upgrade(once, filesOf(program, 1))])
+      expect([actor.report!.lost, shown(actor)]).toEqual([[], kept]);
+  },
+);
+
+test("an initial promise that a handler has settled needs a migration", async () => {
+  const after = (more: string) =>
+    upgraded([
+      `const gate = Promise.withResolvers(); «|${more}»`,
+      "gate.resolve(1)",
+      "await gate.promise",
+    ]);
+  expect((await after("")).report!.lost).toMatchObject([{ name: "gate" }]);
+  const actor = await after(migration("x.gate = Promise.withResolvers(); x.gate.resolve(1)"));
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], 1]);
 });

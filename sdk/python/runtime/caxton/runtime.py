@@ -15,6 +15,7 @@ from .context import Context
 from .failure import REFUSED, how_failed, release_reserve
 from .message import Message
 from .upgrade import files, initial
+from .upgrade.initial_tasks import remember_tasks
 from .upgrade.migrations import migrations_of
 from .upgrade.receive import Import
 from .upgrade.shapes import ABSENT
@@ -67,6 +68,7 @@ def _start(_):
     _migrations = migrations_of(_agent)
     adapters.after_top_level()
     initial.start(_agent.migrations if _migrations else ABSENT)
+    remember_tasks()
     # The collector would write to each object, so that an actor's image had most of the memory.
     gc.collect()
     gc.freeze()

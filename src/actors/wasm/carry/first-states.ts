@@ -11,6 +11,8 @@ import { START_FUEL } from "../host/guest-adapter.ts";
 import type { WasmInstance } from "../instance.ts";
 import { type LoadedModule, templateImage } from "../loaded-module.ts";
 import type { MemoryImage } from "../memory-delta.ts";
+import { HostTrap } from "../host/turn-context.ts";
+import type { QuickJsGuest } from "../quickjs/quickjs-guest.ts";
 import { Builder, own, UNDEFINED } from "./builder.ts";
 import type { Version } from "./code-matches.ts";
 import { FirstObjects } from "./first-objects.ts";
@@ -45,6 +47,8 @@ export class FirstState implements Version {
   readonly isPerActor: boolean;
   /** The state before these files have run. */
   base: FirstState = this;
+  /** Whether the top level has left promise callbacks. They run in the first turn, but are part of the first state, like late files. */
+  hasJobs = false;
   #index: FirstObjects | undefined;
   readonly #pairs = new WeakMap<FirstState, LruCache<string, Pairs>>();
 
@@ -100,13 +104,20 @@ export function firstStateOf(
   if (!started.isPerActor) known.set("", started);
   started.objects.memory.beginWalk();
   const loaders = loadersOf(started.objects, false).filter(isWanted);
-  const key = loaders.map(({ id }) => id).join("\n");
-  if (key === "") return started;
+  if (loaders.length === 0 && !started.hasJobs) return started;
+  const key = loaders.map(({ id }) => id).join("\n") || "jobs";
   let state = known.get(key);
   if (state === undefined) {
     const instance = code.instantiate();
     if (started.image !== undefined) instance.restore(started.image);
-    const usesChance = code.run(instance, inputs, () => load(instance, loaders));
+    let usesChance: boolean;
+    try {
+      usesChance = code.run(instance, inputs, () => load(instance, loaders));
+    } catch (thrown) {
+      // Callbacks that need a turn, as for a `fetch`, count as handlers.
+      if (thrown instanceof HostTrap && loaders.length === 0) return started;
+      throw thrown;
+    }
     const files = new Set(loaders.map(({ file }) => file));
     state = new FirstState(loaded, instance.image(), files, started.isPerActor);
     state.base = started;
@@ -119,18 +130,25 @@ export function firstStateOf(
 function start(code: CarryCode, inputs: StartInputs): FirstState {
   const instance = code.instantiate();
   let isPerActor = false as boolean;
-  code.run(instance, inputs, () => (isPerActor = instance.adapter.start!(START_FUEL) > 0));
-  return new FirstState(
+  let hasJobs = false;
+  code.run(instance, inputs, () => {
+    isPerActor = instance.adapter.start!(START_FUEL) > 0;
+    hasJobs = (instance.adapter as QuickJsGuest).calls.qjs_is_job_pending() !== 0;
+  });
+  const state = new FirstState(
     code.loaded,
     isPerActor ? instance.image() : undefined,
     new Set(),
     isPerActor,
   );
+  state.hasJobs = hasJobs;
+  return state;
 }
 
 function load(instance: WasmInstance, loaders: readonly TopVariable[]): void {
   const builder = new Builder(instance);
   builder.allowCollection();
+  builder.runJobs();
   for (const { cell, file } of loaders) {
     const loader = builder.load(builder.slotOfCell(own(cell)));
     builder.call(loader, UNDEFINED, [], `${file.path} can't be loaded outside of a handler: `);

@@ -27,6 +27,7 @@ import type { Owners } from "./owners.ts";
 import { type Place, pathOf, placeIn } from "./places.ts";
 import type { Replacements } from "./replacements.ts";
 import { IN_MIGRATION, variableOf } from "./report.ts";
+import { setInner } from "./shells.ts";
 import type { Sides } from "./sides.ts";
 import { newKeyOf, refuseFrozen, removeWritten, setItems, writeBytes } from "./slot-changes.ts";
 import { firstMovedId, hasMovedRecord, hasTombstones } from "./tombstone-record.ts";
@@ -143,7 +144,7 @@ export class Placer {
     for (const id of ids) {
       const [was, slot] = [slotsById(edit.was).get(id), slotsById(change.now).get(id)];
       if (was === undefined || slot === undefined || hasObjectKey(slot)) continue;
-      if (slot.kind === "inner" && slot.name !== "value") continue;
+      if (slot.kind === "inner" && !/^(value|result)$/.test(slot.name)) continue;
       const place = this.#slotPlace(number, change, id);
       const fresh = edit.slots.get(id) ?? this.#newSlot(edit, change.now, place);
       if (fresh !== undefined && (!manifests.isKept(place) || typeof slot.value === "number"))
@@ -283,8 +284,12 @@ export class Placer {
       ? undefined
       : (edit.slots.get(id) ?? this.#newSlot(edit, now, place));
     if (slot.kind === "inner" && slot.name !== "value") {
+      if (slot.name === "result") {
+        setInner(builder, target, now, slot.name, () => copier.word(slot.value, place));
+        return;
+      }
       if (slot.name !== "bytes")
-        report.lose({
+        this.#parts.losses.mark(target, {
           name: variableOf(place),
           reason: "value",
           detail: `${pathOf(place)} ${now.id === CLASS.promise ? "has been settled" : "has changed in a way that can't be carried"}`,

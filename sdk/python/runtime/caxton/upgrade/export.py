@@ -15,6 +15,7 @@ from .copies import copied_fields
 from .enums import members_with_values, structured_members
 from .files import assigned, files
 from .hidden_data import imported_variables
+from .initial_tasks import ended_tasks
 from .inner import wrapper_labels
 from .memos import fingerprints
 from .overlap import tested_names
@@ -126,6 +127,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "notes": [*_notes()],
         "serialized": serialized,
         "shared": shared,
+        "tasks": ended_tasks(),
         "permits": permits,
     }
     writer.write([header])

@@ -16,6 +16,7 @@ from .classes import ANY, Classes
 from .compare import Base
 from .enums import EditedMembers, refuse_changed_values
 from .form_changes import FormChanges
+from .initial_tasks import cancel_tasks
 from .keys import is_one_value, last_name, move_everywhere, move_key
 from .memos import stale_names
 from .migrations import Migration, check_order, run
@@ -143,6 +144,7 @@ class Import:
         self._report.migrated += self._emptied
         for name, text in header["notes"]:
             self._report.note(name, text)
+        cancel_tasks([dict(self._renamed_names).get(name, name) for name in header.get("tasks", ())], self._drop)
         gc.enable()
         return self._report
 
