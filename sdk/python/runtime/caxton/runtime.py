@@ -69,6 +69,10 @@ def _start(_):
     adapters.after_top_level()
     initial.start(_agent.migrations if _migrations else ABSENT)
     remember_tasks()
+    if app is not None:
+        from .upgrade.startup import record_state
+
+        record_state()
     # The collector would write to each object, so that an actor's image had most of the memory.
     gc.collect()
     gc.freeze()

@@ -43,6 +43,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
 
     Large ones of these are left out, unless `is_complete`."""
     gc.disable()
+    of_startup = initial.startup.export_slots() if initial.startup else {}
     opened = sorted(initial.opened_files)
     # First, because it reads the first values.
     cached = fingerprints(opened)
@@ -127,6 +128,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "notes": [*_notes()],
         "serialized": serialized,
         "shared": shared,
+        "startup": of_startup,
         "tasks": ended_tasks(),
         "permits": permits,
     }

@@ -50,6 +50,8 @@ opened_files: set[str] = set()
 # The first values that count as written only because migrations have assigned them, by their paths.
 assumed: dict[str, Any] = {}
 is_started = False
+# The module `startup`, if the program has a web application. Other programs lack it in their memory.
+startup: Any = None
 
 
 def start(migrations: Any) -> None:
@@ -200,7 +202,11 @@ def _add_globals(file: File) -> None:
 
 def current_variables() -> list[Variable]:
     """Returns the variables to show to the author, and runs no code of the program. sdk/python/script/connect.py calls it."""
-    return [one for one in (*variables, *_made(variables, is_of_author=True), *parked) if one not in unlisted]
+    return [one for one in (*own_variables(), *parked) if one not in unlisted]
+
+
+def own_variables() -> list[Variable]:
+    return [*variables, *_made(variables, is_of_author=True)]
 
 
 def variables_to_export() -> list[Variable]:
@@ -211,7 +217,7 @@ def variables_to_export() -> list[Variable]:
 def all_variables() -> list[Variable]:
     # The functions and classes in the modules of packages are not recorded.
     of_handlers = [one for one in _made(of_packages, is_of_author=False) if shapes[type(one.get())].kind != NAMED]
-    return [*variables, *_made(variables, is_of_author=True), *parked, *of_packages, *of_handlers]
+    return [*own_variables(), *parked, *of_packages, *of_handlers]
 
 
 def _made(recorded: list[Variable], is_of_author: bool) -> list[Variable]:

@@ -158,7 +158,7 @@ def attached_to_loggers(reached: Container[int]) -> list[Variable]:
     loggers = [logging.root, *(one for one in logging.root.manager.loggerDict.values() if isinstance(one, logging.Logger))]
     by_class: dict[type, dict[str, Any]] = {}
     for logger in loggers:
-        parts = [*logger.filters, *logger.handlers]
+        parts: list[Any] = [*logger.filters, *logger.handlers]
         for handler in map(attributes_of, logger.handlers):
             parts += (*(handler.get("filters") or ()), handler.get("stream"))
         for part in parts:

@@ -145,6 +145,8 @@ class Import:
         for name, text in header["notes"]:
             self._report.note(name, text)
         cancel_tasks([dict(self._renamed_names).get(name, name) for name in header.get("tasks", ())], self._drop)
+        if initial.startup:
+            initial.startup.import_slots(header.get("startup", {}), self._report)
         gc.enable()
         return self._report
 

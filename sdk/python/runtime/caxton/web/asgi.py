@@ -12,6 +12,7 @@ from ..adapters import quieten
 from ..context import Context
 from ..failure import REFUSED, how_failed
 from ..message import Message
+from ..upgrade import startup
 from .sender import Sender
 
 Event = dict[str, Any]
@@ -49,7 +50,6 @@ class _Lifespan:
 
     def __init__(self, app: App) -> None:
         self.failure: str | None = None
-        self._state: dict[str, Any] = {}
         self._has_begun = False
         self._settled = asyncio.Event()
         # Belongs to no request, so that it outlasts one that fails.
@@ -59,11 +59,12 @@ class _Lifespan:
         await self._settled.wait()
         if self.failure is not None:
             raise RuntimeError(f"the lifespan of the app has failed:\n{self.failure}")
-        return self._state
+        return startup.state
 
     async def _run(self, app: App) -> None:
         try:
-            await app({"type": "lifespan", "asgi": {"version": "3.0"}, "state": self._state}, self._receive, self._send)
+            scope = {"type": "lifespan", "asgi": {"version": "3.0"}, "state": startup.state}
+            await startup.keeping_data(app(scope, self._receive, self._send), self._settled.is_set)
         except Exception as error:
             # ASGI lets an application raise if it has no lifespan.
             if self._has_begun and self.failure is None:

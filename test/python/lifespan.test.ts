@@ -1,0 +1,69 @@
+/** The startup of a web application runs again after an upgrade. */
+import { expect, test } from "vitest";
+import { versions } from "./edited-programs.ts";
+import { PythonActor } from "./guest.ts";
+
+const [OLD, NEXT] = versions(`import asyncio
+rows, count, model, tables, service, view = None, None, None, {}, None, None
+class Service:
+    def __init__(self, rows): self.rows = rows
+async def app(scope, receive, send):
+    global rows, count, model, service, view
+    if scope["type"] == "http":
+        scope["state"]["paths"].append(scope["path"])
+        body = repr(scope["state"]["paths"]).encode()
+        tables["paths"] = body
+        await send({"type": "http.response.start", "status": 200})
+        return await send({"type": "http.response.body", "body": body})
+    await receive()
+    rows, count, model, tables["users"] = [], 0, "«a|b»", {}
+    await asyncio.sleep(0)
+    rows.append("seed")
+    service = Service(rows)«|; view = Service(tables["users"]); view.more = rows»
+    scope["state"].update(paths=[], ids=(n for n in ()))
+    await send({"type": "lifespan.startup.complete"})
+    await receive()`);
+
+function request(actor: PythonActor, path: string): void {
+  actor.solo.deliver({
+    sender: "client",
+    content: "",
+    headers: { "http-method": "GET", "http-path": path },
+  });
+}
+
+function used(commit?: string): PythonActor {
+  const actor = new PythonActor(OLD, 320, commit);
+  request(actor, "/a");
+  actor.run("global count; count += 1; rows.append(1); tables['users']['ann'] = 1", "0");
+  return actor;
+}
+
+test.for([undefined, "34f44d5d"])(
+  "a startup replaces settings, but no data, from the runtime %s",
+  (commit) => {
+    const actor = used(commit);
+    for (const code of [NEXT, `${NEXT}\nn = 1`]) {
+      expect(actor.upgrade(code).lost).toEqual([]);
+      request(actor, "/b");
+      expect(actor.run("rows, count, model, tables['users'], service.rows is rows")).toBe(
+        "(['seed', 1], 1, 'b', {'ann': 1}, True)",
+      );
+      expect(actor.run("view.rows is tables['users'] and view.more is rows")).toBe("True");
+    }
+  },
+);
+
+test("the state of a lifespan is kept, also by an actor that sleeps through a version", () => {
+  const actor = used();
+  for (const code of [`${OLD}\nn = 1`, NEXT]) expect(actor.upgrade(code).lost).toEqual([]);
+  request(actor, "/b");
+  expect(actor.run("tables['paths']")).toBe(`b"['/a', '/b']"`);
+});
+
+test("a dropped variable takes the value of the startup", () => {
+  const actor = used();
+  expect(actor.upgrade(NEXT, { drop: ["count"] }).lost).toEqual([]);
+  request(actor, "/b");
+  expect(actor.run("count")).toBe("0");
+});
