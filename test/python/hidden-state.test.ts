@@ -49,6 +49,11 @@ test.for([
   ["a log's stream", "log.error('a')", "log.error('b') or log.handlers[0].stream.getvalue()"],
   ["a semaphore", "seats.acquire(); tokens.release()", "seats.release(), tokens.locked()"],
   ["a context variable's default", "trail.get().append(1)", "trail.get()"],
+  [
+    "a match",
+    "made.extend([*re.finditer('(.)', 'ab'), re.fullmatch('(a|ab)', 'ab')])",
+    "[one[1] for one in made]",
+  ],
   ["a descriptor", "Door().events = 1", "Door().events"],
   ["a name with underscores", "Door.__registry__['a'] = 1", "Door.__registry__"],
   [

@@ -1,7 +1,7 @@
 /** The startup of a web application runs again after an upgrade. */
 import { expect, test } from "vitest";
 import { versions } from "./edited-programs.ts";
-import { PythonActor } from "./guest.ts";
+import { PythonActor, rename } from "./guest.ts";
 
 const [OLD, NEXT] = versions(`import asyncio
 rows, count, model, tables, service, view = None, None, None, {}, None, None
@@ -66,4 +66,16 @@ test("a dropped variable takes the value of the startup", () => {
   expect(actor.upgrade(NEXT, { drop: ["count"] }).lost).toEqual([]);
   request(actor, "/b");
   expect(actor.run("count")).toBe("0");
+});
+
+test("a startup keeps a renamed counter, a deletion, and what was written since the upgrade", () => {
+  const actor = new PythonActor(OLD);
+  request(actor, "/a");
+  actor.run("global count; count = -1; del tables['users']", "0");
+  expect(actor.upgrade(OLD.replaceAll("count", "total"), rename("count", "total")).lost).toEqual(
+    [],
+  );
+  actor.run("rows.append(1)");
+  request(actor, "/b");
+  expect(actor.run("total, 'users' in tables, rows")).toBe("(-1, False, ['seed', 1])");
 });

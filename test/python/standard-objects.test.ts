@@ -157,3 +157,10 @@ test("a migration reads the name of a removed enum member", () => {
   ).toEqual([]);
   expect(actor.run("rows")).toBe("['NEW', 'OLD']");
 });
+
+test("a stored method follows its rename", () => {
+  const [old, next] = versions("class Form:\n  def «step|ask»(self): return «1|2»\nform = Form()");
+  const actor = actorAfter(old, "form.next = form.step");
+  expect(actor.upgrade(next, rename("Form.step", "Form.ask")).lost).toEqual([]);
+  expect(actor.run("form.next()")).toBe("2");
+});

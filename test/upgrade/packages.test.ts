@@ -260,3 +260,24 @@ test("an upgrade that would lose a graph that a handler has made, with its check
     expect.objectContaining({ name: "agent" }),
   );
 });
+
+test("a migration replaces the collection of a removed package", async () => {
+  const source = `«import { List } from "immutable"; let rows = List();|let rows = [];
+    export const migrations = [{ name: "m", select: "rows.toArray()", run(x, all) { x.rows = all; } }];»
+    export function onMessage({ text }) { «rows = |»rows.push(text); return [...rows].join(); }`;
+  const actor = new Running(await built(side(source, 0)));
+  actor.ask("a");
+  const next = actor.upgrade(await built(side(source, 1)));
+  expect([next.report!.lost, next.ask("b")]).toEqual([[], "a,b"]);
+});
+
+test("a new default in a schema of zod causes a warning", async () => {
+  const source = `import { z } from "zod"; const rows = [], Row = z.object({ name: z.string()«|, tags: z.array(z.string()).default([])» });
+    export function onMessage({ text }) { rows.push(Row.parse({ name: text })); }`;
+  const actor = new Running(await built(side(source, 0)));
+  actor.ask("a");
+  expect(actor.upgrade(await built(side(source, 1))).report).toMatchObject({
+    lost: [],
+    notes: [{ name: "rows" }],
+  });
+});

@@ -39,7 +39,7 @@ const TIGHT_SHARE = 0.75;
 /** The interpreter has grown since earlier releases. These extra pages let actors that were near their limit still fit after an upgrade. */
 export const PYTHON_PAGES_MORE = 64;
 /** Keeps an empty program below TIGHT_SHARE. The runtime has grown by more since 0.1.0, so no program gets a lower limit than there. */
-const PYTHON_PAGES_UNCOUNTED = 4;
+const PYTHON_PAGES_UNCOUNTED = 8;
 /** A build holds an actor's memory three times: in the instance, as changed pages, and encoded. */
 const COPIES = 3;
 /** Programs of at least this size get more memory for compiling. Python needs more for the same amount of text. */

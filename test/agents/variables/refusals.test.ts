@@ -515,7 +515,10 @@ test("a migration that keeps a closure does not hide the loss of its variable", 
 
 test("a migration builds a closure again that the new code wraps", async () => {
   const top = `const count = (n) => () => ++n, logged = (run) => () => run(); const next = «count(0)|logged(count(0))»;`;
-  expect((await upgraded([top, "next()", "0"])).report!.lost).toMatchObject([{ name: "next.n" }]);
+  expect((await upgraded([top, "next()", "0"])).report!.lost).toMatchObject([
+    { name: "next.n" },
+    { name: "next" },
+  ]);
   const run = `«|export const migrations = [{ name: "a", select: "next() - 1", run(v, n) { v.next = logged(count(n)); } }];»`;
   const actor = await upgraded([top + run, "next()", "next()"]);
   expect([actor.report!.lost, shown(actor)]).toEqual([[], 3]);

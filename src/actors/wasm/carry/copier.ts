@@ -294,8 +294,12 @@ export class Copier {
   #shell(ref: Ref, place: Place): Word {
     const { actor, builder, writes } = this.#sides;
     const lazy = writes.lazy.get(ref);
-    if (lazy !== undefined)
-      return builder.get(this.word(lazy.holder, { root: place.root }), ownKey(lazy.slot));
+    if (lazy !== undefined) {
+      const holder = this.word(lazy.holder, { root: place.root });
+      return this.#parts.losses.isPlaceholder(holder)
+        ? holder
+        : builder.get(holder, ownKey(lazy.slot));
+    }
     const item = actor.read(ref);
     if (item.id === SYMBOL) {
       const isPrivate = actor.values.kindOfText(ref - IS_SYMBOL) === "private";

@@ -12,7 +12,7 @@ import type { WasmInstance } from "../instance.ts";
 import { type LoadedModule, templateImage } from "../loaded-module.ts";
 import type { MemoryImage } from "../memory-delta.ts";
 import { HostTrap } from "../host/turn-context.ts";
-import type { QuickJsGuest } from "../quickjs/quickjs-guest.ts";
+import { QuickJsGuest } from "../quickjs/quickjs-guest.ts";
 import { Builder, own, UNDEFINED } from "./builder.ts";
 import type { Version } from "./code-matches.ts";
 import { FirstObjects } from "./first-objects.ts";
@@ -133,7 +133,8 @@ function start(code: CarryCode, inputs: StartInputs): FirstState {
   let hasJobs = false;
   code.run(instance, inputs, () => {
     isPerActor = instance.adapter.start!(START_FUEL) > 0;
-    hasJobs = (instance.adapter as QuickJsGuest).calls.qjs_is_job_pending() !== 0;
+    const { adapter } = instance;
+    hasJobs = adapter instanceof QuickJsGuest && adapter.calls.qjs_is_job_pending() !== 0;
   });
   const state = new FirstState(
     code.loaded,

@@ -4,6 +4,7 @@
  */
 import type { AnyNode, AssignmentExpression, CallExpression } from "acorn";
 import { recursive, type RecursiveVisitors, simple } from "acorn-walk";
+import { dottedName } from "./expression-forms.ts";
 import { isEmptyLiteral, nameOf } from "./node-names.ts";
 
 /** The usual name of a handler's context, which holds no input. */
@@ -11,6 +12,9 @@ export const CONTEXT = /^ctx\d*$/;
 /** Secrets and config are no inputs either if the context has another usual name. */
 const OF_CONTEXT = /^(context|env)\.(secret|config)$/;
 const FUNCTION_TYPE = /^(ArrowFunctionExpression|Function(Expression|Declaration))$/;
+
+/** Follows the name of a list, for the item that the code pushes while the list is empty. */
+export const FIRST_ITEM = "[0]";
 
 export class FirstUses {
   /** The names whose values the code would make again. No other code assigns them or their fields, and no input goes into them. */
@@ -31,7 +35,7 @@ export class FirstUses {
       way.slice(0, -1).filter(({ type }) => FUNCTION_TYPE.test(type)),
     ];
     const isTop = functions.length === 0;
-    for (const one of guardedBy(node)) this.#guarded.push(one);
+    for (const one of [...guardedBy(node), ...firstItemsIn(node)]) this.#guarded.push(one);
     const isDeclaration = /^(VariableDeclarator|(Function|Class)Declaration)$/.test(node.type);
     const id = isDeclaration && "id" in node ? node.id : undefined;
     if (isTop && id?.type === "Identifier") this.#declared.set(id.name, node);
@@ -47,6 +51,13 @@ export class FirstUses {
     const assignments = Map.groupBy(this.#assignments.splice(0), ({ name }) => name);
     const inputs = new Map<AnyNode, ReadonlySet<string>>();
     for (const [name, guarded] of Map.groupBy(this.#guarded.splice(0), ([one]) => one)) {
+      if (name.endsWith(FIRST_ITEM))
+        this.code.set(
+          name,
+          this.#follow(guarded.map(([, node]) => node))
+            .words.filter(Boolean)
+            .join(" "),
+        );
       const all = assignments.get(name);
       if (all === undefined) continue;
       const { words, reached } = this.#follow(guarded.map(([, node]) => node));
@@ -159,6 +170,23 @@ function guardedBy(node: AnyNode): (readonly [name: string, node: AnyNode])[] {
     const { name, isSet } = testOf(one.test);
     return name !== "" && isSet ? node.body.slice(i + 1).map((rest) => [name, rest] as const) : [];
   });
+}
+
+/** Finds the arguments in `if (history.length === 0) history.push(prompt)`. */
+function firstItemsIn(node: AnyNode): (readonly [name: string, node: AnyNode])[] {
+  if (node.type !== "IfStatement") return [];
+  const { test, consequent } = node;
+  const isEquation = test.type === "BinaryExpression" && test.operator.startsWith("==");
+  const size = isEquation ? test.left : test.type === "UnaryExpression" ? test.argument : undefined;
+  if (size?.type !== "MemberExpression" || nameOf(size) !== "length") return [];
+  const [name, items] = [nameOf(size.object), [] as AnyNode[]];
+  simple(consequent, {
+    CallExpression: (call) => {
+      if (dottedName(call.callee) === `${name}.push`)
+        for (const one of call.arguments) items.push(one);
+    },
+  });
+  return items.map((item) => [name + FIRST_ITEM, item]);
 }
 
 /** Returns the name that a condition such as `!client` or `client === undefined` tests, and whether that has a value if it is true. */

@@ -432,6 +432,13 @@ export class Migrations {
       const wasCell = old?.number === undefined ? undefined : first.index.refs[old.number];
       if (isDeleted) settling.markUnwritten(successor.cell);
       else settling.markMigrated(successor.cell, wasCell);
+      const isJudged =
+        old !== undefined && typeof fresh === "number" && !this.#sides.names.isKept(old.root.key);
+      if (isJudged && settling.missesEdit(successor.cell, wasCell, successor.cell))
+        report.note(
+          old.root.key,
+          "keeps an old initial value that a migration has copied, so its edit reaches only new actors. Change the data in place instead",
+        );
     }
   }
 }

@@ -13,17 +13,35 @@ type LiteralEdit = { readonly added: string } | { readonly nestedIn: string };
 
 const known = new WeakMap<Sources, WeakMap<Sources, ReadonlyMap<string, LiteralEdit>>>();
 
-/** Takes a place of the top level that a handler has filled. */
-export function noteFirstUse({ first, next, report }: Sides, place: Place): void {
+/** Takes a place of the top level that a handler has filled. `part` may be FIRST_ITEM. */
+export function noteFirstUse({ first, next, report }: Sides, place: Place, part = ""): void {
   if (place.root.origin !== AUTHOR) return;
   const [old, fresh] = [first, next].map(({ program }) =>
-    sourcesOf(program).firstUses.code.get(placeName(place)),
+    sourcesOf(program).firstUses.code.get(placeName(place) + part),
   );
   if (old === undefined || fresh === undefined || old === fresh) return;
   report.note(
     variableOf(place),
-    `the code that has set ${pathOf(place)} on its first use is edited, and runs again only in new actors, or after dropOnce`,
+    `the code that has set ${pathOf(place)}${part} on its first use is edited, and runs again only in new actors, or after dropOnce`,
   );
+}
+
+/** Takes the old first value of a place, the actor's, and the new first one. `text += line` has made a prompt part of the data. */
+export function noteExtendedText(
+  { first, actor, next, report }: Sides,
+  place: Place,
+  was: Held,
+  now: Held,
+  fresh: Held,
+): void {
+  const before = first.objects.text(was);
+  if (!before || before === (next.objects.text(fresh) ?? before)) return;
+  const text = actor.text(now) ?? "";
+  if (text !== before && text.startsWith(before))
+    report.note(
+      variableOf(place),
+      `a handler has extended ${pathOf(place)}, so its edit reaches only new actors`,
+    );
 }
 
 /** Call it if the new code has no migrations. A list of that name without `run` is data, and a new entry may be a mistake. */
@@ -84,7 +102,11 @@ function editedLiterals(old: Sources, next: Sources): ReadonlyMap<string, Litera
       const [nestedIn] = nestings.find(([, flat]) => flat.isSupersetOf(keys)) ?? [];
       return nestedIn === undefined ? undefined : { nestedIn };
     };
-    const found = [...old.literals.difference(next.literals)].flatMap((literal) => {
+    // The input of a schema may still have the old keys, while its result gets the new defaults.
+    const schemas = next.defaults.isSubsetOf(old.defaults)
+      ? []
+      : old.schemas.difference(next.schemas);
+    const found = [...old.literals.difference(next.literals), ...schemas].flatMap((literal) => {
       const edit = editOf(keysOf(literal));
       return edit === undefined ? [] : [[literal, edit] as const];
     });

@@ -6,6 +6,7 @@ import { own, type Word } from "./builder.ts";
 import type { CacheWrites } from "./cache-writes.ts";
 import type { Copier, NewKey } from "./copier.ts";
 import type { Edit, Edits } from "./edits.ts";
+import { FIRST_ITEM } from "./first-uses.ts";
 import { formOf } from "./form-changes.ts";
 import {
   hasObjectKey,
@@ -21,7 +22,7 @@ import {
 } from "./items.ts";
 import type { Losses } from "./losses.ts";
 import type { Manifests } from "./manifests.ts";
-import { noteFirstUse } from "./missed-edits.ts";
+import { noteExtendedText, noteFirstUse } from "./missed-edits.ts";
 import { judgeTakenKey, twinRowsIn } from "./new-rows.ts";
 import type { Owners } from "./owners.ts";
 import { type Place, pathOf, placeIn } from "./places.ts";
@@ -304,10 +305,13 @@ export class Placer {
       noteFirstUse(this.#sides, place);
     if (fresh !== undefined && fresh.at !== 0) builder.hold(own(fresh.value));
     if (was !== undefined && fresh !== undefined) {
+      const becomesObject = isEmpty(was.value) && typeof fresh.value === "number";
       const problem =
-        formOf(first.objects, was.value) === formOf(actor, slot.value) &&
+        (becomesObject || formOf(first.objects, was.value) === formOf(actor, slot.value)) &&
         this.#formProblem(slot.value, fresh.value);
       if (problem) report.conflict(place, problem);
+      if (!this.#parts.manifests.isKept(place))
+        noteExtendedText(this.#sides, place, was.value, slot.value, fresh.value);
     }
     const added = was === undefined && !hasObjectKey(slot) && slotsById(edit.fresh).get(id);
     if (added) judgeTakenKey(this.#sides, place, added.value, now.id === CLASS.map);
@@ -396,6 +400,7 @@ export class Placer {
     const edit = edits.of(number);
     const { fresh, isListEdited } = edit;
 
+    if (!this.#parts.manifests.isKept(place)) noteFirstUse(this.#sides, place, FIRST_ITEM);
     const twins = hasHead && isListEdited && twinRowsIn(this.#sides, edit, now);
     if (twins) report.conflict(place, twins, number);
     const isSparseEdit =

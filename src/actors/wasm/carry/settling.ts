@@ -31,6 +31,9 @@ import { addTombstones, firstMovedId, hasTombstones } from "./tombstone-record.t
 import { idsInOrder } from "./unwritten.ts";
 import { HEAD } from "./writes.ts";
 
+/** Bounds the search for a missed edit, and with that its depth. */
+const PARTS_MAX = 500;
+
 export class Settling {
   readonly #sides: Sides;
   readonly #copier: Copier;
@@ -312,6 +315,49 @@ export class Settling {
   #mayBeData(objects: Objects, value: Held, was?: Held): boolean {
     const before = typeof was === "object" ? this.#sides.first.objects.show(was) : undefined;
     return typeof value !== "number" && this.#inputs().mayBeData(objects, value, before);
+  }
+
+  /** Whether a migration's copy has an old first value that the edit changes, and that no handler has written. */
+  missesEdit(
+    now: Held | undefined,
+    was: Held | undefined,
+    fresh: Held | undefined,
+    seen = new Set<Ref>(),
+  ): boolean {
+    const { first, next, writes } = this.#sides;
+    if (typeof now !== "number" || typeof was !== "number" || typeof fresh !== "number")
+      return (
+        typeof fresh === "object" &&
+        this.live.isSamePlain(now, first.objects, was) &&
+        !this.live.isSamePlain(now, next.objects, fresh)
+      );
+    if (seen.has(was) || seen.size > PARTS_MAX || first.objects.originOf(was) !== undefined)
+      return false;
+    seen.add(was);
+    const [present, before, after] = [
+      this.live.read(now),
+      first.objects.read(was),
+      next.objects.read(fresh),
+    ];
+    const isWritten = (id: string): boolean => writes.isWritten(first.index.numbers.get(was)!, id);
+    return (
+      slotsById(before)
+        .entries()
+        .some(
+          ([id, { value }]) =>
+            !isWritten(id) &&
+            this.missesEdit(
+              slotsById(present).get(id)?.value,
+              value,
+              slotsById(after).get(id)?.value,
+              seen,
+            ),
+        ) ||
+      (!isWritten(HEAD) &&
+        before.items.some((item, i) =>
+          this.missesEdit(present.items[i], item, after.items[i], seen),
+        ))
+    );
   }
 
   /** Compares plain data. */

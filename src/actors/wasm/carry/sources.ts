@@ -57,6 +57,9 @@ export class Sources {
   readonly top: Source[] = [];
   /** The keys of each object literal in the author's files, joined by commas. */
   readonly literals = new Set<string>();
+  /** The same for schemas such as `z.object({ … })`, and their fields with `.default(…)`. */
+  readonly schemas = new Set<string>();
+  readonly defaults = new Set<string>();
   /** For each field whose value is an object literal: the keys that the outer literal would have with that one's in the field's place. */
   readonly flattened: (readonly [field: string, keys: ReadonlySet<string>])[] = [];
   /** The names that the author's files have after a dot. */
@@ -98,6 +101,10 @@ export class Sources {
       if (!READ_TYPE.test(node.type) || this.fileAt(node.start).origin !== AUTHOR) return;
       const keys = keysOf(node);
       if (keys !== undefined) this.literals.add(keys);
+      if (keys !== undefined && calleeOf(way.at(-2)) === "object") this.schemas.add(keys);
+      for (const one of node.type === "ObjectExpression" ? node.properties : [])
+        if (one.type === "Property" && calleeOf(one.value) === "default")
+          this.defaults.add(nameOf(one.key));
       for (const one of flattenedIn(node)) this.flattened.push(one);
       const numbered = numberedObjectIn(node, this.fileAt(node.start).path);
       if (numbered !== undefined) this.numberedObjects.push(numbered);
@@ -298,4 +305,8 @@ function isChangedAt(way: readonly AnyNode[]): boolean {
   const method =
     way[way.findLastIndex(({ type }, i) => SOURCE_TYPE.test(type) && !isLoop(way[i - 1])) - 1];
   return method?.type !== "MethodDefinition" || method.kind !== "constructor";
+}
+
+function calleeOf(node: AnyNode | undefined): string {
+  return node?.type === "CallExpression" ? nameOf(node.callee) : "";
 }

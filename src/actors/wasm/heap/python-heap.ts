@@ -48,7 +48,7 @@ const OF_LOGGER_OR_LOCK =
 /** Classes in C whose objects consist of their members and their `__dict__`. */
 const WITH_MEMBERS = new Set([
   ...["types.SimpleNamespace", "_thread._local", "method", "functools.partial", "slice", "range"],
-  ...["classmethod", "staticmethod", "property", "re.Pattern", "zoneinfo.ZoneInfo"],
+  ...["classmethod", "staticmethod", "property", "re.Pattern", "re.Match", "zoneinfo.ZoneInfo"],
 ]);
 /** Classes in C whose objects have no pointers. */
 const WITHOUT_POINTERS = /^(complex|range_iterator|_random\.Random|pydantic_core\.[\w.]*TzInfo)$/;

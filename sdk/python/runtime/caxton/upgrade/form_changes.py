@@ -6,7 +6,7 @@ from typing import Any
 
 from .files import is_own
 from .shapes import NAMED, shapes
-from .stored_forms import PASSED, Site, Sites, form_of, read_uses, tuple_form
+from .stored_forms import AWARE, PASSED, Site, Sites, form_of, read_uses, tuple_form
 from .written import ATTRIBUTE, ENTRY, ITEM, KEY, VARIABLE, Slot
 
 
@@ -46,12 +46,13 @@ class FormChanges:
             # `False` is a usual value of a variable that is empty.
             form = "" if shapes[cls].kind == NAMED or (cls is bool and slot.kind == VARIABLE) else form_of(cls)
             # A named tuple serves as a plain one too.
-            as_tuple = ("a tuple", tuple_form(len(slot.value))) if isinstance(slot.value, tuple) else ()
+            also: tuple[str, ...] = ("a tuple", tuple_form(len(slot.value))) if isinstance(slot.value, tuple) else ()
+            also += (AWARE,) if form == "a date" and getattr(slot.value, "tzinfo", None) else ()
             # A collection may have items of several forms, and a site of unknown form may have made another one all along.
             is_still_made = place[0] == "*" and 0 < old.count(form) <= new.count(form)
-            if slot.kind == KEY and not self._is_key_dropped(slot, {form, *as_tuple}, old, new):
+            if slot.kind == KEY and not self._is_key_dropped(slot, {form, *also}, old, new):
                 continue
-            if form and not is_still_made and (other := _replacing_form(("", form, *as_tuple), old, new)):
+            if form and not is_still_made and (other := _replacing_form(("", form, *also), old, new)):
                 verb = "has a key that is" if slot.kind == KEY else "is"
                 return f" {verb} {tuple_form(len(slot.value)) if cls is tuple else form}, but the new code stores {other} there"
         return ""
@@ -67,7 +68,8 @@ class FormChanges:
     def _is_key_dropped(self, slot: Slot, forms: set[str], old: list[str], new: list[str]) -> bool:
         """Whether only the old code computes keys of these forms. A dict may have a record's fields beside computed keys."""
         is_field = type(slot.key) is str and any(_fits(site, slot) for site in self._old.get(f":{slot.key}", ()))
-        return not is_field and not forms.isdisjoint(old) and forms.isdisjoint(new)
+        was_made = not forms.isdisjoint(old) or ("" in old and "" not in new)
+        return not is_field and was_made and forms.isdisjoint(new)
 
 
 def _places_of(slot: Slot) -> list[str]:

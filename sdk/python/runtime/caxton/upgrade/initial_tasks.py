@@ -1,28 +1,34 @@
 """Keeps a task of the top level from running a second time after an upgrade. It might reset the data that it has set up."""
 
 import asyncio
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextvars import ContextVar
 from types import CodeType
 from typing import Any
 
-from .keys import last_name
-
-_tasks: list[tuple[CodeType, asyncio.Task[Any]]] = []
+tasks: list[tuple[CodeType, asyncio.Task[Any]]] = []
+# The name of a task's function. The tasks that it starts inherit this.
+_starter: ContextVar[str] = ContextVar("starter")
 
 
 def remember_tasks() -> None:
-    _tasks.extend((code, task) for task in asyncio.all_tasks() if (code := getattr(task.get_coro(), "cr_code", None)))
+    for task in asyncio.all_tasks():
+        if code := getattr(task.get_coro(), "cr_code", None):
+            tasks.append((code, task))
+            task.get_context().run(_starter.set, code.co_qualname)
 
 
 def ended_tasks() -> list[str]:
-    """Returns the names of their functions."""
-    ended = {task for _, task in _tasks if task.cancelling() or (task.done() and (task.cancelled() or not task.exception()))}
-    return sorted({code.co_qualname for code, _ in _tasks} - {code.co_qualname for code, task in _tasks if task not in ended})
+    """Returns the names of their functions. One that has failed, or whose worker still runs, must run again."""
+    running = {task.get_context().get(_starter) for task in asyncio.all_tasks() if not task.cancelling()}
+    failed = {code.co_qualname for code, task in tasks if task.done() and not task.cancelled() and task.exception()}
+    return sorted({code.co_qualname for code, _ in tasks} - running - failed)
 
 
-def cancel_tasks(ended: list[str], drop: Iterable[str]) -> None:
-    """A task runs again if the manifest drops its function, or a variable that this uses."""
-    dropped = {*map(last_name, drop)}
-    for code, task in _tasks:
+def cancel_tasks(ended: list[str], drop: Iterable[str]) -> Iterator[str]:
+    """Yields their names. A task runs again if the manifest drops its function, or a variable that this names."""
+    dropped = {name.replace(":", ".").rpartition(".")[2] for name in drop}
+    for code, task in tasks:
         if code.co_qualname in ended and dropped.isdisjoint((code.co_name, *code.co_names)):
             task.cancel()
+            yield code.co_qualname

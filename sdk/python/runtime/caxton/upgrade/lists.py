@@ -216,7 +216,11 @@ class Lists:
             first = [ABSENT if row is item and has_parts(row) and is_immutable(row) else row for row, item in rows]
         if has_base and not place.is_whole and place.owner is None and self._base.is_edited(first, theirs):
             has_edit = len(theirs) >= len(base) and self._begins_with(ours, theirs)
-            has_old_head = bool(base) and self._begins_with(ours, base) and not has_edit
+            has_old_head = (
+                bool(base)
+                and (self._begins_with(ours, base) or _extends(next(iter(items_of(ours)), None), base[0]))
+                and not has_edit
+            )
             if self._concerns(ours, base, theirs):
                 self._merge.missed_edits.append((place, _REWRITTEN))
             elif has_old_head or not self._merge.is_from_migration(ours, place):
@@ -273,3 +277,8 @@ class Lists:
             self._merge.marks[id(theirs)] = {0}
         elif shapes[type(base)].kind == SEQUENCE:
             remember_items(theirs, self._base.first_items.get(id(base)) or split(self._base.content(base))[1])
+
+
+def _extends(row: Any, first: Any) -> bool:
+    """Whether a row is a copy of a first one with further keys, as a migration's `{**row, "at": 0}` is."""
+    return type(row) is type(first) is dict and all(is_equal(value, row.get(key, ABSENT)) for key, value in first.items())

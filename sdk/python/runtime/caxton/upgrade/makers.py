@@ -38,6 +38,9 @@ def make(classes: Classes, recipe: list[Any]) -> Any:
     if maker in ("call", "new") and (type(arguments[0]) is Missing or is_stand_in(arguments[0])):
         name = arguments[0].__name__ if type(arguments[0]) is Missing else arguments[0].__qualname__
         return Missing(recipe, f"made by {name}, which the new code does not have", name)
+    if maker == "call" and arguments[0] is getattr:
+        owner = arguments[1] if isinstance(arguments[1], type) else type(arguments[1])
+        arguments[2] = classes.renamed_field(owner, arguments[2], vars(owner))
     try:
         if maker in ("composite", "long"):
             return classes.compose(arguments[0], arguments[1:] if maker == "composite" else arguments[1])

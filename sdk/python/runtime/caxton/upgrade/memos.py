@@ -7,6 +7,7 @@ a client or a graph of a known package, and holds no data.
 from binascii import crc32
 from collections.abc import Container, Iterable, Iterator
 from functools import cache, cached_property
+from itertools import takewhile
 from types import CodeType, FunctionType
 from typing import Any, cast
 
@@ -15,6 +16,7 @@ from .closures import Closure, constant_text
 from .compare import Base, has_parts
 from .fields import plain_defaults
 from .files import instructions, is_own, own_codes
+from .initial_tasks import tasks
 from .inner import caches, namespaces
 from .packages import is_made_again
 from .results import function_of
@@ -25,6 +27,8 @@ STALE = "is cached, and the code or a value from which it was computed is edited
 AGAIN = "A migration can change it. To compute it again and delete what handlers have stored in it, list it in dropOnce"
 # Follows the name of a variable, for the fingerprint of the functions that order its items.
 ORDER = ".<order>"
+# Likewise for the function of a top-level task, and for the code that appends to a list while it is empty.
+AS_TASK, FIRST_ITEM = ".<task>", ".<first item>"
 _ORDERING = ("key", "cmp", "compar", "hash", "sort")
 # A flag that the code of a function has, and the body of a class lacks.
 _IS_FUNCTION = 1
@@ -40,6 +44,7 @@ def fingerprints(paths: list[str]) -> dict[str, int]:
     or attribute that a function assigns after it has tested it (`graph`). See also `ORDER`. `paths` are those of data files."""
     functions = [code for code in own_codes() if code.co_flags & _IS_FUNCTION]
     steps = {name: _steps(code) for name, function in _cached() if (code := getattr(function, "__code__", None))}
+    steps |= {code.co_qualname + AS_TASK: _steps(code) for code, _ in tasks}
     for code in functions:
         for name, making in _made_on_demand(code):
             steps[name] = steps.get(name, []) + making
@@ -85,6 +90,10 @@ def _made_on_demand(code: CodeType) -> Iterator[tuple[str, list[Step]]]:
             _, loading, loaded = steps[at - 1 - (steps[at - 1][1] == "COPY")]
             if loading in ("LOAD_GLOBAL", "LOAD_ATTR"):
                 tested.setdefault(code.co_names[loaded >> 1], at)
+                name, statement = code.co_names[loaded >> 1], [*takewhile(lambda step: step[1] != "POP_TOP", steps[at + 1 :])]
+                words = [code.co_names[step[2] >> 1] for step in statement if step[1] in ("LOAD_GLOBAL", "LOAD_ATTR")]
+                if words[:2] == [name, "append"] and statement[0][1] == "POP_JUMP_IF_TRUE":
+                    yield name + FIRST_ITEM, statement
         elif operation in ("STORE_GLOBAL", "STORE_ATTR") and code.co_names[argument] in tested:
             yield code.co_names[argument], steps[tested[code.co_names[argument]] + 1 : at]
 

@@ -22,7 +22,7 @@ from .files import is_own
 from .forms import fits, give_state, has_other_form, has_related_class, is_code, mixes_bool, takes_class, takes_state
 from .keys import last_name
 from .lists import Lists
-from .memos import AGAIN, cached_properties, can_be_made_again
+from .memos import AGAIN, FIRST_ITEM, cached_properties, can_be_made_again
 from .overlap import hides
 from .packages import editable_attribute
 from .pairs import Pair, Place, Slots, attribute_step, entry_step, reader_of
@@ -68,6 +68,7 @@ _STALE_ALIAS = " and another place have two objects, where the new code has one.
 _BUFFER = " is a buffer that handlers may have written to, and the new code has edited its first bytes"
 _OTHER_BUFFER = " has a buffer that handlers may have written to, and the new code has another one in its place"
 _WRAPPED = " has data, and the new code wraps it in another object: convert it in a migration"
+_FIRST_ITEM = "keeps the first item that a handler has appended, so its edit reaches only new actors. A migration can change it"
 _HIDDEN = "is a collection that a handler has added, so it would lack the first items that the new code gives it"
 _PINNED = "stays without its edit, because a kept variable refers to it and handlers may change it there"
 INDIVISIBLE = "has an iterator, buffer or XML element that a handler has changed, and its first value is edited"
@@ -253,13 +254,20 @@ class Merge:
                 self.last(partial(self.lists.mark_lists_in, ours, base, theirs, place))
                 self.last(partial(self._note_choice, slots, key, ours, theirs))
             is_plain_choice = base is ABSENT and type(ours) in ATOMS and not place.is_filled
-            has_changed_form = (type(ours) is type(base) or is_plain_choice) and has_other_form(ours, theirs)
+            becomes_collection = base is None and type(ours) in ATOMS and type(theirs) in (list, dict, set)
+            has_changed_form = (type(ours) is type(base) or is_plain_choice or becomes_collection) and has_other_form(
+                ours, theirs
+            )
             if (has_changed_form and not fits(ours, theirs)) or (type(ours) is type(base) and mixes_bool(ours, theirs)):
                 self.refuse_form(ours, theirs, place)
             elif _has_indivisible(base) and _has_indivisible(ours) and self.base.is_edited(base, theirs):
                 self.missed_edits += [] if self.is_from_migration(ours, place) else [(place, INDIVISIBLE)]
             elif has_parts(ours) and base is not ABSENT:
                 self.later(partial(self._replacements.extend, ours, base, theirs, place))
+            elif type(ours) is type(base) is type(theirs) is str and base not in ("", ours, theirs) and ours.startswith(base):
+                self.notes += [] if place.is_filled else [(place, MISSED)]
+        if type(ours) is list and ours and not place.is_filled and self._is_stale(key, place, FIRST_ITEM):
+            self.notes.append((place, _FIRST_ITEM))
         if not is_unwritten and shapes[type(theirs)].kind == SEQUENCE:
             self.lists.slots[id(ours)] = slots, key
 
@@ -287,9 +295,9 @@ class Merge:
         if holder is not None:
             self._add(holder)
 
-    def _is_stale(self, key: Any, place: Place) -> bool:
+    def _is_stale(self, key: Any, place: Place, part: str = "") -> bool:
         """Whether the code fills a variable or attribute on demand, and that code is edited."""
-        return not place.is_kept and type(key) is str and last_name(key) in self.stale
+        return not place.is_kept and type(key) is str and last_name(key) + part in self.stale
 
     def is_stuck(self, value: Any) -> bool:
         """Whether a first value has changed in a way that can't be written into another object, as a counter does."""

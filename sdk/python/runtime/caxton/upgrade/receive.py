@@ -18,7 +18,7 @@ from .enums import EditedMembers, refuse_changed_values
 from .form_changes import FormChanges
 from .initial_tasks import cancel_tasks
 from .keys import is_one_value, last_name, move_everywhere, move_key
-from .memos import stale_names
+from .memos import AS_TASK, stale_names
 from .migrations import Migration, check_order, run
 from .old import Old
 from .overlap import is_prompt
@@ -144,9 +144,12 @@ class Import:
         self._report.migrated += self._emptied
         for name, text in header["notes"]:
             self._report.note(name, text)
-        cancel_tasks([dict(self._renamed_names).get(name, name) for name in header.get("tasks", ())], self._drop)
+        ended = [dict(self._renamed_names).get(name, name) for name in header.get("tasks", ())]
+        for name in cancel_tasks(ended, self._drop):
+            if name + AS_TASK in stale:
+                self._report.note(name, "has run as a task of the top level. Its edit reaches only new actors, or needs dropOnce")
         if initial.startup:
-            initial.startup.import_slots(header.get("startup", {}), self._report)
+            initial.startup.import_slots(header.get("startup", {}), dict(self._renamed_names), self._report)
         gc.enable()
         return self._report
 

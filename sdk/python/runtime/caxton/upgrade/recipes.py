@@ -4,6 +4,7 @@ import asyncio
 import copyreg
 import logging
 import marshal
+import re
 import sys
 import threading
 import weakref
@@ -142,6 +143,8 @@ class Recipes:
             return self._named(value)
         if found := self._global(value):
             return ["name", "", *found]
+        if cls is re.Match:
+            return _matching(value)
         if cls.__module__ in _HASHES and value.digest_size:
             return ["missing", "a running hash, of which only digest() and hexdigest() can be read", value.digest()]
         if cls in (Context, State):
@@ -219,6 +222,15 @@ class Recipes:
             values = {} if values.get("__file__") in files else values
             self._globals[module] = dict(zip(map(id, values.values()), values, strict=True))
         return self._globals[module]
+
+
+def _matching(match: re.Match[Any]) -> Recipe | None:
+    """Returns the search that finds it again."""
+    for start in (match.pos, match.start()):
+        for search in (match.re.search, match.re.fullmatch):
+            if (found := search(match.string, start, match.endpos)) and found.regs == match.regs:
+                return ["call", search, match.string, start, match.endpos]
+    return None
 
 
 def _with_attributes(value: Any, rest: list[Any]) -> list[Any]:

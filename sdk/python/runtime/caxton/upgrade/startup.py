@@ -1,6 +1,6 @@
 """Keeps the startup of a web application, which runs again after an upgrade, from replacing data as in `app.state.rows = []`.
 
-1. A slot is a variable, or a key or attribute of its value.
+1. A slot is a variable, or a key or attribute within its value.
 2. The slots that the startup assigns get a digest. At the next upgrade, it tells whether handlers have changed them.
 3. When the next startup has ended, it gives those slots their data back. The others keep its new values.
 """
@@ -33,23 +33,26 @@ from .shapes import (
 from .targets import Field
 from .variable import Variable
 
-# The file and name of a variable, and a key or "".
-Name = tuple[str, Any]
+# The file and name of a variable, and the keys within it.
+Name = tuple[Any, ...]
+_UNCHANGED, _WRITTEN, _DELETED = range(3)
+_NO_SLOT = None, ABSENT
 
 _STATE = "lifespan_state"
 # The startup's keys come first in a dict, so a large one need not be read whole.
-_KEYS_MAX = 1000
+_KEYS_MAX = 500
+_SLOTS_MAX = 5000
 # A value with more parts has no digest, because that would use up the fuel of a request.
 _PARTS_MAX = 20_000
 # References to a replaced value without another holder, while `_give_back` looks at it.
 _REFERENCES_OF_NO_HOLDER = 3
-_KEPT = "has data from handlers, which stays in place of the value that the startup of the app assigns"
+_KEPT = "may have data, so it stays whole, and the value from the app's startup is discarded. To take it, use dropOnce"
 
 # What the lifespan yields.
 state: dict[str, Any] = {}
-# Whether handlers have changed each slot. Earlier releases don't export this.
-_is_written: dict[Name, bool] = {}
-_digests: dict[Name, int] = {}
+# What handlers did to the slots before the last upgrade. An unchanged slot is in `_digests` instead.
+_changes: dict[Name, int] = {}
+_digests: dict[Name, int | None] = {}
 # The variables that the last upgrade has kept.
 _kept: set[str] = set()
 
@@ -63,20 +66,36 @@ def record_state() -> None:
     initial.startup = sys.modules[__name__]
 
 
-def export_slots() -> dict[Name, bool]:
+def export_slots() -> dict[Name, int]:
     slots, ends = _slots(), _initial_ids()
-    _is_written.update({name: _digest(slots[name][1], ends) != digest for name, digest in _digests.items() if name in slots})
-    for (name, key), is_written in _is_written.items():
-        if name.endswith(f":{_STATE}") and not is_written:
-            state.pop(key, None)
-    return _is_written
+    for name in _digests:
+        _changes[name] = _change_of(name, slots.get(name, _NO_SLOT)[1], ends)
+        if name[1:-1] == (_STATE,) and _changes[name] == _UNCHANGED:
+            del state[name[-1]]
+    return _changes
 
 
-def import_slots(is_written: dict[Name, bool], report: Report) -> None:
+def import_slots(changes: dict[Name, int], renames: dict[str, str], report: Report) -> None:
+    """`renames` has the last parts of the names."""
     _kept.update(name.rpartition(":")[2] for name in report.kept)
-    _is_written.update({name: flag for name, flag in is_written.items() if name[0].partition(":")[2] in _kept})
-    for name in sorted({name for (name, _), flag in _is_written.items() if flag}):
-        report.note(name.partition(":")[2], _KEPT)
+    slots, ends = _slots(), _initial_ids()
+    homes = {name[1]: name[0] for name in slots}
+    for old, change in changes.items():
+        variable = ".".join(renames.get(part, part) for part in old[1].split("."))
+        name = old if old in slots else (homes.get(variable, old[0]), variable, *(renames.get(key, key) for key in old[2:]))
+        if name[1] not in _kept or (name not in slots and change != _DELETED):
+            continue
+        if change != _UNCHANGED:
+            _changes[name] = change
+            report.note(".".join(map(str, name[1:])), _KEPT)
+        elif name[1] not in report.migrated:
+            _digests[name] = _digest(slots[name][1], ends)
+
+
+def _change_of(name: Name, value: Any, ends: Container[int]) -> int:
+    if value is ABSENT:
+        return _DELETED
+    return _UNCHANGED if _digests[name] is not None and _digests[name] == _digest(value, ends) else _WRITTEN
 
 
 @coroutine
@@ -105,20 +124,14 @@ def keeping_data(startup: Awaitable[None], has_ended: Callable[[], bool]) -> Gen
 
 def _slots() -> dict[Name, tuple[Any, Any]]:
     """Returns the holder and the value of each slot."""
-    found: dict[Name, tuple[Any, Any]] = {}
+    todo: list[tuple[Name, Any, Any]] = [((one.file, one.name), one, one.get()) for one in initial.own_variables()]
     seen: set[int] = set()
-    for variable in initial.own_variables():
-        value, name = variable.get(), f"{variable.file}:{variable.name}"
-        found[name, ""] = variable, value
-        if variable.origin is None and id(value) not in seen and _is_plain(value):
+    for name, _, value in todo:
+        if id(value) not in seen and _is_plain(value) and len(todo) < _SLOTS_MAX:
             seen.add(id(value))
-            fields = value if shapes[type(value)].kind == MAPPING else attributes_of(value)
-            found |= {
-                (name, key): (value, part)
-                for key, part in islice(dict.items(fields), _KEYS_MAX)
-                if type(key) in (str, int) and key != ""
-            }
-    return found
+            fields = dict.items(value if shapes[type(value)].kind == MAPPING else attributes_of(value))
+            todo += [((*name, key), value, part) for key, part in islice(fields, _KEYS_MAX) if type(key) in (str, int)]
+    return {name: (holder, value) for name, holder, value in todo}
 
 
 def _is_plain(value: Any) -> bool:
@@ -128,37 +141,36 @@ def _is_plain(value: Any) -> bool:
 
 def _replaced_since(before: dict[Name, tuple[Any, Any]]) -> Iterator[tuple[Name, Any]]:
     for name, (_, value) in _slots().items():
-        if (old := before.get(name, (None, ABSENT))[1]) is not value:
+        if (old := before.get(name, _NO_SLOT)[1]) is not value:
             yield name, old
 
 
 def _settle(replaced: dict[Name, Any]) -> None:
-    # The keys of a replaced variable go with it.
-    for name in [name for name in replaced if name[1] != "" and (name[0], "") in replaced]:
+    # The keys of a replaced value go with it.
+    for name in [name for name in replaced if any(name[:end] in replaced for end in range(2, len(name)))]:
         del replaced[name]
     slots, ends = _slots(), _initial_ids()
     fresh = [name for name in replaced if name in slots and not _has_data(name, replaced[name], slots[name][1], ends)]
     for name in fresh:
         del replaced[name]
-        _is_written.pop(name, None)
+        _changes.pop(name, None)
     for name in filter(slots.__contains__, replaced):
         holder, new = slots[name]
-        _is_written[name] = True
-        _give_back(holder if name[1] == "" else Field("", "", holder, name[1]), replaced[name], new)
-    _digests.update({name: digest for name in fresh if (digest := _digest(slots[name][1], ends)) is not None})
+        _changes[name] = _DELETED if replaced[name] is ABSENT else _WRITTEN
+        _give_back(holder if len(name) == 2 else Field("", "", holder, name[-1]), replaced[name], new)
+        _digests.pop(name, None)
+    _digests.update({name: _digest(slots[name][1], ends) for name in fresh})
     replaced.clear()
 
 
 def _has_data(name: Name, old: Any, new: Any, ends: Container[int]) -> bool:
-    if old is ABSENT or name[0].partition(":")[2] not in _kept:
-        return False
-    if name in _is_written:
-        return _is_written[name]
-    # The slot had no digest. A plain value is a setting, unless the startup empties it.
-    if old is None:
-        return False
+    if name in _digests:
+        return _change_of(name, old, ends) != _UNCHANGED
+    if name in _changes or name[1] not in _kept or old is ABSENT or old is None:
+        return name in _changes
+    # Earlier releases have no digests. A plain value is a setting, unless the startup empties it or resets a counter.
     if shapes[type(old)].kind <= REMADE:
-        return shapes[type(new)].kind == LEAF and not new
+        return shapes[type(new)].kind == LEAF and (not new or (type(old) is type(new) is int and old > new))
     digest = _digest(old, ends)
     return digest is None or digest != _digest(new, ends)
 

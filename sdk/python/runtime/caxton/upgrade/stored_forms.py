@@ -12,6 +12,7 @@ from .files import code_lists, files, instructions, is_own, locals_of, own_codes
 from .shapes import ABSENT, parameters_of
 
 OF_CLASS = "an object of a class"
+AWARE = "a date with a time zone"
 # Begins the form of an argument whose parameter is stored.
 PASSED = ">"
 # Fields that tell the kind of a dict.
@@ -350,6 +351,10 @@ class _Function:
             self.passed += [
                 ((callee.name, key), one.form) for key, one in zip(keys, arguments, strict=False) if one.known is not None
             ]
+        if callee.known is dict and 0 < len(keywords) == len(arguments):
+            return self._literal([*keywords], arguments)
+        if (callee.owner, callee.name) == ("datetime", "now") and arguments:
+            return _Value(AWARE)
         if isinstance(cls := callee.known, type):
             # Dataclasses and named tuples store their arguments as they are.
             if fields := vars(cls).get("__match_args__"):

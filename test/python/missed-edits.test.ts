@@ -1,0 +1,42 @@
+/** Edits that stored data does not follow. Each must cause a refusal or a warning. */
+import { expect, test } from "vitest";
+import { migration, names, versions } from "./edited-programs.ts";
+import { actorAfter } from "./guest.ts";
+
+function reportOf(first: string, body: string) {
+  const [old, next] = versions(
+    `from datetime import *\none = ${first}\ndef take(text):\n  global one\n  ${body}`,
+  );
+  return actorAfter(old, "take('4')").upgrade(next);
+}
+
+test.for([
+  ["«None|[]»", "«one = text|one.append(text)»"],
+  ["{}", "key, *_ = text; one[«key|int(key)»] = 1"],
+  ["{}", "one[text] = datetime.now(«|UTC»)"],
+] as const)("another shape is refused: %s, %s", ([first, body]) => {
+  expect(names(reportOf(first, body))).toEqual(["one"]);
+});
+
+test.for([
+  ["'Be «brief|kind».'", "one += text"],
+  [
+    "[{'text': '«a|b»'}]«|" + migration("v['one'] = [{**row, 'at': 0} for row in v['one']]") + "»",
+    "one.append({})",
+  ],
+  ["[]", "if not one: one.append('Be «brief|kind».')"],
+  ["[]", "one.append(dict(wins=0«|, draws=0»))"],
+] as const)("a missed edit causes a warning: %s, %s", ([first, body]) => {
+  expect(reportOf(first, body)).toMatchObject({ lost: [], notes: [{ name: "one" }] });
+});
+
+test("an edit of an ended task causes a warning, and a task whose worker waits runs again", () => {
+  const [old, next] = versions(`import asyncio
+rows = []
+async def seed(): rows.append(«1|2»)
+async def start(): rows.append(0); asyncio.ensure_future(asyncio.Event().wait())
+asyncio.ensure_future(seed()); asyncio.ensure_future(start())`);
+  const actor = actorAfter(old);
+  expect(actor.upgrade(next)).toMatchObject({ lost: [], notes: [{ name: "seed" }] });
+  expect(actor.run("rows")).toBe("[1, 0, 0]");
+});
