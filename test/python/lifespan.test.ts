@@ -79,3 +79,19 @@ test("a startup keeps a renamed counter, a deletion, and what was written since 
   request(actor, "/b");
   expect(actor.run("total, 'users' in tables, rows")).toBe("(-1, False, ['seed', 1])");
 });
+
+test("a startup that waits often keeps a nested slot beside a large table and an alias", () => {
+  const code = `users, alias, deep = {}, None, {"x": {}}\n${OLD}`.replace(
+    "await asyncio.sleep(0)",
+    "deep['x']['rows'] = []\n    for _ in range(100): await asyncio.sleep(0)",
+  );
+  const actor = new PythonActor(code);
+  request(actor, "/a");
+  actor.run(
+    "global alias; alias = deep['x']; alias['rows'].append(1)",
+    "users.update({n: dict.fromkeys('abcdefghij') for n in range(900)})",
+  );
+  expect(actor.upgrade(code).lost).toEqual([]);
+  request(actor, "/b");
+  expect(actor.run("deep")).toBe("{'x': {'rows': [1]}}");
+});

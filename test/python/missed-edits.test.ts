@@ -25,6 +25,7 @@ test.for([
     "one.append({})",
   ],
   ["[]", "if not one: one.append('Be «brief|kind».')"],
+  ["[]", "if len(one) == 0: one.append('Be «brief|kind».')"],
   ["[]", "one.append(dict(wins=0«|, draws=0»))"],
 ] as const)("a missed edit causes a warning: %s, %s", ([first, body]) => {
   expect(reportOf(first, body)).toMatchObject({ lost: [], notes: [{ name: "one" }] });
@@ -39,4 +40,10 @@ asyncio.ensure_future(seed()); asyncio.ensure_future(start())`);
   const actor = actorAfter(old);
   expect(actor.upgrade(next)).toMatchObject({ lost: [], notes: [{ name: "seed" }] });
   expect(actor.run("rows")).toBe("[1, 0, 0]");
+});
+
+test("a task that would run again and reset a global is refused", () => {
+  const code =
+    "import asyncio\nasync def start():\n  global rows; rows = []; await asyncio.Event().wait()\nasyncio.ensure_future(start())";
+  expect(names(actorAfter(code, "rows.append(1)").upgrade(code))).toEqual(["rows"]);
 });

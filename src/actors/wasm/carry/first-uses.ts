@@ -176,7 +176,11 @@ function guardedBy(node: AnyNode): (readonly [name: string, node: AnyNode])[] {
 function firstItemsIn(node: AnyNode): (readonly [name: string, node: AnyNode])[] {
   if (node.type !== "IfStatement") return [];
   const { test, consequent } = node;
-  const isEquation = test.type === "BinaryExpression" && test.operator.startsWith("==");
+  const isEquation =
+    test.type === "BinaryExpression" &&
+    test.operator.startsWith("==") &&
+    test.right.type === "Literal" &&
+    test.right.value === 0;
   const size = isEquation ? test.left : test.type === "UnaryExpression" ? test.argument : undefined;
   if (size?.type !== "MemberExpression" || nameOf(size) !== "length") return [];
   const [name, items] = [nameOf(size.object), [] as AnyNode[]];

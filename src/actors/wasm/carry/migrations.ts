@@ -437,7 +437,7 @@ export class Migrations {
       if (isJudged && settling.missesEdit(successor.cell, wasCell, successor.cell))
         report.note(
           old.root.key,
-          "keeps an old initial value that a migration has copied, so its edit reaches only new actors. Change the data in place instead",
+          "has an old initial value that a migration has copied or assigned, so its edit reaches only new actors",
         );
     }
   }

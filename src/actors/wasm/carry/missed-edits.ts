@@ -22,7 +22,7 @@ export function noteFirstUse({ first, next, report }: Sides, place: Place, part 
   if (old === undefined || fresh === undefined || old === fresh) return;
   report.note(
     variableOf(place),
-    `the code that has set ${pathOf(place)}${part} on its first use is edited, and runs again only in new actors, or after dropOnce`,
+    `the code that has set ${pathOf(place)}${part} on its first use is edited, and runs again only in new actors${part ? "" : ", or after dropOnce"}`,
   );
 }
 
@@ -40,7 +40,7 @@ export function noteExtendedText(
   if (text !== before && text.startsWith(before))
     report.note(
       variableOf(place),
-      `a handler has extended ${pathOf(place)}, so its edit reaches only new actors`,
+      `a handler has written ${pathOf(place)}, so its edit reaches only new actors`,
     );
 }
 

@@ -303,6 +303,7 @@ export class Placer {
     const isFunction = typeof slot.value === "number" && actor.isCode(slot.value);
     if (typeof was?.value === "object" && !isFunction && !this.#parts.manifests.isKept(place))
       noteFirstUse(this.#sides, place);
+    if (!this.#parts.manifests.isKept(place)) noteFirstUse(this.#sides, place, FIRST_ITEM);
     if (fresh !== undefined && fresh.at !== 0) builder.hold(own(fresh.value));
     if (was !== undefined && fresh !== undefined) {
       const becomesObject = isEmpty(was.value) && typeof fresh.value === "number";

@@ -6,6 +6,11 @@ from contextvars import ContextVar
 from types import CodeType
 from typing import Any
 
+from .files import steps_of
+from .report import Report
+
+_RESET = "would be assigned again by the task {}, which the new top level starts. Assign it outside of the task"
+
 tasks: list[tuple[CodeType, asyncio.Task[Any]]] = []
 # The name of a task's function. The tasks that it starts inherit this.
 _starter: ContextVar[str] = ContextVar("starter")
@@ -25,10 +30,26 @@ def ended_tasks() -> list[str]:
     return sorted({code.co_qualname for code, _ in tasks} - running - failed)
 
 
-def cancel_tasks(ended: list[str], drop: Iterable[str]) -> Iterator[str]:
+def cancel_tasks(ended: list[str], drop: Iterable[str], report: Report) -> Iterator[str]:
     """Yields their names. A task runs again if the manifest drops its function, or a variable that this names."""
     dropped = {name.replace(":", ".").rpartition(".")[2] for name in drop}
     for code, task in tasks:
         if code.co_qualname in ended and dropped.isdisjoint((code.co_name, *code.co_names)):
             task.cancel()
             yield code.co_qualname
+        else:
+            for name in filter(report.kept.__contains__, _reset_by(code)):
+                report.lose(name, "value", f"{name} {_RESET.format(code.co_name)}")
+
+
+def _reset_by(code: CodeType) -> Iterator[str]:
+    """Yields the globals that it assigns without reading them first. What a loop assigns after an `await` is its work."""
+    steps, read = steps_of(code), set()
+    has_loop = any(operation == "JUMP_BACKWARD" for operation, _ in steps)
+    for operation, argument in steps:
+        if operation == "GET_AWAITABLE" and has_loop:
+            return
+        if operation == "LOAD_GLOBAL":
+            read.add(code.co_names[argument >> 1])
+        elif operation == "STORE_GLOBAL" and code.co_names[argument] not in read:
+            yield code.co_names[argument]

@@ -46,7 +46,7 @@ def fingerprints(paths: list[str]) -> dict[str, int]:
     steps = {name: _steps(code) for name, function in _cached() if (code := getattr(function, "__code__", None))}
     steps |= {code.co_qualname + AS_TASK: _steps(code) for code, _ in tasks}
     for code in functions:
-        for name, making in _made_on_demand(code):
+        for name, making in (*_made_on_demand(code), *_first_items(code)):
             steps[name] = steps.get(name, []) + making
     found = {name: _fingerprint(making, functions, initial.variables, paths) for name, making in steps.items()}
     # In a function that orders items, an attribute is one of an item. So its first value in a class decides nothing.
@@ -90,12 +90,19 @@ def _made_on_demand(code: CodeType) -> Iterator[tuple[str, list[Step]]]:
             _, loading, loaded = steps[at - 1 - (steps[at - 1][1] == "COPY")]
             if loading in ("LOAD_GLOBAL", "LOAD_ATTR"):
                 tested.setdefault(code.co_names[loaded >> 1], at)
-                name, statement = code.co_names[loaded >> 1], [*takewhile(lambda step: step[1] != "POP_TOP", steps[at + 1 :])]
-                words = [code.co_names[step[2] >> 1] for step in statement if step[1] in ("LOAD_GLOBAL", "LOAD_ATTR")]
-                if words[:2] == [name, "append"] and statement[0][1] == "POP_JUMP_IF_TRUE":
-                    yield name + FIRST_ITEM, statement
         elif operation in ("STORE_GLOBAL", "STORE_ATTR") and code.co_names[argument] in tested:
             yield code.co_names[argument], steps[tested[code.co_names[argument]] + 1 : at]
+
+
+def _first_items(code: CodeType) -> Iterator[tuple[str, list[Step]]]:
+    """Finds `if not rows: rows.append(…)`, also with `len(rows) == 0`."""
+    steps = _steps(code) if "append" in code.co_names else []
+    words = [code.co_names[argument >> 1] if name in ("LOAD_GLOBAL", "LOAD_ATTR") else name for _, name, argument in steps]
+    for at in (at for at, word in enumerate(words) if word == "append"):
+        name, end = words[at - 1], at - 1 - (words[at - 2] == "LOAD_FAST")
+        is_length = words[end - 5 : end] == [name, "CALL", "LOAD_CONST", "COMPARE_OP", "POP_JUMP_IF_FALSE"]
+        if code.co_consts[steps[end - 3][2]] == 0 if is_length else words[end - 3 : end] == [name, "TO_BOOL", "POP_JUMP_IF_TRUE"]:
+            yield name + FIRST_ITEM, [*takewhile(lambda step: step[1] != "POP_TOP", steps[at:])]
 
 
 def can_be_made_again(value: Any, base: Base) -> bool:

@@ -145,7 +145,7 @@ class Import:
         for name, text in header["notes"]:
             self._report.note(name, text)
         ended = [dict(self._renamed_names).get(name, name) for name in header.get("tasks", ())]
-        for name in cancel_tasks(ended, self._drop):
+        for name in cancel_tasks(ended, self._drop, self._report):
             if name + AS_TASK in stale:
                 self._report.note(name, "has run as a task of the top level. Its edit reaches only new actors, or needs dropOnce")
         if initial.startup:

@@ -6,9 +6,12 @@
 """
 
 import gc
+import re
 import sys
 from collections.abc import Awaitable, Callable, Container, Generator, Iterator
+from functools import reduce
 from itertools import islice
+from operator import is_
 from types import FunctionType, coroutine
 from typing import Any
 
@@ -30,23 +33,27 @@ from .shapes import (
     shapes,
     text_of,
 )
-from .targets import Field
+from .targets import Field, field_in
 from .variable import Variable
 
 # The file and name of a variable, and the keys within it.
 Name = tuple[Any, ...]
 _UNCHANGED, _WRITTEN, _DELETED = range(3)
-_NO_SLOT = None, ABSENT
+# The values in each holder, by key. `()` stands for the holder of the variables.
+Contents = dict[Name, dict[Any, Any]]
 
 _STATE = "lifespan_state"
 # The startup's keys come first in a dict, so a large one need not be read whole.
 _KEYS_MAX = 500
-_SLOTS_MAX = 5000
+# The values in a larger dict are rows, whose keys are not watched.
+_RECORD_KEYS_MAX = 30
+_NESTED_MAX = 300
+_COUNTER = "(^|[._])(next|id|count|counter|seq|total)($|_)"
 # A value with more parts has no digest, because that would use up the fuel of a request.
 _PARTS_MAX = 20_000
 # References to a replaced value without another holder, while `_give_back` looks at it.
 _REFERENCES_OF_NO_HOLDER = 3
-_KEPT = "may have data, so it stays whole, and the value from the app's startup is discarded. To take it, use dropOnce"
+_KEPT = "may have data, so it stays whole, and the app's startup does not replace it. A migration can change it"
 
 # What the lifespan yields.
 state: dict[str, Any] = {}
@@ -66,30 +73,34 @@ def record_state() -> None:
     initial.startup = sys.modules[__name__]
 
 
-def export_slots() -> dict[Name, int]:
-    slots, ends = _slots(), _initial_ids()
+def export_slots() -> dict[Name, tuple[int, int | None]]:
+    """Returns what handlers have done to each slot, and its digest."""
+    variables, ends = _variables(), _initial_ids()
     for name in _digests:
-        _changes[name] = _change_of(name, slots.get(name, _NO_SLOT)[1], ends)
+        _changes[name] = _change_of(name, _value_at(name, variables), ends)
         if name[1:-1] == (_STATE,) and _changes[name] == _UNCHANGED:
             del state[name[-1]]
-    return _changes
+    return {name: (change, _digests.get(name)) for name, change in _changes.items()}
 
 
-def import_slots(changes: dict[Name, int], renames: dict[str, str], report: Report) -> None:
+def import_slots(slots: dict[Name, tuple[int, int | None]], renames: dict[str, str], report: Report) -> None:
     """`renames` has the last parts of the names."""
     _kept.update(name.rpartition(":")[2] for name in report.kept)
-    slots, ends = _slots(), _initial_ids()
-    homes = {name[1]: name[0] for name in slots}
-    for old, change in changes.items():
-        variable = ".".join(renames.get(part, part) for part in old[1].split("."))
-        name = old if old in slots else (homes.get(variable, old[0]), variable, *(renames.get(key, key) for key in old[2:]))
-        if name[1] not in _kept or (name not in slots and change != _DELETED):
-            continue
-        if change != _UNCHANGED:
+    variables, ends = _variables(), _initial_ids()
+    homes = {name: file for file, name in variables}
+    for name, (change, digest) in slots.items():
+        if _value_at(name, variables) is ABSENT:
+            variable = ".".join(renames.get(part, part) for part in name[1].split("."))
+            name = homes.get(variable, name[0]), variable, *(renames.get(key, key) for key in name[2:])
+        value = _value_at(name, variables)
+        if change == _DELETED and name[1] not in report.gone:
+            _changes[name] = change
+        elif name[1] in _kept and value is not ABSENT and change == _WRITTEN:
             _changes[name] = change
             report.note(".".join(map(str, name[1:])), _KEPT)
-        elif name[1] not in report.migrated:
-            _digests[name] = _digest(slots[name][1], ends)
+        elif name[1] in _kept and value is not ABSENT:
+            # A migration's change is data, and a new field is not.
+            _digests[name] = digest if name[1] in report.migrated else _digest(value, ends)
 
 
 def _change_of(name: Name, value: Any, ends: Container[int]) -> int:
@@ -104,15 +115,16 @@ def keeping_data(startup: Awaitable[None], has_ended: Callable[[], bool]) -> Gen
     steps = startup.__await__()
     replaced: dict[Name, Any] = {}
     error: BaseException | None = None
+    holders = _holders()
     while True:
-        before, is_running = _slots(), False
+        before, is_running = _contents(holders), False
         try:
             waited = steps.send(None) if error is None else steps.throw(error)
             is_running = not has_ended()
         except StopIteration:
             return
         finally:
-            replaced = dict(_replaced_since(before)) | replaced
+            replaced = dict(_replaced(before, _contents(holders))) | replaced
             del before
             if not is_running:
                 _settle(replaced)
@@ -122,45 +134,61 @@ def keeping_data(startup: Awaitable[None], has_ended: Callable[[], bool]) -> Gen
             error = thrown
 
 
-def _slots() -> dict[Name, tuple[Any, Any]]:
-    """Returns the holder and the value of each slot."""
-    todo: list[tuple[Name, Any, Any]] = [((one.file, one.name), one, one.get()) for one in initial.own_variables()]
-    seen: set[int] = set()
-    for name, _, value in todo:
-        if id(value) not in seen and _is_plain(value) and len(todo) < _SLOTS_MAX:
-            seen.add(id(value))
-            fields = dict.items(value if shapes[type(value)].kind == MAPPING else attributes_of(value))
-            todo += [((*name, key), value, part) for key, part in islice(fields, _KEYS_MAX) if type(key) in (str, int)]
-    return {name: (holder, value) for name, holder, value in todo}
+def _variables() -> dict[Name, Variable]:
+    return {(one.file, one.name): one for one in initial.own_variables()}
 
 
-def _is_plain(value: Any) -> bool:
-    shape = shapes[type(value)]
-    return shape.kind >= OBJECT and not shape.package and not shape.is_definition
+def _value_at(name: Name, variables: dict[Name, Variable]) -> Any:
+    return reduce(field_in, name[2:], variables[name[:2]].get()) if name[:2] in variables else ABSENT
 
 
-def _replaced_since(before: dict[Name, tuple[Any, Any]]) -> Iterator[tuple[Name, Any]]:
-    for name, (_, value) in _slots().items():
-        if (old := before.get(name, _NO_SLOT)[1]) is not value:
-            yield name, old
+def _holders() -> dict[Name, Any]:
+    """Returns the dicts and objects to watch. Those with known slots come first, so that an alias does not rename these."""
+    variables = _variables()
+    names = [*(name[:-1] for name in (*_digests, *_changes) if len(name) > 2), *variables]
+    found: dict[int, tuple[Name, Any]] = {}
+    for name in names:
+        value = _value_at(name, variables)
+        shape = shapes[type(value)]
+        if id(value) not in found and shape.kind in (OBJECT, MAPPING) and not shape.package and not shape.is_definition:
+            found[id(value)] = name, value
+            if len(keys := _fields_of(value)) <= _RECORD_KEYS_MAX and len(names) < len(variables) + _NESTED_MAX:
+                names += [(*name, key) for key in keys if type(key) in (str, int)]
+    return dict(found.values())
+
+
+def _fields_of(holder: Any) -> dict[Any, Any]:
+    return dict(islice(dict.items(holder if shapes[type(holder)].kind == MAPPING else attributes_of(holder)), _KEYS_MAX))
+
+
+def _contents(holders: dict[Name, Any]) -> Contents:
+    return {
+        (): {name: one.get() for name, one in _variables().items()},
+        **{name: _fields_of(one) for name, one in holders.items()},
+    }
+
+
+def _replaced(before: Contents, after: Contents) -> Iterator[tuple[Name, Any]]:
+    for holder, now in after.items():
+        old = before[holder]
+        if len(old) != len(now) or not all(map(is_, old.values(), now.values())):
+            for key, value in now.items():
+                if old.get(key, ABSENT) is not value and (not holder or type(key) in (str, int)):
+                    yield (*holder, key) if holder else key, old.get(key, ABSENT)
 
 
 def _settle(replaced: dict[Name, Any]) -> None:
+    variables, ends = _variables(), _initial_ids()
     # The keys of a replaced value go with it.
-    for name in [name for name in replaced if any(name[:end] in replaced for end in range(2, len(name)))]:
-        del replaced[name]
-    slots, ends = _slots(), _initial_ids()
-    fresh = [name for name in replaced if name in slots and not _has_data(name, replaced[name], slots[name][1], ends)]
-    for name in fresh:
-        del replaced[name]
-        _changes.pop(name, None)
-    for name in filter(slots.__contains__, replaced):
-        holder, new = slots[name]
-        _changes[name] = _DELETED if replaced[name] is ABSENT else _WRITTEN
-        _give_back(holder if len(name) == 2 else Field("", "", holder, name[-1]), replaced[name], new)
-        _digests.pop(name, None)
-    _digests.update({name: _digest(slots[name][1], ends) for name in fresh})
+    outermost = (name for name in replaced if not any(name[:end] in replaced for end in range(2, len(name))))
+    values = {name: value for name in outermost if (value := _value_at(name, variables)) is not ABSENT}
+    data = {name: replaced[name] for name, new in values.items() if _has_data(name, replaced[name], new, ends)}
     replaced.clear()
+    for name in data:
+        _changes[name] = _DELETED if data[name] is ABSENT else _WRITTEN
+        _digests.pop(name, None)
+        _give_back(variables.get(name) or Field("", "", _value_at(name[:-1], variables), name[-1]), data[name], values.pop(name))
+    _digests.update({name: _digest(value, ends) for name, value in values.items()})
 
 
 def _has_data(name: Name, old: Any, new: Any, ends: Container[int]) -> bool:
@@ -170,7 +198,9 @@ def _has_data(name: Name, old: Any, new: Any, ends: Container[int]) -> bool:
         return name in _changes
     # Earlier releases have no digests. A plain value is a setting, unless the startup empties it or resets a counter.
     if shapes[type(old)].kind <= REMADE:
-        return shapes[type(new)].kind == LEAF and (not new or (type(old) is type(new) is int and old > new))
+        return shapes[type(new)].kind == LEAF and (
+            not new or (type(new) is int and bool(re.search(_COUNTER, str(name[-1])) or new == 1))
+        )
     digest = _digest(old, ends)
     return digest is None or digest != _digest(new, ends)
 
