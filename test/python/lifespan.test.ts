@@ -1,6 +1,6 @@
 /** The startup of a web application runs again after an upgrade. */
 import { expect, test } from "vitest";
-import { versions } from "./edited-programs.ts";
+import { migration, names, versions } from "./edited-programs.ts";
 import { PythonActor, rename } from "./guest.ts";
 
 const [OLD, NEXT] = versions(`import asyncio
@@ -94,4 +94,70 @@ test("a startup that waits often keeps a nested slot beside a large table and an
   expect(actor.upgrade(code).lost).toEqual([]);
   request(actor, "/b");
   expect(actor.run("deep")).toBe("{'x': {'rows': [1]}}");
+});
+
+/** The runtime knows an application by its class. */
+const starlette = (startup: string, more = "") =>
+  versions(`from starlette.applications import Starlette
+class Box:
+    def __init__(self, rows): self.rows = rows
+table = {}
+def start(state): ${startup}
+app = Starlette(start)${more}`).map((code) => ({
+    "agent.py": code,
+    "starlette/__init__.py": "",
+    "starlette/applications.py": `class State:
+    def __init__(self): vars(self)["_state"] = {}
+    def __setattr__(self, name, value): self._state[name] = value
+    def __getattr__(self, name): return self._state[name]
+class Starlette:
+    def __init__(self, start): self.start, self.state = start, State()
+    async def __call__(self, scope, receive, send):
+        if scope["type"] == "lifespan": return self.start(scope["state"])
+        scope["state"].get("paths", []).append(1)
+        await send({"type": "http.response.start", "status": 200})
+        await send({"type": "http.response.body"})`,
+  }));
+
+function restarted(programs: Record<string, string>[], change: string, drop: string[] = []) {
+  const actor = new PythonActor(programs[0]!);
+  request(actor, "/a");
+  actor.run(change, "0");
+  const lost = names(actor.upgrade(programs[1]!, { drop }));
+  request(actor, "/b");
+  return { actor, lost };
+}
+
+test.for([
+  ["table[1] = 'admin'«|; table[2] = 'bot'»", "table[2] = 'ann'", "table[2]", "'ann'"],
+  ["table.update(dict.fromkeys(range(20000), 9))", "table[9999] = 1", "table[9999]", "1"],
+  [
+    "app.state.a = Box([])«|; app.state.b = Box(app.state.a.rows)»",
+    "app.state.a.rows.append(1)",
+    "app.state.b.rows",
+    "[1]",
+  ],
+] as const)("data stays after the startup %s", ([startup, change, view, kept]) => {
+  const { actor, lost } = restarted(starlette(startup), change);
+  expect([lost, actor.run(view)]).toEqual([[], kept]);
+});
+
+test.for([
+  ["state['«paths|visits»'] = []", "0", "lifespan_state.paths"],
+  ["app.state.rows = «[]|Box([])»", "app.state.rows.append(1)", "app.state.rows"],
+] as const)("the startup %s is refused", ([startup, change, name]) => {
+  expect(restarted(starlette(startup), change).lost).toEqual([name]);
+});
+
+test("a migration and a drop reach the parts of app.state", () => {
+  const startup = "app.state.rows = []; app.state.box = Box(app.state.rows)";
+  for (const [more, drop, rows] of [
+    [`«|${migration("v['app.state.rows'][0] = 2")}»`, [], "[2]"],
+    ["", ["app.state.box"], "[1]"],
+  ] as const) {
+    const { actor, lost } = restarted(starlette(startup, more), "app.state.rows.append(1)", [
+      ...drop,
+    ]);
+    expect([lost, actor.run("app.state.box.rows")]).toEqual([[], rows]);
+  }
 });

@@ -105,7 +105,7 @@ def add(t):
     record["name"] = t
     if not t: record[«str|int»(t)] = t`);
     const actor = actorAfter(old, "add('1')");
-    const all = ["us", "first", "lists", "counts", "pairs"];
+    const all = ["us", "first", "lists", "counts", "pairs", "was"];
     const report = actor.upgrade(next);
     expect(names(report)).toEqual(all);
     expect(report.lost[0]!.detail).toContain(

@@ -143,7 +143,10 @@ export class DeclaredChanges {
     if (place.depth > PATH_STEPS_MAX) return false;
     const parts = wayTo(place.parent!).map((one) => stepName(one.step));
     const path = parts.map((part) => part && `.${part}`).join("");
-    return tops.some((top) => hasLine(top + path));
+    // Starlette keeps the attributes of `app.state` in a dict.
+    return tops.some(
+      (top) => hasLine(top + path) || hasLine(top + path.replace(".state._state", ".state")),
+    );
   }
 }
 

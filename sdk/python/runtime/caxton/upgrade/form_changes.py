@@ -74,7 +74,7 @@ class FormChanges:
 
 def _places_of(slot: Slot) -> list[str]:
     if slot.kind == VARIABLE:
-        return [f"={slot.key}"]
+        return [f".{slot.key}" if slot.names == ("state",) else f"={slot.key}"]
     if slot.kind == ATTRIBUTE:
         return [f".{slot.key}"] * is_own(type(slot.holder))
     if slot.kind == KEY:

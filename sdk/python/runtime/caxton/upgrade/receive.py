@@ -149,7 +149,7 @@ class Import:
             if name + AS_TASK in stale:
                 self._report.note(name, "has run as a task of the top level. Its edit reaches only new actors, or needs dropOnce")
         if initial.startup:
-            initial.startup.import_slots(header.get("startup", {}), dict(self._renamed_names), self._report)
+            initial.startup.import_slots(header.get("startup"), dict(self._renamed_names), self._report)
         gc.enable()
         return self._report
 
@@ -293,6 +293,8 @@ class Import:
             with self._classes.showing_removed_fields():
                 used, assigned = run(name, migration, self._values, effects, renamed)
             self._report.migrated += sorted(map(str, used))
+            # For the check, `app.state.rows` is a part of `app`.
+            self._emptied += sorted({key.partition(".state.")[0] for key in map(str, used) if ".state." in key})
             used_variables.update(self._old[key] for key in used if key in self._old)
             assigned_variables.update(self._old[key] for key in assigned if key in self._old)
             made = {id(value): key for key, value in self._values.items() if key not in self._old}

@@ -60,7 +60,9 @@ def is_wrapped(base: Base, old: Any, new: Any) -> bool:
     first = slots_of(old, base.content(old))
 
     def is_like(part: Any) -> bool:
-        has_fields = type(part) is type(old) and slots_of(part, content_of(part)).keys() == first.keys()
+        if type(part) is not type(old) or (isinstance(part, dict) and dict.__len__(part) > len(first)):
+            return False
+        has_fields = slots_of(part, content_of(part)).keys() == first.keys()
         return has_fields and not is_other_row(base, old, part)
 
     parts = slots_of(new, content_of(new)).values()

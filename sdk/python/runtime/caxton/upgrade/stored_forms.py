@@ -352,7 +352,7 @@ class _Function:
                 ((callee.name, key), one.form) for key, one in zip(keys, arguments, strict=False) if one.known is not None
             ]
         if callee.known is dict and 0 < len(keywords) == len(arguments):
-            return self._literal([*keywords], arguments)
+            return self._record(dict(zip(keywords, arguments, strict=True)), arguments)
         if (callee.owner, callee.name) == ("datetime", "now") and arguments:
             return _Value(AWARE)
         if isinstance(cls := callee.known, type):
@@ -409,12 +409,15 @@ class _Function:
 
     def _literal(self, keys: list[Any], values: list[_Value]) -> _Value:
         fields = {key: value for key, value in zip(keys, values, strict=False) if type(key) is str}
-        tag = next(((name, text) for name in TAGS if type(text := fields.get(name, _UNKNOWN).known) is str), ())
-        names = tuple(fields)
         for name, value in fields.items():
             # `{"rows": rows}` only passes the list on.
             if value.name != name:
                 self._fields.append((f":{name}", value.head or ""))
+        return self._record(fields, values)
+
+    def _record(self, fields: dict[str, _Value], values: list[_Value]) -> _Value:
+        tag = next(((name, text) for name in TAGS if type(text := fields.get(name, _UNKNOWN).known) is str), ())
+        names = tuple(fields)
         sites = [(f":{name}", (value.form, "", names, tag)) for name, value in fields.items() if value.known is not None]
         for place, site in sites:
             self._sites.setdefault(place, []).append(site)

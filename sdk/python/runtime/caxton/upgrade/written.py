@@ -28,7 +28,7 @@ def find_written(base: Base, name: str, value: Any, first: Any, judge: Callable[
     """Returns the path of the first value for which `judge` returns a text, with that text."""
     seen: set[tuple[int, tuple[str, ...]]] = set()
     path: list[Slot] = []
-    levels = [iter([(Slot(None, (), VARIABLE, last_name(name), value), first)])]
+    levels = [iter([(Slot(None, tuple(name.split(".")[-2:-1]), VARIABLE, last_name(name), value), first)])]
     while levels:
         for slot, before in levels[-1]:
             if not base.is_unwritten(slot.value, before) and (text := judge(slot)):
