@@ -130,6 +130,18 @@ function restarted(programs: Record<string, string>[], change: string, drop: str
 
 test.for([
   ["table[1] = 'admin'«|; table[2] = 'bot'»", "table[2] = 'ann'", "table[2]", "'ann'"],
+  [
+    "app.state.plans = [{'n': 1}, {'n': 9}]; app.state.plan = app.state.plans[0]",
+    "app.state.plan = app.state.plans[1]",
+    "app.state.plans[0], app.state.plan",
+    "({'n': 1}, {'n': 9})",
+  ],
+  [
+    "app.state.plan = table",
+    "app.state.plan = {'n': 9}",
+    "table, app.state.plan",
+    "({}, {'n': 9})",
+  ],
   ["table.update(dict.fromkeys(range(20000), 9))", "table[9999] = 1", "table[9999]", "1"],
   [
     "app.state.a = Box([])«|; app.state.b = Box(app.state.a.rows)»",

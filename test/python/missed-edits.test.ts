@@ -47,3 +47,12 @@ test("a task that would run again and reset a global is refused", () => {
     "import asyncio\nasync def start():\n  global rows; rows = []; await asyncio.Event().wait()\nasyncio.ensure_future(start())";
   expect(names(actorAfter(code, "rows.append(1)").upgrade(code))).toEqual(["rows"]);
 });
+
+test("a worker may set a flag, and assign in its loop", () => {
+  const code = `import asyncio
+async def work():
+  global is_on, last; is_on = True
+  while is_on: last = []; await asyncio.Event().wait()
+asyncio.ensure_future(work())`;
+  expect(actorAfter(code).upgrade(code).lost).toEqual([]);
+});

@@ -3,10 +3,11 @@
 import asyncio
 from collections.abc import Iterable, Iterator
 from contextvars import ContextVar
+from itertools import pairwise
 from types import CodeType
 from typing import Any
 
-from .files import steps_of
+from .files import files, instructions
 from .report import Report
 
 _RESET = "would be assigned again by the task {}, which the new top level starts. Assign it outside of the task"
@@ -37,19 +38,20 @@ def cancel_tasks(ended: list[str], drop: Iterable[str], report: Report) -> Itera
         if code.co_qualname in ended and dropped.isdisjoint((code.co_name, *code.co_names)):
             task.cancel()
             yield code.co_qualname
-        else:
+        elif code.co_name not in dropped:
             for name in filter(report.kept.__contains__, _reset_by(code)):
                 report.lose(name, "value", f"{name} {_RESET.format(code.co_name)}")
 
 
 def _reset_by(code: CodeType) -> Iterator[str]:
-    """Yields the globals that it assigns without reading them first. What a loop assigns after an `await` is its work."""
-    steps, read = steps_of(code), set()
-    has_loop = any(operation == "JUMP_BACKWARD" for operation, _ in steps)
-    for operation, argument in steps:
-        if operation == "GET_AWAITABLE" and has_loop:
-            return
+    """Yields the globals to which it gives other values before its first loop, without reading them first."""
+    if code.co_filename not in files:
+        return
+    steps, read, values = [*instructions(code)], set(), vars(files[code.co_filename].module)
+    starts = [offset + 4 - 2 * argument for offset, operation, argument in steps if operation == "JUMP_BACKWARD"]
+    for (_, loading, loaded), (offset, operation, argument) in pairwise(steps):
         if operation == "LOAD_GLOBAL":
             read.add(code.co_names[argument >> 1])
-        elif operation == "STORE_GLOBAL" and code.co_names[argument] not in read:
-            yield code.co_names[argument]
+        elif operation == "STORE_GLOBAL" and (name := code.co_names[argument]) not in read and all(offset < at for at in starts):
+            if loading != "LOAD_CONST" or code.co_consts[loaded] is not values.get(name):
+                yield name

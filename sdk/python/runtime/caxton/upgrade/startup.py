@@ -5,13 +5,11 @@
 3. When the next startup has ended, it gives those slots their data back. The others keep its new values.
 """
 
-import gc
 import re
 import sys
 from collections import Counter
 from collections.abc import Awaitable, Callable, Container, Generator, Iterator
 from functools import reduce
-from itertools import islice
 from operator import is_
 from types import FunctionType, coroutine
 from typing import Any
@@ -21,21 +19,18 @@ from .compare import slots_of
 from .files import files, is_own, mentioned, own_codes
 from .inner import unlisted
 from .report import Report
+from .restorer import Restorer
 from .shapes import (
     ABSENT,
     LEAF,
     MAPPING,
     OBJECT,
     REMADE,
-    add_items,
-    attributes_of,
     content_of,
-    items_of,
-    set_attribute,
     shapes,
     text_of,
 )
-from .targets import Field, field_in
+from .targets import Field, field_in, fields_in
 from .variable import Variable
 
 # The file and name of a variable, and the keys within it.
@@ -50,16 +45,16 @@ _KEYS_MAX = 500
 # The values in a larger dict are rows, whose keys are not watched.
 _RECORD_KEYS_MAX = 30
 _NESTED_MAX = 300
-_COUNTER = "(^|[._])(next|id|count|counter|seq|total)($|_)"
+# A startup that has waited so often stops watching large dicts, before the request runs out of fuel.
+_COPIED_MAX = 500_000
+_COUNTER = "(^|[._])(next|last|counter|seq)($|_)"
 # A value with more parts has no digest, because that would use up the fuel of a request.
 _PARTS_MAX = 20_000
-# References to a replaced value without another holder, while `_give_back` looks at it.
-_REFERENCES_OF_NO_HOLDER = 3
-_KEPT = "may have data, so it stays whole, and the app's startup does not replace it. A migration can change it"
+_KEPT = "keeps the values that handlers have changed, so edits of the app's startup don't reach these"
 
 # What the lifespan yields.
 state: dict[str, Any] = {}
-# What handlers did to the slots before the last upgrade. An unchanged slot is in `_digests` instead.
+# What handlers did to the slots before the last upgrade.
 _changes: dict[Name, int] = {}
 _digests: dict[Name, int | None] = {}
 # The variables that the last upgrade has kept.
@@ -103,6 +98,7 @@ def import_slots(slots: dict[Name, tuple[int, int | None]] | None, renames: dict
             name = homes.get(variable, name[0]), variable, *(renames.get(key, key) for key in name[2:])
         value = _value_at(name, variables)
         if change == _DELETED and name[1] not in report.gone:
+            noted[name[1]] = None
             _changes[name] = change
         elif name[1] in _kept and value is not ABSENT and change == _WRITTEN:
             _changes[name] = change
@@ -133,7 +129,7 @@ def keeping_data(startup: Awaitable[None], has_ended: Callable[[], bool]) -> Gen
     steps = startup.__await__()
     replaced: dict[Name, Any] = {}
     error: BaseException | None = None
-    holders = _holders()
+    holders, copied = _holders(), 0
     while True:
         before, is_running = _contents(holders), False
         try:
@@ -143,6 +139,9 @@ def keeping_data(startup: Awaitable[None], has_ended: Callable[[], bool]) -> Gen
             return
         finally:
             replaced = dict(_replaced(before, _contents(holders))) | replaced
+            copied += sum(map(len, before.values()))
+            if copied > _COPIED_MAX:
+                holders = {name: one for name, one in holders.items() if len(before[name]) <= _KEYS_MAX}
             del before
             if not is_running:
                 _settle(replaced)
@@ -170,20 +169,15 @@ def _holders() -> dict[Name, Any]:
         shape = shapes[type(value)]
         if id(value) not in found and shape.kind in (OBJECT, MAPPING) and not shape.package and not shape.is_definition:
             found[id(value)] = name, value
-            if len(keys := dict.keys(_fields_of(value))) <= _RECORD_KEYS_MAX and len(names) < len(variables) + _NESTED_MAX:
+            if len(keys := dict.keys(fields_in(value))) <= _RECORD_KEYS_MAX and len(names) < len(variables) + _NESTED_MAX:
                 names += [(*name, key) for key in keys if type(key) in (str, int)]
     return dict(found.values())
-
-
-def _fields_of(holder: Any) -> dict[Any, Any]:
-    fields: dict[Any, Any] = holder if shapes[type(holder)].kind == MAPPING else attributes_of(holder)
-    return fields
 
 
 def _contents(holders: dict[Name, Any]) -> Contents:
     return {
         (): {name: one.get() for name, one in _variables().items()},
-        **{name: dict(dict.items(_fields_of(one))) for name, one in holders.items()},
+        **{name: dict(dict.items(fields_in(one))) for name, one in holders.items()},
     }
 
 
@@ -204,22 +198,22 @@ def _settle(replaced: dict[Name, Any]) -> None:
         _changes[table] = _WRITTEN
         rows = {name[-1]: replaced.pop(name) for name in [*replaced] if name[:-1] == table}
         if table[1] in _kept:
-            dict.update(_fields_of(_value_at(table, variables)), {key: row for key, row in rows.items() if row is not ABSENT})
+            dict.update(fields_in(_value_at(table, variables)), {key: row for key, row in rows.items() if row is not ABSENT})
     # The keys of a replaced value go with it.
     outermost = (name for name in replaced if not any(name[:end] in replaced for end in range(2, len(name))))
     values = {name: value for name in outermost if (value := _value_at(name, variables)) is not ABSENT}
     data = {
         name: replaced[name] for name, new in values.items() if _has_data(name, replaced[name], new, variables[name[:2]], ends)
     }
+    restorer = Restorer([(replaced[name], new) for name, new in values.items() if name not in data]) if data else None
     replaced.clear()
-    pairs: list[tuple[Any, Any]] = []
-    for name in data:
-        _changes[name] = _DELETED if data[name] is ABSENT else _WRITTEN
-        _digests.pop(name, None)
-        pairs += _give_back(
-            variables.get(name) or Field("", "", _value_at(name[:-1], variables), name[-1]), data[name], values.pop(name)
-        )
-    _redirect(pairs)
+    if restorer:
+        for name in data:
+            _changes[name] = _DELETED if data[name] is ABSENT else _WRITTEN
+            _digests.pop(name, None)
+            slot = variables.get(name) or Field("", "", _value_at(name[:-1], variables), name[-1])
+            restorer.restore(slot, data[name], values.pop(name))
+        restorer.redirect()
     _digests.update({name: _digest(value, ends) for name, value in values.items()})
     _has_digests = True
 
@@ -229,7 +223,10 @@ def _has_data(name: Name, old: Any, new: Any, variable: Variable, ends: Containe
         return _change_of(name, old, ends) != _UNCHANGED
     if name in _changes or name[1] not in _kept or old is ABSENT or old is None:
         return name in _changes
-    if name[:-1] in _changes or (_has_digests and old is not _initial_at(name, variable)):
+    if len(name) > 2 and _initial_at(name[:-1], variable) is ABSENT:
+        # The startup goes through the rows of handlers on purpose.
+        return False
+    if name[:-1] in _changes or (_has_digests and len(name) > 2 and old is not _initial_at(name, variable)):
         return True
     # Earlier releases have no digests. A plain value is a setting, unless the startup empties it or resets a counter.
     if shapes[type(old)].kind <= REMADE:
@@ -246,49 +243,6 @@ def _initial_at(name: Name, variable: Variable) -> Any:
         content = next((variable.contents[start:end] for one, start, end in variable.spans() if one is value), None)
         value = slots_of(value, content).get(key, ABSENT) if content else ABSENT
     return value
-
-
-def _give_back(slot: Variable, old: Any, new: Any) -> list[tuple[Any, Any]]:
-    """Fills the new object if nothing else has the old one, because the startup may have given it to a task.
-
-    Returns the discarded values, each after the one that takes its place."""
-    shape = shapes[type(old)]
-    if type(old) is not type(new) or shape.kind < OBJECT or sys.getrefcount(old) > _REFERENCES_OF_NO_HOLDER:
-        slot.put(old)
-        return [(old, new)]
-    parts = _paired_parts(old, new)
-    for name, value in attributes_of(old).items():
-        set_attribute(new, name, value)
-    if shape.kind > OBJECT:
-        shape.base.clear(new)
-        add_items(new, [*items_of(old)])
-    return parts
-
-
-def _paired_parts(old: Any, new: Any) -> list[tuple[Any, Any]]:
-    return [(field_in(old, key), part) for key, part in islice(dict.items(_fields_of(new)), _RECORD_KEYS_MAX)]
-
-
-def _redirect(pairs: list[tuple[Any, Any]]) -> None:
-    """Gives the data to objects that were built around a discarded value or its parts, as in `Search(store.rows)`."""
-    kept: dict[int, Any] = {}
-    # These stay in use, even if a discarded value has them.
-    staying = {id(one.get()) for one in initial.own_variables()}
-    for old, new in pairs:
-        shape = shapes[type(new)]
-        is_data = type(old) is type(new) and old is not new and shape.kind >= OBJECT and not shape.is_definition
-        if is_data and id(new) not in kept and id(new) not in staying:
-            kept[id(new)] = old
-            pairs += _paired_parts(old, new) if len(pairs) < _NESTED_MAX else ()
-    for holder in gc.get_referrers(*(new for _, new in pairs[:_NESTED_MAX] if id(new) in kept)) if kept else ():
-        if type(holder) is list:
-            holder[:] = [kept.get(id(item), item) for item in holder]
-        elif type(holder) is dict:
-            holder.update({key: kept[id(value)] for key, value in holder.items() if id(value) in kept})
-        elif shapes[type(holder)].kind == OBJECT:
-            for name, value in [*attributes_of(holder).items()]:
-                if id(value) in kept:
-                    set_attribute(holder, name, kept[id(value)])
 
 
 def _initial_ids() -> set[int]:

@@ -25,7 +25,12 @@ def field_in(holder: Any, name: str) -> Any:
     shape = shapes[type(holder)]
     if shape.package or shape.is_definition or shape.kind not in (MAPPING, OBJECT):
         return ABSENT
-    return dict.get(holder if shape.kind == MAPPING else attributes_of(holder), name, ABSENT)
+    return dict.get(fields_in(holder), name, ABSENT)
+
+
+def fields_in(holder: Any) -> dict[Any, Any]:
+    fields: dict[Any, Any] = holder if shapes[type(holder)].kind == MAPPING else attributes_of(holder)
+    return fields
 
 
 def is_made_on_demand(name: str) -> bool:

@@ -1,0 +1,77 @@
+"""Puts data back in place of the values that a startup has assigned, also in the objects that it has built around these."""
+
+import gc
+import sys
+from itertools import islice
+from typing import Any
+
+from . import initial
+from .shapes import ABSENT, OBJECT, add_items, attributes_of, items_of, set_attribute, shapes
+from .targets import field_in, fields_in
+from .variable import Variable
+
+# A value from before the startup, and the one that the startup has put in its place.
+Pair = tuple[Any, Any]
+
+_PAIRS_MAX = 2000
+# The search for holders compares each reference in the memory with each of these.
+_REDIRECTED_MAX = 100
+# References to an old value without another holder, while `Restorer.restore` looks at it.
+_REFERENCES_OF_NO_HOLDER = 3
+
+
+class Restorer:
+    def __init__(self, unchanged: list[Pair]) -> None:
+        """Takes the slots that keep the startup's values."""
+        self._discarded: list[Pair] = []
+        # After `current = plans["free"]`, a new value also stands for another old one. By their ids.
+        self._predecessors = {id(new): id(old) for old, new in _with_parts(unchanged) if old is not ABSENT}
+        self._staying = {id(new) for old, new in unchanged if old is not ABSENT}
+        for variable in initial.variables:
+            self._staying.update(map(id, variable.objects))
+
+    def _is_discarded(self, old: Any, new: Any) -> bool:
+        is_alike = type(old) is type(new) and old is not new and shapes[type(new)].kind >= OBJECT
+        return is_alike and id(new) not in self._staying and self._predecessors.get(id(new), id(old)) == id(old)
+
+    def restore(self, slot: Variable, old: Any, new: Any) -> None:
+        """Fills the new object if nothing else has the old one, because the startup may have given it to a task."""
+        is_filled = sys.getrefcount(old) <= _REFERENCES_OF_NO_HOLDER and self._is_discarded(old, new)
+        if self._is_discarded(old, new) and len(self._discarded) < _REDIRECTED_MAX:
+            self._discarded += [pair for pair in _with_parts([(old, new)])[is_filled:] if self._is_discarded(*pair)]
+        if not is_filled:
+            slot.put(old)
+            return
+        for name, value in attributes_of(old).items():
+            set_attribute(new, name, value)
+        if shapes[type(old)].kind > OBJECT:
+            shapes[type(old)].base.clear(new)
+            add_items(new, [*items_of(old)])
+
+    def redirect(self) -> None:
+        """Gives the data to the holders of discarded values, such as a new `Search(store.rows)`."""
+        pairs = self._discarded[:_REDIRECTED_MAX]
+        kept = {id(new): old for old, new in pairs}
+        for holder in gc.get_referrers(*(new for _, new in pairs)) if pairs else ():
+            if type(holder) is list:
+                holder[:] = [kept.get(id(item), item) for item in holder]
+            elif type(holder) is dict:
+                holder.update({key: kept[id(value)] for key, value in holder.items() if id(value) in kept})
+            elif shapes[type(holder)].kind == OBJECT:
+                for name, value in [*attributes_of(holder).items()]:
+                    if id(value) in kept:
+                        set_attribute(holder, name, kept[id(value)])
+
+
+def _with_parts(start: list[Pair]) -> list[Pair]:
+    """Adds the fields and items, outermost first. Clients and graphs have none."""
+    pairs, seen = [*start], set()
+    for old, new in pairs:
+        if id(new) in seen or shapes[type(new)].is_definition or (room := _PAIRS_MAX - len(pairs)) <= 0:
+            continue
+        seen.add(id(new))
+        if type(old) is type(new) in (list, tuple):
+            pairs += islice(zip(old, new, strict=False), room)
+        elif shapes[type(new)].kind >= OBJECT:
+            pairs += [(field_in(old, key), part) for key, part in islice(dict.items(fields_in(new)), room)]
+    return pairs
