@@ -142,6 +142,24 @@ test.for([
     "table, app.state.plan",
     "({}, {'n': 9})",
   ],
+  [
+    "«pass|table.setdefault('shop', {})['orders'] = []»",
+    "table['shop'] = {'orders': [1]}",
+    "table['shop']['orders']",
+    "[1]",
+  ],
+  [
+    "app.state.rows = [{'id': 1}, {'id': 2}]«|; table[1] = app.state.rows[0]»",
+    "app.state.rows.pop(0)",
+    "table[1]",
+    "{'id': 1}",
+  ],
+  [
+    "app.state.a = Box([])«|; table[0] = app.state.a.rows»",
+    "app.state.a.rows.append(1)",
+    "table[0]",
+    "[1]",
+  ],
   ["table.update(dict.fromkeys(range(20000), 9))", "table[9999] = 1", "table[9999]", "1"],
   [
     "app.state.a = Box([])«|; app.state.b = Box(app.state.a.rows)»",
@@ -172,4 +190,9 @@ test("a migration and a drop reach the parts of app.state", () => {
     ]);
     expect([lost, actor.run("app.state.box.rows")]).toEqual([[], rows]);
   }
+});
+
+test("a setting takes an edit although the old startup assigned its initial value", () => {
+  const { actor } = restarted(starlette("table['model'] = '«a|b»'", "\ntable['model'] = 'a'"), "0");
+  expect(actor.run("table")).toBe("{'model': 'b'}");
 });

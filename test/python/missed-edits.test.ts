@@ -44,7 +44,7 @@ asyncio.ensure_future(seed()); asyncio.ensure_future(start())`);
 
 test("a task that would run again and reset a global is refused", () => {
   const code =
-    "import asyncio\nasync def start():\n  global rows; rows = []; await asyncio.Event().wait()\nasyncio.ensure_future(start())";
+    "import asyncio\nasync def start():\n  global rows; rows = [n for n in ()]; await asyncio.Event().wait()\nasyncio.ensure_future(start())";
   expect(names(actorAfter(code, "rows.append(1)").upgrade(code))).toEqual(["rows"]);
 });
 

@@ -44,11 +44,14 @@ def cancel_tasks(ended: list[str], drop: Iterable[str], report: Report) -> Itera
 
 
 def _reset_by(code: CodeType) -> Iterator[str]:
-    """Yields the globals to which it gives other values before its first loop, without reading them first."""
+    """Yields the globals whose data it replaces without reading it. From a loop with an `await` on, that is its work."""
     if code.co_filename not in files:
         return
     steps, read, values = [*instructions(code)], set(), vars(files[code.co_filename].module)
-    starts = [offset + 4 - 2 * argument for offset, operation, argument in steps if operation == "JUMP_BACKWARD"]
+    waits = [offset for offset, operation, _ in steps if operation in ("GET_AWAITABLE", "GET_ANEXT")]
+    # A jump counts pairs of bytes from the end of its own four bytes.
+    loops = [range(offset + 4 - 2 * argument, offset) for offset, operation, argument in steps if operation == "JUMP_BACKWARD"]
+    starts = [loop.start for loop in loops if any(map(loop.__contains__, waits))]
     for (_, loading, loaded), (offset, operation, argument) in pairwise(steps):
         if operation == "LOAD_GLOBAL":
             read.add(code.co_names[argument >> 1])

@@ -2,6 +2,7 @@
 
 import gc
 import sys
+from collections.abc import Callable, Iterator
 from itertools import islice
 from typing import Any
 
@@ -25,33 +26,39 @@ class Restorer:
         """Takes the slots that keep the startup's values."""
         self._discarded: list[Pair] = []
         # After `current = plans["free"]`, a new value also stands for another old one. By their ids.
-        self._predecessors = {id(new): id(old) for old, new in _with_parts(unchanged) if old is not ABSENT}
-        self._staying = {id(new) for old, new in unchanged if old is not ABSENT}
+        self._predecessors = {
+            id(new): id(old) for old, new in _with_parts(unchanged, _fields_and_items) if old is not ABSENT and old is not None
+        }
+        self._staying = {id(new) for old, new in unchanged if old is not ABSENT and old is not None}
         for variable in initial.variables:
             self._staying.update(map(id, variable.objects))
 
-    def _is_discarded(self, old: Any, new: Any) -> bool:
+    def _stands_for(self, old: Any, new: Any) -> bool:
         is_alike = type(old) is type(new) and old is not new and shapes[type(new)].kind >= OBJECT
         return is_alike and id(new) not in self._staying and self._predecessors.get(id(new), id(old)) == id(old)
 
     def restore(self, slot: Variable, old: Any, new: Any) -> None:
         """Fills the new object if nothing else has the old one, because the startup may have given it to a task."""
-        is_filled = sys.getrefcount(old) <= _REFERENCES_OF_NO_HOLDER and self._is_discarded(old, new)
-        if self._is_discarded(old, new) and len(self._discarded) < _REDIRECTED_MAX:
-            self._discarded += [pair for pair in _with_parts([(old, new)])[is_filled:] if self._is_discarded(*pair)]
-        if not is_filled:
+        is_copy = self._stands_for(old, new)
+        if not is_copy or sys.getrefcount(old) > _REFERENCES_OF_NO_HOLDER:
+            self._discarded += [(old, new)] if is_copy else []
             slot.put(old)
             return
+        self._discarded += islice(_fields(old, new), _PAIRS_MAX)
         for name, value in attributes_of(old).items():
             set_attribute(new, name, value)
         if shapes[type(old)].kind > OBJECT:
             shapes[type(old)].base.clear(new)
             add_items(new, [*items_of(old)])
 
-    def redirect(self) -> None:
-        """Gives the data to the holders of discarded values, such as a new `Search(store.rows)`."""
-        pairs = self._discarded[:_REDIRECTED_MAX]
+    def redirect(self, slots: list[Variable]) -> None:
+        """Gives the data to the holders of discarded values, such as a new `Search(store.rows)`.
+
+        Takes the other slots of the startup, because the garbage collector does not search the objects of the top level."""
+        pairs = [pair for pair in _with_parts(self._discarded, _fields) if self._stands_for(*pair)][:_REDIRECTED_MAX]
         kept = {id(new): old for old, new in pairs}
+        for slot in slots:
+            slot.put(kept.get(id(slot.get()), slot.get()))
         for holder in gc.get_referrers(*(new for _, new in pairs)) if pairs else ():
             if type(holder) is list:
                 holder[:] = [kept.get(id(item), item) for item in holder]
@@ -63,15 +70,22 @@ class Restorer:
                         set_attribute(holder, name, kept[id(value)])
 
 
-def _with_parts(start: list[Pair]) -> list[Pair]:
-    """Adds the fields and items, outermost first. Clients and graphs have none."""
+def _with_parts(start: list[Pair], parts_of: Callable[[Any, Any], Iterator[Pair]]) -> list[Pair]:
+    """Adds the outermost parts first."""
     pairs, seen = [*start], set()
     for old, new in pairs:
-        if id(new) in seen or shapes[type(new)].is_definition or (room := _PAIRS_MAX - len(pairs)) <= 0:
-            continue
-        seen.add(id(new))
-        if type(old) is type(new) in (list, tuple):
-            pairs += islice(zip(old, new, strict=False), room)
-        elif shapes[type(new)].kind >= OBJECT:
-            pairs += [(field_in(old, key), part) for key, part in islice(dict.items(fields_in(new)), room)]
+        if id(new) not in seen and len(pairs) < _PAIRS_MAX:
+            seen.add(id(new))
+            pairs += islice(parts_of(old, new), _PAIRS_MAX - len(pairs))
     return pairs
+
+
+def _fields(old: Any, new: Any) -> Iterator[Pair]:
+    """Clients and graphs have none."""
+    if shapes[type(new)].kind >= OBJECT and not shapes[type(new)].is_definition:
+        yield from ((field_in(old, key), part) for key, part in dict.items(fields_in(new)))
+
+
+def _fields_and_items(old: Any, new: Any) -> Iterator[Pair]:
+    """Only in a list that no handler has changed does the position tell the row."""
+    return zip(old, new, strict=False) if type(old) is type(new) in (list, tuple) else _fields(old, new)

@@ -45,9 +45,9 @@ _KEYS_MAX = 500
 # The values in a larger dict are rows, whose keys are not watched.
 _RECORD_KEYS_MAX = 30
 _NESTED_MAX = 300
-# A startup that has waited so often stops watching large dicts, before the request runs out of fuel.
+# After copying this many entries, it stops watching large dicts without known slots, which would use up the fuel.
 _COPIED_MAX = 500_000
-_COUNTER = "(^|[._])(next|last|counter|seq)($|_)"
+_COUNTER = "(^|[._])(id|next|last|counter|seq)($|_)"
 # A value with more parts has no digest, because that would use up the fuel of a request.
 _PARTS_MAX = 20_000
 _KEPT = "keeps the values that handlers have changed, so edits of the app's startup don't reach these"
@@ -77,7 +77,8 @@ def export_slots() -> dict[Name, tuple[int, int | None]] | None:
     variables, ends = _variables(), _initial_ids()
     for name in _digests:
         _changes[name] = _change_of(name, _value_at(name, variables), ends)
-        if name[1:-1] == (_STATE,) and _changes[name] == _UNCHANGED:
+        # The next startup makes clients and tasks again. A table stays, because data may reference its rows.
+        if name[1:-1] == (_STATE,) and _changes[name] == _UNCHANGED and not _is_table(state[name[-1]]):
             del state[name[-1]]
     if _kept and not _has_digests:
         return None
@@ -112,6 +113,11 @@ def import_slots(slots: dict[Name, tuple[int, int | None]] | None, renames: dict
         report.note(variable, _KEPT)
 
 
+def _is_table(value: Any) -> bool:
+    rows = value.values() if type(value) is dict else value if type(value) in (list, tuple) else None
+    return rows is not None and all(type(row) in (dict, list) or hasattr(type(row), "__match_args__") for row in rows)
+
+
 def _is_named(key: Any) -> bool:
     constants = (one for code in own_codes() for one in code.co_consts)
     return key in mentioned or any(key in one if type(one) is tuple else key == one for one in constants)
@@ -141,7 +147,8 @@ def keeping_data(startup: Awaitable[None], has_ended: Callable[[], bool]) -> Gen
             replaced = dict(_replaced(before, _contents(holders))) | replaced
             copied += sum(map(len, before.values()))
             if copied > _COPIED_MAX:
-                holders = {name: one for name, one in holders.items() if len(before[name]) <= _KEYS_MAX}
+                known = {part for name in (*_digests, *_changes) for part in (name, name[:-1])}
+                holders = {name: one for name, one in holders.items() if name in known or len(before[name]) <= _KEYS_MAX}
             del before
             if not is_running:
                 _settle(replaced)
@@ -157,6 +164,10 @@ def _variables() -> dict[Name, Variable]:
 
 def _value_at(name: Name, variables: dict[Name, Variable]) -> Any:
     return reduce(field_in, name[2:], variables[name[:2]].get()) if name[:2] in variables else ABSENT
+
+
+def _slot_at(name: Name, variables: dict[Name, Variable]) -> Variable:
+    return variables.get(name) or Field("", "", _value_at(name[:-1], variables), name[-1])
 
 
 def _holders() -> dict[Name, Any]:
@@ -211,10 +222,9 @@ def _settle(replaced: dict[Name, Any]) -> None:
         for name in data:
             _changes[name] = _DELETED if data[name] is ABSENT else _WRITTEN
             _digests.pop(name, None)
-            slot = variables.get(name) or Field("", "", _value_at(name[:-1], variables), name[-1])
-            restorer.restore(slot, data[name], values.pop(name))
-        restorer.redirect()
-    _digests.update({name: _digest(value, ends) for name, value in values.items()})
+            restorer.restore(_slot_at(name, variables), data[name], values.pop(name))
+        restorer.redirect([_slot_at(name, variables) for name in values])
+    _digests.update({name: _digest(_value_at(name, variables), ends) for name in values})
     _has_digests = True
 
 
@@ -223,25 +233,30 @@ def _has_data(name: Name, old: Any, new: Any, variable: Variable, ends: Containe
         return _change_of(name, old, ends) != _UNCHANGED
     if name in _changes or name[1] not in _kept or old is ABSENT or old is None:
         return name in _changes
-    if len(name) > 2 and _initial_at(name[:-1], variable) is ABSENT:
+    if len(name) > 2 and shapes[type(old)].kind == LEAF and _initial_at(name[:-1], variable) is ABSENT:
         # The startup goes through the rows of handlers on purpose.
         return False
-    if name[:-1] in _changes or (_has_digests and len(name) > 2 and old is not _initial_at(name, variable)):
+    # A handler has set up an empty variable on demand, which the startup now does.
+    is_lazy = len(name) == 2 and variable.initial is None
+    # ABSENT marks an assignment of the initial value. It may be from an earlier startup, where no comparison has shown it.
+    first = _initial_at(name, variable, None)
+    if name[:-1] in _changes or (_has_digests and not is_lazy and old is not first and first is not ABSENT):
         return True
-    # Earlier releases have no digests. A plain value is a setting, unless the startup empties it or resets a counter.
+    # Nothing is known, as after an earlier release. A plain value is a setting, unless it is emptied or a counter.
     if shapes[type(old)].kind <= REMADE:
         return shapes[type(new)].kind == LEAF and (
-            not new or (type(new) is int and bool(re.search(_COUNTER, str(name[-1])) or new == 1))
+            not new
+            or (type(new) is int and type(old) is int and old > new and bool(re.search(_COUNTER, str(name[-1])) or new == 1))
         )
     digest = _digest(old, ends)
     return digest is None or digest != _digest(new, ends)
 
 
-def _initial_at(name: Name, variable: Variable) -> Any:
+def _initial_at(name: Name, variable: Variable, default: Any = ABSENT) -> Any:
     value = variable.initial
     for key in name[2:]:
         content = next((variable.contents[start:end] for one, start, end in variable.spans() if one is value), None)
-        value = slots_of(value, content).get(key, ABSENT) if content else ABSENT
+        value = slots_of(value, content).get(key, default) if content else default
     return value
 
 
