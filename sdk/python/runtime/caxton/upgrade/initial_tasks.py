@@ -8,6 +8,7 @@ from types import CodeType
 from typing import Any
 
 from .files import files, instructions
+from .keys import last_name
 from .report import Report
 
 _RESET = "would be assigned again by the task {}, which the new top level starts. Assign it outside of the task"
@@ -33,7 +34,7 @@ def ended_tasks() -> list[str]:
 
 def cancel_tasks(ended: list[str], drop: Iterable[str], report: Report) -> Iterator[str]:
     """Yields their names. A task runs again if the manifest drops its function, or a variable that this names."""
-    dropped = {name.replace(":", ".").rpartition(".")[2] for name in drop}
+    dropped = {*map(last_name, drop)}
     for code, task in tasks:
         if code.co_qualname in ended and dropped.isdisjoint((code.co_name, *code.co_names)):
             task.cancel()

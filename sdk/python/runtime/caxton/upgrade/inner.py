@@ -23,6 +23,7 @@ from .shapes import (
     REMADE,
     attributes_of,
     defaults_of,
+    dict_of,
     is_app,
     is_immutable,
     shapes,
@@ -144,7 +145,7 @@ def add_inner(file: str, name: str, definition: Any, found: list[Variable]) -> N
         elif file and is_unknown_package(type(definition).__module__) and shapes[type(definition)].has_dict:
             # A decorator that is an object.
             visited.add(id(definition))
-            values = object.__getattribute__(definition, "__dict__")
+            values = dict_of(definition)
             inner = [Variable(file, f"{name}.{key}", values, key) for key in data_names(values)]
         unlisted.update(inner)
         add_inner(file, name, wrapped_by(definition), found)

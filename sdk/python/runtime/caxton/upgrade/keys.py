@@ -15,6 +15,7 @@ from .shapes import (
     attributes_of,
     content_of,
     entries_of,
+    fields_in,
     items_of,
     set_attribute,
     shapes,
@@ -47,7 +48,7 @@ def move_key(base: Base, value: Any, initial: Any, old: str, new: str | None) ->
     attributes, items = split(base.content(initial))
     entries = entries_of(items) if shape.kind == MAPPING else dict(enumerate(items))
     fields = entries if shape.kind == MAPPING else attributes
-    ours: Any = value if shape.kind == MAPPING else attributes_of(value)
+    ours = fields_in(value)
     if old in ours or old in fields:
         if new is None or not (new in ours or new in fields):
             for one in {id(value): value, id(initial): initial}.values():

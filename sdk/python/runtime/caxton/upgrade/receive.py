@@ -144,12 +144,13 @@ class Import:
         self._report.migrated += self._emptied
         for name, text in header["notes"]:
             self._report.note(name, text)
-        ended = [dict(self._renamed_names).get(name, name) for name in header.get("tasks", ())]
+        renames = dict(self._renamed_names)
+        ended = [renames.get(name, name) for name in header.get("tasks", ())]
         for name in cancel_tasks(ended, self._drop, self._report):
             if name + AS_TASK in stale:
                 self._report.note(name, "has run as a task of the top level. Its edit reaches only new actors, or needs dropOnce")
         if initial.startup:
-            initial.startup.import_slots(header.get("startup"), dict(self._renamed_names), self._report)
+            initial.startup.import_slots(header.get("startup"), renames, self._report)
         gc.enable()
         return self._report
 

@@ -7,8 +7,8 @@ from itertools import islice
 from typing import Any
 
 from . import initial
-from .shapes import ABSENT, OBJECT, add_items, attributes_of, items_of, set_attribute, shapes
-from .targets import field_in, fields_in
+from .shapes import ABSENT, OBJECT, add_items, attributes_of, fields_in, items_of, set_attribute, shapes
+from .targets import field_in
 from .variable import Variable
 
 # A value from before the startup, and the one that the startup has put in its place.
@@ -58,7 +58,8 @@ class Restorer:
         pairs = [pair for pair in _with_parts(self._discarded, _fields) if self._stands_for(*pair)][:_REDIRECTED_MAX]
         kept = {id(new): old for old, new in pairs}
         for slot in slots:
-            slot.put(kept.get(id(slot.get()), slot.get()))
+            if id(value := slot.get()) in kept:
+                slot.put(kept[id(value)])
         for holder in gc.get_referrers(*(new for _, new in pairs)) if pairs else ():
             if type(holder) is list:
                 holder[:] = [kept.get(id(item), item) for item in holder]

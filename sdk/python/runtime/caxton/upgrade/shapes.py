@@ -188,6 +188,11 @@ def attributes_of(value: Any) -> dict[str, Any]:
     return found
 
 
+def fields_in(holder: Any) -> dict[Any, Any]:
+    fields: dict[Any, Any] = holder if shapes[type(holder)].kind == MAPPING else attributes_of(holder)
+    return fields
+
+
 def added_attributes(value: Any) -> dict[str, Any]:
     """Returns the attributes of an object with a native base, which its `__reduce__` may omit. A package knows what it needs."""
     cls = type(value)

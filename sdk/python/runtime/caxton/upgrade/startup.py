@@ -27,10 +27,11 @@ from .shapes import (
     OBJECT,
     REMADE,
     content_of,
+    fields_in,
     shapes,
     text_of,
 )
-from .targets import Field, field_in, fields_in
+from .targets import Field, field_in
 from .variable import Variable
 
 # The file and name of a variable, and the keys within it.

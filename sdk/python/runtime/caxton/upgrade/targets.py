@@ -6,7 +6,7 @@ from typing import Any
 from . import initial
 from .files import assigned, code_lists, files, rebound_by
 from .inner import is_of_member, namespaces, wrapper_labels
-from .shapes import ABSENT, MAPPING, OBJECT, attributes_of, set_attribute, shapes
+from .shapes import ABSENT, MAPPING, OBJECT, fields_in, set_attribute, shapes
 from .variable import Variable
 
 
@@ -26,11 +26,6 @@ def field_in(holder: Any, name: str) -> Any:
     if shape.package or shape.is_definition or shape.kind not in (MAPPING, OBJECT):
         return ABSENT
     return dict.get(fields_in(holder), name, ABSENT)
-
-
-def fields_in(holder: Any) -> dict[Any, Any]:
-    fields: dict[Any, Any] = holder if shapes[type(holder)].kind == MAPPING else attributes_of(holder)
-    return fields
 
 
 def is_made_on_demand(name: str) -> bool:
