@@ -1,12 +1,14 @@
 /** Reads the messages that a resuming subscriber missed from the log, and delivers them as fast as it accepts them. */
 import { setTimeout as wait } from "node:timers/promises";
+import { asBuffer } from "../../../base/bytes.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import type { Log } from "../../../storage/index.ts";
 import { logPosition } from "../../partition/state/turn-index.ts";
-import type { TombstoneStore } from "../../log/tombstones.ts";
+import type { Deletions, TombstoneStore } from "../../log/tombstones.ts";
 import { type ScannedFrame, scanInTimeOrder } from "../../log/log-scan.ts";
 import type { ScanRange } from "../../log/read-log.ts";
 import { committedMessages } from "../../message/frame-messages.ts";
+import type { FrameBacklog } from "./frame-backlog.ts";
 import type { LogCursor } from "./resume-token.ts";
 import type { MessageEvent, MessageSubscriber } from "../../contract/watch.ts";
 import type { PartitionFrames } from "../../pool/calls/message-feed.ts";
@@ -21,6 +23,7 @@ export interface CatchUpPorts {
   readonly log: Log;
   readonly partitions: number;
   readonly tombstones: TombstoneStore;
+  readonly backlog: FrameBacklog;
   /** Returns each partition's newest frame that live subscribers got. Undefined until that is known for all. */
   published(): readonly number[] | undefined;
   changed(): Promise<void>;
@@ -61,12 +64,37 @@ export async function catchUp(
       ports.join();
       return;
     }
+    const deletions = ports.tombstones.known;
     if (cursor.messages > 0) await finishFrame(subscriber, cursor, ranges, ports);
     for await (const scanned of scanInTimeOrder(ports.log, ranges)) {
       await deliverFrame(subscriber, cursor, scanned, ports);
       if (ports.hasLeft()) return;
     }
     for (const { partition, to } of ranges) if (cursor.frames[partition]! < to) throw expired();
+    await deliverBacklog(subscriber, cursor, deletions, ports);
+  }
+}
+
+/** Stops at a gap, and when there are newer deletions than the given ones: only the log shows which messages these hide. */
+async function deliverBacklog(
+  subscriber: MessageSubscriber,
+  cursor: LogCursor,
+  deletions: Deletions,
+  ports: CatchUpPorts,
+): Promise<void> {
+  while (!ports.hasLeft() && ports.tombstones.known === deletions) {
+    const posted = ports.backlog.shift();
+    if (posted === undefined) return;
+    const next = cursor.frames[posted.partition]! + 1;
+    if (posted.frame > next) return;
+    if (posted.frame < next) continue;
+    const bytes = asBuffer(posted.bytes);
+    await deliverMessages(
+      subscriber,
+      cursor,
+      { ...posted, read: (offset) => decodeMessage(bytes, offset) },
+      ports,
+    );
   }
 }
 
@@ -113,18 +141,40 @@ async function deliverFrame(
   const { partition, frameNo } = header;
   if (previous !== cursor.frames[partition]) throw expired();
   const messages = committedMessages(frame, partition, ports.partitions);
+  const read: FrameMessages["read"] = (offset) => {
+    const message = decodeMessage(frame, offset);
+    return ports.tombstones.known.hides(message, header, logPosition(frameNo, offset))
+      ? undefined
+      : message;
+  };
+  await deliverMessages(subscriber, cursor, { partition, frame: frameNo, messages, read }, ports);
+}
+
+interface FrameMessages {
+  readonly partition: number;
+  readonly frame: number;
+  readonly messages: readonly { readonly offset: number }[];
+  /** Returns undefined for a message of a deleted actor. */
+  readonly read: (offset: number) => MessageEvent["message"] | undefined;
+}
+
+async function deliverMessages(
+  subscriber: MessageSubscriber,
+  cursor: LogCursor,
+  { partition, frame, messages, read }: FrameMessages,
+  ports: CatchUpPorts,
+): Promise<void> {
   const taken = cursor.partition === partition ? cursor.messages : 0;
   cursor.partition = partition;
   for (let i = taken; i < messages.length; i++) {
     cursor.messages = i + 1;
-    const message = decodeMessage(frame, messages[i]!.offset);
-    const position = logPosition(frameNo, messages[i]!.offset);
-    if (ports.tombstones.known.hides(message, header, position)) continue;
-    const event = { message, partition, frame: frameNo, resumeToken: ports.tokenOf(cursor) };
+    const message = read(messages[i]!.offset);
+    if (message === undefined) continue;
+    const event = { message, partition, frame, resumeToken: ports.tokenOf(cursor) };
     if (ports.matches(event)) await deliver(subscriber, event, ports);
     if (ports.hasLeft()) return;
   }
-  cursor.frames[partition] = frameNo;
+  cursor.frames[partition] = frame;
   cursor.messages = 0;
 }
 

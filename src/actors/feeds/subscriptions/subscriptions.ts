@@ -12,6 +12,7 @@ import type { Clock } from "../../../base/clock.ts";
 import { CaxtonError, ensureError, overloaded } from "../../../base/errors.ts";
 import type { Log } from "../../../storage/index.ts";
 import { catchUp } from "./catch-up.ts";
+import { FrameBacklog } from "./frame-backlog.ts";
 import type { TombstoneStore } from "../../log/tombstones.ts";
 import { decodeResumeToken, encodeResumeToken } from "./resume-token.ts";
 import { Subscribers } from "./subscribers.ts";
@@ -51,7 +52,7 @@ export class Subscriptions implements FrameWatcher {
     addressesOf: ({ message }) => [message.receiver, message.sender],
     matches,
   });
-  private readonly catchingUp = new Set<MessageSubscriber>();
+  private readonly catchingUp = new Map<MessageSubscriber, FrameBacklog>();
   /** For each partition, the number of the newest published frame. Empty while there is no subscriber. */
   private readonly frames = new Map<number, number>();
   /** The newest durable frames when the watch began. */
@@ -109,11 +110,13 @@ export class Subscriptions implements FrameWatcher {
       const why = `${CATCHING_UP_MAX} subscribers are catching up already.`;
       throw overloaded(why);
     }
-    this.catchingUp.add(subscriber);
+    const backlog = new FrameBacklog();
+    this.catchingUp.set(subscriber, backlog);
     const caughtUp = catchUp(subscriber, cursor, {
       log,
       partitions,
       tombstones,
+      backlog,
       published: () => this.publishedFrames(),
       changed: () => new Promise((resolve) => this.waiting.push(resolve)),
       missed: (frames) => this.began(frames),
@@ -148,6 +151,7 @@ export class Subscriptions implements FrameWatcher {
     if (frame <= before) return;
     if (frame > before + 1) this.subscribers.close(new CaxtonError("NOT_READY", GAP));
     else this.publishFrame(posted);
+    for (const backlog of this.catchingUp.values()) backlog.push(posted);
     this.frames.set(partition, frame);
     this.wake();
     this.observeWhileWatched();
@@ -185,7 +189,7 @@ export class Subscriptions implements FrameWatcher {
 
   close(): void {
     this.subscribers.close(undefined);
-    for (const subscriber of this.catchingUp) subscriber.closed(undefined);
+    for (const subscriber of this.catchingUp.keys()) subscriber.closed(undefined);
     this.catchingUp.clear();
     this.wake();
   }

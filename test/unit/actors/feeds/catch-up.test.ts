@@ -2,7 +2,7 @@
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { hashAddressText, partitionOf } from "../../../../src/actors/message/address.ts";
-import { TombstoneStore } from "../../../../src/actors/log/tombstones.ts";
+import { tombstoneIdOf, TombstoneStore } from "../../../../src/actors/log/tombstones.ts";
 import { recordsInMemory } from "../../../support/records-in-memory.ts";
 import { Subscriptions } from "../../../../src/actors/feeds/subscriptions/subscriptions.ts";
 import type { MessageEvent, MessageSubscriber } from "../../../../src/actors/contract/watch.ts";
@@ -31,6 +31,8 @@ class Partitions {
   nowMs = 0;
   /** Set if some partitions have no owner when a watch begins. */
   members: Members | undefined;
+  duringScan: (() => unknown) | undefined;
+  readonly tombstones = new TombstoneStore({ records: recordsInMemory() });
   readonly subscriptions = new Subscriptions({
     clock: { ...systemClock, monotonicMs: () => this.nowMs },
     log: {
@@ -39,7 +41,7 @@ class Partitions {
     } as unknown as Log,
     partitions: PARTITIONS,
     incarnation: 7,
-    tombstones: new TombstoneStore({ records: recordsInMemory() }),
+    tombstones: this.tombstones,
     durable: () => (this.members ? undefined : this.logs.map((log) => log.length)),
     durableAsOfNow: () => this.members?.durableAsOfNow(),
     watch: (watcher) => {
@@ -51,6 +53,7 @@ class Partitions {
   });
 
   private async *scan(partition: number, from: number): AsyncGenerator<LogRecord> {
+    await this.duringScan?.();
     yield* this.logs[partition]!.slice(from - 1);
   }
 
@@ -249,4 +252,61 @@ test("a subscription ends when an owner reports frames that it has missed", () =
   partitions.subscribe();
   partitions.commit(0, 10, ["a1"]);
   expect(() => partitions.subscriptions.began([[0, 1]])).toThrow("Messages were missed");
+});
+
+test("more subscribers than may catch up at once become live, although each read of the log sees new frames", async () => {
+  const partitions = new Partitions();
+  const live = partitions.subscribe();
+  for (const partition of [0, 1]) partitions.commit(partition, 10, [`first ${partition}`])();
+  let reads = 0;
+  partitions.duringScan = () => {
+    if (++reads > 100) return;
+    for (const p of [0, 1])
+      partitions.commit(p, 10 + reads, [`a${p} ${reads}`, `b${p} ${reads}`])();
+  };
+  const resumed = [];
+  for (let count = 0; count < 6; count++) {
+    resumed.push(partitions.subscribe(live.seen[0]!.resumeToken));
+    await setImmediate();
+  }
+  expect(reads).toBeLessThan(100);
+  partitions.commit(0, 1000, ["last"])();
+  const places = (events: MessageEvent[]) => events.map((one) => [one.message.id, one.resumeToken]);
+  expect(places(resumed[0]!.seen)).toEqual(places(live.seen.slice(1)));
+  for (const { seen } of resumed)
+    expect(idsOf(seen).sort()).toEqual(idsOf(live.seen.slice(1)).sort());
+});
+
+/** Resumes a subscription, and runs `meanwhile` in its first read of the log. Returns the ids that it gets. */
+async function resumedAround(meanwhile: (partitions: Partitions) => unknown) {
+  const partitions = new Partitions();
+  const token = partitions.subscriptions.resumeToken;
+  partitions.commit(0, 10, ["missed"]);
+  partitions.duringScan = () => {
+    partitions.duringScan = undefined;
+    return meanwhile(partitions);
+  };
+  const { seen } = partitions.subscribe(token);
+  await expect.poll(() => idsOf(seen).at(-1)).toBe("last");
+  return idsOf(seen);
+}
+
+test("a frame whose report is lost during a catch-up is read from the log", async () => {
+  const ids = await resumedAround((partitions) => {
+    partitions.commit(0, 20, ["reported"])();
+    partitions.commit(0, 30, ["lost"]);
+    partitions.commit(0, 40, ["last"])();
+  });
+  expect(ids).toEqual(["missed", "reported", "lost", "last"]);
+});
+
+test("a catch-up hides the messages of an actor that is deleted meanwhile", async () => {
+  const ids = await resumedAround(async (partitions) => {
+    partitions.commit(1, 20, ["deleted"])();
+    const { tombstones } = partitions;
+    await tombstones.change([tombstoneIdOf(addresses[1]!)], () => ({ atMs: 25, positions: {} }));
+    await tombstones.read();
+    partitions.commit(0, 30, ["last"])();
+  });
+  expect(ids).toEqual(["missed", "last"]);
 });
