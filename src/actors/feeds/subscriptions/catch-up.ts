@@ -1,10 +1,10 @@
-/** Reads the messages that a resuming subscriber missed from the log, and delivers them as fast as it accepts them. */
-import { setTimeout as wait } from "node:timers/promises";
+/** Delivers the messages that a resuming subscriber missed, from the log and then from its backlog, as fast as it accepts them. */
+import { setTimeout as wait, setImmediate as yieldThread } from "node:timers/promises";
 import { asBuffer } from "../../../base/bytes.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import type { Log } from "../../../storage/index.ts";
 import { logPosition } from "../../partition/state/turn-index.ts";
-import type { Deletions, TombstoneStore } from "../../log/tombstones.ts";
+import type { TombstoneStore } from "../../log/tombstones.ts";
 import { type ScannedFrame, scanInTimeOrder } from "../../log/log-scan.ts";
 import type { ScanRange } from "../../log/read-log.ts";
 import { committedMessages } from "../../message/frame-messages.ts";
@@ -18,6 +18,8 @@ import { decodeMessage } from "../../message/envelope.ts";
 const STALL_MS_MAX = 30_000;
 /** How long to wait for this node to receive frames that a subscriber has already seen on another node. */
 const LAG_MS_MAX = 2000;
+/** Number of buffered messages after which other work on the thread may run. */
+const YIELD_MESSAGES = 10_000;
 
 export interface CatchUpPorts {
   readonly log: Log;
@@ -29,7 +31,7 @@ export interface CatchUpPorts {
   changed(): Promise<void>;
   /** Reports frames that are in the log, but whose notifications never reached this node. `published` includes them afterwards. */
   missed(frames: PartitionFrames): void;
-  matches(event: MessageEvent): boolean;
+  matches(event: Pick<MessageEvent, "message">): boolean;
   tokenOf(cursor: LogCursor): string;
   hasLeft(): boolean;
   /** Makes the subscription live. Called when the subscriber has received everything that was published. */
@@ -44,6 +46,7 @@ export async function catchUp(
 ): Promise<void> {
   await ports.tombstones.read();
   let overdue: Promise<"overdue"> | undefined;
+  const scannedMs = new Map<number, number>();
   while (!ports.hasLeft()) {
     const published = ports.published();
     if (published === undefined) {
@@ -64,37 +67,41 @@ export async function catchUp(
       ports.join();
       return;
     }
-    const deletions = ports.tombstones.known;
     if (cursor.messages > 0) await finishFrame(subscriber, cursor, ranges, ports);
     for await (const scanned of scanInTimeOrder(ports.log, ranges)) {
+      scannedMs.set(scanned.header.partition, scanned.header.timeMs);
       await deliverFrame(subscriber, cursor, scanned, ports);
       if (ports.hasLeft()) return;
     }
     for (const { partition, to } of ranges) if (cursor.frames[partition]! < to) throw expired();
-    await deliverBacklog(subscriber, cursor, deletions, ports);
+    await deliverBacklog(subscriber, cursor, scannedMs, ports);
   }
 }
 
-/** Stops at a gap, and when there are newer deletions than the given ones: only the log shows which messages these hide. */
+/**
+ * Delivers the buffered frames, up to a gap or to a message that a deletion may hide. Only the log has the exact time and position
+ * of a message. `scannedMs` has the time of an earlier frame, by partition.
+ */
 async function deliverBacklog(
   subscriber: MessageSubscriber,
   cursor: LogCursor,
-  deletions: Deletions,
+  scannedMs: ReadonlyMap<number, number>,
   ports: CatchUpPorts,
 ): Promise<void> {
-  while (!ports.hasLeft() && ports.tombstones.known === deletions) {
-    const posted = ports.backlog.shift();
-    if (posted === undefined) return;
-    const next = cursor.frames[posted.partition]! + 1;
-    if (posted.frame > next) return;
-    if (posted.frame < next) continue;
-    const bytes = asBuffer(posted.bytes);
-    await deliverMessages(
-      subscriber,
-      cursor,
-      { ...posted, read: (offset) => decodeMessage(bytes, offset) },
-      ports,
-    );
+  for (let count = 0, posted; (posted = ports.backlog.shift()) && !ports.hasLeft();) {
+    const { partition, frame: frameNo, messages, bytes } = posted;
+    const next = cursor.frames[partition]! + 1;
+    if (frameNo > next) return;
+    if (frameNo < next) continue;
+    const earliest = { partition, frameNo, timeMs: scannedMs.get(partition) ?? 0 };
+    for (const [event] of eventsOf(earliest, asBuffer(bytes), messages, cursor, ports)) {
+      if (ports.tombstones.known.hides(event.message, earliest, logPosition(frameNo, 0))) return;
+      await deliver(subscriber, event, ports);
+    }
+    count += messages.length;
+    if (count < YIELD_MESSAGES) continue;
+    count = 0;
+    await yieldThread();
   }
 }
 
@@ -141,40 +148,29 @@ async function deliverFrame(
   const { partition, frameNo } = header;
   if (previous !== cursor.frames[partition]) throw expired();
   const messages = committedMessages(frame, partition, ports.partitions);
-  const read: FrameMessages["read"] = (offset) => {
-    const message = decodeMessage(frame, offset);
-    return ports.tombstones.known.hides(message, header, logPosition(frameNo, offset))
-      ? undefined
-      : message;
-  };
-  await deliverMessages(subscriber, cursor, { partition, frame: frameNo, messages, read }, ports);
-}
-
-interface FrameMessages {
-  readonly partition: number;
-  readonly frame: number;
-  readonly messages: readonly { readonly offset: number }[];
-  /** Returns undefined for a message of a deleted actor. */
-  readonly read: (offset: number) => MessageEvent["message"] | undefined;
-}
-
-async function deliverMessages(
-  subscriber: MessageSubscriber,
-  cursor: LogCursor,
-  { partition, frame, messages, read }: FrameMessages,
-  ports: CatchUpPorts,
-): Promise<void> {
-  const taken = cursor.partition === partition ? cursor.messages : 0;
-  cursor.partition = partition;
-  for (let i = taken; i < messages.length; i++) {
-    cursor.messages = i + 1;
-    const message = read(messages[i]!.offset);
-    if (message === undefined) continue;
-    const event = { message, partition, frame, resumeToken: ports.tokenOf(cursor) };
-    if (ports.matches(event)) await deliver(subscriber, event, ports);
-    if (ports.hasLeft()) return;
+  for (const [event, offset] of eventsOf(header, frame, messages, cursor, ports)) {
+    if (ports.tombstones.known.hides(event.message, header, logPosition(frameNo, offset))) continue;
+    await deliver(subscriber, event, ports);
   }
-  cursor.frames[partition] = frame;
+}
+
+/** Yields the frame's matching messages after the cursor. The cursor passes a message when the caller asks for the next one. */
+function* eventsOf(
+  { partition, frameNo }: { readonly partition: number; readonly frameNo: number },
+  bytes: Buffer,
+  messages: readonly { readonly offset: number }[],
+  cursor: LogCursor,
+  ports: CatchUpPorts,
+): Generator<readonly [event: MessageEvent, offset: number]> {
+  if (cursor.partition !== partition) cursor.messages = 0;
+  for (cursor.partition = partition; cursor.messages < messages.length; cursor.messages++) {
+    const { offset } = messages[cursor.messages]!;
+    const message = decodeMessage(bytes, offset);
+    if (!ports.matches({ message })) continue;
+    const resumeToken = ports.tokenOf({ ...cursor, messages: cursor.messages + 1 });
+    yield [{ message, partition, frame: frameNo, resumeToken }, offset];
+  }
+  cursor.frames[partition] = frameNo;
   cursor.messages = 0;
 }
 

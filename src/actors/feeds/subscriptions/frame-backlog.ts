@@ -1,15 +1,17 @@
 /**
  * Buffers the frames that are published while a subscriber reads the log. On a busy node, each read ends with new frames to
- * read, so the log alone would never make it live.
+ * read, so the log alone would never make the subscription live.
  */
 import { Queue } from "../../../base/collections/queue.ts";
 import type { CommittedMessages } from "../../worker/from-worker.ts";
 
 /** Beyond this, the oldest frames are dropped, and the subscriber reads them from the log. */
 const BYTES_MAX = 32 * 1024 * 1024;
-const FRAME_OVERHEAD_BYTES = 512;
+/** Estimated memory of the objects for a frame, and for each message. */
+const OVERHEAD_BYTES = { frame: 512, message: 48 };
 
-const bytesOf = ({ bytes }: CommittedMessages): number => bytes.length + FRAME_OVERHEAD_BYTES;
+const bytesOf = ({ bytes, messages }: CommittedMessages): number =>
+  bytes.length + OVERHEAD_BYTES.frame + messages.length * OVERHEAD_BYTES.message;
 
 export class FrameBacklog {
   readonly #frames = new Queue<CommittedMessages>();

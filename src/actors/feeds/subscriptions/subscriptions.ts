@@ -22,7 +22,7 @@ import type { MessageEvent, MessageFilter, MessageSubscriber } from "../../contr
 import type { CommittedMessages } from "../../worker/from-worker.ts";
 import type { FrameWatcher, PartitionFrames } from "../../pool/calls/message-feed.ts";
 
-/** Limit on subscribers that read missed messages at the same time. Each keeps a few megabytes of every partition's log in memory. */
+/** Limit on subscribers that read missed messages at the same time. Each keeps a few megabytes of every partition's log in memory, and a backlog. */
 const CATCHING_UP_MAX = 4;
 /**
  * A partition's first report is late after this time. Its owner may then have missed the request to report frames, and committed messages
@@ -228,7 +228,7 @@ export class Subscriptions implements FrameWatcher {
   }
 }
 
-function matches(filter: MessageFilter, { message }: MessageEvent): boolean {
+function matches(filter: MessageFilter, { message }: Pick<MessageEvent, "message">): boolean {
   const { address = "", performatives = [], conversationId, replies } = filter;
   if (replies && (message.sender !== replies.actor || message.receiver !== replies.client)) {
     return false;

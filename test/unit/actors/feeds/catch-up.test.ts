@@ -58,12 +58,16 @@ class Partitions {
   }
 
   /** Appends a frame with messages of these ids to the log. Returns the function that publishes it. */
-  commit(partition: number, timeMs: number, ids: readonly string[]): () => void {
-    const writer = new FrameWriter(4096);
+  commit(partition: number, timeMs: number, ids: readonly string[], contentBytes = 1): () => void {
+    const writer = new FrameWriter(4096 + contentBytes);
     const packed: Buffer[] = [];
     for (const id of ids) {
       const fields = { id, sender: "client", receiver: addresses[partition]! };
-      const envelope = encodeEnvelope({ ...fields, flags: FLAG_CLIENT, content: Buffer.from("x") });
+      const envelope = encodeEnvelope({
+        ...fields,
+        flags: FLAG_CLIENT,
+        content: Buffer.alloc(contentBytes),
+      });
       writer.accepted(0, 0, 0, 0, envelope, 0, envelope.length);
       packed.push(envelope);
     }
@@ -258,6 +262,11 @@ test("more subscribers than may catch up at once become live, although each read
   const partitions = new Partitions();
   const live = partitions.subscribe();
   for (const partition of [0, 1]) partitions.commit(partition, 10, [`first ${partition}`])();
+  // The actor was deleted once, and has new messages.
+  await partitions.tombstones.change([tombstoneIdOf(addresses[1]!)], () => ({
+    atMs: 5,
+    positions: {},
+  }));
   let reads = 0;
   partitions.duringScan = () => {
     if (++reads > 100) return;
@@ -271,8 +280,9 @@ test("more subscribers than may catch up at once become live, although each read
   }
   expect(reads).toBeLessThan(100);
   partitions.commit(0, 1000, ["last"])();
-  const places = (events: MessageEvent[]) => events.map((one) => [one.message.id, one.resumeToken]);
-  expect(places(resumed[0]!.seen)).toEqual(places(live.seen.slice(1)));
+  const positions = (events: MessageEvent[]) =>
+    events.map((one) => [one.message.id, one.resumeToken]);
+  expect(positions(resumed[0]!.seen)).toEqual(positions(live.seen.slice(1)));
   for (const { seen } of resumed)
     expect(idsOf(seen).sort()).toEqual(idsOf(live.seen.slice(1)).sort());
 });
@@ -309,4 +319,13 @@ test("a catch-up hides the messages of an actor that is deleted meanwhile", asyn
     partitions.commit(0, 30, ["last"])();
   });
   expect(ids).toEqual(["missed", "last"]);
+});
+
+test("frames that overflow the backlog of a catch-up are read from the log", async () => {
+  const many = Array.from({ length: 40 }, (_, n) => String(n));
+  const ids = await resumedAround((partitions) => {
+    for (const id of many) partitions.commit(0, 20, [id], 1024 * 1024)();
+    partitions.commit(0, 30, ["last"])();
+  });
+  expect(ids).toEqual(["missed", ...many, "last"]);
 });
