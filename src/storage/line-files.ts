@@ -52,7 +52,9 @@ export class LineFiles {
   /** The name whose files are being deleted. */
   #removing: string | undefined;
   #pendingBytes = 0;
-  #flushing: Promise<void> | undefined;
+  /** End of the queue of flushes and filters, which run one at a time. */
+  #queued = Promise.resolve();
+  #isFlushQueued = false;
 
   private constructor(options: LineFilesOptions) {
     this.#options = options;
@@ -92,13 +94,10 @@ export class LineFiles {
     this.#startFlush();
   }
 
-  /** Removes lines from all files. Resolves when the files are replaced. */
+  /** Removes lines from all files, including lines that wait to be written. Resolves when the files are replaced. */
   async filter(keeps: (line: string) => boolean): Promise<void> {
-    while (this.#flushing !== undefined) await this.#flushing;
-    const filtered = this.#filterAll(keeps);
-    // New lines wait meanwhile.
-    const flush = (): Promise<void> => this.#flush();
-    this.#flushing = filtered.then(flush, flush).finally(() => (this.#flushing = undefined));
+    const filtered = this.#queued.then(() => this.#filterAll(keeps));
+    this.#queued = filtered.catch(() => undefined);
     await filtered;
   }
 
@@ -118,19 +117,24 @@ export class LineFiles {
     }
   }
 
-  /** Resolves when the waiting lines are written. */
+  /** Resolves when the lines that were appended before this call are written. */
   async close(): Promise<void> {
-    await this.#flushing;
+    await this.#queued;
   }
 
   #startFlush(): void {
-    this.#flushing ??= this.#flush().finally(() => (this.#flushing = undefined));
+    if (this.#isFlushQueued) return;
+    this.#isFlushQueued = true;
+    this.#queued = this.#queued.then(() => this.#flush());
   }
 
-  /** Writes waiting lines until none are left. Lines that arrive during a write are written together afterwards. */
+  /** Writes each waiting name only once, so that steady traffic can't starve `filter` and `close`. */
   async #flush(): Promise<void> {
     await nextTurn();
-    for (const [name, { isRemoved, lines }] of this.#pending) {
+    this.#isFlushQueued = false;
+    const names = [...this.#pending.keys()];
+    for (const name of names) {
+      const { isRemoved, lines } = this.#pending.get(name)!;
       this.#pending.delete(name);
       for (const line of lines) this.#pendingBytes -= bytesOf(line);
       try {

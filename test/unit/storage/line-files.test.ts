@@ -131,3 +131,40 @@ test("files of others are left alone", async () => {
   await append(files, "default/a", ["one"]);
   expect(readFileSync(join(directory, "README"), "utf8")).toBe("mine");
 });
+
+test.each([
+  ["filter", (files: LineFiles) => files.filter((line) => line !== "erased"), ["kept"]],
+  ["close", (files: LineFiles) => files.close(), ["erased", "kept"]],
+])("%s waits for earlier lines, but not for later ones", async (_, call, expected) => {
+  // Each write of this name fails, and the report appends the next line before the flush continues.
+  let left = 100;
+  const more = (): void => {
+    if (left-- > 0) files.append("no/such/folder", "more");
+  };
+  const files = await LineFiles.open({
+    directory,
+    bytesMax: 1000,
+    totalBytesMax: 1000,
+    lost: more,
+  });
+  more();
+  files.append("default/a", "erased");
+  files.append("default/a", "kept");
+  await call(files);
+  expect(left).toBeGreaterThan(0);
+  expect(files.read("default/a")).toEqual(expected);
+  left = 0;
+  await files.close();
+});
+
+test("writes lines that arrive during a filter, even if the filter fails", async () => {
+  const files = await open();
+  files.append("default/a", "one");
+  const filtered = files.filter(() => {
+    files.append("default/a", "two");
+    throw new Error("failed");
+  });
+  await expect(filtered).rejects.toThrow("failed");
+  await files.close();
+  expect(files.read("default/a")).toEqual(["one", "two"]);
+});
