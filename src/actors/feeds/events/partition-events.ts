@@ -51,11 +51,15 @@ export class PartitionEvents {
   private mustScan = true;
   /** True if the events of all committed frames were delivered. */
   private isIdle = false;
-  /** True once delivery has reached the log end for the first time. Before that, `floor` misses the needs of unread events. */
-  hasCaughtUp = false;
+  /** The log end at the first scan. Later frames are reported to `committed`. */
+  private firstLogEnd: number | undefined;
+  private newestReported = 0;
   failure: string | undefined;
-  /** Number of the oldest frame with a message whose handler emitted an undelivered event. */
-  private lowestMessageFrame = Infinity;
+  /**
+   * The oldest frame with a message that the events up to frame `upTo` need (`older`), and that later events need (`newer`).
+   * Two generations let the floor advance while delivery stays behind, with constant memory for any backlog.
+   */
+  private needs = { upTo: 0, older: Infinity, newer: Infinity };
   /** Ids already delivered from the current frame. A retry skips them, as it may come after the receiver's deduplication window. */
   private readonly delivered = new Set<string>();
   private wake: () => void = () => undefined;
@@ -71,9 +75,14 @@ export class PartitionEvents {
     this.running = this.run();
   }
 
+  /** True once the frames from before the start were delivered. Before that, `floor` misses the needs of unread events. */
+  get hasCaughtUp(): boolean {
+    return this.cursor >= (this.firstLogEnd ?? Infinity);
+  }
+
   /** Number of the oldest frame that the log must keep; Infinity if it need not keep any. */
   get floor(): number {
-    return this.isIdle ? Infinity : Math.min(this.cursor + 1, this.lowestMessageFrame);
+    return this.isIdle ? Infinity : Math.min(this.cursor + 1, this.needs.older, this.needs.newer);
   }
 
   /** Queues the partition's next durable frame. Copies its events, because the frame's memory is reused afterwards. */
@@ -87,8 +96,11 @@ export class PartitionEvents {
       return;
     }
     this.isIdle = false;
+    // The events of a frame that was not reported may need any message.
+    if (frameNo > Math.max(this.cursor, this.newestReported) + 1) this.needs.newer = 0;
+    this.newestReported = frameNo;
     for (const { messagePosition } of events) {
-      this.lowestMessageFrame = Math.min(this.lowestMessageFrame, sequenceOf(messagePosition));
+      this.needs.newer = Math.min(this.needs.newer, sequenceOf(messagePosition));
     }
     if (this.queuedBytes + next.bytes > QUEUED_BYTES_MAX) {
       this.queue.length = 0;
@@ -135,9 +147,8 @@ export class PartitionEvents {
       if (this.isStopped()) return;
       if (next === undefined) {
         this.isIdle = true;
-        this.hasCaughtUp = true;
         this.failure = undefined;
-        this.lowestMessageFrame = Infinity;
+        this.needs.older = this.needs.newer = Infinity;
         await this.woken();
       } else if (next.frameNo > this.cursor + 1) this.mustScan = true;
       else {
@@ -167,6 +178,7 @@ export class PartitionEvents {
     this.mustScan = false;
     const { log } = this.ports;
     const to = await log.lastSequence(this.partition);
+    this.firstLogEnd ??= to;
     const range = { partition: this.partition, from: this.cursor + 1, to };
     for await (const { frame } of scanInTimeOrder(log, [range], (gap) => this.warnOfGap(gap))) {
       await this.deliverFrame(frameEventsOf(frame));
@@ -218,6 +230,9 @@ export class PartitionEvents {
     this.delivered.clear();
     this.failure = undefined;
     this.cursor = Math.max(this.cursor, frameNo);
+    if (this.cursor >= this.needs.upTo) {
+      this.needs = { upTo: this.newestReported, older: this.needs.newer, newer: Infinity };
+    }
   }
 
   /** Reads the emitting actor's address from the message that it handled. Undefined if that message is no longer readable. */
