@@ -3,20 +3,31 @@
  * are sent from memory when their frame is committed.
  *
  * Owns, for each destination partition, the number of the message from which to continue.
- * 1. While a destination catches up from the log, no messages are sent to it from memory. Therefore messages arrive in
- *    the order of their numbers.
+ * 1. While a destination catches up from the log, new messages wait in a bounded buffer, or in the log if that is full.
+ *    Therefore messages arrive in the order of their numbers.
  * 2. Only messages from committed frames are sent.
  */
+import { ownCopyOf } from "../../base/bytes.ts";
 import type { FrameRange } from "../../storage/index.ts";
 import type { PartitionProcessor } from "./processor.ts";
 import { offsetOf, sequenceOf } from "./state/turn-index.ts";
 
 const CATCH_UP_ENTRIES_MAX = 1024;
+/** Limit for all destinations together. */
+const BUFFERED_BYTES_MAX = 4 * 1024 * 1024;
+/** Estimated memory in bytes that a buffered message uses in addition to its envelope. */
+const MESSAGE_BYTES = 256;
 
 export interface OutboxCatchUpPorts {
   /** Reads envelopes from the partition's log. */
   read(partition: number, ranges: readonly FrameRange[], done: (pieces: Buffer[]) => void): void;
   relay(source: number, destination: number, n: number, envelope: Buffer): void;
+}
+
+/** Messages with consecutive numbers. */
+interface BufferedMessages {
+  readonly firstN: number;
+  readonly envelopes: Buffer[];
 }
 
 export class OutboxCatchUp {
@@ -26,6 +37,8 @@ export class OutboxCatchUp {
   private readonly catchingUp = new Map<number, number>();
   /** Number of the oldest unacknowledged message at the last call of `probe`, by destination partition. */
   private readonly probed = new Map<number, number>();
+  private readonly buffered = new Map<number, BufferedMessages>();
+  private bufferedBytes = 0;
   private isClosed = false;
 
   constructor(processor: PartitionProcessor, ports: OutboxCatchUpPorts) {
@@ -40,6 +53,22 @@ export class OutboxCatchUp {
 
   isLive(destination: number): boolean {
     return !this.catchingUp.has(destination);
+  }
+
+  /**
+   * Copies a message that has just committed for a destination that is not live. Otherwise each read would leave
+   * messages for another read, and a busy destination would never become live.
+   */
+  buffer(destination: number, n: number, frame: Buffer, offset: number, length: number): void {
+    const isBeingRead = n < this.catchingUp.get(destination)!;
+    if (isBeingRead || this.bufferedBytes + MESSAGE_BYTES + length > BUFFERED_BYTES_MAX) return;
+    const { firstN, envelopes } = this.buffered.getOrInsert(destination, {
+      firstN: n,
+      envelopes: [],
+    });
+    if (n !== firstN + envelopes.length) return;
+    envelopes.push(ownCopyOf(frame, offset, length));
+    this.bufferedBytes += MESSAGE_BYTES + length;
   }
 
   /**
@@ -68,12 +97,15 @@ export class OutboxCatchUp {
   private next(destination: number): void {
     const { processor } = this;
     const n = this.catchingUp.get(destination)!;
+    const buffered = this.buffered.get(destination);
     const entries = processor.state
       .outbox(destination)
       .from(n, CATCH_UP_ENTRIES_MAX)
+      .filter((entry) => entry.n < (buffered?.firstN ?? Infinity))
       .filter((entry) => sequenceOf(entry.position) <= processor.frames.committedFrameNo);
     if (entries.length === 0) {
-      this.catchingUp.delete(destination);
+      if (buffered === undefined) this.catchingUp.delete(destination);
+      else this.sendBuffered(destination, buffered);
       return;
     }
     const ranges = entries.map(({ position, length }) => ({
@@ -89,5 +121,16 @@ export class OutboxCatchUp {
       });
       this.next(destination);
     });
+  }
+
+  private sendBuffered(destination: number, { firstN, envelopes }: BufferedMessages): void {
+    this.buffered.delete(destination);
+    // Set before sending, because a destination in this worker may call `resendFrom` at once.
+    this.catchingUp.set(destination, firstN + envelopes.length);
+    envelopes.forEach((envelope, i) => {
+      this.bufferedBytes -= MESSAGE_BYTES + envelope.length;
+      this.ports.relay(this.processor.id, destination, firstN + i, envelope);
+    });
+    this.next(destination);
   }
 }

@@ -29,8 +29,9 @@ export class Relays {
     frame: Buffer,
   ): void {
     for (const { destination, n, offset, length } of outbound) {
-      if (n > 0 && !catchUp.isLive(destination)) continue;
-      this.send(processor.id, destination, n, frame, offset, length);
+      if (n > 0 && !catchUp.isLive(destination))
+        catchUp.buffer(destination, n, frame, offset, length);
+      else this.send(processor.id, destination, n, frame, offset, length);
     }
     for (const [source, n] of accepted) this.acknowledge(source, processor.id, n);
   }
