@@ -1,7 +1,6 @@
 /** Reads the variables and objects of a program in Python from its memory, with closures and the caches of functions. No guest code runs. */
 import { BoundedMemory } from "./bounded-memory.ts";
 import {
-  AUTHOR,
   type Content,
   EMPTY_TYPE,
   entryKey,
@@ -18,6 +17,14 @@ import {
 import { upcomingItems } from "./python-iterators.ts";
 import * as at from "./python-layout.ts";
 import { type Entry, OBJECT, POINTER_BYTES, PythonValues, TYPE_FLAG } from "./python-layout.ts";
+import {
+  hasNoData,
+  isDerived,
+  isLoggerOrLock,
+  OF_MODULE,
+  OF_PROCESS,
+  SPECIAL_NAME,
+} from "./python-ignored.ts";
 import { type PythonType, PythonTypes } from "./python-types.ts";
 
 /** Addresses are multiples of 4. These marks ask for the globals of a module, and for the results that a function has cached. */
@@ -32,19 +39,6 @@ export const WITHOUT_ARGUMENTS = entryKey(plain("tuple", "[]"));
 /** A further slot for each entry whose key is the address of its value. In another memory, the same number finds nothing. */
 export const ID_AS_KEY = `${KEY.field}id() of its value`;
 
-/** Attributes of modules and classes that Python and its libraries keep for themselves. */
-const SPECIAL_NAME = /^(__\w+__|_[a-z]\w*[a-z]_|_abc_impl)$/;
-/** In the author's modules, only these are ignored. */
-const OF_MODULE =
-  /^__(name|doc|package|loader|spec|file|path|cached|builtins|annotations|warningregistry)__$/;
-/** Classes whose objects have no state that outlasts a handler. */
-const WITHOUT_DATA =
-  /^(logging\.|_?thread\.(?!_local)|threading\.(?!Event)|asyncio\.(locks\.(?!Event)|events\.|base_events\.)|concurrent\.futures\.thread|typing\.(?!Generic$|Protocol$)|_abc\.|operator\.|_contextvars\.(?!Context$)|_csv\.writer$|types\.(GenericAlias|UnionType)|\w+[_-](descriptor|wrapper)$|_?collections\._tuplegetter|code$|ellipsis$|NotImplementedType$|traceback$|frame$)|^pydantic_core\.[\w.]*(Url|UndefinedType|Validator|Serializer)$/;
-/** Loggers and locks have no data, except in attributes that are not among their own. */
-const LOGGER_OR_LOCK =
-  /^(logging\.\w*(Logger|Handler)|asyncio\.locks\.\w+|threading\.\w*(Condition|Semaphore))$/;
-const OF_LOGGER_OR_LOCK =
-  /^(_|(name|level|parent|propagate|handlers|disabled|filters|manager|formatter|stream|terminator|lock|locked|acquire|release)$)/;
 /** Classes in C whose objects consist of their members and their `__dict__`. */
 const WITH_MEMBERS = new Set([
   ...["types.SimpleNamespace", "_thread._local", "method", "functools.partial", "slice", "range"],
@@ -56,11 +50,6 @@ const WITHOUT_POINTERS = /^(complex|range_iterator|_random\.Random|pydantic_core
 const VALUE =
   /^(method|slice|range|complex|frozenset|tuple|str|int|float|bytes|re\.|zoneinfo\.|datetime\.|decimal\.|weakref\.|mappingproxy|pydantic_core\.)/;
 const VALUE_AS_KEY = /^(uuid\.UUID|pathlib\._local\.\w+Path)$/;
-const OF_PROCESS = {
-  random: ["_inst"],
-  sys: ["stdout", "stderr", "modules"],
-  "jinja2.lexer": ["_lexer_cache"],
-};
 /** Nested tuples in a key are read to this depth. */
 const KEY_DEPTH_MAX = 8;
 
@@ -71,9 +60,7 @@ export class PythonHeap implements Heap {
   /** The globals of each module, by its name. A module comes after those that it imports. */
   readonly #modules = new Map<string, number>();
   readonly #ownFiles = new Map<string, string>();
-  /** Objects of libraries that each instance sets up for itself. */
   readonly #ofProcess = new Set<number | undefined>();
-  readonly #withoutData = new Map<PythonType, boolean>();
   #variables: Variable[] | undefined;
 
   constructor(bytes: Buffer) {
@@ -147,24 +134,12 @@ export class PythonHeap implements Heap {
     if (scalar !== undefined) return scalar;
     if (type.isEnum) return this.memory.constant(() => this.#member(address, type));
     if (type.native === "module") return plain("module", "");
-    if (
-      this.#hasNoData(type) &&
-      LOGGER_OR_LOCK.test(type.lineage[0]!) &&
-      this.#ownSlots(address, type).keys.length > 0
-    )
-      return address;
+    if (isLoggerOrLock(type) && this.#ownSlots(address, type).keys.length > 0) return address;
     if (type.native === "type") {
       const { origin, name } = this.#types.at(address);
       return origin === RUNTIME ? plain("class", name) : address;
     }
-    return this.#hasNoData(type) || this.#ofProcess.has(address) ? plain(type.name, "") : address;
-  }
-
-  #hasNoData(type: PythonType): boolean {
-    return this.#withoutData.getOrInsertComputed(
-      type,
-      () => type.origin !== AUTHOR && type.lineage.some((name) => WITHOUT_DATA.test(name)),
-    );
+    return hasNoData(type) || this.#ofProcess.has(address) ? plain(type.name, "") : address;
   }
 
   /** Returns the value of an object whose base is an immutable type without parts. */
@@ -269,17 +244,7 @@ export class PythonHeap implements Heap {
   #ownSlots(address: number, type: PythonType): Slots {
     const slots = new Slots();
     const add = (name: string, value: number): void => {
-      // A path computes all its other attributes from this one.
-      if (type.lineage.includes("pathlib._local.PurePath") && name !== "_raw_paths") return;
-      // A network of `ipaddress` caches what it computes from its address and mask.
-      if (
-        /^(hostmask|broadcast_address)$/.test(name) &&
-        type.lineage.some((one) => one.startsWith("ipaddress."))
-      )
-        return;
-      if (this.#hasNoData(type) && OF_LOGGER_OR_LOCK.test(name)) return;
-      // Compiled templates start empty in each version.
-      if (name === "cache" && type.lineage.includes("jinja2.environment.Environment")) return;
+      if (isDerived(type, name)) return;
       if (/^__pydantic_(extra|private)__$/.test(name) && this.#types.of(value).native === "dict")
         this.#addNamespace(slots, value);
       else if (!/^__(?!func__|self__)\w+__$|^default_factory$/.test(name))
