@@ -58,19 +58,21 @@ def handle(message, ctx):
 /** All programs share one runtime, so it needs the files that only some programs get. */
 const OPTIONAL_PARTS = "import caxton.vectors\nmigrations = []";
 
-const runtime = collectPython(
-  new Map(OWN_FILES.map((path) => [path, path === "agent.py" ? HANDLER : OPTIONAL_PARTS])),
-  Infinity,
-);
-if (runtime.kind === "failed") throw new Error(runtime.findings[0]!.message);
-const runtimeProgram = runtime.program;
+function collected(hasApp: boolean) {
+  const others = OPTIONAL_PARTS + (hasApp ? "\napp = None" : "");
+  const files = new Map(OWN_FILES.map((path) => [path, path === "agent.py" ? HANDLER : others]));
+  const runtime = collectPython(files, Infinity);
+  if (runtime.kind === "failed") throw new Error(runtime.findings[0]!.message);
+  return runtime;
+}
+
 const limits = {
   memoryPagesMax: PAGES,
   tableElementsMax: 100_000,
   callDepthMax: 10_000,
   moduleBytesMax: Infinity,
 };
-const { bytes, info } = runStaticStage(runtime.module, limits, "python").module!;
+const { bytes, info } = runStaticStage(collected(false).module, limits, "python").module!;
 const interpreter: LoadedModule = {
   module: new WebAssembly.Module(bytes),
   bytes,
@@ -90,11 +92,11 @@ const fresh = instantiate().image().pages;
 const compiler = instantiate();
 compiler.initialize(FUEL);
 const initialised = compiler.image();
-const preparedImages = new Map<string | undefined, MemoryImage>();
+const preparedImages = new Map<string, MemoryImage>();
 
 /** Returns the memory with the runtime of an earlier commit, or with today's. */
-function prepared(commit: string | undefined): MemoryImage {
-  return preparedImages.getOrInsertComputed(commit, () => {
+function prepared(commit: string | undefined, hasApp: boolean): MemoryImage {
+  return preparedImages.getOrInsertComputed(JSON.stringify([commit, hasApp]), () => {
     const git = (...args: string[]): string =>
       execFileSync("git", args, { cwd: RUNTIME, encoding: "utf8" });
     const paths = commit ? git("ls-tree", "-r", "--name-only", commit).trim().split("\n") : [];
@@ -105,7 +107,7 @@ function prepared(commit: string | undefined): MemoryImage {
         const own = path.endsWith("own.py") ? `OWN = {*${JSON.stringify(OWN_FILES)}}\n` : "";
         return [path, git("show", `${commit}:./${path}`) + own] as const;
       });
-    const compiled = compile(Buffer.concat([runtimeProgram, packed(earlier)]));
+    const compiled = compile(Buffer.concat([collected(hasApp).program, packed(earlier)]));
     const instance = instantiate();
     instance.restore(initialised);
     instance.adapter.prepare!(compiled);
@@ -163,7 +165,7 @@ function build(program: Program, pages: number, commit: string | undefined): Ver
       ? interpreter
       : { ...interpreter, module: largerModule(interpreter, PAGES, pages) };
   const files = typeof program === "string" ? { "agent.py": program } : program;
-  const image = prepared(commit);
+  const image = prepared(commit, /\bapp\b/.test(files["agent.py"]!));
   const compiled = compile(
     packed(Object.entries({ ...files, "agent.py": HANDLER + files["agent.py"]! })),
   );

@@ -144,3 +144,25 @@ test("a task of the top level runs again only if its variable is dropped", () =>
   expect(actor.upgrade(code, { drop: ["rows"] }).lost).toEqual([]);
   expect(actor.run("rows")).toBe("[1]");
 });
+
+test.for([
+  ["reset()", "pass", ["rows"]],
+  ["for _ in range(2): await asyncio.sleep(0)\n    rows = []", "pass", ["rows"]],
+  ["reset()", "reset()", []],
+  ["pass", "rows = []", []],
+] as const)("a worker that begins with %j and repeats %j loses %j", ([setUp, work, lost]) => {
+  const code = `import asyncio
+rows = []
+def reset():
+    global rows; rows = []
+async def worker():
+    global rows
+    ${setUp}
+    while True:
+        await asyncio.Future()
+        ${work}
+asyncio.ensure_future(worker())`;
+  const actor = actorAfter(code, "0");
+  actor.run("rows.append(1)");
+  expect(actor.upgrade(code).lost.map(({ name }) => name)).toEqual(lost);
+});

@@ -196,3 +196,78 @@ test("a setting takes an edit although the old startup assigned its initial valu
   const { actor } = restarted(starlette("table['model'] = '«a|b»'", "\ntable['model'] = 'a'"), "0");
   expect(actor.run("table")).toBe("{'model': 'b'}");
 });
+
+/** The startup is the body of an async function, with ⏎ for line breaks. */
+const plain = (top: string, startup: string) =>
+  versions(`import asyncio, uuid, collections
+${top.replaceAll("⏎", "\n")}
+async def app(scope, receive, send):
+    global x
+    if scope["type"] == "http":
+        await send({"type": "http.response.start", "status": 200})
+        return await send({"type": "http.response.body"})
+    ${startup.replaceAll("⏎", "\n    ")}`);
+
+// The top level, the startup, a handler's change, a view, and its value after each of two upgrades.
+const STARTUPS = `
+x = None ¦ x = «False|True» ¦ x = False ¦ x ¦ False
+x = None ¦ x = {'dark': «False|True»} ¦ x['dark'] = False ¦ x ¦ {'dark': False}
+x = None ¦ x = {'dark': «False|True»} ¦ x['dark'] ¦ x ¦ {'dark': True}
+x = 5 ¦ «pass|x = 9» ¦ x = 5 ¦ x ¦ 5
+x = 5 ¦ x = «5|9» ¦ 0 ¦ x ¦ 9
+x = None ¦ «pass|x = 'admin'» ¦ x = 'ann' ¦ x ¦ 'ann'
+pass ¦ «pass|x = 'admin'» ¦ x = 'ann' ¦ x ¦ 'ann'
+x = {}⏎async def load(k): x[k] = [] ¦ await asyncio.gather(load('a'), load('b')) ¦ x['a'].append(1) ¦ x ¦ {'a': [1], 'b': []}
+x = {}⏎async def load(k): x[k] = [] ¦ await asyncio.create_task(load('a')) ¦ x['a'].append(1) ¦ x ¦ {'a': [1]}
+x = [] ¦ x.extend(['a', 'b']) ¦ x.append(1) ¦ x ¦ ['a', 'b', 1]
+x = [] ¦ x.extend(['a', 'b']) ¦ x.remove('a') ¦ x ¦ ['b']
+x = [] ¦ x.extend(['a', 'b']) ¦ x.clear() ¦ x ¦ []
+x = [] ¦ x.extend(['a', «|'c', »'b']) ¦ x.append(1) ¦ x ¦ ['a', 'b', 1, 'c']
+x = [] ¦ x.extend(k for k in 'ab«|c»' if k not in x) ¦ x.append(1) ¦ x ¦ ['a', 'b', 1, 'c']
+x = [] ¦ «pass|x.append('a')» ¦ x.append(1) ¦ x ¦ [1, 'a']
+x = [] ¦ x.insert(0, {'id': uuid.uuid4()}) ¦ x.append(1) ¦ len(x) ¦ 2
+x = collections.deque(maxlen=2) ¦ x.append('a') ¦ x.extend([1, 2]) ¦ [*x] ¦ [1, 2]
+x = []; y = {} ¦ y['a'] = {'n': 0}; x.append(y['a']) ¦ x.append(1) ¦ x[0] is y['a'], len(x) ¦ (True, 2)
+x = {} ¦ x[uuid.uuid4().hex] = {} ¦ x['b'] = {} ¦ len(x) ¦ 2
+x = {} ¦ x[len(x)] = {} ¦ x[1] = {} ¦ len(x) ¦ 2
+x = {} ¦ x[1] = {'n': «1|2»}«|; x[2] = {}» ¦ x[3] = {} ¦ x ¦ {1: {'n': 2}, 3: {}, 2: {}}
+x = {} ¦ x[0, 0] = 'free' ¦ x[0, 0] = 'ann' ¦ x ¦ {(0, 0): 'ann'}
+x = set() ¦ x.update('ab«|c»') ¦ x.remove('a') ¦ sorted(x) ¦ ['b', 'c']
+x = {}; y = [] ¦ for t in x, y: t.clear()⏎x['a'] = 1 ¦ x['b'] = 2; y.append(3) ¦ x, y ¦ ({'a': 1, 'b': 2}, [3])
+x = [] ¦ x.clear(); x.append(«1|2») ¦ 0 ¦ x ¦ [2]
+x = [] ¦ x[:] = ['a'] ¦ x.append(1) ¦ x ¦ ['a', 1]
+x = [] ¦ x[:] = ['«a|b»'] ¦ 0 ¦ x ¦ ['b']
+x = [] ¦ x[:] = [n for n in x if n > 1] ¦ x.extend([1, 2]) ¦ x ¦ [2]
+x = []; y = [] ¦ y.extend(x); x.clear() ¦ x.append(1); y.append(1) ¦ x, y ¦ ([], [1, 1])
+x = [{'id': 1}]⏎def sell(): x[0]['stock'] -= 1 ¦ for r in x: r['stock'] = 9; r['tag'] = '«a|b»' ¦ sell() ¦ x ¦ [{'id': 1, 'stock': 8, 'tag': 'b'}]
+x = {} ¦ for r in x.values(): r['online'] = False ¦ x['ann'] = {'online': True} ¦ x ¦ {'ann': {'online': False}}
+x = {} ¦ x['n'] = 0⏎for _ in range(3000): await asyncio.sleep(0) ¦ x.update(dict.fromkeys(range(20000)), n=1) ¦ x['n'] ¦ 1
+x = None; y = []⏎async def work(): y[:] = [len(x)] ¦ x = []; asyncio.create_task(work()); await asyncio.sleep(0); x.append('a') ¦ x.append(1) ¦ x, y ¦ (['a', 1], [2])
+x = asyncio.Semaphore(1) ¦ await send({'type': 'lifespan.startup.complete'}); await asyncio.Future() ¦ x.release() ¦ x._value ¦ 2
+x = 0 ¦ scope['state']['jobs'] = [{'ids': (n for n in ())}] ¦ x = 1 ¦ x ¦ 1`;
+
+test.for(STARTUPS.trim().split("\n"))("a startup and data: %s", (row) => {
+  const [top, startup, change, view, value] = row.split(" ¦ ");
+  const [old, next] = plain(top!, startup!);
+  const actor = new PythonActor(old);
+  request(actor, "/a");
+  actor.run(`global x; ${change!}`, "0");
+  for (let round = 0; round < 2; round++) {
+    expect(actor.upgrade(next).lost).toEqual([]);
+    request(actor, "/b");
+    expect(actor.run(view!)).toBe(value);
+  }
+});
+
+test("after an earlier release, a plain value is data if another function assigns it", () => {
+  const [old, next] = plain(
+    "x = None; y = {}⏎def sell():⏎    global x; x -= 1",
+    "x = 10; y['admin_id'] = «7|3»",
+  );
+  const actor = new PythonActor(old, 320, "34f44d5d");
+  request(actor, "/a");
+  actor.run("sell()");
+  expect(actor.upgrade(next).lost).toEqual([]);
+  request(actor, "/b");
+  expect(actor.run("x, y")).toBe("(9, {'admin_id': 3})");
+});

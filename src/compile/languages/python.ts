@@ -40,6 +40,7 @@ const VECTORS_IMPORT =
   /^[ \t]*(?:(?:from|import)\s[^#\n]*\bcaxton\.vectors|from caxton import\s*(?:\([^)]*|[^#\n]*)\bvectors)\b/m;
 /** Included only in programs that may have migrations, because even code that is never imported takes memory in each actor. */
 const OF_MIGRATIONS = ["caxton/upgrade/migration_inputs.py", "caxton/upgrade/migrated_slots.py"];
+const OF_APPS = "caxton/upgrade/startup/";
 const FILES_MAX = 50_000;
 
 /** Maps the Python names of the functions that the server calls to their export names. */
@@ -91,7 +92,10 @@ export function collectPython(
   );
   const mayMigrate = files.values().some((source) => source.includes("migrations"));
   const unused = [...(hasVectors ? [] : [VECTORS]), ...(mayMigrate ? [] : OF_MIGRATIONS)];
-  const runtime = runtimeFiles(library).filter(([path]) => !unused.includes(path));
+  if (!files.values().some((source) => /\bapp\b/.test(source))) unused.push(OF_APPS);
+  const runtime = runtimeFiles(library).filter(
+    ([path]) => !unused.some((part) => path.startsWith(part)),
+  );
   const program = packed([
     [entry, text],
     ...inProgram,

@@ -29,6 +29,8 @@ class Loop(asyncio.AbstractEventLoop):
         self._timers = {}
         self._last_timer = 0
         self._exception_handler = None
+        # Replaced while the startup of a web application runs.
+        self.run_handle = events.Handle._run
 
     def run_ready(self) -> bool:
         """Runs all code that can run now. Returns False if there was none."""
@@ -38,7 +40,7 @@ class Loop(asyncio.AbstractEventLoop):
         while ready or self._idle:
             handle = (ready or self._idle).popleft()
             if not handle.cancelled():
-                handle._run()
+                self.run_handle(handle)
         # Otherwise the traceback of a failed task would keep the task, and its exception would not be logged.
         handle = None
         return True

@@ -70,7 +70,7 @@ def _start(_):
     initial.start(_agent.migrations if _migrations else ABSENT)
     remember_tasks()
     if app is not None:
-        from .upgrade.startup import record_state
+        from .upgrade.startup.record import record_state
 
         record_state()
     # The collector would write to each object, so that an actor's image had most of the memory.

@@ -50,7 +50,7 @@ opened_files: set[str] = set()
 # The first values that count as written only because migrations have assigned them, by their paths.
 assumed: dict[str, Any] = {}
 is_started = False
-# The module `startup`, if the program has a web application. Other programs lack it in their memory.
+# The module `startup.record`, if the program has a web application. Other programs lack it in their memory.
 startup: Any = None
 
 

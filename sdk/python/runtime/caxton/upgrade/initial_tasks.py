@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Iterable, Iterator
 from contextvars import ContextVar
 from itertools import pairwise
-from types import CodeType
+from types import CodeType, FunctionType
 from typing import Any
 
 from .files import files, instructions
@@ -40,22 +40,29 @@ def cancel_tasks(ended: list[str], drop: Iterable[str], report: Report) -> Itera
             task.cancel()
             yield code.co_qualname
         elif code.co_name not in dropped:
-            for name in filter(report.kept.__contains__, _reset_by(code)):
+            for name in filter(report.kept.__contains__, _reset_by(code, set())):
                 report.lose(name, "value", f"{name} {_RESET.format(code.co_name)}")
 
 
-def _reset_by(code: CodeType) -> Iterator[str]:
-    """Yields the globals whose data it replaces without reading it. From a loop with an `await` on, that is its work."""
+def _reset_by(code: CodeType, read: set[str]) -> Iterator[str]:
+    """Yields the globals whose data it replaces without reading it. In a loop with an `await`, that is its work."""
     if code.co_filename not in files:
         return
-    steps, read, values = [*instructions(code)], set(), vars(files[code.co_filename].module)
+    steps, values = [*instructions(code)], vars(files[code.co_filename].module)
     waits = [offset for offset, operation, _ in steps if operation in ("GET_AWAITABLE", "GET_ANEXT")]
     # A jump counts pairs of bytes from the end of its own four bytes.
-    loops = [range(offset + 4 - 2 * argument, offset) for offset, operation, argument in steps if operation == "JUMP_BACKWARD"]
-    starts = [loop.start for loop in loops if any(map(loop.__contains__, waits))]
+    jumps = [range(offset + 4 - 2 * argument, offset) for offset, operation, argument in steps if operation == "JUMP_BACKWARD"]
+    # The work is the last loop. Earlier ones may retry a connection.
+    loops = [loop for loop in jumps if any(map(loop.__contains__, waits))]
+    end = min((loop.start for loop in loops if max(one.start for one in loops) in loop), default=len(code.co_code))
+    of_work = {code.co_names[argument >> 1] for at, operation, argument in steps if operation == "LOAD_GLOBAL" and at >= end}
     for (_, loading, loaded), (offset, operation, argument) in pairwise(steps):
-        if operation == "LOAD_GLOBAL":
-            read.add(code.co_names[argument >> 1])
-        elif operation == "STORE_GLOBAL" and (name := code.co_names[argument]) not in read and all(offset < at for at in starts):
+        if offset >= end:
+            return
+        if operation == "LOAD_GLOBAL" and (name := code.co_names[argument >> 1]) not in read:
+            read.add(name)
+            if type(helper := values.get(name)) is FunctionType and name not in of_work:
+                yield from _reset_by(helper.__code__, read)
+        elif operation == "STORE_GLOBAL" and (name := code.co_names[argument]) not in read:
             if loading != "LOAD_CONST" or code.co_consts[loaded] is not values.get(name):
                 yield name

@@ -150,7 +150,7 @@ class Import:
             if name + AS_TASK in stale:
                 self._report.note(name, "has run as a task of the top level. Its edit reaches only new actors, or needs dropOnce")
         if initial.startup:
-            initial.startup.import_slots(header.get("startup"), renames, self._report)
+            initial.startup.import_slots(header.get("startup"), renames, self._drop, self._report)
         gc.enable()
         return self._report
 

@@ -6,6 +6,8 @@ from collections.abc import Callable
 from typing import Any
 
 SEMAPHORES = (asyncio.Semaphore, threading.Semaphore)
+# The name of the task of a web application, which only waits once its startup has ended.
+LIFESPAN = "caxton.lifespan"
 
 # The initial semaphores with their initial counts, by id.
 initial_counts: dict[int, tuple[Any, int]] = {}
@@ -13,7 +15,7 @@ initial_counts: dict[int, tuple[Any, int]] = {}
 
 def has_lasting_count(value: Any) -> bool:
     """A task that the upgrade ends may hold a permit, and would never release it."""
-    return isinstance(value, SEMAPHORES) and not asyncio.all_tasks()
+    return isinstance(value, SEMAPHORES) and all(task.get_name() == LIFESPAN for task in asyncio.all_tasks())
 
 
 def changed_counts() -> list[tuple[Any, int]]:

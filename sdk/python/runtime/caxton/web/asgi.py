@@ -1,6 +1,7 @@
 """Serves an ASGI application, such as one of FastAPI or Starlette: https://asgi.readthedocs.io/en/latest/specs/www.html"""
 
 import asyncio
+import contextvars
 import logging
 import sys
 from collections.abc import Awaitable, Callable
@@ -12,7 +13,8 @@ from ..adapters import quieten
 from ..context import Context
 from ..failure import REFUSED, how_failed
 from ..message import Message
-from ..upgrade import startup
+from ..upgrade.startup import record, steps
+from .entry import is_request
 from .sender import Sender
 
 Event = dict[str, Any]
@@ -54,17 +56,18 @@ class _Lifespan:
         self._settled = asyncio.Event()
         # Belongs to no request, so that it outlasts one that fails.
         self._task = handlers.start_task(handlers.Handler(), self._run(app))  # type: ignore[no-untyped-call]
+        steps.guard(self._task, self._settled.is_set, _is_of_request)
 
     async def started(self) -> dict[str, Any]:
         await self._settled.wait()
         if self.failure is not None:
             raise RuntimeError(f"the lifespan of the app has failed:\n{self.failure}")
-        return startup.state
+        return record.state
 
     async def _run(self, app: App) -> None:
         try:
-            scope = {"type": "lifespan", "asgi": {"version": "3.0"}, "state": startup.state}
-            await startup.keeping_data(app(scope, self._receive, self._send), self._settled.is_set)
+            scope = {"type": "lifespan", "asgi": {"version": "3.0"}, "state": record.state}
+            await app(scope, self._receive, self._send)
         except Exception as error:
             # ASGI lets an application raise if it has no lifespan.
             if self._has_begun and self.failure is None:
@@ -81,6 +84,11 @@ class _Lifespan:
         if event["type"] == "lifespan.startup.failed":
             self.failure = event.get("message", "")
         self._settled.set()
+
+
+def _is_of_request(context: contextvars.Context) -> bool:
+    handler = context.get(handlers._running)
+    return handler is not None and handler.message is not None and is_request(handler.message)
 
 
 class _Exchange:

@@ -12,6 +12,11 @@ from ..upgrade.shapes import note_app
 Handle = Callable[[Message, Context], Any]
 
 
+def is_request(message: Message) -> bool:
+    headers = message._web_headers
+    return "http-method" in headers and "http-socket-event" not in headers
+
+
 def dispatcher_of(agent: ModuleType, app: Any, has_room: bool) -> Handle:
     """Returns the function that takes all messages. `app` is None if the agent has no application."""
     serve: Handle | None = None
@@ -27,13 +32,11 @@ def dispatcher_of(agent: ModuleType, app: Any, has_room: bool) -> Handle:
         room = Room(agent).receive
 
     def dispatch(message: Message, ctx: Context) -> Any:
-        headers = message._web_headers
-        is_socket = "http-socket-event" in headers
+        is_socket = "http-socket-event" in message._web_headers
         if is_socket and room is not None:
             return room(message, ctx)
         has_handle = callable(getattr(agent, "handle", None))
-        is_request = not is_socket and "http-method" in headers
-        if is_request and serve is not None and not (has_handle and ctx.config("caxton.requestsTo") == "handler"):
+        if is_request(message) and serve is not None and not (has_handle and ctx.config("caxton.requestsTo") == "handler"):
             return serve(message, ctx)
         if has_handle:
             return agent.handle(message, ctx)

@@ -6,10 +6,10 @@ from collections.abc import Callable, Iterator
 from itertools import islice
 from typing import Any
 
-from . import initial
-from .shapes import ABSENT, OBJECT, add_items, attributes_of, fields_in, items_of, set_attribute, shapes
-from .targets import field_in
-from .variable import Variable
+from .. import initial
+from ..shapes import ABSENT, ATOMS, OBJECT, add_items, attributes_of, fields_in, items_of, set_attribute, shapes
+from ..targets import field_in
+from ..variable import Variable
 
 # A value from before the startup, and the one that the startup has put in its place.
 Pair = tuple[Any, Any]
@@ -84,7 +84,7 @@ def _with_parts(start: list[Pair], parts_of: Callable[[Any, Any], Iterator[Pair]
 def _fields(old: Any, new: Any) -> Iterator[Pair]:
     """Clients and graphs have none."""
     if shapes[type(new)].kind >= OBJECT and not shapes[type(new)].is_definition:
-        yield from ((field_in(old, key), part) for key, part in dict.items(fields_in(new)))
+        yield from ((field_in(old, key), part) for key, part in dict.items(fields_in(new)) if type(part) not in ATOMS)
 
 
 def _fields_and_items(old: Any, new: Any) -> Iterator[Pair]:

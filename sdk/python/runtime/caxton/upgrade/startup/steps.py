@@ -1,0 +1,62 @@
+"""Tells the steps of a startup from those of handlers and workers, which may run while it waits."""
+
+import asyncio
+from collections.abc import Callable
+from contextvars import Context, ContextVar
+
+from ...handlers import loop
+from ..assignments import unwatched
+from ..semaphores import LIFESPAN
+from . import record
+from .slots import Name
+from .snapshot import Snapshot
+from .statements import watch_clearing
+
+_in_startup: ContextVar[bool] = ContextVar("in_startup")
+# From the first of the steps that have run without a handler between them.
+_snapshot: Snapshot | None = None
+
+
+def guard(startup: asyncio.Task[None], has_ended: Callable[[], bool], waits_for_it: Callable[[Context], bool]) -> None:
+    """Call it before the task's first step. `waits_for_it` is true for the contexts of requests, which change nothing yet."""
+    startup.get_context().run(_in_startup.set, True)
+    # For each slot that this startup has assigned, whether it has got its data back.
+    assigned: dict[Name, bool] = {}
+    cleared: set[int] = set()
+    watch_clearing(cleared)
+
+    def run(handle: asyncio.Handle) -> None:
+        global _snapshot
+        context, task = handle.get_context(), getattr(handle._callback, "__self__", None)  # type: ignore[attr-defined]
+        if _in_startup not in context or (isinstance(task, asyncio.Task) and task is not startup and not _is_awaited(task)):
+            if not waits_for_it(context):
+                pause()
+            return handle._run()
+        _snapshot = _snapshot or Snapshot(assigned, cleared)
+        with unwatched():
+            handle._run()
+        if has_ended() or startup.done():
+            loop.run_handle = asyncio.Handle._run
+            startup.set_name(LIFESPAN)
+            watch_clearing(None)
+            pause()
+            record.is_complete = True
+
+    loop.run_handle = run  # type: ignore[assignment]
+
+
+def pause() -> None:
+    """Puts back the data that the startup has replaced so far."""
+    global _snapshot
+    snapshot, _snapshot = _snapshot, None
+    if snapshot is not None:
+        snapshot.settle()
+
+
+def _is_awaited(task: asyncio.Task[object]) -> bool:
+    """A task in `gather` is a part of the startup, and a worker is not."""
+    return any(
+        isinstance(getattr(callback, "__self__", None), asyncio.Task)
+        or str(getattr(callback, "__module__", "")).startswith(("asyncio", "anyio"))
+        for callback, _ in task._callbacks or ()
+    )
