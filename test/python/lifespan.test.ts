@@ -199,7 +199,7 @@ test("a setting takes an edit although the old startup assigned its initial valu
 
 /** The startup is the body of an async function, with ⏎ for line breaks. */
 const plain = (top: string, startup: string) =>
-  versions(`import asyncio, uuid, collections
+  versions(`import asyncio, enum, uuid
 ${top.replaceAll("⏎", "\n")}
 async def app(scope, receive, send):
     global x
@@ -219,17 +219,7 @@ x = None ¦ «pass|x = 'admin'» ¦ x = 'ann' ¦ x ¦ 'ann'
 pass ¦ «pass|x = 'admin'» ¦ x = 'ann' ¦ x ¦ 'ann'
 x = {}⏎async def load(k): x[k] = [] ¦ await asyncio.gather(load('a'), load('b')) ¦ x['a'].append(1) ¦ x ¦ {'a': [1], 'b': []}
 x = {}⏎async def load(k): x[k] = [] ¦ await asyncio.create_task(load('a')) ¦ x['a'].append(1) ¦ x ¦ {'a': [1]}
-x = [] ¦ x.extend(['a', 'b']) ¦ x.append(1) ¦ x ¦ ['a', 'b', 1]
-x = [] ¦ x.extend(['a', 'b']) ¦ x.remove('a') ¦ x ¦ ['b']
-x = [] ¦ x.extend(['a', 'b']) ¦ x.clear() ¦ x ¦ []
-x = [] ¦ x.extend(['a', «|'c', »'b']) ¦ x.append(1) ¦ x ¦ ['a', 'b', 1, 'c']
 x = [] ¦ x.extend(k for k in 'ab«|c»' if k not in x) ¦ x.append(1) ¦ x ¦ ['a', 'b', 1, 'c']
-x = [] ¦ «pass|x.append('a')» ¦ x.append(1) ¦ x ¦ [1, 'a']
-x = [] ¦ x.insert(0, {'id': uuid.uuid4()}) ¦ x.append(1) ¦ len(x) ¦ 2
-x = collections.deque(maxlen=2) ¦ x.append('a') ¦ x.extend([1, 2]) ¦ [*x] ¦ [1, 2]
-x = []; y = {} ¦ y['a'] = {'n': 0}; x.append(y['a']) ¦ x.append(1) ¦ x[0] is y['a'], len(x) ¦ (True, 2)
-x = {} ¦ x[uuid.uuid4().hex] = {} ¦ x['b'] = {} ¦ len(x) ¦ 2
-x = {} ¦ x[len(x)] = {} ¦ x[1] = {} ¦ len(x) ¦ 2
 x = {} ¦ x[1] = {'n': «1|2»}«|; x[2] = {}» ¦ x[3] = {} ¦ x ¦ {1: {'n': 2}, 3: {}, 2: {}}
 x = {} ¦ x[0, 0] = 'free' ¦ x[0, 0] = 'ann' ¦ x ¦ {(0, 0): 'ann'}
 x = set() ¦ x.update('ab«|c»') ¦ x.remove('a') ¦ sorted(x) ¦ ['b', 'c']
@@ -242,8 +232,18 @@ x = []; y = [] ¦ y.extend(x); x.clear() ¦ x.append(1); y.append(1) ¦ x, y ¦ 
 x = [{'id': 1}]⏎def sell(): x[0]['stock'] -= 1 ¦ for r in x: r['stock'] = 9; r['tag'] = '«a|b»' ¦ sell() ¦ x ¦ [{'id': 1, 'stock': 8, 'tag': 'b'}]
 x = {} ¦ for r in x.values(): r['online'] = False ¦ x['ann'] = {'online': True} ¦ x ¦ {'ann': {'online': False}}
 x = {} ¦ x['n'] = 0⏎for _ in range(3000): await asyncio.sleep(0) ¦ x.update(dict.fromkeys(range(20000)), n=1) ¦ x['n'] ¦ 1
-x = None; y = []⏎async def work(): y[:] = [len(x)] ¦ x = []; asyncio.create_task(work()); await asyncio.sleep(0); x.append('a') ¦ x.append(1) ¦ x, y ¦ (['a', 1], [2])
+x = None; y = []⏎async def work():⏎    while not y: y.append(len(x)); await asyncio.Future() ¦ x = []; y and y.pop(); asyncio.create_task(work()); await asyncio.sleep(0); x.append('a') ¦ x.append(1) ¦ x, y ¦ (['a', 1], [2])
 x = asyncio.Semaphore(1) ¦ await send({'type': 'lifespan.startup.complete'}); await asyncio.Future() ¦ x.release() ¦ x._value ¦ 2
+x = {} ¦ for k in [1«|, 2»]: x.setdefault(k, {'n': k}) ¦ 0 ¦ [*x] ¦ [1, 2]
+x = {}; y = {} ¦ k = uuid.uuid4(); x[k] = {}; y['admin'] = k ¦ x[1] = {} ¦ y['admin'] in x ¦ True
+class M(enum.Enum): A = 1⏎x = {} ¦ x[M.A] = '«a|b»' ¦ 0 ¦ x[M.A] ¦ 'b'
+x = []; y = []⏎def reset(): del x[:] ¦ while x: y.append(x.pop()) ¦ x.append(1) ¦ x, y ¦ ([], [1])
+x = []; y = []⏎def reset(): x.clear() ¦ y.extend(x); reset() ¦ x.append(1) ¦ x, y ¦ ([], [1])
+x = None⏎async def work():⏎    while True: await asyncio.Future() ¦ x = [{'n': 0}]; asyncio.create_task(work()); await asyncio.sleep(0); x[0]['n'] = 9 ¦ x[0]['n'] = 3 ¦ x ¦ [{'n': 3}]
+x = {}⏎async def load(k): x[k] = [] ¦ a, b = map(asyncio.create_task, map(load, 'ab')); await a; await b ¦ x['b'].append(1) ¦ x['b'] ¦ [1]
+x = [{'id': 1}]⏎def sell(): x[0]['sold'] = x[0]['price'] ¦ for r in x: r['price'] = «5|7» ¦ 0 ¦ x[0]['price'] ¦ 7
+x = None; y = {} ¦ y.clear(); y['rows'] = []«|; x = [y['rows']]» ¦ y['rows'].append(1) ¦ x, x[0] is y['rows'] ¦ ([[1]], True)
+x = {} ¦ x['a'] = 1 ¦ x.clear() ¦ x ¦ {}
 x = 0 ¦ scope['state']['jobs'] = [{'ids': (n for n in ())}] ¦ x = 1 ¦ x ¦ 1`;
 
 test.for(STARTUPS.trim().split("\n"))("a startup and data: %s", (row) => {
@@ -270,4 +270,11 @@ test("after an earlier release, a plain value is data if another function assign
   expect(actor.upgrade(next).lost).toEqual([]);
   request(actor, "/b");
   expect(actor.run("x, y")).toBe("(9, {'admin_id': 3})");
+});
+
+test("a deployment names a list that the startup will extend again", () => {
+  const [code] = plain("x = []", "x.append('seed')");
+  const actor = new PythonActor(code);
+  request(actor, "/a");
+  expect(actor.upgrade(code).notes).toMatchObject([{ name: "x" }]);
 });

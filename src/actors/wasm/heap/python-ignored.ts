@@ -1,4 +1,4 @@
-/** Decides which objects and attributes of a program in Python are no data, so that the check of an upgrade ignores them. */
+/** Decides which objects and attributes of a program in Python are not data, so that the check of an upgrade ignores them. */
 import { AUTHOR } from "./heap.ts";
 import type { PythonType } from "./python-types.ts";
 

@@ -44,16 +44,22 @@ def cancel_tasks(ended: list[str], drop: Iterable[str], report: Report) -> Itera
                 report.lose(name, "value", f"{name} {_RESET.format(code.co_name)}")
 
 
+def waiting_loops(code: CodeType) -> list[range]:
+    """Returns the offsets of the loops with an `await`."""
+    steps = [*instructions(code)]
+    waits = [offset for offset, operation, _ in steps if operation in ("GET_AWAITABLE", "GET_ANEXT")]
+    # A jump counts pairs of bytes from the end of its own four bytes.
+    jumps = [range(offset + 4 - 2 * argument, offset) for offset, operation, argument in steps if operation == "JUMP_BACKWARD"]
+    return [loop for loop in jumps if any(map(loop.__contains__, waits))]
+
+
 def _reset_by(code: CodeType, read: set[str]) -> Iterator[str]:
     """Yields the globals whose data it replaces without reading it. In a loop with an `await`, that is its work."""
     if code.co_filename not in files:
         return
     steps, values = [*instructions(code)], vars(files[code.co_filename].module)
-    waits = [offset for offset, operation, _ in steps if operation in ("GET_AWAITABLE", "GET_ANEXT")]
-    # A jump counts pairs of bytes from the end of its own four bytes.
-    jumps = [range(offset + 4 - 2 * argument, offset) for offset, operation, argument in steps if operation == "JUMP_BACKWARD"]
     # The work is the last loop. Earlier ones may retry a connection.
-    loops = [loop for loop in jumps if any(map(loop.__contains__, waits))]
+    loops = waiting_loops(code)
     end = min((loop.start for loop in loops if max(one.start for one in loops) in loop), default=len(code.co_code))
     of_work = {code.co_names[argument >> 1] for at, operation, argument in steps if operation == "LOAD_GLOBAL" and at >= end}
     for (_, loading, loaded), (offset, operation, argument) in pairwise(steps):

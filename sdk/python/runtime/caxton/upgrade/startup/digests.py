@@ -17,7 +17,7 @@ def digest_of(start: Any, ends: Container[int], own_parts: list[Any] | None = No
     digest = 0
     seen: set[int] = set()
     todo = [(start, True, True)]
-    for value, is_data, is_plain in todo:
+    for value, is_data, is_of_author in todo:
         shape = shapes[type(value)]
         has_parts = shape.kind > REMADE or (type(value) is FunctionType and is_own(value))
         if shape.kind == LEAF and is_data:
@@ -27,12 +27,12 @@ def digest_of(start: Any, ends: Container[int], own_parts: list[Any] | None = No
                 return None
             seen.add(id(value))
             is_data = not shape.is_definition and (is_data or bool(shape.package) or is_own(type(value)))
-            is_plain = is_plain and is_data and not shape.package
-            if is_plain and own_parts is not None:
+            is_of_author = is_of_author and is_data and not shape.package
+            if is_of_author and own_parts is not None:
                 own_parts.append(value)
             parts = content_of(value)
             digest = hash((digest, len(parts))) if is_data else digest
-            todo += [(part, is_data, is_plain) for part in parts]
+            todo += [(part, is_data, is_of_author) for part in parts]
     return digest
 
 

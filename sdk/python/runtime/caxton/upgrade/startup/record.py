@@ -8,27 +8,27 @@ import _caxton  # type: ignore[import-not-found]
 
 from .. import initial
 from ..assignments import note_tables, owners_of
-from ..files import files
+from ..files import files, mentioned, own_codes
 from ..inner import unlisted
 from ..report import Report
 from ..shapes import ABSENT, MAPPING, shapes
 from ..side_effects import without_file
 from ..variable import Variable
 from .digests import PARTS_MAX, digest_of, is_table
-from .slots import Name, Slots, is_holder, is_in_code
+from .slots import Name, Slots, is_holder
 
 _STATE = "lifespan_state"
 _KEPT = "keeps the values that handlers have changed, so edits of the app's startup don't reach these"
-_SEEDED = "has rows from the app's startup, which does not add them a second time. To apply an edit of them, use a migration"
+_EXTENDED = "gets items from the app's startup, which runs again. It should add only those that are missing"
 
 # What the lifespan yields.
 state: dict[str, Any] = {}
 # The slots that still have the values from a startup, with their digests.
 unwritten: dict[Name, int | None] = {}
-# The slots that handlers have written. True for a deleted one.
+# The slots that handlers have written, each with whether it exists. It does not if they have deleted it.
 written: dict[Name, bool] = {}
-# How many rows the actor's first startup has added to each collection.
-seeds: dict[Name, int] = {}
+# The variables with a list to which the last startup has added items.
+extended: set[str] = set()
 # The variables that the last upgrade has kept.
 kept: set[str] = set()
 # False from an upgrade whose export has no slots until the end of the next startup.
@@ -81,8 +81,13 @@ def find_writes(slots: Slots) -> None:
 
 
 def set_written(name: Name, value: Any) -> None:
-    written[name] = value is ABSENT
+    written[name] = value is not ABSENT
     unwritten.pop(name, None)
+
+
+def _is_in_code(key: Any) -> bool:
+    constants = (one for code in own_codes() for one in code.co_consts)
+    return key in mentioned or any(key in one if type(one) is tuple else key == one for one in constants)
 
 
 def _owners_of(holders: list[Any]) -> list[Any]:
@@ -94,20 +99,20 @@ def _assigned_in(holders: list[Any]) -> set[Any]:
     return {key for owner in _owners_of(holders) for key in _caxton.assigned_in(owner)}
 
 
-def export_slots() -> dict[str, dict[Name, Any]] | None:
+def export_slots() -> dict[str, Any] | None:
     """Call it before the rest of the export, which must not see the assignments that `watch_writes` has asked for."""
-    from .steps import pause
+    from .steps import restore_data
 
-    pause()
+    restore_data()
     find_writes(Slots())
     for name in unwritten:
         # The next startup makes clients and tasks again. A table stays, because data may reference its rows.
         if name[1:-1] == (_STATE,) and not is_table(state[name[-1]]):
             del state[name[-1]]
-    return {"unwritten": {**unwritten}, "written": {**written}, "seeds": {**seeds}} if is_complete else None
+    return {"unwritten": {**unwritten}, "written": {**written}, "extended": sorted(extended)} if is_complete else None
 
 
-def import_slots(exported: dict[str, dict[Name, Any]] | None, renames: dict[str, str], drop: list[str], report: Report) -> None:
+def import_slots(exported: dict[str, Any] | None, renames: dict[str, str], drop: list[str], report: Report) -> None:
     """`renames` has the last parts of the names."""
     global is_complete
     is_complete = exported is not None
@@ -128,19 +133,19 @@ def import_slots(exported: dict[str, dict[Name, Any]] | None, renames: dict[str,
             found.append((name, slots.at(name).get() if name[1] in kept else ABSENT, fact))
         return found
 
-    for name, value, is_deleted in renamed("written"):
-        if name[1] in kept and (is_deleted or value is not ABSENT):
-            written[name] = is_deleted
-            if name[1:-1] == (_STATE,) and not is_deleted and not is_in_code(name[-1]):
+    for name, value, exists in renamed("written"):
+        if name[1] in kept and (not exists or value is not ABSENT):
+            written[name] = exists
+            if name[1:-1] == (_STATE,) and exists and not _is_in_code(name[-1]):
                 report.lose(f"{_STATE}.{name[-1]}", "gone", "")
     for name, value, digest in renamed("unwritten"):
         # A migration's change is data, and a new field is not.
         if value is not ABSENT and name[1] in report.migrated and digest != digest_of(value, slots.initial_ids):
-            written[name] = False
+            written[name] = True
         elif value is not ABSENT:
             unwritten[name] = digest
-    seeds.update({name: count for name, _, count in renamed("seeds")})
-    notes = {name[1]: _SEEDED for name in seeds if name[1] in kept} | {name[1]: _KEPT for name in written}
-    for variable, text in notes.items():
-        report.note(variable, text)
+    for name in written:
+        report.note(name[1], _KEPT)
+    for variable in filter(kept.__contains__, exported["extended"]):
+        report.note(variable, _EXTENDED)
     watch_writes(slots)

@@ -22,9 +22,9 @@ _REFERENCES_OF_NO_HOLDER = 3
 
 
 class Restorer:
-    def __init__(self, unchanged: list[Pair]) -> None:
-        """Takes the slots that keep the startup's values."""
-        self._discarded: list[Pair] = []
+    def __init__(self, unchanged: list[Pair], discarded: list[Pair]) -> None:
+        """Takes the slots that keep the startup's values, and those that already have their data back."""
+        self._discarded = discarded
         # After `current = plans["free"]`, a new value also stands for another old one. By their ids.
         self._predecessors = {
             id(new): id(old) for old, new in _with_parts(unchanged, _fields_and_items) if old is not ABSENT and old is not None

@@ -7,7 +7,6 @@ from typing import Any
 
 from .. import initial
 from ..compare import slots_of
-from ..files import mentioned, own_codes
 from ..shapes import ABSENT, ATOMS, MAPPING, OBJECT, SET, add_items, fields_in, items_of, set_attribute, shapes
 from ..targets import Field, field_in
 from ..variable import Variable
@@ -73,11 +72,6 @@ def is_holder(value: Any) -> bool:
 
 def is_within(name: Name, outer: Container[Name]) -> bool:
     return any(name[:end] in outer for end in range(2, len(name) + 1))
-
-
-def is_in_code(key: Any) -> bool:
-    constants = (one for code in own_codes() for one in code.co_consts)
-    return key in mentioned or any(key in one if type(one) is tuple else key == one for one in constants)
 
 
 def copy_of(holder: Any) -> Any:

@@ -1,65 +1,101 @@
 """Reads from the author's code what a comparison of values can't tell about a startup."""
 
+import opcode
 import sys
+from collections.abc import Iterator
 from functools import cache
-from types import CodeType
+from itertools import pairwise
+from sys import monitoring
+from types import CodeType, FrameType
 from typing import Any
 
-from ..files import instructions, locals_of, own_codes
+from ..files import files, instructions, locals_of, own_codes, steps_of
 
 # An id for `sys.monitoring` that Python reserves for no kind of tool.
 _TOOL = 4
+_SLICES = ("STORE_SLICE", "BUILD_SLICE")
+_ANY_KEY = object()
 
 
-def watch_clearing(cleared: set[int] | None) -> None:
-    """Collects the ids of the collections that a function clears without having read them. None ends that."""
+class Resets:
+    """Collects the collections that running code empties without having read them."""
 
-    def called(code: CodeType, offset: int, function: Any, receiver: Any) -> None:
-        if cleared is not None and offset in calls[code]:
-            cleared.add(id(receiver))
+    def __init__(self) -> None:
+        # The receivers of `clear`, by their ids, and the names in `name[:] = …` or `del name[:]`.
+        self.cleared: dict[int, Any] = {}
+        self.sliced: set[str] = set()
+        self._calls = {code: _resets(code, "CALL") for code in own_codes() if "clear" in code.co_names}
+        self._slices = {code: _resets(code, *_SLICES) for code in own_codes() if _has_slice(code)}
+        if monitoring.get_tool(_TOOL) is None:
+            monitoring.use_tool_id(_TOOL, "caxton")
+        events = monitoring.events
+        monitoring.register_callback(_TOOL, events.CALL, self._called)
+        monitoring.register_callback(_TOOL, events.PY_START, self._started)
+        for code in (*self._calls, *self._slices):
+            monitoring.set_local_events(
+                _TOOL, code, events.CALL * (code in self._calls) | events.PY_START * (code in self._slices)
+            )
 
-    calls = {code: {*_resets(code, "CALL")} for code in own_codes() if "clear" in code.co_names}
-    monitoring, event = sys.monitoring, sys.monitoring.events.CALL
-    if monitoring.get_tool(_TOOL) is None:
-        monitoring.use_tool_id(_TOOL, "caxton")
-    monitoring.register_callback(_TOOL, event, None if cleared is None else called)
-    for code in calls:
-        monitoring.set_local_events(_TOOL, code, 0 if cleared is None else event)
+    def close(self) -> None:
+        for code in (*self._calls, *self._slices):
+            monitoring.set_local_events(_TOOL, code, 0)
+
+    def _called(self, code: CodeType, offset: int, function: Any, receiver: Any) -> None:
+        if offset in self._calls[code] and self._calls[code][offset] not in _read_by(sys._getframe(2)):
+            self.cleared[id(receiver)] = receiver
+
+    def _started(self, code: CodeType, offset: int) -> None:
+        self.sliced.update(name for name in self._slices[code].values() if name not in _read_by(sys._getframe(2)))
 
 
-def is_overwritten(name: Any) -> bool:
-    """Whether a function has `name[:] = …` or `del name[:]` without having read the list."""
-    return any(name in _resets(code, "STORE_SLICE", "BUILD_SLICE").values() for code in own_codes() if name in code.co_names)
+def _has_slice(code: CodeType) -> bool:
+    return any(opcode.opmap[name] in code.co_code[::2] for name in _SLICES)
+
+
+def _read_by(caller: FrameType | None) -> Iterator[Any]:
+    while caller is not None:
+        if caller.f_code.co_filename in files:
+            yield from (name for offset, _, names in _loads(caller.f_code) if offset < caller.f_lasti for name in names)
+        caller = caller.f_back
+
+
+def _loads(code: CodeType) -> Iterator[tuple[int, str, list[Any]]]:
+    """Yields each instruction with the names or the constant that it loads."""
+    for offset, operation, argument in instructions(code):
+        if operation in ("LOAD_GLOBAL", "LOAD_ATTR"):
+            yield offset, operation, [code.co_names[argument >> 1]]
+        elif operation == "LOAD_CONST":
+            yield offset, operation, [code.co_consts[argument]]
+        else:
+            yield offset, operation, locals_of(code, operation, argument)[1]
 
 
 def _resets(code: CodeType, *operations: str) -> dict[int, Any]:
     """Returns the names of the collections, by the offsets of the instructions."""
     found, loaded = {}, list[Any]()
-    for offset, operation, argument in instructions(code):
+    for offset, operation, names in _loads(code):
         end = ["clear"] if operation == "CALL" else [None, None]
-        if operation in operations and loaded[-len(end) :] == end and len(loaded) > len(end):
-            if loaded.count(name := loaded[-len(end) - 1]) == 1:
-                found[offset] = name
-        elif operation in ("LOAD_GLOBAL", "LOAD_ATTR"):
-            loaded.append(code.co_names[argument >> 1])
-        else:
-            loaded += [code.co_consts[argument]] if operation == "LOAD_CONST" else locals_of(code, operation, argument)[1]
+        is_reset = operation in operations and loaded[-len(end) :] == end and len(loaded) > len(end)
+        if is_reset and loaded.count(name := loaded[-len(end) - 1]) == 1:
+            found[offset] = name
+        loaded += names
     return found
 
 
+@cache
 def has_second_writer(key: Any, holder: Any) -> bool:
     """Whether two functions may assign a slot, so that one is not the startup. Takes the name of its holder, if it has one."""
     codes = (code for code in own_codes() if key in code.co_names or key in code.co_consts or holder in code.co_names)
-    return sum(code.co_name != "__init__" and _may_assign(code, key) for code in codes) > 1
-
-
-def _may_assign(code: CodeType, key: Any) -> bool:
-    names, has_keys = _stores(code)
-    return key in names or has_keys or "update" in code.co_names or "setattr" in code.co_names
+    return sum(code.co_name != "__init__" and not _assigned_by(code).isdisjoint((key, _ANY_KEY)) for code in codes) > 1
 
 
 @cache
-def _stores(code: CodeType) -> tuple[set[str], bool]:
-    steps = [step for step in instructions(code) if step[1] in ("STORE_GLOBAL", "STORE_ATTR", "STORE_SUBSCR")]
-    names = [code.co_names[argument] for _, operation, argument in steps if operation != "STORE_SUBSCR"]
-    return {*names}, len(names) < len(steps)
+def _assigned_by(code: CodeType) -> set[Any]:
+    found: set[Any] = {_ANY_KEY} if "update" in code.co_names or "setattr" in code.co_names else set()
+    for (before, loaded), (operation, argument) in pairwise(steps_of(code)):
+        if operation in ("STORE_GLOBAL", "STORE_ATTR"):
+            found.add(code.co_names[argument])
+        # `row[key] += 1` copies the key after loading it, and swaps before storing.
+        elif (operation == "STORE_SUBSCR" or (operation, argument) == ("COPY", 2)) and before not in ("SWAP", "COPY"):
+            found.add(code.co_consts[loaded] if before == "LOAD_CONST" else _ANY_KEY)
+    return found

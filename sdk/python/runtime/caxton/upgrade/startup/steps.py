@@ -6,11 +6,12 @@ from contextvars import Context, ContextVar
 
 from ...handlers import loop
 from ..assignments import unwatched
+from ..initial_tasks import waiting_loops
 from ..semaphores import LIFESPAN
 from . import record
 from .slots import Name
 from .snapshot import Snapshot
-from .statements import watch_clearing
+from .statements import Resets
 
 _in_startup: ContextVar[bool] = ContextVar("in_startup")
 # From the first of the steps that have run without a handler between them.
@@ -22,30 +23,29 @@ def guard(startup: asyncio.Task[None], has_ended: Callable[[], bool], waits_for_
     startup.get_context().run(_in_startup.set, True)
     # For each slot that this startup has assigned, whether it has got its data back.
     assigned: dict[Name, bool] = {}
-    cleared: set[int] = set()
-    watch_clearing(cleared)
+    resets = Resets()
 
     def run(handle: asyncio.Handle) -> None:
         global _snapshot
         context, task = handle.get_context(), getattr(handle._callback, "__self__", None)  # type: ignore[attr-defined]
-        if _in_startup not in context or (isinstance(task, asyncio.Task) and task is not startup and not _is_awaited(task)):
+        if _in_startup not in context or (isinstance(task, asyncio.Task) and task is not startup and _is_worker(task)):
             if not waits_for_it(context):
-                pause()
+                restore_data()
             return handle._run()
-        _snapshot = _snapshot or Snapshot(assigned, cleared)
+        _snapshot = _snapshot or Snapshot(assigned, resets)
         with unwatched():
             handle._run()
         if has_ended() or startup.done():
             loop.run_handle = asyncio.Handle._run
             startup.set_name(LIFESPAN)
-            watch_clearing(None)
-            pause()
+            resets.close()
+            restore_data()
             record.is_complete = True
 
     loop.run_handle = run  # type: ignore[assignment]
 
 
-def pause() -> None:
+def restore_data() -> None:
     """Puts back the data that the startup has replaced so far."""
     global _snapshot
     snapshot, _snapshot = _snapshot, None
@@ -53,10 +53,15 @@ def pause() -> None:
         snapshot.settle()
 
 
-def _is_awaited(task: asyncio.Task[object]) -> bool:
-    """A task in `gather` is a part of the startup, and a worker is not."""
-    return any(
-        isinstance(getattr(callback, "__self__", None), asyncio.Task)
-        or str(getattr(callback, "__module__", "")).startswith(("asyncio", "anyio"))
-        for callback, _ in task._callbacks or ()
+def _is_worker(task: asyncio.Task[object]) -> bool:
+    """A task without a loop, or one that is awaited as in `gather`, is a part of the startup."""
+    code = getattr(task.get_coro(), "cr_code", None)
+    return (
+        code is not None
+        and bool(waiting_loops(code))
+        and not any(
+            isinstance(getattr(callback, "__self__", None), asyncio.Task)
+            or str(getattr(callback, "__module__", "")).startswith(("asyncio", "anyio"))
+            for callback, _ in task._callbacks or ()
+        )
     )
