@@ -244,6 +244,8 @@ x = {}⏎async def load(k): x[k] = [] ¦ a, b = map(asyncio.create_task, map(loa
 x = [{'id': 1}]⏎def sell(): x[0]['sold'] = x[0]['price'] ¦ for r in x: r['price'] = «5|7» ¦ 0 ¦ x[0]['price'] ¦ 7
 x = None; y = {} ¦ y.clear(); y['rows'] = []«|; x = [y['rows']]» ¦ y['rows'].append(1) ¦ x, x[0] is y['rows'] ¦ ([[1]], True)
 x = {} ¦ x['a'] = 1 ¦ x.clear() ¦ x ¦ {}
+x = []; n = 0⏎def add():⏎    global n; n += 1; x.append(n) ¦ add() ¦ add() ¦ x[-1] == n ¦ True
+x = {}⏎async def work():⏎    for _ in range(50): await asyncio.sleep(0) ¦ x['t'] = [{'a': i} for i in range(3000)]; asyncio.create_task(work()); await work() ¦ x['t'].pop() ¦ len(x['t']) ¦ 2999
 x = 0 ¦ scope['state']['jobs'] = [{'ids': (n for n in ())}] ¦ x = 1 ¦ x ¦ 1`;
 
 test.for(STARTUPS.trim().split("\n"))("a startup and data: %s", (row) => {

@@ -12,7 +12,7 @@ from . import record
 from .digests import digest_of
 from .restorer import Pair, Restorer
 from .slots import KEY_TYPES, Name, Slots, copy_of, is_holder, is_within, refill
-from .statements import Resets, has_second_writer
+from .statements import Resets, has_second_writer, is_counter
 
 # If the startup assigns more keys of one dict, the whole dict is one slot.
 _KEYS_MAX = 500
@@ -111,6 +111,10 @@ class Snapshot:
     def _restore_slots(self, replaced: dict[Name, Any]) -> None:
         at = self._slots.at
         values = {name: value for name in replaced if (value := at(name).get()) is not ABSENT}
+        for name, new in [*values.items()]:
+            # The rows that the startup has added keep their numbers.
+            if type(new) is type(replaced[name]) is int and new > replaced[name] and is_counter(_last_part(name)):
+                del values[name]
         data = {
             name: replaced[name]
             for name, new in values.items()

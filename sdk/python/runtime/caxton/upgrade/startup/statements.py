@@ -14,6 +14,7 @@ from ..files import files, instructions, locals_of, own_codes, steps_of
 # An id for `sys.monitoring` that Python reserves for no kind of tool.
 _TOOL = 4
 _SLICES = ("STORE_SLICE", "BUILD_SLICE")
+_ADD_IN_PLACE = 13
 _ANY_KEY = object()
 
 
@@ -99,3 +100,14 @@ def _assigned_by(code: CodeType) -> set[Any]:
         elif (operation == "STORE_SUBSCR" or (operation, argument) == ("COPY", 2)) and before not in ("SWAP", "COPY"):
             found.add(code.co_consts[loaded] if before == "LOAD_CONST" else _ANY_KEY)
     return found
+
+
+@cache
+def is_counter(name: Any) -> bool:
+    """Whether the code assigns a global or attribute only as in `next_id += 1`, apart from constructors."""
+    found = set()
+    for code in (one for one in own_codes() if name in one.co_names and one.co_name not in ("__init__", "<module>")):
+        for before, (operation, argument) in pairwise(step for step in steps_of(code) if step[0] != "SWAP"):
+            if operation in ("STORE_GLOBAL", "STORE_ATTR") and code.co_names[argument] == name:
+                found.add(before == ("BINARY_OP", _ADD_IN_PLACE))
+    return found == {True}

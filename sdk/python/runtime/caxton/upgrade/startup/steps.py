@@ -13,6 +13,9 @@ from .slots import Name
 from .snapshot import Snapshot
 from .statements import Resets
 
+# A worker that takes turns with the startup more often counts as a part of it, because each snapshot costs fuel.
+_SWITCHES_MAX = 4
+
 _in_startup: ContextVar[bool] = ContextVar("in_startup")
 # From the first of the steps that have run without a handler between them.
 _snapshot: Snapshot | None = None
@@ -23,12 +26,17 @@ def guard(startup: asyncio.Task[None], has_ended: Callable[[], bool], waits_for_
     startup.get_context().run(_in_startup.set, True)
     # For each slot that this startup has assigned, whether it has got its data back.
     assigned: dict[Name, bool] = {}
-    resets = Resets()
+    resets, switches = Resets(), 0
 
     def run(handle: asyncio.Handle) -> None:
         global _snapshot
+        nonlocal switches
         context, task = handle.get_context(), getattr(handle._callback, "__self__", None)  # type: ignore[attr-defined]
-        if _in_startup not in context or (isinstance(task, asyncio.Task) and task is not startup and _is_worker(task)):
+        is_own = _in_startup in context
+        if is_own and isinstance(task, asyncio.Task) and task is not startup and _is_worker(task):
+            switches += _snapshot is not None
+            is_own = switches > _SWITCHES_MAX
+        if not is_own:
             if not waits_for_it(context):
                 restore_data()
             return handle._run()
