@@ -56,3 +56,15 @@ async def work():
 asyncio.ensure_future(work())`;
   expect(actorAfter(code).upgrade(code).lost).toEqual([]);
 });
+
+test("the index of a kept table has its rows under their old names", () => {
+  const [old, next] = versions(`rows = [{'name': k, 'calls': 0} for k in ['a', '«b|c»']]
+by_name = {row['name']: row for row in rows}`);
+  const actor = actorAfter(old, "by_name['b']['calls'] += 1");
+  for (let round = 0; round < 2; round++) {
+    expect(actor.upgrade(next, { keep: ["rows"] }).lost).toEqual([]);
+    expect(actor.run("[*by_name], by_name['b'] is rows[1], rows[1]")).toBe(
+      "(['a', 'b'], True, {'name': 'b', 'calls': 1})",
+    );
+  }
+});

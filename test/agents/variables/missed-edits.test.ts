@@ -1,6 +1,8 @@
 /** Edits that stored data does not follow. Each must cause a refusal or a warning. */
 import { expect, test } from "vitest";
+import { side } from "../../support/edit-marks.ts";
 import { migration, upgraded } from "./edited-programs.ts";
+import { agent, changed, shown, upgrade } from "./versions.ts";
 
 const PROMPT = "{ role: 'system', content: 'Be «brief|kind».' }";
 
@@ -26,4 +28,21 @@ test("a string is refused where an empty variable becomes a list", async () => {
     "0",
   ]);
   expect(report!.lost).toMatchObject([{ name: "one" }]);
+});
+
+test.for([
+  ["new Map", "[...byName]"],
+  ["Object.fromEntries", "Object.entries(byName)"],
+])("%s of a kept table has its rows under their old names", async ([make, entries]) => {
+  const code = agent(
+    `const rows = ["a", "«b|c»"].map((name) => ({ name, calls: 0 }));
+     const byName = ${make}(rows.map((row) => [row.name, row]));`,
+    "rows[1].calls++",
+    `${entries}.map(([key, row], i) => [key, row.name, row.calls, row === rows[i]].join())`,
+  );
+  let actor = await changed(side(code, 0));
+  for (const keep of [["rows"], []]) {
+    actor = await upgrade(actor, side(code, 1), { keep });
+    expect([actor.report!.lost, shown(actor)]).toEqual([[], ["a,a,0,true", "b,b,1,true"]]);
+  }
 });

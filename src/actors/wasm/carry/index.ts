@@ -220,8 +220,12 @@ function build(
   copier.finish();
   unparking.run();
   for (const ref of manifests.random) oldView.restore(writes.numberOf(ref)!, false);
-  for (const { number, root } of variables.all)
-    if (number !== undefined && names.isKept(root.key)) oldView.restore(number, false);
+  for (const { number, root } of variables.all) {
+    if (number === undefined || !names.isKept(root.key)) continue;
+    const restored = oldView.restore(number, false);
+    // A migration may apply the edit to the rows, so their indexes take it too.
+    if (!isMigrating) oldView.restoreIndexes(restored);
+  }
   // Restoring an object can store references to further ones.
   for (const [name, { loss, heldBack }] of report.conflicts) {
     if (!names.isKept(loss.name)) continue;

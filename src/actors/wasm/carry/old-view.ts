@@ -46,6 +46,29 @@ export class OldView {
     return this.#due.splice(0);
   }
 
+  /** Takes a result of `restore`. If its rows lack an edit, a map such as `byName` must find them by their old keys. */
+  restoreIndexes(restored: readonly number[]): void {
+    if (!restored.some((number) => this.withheld.has(number))) return;
+    const { first, writes, pairs } = this.#sides;
+    const table = writes.placeOf(restored[0]!).root;
+    const isIndexed = ({ key, name, value }: Slot): boolean => {
+      const row = typeof value === "number" ? first.index.numbers.get(value) : undefined;
+      if (row === undefined || writes.placeOf(row).root.key !== table.key) return false;
+      const shown = (held: Held): string =>
+        typeof held === "number" ? "" : first.objects.show(held).replace(/^\w+:/, "");
+      const label = key === undefined ? name : shown(key);
+      return (
+        label !== "" &&
+        first.objects.read(value as number).slots.some((field) => shown(field.value) === label)
+      );
+    };
+    for (const holder of new Set(restored.flatMap((one) => [...first.index.holdersOf(one)]))) {
+      if (this.#seen.has(holder) || writes.refOf(holder) === 0 || pairs.of(holder) === 0) continue;
+      const { slots } = this.#parts.edits.of(holder).was;
+      if (slots.length > 0 && slots.every(isIndexed)) this.restore(holder, true);
+    }
+  }
+
   #visit(number: number): void {
     if (this.#sides.pairs.of(number) !== 0 && !this.#seen.has(number)) this.#due.push(number);
     this.#seen.add(number);

@@ -31,7 +31,8 @@ const TYPESCRIPT_HINTS: Hints = {
   gone: "Export a variable that the code declares but no longer uses: the bundler leaves it out.",
   class:
     "A migration can read the data with `select`. Export a class that the code declares but no longer uses: the bundler leaves it out.",
-  changed: "A migration can read the data of a package's object with `select`.",
+  changed:
+    "A migration can read the data of a package's object with `select`. If a migration changes this variable only through a function or listener, let it first read the variable from its argument.",
   value:
     "A migration can read the old memory with `select`, and closures and private fields with `internals`.",
 };

@@ -14,6 +14,7 @@ from .enums import EditedMembers
 from .files import is_own
 from .form_changes import FormChanges
 from .hidden_data import left_behind, shadowed, with_new_key_methods
+from .indexes import indexed_fields
 from .inner import caches, namespaces
 from .keys import last_name, name_of
 from .memos import AGAIN, ORDER, STALE
@@ -83,6 +84,7 @@ class Assignment:
         for key in targets:
             if key in changed and not package_in(key) and key not in self._parking.restored:
                 self._judge_stored(key, forms, members)
+        self._keep = [*self._keep, *self._indexes_of_kept(targets)]
         merge = self._merge(targets, replaced, stale)
         rows = self._removed_rows(targets, merge)
         refuse_overwritten(effects, [targets[key] for key in self._written(changed)], merge.pairs.values())
@@ -115,6 +117,12 @@ class Assignment:
         self._list_returned(targets)
         # The check does not follow a variable into an object.
         self._report.migrated += [old[key].first_name for key, target in targets.items() if type(target) is Field]
+
+    def _indexes_of_kept(self, targets: dict[str, Variable]) -> Iterator[str]:
+        """A migration may have applied the edit to the rows, so their index then takes it too."""
+        both = {key: (self._values[key], target.get()) for key, target in targets.items() if self._keep and key in self._values}
+        for table in (key for key in both if self._is_named(key, self._keep) and key not in self._report.migrated):
+            yield from (key for key in both if set.intersection(*map(indexed_fields, both[key], both[table])))
 
     def _written(self, changed: set[str]) -> list[str]:
         return [key for key in self._places if key in changed or key not in self._slots.unwritten]
