@@ -166,3 +166,29 @@ asyncio.ensure_future(worker())`;
   actor.run("rows.append(1)");
   expect(actor.upgrade(code).lost.map(({ name }) => name)).toEqual(lost);
 });
+
+test.for([
+  ["import sys\ndef go(): sys.visits = [1]", "sys.visits", "[1]"],
+  ["import os\nos.visits = 0\ndef go(): os.visits += 1", "os.visits", "1"],
+  [
+    "import io, sys\ndef go(): out = sys.stdout; sys.stdout = io.StringIO(); sys.stdout = out",
+    "0",
+    "0",
+  ],
+  [
+    "class A: pass\na = A(); a.n = 1; rows = []\ndef go(): rows.append(vars(a))",
+    "rows[0] is vars(a)",
+    "True",
+  ],
+])("two upgrades keep the writes of %j", ([code, view, value]) => {
+  const actor = actorAfter(code!, "go()");
+  for (let round = 0; round < 2; round++) expect(actor.upgrade(code!).lost).toEqual([]);
+  expect(actor.run(view!)).toBe(value);
+});
+
+test("an operator that a handler has replaced is refused", () => {
+  const code = "class A:\n  def __len__(self): return 0\ndef go(n): A.__len__ = lambda self: n";
+  expect(actorAfter(code, "go(3)").upgrade(code).lost).toMatchObject([
+    { name: expect.stringMatching(/^A/) },
+  ]);
+});

@@ -1,6 +1,7 @@
 /** Reads the variables and objects of a program in Python from its memory, with closures and the caches of functions. No guest code runs. */
 import { BoundedMemory } from "./bounded-memory.ts";
 import {
+  AUTHOR,
   type Content,
   EMPTY_TYPE,
   entryKey,
@@ -202,7 +203,8 @@ export class PythonHeap implements Heap {
       return new Slots().add(KEY.internal, this.#value(this.#pointer(address))).content("cell", "");
     if (type.native === "type") {
       const { name, origin } = this.#types.at(address);
-      const attributes = this.#addNamespace(new Slots(), this.memory.u32(address + at.TYPE.dict));
+      const dict = this.memory.u32(address + at.TYPE.dict);
+      const attributes = this.#addNamespace(new Slots(), dict, origin === AUTHOR);
       return attributes.content("class", name, origin, true);
     }
     const slots = this.#ownSlots(address, type);
@@ -216,9 +218,11 @@ export class PythonHeap implements Heap {
     return slots.content(kind, name, origin, VALUE.test(type.native));
   }
 
-  #addNamespace(slots: Slots, dict: number, ignored = SPECIAL_NAME): Slots {
+  /** With `hasOperators`, methods such as `__eq__` count too, because a handler may replace them. */
+  #addNamespace(slots: Slots, dict: number, hasOperators = false): Slots {
     for (const [name, value] of this.#types.namespace(dict))
-      if (!ignored.test(name)) slots.add(KEY.field + name, this.#value(value));
+      if (!SPECIAL_NAME.test(name) || (hasOperators && this.#types.of(value).native === "function"))
+        slots.add(KEY.field + name, this.#value(value));
     return slots;
   }
 

@@ -146,7 +146,11 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
             one
             for one in everything
             if one not in written
-            and (not changed.isdisjoint(one.links) or not writer.numbers.keys().isdisjoint(map(id, one.objects)))
+            and (
+                not changed.isdisjoint(one.links)
+                or not writer.numbers.keys().isdisjoint(map(id, one.objects))
+                or find_shared(one.objects, writer.numbers)
+            )
         ]
         written.update(dict.fromkeys(todo))
         changed.update(one for one in todo if not changed.isdisjoint(one.links))

@@ -37,6 +37,8 @@ class File:
         self.names: tuple[str, ...] = ()
         # Names that functions assign with `global`.
         self.rebound: set[str] = set()
+        # The globals whose attributes it assigns, with these.
+        self.patched: dict[tuple[str, str], None] = {}
         # Names whose initial values come from random numbers or the clock. True if they may be constants of the code.
         self.by_chance: dict[str, bool] = {}
         # Where the top level has drawn random numbers: offsets in its bytecode.
@@ -182,6 +184,8 @@ def _read_names(file: File, code: CodeType) -> None:
             is_local = "FAST" in last or last == "LOAD_DEREF"
             if not (is_local and code.co_varnames[:1] == ("self",)):
                 assigned.add(names[argument])
+            if last in ("LOAD_GLOBAL", "LOAD_NAME"):
+                file.patched[names[last_argument >> (last == "LOAD_GLOBAL")], names[argument]] = None
         elif code.co_name != "<module>":
             if operation == "STORE_GLOBAL":
                 file.rebound.add(names[argument])

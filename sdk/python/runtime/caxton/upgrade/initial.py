@@ -104,6 +104,7 @@ def _record(new_files: Iterable[File]) -> dict[int, Variable]:
     first = len(variables)
     for file in new_files:
         _add_globals(file)
+        _add_module_attributes(file)
     _remember(variables[first:], homes)
     return homes
 
@@ -198,6 +199,17 @@ def _add_globals(file: File) -> None:
         elif name in file.by_chance and shapes[cls].package:
             drawn.add(variable)
         add_inner(file.path, name, variable.initial, variables)
+
+
+def _add_module_attributes(file: File) -> None:
+    """Adds the data that the author keeps in standard modules, as in `sys.visits = 0`."""
+    for name, key in file.patched:
+        module = vars(file.module).get(name)
+        if type(module) is ModuleType and is_standard(module.__name__) and vars(module).get("__file__") not in OWN:
+            variable = Variable(file.path, f"{module.__name__}.{key}", vars(module), key)
+            is_setting = variable.name.startswith("sys.std") or shapes[type(variable.initial)].kind in (NAMED, REMADE)
+            if not is_setting and not callable(variable.initial) and all(one.name != variable.name for one in variables):
+                variables.append(variable)
 
 
 def current_variables() -> list[Variable]:

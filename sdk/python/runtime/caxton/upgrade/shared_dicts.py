@@ -1,6 +1,6 @@
 """Keeps a `__dict__` shared, as after `self.__dict__ = Config.state` or `rows.append(vars(row))`."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from .compare import is_equal_leaf
@@ -8,7 +8,7 @@ from .files import is_own
 from .shapes import OBJECT, dict_of, shapes
 
 
-def find_shared(nodes: list[Any], numbers: dict[int, int]) -> list[tuple[Any, Any]]:
+def find_shared(nodes: Sequence[Any], numbers: dict[int, int]) -> list[tuple[Any, Any]]:
     """Takes the nodes of an export, and their numbers by id. Returns objects with their dicts."""
     classes = {cls for cls in {*map(type, nodes)} if _is_plain(cls)}
     return [(node, dict_of(node)) for node in nodes if type(node) in classes and id(dict_of(node)) in numbers]
