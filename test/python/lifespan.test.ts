@@ -246,6 +246,10 @@ x = None; y = {} ¦ y.clear(); y['rows'] = []«|; x = [y['rows']]» ¦ y['rows']
 x = {} ¦ x['a'] = 1 ¦ x.clear() ¦ x ¦ {}
 x = []; n = 0⏎def add():⏎    global n; n += 1; x.append(n) ¦ add() ¦ add() ¦ x[-1] == n ¦ True
 x = {}⏎async def work():⏎    for _ in range(50): await asyncio.sleep(0) ¦ x['t'] = [{'a': i} for i in range(3000)]; asyncio.create_task(work()); await work() ¦ x['t'].pop() ¦ len(x['t']) ¦ 2999
+import collections; x = collections.UserDict() ¦ x.clear() ¦ x['a'] = 1 ¦ x ¦ {'a': 1}
+class S:⏎    def clear(self): self.rows.clear()⏎x = S(); x.rows = [] ¦ x.clear() ¦ x.rows.append(1) ¦ x.rows ¦ [1]
+x = [] ¦ print(len(x)); x.clear() ¦ x.append(1) ¦ x ¦ [1]
+import os ¦ os.environ.update(A='«a|b»', B='b') ¦ os.environ['B'] = 'ann' ¦ os.environ['A'], os.environ['B'] ¦ ('b', 'ann')
 x = 0 ¦ scope['state']['jobs'] = [{'ids': (n for n in ())}] ¦ x = 1 ¦ x ¦ 1`;
 
 test.for(STARTUPS.trim().split("\n"))("a startup and data: %s", (row) => {
@@ -280,3 +284,18 @@ test("a deployment names a list that the startup will extend again", () => {
   request(actor, "/a");
   expect(actor.upgrade(code).notes).toMatchObject([{ name: "x" }]);
 });
+
+test.for(["x['a'] = 5", "x.clear(); x['a'] = 5"])(
+  "the dict of a package keeps its data after %s",
+  (startup) => {
+    const code = {
+      "agent.py": plain("import lib; x = lib.Sorted()", startup)[0],
+      "lib.py": `class Sorted(dict):
+    def __init__(self): self.order = []
+    def __setitem__(self, key, value): super().__setitem__(key, value); self.order[:] = sorted(self)
+    def clear(self): super().clear(); self.order.clear()`,
+    };
+    const { actor, lost } = restarted([code, code], "x['a'] = 3; x['b'] = 1");
+    expect([lost, actor.run("x, x.order")]).toEqual([[], "({'a': 3, 'b': 1}, ['a', 'b'])"]);
+  },
+);

@@ -29,6 +29,8 @@ unwritten: dict[Name, int | None] = {}
 written: dict[Name, bool] = {}
 # The variables with a list to which the last startup has added items.
 extended: set[str] = set()
+# The values that startups have given to environment variables.
+environment: dict[str, str | None] = {}
 # The variables that the last upgrade has kept.
 kept: set[str] = set()
 # False from an upgrade whose export has no slots until the end of the next startup.
@@ -109,7 +111,11 @@ def export_slots() -> dict[str, Any] | None:
         # The next startup makes clients and tasks again. A table stays, because data may reference its rows.
         if name[1:-1] == (_STATE,) and not is_table(state[name[-1]]):
             del state[name[-1]]
-    return {"unwritten": {**unwritten}, "written": {**written}, "extended": sorted(extended)} if is_complete else None
+    return (
+        {"unwritten": {**unwritten}, "written": {**written}, "extended": sorted(extended), "environment": {**environment}}
+        if is_complete
+        else None
+    )
 
 
 def import_slots(exported: dict[str, Any] | None, renames: dict[str, str], drop: list[str], report: Report) -> None:
@@ -120,6 +126,7 @@ def import_slots(exported: dict[str, Any] | None, renames: dict[str, str], drop:
     if not exported:
         return
     slots = Slots()
+    environment.update(exported["environment"])
     # A collection that handlers have emptied may equal its initial value.
     kept.update({name[1] for name in exported["written"]} - {*map(without_file, drop)})
     homes = {name: file for file, name in slots.variables}

@@ -3,11 +3,26 @@
 from collections.abc import Container, Iterable
 from functools import reduce
 from itertools import islice
+from operator import is_
 from typing import Any
 
 from .. import initial
 from ..compare import slots_of
-from ..shapes import ABSENT, ATOMS, MAPPING, OBJECT, SET, add_items, fields_in, items_of, set_attribute, shapes
+from ..shapes import (
+    ABSENT,
+    ATOMS,
+    MAPPING,
+    OBJECT,
+    SET,
+    add_items,
+    attributes_of,
+    content_of,
+    fields_in,
+    items_of,
+    set_attribute,
+    shapes,
+    split,
+)
 from ..targets import Field, field_in
 from ..variable import Variable
 
@@ -57,17 +72,46 @@ class Slots:
         todo = [(name, self.at(name).get()) for name in names]
         found: dict[int, tuple[Name, Any]] = {}
         for name, value in todo:
-            if id(value) not in found and is_holder(value):
+            if id(value) not in found and _is_fillable(value):
                 found[id(value)] = name, value
-                if shapes[type(value)].kind <= MAPPING and len(fields := dict.items(fields_in(value))) <= _RECORD_KEYS_MAX:
+                has_fields = is_holder(value) and shapes[type(value)].kind <= MAPPING
+                if has_fields and len(fields := dict.items(fields_in(value))) <= _RECORD_KEYS_MAX:
                     parts = (((*name, key), part) for key, part in fields if type(key) in KEY_TYPES and type(part) not in ATOMS)
                     todo += islice(parts, len(names) + _NESTED_MAX - len(todo))
         return dict(found.values())
 
 
 def is_holder(value: Any) -> bool:
+    """Whether its slots can be assigned one by one. Those in the object of a package depend on each other."""
+    return _is_fillable(value) and not shapes[type(value)].package
+
+
+def _is_fillable(value: Any) -> bool:
     shape = shapes[type(value)]
-    return shape.kind >= OBJECT and value is not ABSENT and not shape.package and not shape.is_definition
+    return shape.kind >= OBJECT and value is not ABSENT and not shape.is_definition
+
+
+def copy_parts(start: Any) -> list[tuple[Any, list[Any]]]:
+    """Returns the objects in which a collection with attributes keeps its items, each with its content."""
+    seen = {id(start), *Slots().initial_ids}
+    found = [(start, content_of(start))] if _is_fillable(start) and attributes_of(start).keys() - {"default_factory"} else []
+    for _, content in found:
+        for part in content:
+            if type(part) not in ATOMS and id(part) not in seen and _is_fillable(part):
+                seen.add(id(part))
+                found.append((part, content_of(part)))
+    return found
+
+
+def refill_parts(parts: list[tuple[Any, list[Any]]]) -> None:
+    for part, content in parts:
+        if len(now := content_of(part)) != len(content) or not all(map(is_, now, content)):
+            attributes, items = split(content)
+            for name, value in attributes.items():
+                set_attribute(part, name, value)
+            if shapes[type(part)].kind > OBJECT:
+                shapes[type(part)].base.clear(part)
+                add_items(part, items)
 
 
 def is_within(name: Name, outer: Container[Name]) -> bool:

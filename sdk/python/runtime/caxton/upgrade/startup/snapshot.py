@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from operator import is_
 from typing import Any
 
+from .. import environment
 from ..assignments import unwatched
 from ..keys import last_name
 from ..shapes import ABSENT, LEAF, MAPPING, REMADE, shapes
@@ -11,7 +12,7 @@ from ..targets import Field
 from . import record
 from .digests import digest_of
 from .restorer import Pair, Restorer
-from .slots import KEY_TYPES, Name, Slots, copy_of, is_holder, is_within, refill
+from .slots import KEY_TYPES, Name, Slots, copy_of, is_holder, is_within, refill, refill_parts
 from .statements import Resets, has_second_writer, is_counter
 
 # If the startup assigns more keys of one dict, the whole dict is one slot.
@@ -43,6 +44,7 @@ class Snapshot:
             digest_of(restored[-1], slots.initial_ids, restored)
         self._restored = [(one, copy_of(one)) for one in restored if is_holder(one)]
         self._discarded: list[Pair] = []
+        self._environment = environment.written()
 
     def settle(self) -> None:
         self._slots = Slots()
@@ -50,6 +52,12 @@ class Snapshot:
             self._restore_rows()
             self._restore_slots(self._replaced_slots())
         record.watch_writes(self._slots)
+        for key, value in environment.written().items():
+            if (old := self._environment.get(key, ABSENT)) != value:
+                if old in (ABSENT, record.environment.get(key, old)):
+                    record.environment[key] = value
+                else:
+                    environment.restore({key: old})
 
     def _restore_rows(self) -> None:
         for holder, old in self._restored:
@@ -71,6 +79,9 @@ class Snapshot:
             keys = {} if type(old) is list else dict(_replaced(old, now))
             if is_cleared or (type(old) is list and _last_part(name) in self._resets.sliced):
                 self._settle_whole(name, holder, old, now)
+            elif not is_holder(holder):
+                if shapes[type(holder)].kind == MAPPING:
+                    self._settle_table(name, holder, old, now)
             elif len(keys) > _KEYS_MAX or not all(type(key) in KEY_TYPES for key in keys):
                 self._settle_table(name, holder, old, now)
             else:
@@ -84,11 +95,17 @@ class Snapshot:
     def _settle_whole(self, name: Name, holder: Any, old: Any, now: Any) -> None:
         if self._decide(name, holder, _may_have_data(name)):
             self._undo(holder, old, now)
+            refill_parts(self._resets.cleared.get(id(holder), []))
 
     def _settle_table(self, name: Name, holder: Any, old: dict[Any, Any], now: dict[Any, Any]) -> None:
         """Keeps the new keys, which other data may reference."""
         if _may_have_data(name):
-            self._undo(holder, now | {key: value for key, value in old.items() if key in now}, now)
+            data = {key: value for key, value in _replaced(old, now) if value is not ABSENT}
+            if is_holder(holder):
+                self._undo(holder, now | data, now)
+            else:
+                for key, value in data.items():
+                    holder[key] = value
         if name in record.unwritten or not old:
             record.unwritten[name] = None
         else:

@@ -10,6 +10,7 @@ from types import CodeType, FrameType
 from typing import Any
 
 from ..files import files, instructions, locals_of, own_codes, steps_of
+from .slots import copy_parts
 
 # An id for `sys.monitoring` that Python reserves for no kind of tool.
 _TOOL = 4
@@ -22,8 +23,9 @@ class Resets:
     """Collects the collections that running code empties without having read them."""
 
     def __init__(self) -> None:
-        # The receivers of `clear`, by their ids, and the names in `name[:] = …` or `del name[:]`.
+        # The result of `copy_parts` for each receiver of `clear`, by its id.
         self.cleared: dict[int, Any] = {}
+        # The names in `name[:] = …` and `del name[:]`.
         self.sliced: set[str] = set()
         self._calls = {code: _resets(code, "CALL") for code in own_codes() if "clear" in code.co_names}
         self._slices = {code: _resets(code, *_SLICES) for code in own_codes() if _has_slice(code)}
@@ -43,7 +45,7 @@ class Resets:
 
     def _called(self, code: CodeType, offset: int, function: Any, receiver: Any) -> None:
         if offset in self._calls[code] and self._calls[code][offset] not in _read_by(sys._getframe(2)):
-            self.cleared[id(receiver)] = receiver
+            self.cleared.setdefault(id(receiver), copy_parts(receiver))
 
     def _started(self, code: CodeType, offset: int) -> None:
         self.sliced.update(name for name in self._slices[code].values() if name not in _read_by(sys._getframe(2)))
@@ -61,9 +63,12 @@ def _read_by(caller: FrameType | None) -> Iterator[Any]:
 
 
 def _loads(code: CodeType) -> Iterator[tuple[int, str, list[Any]]]:
-    """Yields each instruction with the names or the constant that it loads."""
+    """Yields each instruction with the names or the constant that it loads. The argument of `len` does not count."""
+    is_in_len = False
     for offset, operation, argument in instructions(code):
-        if operation in ("LOAD_GLOBAL", "LOAD_ATTR"):
+        if is_in_len or (operation == "LOAD_GLOBAL" and code.co_names[argument >> 1] == "len"):
+            is_in_len = operation != "CALL"
+        elif operation in ("LOAD_GLOBAL", "LOAD_ATTR"):
             yield offset, operation, [code.co_names[argument >> 1]]
         elif operation == "LOAD_CONST":
             yield offset, operation, [code.co_consts[argument]]
