@@ -68,3 +68,35 @@ by_name = {row['name']: row for row in rows}`);
     );
   }
 });
+
+const TOOLS = "def «speak|say»(): pass\nTOOLS = ";
+const PICKLED = "import dataclasses, pickle\n@dataclasses.dataclass\nclass Row:\n  n: int\n  ";
+
+test.for([
+  [
+    "class «Cart|Basket»: pass\none = {}\ndef go(): one[«Cart|Basket».__name__ + '/1'] = 1",
+    "go()",
+    ["one"],
+  ],
+  ["class «Cart|Basket»: pass\none = {}", "one['Cart'] = 1", []],
+  [
+    `${TOOLS}{'«speak|say»': 1}; one = []\ndef go(): [TOOLS[n] for n in one]`,
+    "one.append('speak')",
+    ["one"],
+  ],
+  [
+    `${TOOLS}{«speak|say».__name__: 1}; one = set()\ndef go(): [TOOLS[n] for n in one]`,
+    "one.add('speak')",
+    ["one"],
+  ],
+  [`${TOOLS}{«speak|say».__name__: 1}; one = []`, "one.append('speak')", []],
+  [
+    `${PICKLED}«|tags: list = dataclasses.field(default_factory=list)»\none = []`,
+    "one.append(pickle.dumps(Row(1)))",
+    ["one"],
+  ],
+  [`${PICKLED}«|tag: str = ''»\none = []`, "one.append(pickle.dumps(Row(1)))", []],
+] as const)("data that the new code can't find or read is refused: %j", ([code, change, lost]) => {
+  const [old, next] = versions(code);
+  expect(names(actorAfter(old, change).upgrade(next))).toEqual(lost);
+});

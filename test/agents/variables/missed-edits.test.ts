@@ -46,3 +46,19 @@ test.for([
     expect([actor.report!.lost, shown(actor)]).toEqual([[], ["a,a,0,true", "b,b,1,true"]]);
   }
 });
+
+test.for([
+  ["class «Cart|Basket» {} const one = new Map();", "one.set(«Cart|Basket».name + '/1', 1)"],
+  [
+    "const TOOLS = { «gogo|run»: 1 }, one = [];",
+    "one.push(m.text + m.text); console.log(one.map((name) => TOOLS[name]).join())",
+  ],
+] as const)(
+  "a stored name that the new code lacks is refused, unless it is kept: %s",
+  async ([top, change]) => {
+    const code = agent(top, change, "0");
+    const actor = await changed(side(code, 0));
+    expect((await upgrade(actor, side(code, 1))).report!.lost).toMatchObject([{ name: "one" }]);
+    expect((await upgrade(actor, side(code, 1), { keep: ["one"] })).report!.lost).toEqual([]);
+  },
+);

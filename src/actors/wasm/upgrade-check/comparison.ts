@@ -265,12 +265,22 @@ export class Comparison {
     const { first, declared } = this.#sides;
     const [before, after] = [indexOfKeys(was ?? NOTHING), indexOfKeys(arrived)];
     let present: typeof after | undefined;
+    const item = place.isOfPackage
+      ? undefined
+      : arrived.items.find((one) => this.#lostNames.hasItem(place, one));
+    const old = item && now.items.find((one) => this.#isSameScalar(one, item));
+    if (old !== undefined)
+      this.#findings.add({ place, problem: "unknown", was: undefined, now: old });
     for (const [i, key] of now.keys.entries()) {
       const value = now.values[i]!;
       const isField = this.#lostNames.hasField(place, now, key) && !isEmpty(value);
       if (
         !isField &&
-        (place.isOfPackage || !this.#lostNames.hasValue("field", nameOfKey(key), value))
+        (place.isOfPackage ||
+          !(
+            this.#lostNames.hasValue("field", nameOfKey(key), value) ||
+            this.#lostNames.hasKey(place, now, key)
+          ))
       )
         continue;
       const slot = placeIn(place, now, key, before.has(key));

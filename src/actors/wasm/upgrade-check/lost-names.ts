@@ -2,7 +2,7 @@
  * Finds the names that the author's old code has for its data, and that the new code lacks. Data with such a name arrives whole, but
  * the new code would not find it, as after an editor has renamed the field of an interface. The patterns fit JavaScript and Python.
  */
-import { AUTHOR, type Content, KEY, nameOfKey, type Value } from "../heap/heap.ts";
+import { AUTHOR, type Content, KEY, nameOfKey, plain, type Value } from "../heap/heap.ts";
 import type { Place } from "./place.ts";
 
 const WORD = String.raw`[A-Za-z_$][\w$]*`;
@@ -64,6 +64,25 @@ const FIELD_AS_KEY = new RegExp(
 /** `name = a.name` and `name = a["name"]`. */
 const COPY_OF_FIELD = new RegExp(String.raw`(?<![\w$.])(${WORD}) = [\w$?.]+(?:\.|\[["'])\1\b`, "g");
 
+/** `for item in names`, `for (const item of names)` and `names.map((item) =>`. */
+const LOOPS = [
+  new RegExp(
+    String.raw`\bfor (?:\(\w+ )?(?<item>${WORD}) (?:in|of) (?:sorted\()?(?:[\w$.]+(?:\.|\[["']))?(?<list>${WORD})`,
+    "g",
+  ),
+  new RegExp(String.raw`(?<![\w$])(?<list>${WORD})\]?\.\w+\(\((?<item>${WORD})\) =>`, "g"),
+];
+const DEFINITION = new RegExp(
+  String.raw`\b(?:class|def|function|var(?= ${WORD} = class\b)) (${WORD})`,
+  "g",
+);
+/** Code that reads the name of a function or class. */
+const READS_NAME =
+  /\.__(?:qual)?name__|\b(?:constructor|cls|klass|ctor|type|fn|func|[A-Z][a-z]\w*)\.name\b/;
+const WORDS = new RegExp(WORD, "g");
+/** A string such as `Cart/1`, and no sentence. */
+const KEY_LIKE = /^\S{1,200}$/;
+
 function namesIn(source: string): Set<string> {
   return new Set(source.matchAll(FIELD).map((match) => match.slice(1).find(Boolean)!));
 }
@@ -115,6 +134,9 @@ function replacedNames(old: string, next: string, added: readonly string[]): str
   );
 }
 
+const nameOf = ({ parent, step, variable }: Place): string =>
+  parent ? nameOfKey(String(step)) : variable.name;
+
 export class LostNames {
   /** The names of fields that only the new code has. */
   readonly added: readonly string[];
@@ -123,10 +145,12 @@ export class LostNames {
   /** Each is a name and a string, with a space between them. */
   readonly #values: ReadonlySet<string>;
 
-  /** The names of variables and fields whose values the new code uses as keys. */
-  readonly #lookedUp: Readonly<Record<"variable" | "field", ReadonlySet<string>>>;
+  /** The names of variables, fields and collections whose values or items the new code uses as keys. */
+  readonly #lookedUp: Readonly<Record<"variable" | "field" | "item", ReadonlySet<string>>>;
   /** The keys of literals that the new code has nowhere. */
   readonly #unused: ReadonlySet<string>;
+  /** The functions and classes that the new code lacks, if both versions read such names. */
+  readonly #definitions: ReadonlySet<string>;
   /** The lost keys of a state of LangGraph, and the channels of lost nodes. */
   readonly #channels: ReadonlySet<string>;
   /** The objects whose keys the new code computes. Empty if it has a new name, because a key may have got that. */
@@ -154,7 +178,15 @@ export class LostNames {
     const variable = keys(VARIABLE_AS_KEY);
     const unpacked = next.match(PATTERN)?.flatMap((one) => one.split(/[^\w$]+/)) ?? [];
     const ofFields = new Set([...unpacked, ...keys(COPY_OF_FIELD)]).intersection(variable);
-    this.#lookedUp = { variable, field: keys(FIELD_AS_KEY).union(ofFields) };
+    const loops = LOOPS.flatMap((pattern) => [...next.matchAll(pattern)]);
+    const item = new Set(
+      loops.flatMap(({ groups }) => (variable.has(groups!["item"]!) ? groups!["list"]! : [])),
+    );
+    this.#lookedUp = { variable, field: keys(FIELD_AS_KEY).union(ofFields), item };
+    const readsNames = READS_NAME.test(old) && READS_NAME.test(next);
+    this.#definitions = readsNames
+      ? keys(DEFINITION, old).difference(new Set(next.match(WORDS)))
+      : new Set();
     this.#fields = new Set([...unused, ...replacedNames(old, next, this.added)]);
     // A thread waits at a node only if its graph can be interrupted.
     const nodes = /interrupt/i.test(old) ? keys(NODE, old).difference(keys(NODE)) : [];
@@ -167,18 +199,32 @@ export class LostNames {
   }
 
   get isEmpty(): boolean {
-    return this.#fields.size + this.#values.size + this.#unused.size === 0;
+    return this.#fields.size + this.#values.size + this.#unused.size + this.#definitions.size === 0;
   }
 
   /** Takes the place of an object, and one of its keys. Within an object of a package, only records like the author's count. */
   hasField(place: Place, holder: Content, key: string): boolean {
     const isNamed = key.startsWith(KEY.field) || key.startsWith('["');
     if (!isNamed || !this.#fields.has(nameOfKey(key)) || place.isOfPackage) return false;
-    const owner = place.parent ? nameOfKey(String(place.step)) : place.variable.name;
+    const owner = nameOf(place);
     // A key that the code only computes is data, such as the name of a tool among counts.
     if (this.#keyed.has(owner) && !this.#spelled.has(`${owner}.${nameOfKey(key)}`)) return false;
     if (holder.origin !== undefined) return holder.origin === AUTHOR && holder.kind === "record";
     return place.origin === AUTHOR || holder.keys.every((one) => this.#old.has(nameOfKey(one)));
+  }
+
+  /** Whether a key has the name of a lost function or class in it, or is looked up in a table that no longer has it. */
+  hasKey(place: Place, holder: Content, key: string): boolean {
+    if (holder.origin !== undefined || !(key.startsWith(KEY.field) || key.startsWith('["')))
+      return false;
+    const text = nameOfKey(key);
+    if (holder.kind === "bag") return this.hasItem(place, plain("string", text));
+    const words = this.#definitions.size > 0 && KEY_LIKE.test(text) ? text.match(WORDS) : null;
+    return words?.some((word) => this.#definitions.has(word)) === true;
+  }
+
+  hasItem(list: Place, item: Value): boolean {
+    return this.#lookedUp.item.has(nameOf(list)) && this.hasValue("item", nameOf(list), item);
   }
 
   /** Whether a value is a checkpoint of LangGraph, in JSON or MessagePack, with a key of the state or a node that the new code lacks. */
@@ -198,11 +244,11 @@ export class LostNames {
   }
 
   /** Whether a variable or field has a string such as a status or the key of a table, which the new code no longer knows. */
-  hasValue(kind: "variable" | "field", name: string, value: Value): boolean {
+  hasValue(kind: "variable" | "field" | "item", name: string, value: Value): boolean {
     if (typeof value !== "object" || value.type !== "string") return false;
     const text = value.value as string;
     return (
-      (this.#lookedUp[kind].has(name) && this.#unused.has(text)) ||
+      (this.#lookedUp[kind].has(name) && (this.#unused.has(text) || this.#definitions.has(text))) ||
       (this.#values.size > 0 && this.#values.has(`${name} ${text}`))
     );
   }

@@ -48,7 +48,8 @@ const PROBLEMS = {
   unreadable: "can't be read",
   retyped: "would lose its type",
   unnamed: "is in a field whose name the new code lacks",
-  unknown: "has a value that the old code has tested for or looked up, and that the new code lacks",
+  unknown:
+    "has a value or key that the old code has tested for or looked up, and that the new code lacks",
   channel:
     "has a checkpoint with a key of the state, or a node, that the new code lacks. Leave an old key in the state and read both. Leave an old node until no thread waits for it, and then list the variable in spec.upgrade.keep",
 };

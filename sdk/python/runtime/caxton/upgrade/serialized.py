@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from enum import Enum
 from itertools import compress, repeat
 from operator import contains
+from types import FunctionType
 from typing import Any
 
 from .fields import REQUIRED, fields_of, is_model
@@ -138,8 +139,19 @@ def _misfit(stored: Stored, is_rollback: bool) -> str:
     for key in old if not (is_pickle and is_rollback and shapes[cls].has_dict) else ():
         if not any(key in found for found in keys.values()):
             return f"lacks its field {key}"
+    for field in fields if is_pickle and not is_rollback else ():
+        if field not in old and fields[field] != REQUIRED and _stays_unset(cls, field):
+            return f"has the field {field}, whose default `pickle` does not set"
     needed = (field for field, default in fields.items() if default == REQUIRED and {*keys[field]}.isdisjoint(common))
     return next((f"requires the field {field}, which they lack" for field in needed), "")
+
+
+def _stays_unset(cls: Any, field: str) -> bool:
+    """`pickle` runs no constructor, so only a class attribute or the author's own method can give a field its default."""
+    methods = (getattr(cls, name, None) for name in ("__setstate__", "__getstate__", "__reduce__", "__getattr__"))
+    if field.startswith("__") or any(type(one) is FunctionType and is_own(one) for one in methods):
+        return False
+    return field in shapes[cls].slots or not any(field in vars(one) for one in cls.__mro__)
 
 
 def refuse_misfits(
