@@ -247,9 +247,19 @@ x = {} ¦ x['a'] = 1 ¦ x.clear() ¦ x ¦ {}
 x = []; n = 0⏎def add():⏎    global n; n += 1; x.append(n) ¦ add() ¦ add() ¦ x[-1] == n ¦ True
 x = {}⏎async def work():⏎    for _ in range(50): await asyncio.sleep(0) ¦ x['t'] = [{'a': i} for i in range(3000)]; asyncio.create_task(work()); await work() ¦ x['t'].pop() ¦ len(x['t']) ¦ 2999
 import collections; x = collections.UserDict() ¦ x.clear() ¦ x['a'] = 1 ¦ x ¦ {'a': 1}
-class S:⏎    def clear(self): self.rows.clear()⏎x = S(); x.rows = [] ¦ x.clear() ¦ x.rows.append(1) ¦ x.rows ¦ [1]
+class S:⏎    def clear(self): self.rows.clear()⏎x = S(); x.rows = [] ¦ x.clear(); x.model = '«a|b»' ¦ x.rows.append(1) ¦ x.rows, x.model ¦ ([1], 'b')
 x = [] ¦ print(len(x)); x.clear() ¦ x.append(1) ¦ x ¦ [1]
 import os ¦ os.environ.update(A='«a|b»', B='b') ¦ os.environ['B'] = 'ann' ¦ os.environ['A'], os.environ['B'] ¦ ('b', 'ann')
+x = []⏎def reset(x): x.clear() ¦ y = x; print('x'); reset(x) ¦ x.append(1) ¦ x ¦ [1]
+x = [] ¦ if len(x) > 1: x.clear() ¦ x += [1, 2] ¦ x ¦ []
+x = {}; y = []⏎async def resume(k): y.append(k); x[k] = 0 ¦ [asyncio.create_task(resume(k)) for k in x if x[k]]; await asyncio.sleep(0) ¦ x['a'] = 1 ¦ x, y ¦ ({'a': 0}, ['a'])
+x = None; y = []⏎async def work():⏎    while x: y.append(x.pop()); await asyncio.sleep(0) ¦ x = []; asyncio.create_task(work())⏎for _ in range(30): await asyncio.sleep(0) ¦ x += range(8) ¦ x, len(y) ¦ ([], 8)
+x = {'n': 0}; y = []⏎def add(): x['n'] += 1; y.append({'id': f"T-{x['n']}"}) ¦ add() ¦ add() ¦ len(y) == x['n'] ¦ True
+x = {}; n = 0⏎def put(k, v):⏎    global n; n += v; x[k] = v ¦ put('a', 100) ¦ put('b', 5) ¦ n ¦ 105
+x = set() ¦ x.update((r, 0) for r in range(«2|3»)) ¦ x.remove((1, 0)) ¦ sorted(x) ¦ [(0, 0), (2, 0)]
+import os ¦ «pass|os.environ['B'] = 'b'» ¦ os.environ['B'] = 'ann' ¦ os.environ['B'] ¦ 'ann'
+x = [{'id': 1}]⏎def sell(): x[0] |= {'stock': 1} ¦ for r in x: r['stock'] = 9 ¦ sell() ¦ x[0]['stock'] ¦ 1
+x = {(0,): 0} ¦ x[1,] = '«a|b»' ¦ 0 ¦ x[1,] ¦ 'b'
 x = 0 ¦ scope['state']['jobs'] = [{'ids': (n for n in ())}] ¦ x = 1 ¦ x ¦ 1`;
 
 test.for(STARTUPS.trim().split("\n"))("a startup and data: %s", (row) => {

@@ -78,6 +78,7 @@ test.for([
     "go()",
     ["one"],
   ],
+  ["def «search|find»(e): type(e).__name__\none = {}", "one['/search'] = 1", []],
   ["class «Cart|Basket»: pass\none = {}", "one['Cart'] = 1", []],
   [
     `${TOOLS}{'«speak|say»': 1}; one = []\ndef go(): [TOOLS[n] for n in one]`,

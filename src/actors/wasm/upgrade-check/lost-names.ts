@@ -72,13 +72,17 @@ const LOOPS = [
   ),
   new RegExp(String.raw`(?<![\w$])(?<list>${WORD})\]?\.\w+\(\((?<item>${WORD})\) =>`, "g"),
 ];
-const DEFINITION = new RegExp(
-  String.raw`\b(?:class|def|function|var(?= ${WORD} = class\b)) (${WORD})`,
-  "g",
-);
-/** Code that reads the name of a function or class. */
-const READS_NAME =
-  /\.__(?:qual)?name__|\b(?:constructor|cls|klass|ctor|type|fn|func|[A-Z][a-z]\w*)\.name\b/;
+/** The definitions of classes and of functions, each with the code that reads their names. */
+const DEFINITIONS = [
+  [
+    new RegExp(String.raw`\b(?:class|var(?= ${WORD} = class\b)) (${WORD})`, "g"),
+    /\.__(?:qual)?name__|\b(?:constructor|cls|klass|ctor|type|[A-Z][a-z]\w*)\.name\b/,
+  ],
+  [
+    new RegExp(String.raw`\b(?:def|function) (${WORD})`, "g"),
+    /\b(?!cls\b)[a-z]\w*\.__(?:qual)?name__|\b(?:fn|func)\.name\b/,
+  ],
+] as const;
 const WORDS = new RegExp(WORD, "g");
 /** A string such as `Cart/1`, and no sentence. */
 const KEY_LIKE = /^\S{1,200}$/;
@@ -183,10 +187,10 @@ export class LostNames {
       loops.flatMap(({ groups }) => (variable.has(groups!["item"]!) ? groups!["list"]! : [])),
     );
     this.#lookedUp = { variable, field: keys(FIELD_AS_KEY).union(ofFields), item };
-    const readsNames = READS_NAME.test(old) && READS_NAME.test(next);
-    this.#definitions = readsNames
-      ? keys(DEFINITION, old).difference(new Set(next.match(WORDS)))
-      : new Set();
+    const defined = DEFINITIONS.flatMap(([pattern, read]) =>
+      read.test(old) && read.test(next) ? [...keys(pattern, old)] : [],
+    );
+    this.#definitions = new Set(defined).difference(new Set(next.match(WORDS)));
     this.#fields = new Set([...unused, ...replacedNames(old, next, this.added)]);
     // A thread waits at a node only if its graph can be interrupted.
     const nodes = /interrupt/i.test(old) ? keys(NODE, old).difference(keys(NODE)) : [];

@@ -49,7 +49,7 @@ const PROBLEMS = {
   retyped: "would lose its type",
   unnamed: "is in a field whose name the new code lacks",
   unknown:
-    "has a value or key that the old code has tested for or looked up, and that the new code lacks",
+    "has a value or key that the old code has tested for, looked up or taken from the name of a class or function, and that the new code lacks",
   channel:
     "has a checkpoint with a key of the state, or a node, that the new code lacks. Leave an old key in the state and read both. Leave an old node until no thread waits for it, and then list the variable in spec.upgrade.keep",
 };

@@ -37,7 +37,7 @@ class File:
         self.names: tuple[str, ...] = ()
         # Names that functions assign with `global`.
         self.rebound: set[str] = set()
-        # The globals whose attributes it assigns, with these.
+        # Pairs of a global and an attribute that the file assigns.
         self.patched: dict[tuple[str, str], None] = {}
         # Names whose initial values come from random numbers or the clock. True if they may be constants of the code.
         self.by_chance: dict[str, bool] = {}

@@ -207,7 +207,10 @@ def _add_module_attributes(file: File) -> None:
         module = vars(file.module).get(name)
         if type(module) is ModuleType and is_standard(module.__name__) and vars(module).get("__file__") not in OWN:
             variable = Variable(file.path, f"{module.__name__}.{key}", vars(module), key)
-            is_setting = variable.name.startswith("sys.std") or shapes[type(variable.initial)].kind in (NAMED, REMADE)
+            is_setting = variable.name.startswith(("sys.std", "sys.path")) or shapes[type(variable.initial)].kind in (
+                NAMED,
+                REMADE,
+            )
             if not is_setting and not callable(variable.initial) and all(one.name != variable.name for one in variables):
                 variables.append(variable)
 

@@ -19,7 +19,7 @@ from .slots import Name, Slots, is_holder
 
 _STATE = "lifespan_state"
 _KEPT = "keeps the values that handlers have changed, so edits of the app's startup don't reach these"
-_EXTENDED = "gets items from the app's startup, which runs again. It should add only those that are missing"
+_EXTENDED = "gets items from the app's startup, which runs again. Check that it adds only missing items"
 
 # What the lifespan yields.
 state: dict[str, Any] = {}
@@ -31,6 +31,9 @@ written: dict[Name, bool] = {}
 extended: set[str] = set()
 # The values that startups have given to environment variables.
 environment: dict[str, str | None] = {}
+# Hashes of the keys that startups have added to the dicts and sets that are one slot.
+added_keys: set[int] = set()
+is_upgraded = False
 # The variables that the last upgrade has kept.
 kept: set[str] = set()
 # False from an upgrade whose export has no slots until the end of the next startup.
@@ -65,9 +68,10 @@ def watch_writes(slots: Slots) -> None:
         _table = note_tables[-1]
 
 
-def find_writes(slots: Slots) -> None:
-    """Moves the slots that handlers have written since `watch_writes` from `unwritten` to `written`."""
+def find_writes(slots: Slots) -> int:
+    """Adds the writes since `watch_writes` to `written`. Returns the number of objects that were watched."""
     global _table
+    count = len(_watched)
     assigned: dict[int, set[Any]] = {}
     for name, digest in [*unwritten.items()]:
         slot, parts = slots.at(name), list[Any]()
@@ -80,6 +84,7 @@ def find_writes(slots: Slots) -> None:
     _table = None
     while _watched:
         _caxton.unwatch(_watched.pop())
+    return count
 
 
 def set_written(name: Name, value: Any) -> None:
@@ -112,7 +117,13 @@ def export_slots() -> dict[str, Any] | None:
         if name[1:-1] == (_STATE,) and not is_table(state[name[-1]]):
             del state[name[-1]]
     return (
-        {"unwritten": {**unwritten}, "written": {**written}, "extended": sorted(extended), "environment": {**environment}}
+        {
+            "unwritten": {**unwritten},
+            "written": {**written},
+            "extended": sorted(extended),
+            "keys": sorted(added_keys),
+            "environment": {**environment},
+        }
         if is_complete
         else None
     )
@@ -120,13 +131,14 @@ def export_slots() -> dict[str, Any] | None:
 
 def import_slots(exported: dict[str, Any] | None, renames: dict[str, str], drop: list[str], report: Report) -> None:
     """`renames` has the last parts of the names."""
-    global is_complete
-    is_complete = exported is not None
+    global is_complete, is_upgraded
+    is_upgraded, is_complete = True, exported is not None
     kept.update(map(without_file, report.kept))
     if not exported:
         return
     slots = Slots()
     environment.update(exported["environment"])
+    added_keys.update(exported["keys"])
     # A collection that handlers have emptied may equal its initial value.
     kept.update({name[1] for name in exported["written"]} - {*map(without_file, drop)})
     homes = {name: file for file, name in slots.variables}

@@ -1,5 +1,6 @@
 """Compares the slots before and after steps of a startup, and undoes what these have done to data."""
 
+import re
 from collections.abc import Iterator
 from operator import is_
 from typing import Any
@@ -7,13 +8,13 @@ from typing import Any
 from .. import environment
 from ..assignments import unwatched
 from ..keys import last_name
-from ..shapes import ABSENT, LEAF, MAPPING, REMADE, shapes
+from ..shapes import ABSENT, LEAF, MAPPING, REMADE, is_immutable, shapes, text_of
 from ..targets import Field
 from . import record
 from .digests import digest_of
 from .restorer import Pair, Restorer
 from .slots import KEY_TYPES, Name, Slots, copy_of, is_holder, is_within, refill, refill_parts
-from .statements import Resets, has_second_writer, is_counter
+from .statements import Resets, has_second_writer
 
 # If the startup assigns more keys of one dict, the whole dict is one slot.
 _KEYS_MAX = 500
@@ -22,7 +23,7 @@ _KEYS_MAX = 500
 class Snapshot:
     def __init__(self, assigned: dict[Name, bool], resets: Resets) -> None:
         self._slots = slots = Slots()
-        record.find_writes(slots)
+        watched = record.find_writes(slots)
         resets.cleared.clear()
         self._assigned, self._resets = assigned, resets
         self._values = {name: one.get() for name, one in slots.variables.items()}
@@ -37,13 +38,16 @@ class Snapshot:
             for row, _ in variable.changed_objects()
             if id(row) not in named and is_holder(row) and shapes[type(row)].kind <= MAPPING
         ]
-        # The startup takes the data that it has got back for its own values, and may go on filling them.
+        # Later steps of the startup may modify restored data.
         restored: list[Any] = []
         for name in filter(assigned.get, assigned):
             restored.append(slots.at(name).get())
             digest_of(restored[-1], slots.initial_ids, restored)
         self._restored = [(one, copy_of(one)) for one in restored if is_holder(one)]
+        self.objects = watched + len(restored) + len(holders) + len(self._values) + len(self._rows)
         self._discarded: list[Pair] = []
+        # The last key or item of each collection that has grown, with the number of new ones.
+        self._grown: list[tuple[Any, int]] = []
         self._environment = environment.written()
 
     def settle(self) -> None:
@@ -54,7 +58,7 @@ class Snapshot:
         record.watch_writes(self._slots)
         for key, value in environment.written().items():
             if (old := self._environment.get(key, ABSENT)) != value:
-                if old in (ABSENT, record.environment.get(key, old)):
+                if old in (ABSENT, record.environment.get(key, ABSENT)) or not (record.is_upgraded and record.is_complete):
                     record.environment[key] = value
                 else:
                     environment.restore({key: old})
@@ -76,6 +80,8 @@ class Snapshot:
             is_changed = _differs(old, now := copy_of(holder))
             if not (is_changed or is_cleared) or is_within(name, replaced) or is_within(name, self._assigned):
                 continue
+            if len(now) > len(old) and not is_cleared:
+                self._grown.append((next(reversed(now)), len(now) - len(old)))
             keys = {} if type(old) is list else dict(_replaced(old, now))
             if is_cleared or (type(old) is list and _last_part(name) in self._resets.sliced):
                 self._settle_whole(name, holder, old, now)
@@ -98,15 +104,23 @@ class Snapshot:
             refill_parts(self._resets.cleared.get(id(holder), []))
 
     def _settle_table(self, name: Name, holder: Any, old: dict[Any, Any], now: dict[Any, Any]) -> None:
-        """Keeps the new keys, which other data may reference."""
+        """Keeps the new keys, which other data may reference, unless a handler has deleted them before."""
+        added = {key: hash((name[-1], text_of(key))) for key in now if key not in old}
         if _may_have_data(name):
             data = {key: value for key, value in _replaced(old, now) if value is not ABSENT}
+            deleted = {key: None for key in added if added[key] in record.added_keys}
             if is_holder(holder):
-                self._undo(holder, now | data, now)
+                self._undo(holder, {key: value for key, value in (now | data).items() if key not in deleted}, now)
             else:
                 for key, value in data.items():
                     holder[key] = value
-        if name in record.unwritten or not old:
+                for key in deleted:
+                    del holder[key]
+        record.added_keys.update(added.values())
+        is_initial = len(old) <= _KEYS_MAX and all(
+            is_immutable(value) and self._slots.initial_at((*name, key)) is value for key, value in old.items()
+        )
+        if name in record.unwritten or (is_initial and name not in record.written):
             record.unwritten[name] = None
         else:
             record.set_written(name, holder)
@@ -130,7 +144,7 @@ class Snapshot:
         values = {name: value for name in replaced if (value := at(name).get()) is not ABSENT}
         for name, new in [*values.items()]:
             # The rows that the startup has added keep their numbers.
-            if type(new) is type(replaced[name]) is int and new > replaced[name] and is_counter(_last_part(name)):
+            if type(new) is type(replaced[name]) is int and self._has_numbered_rows(replaced[name], new):
                 del values[name]
         data = {
             name: replaced[name]
@@ -143,6 +157,12 @@ class Snapshot:
             for name in data:
                 restorer.restore(at(name), data[name], values.pop(name))
             restorer.redirect([*map(at, values)])
+
+    def _has_numbered_rows(self, old: int, new: int) -> bool:
+        """Whether a counter has advanced by the number of new rows in a collection, and has given the last one its id."""
+        rows = (row for row, count in self._grown if count == new - old)
+        ids = (one for row in rows for one in (_rows_of(copy_of(row)) if is_holder(row) else [row]) if type(one) in KEY_TYPES)
+        return any(re.fullmatch(rf"\D*0*({new}|{new - 1})", str(one)) for one in ids)
 
     def _has_data(self, name: Name, old: Any, new: Any) -> bool:
         if name in record.written:

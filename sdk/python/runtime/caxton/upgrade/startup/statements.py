@@ -6,16 +6,17 @@ from collections.abc import Iterator
 from functools import cache
 from itertools import pairwise
 from sys import monitoring
-from types import CodeType, FrameType
+from types import CodeType, FrameType, FunctionType
 from typing import Any
 
-from ..files import files, instructions, locals_of, own_codes, steps_of
+from ..files import files, instructions, is_own, locals_of, own_codes, steps_of
 from .slots import copy_parts
 
 # An id for `sys.monitoring` that Python reserves for no kind of tool.
 _TOOL = 4
 _SLICES = ("STORE_SLICE", "BUILD_SLICE")
-_ADD_IN_PLACE = 13
+_COPYING = ("extend", "update", "copy", "list", "dict", "sorted")
+_OR_IN_PLACE = ("BINARY_OP", 20)
 _ANY_KEY = object()
 
 
@@ -44,6 +45,9 @@ class Resets:
             monitoring.set_local_events(_TOOL, code, 0)
 
     def _called(self, code: CodeType, offset: int, function: Any, receiver: Any) -> None:
+        if type(function) is FunctionType and is_own(function) and "super" not in function.__code__.co_names:
+            # The statements of the author's own `clear` are judged one by one.
+            return
         if offset in self._calls[code] and self._calls[code][offset] not in _read_by(sys._getframe(2)):
             self.cleared.setdefault(id(receiver), copy_parts(receiver))
 
@@ -56,19 +60,30 @@ def _has_slice(code: CodeType) -> bool:
 
 
 def _read_by(caller: FrameType | None) -> Iterator[Any]:
+    """Yields the names in the callers' earlier statements that iterate or copy. Passing a collection on is no read."""
     while caller is not None:
-        if caller.f_code.co_filename in files:
-            yield from (name for offset, _, names in _loads(caller.f_code) if offset < caller.f_lasti for name in names)
+        statement: list[Any] = []
+        for offset, operation, names in _loads(caller.f_code) if caller.f_code.co_filename in files else ():
+            if offset >= caller.f_lasti:
+                break
+            statement += names
+            if operation.startswith(("STORE", "POP_", "GET_ITER")):
+                if operation == "GET_ITER" or any(name in statement for name in _COPYING):
+                    yield from statement
+                statement = []
         caller = caller.f_back
 
 
 def _loads(code: CodeType) -> Iterator[tuple[int, str, list[Any]]]:
-    """Yields each instruction with the names or the constant that it loads. The argument of `len` does not count."""
-    is_in_len = False
-    for offset, operation, argument in instructions(code):
-        if is_in_len or (operation == "LOAD_GLOBAL" and code.co_names[argument >> 1] == "len"):
-            is_in_len = operation != "CALL"
-        elif operation in ("LOAD_GLOBAL", "LOAD_ATTR"):
+    """Yields each instruction with the names or the constant that it loads. `len(rows)` counts only in a comparison."""
+    steps, skipped_to = [*instructions(code)], -1
+    for at, (offset, operation, argument) in enumerate(steps):
+        if operation == "LOAD_GLOBAL" and code.co_names[argument >> 1] == "len":
+            end = next((i for i in range(at, len(steps)) if steps[i][1].startswith("CALL")), at)
+            skipped_to = at if any(step[1] == "COMPARE_OP" for step in steps[end : end + 4]) else end
+        if at <= skipped_to:
+            continue
+        if operation in ("LOAD_GLOBAL", "LOAD_ATTR"):
             yield offset, operation, [code.co_names[argument >> 1]]
         elif operation == "LOAD_CONST":
             yield offset, operation, [code.co_consts[argument]]
@@ -101,18 +116,9 @@ def _assigned_by(code: CodeType) -> set[Any]:
     for (before, loaded), (operation, argument) in pairwise(steps_of(code)):
         if operation in ("STORE_GLOBAL", "STORE_ATTR"):
             found.add(code.co_names[argument])
+        elif (operation, argument) == _OR_IN_PLACE:
+            found.add(_ANY_KEY)
         # `row[key] += 1` copies the key after loading it, and swaps before storing.
         elif (operation == "STORE_SUBSCR" or (operation, argument) == ("COPY", 2)) and before not in ("SWAP", "COPY"):
             found.add(code.co_consts[loaded] if before == "LOAD_CONST" else _ANY_KEY)
     return found
-
-
-@cache
-def is_counter(name: Any) -> bool:
-    """Whether the code assigns a global or attribute only as in `next_id += 1`, apart from constructors."""
-    found = set()
-    for code in (one for one in own_codes() if name in one.co_names and one.co_name not in ("__init__", "<module>")):
-        for before, (operation, argument) in pairwise(step for step in steps_of(code) if step[0] != "SWAP"):
-            if operation in ("STORE_GLOBAL", "STORE_ATTR") and code.co_names[argument] == name:
-                found.add(before == ("BINARY_OP", _ADD_IN_PLACE))
-    return found == {True}

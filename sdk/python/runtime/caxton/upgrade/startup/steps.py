@@ -13,8 +13,8 @@ from .slots import Name
 from .snapshot import Snapshot
 from .statements import Resets
 
-# A worker that takes turns with the startup more often counts as a part of it, because each snapshot costs fuel.
-_SWITCHES_MAX = 4
+# Once the snapshots between a worker and the startup have had this many objects, the two count as one, to save fuel.
+_OBJECTS_MAX = 15_000
 
 _in_startup: ContextVar[bool] = ContextVar("in_startup")
 # From the first of the steps that have run without a handler between them.
@@ -26,16 +26,16 @@ def guard(startup: asyncio.Task[None], has_ended: Callable[[], bool], waits_for_
     startup.get_context().run(_in_startup.set, True)
     # For each slot that this startup has assigned, whether it has got its data back.
     assigned: dict[Name, bool] = {}
-    resets, switches = Resets(), 0
+    resets, objects = Resets(), 0
 
     def run(handle: asyncio.Handle) -> None:
         global _snapshot
-        nonlocal switches
+        nonlocal objects
         context, task = handle.get_context(), getattr(handle._callback, "__self__", None)  # type: ignore[attr-defined]
         is_own = _in_startup in context
-        if is_own and isinstance(task, asyncio.Task) and task is not startup and _is_worker(task):
-            switches += _snapshot is not None
-            is_own = switches > _SWITCHES_MAX
+        if is_own and isinstance(task, asyncio.Task) and task is not startup and _is_worker(task, startup):
+            objects += _snapshot.objects if _snapshot else 0
+            is_own = objects > _OBJECTS_MAX
         if not is_own:
             if not waits_for_it(context):
                 restore_data()
@@ -61,15 +61,16 @@ def restore_data() -> None:
         snapshot.settle()
 
 
-def _is_worker(task: asyncio.Task[object]) -> bool:
-    """A task without a loop, or one that is awaited as in `gather`, is a part of the startup."""
+def _is_worker(task: asyncio.Task[object], startup: asyncio.Task[None]) -> bool:
+    """A worker has a loop, or gets its job as an argument. A task that is awaited, as in `gather`, is a part of the startup."""
     code = getattr(task.get_coro(), "cr_code", None)
-    return (
-        code is not None
-        and bool(waiting_loops(code))
-        and not any(
-            isinstance(getattr(callback, "__self__", None), asyncio.Task)
-            or str(getattr(callback, "__module__", "")).startswith(("asyncio", "anyio"))
-            for callback, _ in task._callbacks or ()
-        )
+    is_awaited = any(
+        isinstance(getattr(callback, "__self__", None), asyncio.Task)
+        or str(getattr(callback, "__module__", "")).startswith(("asyncio", "anyio"))
+        for callback, _ in task._callbacks or ()
     )
+    if code is None or is_awaited:
+        return False
+    # A startup that awaits one task most likely awaits the others next.
+    awaits_task = isinstance(getattr(startup, "_fut_waiter", None), asyncio.Task)
+    return bool(waiting_loops(code)) or (code.co_argcount > 0 and not awaits_task)
