@@ -260,6 +260,11 @@ x = set() ¦ x.update((r, 0) for r in range(«2|3»)) ¦ x.remove((1, 0)) ¦ sor
 import os ¦ «pass|os.environ['B'] = 'b'» ¦ os.environ['B'] = 'ann' ¦ os.environ['B'] ¦ 'ann'
 x = [{'id': 1}]⏎def sell(): x[0] |= {'stock': 1} ¦ for r in x: r['stock'] = 9 ¦ sell() ¦ x[0]['stock'] ¦ 1
 x = {(0,): 0} ¦ x[1,] = '«a|b»' ¦ 0 ¦ x[1,] ¦ 'b'
+x = [] ¦ if x and len(x) > 0: x.clear() ¦ x.append(1) ¦ x ¦ [1]
+class S(dict):⏎    def clear(self): dict.clear(self)⏎x = S() ¦ x.clear() ¦ x['a'] = 1 ¦ x ¦ {'a': 1}
+x = {}⏎async def load(db): db['a'] = [] ¦ t = asyncio.create_task(load(x)); await asyncio.sleep(0); await t ¦ x['a'].append(1) ¦ x ¦ {'a': [1]}
+x = {}; y = {0: 0} ¦ for k in [*x]: y[k] = x.pop(k) ¦ x[1,] = y[2] = 7 ¦ x.setdefault((1,), y.pop((1,))) ¦ 7
+x = []; y = []; n = 0⏎def add(to):⏎    global n; n += 1; to.insert(0, (f'A-27-{n:04}',)) ¦ add(x); add(y) ¦ add(x) ¦ len(x + y) == n ¦ True
 x = 0 ¦ scope['state']['jobs'] = [{'ids': (n for n in ())}] ¦ x = 1 ¦ x ¦ 1`;
 
 test.for(STARTUPS.trim().split("\n"))("a startup and data: %s", (row) => {

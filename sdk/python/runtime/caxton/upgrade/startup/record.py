@@ -32,12 +32,13 @@ extended: set[str] = set()
 # The values that startups have given to environment variables.
 environment: dict[str, str | None] = {}
 # Hashes of the keys that startups have added to the dicts and sets that are one slot.
-added_keys: set[int] = set()
+added_keys: dict[Name, set[int]] = {}
+# Whether the actor has had an earlier version.
 is_upgraded = False
 # The variables that the last upgrade has kept.
 kept: set[str] = set()
 # False from an upgrade whose export has no slots until the end of the next startup.
-is_complete = True
+knows_slots = True
 # The table in which the interpreter notes assignments of equal values, and the objects that it watches only for that table.
 _table: bytearray | None = None
 _watched: list[Any] = []
@@ -121,24 +122,23 @@ def export_slots() -> dict[str, Any] | None:
             "unwritten": {**unwritten},
             "written": {**written},
             "extended": sorted(extended),
-            "keys": sorted(added_keys),
+            "keys": {name: sorted(keys) for name, keys in added_keys.items()},
             "environment": {**environment},
         }
-        if is_complete
+        if knows_slots
         else None
     )
 
 
 def import_slots(exported: dict[str, Any] | None, renames: dict[str, str], drop: list[str], report: Report) -> None:
     """`renames` has the last parts of the names."""
-    global is_complete, is_upgraded
-    is_upgraded, is_complete = True, exported is not None
+    global knows_slots, is_upgraded
+    is_upgraded, knows_slots = True, exported is not None
     kept.update(map(without_file, report.kept))
     if not exported:
         return
     slots = Slots()
     environment.update(exported["environment"])
-    added_keys.update(exported["keys"])
     # A collection that handlers have emptied may equal its initial value.
     kept.update({name[1] for name in exported["written"]} - {*map(without_file, drop)})
     homes = {name: file for file, name in slots.variables}
@@ -163,6 +163,7 @@ def import_slots(exported: dict[str, Any] | None, renames: dict[str, str], drop:
             written[name] = True
         elif value is not ABSENT:
             unwritten[name] = digest
+    added_keys.update({name: {*keys} for name, _, keys in renamed("keys")})
     for name in written:
         report.note(name[1], _KEPT)
     for variable in filter(kept.__contains__, exported["extended"]):

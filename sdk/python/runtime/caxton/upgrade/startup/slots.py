@@ -59,12 +59,12 @@ class Slots:
 
     def initial_at(self, name: Name) -> Any:
         """Returns ABSENT also for a slot to which a handler has assigned its initial value."""
-        variable = self.variables[name[:2]]
-        value = variable.initial
-        for key in name[2:]:
-            content = next((variable.contents[start:end] for one, start, end in variable.spans() if one is value), None)
-            value = slots_of(value, content).get(key, ABSENT) if content else ABSENT
-        return value
+        return self.initial_slots(name[:-1]).get(name[-1], ABSENT) if len(name) > 2 else self.variables[name].initial
+
+    def initial_slots(self, name: Name) -> dict[Any, Any]:
+        variable, value = self.variables[name[:2]], self.initial_at(name)
+        content = next((variable.contents[start:end] for one, start, end in variable.spans() if one is value), None)
+        return slots_of(value, content) if content else {}
 
     def holders(self, known: Iterable[Name]) -> dict[Name, Any]:
         """Returns the collections and objects to watch. Those of known slots come first, so that no alias renames them."""

@@ -2,6 +2,8 @@
 
 import re
 from collections.abc import Iterator
+from functools import cached_property
+from itertools import islice
 from operator import is_
 from typing import Any
 
@@ -11,13 +13,15 @@ from ..keys import last_name
 from ..shapes import ABSENT, LEAF, MAPPING, REMADE, is_immutable, shapes, text_of
 from ..targets import Field
 from . import record
-from .digests import digest_of
+from .digests import PARTS_MAX, digest_of
 from .restorer import Pair, Restorer
 from .slots import KEY_TYPES, Name, Slots, copy_of, is_holder, is_within, refill, refill_parts
 from .statements import Resets, has_second_writer
 
 # If the startup assigns more keys of one dict, the whole dict is one slot.
 _KEYS_MAX = 500
+# The id of a row is among its first fields.
+_FIELDS_MAX = 20
 
 
 class Snapshot:
@@ -44,10 +48,12 @@ class Snapshot:
             restored.append(slots.at(name).get())
             digest_of(restored[-1], slots.initial_ids, restored)
         self._restored = [(one, copy_of(one)) for one in restored if is_holder(one)]
-        self.objects = watched + len(restored) + len(holders) + len(self._values) + len(self._rows)
+        # Counts objects, and hundreds of entries.
+        self.cost = sum(len(copy) for _, _, copy in self._holders) // 100
+        self.cost += watched + len(restored) + len(holders) + len(self._values) + len(self._rows)
         self._discarded: list[Pair] = []
-        # The last key or item of each collection that has grown, with the number of new ones.
-        self._grown: list[tuple[Any, int]] = []
+        # The new keys and items of collections.
+        self._added: list[Any] = []
         self._environment = environment.written()
 
     def settle(self) -> None:
@@ -58,7 +64,7 @@ class Snapshot:
         record.watch_writes(self._slots)
         for key, value in environment.written().items():
             if (old := self._environment.get(key, ABSENT)) != value:
-                if old in (ABSENT, record.environment.get(key, ABSENT)) or not (record.is_upgraded and record.is_complete):
+                if old in (ABSENT, record.environment.get(key, ABSENT)) or not (record.is_upgraded and record.knows_slots):
                     record.environment[key] = value
                 else:
                     environment.restore({key: old})
@@ -81,7 +87,8 @@ class Snapshot:
             if not (is_changed or is_cleared) or is_within(name, replaced) or is_within(name, self._assigned):
                 continue
             if len(now) > len(old) and not is_cleared:
-                self._grown.append((next(reversed(now)), len(now) - len(old)))
+                known = {*map(id, old)}
+                self._added += islice((one for one in reversed(now) if id(one) not in known), _KEYS_MAX)
             keys = {} if type(old) is list else dict(_replaced(old, now))
             if is_cleared or (type(old) is list and _last_part(name) in self._resets.sliced):
                 self._settle_whole(name, holder, old, now)
@@ -105,10 +112,12 @@ class Snapshot:
 
     def _settle_table(self, name: Name, holder: Any, old: dict[Any, Any], now: dict[Any, Any]) -> None:
         """Keeps the new keys, which other data may reference, unless a handler has deleted them before."""
-        added = {key: hash((name[-1], text_of(key))) for key in now if key not in old}
+        keys = islice((key for key in now if key not in old), PARTS_MAX)
+        added = {key: hash(text_of(key)) for key in keys if is_immutable(key) and not self._may_have_moved_rows}
+        earlier = record.added_keys.setdefault(name, set())
         if _may_have_data(name):
             data = {key: value for key, value in _replaced(old, now) if value is not ABSENT}
-            deleted = {key: None for key in added if added[key] in record.added_keys}
+            deleted = {key: None for key in added if added[key] in earlier}
             if is_holder(holder):
                 self._undo(holder, {key: value for key, value in (now | data).items() if key not in deleted}, now)
             else:
@@ -116,14 +125,17 @@ class Snapshot:
                     holder[key] = value
                 for key in deleted:
                     del holder[key]
-        record.added_keys.update(added.values())
-        is_initial = len(old) <= _KEYS_MAX and all(
-            is_immutable(value) and self._slots.initial_at((*name, key)) is value for key, value in old.items()
-        )
+        earlier.update(added.values())
+        first = self._slots.initial_slots(name)
+        is_initial = all(first.get(key, ABSENT) is value and is_immutable(value) for key, value in old.items())
         if name in record.unwritten or (is_initial and name not in record.written):
             record.unwritten[name] = None
         else:
             record.set_written(name, holder)
+
+    @cached_property
+    def _may_have_moved_rows(self) -> bool:
+        return any(len(copy_of(one)) < len(copy) for _, one, copy in self._holders)
 
     def _undo(self, holder: Any, wanted: Any, now: Any) -> None:
         if type(now) is dict:
@@ -159,10 +171,13 @@ class Snapshot:
             restorer.redirect([*map(at, values)])
 
     def _has_numbered_rows(self, old: int, new: int) -> bool:
-        """Whether a counter has advanced by the number of new rows in a collection, and has given the last one its id."""
-        rows = (row for row, count in self._grown if count == new - old)
-        ids = (one for row in rows for one in (_rows_of(copy_of(row)) if is_holder(row) else [row]) if type(one) in KEY_TYPES)
-        return any(re.fullmatch(rf"\D*0*({new}|{new - 1})", str(one)) for one in ids)
+        """Whether the startup has advanced a counter, and has added a row for each of its last steps."""
+        if not 0 < min(new - old, _KEYS_MAX) <= len(self._added):
+            return False
+        rows = (_rows_of(copy_of(row)) if is_holder(row) else row if isinstance(row, tuple) else [row] for row in self._added)
+        ends = (re.search(r"\d+$", str(one)[-20:]) for row in rows for one in islice(row, _FIELDS_MAX) if type(one) in KEY_TYPES)
+        ids, first = {int(end[0]) for end in ends if end}, max(old, new - _KEYS_MAX)
+        return ids.issuperset(range(first, new)) or ids.issuperset(range(first + 1, new + 1))
 
     def _has_data(self, name: Name, old: Any, new: Any) -> bool:
         if name in record.written:
@@ -174,7 +189,7 @@ class Snapshot:
             # The startup goes through the rows of handlers on purpose.
             return False
         first = slots.initial_at(name)
-        if name[:-1] in record.written or (record.is_complete and old is not first and (is_plain or first is not None)):
+        if name[:-1] in record.written or (record.knows_slots and old is not first and (is_plain or first is not None)):
             return True
         # Either an earlier release has left no record, or the startup now sets up what a handler did on demand.
         if is_plain:

@@ -45,7 +45,7 @@ class Resets:
             monitoring.set_local_events(_TOOL, code, 0)
 
     def _called(self, code: CodeType, offset: int, function: Any, receiver: Any) -> None:
-        if type(function) is FunctionType and is_own(function) and "super" not in function.__code__.co_names:
+        if type(function) is FunctionType and is_own(function) and _only_resets_fields(function.__code__):
             # The statements of the author's own `clear` are judged one by one.
             return
         if offset in self._calls[code] and self._calls[code][offset] not in _read_by(sys._getframe(2)):
@@ -53,6 +53,11 @@ class Resets:
 
     def _started(self, code: CodeType, offset: int) -> None:
         self.sliced.update(name for name in self._slices[code].values() if name not in _read_by(sys._getframe(2)))
+
+
+def _only_resets_fields(code: CodeType) -> bool:
+    removes = any(operation == "DELETE_SUBSCR" for operation, _ in steps_of(code))
+    return not removes and {"super", "dict", "list", "set", "pop", "popitem", "popleft", "remove"}.isdisjoint(code.co_names)
 
 
 def _has_slice(code: CodeType) -> bool:
@@ -75,13 +80,15 @@ def _read_by(caller: FrameType | None) -> Iterator[Any]:
 
 
 def _loads(code: CodeType) -> Iterator[tuple[int, str, list[Any]]]:
-    """Yields each instruction with the names or the constant that it loads. `len(rows)` counts only in a comparison."""
+    """Yields each instruction with the names or constant that it loads. Skips tests for emptiness, and a logged length."""
     steps, skipped_to = [*instructions(code)], -1
     for at, (offset, operation, argument) in enumerate(steps):
         if operation == "LOAD_GLOBAL" and code.co_names[argument >> 1] == "len":
             end = next((i for i in range(at, len(steps)) if steps[i][1].startswith("CALL")), at)
-            skipped_to = at if any(step[1] == "COMPARE_OP" for step in steps[end : end + 4]) else end
-        if at <= skipped_to:
+            after = steps[end : end + 4]
+            has_zero = any(name == "LOAD_CONST" and code.co_consts[index] == 0 for _, name, index in after)
+            skipped_to = at if not has_zero and any(name == "COMPARE_OP" for _, name, _ in after) else end
+        if at <= skipped_to or any(name == "TO_BOOL" for _, name, _ in steps[at + 1 : at + 2]):
             continue
         if operation in ("LOAD_GLOBAL", "LOAD_ATTR"):
             yield offset, operation, [code.co_names[argument >> 1]]

@@ -3,18 +3,20 @@
 import asyncio
 from collections.abc import Callable
 from contextvars import Context, ContextVar
+from typing import Any
 
 from ...handlers import loop
 from ..assignments import unwatched
 from ..initial_tasks import waiting_loops
 from ..semaphores import LIFESPAN
+from ..shapes import parameters_of
 from . import record
-from .slots import Name
+from .slots import KEY_TYPES, Name, Slots
 from .snapshot import Snapshot
 from .statements import Resets
 
-# Once the snapshots between a worker and the startup have had this many objects, the two count as one, to save fuel.
-_OBJECTS_MAX = 15_000
+# Once the snapshots between a worker and the startup have cost this much, the two count as one, to save fuel.
+_COST_MAX = 15_000
 
 _in_startup: ContextVar[bool] = ContextVar("in_startup")
 # From the first of the steps that have run without a handler between them.
@@ -26,16 +28,16 @@ def guard(startup: asyncio.Task[None], has_ended: Callable[[], bool], waits_for_
     startup.get_context().run(_in_startup.set, True)
     # For each slot that this startup has assigned, whether it has got its data back.
     assigned: dict[Name, bool] = {}
-    resets, objects = Resets(), 0
+    resets, cost = Resets(), 0
 
     def run(handle: asyncio.Handle) -> None:
         global _snapshot
-        nonlocal objects
+        nonlocal cost
         context, task = handle.get_context(), getattr(handle._callback, "__self__", None)  # type: ignore[attr-defined]
         is_own = _in_startup in context
         if is_own and isinstance(task, asyncio.Task) and task is not startup and _is_worker(task, startup):
-            objects += _snapshot.objects if _snapshot else 0
-            is_own = objects > _OBJECTS_MAX
+            cost += _snapshot.cost if _snapshot else 0
+            is_own = cost > _COST_MAX
         if not is_own:
             if not waits_for_it(context):
                 restore_data()
@@ -48,7 +50,7 @@ def guard(startup: asyncio.Task[None], has_ended: Callable[[], bool], waits_for_
             startup.set_name(LIFESPAN)
             resets.close()
             restore_data()
-            record.is_complete = True
+            record.knows_slots = True
 
     loop.run_handle = run  # type: ignore[assignment]
 
@@ -73,4 +75,12 @@ def _is_worker(task: asyncio.Task[object], startup: asyncio.Task[None]) -> bool:
         return False
     # A startup that awaits one task most likely awaits the others next.
     awaits_task = isinstance(getattr(startup, "_fut_waiter", None), asyncio.Task)
-    return bool(waiting_loops(code)) or (code.co_argcount > 0 and not awaits_task)
+    return bool(waiting_loops(code)) or (not awaits_task and _has_job(task.get_coro()))
+
+
+def _has_job(coroutine: Any) -> bool:
+    """An app, its state and the value of a variable are what a loader gets."""
+    values = {id(one.get()) for one in Slots().variables.values()}
+    names = (name for name in parameters_of(coroutine.cr_code) if name not in ("self", "cls", "app", "state"))
+    arguments = map(coroutine.cr_frame.f_locals.get, names) if coroutine.cr_frame else ()
+    return any(type(one) in KEY_TYPES or id(one) not in values for one in arguments)
