@@ -265,6 +265,9 @@ class S(dict):⏎    def clear(self): dict.clear(self)⏎x = S() ¦ x.clear() ¦
 x = {}⏎async def load(db): db['a'] = [] ¦ t = asyncio.create_task(load(x)); await asyncio.sleep(0); await t ¦ x['a'].append(1) ¦ x ¦ {'a': [1]}
 x = {}; y = {0: 0} ¦ for k in [*x]: y[k] = x.pop(k) ¦ x[1,] = y[2] = 7 ¦ x.setdefault((1,), y.pop((1,))) ¦ 7
 x = []; y = []; n = 0⏎def add(to):⏎    global n; n += 1; to.insert(0, (f'A-27-{n:04}',)) ¦ add(x); add(y) ¦ add(x) ¦ len(x + y) == n ¦ True
+x = None; y = [] ¦ x = 10; y.extend({'id': n} for n in range(20)) ¦ x = 7 ¦ x ¦ 7
+S = __import__('collections').namedtuple('S', 'n'); x = set(); y = [] ¦ y and y.pop(); x.update(map(S, (1, 2))) ¦ x.remove(S(1)); y.append(5) ¦ x ¦ {S(n=2)}
+class J:⏎    async def run(self): x['n'] += 1⏎x = {'n': 0}; y = [] ¦ y and asyncio.create_task(y.pop().run()); await asyncio.sleep(0) ¦ x['n'] = 5; y.append(J()) ¦ x ¦ {'n': 6}
 x = 0 ¦ scope['state']['jobs'] = [{'ids': (n for n in ())}] ¦ x = 1 ¦ x ¦ 1`;
 
 test.for(STARTUPS.trim().split("\n"))("a startup and data: %s", (row) => {

@@ -113,7 +113,7 @@ class Snapshot:
     def _settle_table(self, name: Name, holder: Any, old: dict[Any, Any], now: dict[Any, Any]) -> None:
         """Keeps the new keys, which other data may reference, unless a handler has deleted them before."""
         keys = islice((key for key in now if key not in old), PARTS_MAX)
-        added = {key: hash(text_of(key)) for key in keys if is_immutable(key) and not self._may_have_moved_rows}
+        added = {key: hash(text_of(key)) for key in keys if _has_stable_text(key) and id(key) not in self._removed}
         earlier = record.added_keys.setdefault(name, set())
         if _may_have_data(name):
             data = {key: value for key, value in _replaced(old, now) if value is not ABSENT}
@@ -134,8 +134,14 @@ class Snapshot:
             record.set_written(name, holder)
 
     @cached_property
-    def _may_have_moved_rows(self) -> bool:
-        return any(len(copy_of(one)) < len(copy) for _, one, copy in self._holders)
+    def _removed(self) -> set[int]:
+        """The ids of the keys and items that the startup has taken out of collections, and of their fields."""
+        found: list[Any] = []
+        for _, holder, old in self._holders:
+            if id(holder) not in self._resets.cleared and len(now := copy_of(holder)) < len(old):
+                left = {*map(id, now)}
+                found += [one for one in old if id(one) not in left]
+        return {id(part) for one in found for part in (one, *(_rows_of(copy_of(one)) if is_holder(one) else ()))}
 
     def _undo(self, holder: Any, wanted: Any, now: Any) -> None:
         if type(now) is dict:
@@ -171,13 +177,21 @@ class Snapshot:
             restorer.redirect([*map(at, values)])
 
     def _has_numbered_rows(self, old: int, new: int) -> bool:
-        """Whether the startup has advanced a counter, and has added a row for each of its last steps."""
+        """Whether one field of the new rows has exactly the numbers by which a counter has advanced."""
         if not 0 < min(new - old, _KEYS_MAX) <= len(self._added):
             return False
-        rows = (_rows_of(copy_of(row)) if is_holder(row) else row if isinstance(row, tuple) else [row] for row in self._added)
-        ends = (re.search(r"\d+$", str(one)[-20:]) for row in rows for one in islice(row, _FIELDS_MAX) if type(one) in KEY_TYPES)
-        ids, first = {int(end[0]) for end in ends if end}, max(old, new - _KEYS_MAX)
-        return ids.issuperset(range(first, new)) or ids.issuperset(range(first + 1, new + 1))
+        ids: dict[int, set[int]] = {}
+        for row in self._added:
+            fields = _rows_of(copy_of(row)) if is_holder(row) else row if isinstance(row, tuple) else [row]
+            for at, one in enumerate(islice(fields, _FIELDS_MAX)):
+                if type(one) in KEY_TYPES and (end := re.search(r"(?<![:.\d])\d+$", str(one)[-20:])):
+                    ids.setdefault(at, set()).add(int(end[0]))
+        first = max(old, new - _KEYS_MAX)
+        return any(
+            found.issuperset(range(first + shift, new + shift)) and found.isdisjoint((first + shift - 1, new + shift))
+            for found in ids.values()
+            for shift in (0, 1)
+        )
 
     def _has_data(self, name: Name, old: Any, new: Any) -> bool:
         if name in record.written:
@@ -203,6 +217,12 @@ class Snapshot:
 
 def _may_have_data(name: Name) -> bool:
     return name[1] in record.kept and not is_within(name, record.unwritten)
+
+
+def _has_stable_text(key: Any) -> bool:
+    """Named tuples and dataclasses print their fields."""
+    names = getattr(type(key), "__match_args__", None)
+    return all(is_immutable(getattr(key, name, None)) for name in names) if names else is_immutable(key)
 
 
 def _last_part(name: Name) -> Any:

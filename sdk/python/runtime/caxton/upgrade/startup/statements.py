@@ -10,6 +10,7 @@ from types import CodeType, FrameType, FunctionType
 from typing import Any
 
 from ..files import files, instructions, is_own, locals_of, own_codes, steps_of
+from ..shapes import OBJECT, shapes
 from .slots import copy_parts
 
 # An id for `sys.monitoring` that Python reserves for no kind of tool.
@@ -45,7 +46,8 @@ class Resets:
             monitoring.set_local_events(_TOOL, code, 0)
 
     def _called(self, code: CodeType, offset: int, function: Any, receiver: Any) -> None:
-        if type(function) is FunctionType and is_own(function) and _only_resets_fields(function.__code__):
+        is_plain = shapes[type(receiver)].kind == OBJECT and type(function) is FunctionType and is_own(function)
+        if is_plain and _only_resets_fields(function.__code__):
             # The statements of the author's own `clear` are judged one by one.
             return
         if offset in self._calls[code] and self._calls[code][offset] not in _read_by(sys._getframe(2)):
@@ -57,7 +59,7 @@ class Resets:
 
 def _only_resets_fields(code: CodeType) -> bool:
     removes = any(operation == "DELETE_SUBSCR" for operation, _ in steps_of(code))
-    return not removes and {"super", "dict", "list", "set", "pop", "popitem", "popleft", "remove"}.isdisjoint(code.co_names)
+    return not removes and {"super", "pop", "popitem", "popleft", "remove"}.isdisjoint(code.co_names)
 
 
 def _has_slice(code: CodeType) -> bool:
@@ -80,7 +82,7 @@ def _read_by(caller: FrameType | None) -> Iterator[Any]:
 
 
 def _loads(code: CodeType) -> Iterator[tuple[int, str, list[Any]]]:
-    """Yields each instruction with the names or constant that it loads. Skips tests for emptiness, and a logged length."""
+    """Yields each instruction with the names or constant that it loads. Skips tests for emptiness, and uncompared lengths."""
     steps, skipped_to = [*instructions(code)], -1
     for at, (offset, operation, argument) in enumerate(steps):
         if operation == "LOAD_GLOBAL" and code.co_names[argument >> 1] == "len":

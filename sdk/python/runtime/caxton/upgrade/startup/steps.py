@@ -9,7 +9,7 @@ from ...handlers import loop
 from ..assignments import unwatched
 from ..initial_tasks import waiting_loops
 from ..semaphores import LIFESPAN
-from ..shapes import parameters_of
+from ..shapes import is_app, parameters_of
 from . import record
 from .slots import KEY_TYPES, Name, Slots
 from .snapshot import Snapshot
@@ -79,8 +79,10 @@ def _is_worker(task: asyncio.Task[object], startup: asyncio.Task[None]) -> bool:
 
 
 def _has_job(coroutine: Any) -> bool:
-    """An app, its state and the value of a variable are what a loader gets."""
-    values = {id(one.get()) for one in Slots().variables.values()}
-    names = (name for name in parameters_of(coroutine.cr_code) if name not in ("self", "cls", "app", "state"))
+    """Whether it has an argument other than the app, its state, or the value of a variable."""
+    variables = Slots().variables.values()
+    values = {id(one.get()) for one in variables} | {*map(id, record.state.values())}
+    values.update(id(getattr(one.get(), "state", None)) for one in variables if is_app(type(one.get())))
+    names = parameters_of(coroutine.cr_code)
     arguments = map(coroutine.cr_frame.f_locals.get, names) if coroutine.cr_frame else ()
     return any(type(one) in KEY_TYPES or id(one) not in values for one in arguments)
