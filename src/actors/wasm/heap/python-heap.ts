@@ -218,12 +218,19 @@ export class PythonHeap implements Heap {
     return slots.content(kind, name, origin, VALUE.test(type.native));
   }
 
-  /** With `hasOperators`, methods such as `__eq__` count too, because a handler may replace them. */
+  /** With `hasOperators`, the author's methods such as `__eq__` count too, because a handler may replace them. */
   #addNamespace(slots: Slots, dict: number, hasOperators = false): Slots {
     for (const [name, value] of this.#types.namespace(dict))
-      if (!SPECIAL_NAME.test(name) || (hasOperators && this.#types.of(value).native === "function"))
+      if (!SPECIAL_NAME.test(name) || (hasOperators && this.#isOwnFunction(value)))
         slots.add(KEY.field + name, this.#value(value));
     return slots;
+  }
+
+  #isOwnFunction(address: number): boolean {
+    return (
+      this.#types.of(address).native === "function" &&
+      this.#readFunction(new Slots(), address).origin === AUTHOR
+    );
   }
 
   #attributes(address: number, type: PythonType): Entry[] {
