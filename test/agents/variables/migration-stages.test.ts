@@ -45,9 +45,9 @@ describe.for(["s.push(ROW)", "s = [...s, ROW]"])("after %s", (append) => {
   test.for([
     [`[{ role: "system", text: "«old|new»" }]`, "x.s = x.s.map((row) => ({ ...row, at: 0 }))"],
     [`[«|{ role: "system", text: "new" }»]`, "x.s = x.s.map((row) => ({ ...row, at: 0 }))"],
-  ])("the deployment warns if a migration's copy lacks the prompt of %s", async ([first, code]) => {
+  ])("a migration's copy must not lack the prompt of %s", async ([first, code]) => {
     const actor = await migrated(first!, HI, code!);
-    expect(actor.report).toMatchObject({ lost: [], notes: [{ name: "s" }] });
+    expect(actor.report!.lost).toMatchObject([{ name: "s" }]);
   });
 
   test("a removed variable gives a migration the row that it references", async () => {
@@ -232,14 +232,15 @@ test.for([
   ["«{ t: { day: 3 } }|{ power: { t: { day: 3 } } }»", "{ power: x.s }", []],
   ["{ prev: null«|, tags: []» }", "{ prev: x.s, tags: [] }", []],
 ] as const)(
-  "a wrapped object causes a warning if it misses an edit: %s",
+  "a wrapped object is refused if it misses an edit: %s",
   async ([first, value, names]) => {
     const { report } = await upgraded([
       `let s = ${first}; «|${migration(`x.s = ${value}`)}»`,
       "",
       "s",
     ]);
-    expect([report!.lost, report!.notes.map(({ name }) => name)]).toEqual([[], names]);
+    expect(report!.lost.map(({ name }) => name)).toEqual(names);
+    expect(report!.notes.map(({ name }) => name)).toEqual(names);
   },
 );
 

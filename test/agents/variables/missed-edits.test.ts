@@ -9,10 +9,6 @@ const PROMPT = "{ role: 'system', content: 'Be «brief|kind».' }";
 test.for([
   ["const one = [];", `if (!one.length) one.push(${PROMPT});`],
   [`const one = [], text = "«a|b»";`, "if (one.length === 0) { one.push({ text }); }"],
-  [
-    `const one = [${PROMPT}]; «|${migration("x.one = x.one.map((row) => ({ ...row }))")}»`,
-    "one.push({})",
-  ],
   ["let one = 'Be «brief|kind».';", "one += m.text"],
 ] as const)("a missed edit causes a warning: %s %s", async ([top, change]) => {
   expect((await upgraded([top, change, "0"])).report).toMatchObject({
@@ -80,20 +76,6 @@ test.for([
     expect(shown(actor)).toEqual(expected);
   },
 );
-
-test.for([
-  [`[{ «content: "One"|text: "Two"» }]`, "x.one = x.one.map((row) => ({ text: row.content }))"],
-  [
-    `{ tea: { «price: 50|cents: 5500» } }`,
-    "x.one.tea.cents = x.one.tea.price * 100; delete x.one.tea.price",
-  ],
-  [`{ tea: { price: «50|5500» } }`, "x.one.tea.price *= 100"],
-  ["«50|5500»", "x.one *= 100"],
-  [`{ «model: "gpt-4"|n: 0», llm: { «|model: "gpt-5"» } }`, "x.one.llm.model = x.one.model"],
-])("an edit of a value that a migration converts causes a warning: %s", async ([first, code]) => {
-  const { report } = await upgraded([`let one = ${first!}; «|${migration(code!)}»`, "", "one"]);
-  expect(report).toMatchObject({ lost: [], notes: [{ name: "one" }] });
-});
 
 test.for([
   [`{ name: "Ann"«|, nick: "none"» }`, "x.one.nick = x.one.name"],
@@ -165,24 +147,3 @@ test.for(["new Set(['a'«|, 'b'»])", "new Map([['a', 1]«|, ['b', 2]»])"])(
     expect(shown(actor)).toBe(0);
   },
 );
-
-test.for([
-  [
-    `[{ id: "a", n: 5 }]`,
-    `{ a: { id: "a", n: N } }`,
-    "Object.fromEntries(x.s.map((row) => [row.id, row]))",
-  ],
-  [`{ wed: "5" }`, "{ wed: { n: N } }", "{ wed: { n: Number(x.s.wed) } }"],
-  ["[5]", "new Set([5, N])", "new Set(x.s)"],
-  ["{ n: 5 }", "[{ n: N }]", "[x.s]"],
-  ["{ 5: true }", "[...new Set([5, N])]", "Object.keys(x.s).map(Number)"],
-] as const)("an edit beside a conversion of %s causes a warning", async ([old, next, code]) => {
-  for (const [n, names] of [
-    ["5", []],
-    ["7", ["s"]],
-  ] as const) {
-    const top = `let s = «${old}|${next.replace("N", n)}»; «|${migration(`x.s = ${code}`)}»`;
-    const { report } = await upgraded([top, "", "s"]);
-    expect([report!.lost, report!.notes.map(({ name }) => name)]).toEqual([[], names]);
-  }
-});

@@ -570,8 +570,8 @@ test.for([
   ["{ «old: 1|total: 0» }", "", "s.total = x.log[0]; delete x.s.old", "[s.total]"],
   ["{ rows: «[]|new Set()» }", "", "s.rows = new Set(x.log); void x.s", "s.rows"],
   [`new Map(«|[["n", 0]]»)`, "", `s.set("n", x.log[0]); void x.s`, "[...s.values()]"],
-  [`[{ id: "«a|b»", n: 0 }]`, "", "if (x.log.length) x.s[0].n = 7;", "[s[0].n]"],
-  [`[{ id: "«a|b»" }]`, "", "if (x.log.length) x.s[0].n = 7;", "[s[0].n]"],
+  [`[{ id: "«a|b»", n: 0 }]`, "", "if (x.log.length) x.s[0].n = 7;", "[s[0].n]", "s[0].id"],
+  [`[{ id: "«a|b»" }]`, "", "if (x.log.length) x.s[0].n = 7;", "[s[0].n]", "s[0].id"],
   ["{ total: «1|0» }", "", "s.total = x.log[0]; void x.s", "[s.total]"],
   ["«1|0»", "", "s = x.log[0]; void x.s", "[s]"],
   [
@@ -583,10 +583,11 @@ test.for([
   [`[{ id: "«a|b»", rows: [] }]`, "s[0].rows.push(7)", "x.log = x.s; x.s = []", "log[0]?.rows"],
 ])(
   "the edit does not undo what a migration has stored, case %#",
-  async ([value, change, code, view]) => {
+  async ([value, change, code, view, ...missed]) => {
     const top = `let s = ${value!}, log = []; «|${migration(code!)}»`;
     const actor = await upgraded([top, `log.push(7); ${change!}`, view!]);
-    expect([actor.report!.lost, shown(actor)]).toEqual([[], [7]]);
+    const paths = actor.report!.lost.map(({ detail }) => detail?.split(" would miss its edit")[0]);
+    expect([paths, shown(actor)]).toEqual([missed, [7]]);
   },
 );
 

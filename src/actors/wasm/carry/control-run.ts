@@ -5,7 +5,6 @@
  */
 import { DeletedInitials } from "./deleted-initials.ts";
 import { type Held, idOf, type Item, type Ref, type Slot, slotsById } from "./items.ts";
-import { missesConvertedEdit } from "./converted-edits.ts";
 import type { Objects } from "./objects.ts";
 import type { Occupants } from "./occupants.ts";
 import { isEqualData } from "./reachable.ts";
@@ -93,14 +92,9 @@ export class ControlRun {
     };
   }
 
-  /** Takes a variable's cell, and the actor's memory after its edits have been applied. */
-  missesConvertedEdit(cell: Ref, live: Objects): boolean {
-    const result = this.#result;
-    return (
-      result !== undefined &&
-      result.occupants.of(cell).length > 0 &&
-      missesConvertedEdit(this.#sides, live, result.objects, cell)
-    );
+  /** Returns the control's memory, if its migrations have used the variable with this cell. */
+  memoryWith(cell: Ref): Objects | undefined {
+    return this.#result?.occupants.of(cell).length ? this.#result.objects : undefined;
   }
 
   /** Returns the new first object to whose place the migrations move another one. */

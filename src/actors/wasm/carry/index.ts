@@ -35,6 +35,7 @@ import { requireSameNames } from "./function-names.ts";
 import { refuseNewKeyMethods, refuseShadowed } from "./hidden-data.ts";
 import { refuseHoistedFields } from "./hoisted-fields.ts";
 import type { Held } from "./items.ts";
+import { keptPartsOf } from "./kept-parts.ts";
 import { Losses } from "./losses.ts";
 import { Manifests } from "./manifests.ts";
 import { type MigrationParts, Migrations, requirePrefix } from "./migrations.ts";
@@ -180,7 +181,7 @@ function inNewMemory<T>(
       writes,
       pairs,
       caches,
-      report: new Report(),
+      report: new Report(names),
       builder: new Builder(instance),
     };
     result = work(() => placeData(request, sides, roots.flat(), instance), instance);
@@ -293,16 +294,17 @@ function placeData(
   copier.finish();
   unparking.run();
   for (const ref of manifests.random) oldView.restore(writes.numberOf(ref)!, false);
-  for (const { number, root } of variables.all) {
-    if (number === undefined || !names.isKept(root.key)) continue;
-    const restored = oldView.restore(number, false);
+  const markKept = (restored: number[]): void => {
     migrations.edits.markKept(restored);
     // A migration may apply the edit to the rows, so their indexes take it too.
     if (!isMigrating) oldView.restoreIndexes(restored);
-  }
+  };
+  for (const { number, root } of variables.all)
+    if (number !== undefined && names.isKept(root.key)) markKept(oldView.restore(number, false));
+  for (const part of keptPartsOf(sides)) markKept(oldView.restorePart(part));
   // Restoring an object can store references to further ones.
   for (const [name, { loss, heldBack }] of report.conflicts) {
-    if (!names.isKept(loss.name)) continue;
+    if (!names.isKept(loss.name) && !names.keptParts.includes(name)) continue;
     for (const number of heldBack)
       migrations.edits.markKept([number, ...oldView.restore(number, false)]);
     if (heldBack.size > 0 && loss.constant !== undefined && !names.isKept(loss.constant))
@@ -403,7 +405,7 @@ function selected(
     () => (selection = select(copy, first.program, expression, variables)),
   );
   const { objects: actor, value } = selection;
-  const report = new Report();
+  const report = new Report(names);
   const own = {
     ...sides,
     actor,

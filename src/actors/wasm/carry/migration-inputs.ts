@@ -18,8 +18,12 @@ export class MigrationInputs {
   readonly #unwritten = new Set<string>();
   #hasData = false;
 
-  /** Takes the variables that migrations have used. */
-  constructor({ actor, writes }: Sides, variables: readonly OldVariable[]) {
+  /** Takes the variables that migrations have used, and the unwritten initial rows in lists that handlers have replaced. */
+  constructor(
+    { actor, writes }: Sides,
+    variables: readonly OldVariable[],
+    inHeads: ReadonlyMap<Held, unknown>,
+  ) {
     const seen = [new Set<Held>(), new Set<Held>()] as const;
     const left = variables.map(({ value, number }): [Held, boolean] => [
       value,
@@ -33,12 +37,12 @@ export class MigrationInputs {
         else this.#unwritten.add(actor.show(held));
       } else if (!seen[isWritten ? 1 : 0].has(held)) {
         seen[isWritten ? 1 : 0].add(held);
-        const number = writes.numberOf(held);
+        const number = writes.numberOf(held) ?? -1;
         // A handler may also have deleted something, or changed the variables of a closure.
-        this.#hasData ||= writes.dirty.has(number ?? -1);
+        this.#hasData ||= writes.dirty.has(number);
         if (actor.isCode(held)) continue;
         const { slots, items } = actor.read(held);
-        const isWhole = isWritten || number === undefined;
+        const isWhole = (isWritten || number < 0) && !inHeads.has(held);
         for (const slot of slots)
           for (const one of slot.kind === "entry" ? [slot.key!, slot.value] : [slot.value])
             left.push([one, isWhole || writes.isWritten(number, idOf(slot))]);
@@ -51,10 +55,9 @@ export class MigrationInputs {
     }
   }
 
-  /** Whether the variables had this value only where no handler has written. */
-  isOnlyUnwritten(objects: Objects, value: Plain): boolean {
-    const shown = objects.show(value);
-    return this.#unwritten.has(shown) && !this.#written.has(digitsOf(shown));
+  /** Whether a handler has written this value anywhere in the variables, or one that differs only in its magnitude. */
+  isWritten(objects: Objects, value: Plain): boolean {
+    return this.#written.has(digitsOf(objects.show(value)));
   }
 
   /** `before` is the result of `show` for the unwritten value that the same place had. */
@@ -76,7 +79,7 @@ export function distinctiveDigits(objects: Objects, value: Held | undefined): st
 }
 
 /** Leaves out the magnitude of a number, so that euros and cents, or seconds and milliseconds, are alike. */
-function digitsOf(shown: string): string {
+export function digitsOf(shown: string): string {
   const [, number] = /^number:(.*)/.exec(shown) ?? [];
   return number === undefined ? shown : Number(number).toExponential().replace(/e.*/, "");
 }

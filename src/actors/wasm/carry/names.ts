@@ -4,6 +4,7 @@ import { AUTHOR } from "../heap/heap.ts";
 import { outlineOf } from "../heap/program-outline.ts";
 import { failUpgrade } from "./builder.ts";
 import type { Objects } from "./objects.ts";
+import { type Place, stepNames } from "./places.ts";
 import type { TopVariable } from "./scopes.ts";
 import { idAs, type Undone, undoRenames } from "./undone-renames.ts";
 
@@ -33,6 +34,8 @@ export function keysOf<T extends Named>(variables: readonly T[]): Map<T, string>
 
 export class Names {
   readonly changes: VariableChanges;
+  /** The names in `keep` that may be parts of variables. */
+  readonly keptParts: readonly string[];
   readonly #dropped: ReadonlySet<string>;
   /** The last parts of all names with a dot. Most fields are ruled out by them. */
   readonly #fields: ReadonlySet<string>;
@@ -44,6 +47,9 @@ export class Names {
     // A variable can't become a field. The lineage has such a rename as one reading of an undone `Cart.items: lines`.
     const renames = changes.renames.filter(({ from, to }) => isField(from) || !isField(to));
     this.changes = { ...changes, renames };
+    this.keptParts = (changes.keep ?? [])
+      .map(dotted)
+      .filter((name) => isField(name) && !name.startsWith(ANY_OWNER));
     this.#dropped = new Set(changes.drop.map(dotted));
     const all = [...this.#dropped, ...changes.renames.map(({ from }) => dotted(from))];
     this.#fields = new Set(all.filter((name) => name.includes(".")).map(lastPart));
@@ -136,6 +142,26 @@ export class Names {
   isKept(name: string): boolean {
     const { keep = [] } = this.changes;
     return keep.includes(name) || keep.includes(this.renamed(name));
+  }
+
+  /** Returns the name in `keep` of the part of a variable that is or contains this place. */
+  keptPartOf(place: Place): string | undefined {
+    if (this.keptParts.length === 0) return undefined;
+    const paths = this.#pathsOf(place);
+    return this.keptParts.find((name) => paths.some((path) => path.startsWith(`${name}.`)));
+  }
+
+  leadsToKeptPart(place: Place): boolean {
+    return this.#pathsOf(place).some((path) =>
+      this.keptParts.some((name) => name.startsWith(path)),
+    );
+  }
+
+  /** Returns the path under the variable's old and new name, with a dot at the end. */
+  #pathsOf(place: Place): string[] {
+    const { key } = place.root;
+    const steps = stepNames(place);
+    return [key, this.renamed(key)].map((name) => `${name}${steps}.`);
   }
 
   /** Whether a line of the manifests may be about a field of this name. */

@@ -34,7 +34,9 @@ export class NewKeys {
   readonly #live: () => Objects;
   readonly #control: () => ControlRun;
   #occupants: Occupants | undefined;
+  /** The omitted keys, each behind its new first object. */
   readonly #omitted = new Set<string>();
+  readonly #unreported = new Set<string>();
   /** The copies that `addToCopy` has seen, with the old first values that they replace. */
   readonly #completed = new Map<Ref, Item>();
 
@@ -53,19 +55,24 @@ export class NewKeys {
   /** Takes a key of the new first object `fresh` that the actor lacks. If it must stay out, records it for `noteOmitted` and returns true. */
   omit(fresh: Ref, slot: Slot): boolean {
     const isOmitted = this.#control().isMissingOnPurpose(fresh, slot, this.occupants);
-    if (isOmitted && this.occupants.lack(fresh, slot)) this.#omitted.add(stepName(slot));
+    if (isOmitted) this.#omitted.add(`${fresh} ${idOf(slot)}`);
+    if (isOmitted && this.occupants.lack(fresh, slot)) this.#unreported.add(stepName(slot));
     return isOmitted;
+  }
+
+  hasOmitted(fresh: Ref, slot: Slot): boolean {
+    return this.#omitted.has(`${fresh} ${idOf(slot)}`);
   }
 
   /** Warns of the keys that were left out since the last call. */
   noteOmitted(variable: string): void {
-    if (this.#omitted.size === 0) return;
-    const keys = this.#omitted.values().take(OMITTED_SHOWN).toArray().join(", ");
+    if (this.#unreported.size === 0) return;
+    const keys = this.#unreported.values().take(OMITTED_SHOWN).toArray().join(", ");
     this.#sides.report.note(
       variable,
       `does not get the new initial keys ${keys} in actors whose handlers have deleted or changed the values that they come from. To add them anyway, do so in the migration`,
     );
-    this.#omitted.clear();
+    this.#unreported.clear();
   }
 
   /** Takes the copy of a value with which a handler has replaced an initial one. Returns false if it is frozen. */

@@ -14,6 +14,7 @@ import {
   type Slot,
   slotsById,
 } from "./items.ts";
+import type { KeptPart } from "./kept-parts.ts";
 import { ownVariablesOf } from "./names.ts";
 import { Objects } from "./objects.ts";
 import { isPackage } from "./owners.ts";
@@ -23,6 +24,7 @@ import { variableOf } from "./report.ts";
 import type { Sides } from "./sides.ts";
 import { newKeyOf, removeSlot, writeBytes } from "./slot-changes.ts";
 import { deletedIds } from "./tombstone-record.ts";
+import { HEAD } from "./writes.ts";
 
 /** The edits that an object of the new top level was made to lack. */
 export interface Withheld {
@@ -52,6 +54,8 @@ export class OldView {
   readonly #parts: PlacerParts;
   readonly #due: number[] = [];
   readonly #seen = new Set<number>();
+  /** The slots that `restorePart` has restored for good, as the number of the holder and the id. */
+  readonly #keptSlots = new Set<string>();
   #named: ReadonlySet<Held> | undefined;
 
   constructor(sides: Sides, parts: PlacerParts) {
@@ -63,6 +67,14 @@ export class OldView {
   restore(start: number, hidesNewFields: boolean): number[] {
     this.#visit(start);
     return this.#restoreDue(hidesNewFields);
+  }
+
+  /** Like `restore`, for one part in `keep`. The rest of its holder gets the edits, unless that is a list. */
+  restorePart({ holder, id }: KeptPart): number[] {
+    if (id === HEAD) return this.restore(holder, false);
+    if (!this.#seen.has(holder)) this.#restoreOne(holder, false, id);
+    this.#keptSlots.add(`${holder} ${id}`);
+    return this.#restoreDue(false);
   }
 
   /** Like `restore`, for a migration. Takes back the new first items and the new fields that the copy of a replacing value has got. */
@@ -190,7 +202,7 @@ export class OldView {
     );
   }
 
-  #restoreOne(number: number, hidesNewFields: boolean): void {
+  #restoreOne(number: number, hidesNewFields: boolean, onlyId?: string): void {
     const { writes, pairs, actor, builder, next } = this.#sides;
     const { edits, copier, manifests, owners } = this.#parts;
     const [edit, change, ref] = [
@@ -203,7 +215,7 @@ export class OldView {
       own(pairs.of(number)),
       writes.placeOf(number),
     ];
-    if (!hidesNewFields) this.#keepClass(number, edit);
+    if (!hidesNewFields && onlyId === undefined) this.#keepClass(number, edit);
     let present: Item | undefined;
     const readPresent = (): Item => (present ??= this.#readPresent(pairs.of(number)));
     const isAssigned = (fresh: Slot | undefined, old?: Word): boolean => {
@@ -215,6 +227,7 @@ export class OldView {
     };
     const slots = new Map<string, { name: string; value: Word }>();
     for (const [id, slot] of slotsById(now)) {
+      if ((onlyId ?? id) !== id || this.#keptSlots.has(`${number} ${id}`)) continue;
       const [fresh, inner] = [edit.slots.get(id), placeIn(place, ref, slot)];
       const isCode =
         now.bytecode !== 0 &&
@@ -248,6 +261,7 @@ export class OldView {
       copier.put(target, now, fresh === undefined ? slot : newKeyOf(fresh, slot), inner, value);
       slots.set(id, { name: (fresh ?? slot).name, value });
     }
+    if (onlyId !== undefined) return;
     const isOfPackage = owners.of(placeIn(place, ref, 0)) !== undefined;
     const deleted = new Set(edit.gained.length > 0 ? deletedIds(actor, edit.was, now) : []);
     const gained = edit.gained

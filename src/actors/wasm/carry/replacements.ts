@@ -263,7 +263,7 @@ export class Replacements {
   }
 
   #note(place: Place): void {
-    const text = `has been assigned by a handler, so the edit of ${pathOf(place)} does not reach the actors that have assigned it`;
+    const text = `has been assigned by a handler or migration, so the edit of ${pathOf(place)} does not reach the actors that have assigned it`;
     this.#sides.report.note(variableOf(place), text);
     this.#sides.report.missedEdits.push({ name: variableOf(place), path: pathOf(place) });
   }

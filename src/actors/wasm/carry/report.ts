@@ -2,6 +2,7 @@
 import type { LostData, MissedEdit, VariablesReport } from "../../contract/upgrades.ts";
 import { packageOf } from "../upgrade-check/known-caches.ts";
 import { AUTHOR } from "../heap/heap.ts";
+import type { Names } from "./names.ts";
 import { type Place, pathOf, type Root, stepName, upFrom } from "./places.ts";
 import { GLOBAL } from "./writes.ts";
 
@@ -36,10 +37,15 @@ export class Report {
   readonly migrations: string[] = [];
   /** The variables that migrations have used. */
   readonly migrated = new Set<string>();
-  /** By the name of the variable. */
+  /** By the name of the variable, or of its part if `keep` names that. */
   readonly conflicts = new Map<string, Conflict>();
   readonly #lost = new Map<string, LostData>();
   readonly #notes = new Map<string, string>();
+  readonly #names: Names;
+
+  constructor(names: Names) {
+    this.#names = names;
+  }
 
   /** Only the first loss and the first note of each name are told. */
   lose(loss: LostData): void {
@@ -48,7 +54,7 @@ export class Report {
 
   /** `problem` continues a sentence that begins with the path of the place. `constant` is the edited variable. */
   conflict(place: Place, problem: string, heldBack?: number, constant?: Root): void {
-    const name = variableOf(place);
+    const name = this.#names.keptPartOf(place) ?? variableOf(place);
     const [known, needsMigration] = [this.conflicts.get(name), problem.endsWith(IN_MIGRATION)];
     const conflict = known ?? { loss: lossOf(place, problem, constant), heldBack: new Set() };
     // The refusal must not offer `keep` for an earlier conflict of the variable.

@@ -1,8 +1,8 @@
 /** Withholds the edits of the new code from the variables that migrations use, and applies them after the last migration. */
+import { AUTHOR } from "../heap/heap.ts";
 import { addressOf, failUpgrade, own, refOf, type Word } from "./builder.ts";
 import { type ControlResult, ControlRun } from "./control-run.ts";
-import { ConvertedDefaults } from "./converted-defaults.ts";
-import { missesConvertedEdit } from "./converted-edits.ts";
+import { ConvertedEdits, type Difference } from "./converted-edits.ts";
 import { FilledCopies } from "./filled-copies.ts";
 import { cellsIn, type Held, IS_CELL, type Ref, refsOf } from "./items.ts";
 import { refuseConvertedOriginals } from "./kept-copies.ts";
@@ -10,6 +10,7 @@ import { MigrationInputs } from "./migration-inputs.ts";
 import { ownVariablesOf } from "./names.ts";
 import { isPackage } from "./owners.ts";
 import type { KeyParts } from "./new-keys.ts";
+import type { Objects } from "./objects.ts";
 import type { Withheld } from "./old-view.ts";
 import type { Placer } from "./placer.ts";
 import { pathOf, placeIn, upFrom } from "./places.ts";
@@ -22,9 +23,6 @@ import type { OldVariable } from "./variables.ts";
 
 const MISSED =
   "has an old initial value that a migration has copied or assigned, so its edit reaches only new actors";
-
-const CONVERTED =
-  "differs from its new initial value after the migration, even in an untouched actor. If you have edited that value too, apply the edit in the migration";
 
 export interface EditParts extends KeyParts {
   readonly placer: Placer;
@@ -54,7 +52,7 @@ export class WithheldEdits {
   readonly #sides: Sides;
   readonly #parts: EditParts;
   readonly #filled: FilledCopies;
-  readonly #defaults: ConvertedDefaults;
+  readonly #inputs: () => MigrationInputs;
   readonly #control: () => ControlRun;
   /** The objects whose edits stay withheld if the variable still refers to them, by its name. */
   readonly #heldBack = new Map<string, number[]>();
@@ -62,19 +60,25 @@ export class WithheldEdits {
   readonly #conflicts = new Map<string, Conflict | undefined>();
   /** The objects of handlers, unlike those that migrations have made. */
   #copies: ReadonlySet<Word> | undefined;
-  #inputs: MigrationInputs | undefined;
   readonly #kept = new Set<number>();
 
   /** `used` returns the variables that migrations may have read. */
   constructor(sides: Sides, parts: EditParts, used: () => OldVariable[]) {
     this.#sides = sides;
     this.#parts = parts;
-    const inputs = (): MigrationInputs => (this.#inputs ??= new MigrationInputs(sides, used()));
+    let inputs: MigrationInputs | undefined;
+    this.#inputs = () =>
+      (inputs ??= new MigrationInputs(sides, used(), parts.replacements.inHeads));
     let control: ControlRun | undefined;
     this.#control = () => (control ??= new ControlRun(sides, parts.migrateUntouched(), used()));
-    this.settling = new Settling(sides, parts, (ref) => this.#isMade(ref), inputs, this.#control);
-    this.#defaults = new ConvertedDefaults(sides, inputs, parts.replacements.replacedFirsts);
-    this.#filled = new FilledCopies(sides, this.settling, inputs);
+    this.settling = new Settling(
+      sides,
+      parts,
+      (ref) => this.#isMade(ref),
+      this.#inputs,
+      this.#control,
+    );
+    this.#filled = new FilledCopies(sides, this.settling, this.#inputs);
   }
 
   /** Takes the numbers of objects that `keep` shields from their edits, also after the migrations. */
@@ -328,8 +332,13 @@ export class WithheldEdits {
         ? settling.newKeys.addToArchived(ref, fresh, withheld)
         : settling.newKeys.addToMoved(ref, fresh, place, withheld);
     const was = first.index.refs[number];
-    if (!isComplete || this.#defaults.missesEdit(settling.live, ref, was, place ?? fresh))
-      report.note(root.key, MISSED);
+    const differences = this.#convertedEdits(undefined, "").differences(
+      root,
+      ref,
+      was,
+      place ?? fresh,
+    );
+    if (!isComplete || differences.some(() => true)) report.note(root.key, MISSED);
     settling.newKeys.noteOmitted(root.key);
   }
 
@@ -344,7 +353,7 @@ export class WithheldEdits {
     ];
     this.#giveBack(cells, this.#stillReferenced(bindings, checksNames), code);
     const uses = usesFrom(settling.live, cells);
-    const migrated: TopVariable[] = [];
+    const migrated: [key: string, cell: Ref, was: Ref | undefined][] = [];
     for (const { old, successor, cell, isDeleted } of bindings) {
       if (cell === undefined || successor === undefined) continue;
       const fresh: Held = next.objects.cellValue(successor.cell);
@@ -368,22 +377,39 @@ export class WithheldEdits {
       const isJudged = old?.number !== undefined && !this.#sides.names.isKept(old.root.key);
       const hasNewFields = !isJudged || settling.newKeys.addToVariable(successor.cell, old.number);
       settling.newKeys.noteOmitted(successor.name!);
-      if (!isDeleted && !this.#sides.names.isKept(successor.name!)) migrated.push(successor);
-      if (!isJudged) continue;
-      // A migration may assign a variable its old initial value on purpose.
-      const missesEdit =
-        typeof fresh === "number"
-          ? this.#defaults.missesEdit(settling.live, successor.cell, wasCell, successor.cell)
-          : this.#defaults.isConverted(settling.live, successor.cell, wasCell!, successor.cell);
-      if (!hasNewFields || missesEdit) report.note(old.root.key, MISSED);
+      if (!isDeleted && !this.#sides.names.isKept(old?.root.key ?? successor.name!))
+        migrated.push([old?.root.key ?? successor.name!, successor.cell, wasCell]);
+      if (!hasNewFields) report.note(old.root.key, MISSED);
     }
-    const { live } = settling;
-    for (const { cell, name } of migrated)
+    for (const [key, cell, was] of migrated) {
+      const differencesFrom = (control: Objects | undefined): Generator<Difference> =>
+        this.#convertedEdits(control, code).differences({ key, origin: AUTHOR }, cell, was, cell);
       // Lets the actor stand in for the control first, which saves most control runs.
-      if (
-        missesConvertedEdit(this.#sides, live, live, cell) &&
-        this.#control().missesConvertedEdit(cell, live)
-      )
-        report.note(name!, CONVERTED);
+      if (differencesFrom(settling.live).next().done === true) continue;
+      for (const { place, isMissedEdit } of differencesFrom(this.#control().memoryWith(cell)))
+        if (isMissedEdit && checksNames)
+          report.conflict(
+            place,
+            "would miss its edit, because a migration copies or converts the old initial value. Apply that edit in a migration",
+          );
+        else
+          report.note(
+            key,
+            `differs from its new initial value at ${pathOf(place)} after the migration. If you have edited that value too, apply the edit in the migration`,
+          );
+    }
+  }
+
+  #convertedEdits(control: Objects | undefined, code: string): ConvertedEdits {
+    const { replacedFirsts } = this.#parts.replacements;
+    const { live, newKeys } = this.settling;
+    return new ConvertedEdits(this.#sides, {
+      live,
+      control,
+      code,
+      newKeys,
+      inputs: this.#inputs,
+      replacedFirsts,
+    });
   }
 }

@@ -1,0 +1,55 @@
+/** `keep` with a part of a variable shields that part, and the rest takes the edit. */
+import { expect, test } from "vitest";
+import { migration, upgraded } from "./edited-programs.ts";
+import { rename, shown } from "./versions.ts";
+
+const TOP = `const PLANS = { pro: { price: «9|12» } };
+const counter = () => { let step = «1|2»; return () => step; }, next = counter();
+const state = { model: "«a|b»", mode: "«a|b»", max: «1|2», llm: { n: «1|2» }, items: [«3|4», 1], bought: [], limits: new Map([["x", «1|2»], ["y", «1|2»]]) };`;
+const CHANGE = "state.items.sort(); state.bought.push(PLANS.pro)";
+const VIEW = "{ ...state, step: next(), price: PLANS.pro.price }";
+const KEEP = [
+  "next.step",
+  ..."model max llm items bought limits.x".split(" ").map((part) => `state.${part}`),
+];
+
+test.for(["", migration("void x.state")])(
+  "only the kept parts miss the edit, case %#",
+  async (more) => {
+    const actor = await upgraded([`${TOP} «|${more}»`, CHANGE, VIEW], { keep: KEEP });
+    for (const one of [actor, actor.upgrade(actor.code)]) {
+      expect(one.report).toMatchObject({ lost: [], notes: [] });
+      expect(shown(one)).toEqual({
+        model: "a",
+        mode: "b",
+        max: 1,
+        llm: { n: 1 },
+        items: [1, 3],
+        bought: [{ price: 9 }],
+        limits: [
+          ["x", 1],
+          ["y", 2],
+        ],
+        step: 1,
+        price: 12,
+      });
+    }
+  },
+);
+
+test.for(["state.items", "state.bought"])(
+  "keeping %s does not accept a conflict in another part",
+  async (part) => {
+    const { report } = await upgraded([TOP, CHANGE, VIEW], { keep: [part] });
+    expect(report!.lost).toMatchObject([{ name: "state" }]);
+    expect(report!.lost[0]!.detail).not.toContain(part);
+  },
+);
+
+test("a part of a renamed variable is kept", async () => {
+  const actor = await upgraded(["const «s|t» = { a: «1|2», b: «1|2» };", "", "«s|t»"], {
+    keep: ["t.a"],
+    renames: [rename("s", "t")],
+  });
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], { a: 1, b: 2 }]);
+});
