@@ -200,9 +200,9 @@ export class Copier {
   /** Whether a prototype is a plain object of the author, as in `Object.create(DEFAULTS)`. Inheriting from that is a stored reference. */
   #isPlainBase(ref: Ref, number: number): boolean {
     const { actor, writes } = this.#sides;
-    const isPlain =
-      actor.originOf(ref) === undefined && actor.field(ref, "constructor") === undefined;
-    return isPlain && writes.placeOf(number).root.variable?.origin === AUTHOR;
+    // Comes first, because reading `Object.prototype` for each row is slow.
+    if (writes.placeOf(number).root.variable?.origin !== AUTHOR) return false;
+    return actor.originOf(ref) === undefined && actor.field(ref, "constructor") === undefined;
   }
 
   /** The counterpart of a dropped object lacks what handlers have written, which a stored reference still needs. */
