@@ -102,7 +102,7 @@ export const upgradeSchema = z
     }),
     keep: z.array(variableName).max(NAMES_MAX).optional().meta({
       description:
-        "Variables that existing actors keep whole, as they have them, whatever first value the new code has.",
+        "Variables, or parts of them, that existing actors keep as they are, whatever initial value the new code has.",
       defaultText: "none",
     }),
     caches: z.array(variableName).max(NAMES_MAX).optional().meta({

@@ -42,6 +42,8 @@ const MISSED: Record<string, readonly [Case, fix: string]> = {
   l: [[`[{ id: "bob" }, { id: "cy" }]`, `{ bob: { id: "bob" } }`, BY_ID], "delete $.cy"],
   "n.mode": [[`{ mode: "slow" }`, `{ mode: "fast" }`, "$ = { ...$ }"], `$.mode = "fast"`],
   o: [[`["red", "blue"]`, `new Set(["red"])`, "$ = new Set($)"], `$.delete("blue")`],
+  p: [["[68, 69]", "new Set([68])", "$ = new Set($)"], "$.delete(69)"],
+  "q.llm": [["{ llm: null }", "{ llm: { n: 1 } }", "$ = { ...$ }"], "$.llm = { n: 1 }"],
 };
 const NAMES = Object.keys(MISSED).map((path) => path[0]!);
 const CASES = Object.values(MISSED).map(([one]) => one);
@@ -85,6 +87,7 @@ test("a conversion without an edit, a flag for existing actors, and a handler's 
     ["{ 66: 2 }", "[66]", "$ = Object.keys($).map(Number)"],
     ["7", "{ n: 7, isOld: false }", "$ = { n: $, isOld: true }"],
     ["{ n: 8 }", "[{ n: 9 }]", "$ = [{ ...$ }]", "$.n = 3"],
+    [`{ model: "small" }`, `{ model: "large", previous: "none" }`, "$.previous = $.model"],
   ]);
   expect(actor.report).toMatchObject({ lost: [], notes: [] });
 });
@@ -95,9 +98,16 @@ test("a value that the author may intend only causes a warning", async () => {
     ["{ ms: 5000 }", "[{ ms: 7000 }]", "$ = [{ ms: 5000 }]"],
     ["{ off: true }", "[{ on: true }]", "$ = [{ on: !$.off }]"],
     ["{ n: 8 }", "[{ n: 9 }]", "$ = [$]", "$.n = 8"],
+    ["{ ms: 31 * 1000 }", "{ ms: 61 * 1000 }", "$ = { ms: 31 * 1000 }"],
+    [`{ say: 'a "b"' }`, "{ say: 'c' }", `$ = { say: 'a "b"' }`],
+    [`{ "is-on": false }`, `{ "is-on": true }`, `$ = { "is-on": false }`],
+    [`{ plan: "gold" }`, `{ plan: "free" }; const OLD = "gold"`, "$.plan = OLD; $ = { ...$ }"],
+    [`["tea"]`, `new Set(["tea"])`, "$ = new Set()"],
+    [`["a", "c"]`, `["a", "b", "c"]`, `$ = [...$, "b"]`],
+    ["{ euros: 42 }", "{ cents: 4300, tries: 42 }", "$.cents = $.euros * 100; delete $.euros"],
   ]);
   expect(report!.lost).toEqual([]);
-  expect(report!.notes.map(({ name }) => name)).toEqual(NAMES.slice(0, 4));
+  expect(report!.notes.map(({ name }) => name)).toEqual(NAMES.slice(0, 11));
 });
 
 test("a new variable must not miss the edit of the one that it replaces", async () => {
@@ -106,4 +116,16 @@ test("a new variable must not miss the edit of the one that it replaces", async 
   expect((await upgraded(program)).report!.lost).toMatchObject([{ name: "cents" }]);
   const kept = await upgraded(program, { keep: ["cents"] });
   expect([kept.report!.lost, shown(kept)]).toEqual([[], 5000]);
+});
+
+test("a migration may move a random initial value", async () => {
+  const id = "crypto.randomUUID()";
+  const code = migration(`x.s = { token: "t", id: x.id }; delete x.id`);
+  const top = `let «id = ${id}|s = { token: ${id}, id: ${id} }; ${code}»;`;
+  expect((await upgraded([top, "", "«id|s»"])).report!.lost).toEqual([]);
+});
+
+test("keep accepts a refused path alone", async () => {
+  const { report } = await converted(CASES, { keep: ["a[0].text", "c.price", "h.63"] });
+  expect(report!.lost.map(({ name }) => name)).toEqual(NAMES.filter((one) => !"ach".includes(one)));
 });

@@ -53,3 +53,22 @@ test("a part of a renamed variable is kept", async () => {
   });
   expect([actor.report!.lost, shown(actor)]).toEqual([[], { a: 1, b: 2 }]);
 });
+
+test.for([
+  ["Object.freeze({ a: «1|2» })", "s.a", { a: 1 }],
+  ["[{ a: «1|2», b: «1|2» }]", "s[0].a", [{ a: 1, b: 1 }]],
+  ["{ «old: 1|now: 2» }", "s.now", { now: 1 }],
+] as const)("a part of %s is kept", async ([first, part, expected]) => {
+  const actor = await upgraded([`const s = ${first};`, "", "s"], {
+    keep: [part],
+    renames: [rename("s.old", "s.now")],
+  });
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], expected]);
+});
+
+test("a kept field may stay unused", async () => {
+  const actor = await upgraded(["const s = { «hits: 0,|» k: 1 };", "«s.hits = 4|»", "s"], {
+    keep: ["s.hits"],
+  });
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], { hits: 4, k: 1 }]);
+});

@@ -17,16 +17,15 @@ import {
 import { distinctiveDigits, type MigrationInputs } from "./migration-inputs.ts";
 import type { NewKeys } from "./new-keys.ts";
 import type { Objects } from "./objects.ts";
-import { type Place, placeIn, type Root, stepName } from "./places.ts";
+import { type Place, placeIn, type Root, stepName, upFrom } from "./places.ts";
 import { isEqualData } from "./reachable.ts";
-import { isRemovedValue } from "./removed-values.ts";
+import { fateOf } from "./removed-values.ts";
 import type { Sides } from "./sides.ts";
+import { hasWord, isSpelledOut } from "./spelled-values.ts";
 import { HEAD } from "./writes.ts";
 
-const NUMBER = /\b\d[\d.]*(e-?\d+)?/g;
-
 /** A place in which the migrated actor differs from the new first state, although no handler seems to be the cause. */
-export interface Difference {
+export interface Deviation {
   readonly place: Place;
   /** False if the author may intend it, as when a migration gives existing actors another plan than new ones get. */
   readonly isMissedEdit: boolean;
@@ -42,7 +41,7 @@ interface Values {
   readonly fresh: Held;
   /** Whether the old first state lacks the place. */
   readonly isNew: boolean;
-  /** Whether the place is in an object that is new in its own place. */
+  /** Whether the place is in an object that has no counterpart in the old first state. */
   readonly isConverted: boolean;
 }
 
@@ -69,7 +68,7 @@ export class ConvertedEdits {
   }
 
   /** Takes an object or cell of the actor, and the old and new first ones of its place. */
-  *differences(root: Root, now: Ref, was: Ref | undefined, fresh: Ref): Generator<Difference> {
+  *deviations(root: Root, now: Ref, was: Ref | undefined, fresh: Ref): Generator<Deviation> {
     const { live, control } = this.#result;
     const next = this.#sides.next.objects;
     const start = { now, control: control && now, was, fresh };
@@ -79,9 +78,8 @@ export class ConvertedEdits {
     const seen = new Set<Ref>();
     for (const values of due) {
       const { now, fresh, place } = values;
-      if (this.#sides.names.keptPartOf(place) !== undefined) continue;
-      if (typeof now === "object" && typeof fresh === "object")
-        yield* this.#compareValues(values, now, fresh);
+      if (this.#sides.names.keptPathOf(place) !== undefined) continue;
+      if (typeof now === "object") yield* this.#compareValues(values, now);
       if (typeof now !== "number" || typeof fresh !== "number" || seen.has(fresh)) continue;
       seen.add(fresh);
       if (next.isCode(fresh) || holdsNoData(next.originOf(fresh) ?? "")) continue;
@@ -90,9 +88,9 @@ export class ConvertedEdits {
     }
   }
 
-  *#compareValues(values: Values, now: Plain, fresh: Plain): Generator<Difference> {
-    const { place, was, isNew, isConverted } = values;
-    const { live, control, inputs } = this.#result;
+  *#compareValues(values: Values, now: Plain): Generator<Deviation> {
+    const { place, was, fresh, isNew, isConverted } = values;
+    const { live, control, code } = this.#result;
     const [first, next] = [this.#sides.first.objects, this.#sides.next.objects];
     if (live.isSamePlain(now, next, fresh) || first.isSamePlain(was, next, fresh)) return;
     const digits = distinctiveDigits(live, now);
@@ -104,22 +102,32 @@ export class ConvertedEdits {
       ? !isVariable
       : areDistinctive && digits === distinctiveDigits(first, was);
     const name = isVariable ? place.root.key : stepName(place.step);
-    const isRemoved = (): boolean =>
-      isRemovedValue(this.#sides, live, now, name) ||
-      (areDistinctive && isRemovedValue(this.#sides, live, now));
-    const isWritten = (): boolean => inputs().isWritten(live, now);
-    // In a list that a migration has reordered, an old value may be in its old position by chance.
+    if (!isOldInPlace && !isNew && !isConverted) return;
+    const fates = (areDistinctive ? [name, undefined] : [name]).map((one) =>
+      fateOf(this.#sides, live, now, one),
+    );
+    const isRemoved = fates.some((fate) => fate.isRemoved);
+    const isUncontested = isLikeControl || control === undefined;
     const isOld = isOldInPlace
-      ? isLikeControl || isRemoved()
-      : isNew && (isLikeControl || control === undefined) && isRemoved() && !isWritten();
-    if (isOld) yield { place, isMissedEdit: !this.#isInCode(now, name) && !isWritten() };
-    // Migrations often give existing actors another flag than new ones get.
-    else if (isConverted && isLikeControl && !(now.tag === TAG.bool && this.#isInCode(now, name)))
-      yield { place, isMissedEdit: false };
+      ? isUncontested || isRemoved
+      : isNew && isUncontested && fates.some((fate) => fate.isDisplaced);
+    if (isOld) {
+      // A migration may put the rows of a list in another order than the edit does.
+      const isEdited =
+        isRemoved ||
+        (isOldInPlace &&
+          isLikeControl &&
+          !upFrom(place).some(({ step }) => typeof step === "number"));
+      yield { place, isMissedEdit: isEdited && this.#isUnintended(now, name) };
+    } else if (isConverted && isLikeControl) {
+      // Migrations often give existing actors another flag than new ones get.
+      const isFlag = now.tag === TAG.bool && isSpelledOut(code, next, live, now, name);
+      if (!isFlag) yield { place, isMissedEdit: false };
+    }
   }
 
   /** Yields the missing and surplus parts of the actor's object, and adds the other parts to `due`. */
-  *#compareObjects(values: Values, now: Item, ref: Ref, due: Values[]): Generator<Difference> {
+  *#compareObjects(values: Values, now: Item, ref: Ref, due: Values[]): Generator<Deviation> {
     const { first, next, pairs, writes } = this.#sides;
     const fresh = next.objects.read(ref);
     const alike = (objects: Objects | undefined, held: Held | undefined): Item | undefined =>
@@ -139,12 +147,18 @@ export class ConvertedEdits {
     for (const [id, slot] of slotsById(fresh)) {
       if (hasObjectKey(slot) || (slot.kind === "inner" && fresh.id !== CELL)) continue;
       const place = placeIn(values.place, ref, slot);
+      if (this.#sides.names.keptPathOf(place) !== undefined) continue;
       const [held, made, old] = [now, control, was].map(
         (item) => item && slotsById(item).get(id)?.value,
       );
       const isMissing = isConverted && control !== undefined && (held ?? made) === undefined;
-      if (isMissing && !this.#result.newKeys.hasOmitted(ref, slot))
-        yield { place, isMissedEdit: !this.#result.code.includes(stepName(slot)) };
+      const isWanted =
+        typeof slot.value === "number" || slot.value.tag !== TAG.undefined || slot.kind === "entry";
+      if (isMissing && isWanted && !this.#result.newKeys.hasOmitted(ref, slot))
+        yield {
+          place,
+          isMissedEdit: control.slots.length > 0 && !hasWord(this.#result.code, stepName(slot)),
+        };
       due.push({
         place,
         now: held,
@@ -179,7 +193,7 @@ export class ConvertedEdits {
     control: Item | undefined,
     head: readonly Held[] | undefined,
     { items }: Item,
-  ): Generator<Difference> {
+  ): Generator<Deviation> {
     const next = this.#sides.next.objects;
     const { live, control: untouched } = this.#result;
     if ((head ?? control!.items).length >= items.length) return;
@@ -188,55 +202,51 @@ export class ConvertedEdits {
     const isMissedEdit =
       control !== undefined &&
       control.items.length < items.length &&
-      ((head?.length === 0 && control.items.length === 0) ||
+      ((head?.length === 0 && control.items.length === 0 && now.items.length > 0) ||
         items.some((item) => isEqualData(untouched!, control.items[0], next, item)));
     yield { place, isMissedEdit };
   }
 
-  /** Whether the actor and the control still have an initial row that the edit removes. Rows are recognised by their strings. */
+  /** Whether the actor and the control still have an initial row that the edit removes. */
   #hasRemovedRow(now: Item, control: Item, fresh: Item): boolean {
-    const { live, control: untouched, inputs } = this.#result;
-    const expected = textsOfRows(untouched!, control, fresh);
-    const remaining = textsOfRows(this.#sides.next.objects, fresh, fresh);
-    return textsOfRows(live, now, fresh)
+    const { live, control: untouched } = this.#result;
+    const expected = labelsOfRows(untouched!, control, fresh);
+    const remaining = labelsOfRows(this.#sides.next.objects, fresh, fresh);
+    return labelsOfRows(live, now, fresh)
       .entries()
-      .some(
-        ([text, value]) =>
-          expected.has(text) &&
-          !remaining.has(text) &&
-          isRemovedValue(this.#sides, live, value) &&
-          !inputs().isWritten(live, value) &&
-          !this.#isInCode(value, ""),
-      );
+      .some(([label, value]) => {
+        if (!expected.has(label) || remaining.has(label)) return false;
+        const { isRemoved, isDisplaced } = fateOf(this.#sides, live, value);
+        return isRemoved && isDisplaced && this.#isUnintended(value, "");
+      });
   }
 
-  /** Whether a migration spells the value out. A common value such as `true` counts only directly behind the name of its place. */
-  #isInCode(value: Plain, name: string): boolean {
-    const { live, code } = this.#result;
-    const text = live.text(value);
-    const literal =
-      text === undefined ? live.show(value).replace(/^\w+:/, "") : JSON.stringify(text);
-    if (distinctiveDigits(live, value) === undefined)
-      return [": ", " = "].some((sign) => code.includes(name + sign + literal));
-    if (text !== undefined) return code.includes(literal);
-    // The bundler writes 5000 as 5e3.
-    return code.matchAll(NUMBER).some(([digits]) => Number(digits) === Math.abs(Number(literal)));
+  /** Takes an old initial value that the actor still has. False if it may come from random numbers, a handler, or the migration's code. */
+  #isUnintended(value: Plain, name: string): boolean {
+    const { first, next } = this.#sides;
+    const { live, inputs, code } = this.#result;
+    return (
+      !first.isPerActor &&
+      !inputs().isWritten(live, value) &&
+      !isSpelledOut(code, next.objects, live, value, name)
+    );
   }
 }
 
-/** Returns the strings in the items of a collection, and in the entries that the new first one lacks. */
-function textsOfRows(objects: Objects, { items, slots }: Item, fresh: Item): Map<string, Plain> {
+/** Returns the values that identify the items of a collection, and its entries that the new first one lacks: their strings, or a plain row itself. */
+function labelsOfRows(objects: Objects, { items, slots }: Item, fresh: Item): Map<string, Plain> {
   const surplus = slots
     .filter((slot) => !slotsById(fresh).has(idOf(slot)))
     // A plain field that is left over, such as the source of a conversion, is no row.
     .flatMap(({ kind, key, value }) =>
       kind === "entry" ? key! : typeof value === "number" ? value : [],
     );
-  const texts = new Map<string, Plain>();
-  for (const row of [...items, ...surplus])
-    for (const { value } of typeof row === "number" ? objects.read(row).slots : [{ value: row }]) {
-      const text = objects.text(value);
-      if (text) texts.set(text, value as Plain);
-    }
-  return texts;
+  const labels = [...items, ...surplus]
+    .flatMap((row) =>
+      typeof row === "number"
+        ? objects.read(row).slots.flatMap(({ value }) => (objects.text(value) ? value : []))
+        : row,
+    )
+    .filter((one): one is Plain => distinctiveDigits(objects, one) !== undefined);
+  return new Map(labels.map((one) => [objects.show(one), one]));
 }

@@ -35,7 +35,6 @@ import { requireSameNames } from "./function-names.ts";
 import { refuseNewKeyMethods, refuseShadowed } from "./hidden-data.ts";
 import { refuseHoistedFields } from "./hoisted-fields.ts";
 import type { Held } from "./items.ts";
-import { keptPartsOf } from "./kept-parts.ts";
 import { Losses } from "./losses.ts";
 import { Manifests } from "./manifests.ts";
 import { type MigrationParts, Migrations, requirePrefix } from "./migrations.ts";
@@ -301,10 +300,10 @@ function placeData(
   };
   for (const { number, root } of variables.all)
     if (number !== undefined && names.isKept(root.key)) markKept(oldView.restore(number, false));
-  for (const part of keptPartsOf(sides)) markKept(oldView.restorePart(part));
+  for (const part of manifests.keptParts()) markKept(oldView.restorePart(part));
   // Restoring an object can store references to further ones.
   for (const [name, { loss, heldBack }] of report.conflicts) {
-    if (!names.isKept(loss.name) && !names.keptParts.includes(name)) continue;
+    if (!names.isKept(loss.name) && !names.keptPaths.includes(name)) continue;
     for (const number of heldBack)
       migrations.edits.markKept([number, ...oldView.restore(number, false)]);
     if (heldBack.size > 0 && loss.constant !== undefined && !names.isKept(loss.constant))

@@ -14,23 +14,32 @@ export interface KeptPart {
   readonly value: Held;
 }
 
-/** Returns only unwritten parts, because the others are kept anyway. */
-export function keptPartsOf({ actor, names, writes, pairs }: Sides): KeptPart[] {
-  if (names.keptParts.length === 0) return [];
+/** Returns only unwritten parts, because the others are kept anyway. For `isRigid`, see `Manifests`. */
+export function keptPartsOf(
+  { actor, names, writes, pairs }: Sides,
+  isRigid: (number: number) => boolean,
+): KeptPart[] {
+  if (names.keptPaths.length === 0) return [];
   const due = [...keysOf(ownVariablesOf(actor))].map(([{ cell }, key]): [Held, Place] => [
     cell,
     { root: { key, origin: AUTHOR } },
   ]);
   const parts: KeptPart[] = [];
   for (const [ref, place] of due) {
-    if (typeof ref !== "number" || !names.leadsToKeptPart(place)) continue;
+    if (typeof ref !== "number" || !names.leadsToKeptPath(place)) continue;
     const holder = writes.numberOf(ref);
     if (holder === undefined || pairs.of(holder) === 0) continue;
     const now = writes.nowOf(holder);
     const visit = (id: string, step: Place["step"], value: Held): void => {
       if (writes.isWritten(holder, id)) return;
       const inner = placeIn(place, ref, step);
-      if (names.keptPartOf(inner) !== undefined) parts.push({ holder, id, value });
+      const number =
+        typeof value === "number" && names.leadsToKeptPath(inner)
+          ? writes.numberOf(value)
+          : undefined;
+      // An object that can't take a single old value is kept whole.
+      const isWhole = number !== undefined && (pairs.of(number) === 0 || isRigid(number));
+      if (isWhole || names.keptPathOf(inner) !== undefined) parts.push({ holder, id, value });
       // A step without a name could repeat forever.
       else if (now.id === CELL || stepName(step) !== "") due.push([value, inner]);
     };

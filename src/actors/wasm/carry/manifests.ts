@@ -4,7 +4,7 @@ import { IS_EXTENSIBLE } from "../heap/quickjs-layout.ts";
 import { holdsNoData } from "../upgrade-check/known-caches.ts";
 import type { Edits } from "./edits.ts";
 import { CELL, type Held, type Ref, type Slot, slotsById } from "./items.ts";
-import { keptPartsOf } from "./kept-parts.ts";
+import { type KeptPart, keptPartsOf } from "./kept-parts.ts";
 import { ANY_OWNER, keysOf, ownVariablesOf } from "./names.ts";
 import { isPackage, type Owners } from "./owners.ts";
 import { type Place, placeIn, stepName, stepNames, upFrom } from "./places.ts";
@@ -84,8 +84,12 @@ export class Manifests {
   isKept(place: Place): boolean {
     const { names } = this.#sides;
     if (place.root.isWhole === true || names.isKept(variableOf(place))) return true;
-    if (names.keptPartOf(place) !== undefined) return true;
+    if (names.keptPathOf(place) !== undefined) return true;
     return this.random.size > 0 && upFrom(place).some(({ holder }) => this.random.has(holder!));
+  }
+
+  keptParts(): KeptPart[] {
+    return keptPartsOf(this.#sides, (number) => this.isRigid(number));
   }
 
   /** Whether an object gets its old content because a variable in `keep` leads to it, through slots that no handler has written. */
@@ -103,7 +107,7 @@ export class Manifests {
         reached.add(found);
     };
     for (const [{ cell }, key] of keysOf(ownVariablesOf(actor))) if (names.isKept(key)) add(cell);
-    for (const { value } of keptPartsOf(this.#sides)) add(value);
+    for (const { value } of this.keptParts()) add(value);
     for (const one of reached) {
       const change = writes.changes.get(one);
       const now = writes.nowOf(one);

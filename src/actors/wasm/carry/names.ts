@@ -35,7 +35,7 @@ export function keysOf<T extends Named>(variables: readonly T[]): Map<T, string>
 export class Names {
   readonly changes: VariableChanges;
   /** The names in `keep` that may be parts of variables. */
-  readonly keptParts: readonly string[];
+  readonly keptPaths: readonly string[];
   readonly #dropped: ReadonlySet<string>;
   /** The last parts of all names with a dot. Most fields are ruled out by them. */
   readonly #fields: ReadonlySet<string>;
@@ -47,7 +47,7 @@ export class Names {
     // A variable can't become a field. The lineage has such a rename as one reading of an undone `Cart.items: lines`.
     const renames = changes.renames.filter(({ from, to }) => isField(from) || !isField(to));
     this.changes = { ...changes, renames };
-    this.keptParts = (changes.keep ?? [])
+    this.keptPaths = (changes.keep ?? [])
       .map(dotted)
       .filter((name) => isField(name) && !name.startsWith(ANY_OWNER));
     this.#dropped = new Set(changes.drop.map(dotted));
@@ -145,23 +145,26 @@ export class Names {
   }
 
   /** Returns the name in `keep` of the part of a variable that is or contains this place. */
-  keptPartOf(place: Place): string | undefined {
-    if (this.keptParts.length === 0) return undefined;
+  keptPathOf(place: Place): string | undefined {
+    if (this.keptPaths.length === 0) return undefined;
     const paths = this.#pathsOf(place);
-    return this.keptParts.find((name) => paths.some((path) => path.startsWith(`${name}.`)));
+    return this.keptPaths.find((name) => paths.some((path) => path.startsWith(`${name}.`)));
   }
 
-  leadsToKeptPart(place: Place): boolean {
+  leadsToKeptPath(place: Place): boolean {
     return this.#pathsOf(place).some((path) =>
-      this.keptParts.some((name) => name.startsWith(path)),
+      this.keptPaths.some((name) => name.startsWith(path)),
     );
   }
 
-  /** Returns the path under the variable's old and new name, with a dot at the end. */
+  /** Returns the path before and after the renames, with a dot at the end. */
   #pathsOf(place: Place): string[] {
     const { key } = place.root;
     const steps = stepNames(place);
-    return [key, this.renamed(key)].map((name) => `${name}${steps}.`);
+    const newSteps = steps.replaceAll(/[^.]+/g, (field) => this.renamedAnywhere(field));
+    return [key + steps, this.renamed(key) + steps, this.renamed(key) + newSteps].map(
+      (path) => `${path}.`,
+    );
   }
 
   /** Whether a line of the manifests may be about a field of this name. */

@@ -34,7 +34,7 @@ export class NewKeys {
   readonly #live: () => Objects;
   readonly #control: () => ControlRun;
   #occupants: Occupants | undefined;
-  /** The omitted keys, each behind its new first object. */
+  /** For each omitted key: the address of the new first object, and the id of its slot. */
   readonly #omitted = new Set<string>();
   readonly #unreported = new Set<string>();
   /** The copies that `addToCopy` has seen, with the old first values that they replace. */

@@ -54,7 +54,7 @@ export class OldView {
   readonly #parts: PlacerParts;
   readonly #due: number[] = [];
   readonly #seen = new Set<number>();
-  /** The slots that `restorePart` has restored for good, as the number of the holder and the id. */
+  /** The slots that `restorePart` has restored permanently, as the number of the holder and the id. */
   readonly #keptSlots = new Set<string>();
   #named: ReadonlySet<Held> | undefined;
 

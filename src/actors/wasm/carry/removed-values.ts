@@ -1,27 +1,48 @@
-/** Finds the plain initial values that an edit removes or replaces, wherever a migration may have put them. */
-import type { Held, Plain } from "./items.ts";
+/** Tells what an edit does to a plain initial value, wherever a migration has put that value. */
+import { type Held, type Plain, type Ref, slotsById } from "./items.ts";
 import { digitsOf } from "./migration-inputs.ts";
 import { ownVariablesOf } from "./names.ts";
 import type { Objects } from "./objects.ts";
+import type { Pairs } from "./pairs.ts";
 import { stepName } from "./places.ts";
 import { usesFrom } from "./reachable.ts";
 import type { Sides } from "./sides.ts";
 
-/** For each first state: how often the author's variables have each value, in all and under each name. */
-const counts = new WeakMap<Objects, ReadonlyMap<string, number>>();
+/** How often the author's variables have each value, in all and under each name. */
+type Counts = ReadonlyMap<string, number>;
 
-/** Whether the new first state has a value less often than the old one. With `name`, only variables and keys of that name count. */
-export function isRemovedValue(
-  { first, next }: Sides,
+const known = new WeakMap<Pairs, readonly [before: Counts, after: Counts, displaced: Counts]>();
+
+export interface ValueFate {
+  /** Whether the new first state has the value less often than the old one. */
+  readonly isRemoved: boolean;
+  /** Whether the old first state has it in a list, or in a place that the new one lacks. */
+  readonly isDisplaced: boolean;
+}
+
+/** With `name`, only variables and keys of that name count. */
+export function fateOf(
+  { first, next, pairs }: Sides,
   objects: Objects,
   value: Plain,
   name?: string,
-): boolean {
+): ValueFate {
+  const remainingIn = (ref: Ref): string[] => {
+    const number = first.index.numbers.get(ref);
+    if (number === undefined || pairs.of(number) === 0) return [];
+    return [...pairs.read(number).slots].flatMap(([id, slot]) =>
+      typeof slot.value === "object" ? id : [],
+    );
+  };
   const key = keyOf(objects, value, name);
-  const [before, after] = [first, next].map(
-    (state) => counts.getOrInsertComputed(state.objects, countValues).get(key) ?? 0,
-  );
-  return after! < before!;
+  const [before = 0, after = 0, displaced = 0] = known
+    .getOrInsertComputed(pairs, () => [
+      countValues(first.objects),
+      countValues(next.objects),
+      countValues(first.objects, remainingIn),
+    ])
+    .map((counts) => counts.get(key));
+  return { isRemoved: after < before, isDisplaced: displaced > 0 };
 }
 
 function keyOf(objects: Objects, value: Plain, name: string | undefined): string {
@@ -30,7 +51,8 @@ function keyOf(objects: Objects, value: Plain, name: string | undefined): string
   return JSON.stringify([name, digitsOf(shown)]);
 }
 
-function countValues(objects: Objects): Map<string, number> {
+/** `skippedIn` returns the ids of an object's slots that don't count. */
+function countValues(objects: Objects, skippedIn?: (ref: Ref) => string[]): Counts {
   const found = new Map<string, number>();
   const count = (value: Held | undefined, name?: string): void => {
     if (typeof value !== "object") return;
@@ -40,9 +62,11 @@ function countValues(objects: Objects): Map<string, number> {
   const names = new Map(ownVariablesOf(objects).map(({ cell, name }) => [cell, name]));
   for (const ref of usesFrom(objects, [...names.keys()]).keys()) {
     if (objects.isCode(ref)) continue;
-    const { items, slots } = objects.read(ref);
-    for (const item of items) count(item);
-    for (const slot of slots) {
+    const holder = objects.read(ref);
+    const skipped = new Set(skippedIn?.(ref));
+    for (const item of holder.items) count(item);
+    for (const [id, slot] of slotsById(holder)) {
+      if (skipped.has(id)) continue;
       if (slot.kind === "entry") count(slot.key);
       count(slot.value);
       count(slot.value, names.get(ref) ?? stepName(slot));

@@ -54,7 +54,7 @@ export class Report {
 
   /** `problem` continues a sentence that begins with the path of the place. `constant` is the edited variable. */
   conflict(place: Place, problem: string, heldBack?: number, constant?: Root): void {
-    const name = this.#names.keptPartOf(place) ?? variableOf(place);
+    const name = this.#names.keptPathOf(place) ?? variableOf(place);
     const [known, needsMigration] = [this.conflicts.get(name), problem.endsWith(IN_MIGRATION)];
     const conflict = known ?? { loss: lossOf(place, problem, constant), heldBack: new Set() };
     // The refusal must not offer `keep` for an earlier conflict of the variable.

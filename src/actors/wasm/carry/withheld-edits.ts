@@ -2,7 +2,7 @@
 import { AUTHOR } from "../heap/heap.ts";
 import { addressOf, failUpgrade, own, refOf, type Word } from "./builder.ts";
 import { type ControlResult, ControlRun } from "./control-run.ts";
-import { ConvertedEdits, type Difference } from "./converted-edits.ts";
+import { ConvertedEdits, type Deviation } from "./converted-edits.ts";
 import { FilledCopies } from "./filled-copies.ts";
 import { cellsIn, type Held, IS_CELL, type Ref, refsOf } from "./items.ts";
 import { refuseConvertedOriginals } from "./kept-copies.ts";
@@ -332,13 +332,13 @@ export class WithheldEdits {
         ? settling.newKeys.addToArchived(ref, fresh, withheld)
         : settling.newKeys.addToMoved(ref, fresh, place, withheld);
     const was = first.index.refs[number];
-    const differences = this.#convertedEdits(undefined, "").differences(
+    const deviations = this.#convertedEdits(undefined, "").deviations(
       root,
       ref,
       was,
       place ?? fresh,
     );
-    if (!isComplete || differences.some(() => true)) report.note(root.key, MISSED);
+    if (!isComplete || deviations.some(() => true)) report.note(root.key, MISSED);
     settling.newKeys.noteOmitted(root.key);
   }
 
@@ -382,11 +382,11 @@ export class WithheldEdits {
       if (!hasNewFields) report.note(old.root.key, MISSED);
     }
     for (const [key, cell, was] of migrated) {
-      const differencesFrom = (control: Objects | undefined): Generator<Difference> =>
-        this.#convertedEdits(control, code).differences({ key, origin: AUTHOR }, cell, was, cell);
+      const deviationsFrom = (control: Objects | undefined): Generator<Deviation> =>
+        this.#convertedEdits(control, code).deviations({ key, origin: AUTHOR }, cell, was, cell);
       // Lets the actor stand in for the control first, which saves most control runs.
-      if (differencesFrom(settling.live).next().done === true) continue;
-      for (const { place, isMissedEdit } of differencesFrom(this.#control().memoryWith(cell)))
+      if (deviationsFrom(settling.live).next().done === true) continue;
+      for (const { place, isMissedEdit } of deviationsFrom(this.#control().memoryWith(cell)))
         if (isMissedEdit && checksNames)
           report.conflict(
             place,
