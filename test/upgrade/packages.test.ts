@@ -2,11 +2,11 @@
 import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { beforeAll, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { bundleAgent } from "../../src/base/bundling/bundling.ts";
 import { checked } from "../agents/variables/checked.ts";
 import { side } from "../support/edit-marks.ts";
-import { build, Running } from "../agents/variables/versions.ts";
+import { build, type Changes, Running } from "../agents/variables/versions.ts";
 import { WITH_CACHES, WITH_DATA } from "./programs-with-caches.ts";
 import { STATEFUL } from "./programs-with-data.ts";
 
@@ -50,6 +50,53 @@ test("a running machine of xstate can be kept from an edit", async () => {
   expect(actor.upgrade(edited).report!.lost).toMatchObject([{ name: "order", reason: "changed" }]);
   const kept = actor.upgrade(edited, { keep: ["order"] });
   expect([kept.report!.lost, kept.ask("c")]).toEqual([[], "first"]);
+});
+
+describe("a renamed state of xstate", () => {
+  const STATES = `initial: "open", states: { open: { on: { a: "«held|paid»" } }, «held|paid»: { on: { b: "done" } }, done: {} }`;
+  const top = (states = STATES) =>
+    `import { createActor, createMachine } from "xstate"; const machine = createMachine({ ${states} });`;
+  const running = (
+    migration = "",
+  ) => `${top()} const order = createActor(machine).start(); «|${migration}»
+    export function onMessage({ text }) { order.send({ type: text }); return order.getSnapshot().value; }`;
+  const rebuilding = (snapshot: string) =>
+    running(`export const migrations = [{ name: "m", select: "order.getPersistedSnapshot()",
+    run(x, selected) { x.order = createActor(machine, { snapshot: ${snapshot} }).start(); } }];`);
+
+  async function renamed(source: string, changes?: Changes) {
+    const actor = new Running(await built(side(source, 0)));
+    actor.ask("a");
+    return actor.upgrade(await built(side(source, 1)), changes);
+  }
+
+  test("can be kept", async () => {
+    const actor = await renamed(running(), { keep: ["order"] });
+    expect([actor.report!.lost, actor.ask("?"), actor.ask("b")]).toEqual([[], "held", "done"]);
+  });
+
+  test("can be migrated with select", async () => {
+    for (const drop of [[], ["machine"]]) {
+      const actor = await renamed(rebuilding(`{ ...selected, value: "paid" }`), { drop });
+      expect(actor.report).toMatchObject({ lost: [], notes: [] });
+      const later = actor.upgrade(actor.code);
+      expect([later.report!.lost, later.ask("?"), later.ask("b")]).toEqual([[], "paid", "done"]);
+    }
+  });
+
+  test("is refused if a migration rebuilds the machine from its old definition", async () => {
+    const { report } = await renamed(rebuilding("x.order.getPersistedSnapshot()"));
+    expect(report!.lost[0]!.detail).toContain("with select");
+  });
+
+  test.for([STATES, `initial: "outer", states: { outer: { ${STATES} } }`])(
+    "is refused while a snapshot has it, case %#",
+    async (states) => {
+      const { report } = await renamed(`${top(states)} let snapshot;
+      export function onMessage({ text }) { const order = createActor(machine, { snapshot }).start(); order.send({ type: text }); snapshot = order.getPersistedSnapshot(); }`);
+      expect(report!.lost[0]!.detail).toContain("snapshot.value");
+    },
+  );
 });
 
 test("a stored tool follows the edit of its dropped table, although its schema has filled a cache", async () => {

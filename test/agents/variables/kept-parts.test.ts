@@ -72,3 +72,10 @@ test("a kept field may stay unused", async () => {
   });
   expect([actor.report!.lost, shown(actor)]).toEqual([[], { hits: 4, k: 1 }]);
 });
+
+test("keys that keep shields from their removal stay in their positions", async () => {
+  const top = "const s = { row: { a: 1, «b: 2,|» c: 3 }, tags: new Set([1, «2,|» 3]) };";
+  const actor = await upgraded([top, "", "[...Object.keys(s.row), ...s.tags]"], { keep: ["s"] });
+  for (const one of [actor, actor.upgrade(actor.code)])
+    expect([one.report!.lost, shown(one)]).toEqual([[], ["a", "b", "c", 1, 2, 3]]);
+});

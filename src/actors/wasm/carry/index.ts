@@ -329,7 +329,10 @@ function complete(request: CarryRequest, placed: Placed): Carried {
   if (isMigrating) {
     migrations.run(to.migrations, from.migrations.length, request.checksNames !== false);
     const end = migrations.finish(request.checksNames !== false);
-    stages = end && { ...end, input: () => migrationInput(request, report.migrated) };
+    stages = end && {
+      ...end,
+      input: () => migrationInput(request, report.migrated.difference(migrations.discarded)),
+    };
     losses.forgetRemovedFields();
   }
   variables.settle(migrations.bindings);

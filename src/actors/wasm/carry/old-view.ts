@@ -1,12 +1,15 @@
 /** Gives objects of the new top level the content that the actor has in the old ones: for `keep`, and for the time of a migration. */
 import { AUTHOR } from "../heap/heap.ts";
-import { CLASS } from "../heap/quickjs-layout.ts";
+import { CLASS, IS_EXTENSIBLE } from "../heap/quickjs-layout.ts";
 import { holdsNoData } from "../upgrade-check/known-caches.ts";
 import { addressOf, failUpgrade, own, type Word } from "./builder.ts";
 import type { Edit } from "./edits.ts";
 import {
+  CONTAINERS,
+  hasObjectKey,
   type Held,
   idOf,
+  isOrdered,
   type Item,
   LAZY,
   type Plain,
@@ -15,6 +18,7 @@ import {
   slotsById,
 } from "./items.ts";
 import type { KeptPart } from "./kept-parts.ts";
+import { putLast } from "./key-order.ts";
 import { ownVariablesOf } from "./names.ts";
 import { Objects } from "./objects.ts";
 import { isPackage } from "./owners.ts";
@@ -286,6 +290,8 @@ export class OldView {
         );
       });
     for (const slot of gained) removeSlot(builder, target, slot);
+    if (slots.size > 0 && (!hidesNewFields || isOfPackage))
+      this.#restoreOrder(pairs.of(number), now);
     // The actor's field has replaced a new getter of its name, until a migration deletes it.
     for (const slot of edit.gained)
       if (slot.kind === "getter" && slotsById(now).has(`field.${slot.name}`)) gained.push(slot);
@@ -295,6 +301,21 @@ export class OldView {
         : undefined;
     if (slots.size + gained.length > 0 || head !== undefined)
       this.withheld.set(number, { edit, slots, gained, head });
+  }
+
+  /** A key that the edit removes has come back as the last one. */
+  #restoreOrder(ref: Ref, old: Item): void {
+    if (!CONTAINERS.includes(old.id) || old.slots.some(hasObjectKey)) return;
+    const present = this.#readPresent(ref);
+    if ((present.bits & IS_EXTENSIBLE) === 0) return;
+    const actual = present.slots.filter(
+      (one) => isOrdered(present, one) && slotsById(old).has(idOf(one)),
+    );
+    const wanted = old.slots.flatMap(
+      (one) => (isOrdered(old, one) && slotsById(present).get(idOf(one))) || [],
+    );
+    const from = wanted.findIndex((one, i) => one !== actual[i]);
+    if (from >= 0) putLast(this.#sides, this.#parts.copier, ref, wanted.slice(from), present);
   }
 
   /** An object of the author gets its old class back. That of a package may have hidden parts that only suit its new class. */

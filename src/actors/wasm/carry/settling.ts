@@ -19,6 +19,7 @@ import {
   type Slot,
   slotsById,
 } from "./items.ts";
+import { putLast } from "./key-order.ts";
 import type { MigrationInputs } from "./migration-inputs.ts";
 import { type KeyParts, NewKeys } from "./new-keys.ts";
 import { twinRowsIn } from "./new-rows.ts";
@@ -158,11 +159,7 @@ export class Settling {
 
   /** Adds slots at their positions in the first object. The next upgrade would take any other order for a handler's. */
   #insert(ref: Ref, added: readonly Slot[], first: Item): void {
-    const { builder } = this.#sides;
     const now = this.live.read(ref);
-    const marks = new Map(
-      now.slots.map((one) => [idOf(one), isMarkedUnwritten(this.live.memory, one.at)]),
-    );
     const ids = now.slots.filter((one) => isOrdered(now, one)).map(idOf);
     const moved = ids.indexOf(firstMovedId(this.live, first, now) ?? "");
     const firstIds = new Set([...(moved < 0 ? ids : ids.slice(0, moved)), ...added.map(idOf)]);
@@ -170,16 +167,8 @@ export class Settling {
       ...first.slots.filter((one) => firstIds.has(idOf(one))),
       ...now.slots.filter((one) => isOrdered(now, one) && !firstIds.has(idOf(one))),
     ];
-    for (const slot of slots.slice(slots.findIndex((one) => !marks.has(idOf(one))))) {
-      const present = slotsById(now).get(idOf(slot));
-      if (present === undefined) {
-        // An object that is not extensible would lose the slots that are moved.
-        if (!this.#copier.putFresh(own(ref), slot, first)) break;
-      } else if (removeSlot(builder, own(ref), present))
-        this.#copier.putFresh(own(ref), present, now);
-    }
-    for (const [id, { at }] of slotsById(this.live.read(ref)))
-      setMark(builder.bytes, at, marks.get(id) === true);
+    const from = slots.findIndex((one) => !slotsById(now).has(idOf(one)));
+    putLast(this.#sides, this.#copier, ref, slots.slice(from), first);
   }
 
   /** Lets the slots of an object that have their first values count as unwritten. `counts` gets undefined for the items. */

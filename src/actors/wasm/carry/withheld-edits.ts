@@ -244,6 +244,24 @@ export class WithheldEdits {
     return stay;
   }
 
+  /** A package's object that a migration has built on an old definition can't take the edit of that definition afterwards. */
+  #refuseStaleDefinition(binding: Binding): void {
+    const { actor, pairs, writes, report } = this.#sides;
+    const { oldView, owners } = this.#parts;
+    const { old, successor } = binding;
+    if (typeof old?.value !== "number" || !isPackage(actor.originOf(old.value))) return;
+    if (this.#conflicts.get(old.root.key) === undefined || !this.#isReplaced(successor)) return;
+    const uses = usesFrom(this.settling.live, openCellsOf([binding]));
+    for (const number of oldView.withheld.keys()) {
+      const place = writes.placeOf(number);
+      if (uses.has(pairs.of(number)) && owners.of(placeIn(place, writes.refOf(number), 0)))
+        report.conflict(
+          { root: old.root },
+          `is rebuilt from ${pathOf(place)} without its edit. Read the old data with select, and only assign the variable in a migration`,
+        );
+    }
+  }
+
   #giveBack(cells: readonly Ref[], stay: ReadonlySet<number>, code: string): void {
     const { pairs, writes, report, next } = this.#sides;
     const { oldView, placer, manifests, owners, copier, losses } = this.#parts;
@@ -347,6 +365,7 @@ export class WithheldEdits {
     const { builder, writes, report, first, next } = this.#sides;
     const { settling } = this;
     if (checksNames) refuseConvertedOriginals(this.#sides, this.#parts, settling.live);
+    if (checksNames) for (const binding of bindings) this.#refuseStaleDefinition(binding);
     const cells = [
       ...ownVariablesOf(next.objects).map(({ cell }) => cell),
       ...openCellsOf(bindings),

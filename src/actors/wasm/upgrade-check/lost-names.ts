@@ -46,6 +46,9 @@ const NODE = /\.add(?:Node|_node)\(\s*["']?([\w-]+)/g;
 /** The channel by which LangGraph notes that a node is due. */
 const TO_NODE = "branch:to:";
 
+/** A state of XState that has substates. A snapshot has the current one under this name, and the outermost state under `value`. */
+const PARENT_STATE = new RegExp(String.raw`(?<![\w$])(${WORD}): \{[^{}]*\binitial:`, "g");
+
 /** `table[name]`. */
 const VARIABLE_AS_KEY = new RegExp(String.raw`[\w$]\[(${WORD})\]`, "g");
 /** The `table` of `table[name]`. */
@@ -186,7 +189,9 @@ export class LostNames {
     const item = new Set(
       loops.flatMap(({ groups }) => (variable.has(groups!["item"]!) ? groups!["list"]! : [])),
     );
-    this.#lookedUp = { variable, field: keys(FIELD_AS_KEY).union(ofFields), item };
+    const states = next.includes("createMachine") ? keys(PARENT_STATE).add("value") : [];
+    const field = new Set([...keys(FIELD_AS_KEY), ...ofFields, ...states]);
+    this.#lookedUp = { variable, field, item };
     const defined = DEFINITIONS.flatMap(([pattern, read]) =>
       read.test(old) && read.test(next) ? [...keys(pattern, old)] : [],
     );

@@ -35,6 +35,7 @@ const TYPESCRIPT_HINTS: Hints = {
     "A migration can read the data of a package's object with `select`. If a migration changes this variable only through a function or listener, let it first read the variable from its argument.",
   value:
     "A migration can read the old memory with `select`, and closures and private fields with `internals`.",
+  package: "To apply an edit to a package that you keep, call its functions in a migration.",
 };
 
 /** Throws if the new code fails for an actor, or would lose its data. */
@@ -131,7 +132,7 @@ function refuseLosses(
     at: plainAddress(loss.address),
     message: describeLoss(loss),
     // A detail that asks for a migration needs no hint.
-    ...(loss.reason in HINTS &&
+    ...(hints.some((texts) => loss.reason in texts) &&
       !loss.detail?.endsWith("in a migration") && {
         hint: hints.flatMap((texts) => texts[loss.reason] ?? []).join(" "),
       }),
