@@ -165,18 +165,25 @@ test("a renamed row does not return as an empty group", () => {
 });
 
 test.for([
-  ["[{'id': 'a', 'n': 5}]", "{'a': {'id': 'a', 'n': N}}", "{row['id']: row for row in x['s']}"],
-  ["{'wed': '5'}", "{'wed': {'n': N}}", "{'wed': {'n': int(x['s']['wed'])}}"],
-  ["{5: True}", "sorted({5, N})", "[*x['s']]"],
-  ["{'a': 5, 'b': 5, 'c': 7}", "[5, N, 7]", "[*x['s'].values()]"],
-  ["[float('inf')]", "{'n': float('inf') if N == 5 else 1}", "{'n': x['s'][0]}"],
-] as const)("an edit beside a conversion of %s causes a warning", ([old, next, code]) => {
+  [
+    "[{'id': 'a', 'n': 5}]",
+    "{'a': {'id': 'a', 'n': N}}",
+    "{row['id']: row for row in x['s']}",
+    true,
+  ],
+  ["{'wed': '5'}", "{'wed': {'n': N}}", "{'wed': {'n': int(x['s']['wed'])}}", false],
+  ["{5: True}", "sorted({5, N})", "[*x['s']]", true],
+  ["{'a': 5, 'b': 5, 'c': 7}", "[5, N, 7]", "[*x['s'].values()]", true],
+  ["[float('inf')]", "{'n': float('inf') if N == 5 else 1}", "{'n': x['s'][0]}", false],
+] as const)("an edit beside a conversion of %s is reported", ([old, next, code, isRefused]) => {
   for (const [n, names] of [
     ["5", []],
     ["7", ["s"]],
   ] as const) {
     const version = migrating(`s = ${next.replace("N", n)}`, `x['s'] = ${code}`);
     const { lost, notes } = actorAfter(`s = ${old}`, "pass").upgrade(version);
-    expect([lost, notes.map(({ name }) => name)]).toEqual([[], names]);
+    expect([lost, notes].map((list) => list.map(({ name }) => name))).toEqual(
+      isRefused ? [names, []] : [[], names],
+    );
   }
 });

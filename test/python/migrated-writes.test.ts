@@ -171,7 +171,7 @@ class Box: row: object = None`;
   ).toBe("[]");
 });
 
-test.for([{ defaults: ["True"] }, { defaults: ["False", "False", "True"] }])(
+test.for([{ defaults: ["False", "True"] }, { defaults: ["False", "False", "True"] }])(
   "an edit that misses a value that a migration has assigned is named: $defaults",
   ({ defaults }) => {
     const actor = actorAfter("p = {'debug': False, 'n': 0}", "p['n'] = 4");
@@ -198,9 +198,9 @@ test.for([
   ([first, edited]) => {
     const actor = actorAfter(`p = [${first}]`, "p.append(('user', 'hi', 1))");
     const rebuild = "v['p'] = [(*row,) for row in map(list, v['p'])]";
-    expect(actor.upgrade(migrating(`p = [${edited}]`, rebuild)).notes).toEqual([
-      { name: "p", text: expect.stringContaining("only new actors") },
-    ]);
+    const { lost, notes } = actor.upgrade(migrating(`p = [${edited}]`, rebuild));
+    expect(lost).toMatchObject(edited.includes("'b'") ? [{ name: "p" }] : []);
+    expect(notes).toEqual([{ name: "p", text: expect.stringContaining("only new actors") }]);
     expect(actor.run("p")).toBe(`[${first}, ('user', 'hi', 1)]`);
   },
 );
@@ -277,7 +277,7 @@ def import_state(state): p["share"] = state["share"]`;
 
 test("a key that a migration does not copy is new, although handlers have deleted it in the source", () => {
   const version = migrating(
-    "p = {'phone': 0, 'email': 5}",
+    "p = {'phone': 2, 'email': 5}",
     "v['p'] = {'phone': v.pop('old')['call']}",
   );
   const made = () => actorAfter("old = {'email': 1, 'call': 2}", "del old['email']");

@@ -20,10 +20,6 @@ test.for([
 
 test.for([
   ["'Be «brief|kind».'", "one += text"],
-  [
-    "[{'text': '«a|b»'}]«|" + migration("v['one'] = [{**row, 'at': 0} for row in v['one']]") + "»",
-    "one.append({})",
-  ],
   ["[]", "if not one: one.append('Be «brief|kind».')"],
   ["[]", "if len(one) == 0: one.append('Be «brief|kind».')"],
   ["[]", "one.append(dict(wins=0«|, draws=0»))"],
@@ -140,14 +136,10 @@ test.for([
     "{«'model': 'gpt-4', |»'llm': {«|'model': 'gpt-5'»}}",
     "v['one']['llm']['model'] = v['one'].pop('model')",
   ],
-] as const)(
-  "an edit of a value that a migration converts causes a warning: %s %s",
-  ([first, code]) => {
-    const [old, next] = versions(`one = ${first}«|${migration(code)}»`);
-    const notes = [{ name: expect.stringMatching(/^one/) }];
-    expect(actorAfter(old).upgrade(next)).toMatchObject({ lost: [], notes });
-  },
-);
+] as const)("an edit of a value that a migration converts is refused: %s %s", ([first, code]) => {
+  const [old, next] = versions(`one = ${first}«|${migration(code)}»`);
+  expect(names(actorAfter(old).upgrade(next))).toEqual(["one"]);
+});
 
 test.for([
   ["{'name': 'Ann'«|, 'nick': 'none'»}", "v['one']['nick'] = v['one']['name']"],

@@ -1,4 +1,4 @@
-/** The upgrade's code in an actor is the written one, without docstrings and the types in signatures. */
+/** The runtime's code in an actor is the written one, without docstrings and the types in signatures. */
 import { globSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { slimmed } from "../../src/compile/languages/python.ts";
@@ -14,7 +14,7 @@ def signatures(text):
 
 test("each function keeps its parameters, its defaults and its lines", () => {
   const actor = new PythonActor(SIGNATURES, 512);
-  const paths = globSync("sdk/python/runtime/caxton/upgrade/*.py");
+  const paths = globSync("sdk/python/runtime/caxton/{upgrade,adapters,web}/*.py");
   const differing = paths.filter((path) => {
     const text = readFileSync(path, "utf8");
     const [written, slim] = [text, slimmed(text)].map((one) => JSON.stringify(one));

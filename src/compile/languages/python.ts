@@ -39,11 +39,18 @@ const VECTORS = "caxton/vectors.py";
 const VECTORS_IMPORT =
   /^[ \t]*(?:(?:from|import)\s[^#\n]*\bcaxton\.vectors|from caxton import\s*(?:\([^)]*|[^#\n]*)\bvectors)\b/m;
 /** Included only in programs that may have migrations, because even code that is never imported takes memory in each actor. */
-const OF_MIGRATIONS = ["migration_inputs", "migrated_slots", "control_run", "deleted_initials"].map(
-  (name) => `caxton/upgrade/${name}.py`,
-);
+const OF_MIGRATIONS = [
+  "migration_inputs",
+  "migrated_slots",
+  "control_run",
+  "converted_edits",
+  "side_effects",
+  "deleted_initials",
+].map((name) => `caxton/upgrade/${name}.py`);
 /** Files of the runtime whose docstrings no agent sees. */
 const INTERNAL = /^caxton\/(draft|failure|handlers|loop|runtime|standard)\.py$/;
+/** Files of the runtime whose docstrings and annotations no agent sees. */
+const SLIMMED = /^caxton\/(upgrade\/|adapters\/|web\/(?!rooms))/;
 const OF_APPS = "caxton/upgrade/startup/";
 const FILES_MAX = 50_000;
 
@@ -200,7 +207,7 @@ function runtimeFiles(library: LibraryFiles | undefined): [string, string][] {
   const paths = globSync("**/*.py", { cwd: RUNTIME }).sort();
   return paths.flatMap((path): [string, string][] => {
     const text = readFileSync(RUNTIME + path, "utf8");
-    if (path.startsWith("caxton/upgrade/")) return [[path, slimmed(text)]];
+    if (SLIMMED.test(path)) return [[path, slimmed(text)]];
     if (INTERNAL.test(path)) return [[path, withoutDocstrings(text)]];
     if (path !== LIBRARY_READER) return [[path, text]];
     if (library === undefined) return [];

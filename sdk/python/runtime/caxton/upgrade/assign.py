@@ -1,10 +1,10 @@
 """Gives the new code's variables the values of the old ones, and reports what is kept and what is lost."""
 
 from collections.abc import Container, Iterator
-from functools import partial
-from itertools import islice
+from functools import partial, reduce
+from itertools import islice, product
 from types import FunctionType
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from . import initial
 from .classes import Classes
@@ -31,12 +31,14 @@ from .row_numbers import RowEdits
 from .semaphores import apply_counts
 from .shapes import ABSENT, COMPOSITE, MAPPING, NAMED, SET, is_immutable, items_of, shapes
 from .shared_dicts import share_again
-from .side_effects import Effects, refuse_overwritten
 from .successors import ANY_CLASS, ANY_FUNCTION, guess_new_field, guess_successor, has_only_new_constants, may_have_successor
 from .survey import Losses, Survey
-from .targets import Field, Targets, is_made_on_demand, names_of
+from .targets import Field, Targets, field_in, is_made_on_demand, names_of
 from .variable import Variable, idle, package_in, plain_name
 from .written import Slot, find_written, names_for
+
+if TYPE_CHECKING:
+    from .side_effects import Effects
 
 # An edit of a large table would have a note for each row.
 _NOTES_MAX = 20
@@ -66,7 +68,7 @@ class Assignment:
         self._parking = Parking(self._old, values, base, report, self._is_rollback)
 
     def run(
-        self, replaced: Container[int], stale: Container[str], forms: FormChanges, members: EditedMembers, effects: Effects
+        self, replaced: Container[int], stale: Container[str], forms: FormChanges, members: EditedMembers, effects: "Effects"
     ) -> None:
         """`replaced` is as for `Merge`, and `stale` has the cached functions and properties whose code is edited."""
         old, values = self._old, self._values
@@ -87,7 +89,11 @@ class Assignment:
         self._keep = [*self._keep, *self._indexes_of_kept(targets)]
         merge = self._merge(targets, replaced, stale)
         rows = self._removed_rows(targets, merge)
-        refuse_overwritten(effects, [targets[key] for key in self._written(changed)], merge.pairs.values())
+        if effects:
+            # Only migrations need this module, so it is not in the initial memory.
+            from .side_effects import refuse_overwritten
+
+            refuse_overwritten(effects, [targets[key] for key in self._written(changed)], merge.pairs.values())
         parked = self._account(targets, changed, merge)
         self._refuse_hidden_data(targets, changed, merge)
         survey = Survey(merge, self._classes, self._drop, self._is_rollback)
@@ -113,6 +119,8 @@ class Assignment:
         for owner in islice(share_again(self._base.shared_dicts, survey.final), 1):
             self._report.lose(type(owner).__qualname__, "value", _UNSHARED)
         apply_counts(self._base.permits, survey.final)
+        if self._base.converted:
+            self._base.converted.report(self._report, merge.is_kept)
         self._list_added({*targets.values()})
         self._list_returned(targets)
         # The check does not follow a variable into an object.
@@ -197,7 +205,9 @@ class Assignment:
 
     def _merge(self, targets: dict[str, Variable], replaced: Container[int], stale: Container[str]) -> Merge:
         merge = Merge(self._base, self._caches, replaced, stale)
-        merge.pinned = self._pinned()
+        parts = dict(self._kept_parts())
+        merge.kept_parts = tuple(f"{name}." for name in parts)
+        merge.pinned = self._pinned(parts)
         if self._base.inputs:
             self._base.inputs.targets = targets
         for key, target in targets.items():
@@ -205,6 +215,8 @@ class Assignment:
             if key in self._values and (value is not ABSENT or old.base is not ABSENT):
                 is_filled = old.is_by_chance or key in self._report.migrated
                 place = self._places[key] = Place(key, self._is_named(key, self._keep), is_filled, old.is_by_chance)
+                if self._base.converted and is_filled and not old.is_by_chance:
+                    self._base.converted.compare(value, old.base, target.get(), place)
                 if value is not ABSENT:
                     merge.variable(self._slots, value, old.base, target.get(), place)
         merge.restored = self._parking.restored
@@ -239,11 +251,18 @@ class Assignment:
                 rows += find_removed(merge, targets[key], self._old[key].base)
         return rows
 
-    def _pinned(self) -> set[int]:
+    def _kept_parts(self) -> Iterator[tuple[str, Any]]:
+        """Yields the name and value of each part of a variable that `keep` names."""
+        for name, key in product(self._keep, self._values):
+            part = name if ":" in key else name.removeprefix(f"{self._old[key].file}:")
+            if part.startswith(f"{key}."):
+                yield part, reduce(field_in, part[len(key) + 1 :].split("."), self._values[key])
+
+    def _pinned(self, parts: dict[str, Any]) -> set[int]:
         """Returns the ids of the first objects that kept variables refer to, and that handlers may change through them.
 
         These are the values of the variables themselves, the objects of variables with data, and rows that the code changes."""
-        kept = [key for key in self._values if self._is_named(key, self._keep)]
+        kept = parts | {key: value for key, value in self._values.items() if self._is_named(key, self._keep)}
         if not kept:
             return set()
         stored: dict[int, set[str]] = {}
@@ -258,15 +277,15 @@ class Assignment:
                 stored.setdefault(id(slot.value), set()).update(names_for(slot))
             return ""
 
-        for key in kept:
-            find_written(self._base, key, self._values[key], self._old[key].base, note)
+        for key, value in kept.items():
+            find_written(self._base, key, value, value, note)
         firsts = {key: self._old[key].base for key in self._values}
         with_data = {key: first for key, first in firsts.items() if not self._base.same(first, first)}
         changed = changed_names()
         rows = ((value, path) for value, _, path in self._first_objects() if id(value) in stored)
         live = {id(value) for value, path in rows if may_be_changed(value, stored[id(value)] | names_in(path), changed)}
         live.update(id(value) for value, _, _ in first_objects(self._base, with_data))
-        return (stored.keys() & live) | keys | {id(self._values[key]) for key in kept}
+        return (stored.keys() & live) | keys | {*map(id, kept.values())}
 
     def _first_objects(self) -> Iterator[tuple[Any, str, str]]:
         return first_objects(self._base, {key: old.base for key, old in self._old.items() if not old.is_imported})
@@ -343,7 +362,7 @@ class Assignment:
             no_name = "" if not dot and has_only_new_constants(key, old, names) else None
             self._report.lose(key, "gone", "", guess_successor(key, old, names) or field or no_name)
 
-    def _settle(self, merge: Merge, survey: Survey, effects: Effects) -> None:
+    def _settle(self, merge: Merge, survey: Survey, effects: "Effects") -> None:
         """Reports what is lost. The state of packages that can't be carried is left out: the check knows the caches."""
         report = self._report
         lost: Losses = {}

@@ -37,6 +37,7 @@ from .shapes import (
 from .variable import Variable
 
 if TYPE_CHECKING:
+    from .converted_edits import ConvertedEdits
     from .migration_inputs import MigrationInputs
 
 # An object with more parts is compared only once, because each row of a table may reference it.
@@ -86,8 +87,9 @@ class Base:
         self.buffers: set[int] = set()
         # Values that count as written only because a migration has assigned them, now or earlier, by their paths.
         self.assumed: dict[str, Any] = {}
-        # The `MigrationInputs`, if migrations run.
+        # Both are set if migrations run.
         self.inputs: MigrationInputs | None = None
+        self.converted: ConvertedEdits | None = None
         # The results of each kind of comparison. Set only while the merge plans, because no first object changes then.
         self.equals: dict[str, Equals] | None = None
         self.objects: dict[int, Any] = {}

@@ -5,14 +5,13 @@ and no actor gets it from the merge. See src/actors/wasm/python-control-run.ts.
 """
 
 from collections.abc import Collection
-from math import isclose
 from typing import TYPE_CHECKING, Any
 
-from .compare import Base, has_parts, is_equal, is_equal_leaf, slots_of
+from .compare import has_parts, is_equal
 from .deleted_initials import spelling
 from .pairs import Place, entry_step, reader_of
 from .report import Report
-from .shapes import ABSENT, ATOMS, LEAF, OBJECT, SEQUENCE, SET, content_of, items_of, shapes, text_of
+from .shapes import ABSENT, LEAF, content_of, shapes, text_of
 
 if TYPE_CHECKING:
     from .merge import Merge
@@ -22,14 +21,10 @@ _LEFT_OUT = (
     "does not get the new initial keys {} in actors whose handlers have deleted or changed the values that they come from. "
     "To add them anyway, do so in the migration"
 )
-_CONVERTED = (
-    "differs from its new initial value after the migration, even in an untouched actor. "
-    "If you have edited that value too, apply the edit in the migration"
-)
 # Precedes the path of the keys whose new first values may be defaults for the actors that a migration skips.
 _DEFAULTS = "?"
-# Stands for the names of the variables that miss an edit, instead of a path.
-_CONVERTED_NAMES = "!"
+# Precedes the name of a variable, for the findings of `ConvertedEdits`.
+_FINDINGS = "!"
 
 
 class ControlRun:
@@ -43,12 +38,13 @@ class ControlRun:
     def has_keys_in(self, place: Place) -> bool:
         return bool(self._keys.get(place.path) or self._keys.get(_DEFAULTS + place.path))
 
-    def note_missed_edit(self, merge: "Merge", ours: Any, base: Any, theirs: Any, place: Place) -> None:
-        """Takes a variable that migrations have used. The control run finds the edits that it misses, and each actor warns."""
-        if self._reported is None:
-            merge.notes += [(place, _CONVERTED)] if place.name in self._keys.get(_CONVERTED_NAMES, ()) else []
-        elif _misses_edit(merge.base, ours, base, theirs):
-            self._reported.setdefault(_CONVERTED_NAMES, []).append(place.name)
+    def findings_in(self, name: str) -> list[str | int] | None:
+        """Returns None if the control run has failed, or its migrations have not used the variable."""
+        return self._keys.get(_FINDINGS + name)
+
+    def report_findings(self, name: str, findings: list[str | int]) -> None:
+        if self._reported is not None:
+            self._reported[_FINDINGS + name] = findings
 
     def left_out(self, merge: "Merge", ours: Any, base: Collection[Any], theirs: dict[Any, Any], place: Place) -> set[Any]:
         """Takes a dict or set, and the old and new first keys of its place. Returns the new keys that it must not gain, and warns
@@ -90,38 +86,3 @@ class ControlRun:
 def _stands_for(value: Any, first: Any) -> bool:
     """Whether the new first value of a key stands for the migration's: an equal value, or a row that the edit may extend."""
     return (has_parts(first) and len(content_of(first)) > 1) or is_equal(value, first)
-
-
-def _misses_edit(base: Base, ours: Any, first: Any, theirs: Any) -> bool:
-    """Whether a converted collection differs from the new first one. Its values count as written, so the edit can't arrive."""
-    seen: set[int] = set()
-    todo = [(ours, first, theirs, False)]
-    for ours, first, theirs, is_converted in todo:
-        shape = shapes[type(theirs)]
-        if shape.kind == LEAF and is_converted and _is_other_value(ours, theirs):
-            return True
-        is_list = shape.kind == SEQUENCE or shape.base is tuple
-        if not (is_list or shape.kind >= OBJECT) or shape.kind != shapes[type(ours)].kind or shape.package or id(theirs) in seen:
-            continue
-        seen.add(id(theirs))
-        is_converted = is_converted or id(first) not in base.objects or shapes[type(first)].kind != shape.kind
-        if is_list and is_converted:
-            items, their_items = [*items_of(ours)], [*items_of(theirs)]
-            if len(items) < len(their_items):
-                return True
-            # A list that is made from a set has another order.
-            is_from_set = shapes[type(first)].kind == SET and ATOMS.issuperset(map(type, items + their_items))
-            if not is_from_set or {*items} != {*their_items}:
-                todo += [(one, ABSENT, other, True) for one, other in zip(items, their_items, strict=False)]
-        present, before = slots_of(ours, content_of(ours)), {} if is_converted else slots_of(first, base.content(first))
-        for key, part in slots_of(theirs, content_of(theirs)).items():
-            if key in present:
-                todo.append((present[key], before.get(key, ABSENT), part, is_converted))
-    return False
-
-
-def _is_other_value(ours: Any, theirs: Any) -> bool:
-    if {type(ours), type(theirs)} in ({float}, {int, float}):
-        return not isclose(ours, theirs)
-    # Migrations often give existing actors another flag than new ones get.
-    return type(theirs) is not bool and not is_equal_leaf(ours, theirs)

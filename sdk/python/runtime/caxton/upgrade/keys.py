@@ -27,6 +27,10 @@ def name_of(path: str) -> str:
     return path.replace("['", ".").replace("']", "").replace("[", ".").replace("]", "")
 
 
+def without_file(key: Any) -> str:
+    return str(key).rpartition(":")[2]
+
+
 def last_name(name: str) -> str:
     """Returns `turns` for `chat.py:Chat.turns`."""
     return name.replace(":", ".").rpartition(".")[2]

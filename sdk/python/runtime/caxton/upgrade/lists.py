@@ -6,7 +6,7 @@ from itertools import islice, zip_longest
 from typing import TYPE_CHECKING, Any
 
 from .compare import copied_rows, has_parts, is_equal
-from .forms import fits, is_code, named_parts
+from .forms import fits, is_code
 from .mutations import names_in
 from .overlap import is_prompt, may_repeat, repeats_text, takes_id
 from .pairs import Pair, Place, Slots
@@ -226,20 +226,8 @@ class Lists:
             )
             if self._concerns(ours, base, theirs):
                 self._merge.missed_edits.append((place, _REWRITTEN))
-            elif (
-                has_old_head or not self._merge.is_from_migration(ours, place) or self._has_old_default(ours, base, theirs, place)
-            ):
+            elif has_old_head or not self._merge.is_from_migration(ours, place):
                 self._merge.note_edit(place)
-
-    def _has_old_default(self, ours: Any, base: list[Any], theirs: list[Any], place: Place) -> bool:
-        """Whether a migration has converted a value of a first row, and the edit gives that field another value."""
-        inputs = self._merge.inputs(place)
-        rows = zip(map(named_parts, items_of(ours)), base, map(named_parts, theirs), strict=False)
-        return inputs is not None and any(
-            inputs.is_converted_default(first, row, key, value, named_parts(first).get(key, ABSENT), new.get(key))
-            for row, first, new in rows
-            for key, value in row.items()
-        )
 
     def _concerns(self, ours: Any, base: list[Any], theirs: list[Any]) -> bool:
         """Whether the edit of a written list adds items to a list that began with the first ones, or changes one that is left."""

@@ -19,8 +19,8 @@ from .closures import Closure
 from .compare import Base, has_parts, is_equal_leaf, is_indivisible, order_of, slots_of
 from .constants import first_objects
 from .files import is_own
-from .forms import fits, give_state, has_other_form, has_related_class, is_code, mixes_bool, named_parts, takes_class, takes_state
-from .keys import last_name
+from .forms import fits, give_state, has_other_form, has_related_class, is_code, mixes_bool, takes_class, takes_state
+from .keys import last_name, name_of
 from .lists import Lists
 from .memos import AGAIN, FIRST_ITEM, cached_properties, can_be_made_again
 from .overlap import hides
@@ -109,6 +109,8 @@ class Merge:
         self.dropped: set[int] = set()
         # Ids of the first objects that `keep` leaves without their edits in all places, because a copy would miss later changes.
         self.pinned: Container[int] = ()
+        # The parts of variables that `keep` names, each with a final dot, as in `state.items.`.
+        self.kept_parts: tuple[str, ...] = ()
         # The parked variables that return to the version they come from. Their references follow its first objects unchecked.
         self.restored: Container[str] = ()
         # The edited first objects that parked data keeps as copies, each with the new code's object that it stands for.
@@ -132,14 +134,12 @@ class Merge:
 
     def variable(self, slots: Slots, ours: Any, base: Any, theirs: Any, place: Place) -> None:
         """Adds the variable's name to `slots.unwritten` if it takes the new code's value."""
-        if place.is_whole:
-            self._keep(slots, ours, base, theirs, place)
-        else:
-            if inputs := self.inputs(place):
-                inputs.control.note_missed_edit(self, ours, base, theirs, place)
-            self._slot(slots, place.name, ours, base, theirs, place)
+        (self._keep if place.is_whole else self._slot)(slots, place.name, ours, base, theirs, place)
         while queue := self._queues[_OWN] or self._queues[_ALIASES]:
             queue.popleft()()
+
+    def is_kept(self, place: Place) -> bool:
+        return place.is_kept or (bool(self.kept_parts) and f"{name_of(place.path)}.".startswith(self.kept_parts))
 
     def _refuse_stale_alias(self, ours: Any, base: Any, theirs: Any, place: Place) -> None:
         is_made = fits(ours, theirs) and id(ours) not in self.base.objects and self.is_from_migration(ours, place)
@@ -169,10 +169,11 @@ class Merge:
         theirs = self.moved[id(value)][1]
         if id(value) not in self.base.objects or id(theirs) not in self._claimed or id(value) in self._judged:
             return True
-        if (id(value) in self.dropped and not start.is_kept) or start.name in self.restored:
+        is_kept = self.is_kept(place() if self.kept_parts else start)
+        if (id(value) in self.dropped and not is_kept) or start.name in self.restored:
             return True
         self._judged.add(id(value))
-        is_kept = start.is_kept or is_parked
+        is_kept |= is_parked
         is_edited = self.base.would_change(value, theirs, may_gain=not is_kept)
         if is_edited and (is_kept or shapes[type(value)].kind == COMPOSITE):
             del self.moved[id(value)]
@@ -234,10 +235,6 @@ class Merge:
             if is_equal_leaf(ours, theirs):
                 initial.assumed[place.path] = ours
             else:
-                self.notes.append((place, _ASSUMED))
-        elif inputs and not is_unwritten and type(ours) in ATOMS and type(theirs) in ATOMS:
-            origin, present = (inputs.first_of(holder), named_parts(holder.ours)) if holder else (None, {})
-            if inputs.is_converted_default(origin, present, key, ours, base, theirs):
                 self.notes.append((place, _ASSUMED))
         may_fill = not is_data and not (
             inputs and (inputs.has_other_places(base, theirs) or inputs.stays_apart(ours, theirs, place))
@@ -401,15 +398,15 @@ class Merge:
                 self._old_keys[id(ours)] = slots_of(base, self.base.content(base))
             self.pair(ours, ABSENT, theirs, place)
 
-    def _keep(self, slots: Slots, ours: Any, base: Any, theirs: Any, place: Place) -> None:
+    def _keep(self, slots: Slots, key: Any, ours: Any, base: Any, theirs: Any, place: Place, holder: Pair | None = None) -> None:
         is_free = self.is_free(ours, theirs) and (ours is base or base is ABSENT)
         is_alike = type(ours) is type(theirs) and (not isinstance(ours, deque) or ours.maxlen == theirs.maxlen)
         if is_free and is_alike and shapes[type(ours)].kind >= OBJECT and has_parts(ours) and self.may_be_edited(base, theirs):
-            slots.unwritten.add(place.name)
+            slots.unwritten.add(key)
             self._judged.add(id(ours))
             self.pair(ours, base, theirs, place)
         else:
-            self._slot(slots, place.name, ours, base, theirs, place)
+            self._slot(slots, key, ours, base, theirs, place, holder)
 
     def may_be_edited(self, base: Any, theirs: Any) -> bool:
         return base is ABSENT or self.base.is_edited(base, theirs)
@@ -443,7 +440,7 @@ class Merge:
             elif id(ours) in self.base.buffers:
                 self.conflicts += [("changed", place, _BUFFER)] if self.base.is_edited(ours, theirs) else []
                 self.edits.append(partial(written_objects.add, id(theirs)))
-        elif is_changed or not ATOMS.issuperset(map(type, content_of(ours))):
+        elif is_changed or self.kept_parts or not ATOMS.issuperset(map(type, content_of(ours))):
             waits = (
                 type(ours) is Closure or kind == COMPOSITE or shapes[type(ours)].is_definition or bool(shapes[type(ours)].package)
             )
@@ -494,6 +491,10 @@ class Merge:
         gained = [key for key in theirs if key not in base and read(key) is ABSENT]
         for key, first in (dict.fromkeys(theirs, ABSENT) | base).items():
             value = read(key)
+            if self.kept_parts and value is not ABSENT and not place.is_kept and self.is_kept(part := place.at(step(key))):
+                part.is_kept = part.is_whole = True
+                self._keep(slots, key, value, first, theirs.get(key, ABSENT), part, pair)
+                continue
             if value is first and type(value) in ATOMS and not place.is_whole and not inputs:
                 slots.unwritten.add(key)
                 continue

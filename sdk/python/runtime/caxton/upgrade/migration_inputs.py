@@ -5,7 +5,7 @@ The import does not see how a migration computes, so it compares the value with 
 
 import gc
 from bisect import bisect_left
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from functools import cached_property
 from itertools import chain, compress, islice, repeat
 from operator import and_, eq, not_
@@ -73,7 +73,7 @@ class MigrationInputs:
             *map(base.content, firsts),
             *((one.initial, *one.contents) for one in initial.variables),
         )
-        self._wanted = {*filter(_is_distinctive, parts)}
+        self._wanted = {*filter(is_distinctive, parts)}
         # Whether handlers have written a slot, by the id of a first object with data and the key. None holds the variables.
         self._slots: dict[int, dict[Any, bool]] = {}
         # The keys that migrations have assigned, by the same ids.
@@ -90,11 +90,14 @@ class MigrationInputs:
         self._is_written: dict[Old, bool] = {}
         self._values = {old: self._read(old, value) for old, value in variables}
         self._used = _Values()
+        # The old names and first values of the variables that migrations have used, except overwritten plain values.
+        self.used_firsts: list[tuple[str, Any]] = []
         # An empty first object has no first value that a migration could assign.
         self._watched = MigratedSlots(one for one in firsts if shapes[type(one)].kind >= OBJECT and len(base.content(one)) > 1)
 
-    def finish(self, variables: dict[str, Old], used: set[Old], assigned: set[Old]) -> None:
-        """Call it after the last migration and rename."""
+    def finish(self, variables: dict[str, Old], used: dict[Old, str], assigned: set[Old]) -> None:
+        """Call it after the last migration and rename. `used` has the name by which migrations have used each variable."""
+        self.used_firsts = [(used[old], old.base) for old in used if has_parts(old.base) or not self._is_written.get(old)]
         self._slots[id(None)] = {name: self._is_written[old] for name, old in variables.items() if old in self._is_written}
         self._assigned = self._watched.finish()
         for values in filter(None, map(self._values.get, used)):
@@ -308,22 +311,17 @@ class MigrationInputs:
     def _first_items(self, first: Any) -> list[Any]:
         return split(self._base.content(first))[1] if shapes[type(first)].kind == SEQUENCE else []
 
-    def is_converted_default(self, origin: Any, present: Container[Any], key: Any, value: Any, first: Any, theirs: Any) -> bool:
-        """Whether a migration has moved or scaled a first value, and the edit gives its place another value."""
-        # `origin` and `present` are the holder's old first object and keys. `first` and `theirs` are the slot's first values.
-        if not _is_distinctive(value) or not _is_distinctive(theirs) or value == theirs:
-            return False
-        if first is not ABSENT:
-            is_written = self._slots.get(id(origin), {}).get(key)
-            return not is_written and _is_distinctive(first) and first not in (value, theirs) and _has_digits_of(value, first)
-        if type(value) is str and value in self._unwritten and value not in self._written and value not in self._new_values:
-            return True
-        firsts = self._first_slots(origin) if has_parts(origin) else {}
-        return any(name not in present and _is_distinctive(one) and _has_digits_of(value, one) for name, one in firsts.items())
+    def written_slots(self, first: Any) -> dict[Any, bool]:
+        """Returns whether handlers have written each slot of an old first object."""
+        if id(first) in self._replaced:
+            return dict.fromkeys(self._first_slots(first), True)
+        return self._slots.get(id(first), {})
 
-    @cached_property
-    def _new_values(self) -> set[Any]:
-        return {part for one in initial.variables for part in (one.initial, *one.contents) if _is_distinctive(part)}
+    def is_written(self, value: Any) -> bool:
+        """Whether the data that migrations have used has this distinctive string, or a number with these digits."""
+        return is_distinctive(value) and (
+            value in self._written if type(value) is str else _has_multiple(self._written_numbers, value)
+        )
 
     def _may_be_data(self, value: Any, before: Any = ABSENT) -> bool:
         """`before` is the unwritten value that the same place had."""
@@ -331,7 +329,7 @@ class MigrationInputs:
             return False
         if isinstance(value, (tuple, frozenset)):
             return any(map(self._may_be_data, value))
-        if not _is_distinctive(value):
+        if not is_distinctive(value):
             return True
         if type(value) is str:
             return value in self._written or (len(value) <= _CONVERTED_LENGTH_MAX and value not in self._unwritten)
@@ -365,11 +363,6 @@ def _has_multiple(numbers: list[float], value: float) -> bool:
     return False
 
 
-def _has_digits_of(value: Any, first: Any) -> bool:
-    """Whether two strings are equal, or two numbers differ at most by a power of ten."""
-    return bool(value == first) or ({type(value), type(first)} <= _NUMBERS and _has_multiple([first], value))
-
-
 def _is_plain_item(item: Any) -> bool:
     """False for a mutable row, whose slots are judged one by one."""
     return shapes[type(item)].kind < OBJECT or is_hashed(type(item))
@@ -390,7 +383,7 @@ def _first_slots(base: Base, first: Any) -> dict[Any, Any]:
     return dict(_slots_of(kind, attributes, entries_of(items).items() if kind == MAPPING else items))
 
 
-def _is_distinctive(value: Any) -> bool:
+def is_distinctive(value: Any) -> bool:
     """Other values are too common to tell where they come from."""
     return value != "" if type(value) is str else type(value) in _NUMBERS and 0 < abs(value) < 1e290 and value != 1
 

@@ -4,11 +4,14 @@ import inspect
 import re
 from collections.abc import Callable
 from types import CodeType, FunctionType, ModuleType
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from .files import is_own, nested_codes, rebound_by, steps_of
+from .keys import without_file
 from .shapes import ABSENT
-from .side_effects import SideEffects, changes_global, without_file
+
+if TYPE_CHECKING:
+    from .side_effects import SideEffects
 
 Migration = Callable[[dict[str, Any]], object]
 _EXAMPLE = "Write 'migrations = [split_name]', with 'def split_name(variables)'."
@@ -49,6 +52,14 @@ def _checked(listed: object, items: list[Any]) -> dict[str, Migration]:
     return found
 
 
+def changes_global(migration: str, name: str) -> str:
+    fix = (
+        f"Change variables[{name!r}], in the dict that it gets. A called function sees only the global's initial value. "
+        f"To let it work on the actor's, set globals()[{name!r}] = variables[{name!r}] before the call, and the reverse after it."
+    )
+    return f"the migration {migration} changes the global {name}, which does not have the actor's data yet. {fix}"
+
+
 def check_order(done: list[str], names: list[str], is_rollback: bool) -> None:
     if names[: len(done)] == done:
         return
@@ -61,7 +72,7 @@ def check_order(done: list[str], names: list[str], is_rollback: bool) -> None:
 
 
 def run(
-    name: str, migration: Migration, variables: dict[str, Any], effects: SideEffects, renamed: dict[str, str]
+    name: str, migration: Migration, variables: dict[str, Any], effects: "SideEffects", renamed: dict[str, str]
 ) -> tuple[set[str], frozenset[str]]:
     """Returns the names of the variables that it has used, and of those that it has assigned."""
     # Only migrations need this module, so it is not in the initial memory.
@@ -96,6 +107,16 @@ def may_convert(migration: Migration, enum: str) -> bool:
     word = re.split(r"[._]|(?<=[a-z])(?=[A-Z])", re.sub("(?<=.)s?_?(Enum)?$", "", enum))[-1].lower()
     # A short name occurs in other words by chance.
     pattern = word if len(word) > 2 else f"(?<![a-z]){word}s?(?![a-z])"
+    codes = codes_with_helpers(migration)
+    is_empty = not any(operation.startswith("LOAD") for code in codes for operation, _ in steps_of(code))
+    return is_empty or any(
+        type(one) is str and re.search(pattern, one.lower())
+        for code in codes
+        for one in (code.co_name, *code.co_names, *code.co_consts)
+    )
+
+
+def codes_with_helpers(migration: Migration) -> list[CodeType]:
     codes = _codes(migration)
     for code in codes:
         helpers = (migration.__globals__.get(name) for name in code.co_names)
@@ -106,12 +127,7 @@ def may_convert(migration: Migration, enum: str) -> bool:
             for one in _codes(helper)
             if one not in codes
         ]
-    is_empty = not any(operation.startswith("LOAD") for code in codes for operation, _ in steps_of(code))
-    return is_empty or any(
-        type(one) is str and re.search(pattern, one.lower())
-        for code in codes
-        for one in (code.co_name, *code.co_names, *code.co_consts)
-    )
+    return codes
 
 
 def _plain(keys: set[Any]) -> set[str]:

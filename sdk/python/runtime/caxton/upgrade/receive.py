@@ -17,7 +17,7 @@ from .compare import Base
 from .enums import EditedMembers, refuse_changed_values
 from .form_changes import FormChanges
 from .initial_tasks import cancel_tasks
-from .keys import is_one_value, last_name, move_everywhere, move_key
+from .keys import is_one_value, last_name, move_everywhere, move_key, without_file
 from .memos import AS_TASK, stale_names
 from .migrations import Migration, check_order, run
 from .old import Old
@@ -28,11 +28,9 @@ from .reader import Reader
 from .report import Report
 from .results import forget_computed
 from .shapes import ABSENT, COMPOSITE, MAPPING, OPAQUE, SEQUENCE, entries_of, shapes, split
-from .side_effects import SideEffects, without_file
 from .stored_forms import read_uses
 from .targets import field_in, names_of
-from .undone_renames import UndoneRenames, member_in
-from .variable import is_assigned, package_in
+from .variable import Variable, is_assigned, package_in
 
 _ADDRESSES = {
     "ids": "has id() of objects as keys: give it other keys in a migration",
@@ -59,7 +57,11 @@ class Import:
         self._renamed_names = [(last_name(one["from"]), last_name(one["to"])) for one in self._renames]
         lines = [(one["from"], one["to"]) for one in self._renames]
         self._classes = Classes(lines, self._drop, self._is_rollback, self._keep)
-        self._undone = UndoneRenames(lines)
+        if self._is_rollback and lines:
+            # Few actors need this module, so it is not in the initial memory.
+            from .undone_renames import UndoneRenames
+
+            self._undone = UndoneRenames(lines)
         self._old: dict[str, Old] = {}
         # The same variables, by their numbers in the header.
         self._listed: list[Old] = []
@@ -108,17 +110,14 @@ class Import:
             members.forget_unstored(base, [(key, value, self._old[key].base) for key, value in self._values.items()])
         replaced = self._replacements(base) if has_migrations else {}
         with_data = {without_file(key) for key in self._values if has_migrations and self._has_data(base, key)}
-        effects = SideEffects(self._drop, with_data)
-        self._migrate(len(header["migrations"]), base, effects)
-        for name, migration in sorted(effects.unseen.items()):
-            self._report.note(name, f"is read as a global in the migration {migration}, where it lacks the actor's data")
+        effects = self._migrate(len(header["migrations"]), base, with_data)
         for name in self._drop:
             self._move_key(base, name, None)
         base.notice_changes()
         forms = FormChanges({} if self._is_rollback else header.pop("forms", {}), self._renamed_names)
         with unwatched():
             assignment = Assignment(self._request, self._old, self._values, base, self._classes, self._report)
-            assignment.run(replaced, stale, forms, members, effects.changed)
+            assignment.run(replaced, stale, forms, members, effects)
         if any(self._is_rollback or left for _, left in header.get("copied", {}).values()):
             # Few actors need this module, so it is not in the initial memory.
             from .copies import pass_on
@@ -274,9 +273,10 @@ class Import:
         attributes = self._classes.initial_attributes(value, attributes)
         return [len(attributes), *attributes, *attributes.values(), *items]
 
-    def _migrate(self, done: int, base: Base, effects: SideEffects) -> None:
+    def _migrate(self, done: int, base: Base, with_data: set[str]) -> dict[Variable, str]:
+        """Also applies the renames. Returns `SideEffects.changed`."""
         renames = [*self._renames]
-        used_variables: set[Old] = set()
+        used_variables: dict[Old, str] = {}
         assigned_variables: set[Old] = set()
         for at, (name, migration) in [*enumerate(self._migrations.items())][done:]:
             while renames and renames[0]["beforeMigration"] <= at:
@@ -284,8 +284,11 @@ class Import:
             if at == done:
                 # Only migrations need these modules, so they are not in the initial memory.
                 from .control_run import ControlRun
+                from .converted_edits import ConvertedEdits
                 from .migration_inputs import MigrationInputs
+                from .side_effects import SideEffects
 
+                effects = SideEffects(self._drop, with_data)
                 self._add_large_constants()
                 variables = [(self._old[key], one) for key, one in self._values.items() if key[0] != "<"]
                 base.inputs = MigrationInputs(base, variables, ControlRun(self._request, self._report))
@@ -299,7 +302,7 @@ class Import:
             self._report.migrated += sorted(map(str, used))
             # For the check, `app.state.rows` is a part of `app`.
             self._emptied += sorted({key.partition(".state.")[0] for key in map(str, used) if ".state." in key})
-            used_variables.update(self._old[key] for key in used if key in self._old)
+            used_variables |= {self._old[key]: last_name(key) for key in used if key in self._old}
             assigned_variables.update(self._old[key] for key in assigned if key in self._old)
             made = {id(value): key for key, value in self._values.items() if key not in self._old}
             for key in [key for key in before if key not in self._values]:
@@ -317,8 +320,13 @@ class Import:
             forget_computed()
         for rename in renames:
             self._rename(rename, base)
-        if base.inputs:
-            base.inputs.finish(self._old, used_variables, assigned_variables)
+        if not base.inputs:
+            return {}
+        base.inputs.finish(self._old, used_variables, assigned_variables)
+        base.converted = ConvertedEdits(base, base.inputs, [*self._migrations.values()][done:])
+        for name, reader in sorted(effects.unseen.items()):
+            self._report.note(name, f"is read as a global in the migration {reader}, where it lacks the actor's data")
+        return effects.changed
 
     def _add_large_constants(self) -> None:
         """Unless the host has asked for them, they were not exported. Migrations then get the new code's."""
@@ -333,7 +341,7 @@ class Import:
         self._take_out(base, old, new)
         if not self._move_key(base, old, new):
             self._classes.refuse_reused_name(old, new)
-        if self._is_rollback and not member_in(old) and not member_in(new):
+        if self._is_rollback:
             if (old := self._undone.clear_way(old, new, self._old, self._values, base)) is None:
                 return
         for key in [*(self._old | self._values)]:

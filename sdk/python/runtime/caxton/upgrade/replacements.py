@@ -134,6 +134,9 @@ class Replacements:
             value, inner = read(key), place.at(step(key))
             if value is ABSENT or has_parts(key) or key == "__pydantic_fields_set__":
                 continue
+            if merge.is_kept(inner) and not place.is_kept:
+                merge.last(partial(merge.lists.mark_lists_in, value, first, theirs.get(key, ABSENT), inner))
+                continue
             merge.note_counter(value, first, theirs.get(key), inner)
             if key not in theirs:
                 merge.orphans.append((inner, [place.path + step(one) for one in gained if type(one) is type(key) is str]))

@@ -18,7 +18,9 @@ from .assignments import unwatched
 from .compare import is_equal
 from .files import own_codes
 from .inner import caches
-from .keys import last_name
+from .keys import last_name, without_file
+from .lookups import are_keys_stored, globals_read_by, is_memo
+from .migrations import changes_global
 from .pairs import Pair
 from .results import function_of, unrecorded_results
 from .shapes import ABSENT, OBJECT, add_items, attributes_of, entries_of, is_immutable, items_of, set_attribute, shapes, split
@@ -48,9 +50,6 @@ class SideEffects:
     @contextmanager
     def watching(self) -> Iterator[None]:
         """Surrounds a migration. Unlike a wrapper, `sys.monitoring` adds no frame to the calls of a recursive function."""
-        # Only migrations need this module, so it is not in the initial memory.
-        from .lookups import is_memo
-
         # The default of a new field may have changed some too.
         self._before = {one: _state_of(one.get()) for one in initial.variables if _is_changed(one.get(), one)}
         self._called.clear()
@@ -115,8 +114,6 @@ class SideEffects:
         return ""
 
     def _was_read(self, name: str) -> bool:
-        from .lookups import globals_read_by, is_memo
-
         return not all(is_memo(code, name) for code in self._called if name in globals_read_by(code))
 
     def _record_results(self, variable: Variable, is_replaced: bool, stored: Stored) -> None:
@@ -134,8 +131,6 @@ class SideEffects:
 
     def _move_entries(self, variable: Variable, state: Variable, values: dict[str, Any], stored: Stored) -> bool:
         """Moves the new entries of a dict into the actor's. Returns False if the actor's entries might have changed a result."""
-        from .lookups import are_keys_stored, is_memo
-
         memo, name = variable.get(), last_name(variable.name)
         keys = [key for key in _keys_of(variable, values) if key not in self._drop]
         changes = [*state.changed_objects()]
@@ -188,7 +183,7 @@ def _is_refilled(state: Variable, assigned: Any) -> bool:
 
 def refuse_overwritten(effects: Effects, targets: list[Variable], pairs: Iterable[Pair]) -> None:
     """Takes the variables and objects that get data of the actor. The called functions should have seen that data."""
-    written = {id(pair.theirs) for pair in pairs} | {id(one.holder) for one in targets} if effects else set()
+    written = {id(pair.theirs) for pair in pairs} | {id(one.holder) for one in targets}
     for one, migration in effects.items():
         if migration and (one in targets or any(id(value) in written for value, _ in one.changed_objects())):
             raise TypeError(_refusal(migration, one))
@@ -196,10 +191,6 @@ def refuse_overwritten(effects: Effects, targets: list[Variable], pairs: Iterabl
 
 def _keys_of(variable: Variable, values: dict[str, Any]) -> list[str]:
     return [key for key in values if without_file(key) == variable.name]
-
-
-def without_file(key: Any) -> str:
-    return str(key).rpartition(":")[2]
 
 
 def _objects_in(values: list[Any]) -> set[int]:
@@ -237,11 +228,3 @@ def _refusal(migration: str, variable: Variable) -> str:
         f"arguments, such as (). To only read a new one, call {function}.__wrapped__()."
     )
     return f"the migration {migration} may have changed a result of {function}, which would be lost. {fix}"
-
-
-def changes_global(migration: str, name: str) -> str:
-    fix = (
-        f"Change variables[{name!r}], in the dict that it gets. A called function sees only the global's initial value. "
-        f"To let it work on the actor's, set globals()[{name!r}] = variables[{name!r}] before the call, and the reverse after it."
-    )
-    return f"the migration {migration} changes the global {name}, which does not have the actor's data yet. {fix}"

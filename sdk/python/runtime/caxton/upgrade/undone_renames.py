@@ -30,6 +30,8 @@ class UndoneRenames:
         """Removes the variables that a line may confuse. Fails for one with data, unless the renamed variable has the same.
 
         Returns the name under which to find that variable, or None if the line has no effect."""
+        if _member_in(old) or _member_in(new):
+            return old
         keys = _keys_by_id(olds)
         sources = [one for one in keys if self._fits(one, old)]
         occupants = [one for one in keys if self._fits(one, new) and one not in sources]
@@ -41,12 +43,12 @@ class UndoneRenames:
         if (not sources and not moved) or (old in olds and olds[old].is_imported):
             return old
         confusable = occupants if source else {*occupants, *(sources or moved)}
-        meant = {member_in(key): values.get(key) for key in keys[source]} if source else {}
+        meant = {_member_in(key): values.get(key) for key in keys[source]} if source else {}
         for variable, key in [(one, key) for one in keys if one in confusable for key in keys[one]]:
             if key not in values or not olds[key].has_data(values[key], base):
                 del olds[key]
                 values.pop(key, None)
-            elif member_in(key) not in meant or not is_one_value(meant[member_in(key)], values[key]):
+            elif _member_in(key) not in meant or not is_one_value(meant[_member_in(key)], values[key]):
                 fail_undoing(old, new, f"{variable} has data, and another variable has or had its name")
         if source:
             self._assumed -= {source, new}
@@ -73,6 +75,6 @@ def _keys_by_id(olds: dict[str, Old]) -> dict[str, list[str]]:
     return keys
 
 
-def member_in(key: str) -> str:
+def _member_in(key: str) -> str:
     """Returns `turns` for `chat.py:Chat.turns`, and "" for `chat.py:turns`."""
     return key.rpartition(":")[2].partition(".")[2]

@@ -10,9 +10,9 @@ from .. import initial
 from ..assignments import note_tables, owners_of
 from ..files import files, mentioned, own_codes
 from ..inner import unlisted
+from ..keys import without_file
 from ..report import Report
 from ..shapes import ABSENT, MAPPING, shapes
-from ..side_effects import without_file
 from ..variable import Variable
 from .digests import PARTS_MAX, digest_of, is_table
 from .slots import Name, Slots, is_holder
