@@ -203,7 +203,10 @@ export class UpgradeCheck implements Findings {
     const field = nameOfKey(String(place.step));
     const isKept =
       ["*", place.holder?.type].some((owner) => keep.includes(`${owner}.${field}`)) ||
-      this.#isAmong(place.variable, keep);
+      this.#isAmong(place.variable, keep) ||
+      keep.some((name) =>
+        `${place.variable.name}${fieldsTo(place)}.`.startsWith(`${name.replace(/.*:/, "")}.`),
+      );
     return ["split", "retyped", "unnamed", "unknown", "channel"].includes(problem) && isKept;
   }
 
@@ -287,6 +290,11 @@ export class UpgradeCheck implements Findings {
     const lost = { name: name + fieldsTo(place), reason: "value" } as const;
     if (this.#imported !== undefined)
       return { ...lost, detail: `${path} is not in what the program exports and imports` };
+    if (wayTo(place).some(isDispatchRegistry))
+      return {
+        ...lost,
+        detail: `${path} has a function that a handler has registered. Register it at the top level instead`,
+      };
     if (content?.kind === "unreadable")
       return {
         ...lost,
@@ -318,6 +326,13 @@ function isIdleAssignment({ place, problem, was, now }: Difference): boolean {
   if (typeof was !== "object" || typeof now !== "object" || was.isUnwritten !== true) return false;
   const isEqual = isEqualScalar(was, now) && was.address === now.address;
   return isEqual && (problem === "missing" || place.origin !== AUTHOR);
+}
+
+/** Whether the place has the registry of Python's `functools.singledispatch`, which no upgrade carries. */
+function isDispatchRegistry({ holder, step }: Place): boolean {
+  return (
+    holder?.wrapper?.name === "singledispatch.<locals>.wrapper" && step === `${KEY.field}registry`
+  );
 }
 
 /** Takes an entry of `parkedPackages`. */

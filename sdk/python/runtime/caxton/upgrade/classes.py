@@ -337,6 +337,8 @@ class Classes:
             name = self.renamed_field(cls, old, fields)
             if name != old and name in names and self.renamed_field(cls, name, fields) == name:
                 self.refuse_reused_name(f"{cls.__qualname__}.{old}", f"{cls.__qualname__}.{name}")
+                # Two fields can't get one name.
+                name = name if self._is_rollback else old
             has_place = name in fields or name in shape.slots or (shape.has_dict and shape.base is not tuple)
             is_unused = old in self.old_assigned and name not in mentioned and is_own(cls) and not is_stand_in(cls)
             # An assignment such as `other.name = …` may be meant for another class, if this one has a new field instead.
@@ -406,8 +408,13 @@ class Classes:
             yield ("class", value.__name__, "") if value.is_class else ("value", "", f" is {value.what}")
         elif is_stand_in(cls):
             yield "class", cls.__qualname__, ""
-        for name in self.removed.get(id(value), (None, {}))[1]:
-            if not name.startswith(" "):
+        for name, data in self.removed.get(id(value), (None, {}))[1].items():
+            # An alias has no new name that `rename` could give it.
+            is_alias = type(data) not in ATOMS and id(data) in map(id, attributes_of(value).values())
+            if is_alias and _is_shadowed(cls, name) and not self._is_rollback:
+                text = "is hidden by a property. Another field has the same object, so `del` this one in a migration"
+                yield "value", f"{cls.__qualname__}.{name}", f".{name} {text}"
+            elif not name.startswith(" "):
                 yield "gone", f"{cls.__qualname__}.{name}", f".{name}"
         for name in self._needed.get(cls, ()):
             if (getattr(value, name) if isinstance(value, tuple) else attributes_of(value).get(name, _UNSET)) is _UNSET:

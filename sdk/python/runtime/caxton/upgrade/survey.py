@@ -238,7 +238,7 @@ class Survey:
                 return False
             if reason == "class" and self._is_rollback and self._can_wait(path):
                 reason = "parked"
-            if written is None or reason != "value":
+            if written is None or reason != "value" or name:
                 self._lose(reason, name, path, place, text)
         for name in self._classes.fields_to_compute(value) if written is None else ():
             self._to_compute.append((value, name, place.name, _path_text(place, path)))

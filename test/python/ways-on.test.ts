@@ -1,0 +1,87 @@
+/** The ways in which an author keeps data after a refusal. */
+import { expect, test } from "vitest";
+import { FINE, migration, names, versions } from "./edited-programs.ts";
+import { actorAfter, rename } from "./guest.ts";
+
+const BOX = "class Box:\n  def __init__(self, **fields): vars(self).update(fields)\n";
+
+// prettier-ignore
+test.for([
+  ["«[2, 3]|[2, 4]»", "$.reverse()", "[3, 2]"],
+  ["«[2]|[3]»", "$.append(9)", "[2, 9]"],
+  ["«[2]|[3]»", "$ = [*$, 9]", "[2, 9]"],
+  ["«[2]|[3]»", "pass", "[2]"],
+  ["«'a'|'b'»", "pass", "'a'"],
+  ["{'a': 2«|, 'b': 3»}", "pass", "{'a': 2}"],
+  ["[]", "$.append(ROWS[0])", "[{'id': 'a', 'price': 5}]"],
+  ["None", "$ = ROWS[0]", "{'id': 'a', 'price': 5}"],
+] as const)("keep shields only the part that it names: %s after %s", ([first, write, kept]) => {
+  for (const [made, part, other, name] of [
+    [`Box(items=${first}, n=«1|2»)`, "state.items", "state.n", "state.items"],
+    [`{'in': {'items': ${first}, 'n': «1|2»}}`, "state['in']['items']", "state['in']['n']", "agent.py:state.in.items"],
+  ] as const) {
+    const [old, next] = versions(`${BOX}ROWS = [{'id': 'a', 'price': «5|6»}]\nstate = ${made}`);
+    const actor = actorAfter(old, write.replaceAll("$", part));
+    expect(actor.upgrade(next, { keep: [name] }).lost).toEqual([]);
+    expect(actor.upgrade(`${next}\nmore = 1`).lost).toEqual([]);
+    expect(actor.run(`${part}, ${other}`)).toBe(`(${kept}, 2)`);
+  }
+});
+
+test("keep shields a part of a replaced value", () => {
+  const [old, next] = versions("state = {'items': [2, «3|4»]«|, 'n': 2»}");
+  const actor = actorAfter(old, "global state; state = {'items': [3, 2]}");
+  expect(names(actor.upgrade(next))).toEqual(["state"]);
+  expect(actor.upgrade(next, { keep: ["state.items"] })).toMatchObject(FINE);
+  expect(actor.run("state")).toBe("{'items': [3, 2], 'n': 2}");
+});
+
+test("keep shields a part of a migration's result", () => {
+  const [old, next] = versions(
+    `s = «[5, 6]|{'a': 7, 'ab': 8}${migration("v['s'] = dict(zip(['a', 'ab'], v['s']))")}»`,
+  );
+  const actor = actorAfter(old);
+  expect(names(actor.upgrade(next, { keep: ["s.a"] }))).toEqual(["s"]);
+  expect(actor.upgrade(next, { keep: ["s.a", "s.ab"] })).toMatchObject(FINE);
+  expect(actor.run("s")).toBe("{'a': 5, 'ab': 6}");
+});
+
+test.for(["pass", "global c; c = C()"])(
+  "a migration lets a field that is an alias become a property: %s",
+  (write) => {
+    const [old, next] = versions(`class C:
+  def __init__(self):
+    self.items = []
+  «  self.rows = self.items|@property
+  def rows(self): return self.items»
+c = C()`);
+    const actor = actorAfter(old, write, "c.rows.append(1)");
+    for (const changes of [{}, rename("C.rows", "C.items")])
+      expect(actor.upgrade(next, changes).lost).toMatchObject([
+        { name: "C.rows", detail: expect.stringMatching(/^c.rows.*`del`.* in a migration$/) },
+      ]);
+    expect(actor.upgrade(next + migration("del v['c'].rows"))).toMatchObject(FINE);
+    expect(actor.run("c.rows, c.rows is c.items")).toBe("([1], True)");
+  },
+);
+
+test.for([
+  "show.register(A, show_a)",
+  "show.register(A, lambda x: 'a')",
+  "@show.register\ndef _(x: A): return 'a'",
+])("a handler's singledispatch registration can move to the top level: %j", (code) => {
+  const top = `import functools
+class A: pass
+@functools.singledispatch
+def show(x): return 'any'
+def show_a(x): return 'a'\n`;
+  const old = `${top}def add():\n${code.replaceAll(/^/gm, "  ")}`;
+  const actor = actorAfter(old, "add(); show(A())");
+  expect(actor.upgrade(`${old}\nmore = 1`).lost).toMatchObject([
+    { reason: "value", detail: expect.stringMatching(/^show.registry.* at the top level/) },
+  ]);
+  for (const more of ["", "\nmore = 1"]) {
+    expect(actor.upgrade(top + code + more)).toMatchObject(FINE);
+    expect(actor.run("show(A()), show(1)")).toBe("('a', 'any')");
+  }
+});
