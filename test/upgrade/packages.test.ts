@@ -56,13 +56,22 @@ describe("a renamed state of xstate", () => {
   const STATES = `initial: "open", states: { open: { on: { a: "«held|paid»" } }, «held|paid»: { on: { b: "done" } }, done: {} }`;
   const top = (states = STATES) =>
     `import { createActor, createMachine } from "xstate"; const machine = createMachine({ ${states} });`;
-  const running = (
-    migration = "",
-  ) => `${top()} const order = createActor(machine).start(); «|${migration}»
-    export function onMessage({ text }) { order.send({ type: text }); return order.getSnapshot().value; }`;
-  const rebuilding = (snapshot: string) =>
-    running(`export const migrations = [{ name: "m", select: "order.getPersistedSnapshot()",
-    run(x, selected) { x.order = createActor(machine, { snapshot: ${snapshot} }).start(); } }];`);
+  const START = "createActor(machine).start()";
+  /** The declaration, and the place of the running machine. */
+  const HOLDERS = [
+    [`let order = ${START}`, "order"],
+    ["let order", "order"],
+    [`const all = { a: ${START} }`, "all.a"],
+    ["const all = {}", "all.a"],
+  ] as const;
+  type Holder = (typeof HOLDERS)[number];
+  const running = ([declaration, order]: Holder = HOLDERS[0]) => `${top()} ${declaration};
+    export function onMessage({ text }) { (${order} ??= ${START}).send({ type: text }); return ${order}.getSnapshot().value; }`;
+  const rebuilding = (
+    holder: Holder,
+    state: string,
+  ) => `${running(holder)} «|export const migrations = [{ name: "m", select: "${holder[1]}.getPersistedSnapshot()",
+    run(x, old) { x.${holder[1]} = createActor(machine, { snapshot: { ...old, value: "${state}" } }).start(); } }];»`;
 
   async function renamed(source: string, changes?: Changes) {
     const actor = new Running(await built(side(source, 0)));
@@ -75,18 +84,20 @@ describe("a renamed state of xstate", () => {
     expect([actor.report!.lost, actor.ask("?"), actor.ask("b")]).toEqual([[], "held", "done"]);
   });
 
-  test("can be migrated with select", async () => {
-    for (const drop of [[], ["machine"]]) {
-      const actor = await renamed(rebuilding(`{ ...selected, value: "paid" }`), { drop });
-      expect(actor.report).toMatchObject({ lost: [], notes: [] });
+  test.for(HOLDERS)(
+    "can be migrated with select and the new definition, case %#",
+    async (holder) => {
+      await expect(renamed(rebuilding(holder, "paid"))).rejects.toThrow("List machine in");
+      const actor = await renamed(rebuilding(holder, "paid"), { drop: ["machine"] });
       const later = actor.upgrade(actor.code);
-      expect([later.report!.lost, later.ask("?"), later.ask("b")]).toEqual([[], "paid", "done"]);
-    }
-  });
+      expect([...actor.report!.lost, ...later.report!.lost]).toEqual([]);
+      expect([later.ask("?"), later.ask("b")]).toEqual(["paid", "done"]);
+    },
+  );
 
-  test("is refused if a migration rebuilds the machine from its old definition", async () => {
-    const { report } = await renamed(rebuilding("x.order.getPersistedSnapshot()"));
-    expect(report!.lost[0]!.detail).toContain("with select");
+  test("is refused if a migration restores the old state", async () => {
+    const upgrading = renamed(rebuilding(HOLDERS[0], "held"), { drop: ["machine"] });
+    await expect(upgrading).rejects.toThrow("does not fit");
   });
 
   test.for([STATES, `initial: "outer", states: { outer: { ${STATES} } }`])(

@@ -212,7 +212,7 @@ function rehearsalOf(step: LastStep, copy: UpgradedCopy): RehearsalOutcome {
   };
   const [reason] = copy.blockedTimers?.values() ?? [];
   if (report === undefined || reason === undefined) return { kind: "done", report };
-  const text = `keep an actor on its version until they end, or until spec.upgrade.drainMs: ${reason}. A renamed callback needs spec.upgrade.rename. An export importTimers would end them, which a timer that each message restarts needs`;
+  const text = `keep an actor on its version until they end, or until spec.upgrade.drainMs: ${reason}. A renamed callback needs spec.upgrade.rename. If each message restarts a timer, export importTimers to end it`;
   const notes = [...report.notes, { name: "timers", text }];
   return { kind: "done", report: { ...report, notes }, waits: true };
 }

@@ -154,7 +154,7 @@ function problemOf({ name, reason, detail = "" }: LostData): string {
     return `${detail} has data, but the new code no longer uses the field ${name.slice(2)}`;
   if (reason === "gone")
     return `${name} has data, but the new code has no variable or field of this name`;
-  if (reason === "changed") return `the edit conflicts with data of a handler: ${detail}`;
+  if (reason === "changed") return `the edit conflicts with existing data: ${detail}`;
   if (reason === "package") return `the package ${name} has changed its own state: ${detail}`;
   if (reason === "unreadable") return `${name} can't be checked: ${detail}`;
   if (reason === "value") return `${name} can't be carried: ${detail}`;

@@ -55,8 +55,9 @@ test("a part of a renamed variable is kept", async () => {
 });
 
 test.for([
-  ["Object.freeze({ a: «1|2» })", "s.a", { a: 1 }],
-  ["[{ a: «1|2», b: «1|2» }]", "s[0].a", [{ a: 1, b: 1 }]],
+  ["Object.freeze({ llm: { a: «1|2» } })", "s", { llm: { a: 1 } }],
+  ["Object.freeze([{ id: 'x', a: «1|2» }])", "s", [{ id: "x", a: 1 }]],
+  ["{ t: { old: «1|2», now: «1|2» } }", "s.t.now", { t: { old: 2, now: 1 } }],
   ["{ «old: 1|now: 2» }", "s.now", { now: 1 }],
 ] as const)("a part of %s is kept", async ([first, part, expected]) => {
   const actor = await upgraded([`const s = ${first};`, "", "s"], {
@@ -78,4 +79,12 @@ test("keys that keep shields from their removal stay in their positions", async 
   const actor = await upgraded([top, "", "[...Object.keys(s.row), ...s.tags]"], { keep: ["s"] });
   for (const one of [actor, actor.upgrade(actor.code)])
     expect([one.report!.lost, shown(one)]).toEqual([[], ["a", "b", "c", 1, 2, 3]]);
+});
+
+test.for([
+  ["Object.freeze({ a: «1|2» })", "s.a"],
+  ["[{ a: «1|2», b: «1|2» }]", "s[0].a"],
+] as const)("a part of %s can't be kept alone", async ([first, part]) => {
+  const { report } = await upgraded([`const s = ${first};`, "", "s"], { keep: [part] });
+  expect(report!.lost).toMatchObject([{ name: "s", reason: "changed" }]);
 });

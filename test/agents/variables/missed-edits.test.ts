@@ -147,3 +147,16 @@ test.for(["new Set(['a'«|, 'b'»])", "new Map([['a', 1]«|, ['b', 2]»])"])(
     expect(shown(actor)).toBe(0);
   },
 );
+
+test("a migration that empties one holder of a stored row does not permit its edit in another", async () => {
+  const top = `const P = { tea: { price: «51|72» } }; let cart = []; const orders = []; «|${migration("x.cart = []")}»`;
+  const program = [
+    top,
+    "const line = { item: P.tea }; cart.push(line); orders.push(line)",
+    "[orders[0].item.price, P.tea.price]",
+  ] as const;
+  const { lost } = (await upgraded(program)).report!;
+  expect(lost).toHaveLength(1);
+  const kept = await upgraded(program, { keep: [lost[0]!.name] });
+  expect([kept.report!.lost, shown(kept)]).toEqual([[], [51, 72]]);
+});

@@ -329,10 +329,7 @@ function complete(request: CarryRequest, placed: Placed): Carried {
   if (isMigrating) {
     migrations.run(to.migrations, from.migrations.length, request.checksNames !== false);
     const end = migrations.finish(request.checksNames !== false);
-    stages = end && {
-      ...end,
-      input: () => migrationInput(request, report.migrated.difference(migrations.discarded)),
-    };
+    stages = end && { ...end, input: () => migrationInput(request, report.migrated) };
     losses.forgetRemovedFields();
   }
   variables.settle(migrations.bindings);

@@ -14,10 +14,10 @@ export interface KeptPart {
   readonly value: Held;
 }
 
-/** Returns only unwritten parts, because the others are kept anyway. For `isRigid`, see `Manifests`. */
+/** Returns only unwritten parts, because the others are kept anyway. `isFixed` tells the edited objects that can't take old values. */
 export function keptPartsOf(
-  { actor, names, writes, pairs }: Sides,
-  isRigid: (number: number) => boolean,
+  { actor, names, writes, pairs, report }: Sides,
+  isFixed: (number: number) => boolean,
 ): KeptPart[] {
   if (names.keptPaths.length === 0) return [];
   const due = [...keysOf(ownVariablesOf(actor))].map(([{ cell }, key]): [Held, Place] => [
@@ -28,18 +28,17 @@ export function keptPartsOf(
   for (const [ref, place] of due) {
     if (typeof ref !== "number" || !names.leadsToKeptPath(place)) continue;
     const holder = writes.numberOf(ref);
-    if (holder === undefined || pairs.of(holder) === 0) continue;
+    if (holder === undefined || names.isKept(place.root.key)) continue;
+    if (pairs.of(holder) === 0 || isFixed(holder)) {
+      if (place.parent !== undefined)
+        report.conflict(place, "is frozen or replaced by the edit, so it can only be kept whole");
+      continue;
+    }
     const now = writes.nowOf(holder);
     const visit = (id: string, step: Place["step"], value: Held): void => {
       if (writes.isWritten(holder, id)) return;
       const inner = placeIn(place, ref, step);
-      const number =
-        typeof value === "number" && names.leadsToKeptPath(inner)
-          ? writes.numberOf(value)
-          : undefined;
-      // An object that can't take a single old value is kept whole.
-      const isWhole = number !== undefined && (pairs.of(number) === 0 || isRigid(number));
-      if (isWhole || names.keptPathOf(inner) !== undefined) parts.push({ holder, id, value });
+      if (names.keptPathOf(inner) !== undefined) parts.push({ holder, id, value });
       // A step without a name could repeat forever.
       else if (now.id === CELL || stepName(step) !== "") due.push([value, inner]);
     };

@@ -18,6 +18,7 @@ export class Manifests {
   readonly #owners: Owners;
   readonly #edits: Edits;
   #reached: Set<number> | undefined;
+  #keptParts: KeptPart[] | undefined;
   #withData: Set<number> | undefined;
 
   constructor(sides: Sides, owners: Owners, edits: Edits) {
@@ -89,7 +90,10 @@ export class Manifests {
   }
 
   keptParts(): KeptPart[] {
-    return keptPartsOf(this.#sides, (number) => this.isRigid(number));
+    return (this.#keptParts ??= keptPartsOf(
+      this.#sides,
+      (number) => this.isRigid(number) && this.#edits.within(number, "stored") !== undefined,
+    ));
   }
 
   /** Whether an object gets its old content because a variable in `keep` leads to it, through slots that no handler has written. */

@@ -63,8 +63,6 @@ export class Migrations {
   readonly edits: WithheldEdits;
   /** The name and code of each migration that has run. Undefined if its code is empty or unknown. */
   readonly texts: (string | undefined)[] = [];
-  /** The variables that migrations have replaced or deleted without getting their old values. */
-  readonly discarded = new Set<string>();
   readonly #sides: Sides;
   readonly #parts: MigrationParts;
   readonly #variables: readonly OldVariable[];
@@ -258,33 +256,10 @@ export class Migrations {
     const known = this.#named.get(name);
     if (action !== "set" && (known === undefined || known.isDeleted)) return UNDEFINED;
     const binding = known ?? this.#add(name);
-    if (action !== "get") this.#discardIfRebuilt(binding, args[2] ?? UNDEFINED);
     const slot = builder.slotOfCell(this.#open(binding));
     binding.isDeleted = action === "delete";
     if (action === "set") builder.store(slot, args[2] ?? UNDEFINED);
     return builder.load(slot);
-  }
-
-  /**
-   * A migration that rebuilds a package's object from a `select` does not need the old object. Restoring that would take the edits from the
-   * constants that it shares with the new one, such as the definition of a state machine.
-   */
-  #discardIfRebuilt(binding: Binding, value: Word): void {
-    const { actor, builder, next, report, writes, pairs } = this.#sides;
-    const { old, successor } = binding;
-    if (!this.#hasSelected || binding.cell !== undefined || typeof old?.value !== "number") return;
-    const number = writes.numberOf(old.value);
-    if (number === undefined || !isPackage(actor.originOf(old.value))) return;
-    this.edits.settling.refresh();
-    const others = ownVariablesOf(next.objects).flatMap(({ cell }) =>
-      cell === successor?.cell ? (refOf(value) ?? []) : cell,
-    );
-    if (usesFrom(this.edits.settling.live, others).has(pairs.of(number))) return;
-    binding.cell = successor === undefined ? builder.cell() : own(successor.cell);
-    this.discarded.add(old.root.key);
-    report.migrated.add(old.root.key);
-    report.forget(old.root.key);
-    if (successor !== undefined) this.#aliases.watch(successor);
   }
 
   #refuseOldName(name: string): void {

@@ -159,12 +159,16 @@ export class Names {
 
   /** Returns the path before and after the renames, with a dot at the end. */
   #pathsOf(place: Place): string[] {
-    const { key } = place.root;
-    const steps = stepNames(place);
-    const newSteps = steps.replaceAll(/[^.]+/g, (field) => this.renamedAnywhere(field));
-    return [key + steps, this.renamed(key) + steps, this.renamed(key) + newSteps].map(
-      (path) => `${path}.`,
-    );
+    const path = `${place.root.key}${stepNames(place)}.`;
+    const renamed = this.changes.renames.reduce((now, { from, to }) => {
+      const [old, name] = [dotted(from), lastPart(to)];
+      if (old.startsWith(ANY_OWNER)) return now.replaceAll(`.${lastPart(old)}.`, () => `.${name}.`);
+      if (!now.startsWith(`${old}.`)) return now;
+      return (
+        (isField(old) ? old.slice(0, -lastPart(old).length) + name : to) + now.slice(old.length)
+      );
+    }, path);
+    return [path, renamed];
   }
 
   /** Whether a line of the manifests may be about a field of this name. */

@@ -3,6 +3,7 @@ import { AUTHOR } from "../heap/heap.ts";
 import { CLASS, IS_EXTENSIBLE } from "../heap/quickjs-layout.ts";
 import { holdsNoData } from "../upgrade-check/known-caches.ts";
 import { addressOf, failUpgrade, own, type Word } from "./builder.ts";
+import { definitionsOf } from "./definitions.ts";
 import type { Edit } from "./edits.ts";
 import {
   CONTAINERS,
@@ -60,6 +61,9 @@ export class OldView {
   readonly #seen = new Set<number>();
   /** The slots that `restorePart` has restored permanently, as the number of the holder and the id. */
   readonly #keptSlots = new Set<string>();
+  /** The numbers of the frozen objects that were copied. */
+  readonly #copied = new Set<number>();
+  #droppedDefinitions: ReadonlySet<number> | undefined;
   #named: ReadonlySet<Held> | undefined;
 
   constructor(sides: Sides, parts: PlacerParts) {
@@ -154,6 +158,12 @@ export class OldView {
   }
 
   #visit(number: number): void {
+    this.#droppedDefinitions ??= new Set(
+      definitionsOf(this.#sides, (name) => this.#sides.names.isDropped(name)).flatMap(
+        ({ numbers }) => numbers,
+      ),
+    );
+    if (this.#droppedDefinitions.has(number)) return;
     if (this.#sides.pairs.of(number) !== 0 && !this.#seen.has(number)) this.#due.push(number);
     this.#seen.add(number);
   }
@@ -162,10 +172,25 @@ export class OldView {
   #value(held: Held, place: Place): Word {
     const { pairs, actor } = this.#sides;
     const number = typeof held === "number" ? this.#numberOf(held, place) : undefined;
-    if (number === undefined || pairs.of(number) === 0 || this.#needsCopy(number))
+    const isCopied = number !== undefined && pairs.of(number) !== 0 && this.#needsCopy(number);
+    if (isCopied) this.#restoreChildren(number, place);
+    if (number === undefined || pairs.of(number) === 0 || isCopied)
       return this.#parts.copier.word(held, { ...place, root: { ...place.root, isWhole: true } });
     if (!holdsNoData(actor.originOf(held as number) ?? "")) this.#visit(number);
     return own(pairs.of(number));
+  }
+
+  /** The copy of a frozen object references the counterparts of its children, so these need their old content too. */
+  #restoreChildren(number: number, place: Place): void {
+    if (this.#copied.has(number)) return;
+    this.#copied.add(number);
+    const { writes } = this.#sides;
+    const { slots, items } = writes.nowOf(number);
+    for (const [step, value] of [
+      ...items.entries(),
+      ...slots.map((one) => [one, one.value] as const),
+    ])
+      if (typeof value === "number") this.#value(value, placeIn(place, writes.refOf(number), step));
   }
 
   /** The first rows of a replaced list are restored like those of a list that is still in its place. */
@@ -265,8 +290,10 @@ export class OldView {
       copier.put(target, now, fresh === undefined ? slot : newKeyOf(fresh, slot), inner, value);
       slots.set(id, { name: (fresh ?? slot).name, value });
     }
-    if (onlyId !== undefined) return;
     const isOfPackage = owners.of(placeIn(place, ref, 0)) !== undefined;
+    if (slots.size > 0 && (!hidesNewFields || isOfPackage))
+      this.#restoreOrder(pairs.of(number), now);
+    if (onlyId !== undefined) return;
     const deleted = new Set(edit.gained.length > 0 ? deletedIds(actor, edit.was, now) : []);
     const gained = edit.gained
       .filter((one) => !isAssigned(one))
@@ -290,8 +317,6 @@ export class OldView {
         );
       });
     for (const slot of gained) removeSlot(builder, target, slot);
-    if (slots.size > 0 && (!hidesNewFields || isOfPackage))
-      this.#restoreOrder(pairs.of(number), now);
     // The actor's field has replaced a new getter of its name, until a migration deletes it.
     for (const slot of edit.gained)
       if (slot.kind === "getter" && slotsById(now).has(`field.${slot.name}`)) gained.push(slot);
@@ -303,7 +328,7 @@ export class OldView {
       this.withheld.set(number, { edit, slots, gained, head });
   }
 
-  /** A key that the edit removes has come back as the last one. */
+  /** Restores the old order of keys, because those that the edit removes have come back at the end. */
   #restoreOrder(ref: Ref, old: Item): void {
     if (!CONTAINERS.includes(old.id) || old.slots.some(hasObjectKey)) return;
     const present = this.#readPresent(ref);

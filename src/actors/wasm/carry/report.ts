@@ -67,12 +67,6 @@ export class Report {
     this.#notes.getOrInsert(name, text);
   }
 
-  /** Withdraws the conflict and the note of a variable whose old value is no longer needed. */
-  forget(name: string): void {
-    this.conflicts.delete(name);
-    this.#notes.delete(name);
-  }
-
   result(): VariablesReport {
     const list = <T>(all: Iterable<T>): T[] => [...all].slice(0, ENTRIES_MAX);
     for (const { loss } of this.conflicts.values()) this.lose(loss);

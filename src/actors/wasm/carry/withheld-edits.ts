@@ -3,6 +3,7 @@ import { AUTHOR } from "../heap/heap.ts";
 import { addressOf, failUpgrade, own, refOf, type Word } from "./builder.ts";
 import { type ControlResult, ControlRun } from "./control-run.ts";
 import { ConvertedEdits, type Deviation } from "./converted-edits.ts";
+import { requireNewDefinitions } from "./definitions.ts";
 import { FilledCopies } from "./filled-copies.ts";
 import { cellsIn, type Held, IS_CELL, type Ref, refsOf } from "./items.ts";
 import { refuseConvertedOriginals } from "./kept-copies.ts";
@@ -143,7 +144,7 @@ export class WithheldEdits {
     return numbers;
   }
 
-  /** Migrations may have moved a removed variable's references anywhere. Returns the objects with a reference that the top level has not made. */
+  /** A variable's references may also be in other variables, by sharing or a migration. Returns the objects with a reference that the top level has not made. */
   #storedElsewhere(numbers: readonly number[]): Ref[] {
     const { next, pairs } = this.#sides;
     const { live } = this.settling;
@@ -226,10 +227,10 @@ export class WithheldEdits {
     for (const binding of bindings) {
       const numbers = this.#heldBack.get(binding.old?.root.key ?? "") ?? [];
       if (numbers.length === 0) continue;
-      const uses = usesFrom(
-        settling.live,
-        binding.successor === undefined ? this.#storedElsewhere(numbers) : openCellsOf([binding]),
-      );
+      const uses = usesFrom(settling.live, [
+        ...(binding.successor === undefined ? [] : openCellsOf([binding])),
+        ...this.#storedElsewhere(numbers),
+      ]);
       for (const number of numbers) if (uses.has(pairs.of(number))) stay.add(number);
       // Data that still references an edited constant would keep the edit from all other users of that constant.
       const conflict = this.#conflicts.get(binding.old?.root.key ?? "");
@@ -242,24 +243,6 @@ export class WithheldEdits {
         report.conflicts.set(name, conflict!);
     }
     return stay;
-  }
-
-  /** A package's object that a migration has built on an old definition can't take the edit of that definition afterwards. */
-  #refuseStaleDefinition(binding: Binding): void {
-    const { actor, pairs, writes, report } = this.#sides;
-    const { oldView, owners } = this.#parts;
-    const { old, successor } = binding;
-    if (typeof old?.value !== "number" || !isPackage(actor.originOf(old.value))) return;
-    if (this.#conflicts.get(old.root.key) === undefined || !this.#isReplaced(successor)) return;
-    const uses = usesFrom(this.settling.live, openCellsOf([binding]));
-    for (const number of oldView.withheld.keys()) {
-      const place = writes.placeOf(number);
-      if (uses.has(pairs.of(number)) && owners.of(placeIn(place, writes.refOf(number), 0)))
-        report.conflict(
-          { root: old.root },
-          `is rebuilt from ${pathOf(place)} without its edit. Read the old data with select, and only assign the variable in a migration`,
-        );
-    }
   }
 
   #giveBack(cells: readonly Ref[], stay: ReadonlySet<number>, code: string): void {
@@ -365,13 +348,17 @@ export class WithheldEdits {
     const { builder, writes, report, first, next } = this.#sides;
     const { settling } = this;
     if (checksNames) refuseConvertedOriginals(this.#sides, this.#parts, settling.live);
-    if (checksNames) for (const binding of bindings) this.#refuseStaleDefinition(binding);
     const cells = [
       ...ownVariablesOf(next.objects).map(({ cell }) => cell),
       ...openCellsOf(bindings),
     ];
     this.#giveBack(cells, this.#stillReferenced(bindings, checksNames), code);
     const uses = usesFrom(settling.live, cells);
+    const made = [...uses.keys()].filter(
+      (ref) => !next.index.numbers.has(ref) && this.#isMade(ref),
+    );
+    if (checksNames)
+      requireNewDefinitions(this.#sides, settling.live, made, this.#parts.oldView.withheld);
     const migrated: [key: string, cell: Ref, was: Ref | undefined][] = [];
     for (const { old, successor, cell, isDeleted } of bindings) {
       if (cell === undefined || successor === undefined) continue;

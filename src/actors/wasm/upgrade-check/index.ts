@@ -8,12 +8,13 @@ import { BUNDLE_MARK } from "../../../base/bundling/bundling.ts";
 import type { VariableChanges } from "../../agent/lineage.ts";
 import type { LostData, VariablesReport } from "../../contract/upgrades.ts";
 import { UnreadableMemory } from "../heap/bounded-memory.ts";
-import type { Heap } from "../heap/heap.ts";
+import { AUTHOR, type Heap } from "../heap/heap.ts";
 import { PythonHeap } from "../heap/python-heap.ts";
 import { QuickJsHeap } from "../heap/quickjs-heap.ts";
 import { recordedStart, type StartInputs } from "../heap/start-record.ts";
 import type { WasmInstance } from "../instance.ts";
 import { type LoadedModule, templateImage } from "../loaded-module.ts";
+import { variableId } from "./contents.ts";
 import { DifferingVariables } from "./differing-variables.ts";
 import { FirstIndex } from "./first-index.ts";
 import { FirstState } from "./first-state.ts";
@@ -172,7 +173,8 @@ function findLosses(
     const yielded = old instanceof PythonHeap ? findYieldedState(old, changes.drop) : [];
     const lost = [...check.run(), ...yielded];
     if (lost.length > 0) return lost;
-    if (stages !== undefined) return findMigrationLosses(upgrade, before, after, stages);
+    if (stages !== undefined)
+      return findMigrationLosses(upgrade, before, after, stages, check.excused);
     if (check.excused.size === 0 || reimport === undefined) return [];
     return findExportLosses(before, { changes, caches, reimport }, check.excused);
   } catch (error) {
@@ -187,12 +189,17 @@ function findMigrationLosses(
   before: ScriptMemory,
   { loaded }: ScriptMemory,
   stages: MigrationStages,
+  excused: ReadonlySet<string>,
 ): LostData[] {
   const input = stages.input();
   // A memory's limit of work is for one comparison.
   const old = heapOf(before.loaded, before.bytes);
   const first = firstStateOf(before, old);
   const { changes } = upgrade;
+  const ofPackages = old
+    .variables()
+    .filter(({ origin }) => origin !== AUTHOR)
+    .map(variableId);
   const lost = new UpgradeCheck({
     ...upgrade,
     first,
@@ -201,7 +208,7 @@ function findMigrationLosses(
     changes: { ...changes, drop: [...changes.drop, ...input.uncarried.map(({ name }) => name)] },
     lostNames: NO_LOST_NAMES,
     report: EMPTY_REPORT,
-    reimported: new Set(input.cells.keys()),
+    reimported: new Set([...input.cells.keys(), ...ofPackages.filter((id) => excused.has(id))]),
   }).run();
   if (lost.length > 0)
     return lost.map((loss) => ({

@@ -159,6 +159,7 @@ export class UpgradeCheck implements Findings {
     if (this.#isInParkedVariable(place) || this.#isExportedWhole(difference)) return;
     // A migration may put copies in either place.
     const isAllowed =
+      this.#mayBeAdvancedByMigration(difference) ||
       (home !== undefined && this.#isLeftToRuntime({ ...difference, place: home })) ||
       (!place.isOfPackage && (this.#isImported(difference) || this.#isLeftToRuntime(difference)));
     if (isAllowed) this.excused.add(variableId(place.variable));
@@ -172,6 +173,17 @@ export class UpgradeCheck implements Findings {
     // Further fields of the variable may need a line of their own.
     if (difference.problem !== "unnamed") this.#settled.add(place.variable);
     this.#losses.getOrInsert(loss.name, loss);
+  }
+
+  /** A migration that calls a package may advance its counters. The check of the migration's input covers them instead. */
+  #mayBeAdvancedByMigration({ place, problem, now }: Difference): boolean {
+    const { migratesHidden, report } = this.#upgrade;
+    const isCounter =
+      isPackage(place.variable.origin) &&
+      place.depth === 0 &&
+      typeof now === "object" &&
+      now.type === "number";
+    return isCounter && problem === "changed" && migratesHidden && Boolean(report.migrated?.length);
   }
 
   /** A migration may convert what is exported whole and still fails the check: keys from `id()`, or an unreadable object such as a `zip`. */
