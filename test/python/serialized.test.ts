@@ -1,5 +1,6 @@
 /** Objects of the author's classes that a handler has stored as bytes. frameworks.test.ts has those of LangGraph. */
 import { expect, test } from "vitest";
+import { migration as migrating, versions } from "./edited-programs.ts";
 import { actorAfter, type Program, PythonActor, rename } from "./guest.ts";
 
 const HEAD = `import enum, io, pickle
@@ -158,4 +159,44 @@ test("a frozen dataclass with slots keeps the order of its fields", () => {
   expect(refusal(actor, version(fields, ""))).toContain("by position");
   expect(refusal(actorAfter(version(fields, ""), store), version(fields))).toContain("by position");
   expect(refusal(actor, version(fields))).toBe("");
+});
+
+// prettier-ignore
+test.for([
+  ["__getstate__", note(`z: int; «y: int; |»x: int
+ def __getstate__(self): return [*vars(self).values()]
+ def __setstate__(self, state): vars(self).update(zip(self.__match_args__, state))`)],
+  ["__reduce__", `class Note:
+ def __init__(self, z, «y, |»x): self.x = x; «self.y = y; |»self.z = z; self.cache = {}
+ def __reduce__(self): return Note, (self.z, «self.y, |»self.x)`],
+] as const)("a positional state keeps its fields: %s", ([, code]) => {
+  const [old, next] = versions(program(code));
+  const actor = actorAfter(old, "saved.append(pickle.dumps(Note(1, 2, 3)))");
+  expect(refusal(actor, `${old}more = 1`)).toBe("");
+  expect(refusal(actor, old.replace("self.cache", "self.memo"))).toBe("");
+  expect(refusal(actor, next)).toContain("fields with z, y, x");
+});
+
+test("a __getstate__ that names its fields lets them change their order", () => {
+  const [old, next] = versions(
+    program(note("«y: int; x: int|x: int; y: int»\n def __getstate__(self): return vars(self)")),
+  );
+  expect(refusal(actorAfter(old, "saved.append(pickle.dumps(Note(1, 2)))"), next)).toBe("");
+});
+
+test("a migration can't load named fields into a class that reads them by position", () => {
+  const [old, next] = versions(
+    program(`@dataclass(frozen=True«|, slots=True»)\nclass Note: memo: str
+class Old: pass
+class Reader(pickle.Unpickler):
+ def find_class(self, module, name): return Old`),
+  );
+  const loading = (code: string) =>
+    next + migrating(`v['saved'] = [pickle.dumps(${code}) for one in v['saved']]`);
+  const actor = actorAfter(old, STORE);
+  expect(refusal(actor, next)).toContain("a class with the old layout");
+  expect(() => actor.upgrade(loading("pickle.loads(one)"))).toThrow("a class with the old layout");
+  expect(refusal(actor, loading("Note(Reader(io.BytesIO(one)).load().memo)"))).toBe("");
+  expect(actor.run(LOAD)).toBe("[Note(memo='tea')]");
+  expect(actor.run("Note.__setstate__.__name__")).toBe("'_dataclass_setstate'");
 });

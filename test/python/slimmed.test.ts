@@ -1,7 +1,7 @@
 /** The runtime's code in an actor is the written one, without docstrings and the types in signatures. */
 import { globSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { slimmed } from "../../src/compile/languages/python.ts";
+import { SLIMMED, slimmed } from "../../src/compile/languages/python.ts";
 import { PythonActor } from "./guest.ts";
 
 const SIGNATURES = `import ast
@@ -14,7 +14,9 @@ def signatures(text):
 
 test("each function keeps its parameters, its defaults and its lines", () => {
   const actor = new PythonActor(SIGNATURES, 512);
-  const paths = globSync("sdk/python/runtime/caxton/{upgrade,adapters,web}/*.py");
+  const paths = globSync("sdk/python/runtime/caxton/**/*.py").filter((path) =>
+    SLIMMED.test(path.replace("sdk/python/runtime/", "")),
+  );
   const differing = paths.filter((path) => {
     const text = readFileSync(path, "utf8");
     const [written, slim] = [text, slimmed(text)].map((one) => JSON.stringify(one));

@@ -28,6 +28,23 @@ test.for([
   }
 });
 
+// prettier-ignore
+test.for([
+  ["[{'a': «1|2», 'b': «1|2»}]", "s[0].a", "[{'a': 1, 'b': 1}]"],
+  ["{3: [«1|2»], 4: «1|2»}", "s.3.0", "{3: [1], 4: 2}"],
+  ["{'a': «1|2», 'b': «1|2»}", 's["a"]', "{'a': 1, 'b': 2}"],
+  ["Point(«1, 1|2, 2»)", "agent.py:s.x", "Point(x=1, y=1)"],
+  ["{'a': 1, «'b': 2, |»'c': «3|4»}", "s.b", "{'a': 1, 'b': 2, 'c': 4}"],
+  ["{«'old': 1|'now': 2», 'z': «1|2»}", "s.now", "{'now': 1, 'z': 2}"],
+  ["{«'old': 1|'now': 2», 'z': «1|2»}", "s", "{'now': 1, 'z': 1}"],
+] as const)("in %s, keep shields %s and preserves the order", ([first, name, kept]) => {
+  const [old, next] = versions(`import collections\nPoint = collections.namedtuple('Point', 'x y')\ns = ${first}`);
+  const actor = actorAfter(old);
+  expect(actor.upgrade(next, { keep: [name], ...rename("s.old", "s.now") })).toMatchObject(FINE);
+  expect(actor.upgrade(`${next}\nmore = 1`).lost).toEqual([]);
+  expect(actor.run("s")).toBe(kept);
+});
+
 test("keep shields a part of a replaced value", () => {
   const [old, next] = versions("state = {'items': [2, «3|4»]«|, 'n': 2»}");
   const actor = actorAfter(old, "global state; state = {'items': [3, 2]}");

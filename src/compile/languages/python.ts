@@ -45,13 +45,14 @@ const OF_MIGRATIONS = [
   "control_run",
   "converted_edits",
   "side_effects",
+  "lookups",
   "deleted_initials",
 ].map((name) => `caxton/upgrade/${name}.py`);
-/** Files of the runtime whose docstrings no agent sees. */
-const INTERNAL = /^caxton\/(draft|failure|handlers|loop|runtime|standard)\.py$/;
 /** Files of the runtime whose docstrings and annotations no agent sees. */
-const SLIMMED = /^caxton\/(upgrade\/|adapters\/|web\/(?!rooms))/;
-const OF_APPS = "caxton/upgrade/startup/";
+export const SLIMMED =
+  /^caxton\/(upgrade\/|adapters\/|web\/(?!rooms)|(draft|failure|handlers|json_values|loop|model_json|runtime|standard)\.py$)/;
+/** Included only in programs that may have an ASGI application. */
+const OF_APPS = ["caxton/upgrade/startup/", "caxton/web/asgi.py"];
 const FILES_MAX = 50_000;
 
 /** Maps the Python names of the functions that the server calls to their export names. */
@@ -102,8 +103,12 @@ export function collectPython(
     (source) => source.includes("caxton") && VECTORS_IMPORT.test(source),
   );
   const mayMigrate = files.values().some((source) => source.includes("migrations"));
-  const unused = [...(hasVectors ? [] : [VECTORS]), ...(mayMigrate ? [] : OF_MIGRATIONS)];
-  if (!files.values().some((source) => /\bapp\b/.test(source))) unused.push(OF_APPS);
+  const namesApp = files.values().some((source) => /\bapp\b/.test(source));
+  const unused = [
+    ...(hasVectors ? [] : [VECTORS]),
+    ...(mayMigrate ? [] : OF_MIGRATIONS),
+    ...(namesApp ? [] : OF_APPS),
+  ];
   const runtime = runtimeFiles(library).filter(
     ([path]) => !unused.some((part) => path.startsWith(part)),
   );
@@ -208,7 +213,6 @@ function runtimeFiles(library: LibraryFiles | undefined): [string, string][] {
   return paths.flatMap((path): [string, string][] => {
     const text = readFileSync(RUNTIME + path, "utf8");
     if (SLIMMED.test(path)) return [[path, slimmed(text)]];
-    if (INTERNAL.test(path)) return [[path, withoutDocstrings(text)]];
     if (path !== LIBRARY_READER) return [[path, text]];
     if (library === undefined) return [];
     // The version of an agent is a hash of its program, and must change with its packages.

@@ -38,7 +38,7 @@ def encoded(content) -> tuple[int, bytes]:
     return codes.JSON, text.encode("utf-8", "backslashreplace")
 
 
-def draft(receiver: bytes, content, performative: int, options: dict | None = None) -> bytes:
+def draft(receiver: bytes, content: object, performative: int, options: dict | None = None) -> bytes:
     kind, body = encoded(content)
     extensions = b""
     if options:

@@ -10,6 +10,7 @@ import asyncio
 import logging
 import math
 import weakref
+from collections.abc import Coroutine
 from contextvars import ContextVar, copy_context
 
 import _caxton
@@ -128,7 +129,9 @@ def _end_lost_events() -> None:
             tell_node(handler, f"DELETE caxton:call/{number}")
 
 
-def ask(handler: Handler, receiver: bytes, content, timeout: float | None, options=None) -> tuple[int, asyncio.Future]:
+def ask(
+    handler: Handler, receiver: bytes, content: object, timeout: float | None, options: dict | None = None
+) -> tuple[int, asyncio.Future]:
     """Sends an ask. Returns its number and the future reply. Without a timeout, it waits as long as it takes.
 
     If the future is cancelled, the node ends the ask.
@@ -157,7 +160,7 @@ def tell_node(handler: Handler, line: str) -> None:
         del _asks[number]
 
 
-def reply(handler: Handler, content, options=None) -> None:
+def reply(handler: Handler, content: object, options: dict | None = None) -> None:
     _require_unanswered(handler, "reply")
     act_for(handler)
     refusal = _caxton.reply(draft(b"", content, codes.INFORM, options))
@@ -166,7 +169,7 @@ def reply(handler: Handler, content, options=None) -> None:
     handler.replied = True
 
 
-def write(handler: Handler, content, options=None) -> None:
+def write(handler: Handler, content: object, options: dict | None = None) -> None:
     _require_unanswered(handler, "write")
     act_for(handler)
     _caxton.write(draft(b"", content, codes.INFORM, {**(options or {}), "performative": "part"}))
@@ -201,7 +204,7 @@ def begin(message, function) -> None:
     handler.task = start_task(handler, run())
 
 
-def start_task(handler: Handler, coroutine) -> asyncio.Task:
+def start_task(handler: Handler, coroutine: Coroutine) -> asyncio.Task:
     """Starts a task whose effects, and those of the tasks that it starts, belong to the handler."""
     context = copy_context()
     context.run(_running.set, handler)

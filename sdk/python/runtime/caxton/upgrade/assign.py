@@ -1,8 +1,8 @@
 """Gives the new code's variables the values of the old ones, and reports what is kept and what is lost."""
 
 from collections.abc import Container, Iterator
-from functools import partial, reduce
-from itertools import islice, product
+from functools import partial
+from itertools import islice
 from types import FunctionType
 from typing import TYPE_CHECKING, Any
 
@@ -33,7 +33,7 @@ from .shapes import ABSENT, COMPOSITE, MAPPING, NAMED, SET, is_immutable, items_
 from .shared_dicts import share_again
 from .successors import ANY_CLASS, ANY_FUNCTION, guess_new_field, guess_successor, has_only_new_constants, may_have_successor
 from .survey import Losses, Survey
-from .targets import Field, Targets, field_in, is_made_on_demand, names_of
+from .targets import Field, Targets, is_made_on_demand, names_of
 from .variable import Variable, idle, package_in, plain_name
 from .written import Slot, find_written, names_for
 
@@ -56,6 +56,7 @@ class Assignment:
         self._is_rollback: bool = request.get("isRollback", False)
         self._old = old | {key: Old() for key in values if key not in old}
         self._values = values
+        self._kept_parts: dict[str, Any] = {}
         self._base = base
         self._classes = classes
         self._report = report
@@ -81,6 +82,12 @@ class Assignment:
                 self._report.gone.append(key)
             elif package_in(key) in self._caches or is_known(package_in(key)):
                 values.pop(key, None)
+        if self._keep:
+            # Few actors need this module, so it is not in the initial memory.
+            from .kept_parts import kept_parts
+
+            self._kept_parts = dict(kept_parts(self._keep, old, values))
+            self._keep = [*self._keep, *self._kept_parts]
         changed = {key for key in values if old[key].has_data(values[key], self._base)}
         targets = self._find_targets(changed)
         for key in targets:
@@ -205,9 +212,8 @@ class Assignment:
 
     def _merge(self, targets: dict[str, Variable], replaced: Container[int], stale: Container[str]) -> Merge:
         merge = Merge(self._base, self._caches, replaced, stale)
-        parts = dict(self._kept_parts())
-        merge.kept_parts = tuple(f"{name}." for name in parts)
-        merge.pinned = self._pinned(parts)
+        merge.kept_parts = tuple(f"{name}." for name in self._kept_parts)
+        merge.pinned = self._pinned()
         if self._base.inputs:
             self._base.inputs.targets = targets
         for key, target in targets.items():
@@ -251,18 +257,11 @@ class Assignment:
                 rows += find_removed(merge, targets[key], self._old[key].base)
         return rows
 
-    def _kept_parts(self) -> Iterator[tuple[str, Any]]:
-        """Yields the name and value of each part of a variable that `keep` names."""
-        for name, key in product(self._keep, self._values):
-            part = name if ":" in key else name.removeprefix(f"{self._old[key].file}:")
-            if part.startswith(f"{key}."):
-                yield part, reduce(field_in, part[len(key) + 1 :].split("."), self._values[key])
-
-    def _pinned(self, parts: dict[str, Any]) -> set[int]:
+    def _pinned(self) -> set[int]:
         """Returns the ids of the first objects that kept variables refer to, and that handlers may change through them.
 
         These are the values of the variables themselves, the objects of variables with data, and rows that the code changes."""
-        kept = parts | {key: value for key, value in self._values.items() if self._is_named(key, self._keep)}
+        kept = self._kept_parts | {key: value for key, value in self._values.items() if self._is_named(key, self._keep)}
         if not kept:
             return set()
         stored: dict[int, set[str]] = {}

@@ -29,8 +29,9 @@ _FINDINGS = "!"
 
 class ControlRun:
     def __init__(self, request: dict[str, Any], report: Report) -> None:
+        self.is_running: bool = request.get("isControl", False)
         # Only the report of the control run has this field.
-        self._reported = vars(report).setdefault("controlKeys", {}) if request.get("isControl") else None
+        self._reported = vars(report).setdefault("controlKeys", {}) if self.is_running else None
         # The keys of the control run's result that are new in their places, by path. Empty if that run has failed, or the host
         # is of an earlier release.
         self._keys: dict[str, list[str | int]] = request.get("controlKeys", {})

@@ -57,9 +57,10 @@ def move_key(base: Base, value: Any, initial: Any, old: str, new: str | None) ->
         if new is None or not (new in ours or new in fields):
             for one in {id(value): value, id(initial): initial}.values():
                 _move(one, old, new)
-            first = fields.pop(old, ABSENT)
-            fields.update({} if new is None or first is ABSENT else {new: first})
-            items = [*entries, *entries.values()] if shape.kind == MAPPING else items
+            if shape.kind == MAPPING:
+                items = _with_key(entries, old, new) if old in entries else items
+            elif (first := attributes.pop(old, ABSENT)) is not ABSENT and new is not None:
+                attributes[new] = first
             base.replace(initial, [len(attributes), *attributes, *attributes.values(), *items])
             return True
         is_unchanged = all(base.same(ours.get(key, ABSENT), fields.get(key, ABSENT)) for key in (old, new))
@@ -102,10 +103,7 @@ def move_everywhere(
                 attributes, items = split(content)
                 if old in (entries := entries_of(items)):
                     base.replace(value, [len(attributes), *attributes, *attributes.values(), *_with_key(entries, old, new)])
-            if dict.__contains__(value, old):
-                items = _with_key(entries_of([*items_of(value)]), old, new)
-                shapes[type(value)].base.clear(value)
-                add_items(value, items)
+            _move(value, old, new)
     return refused
 
 
@@ -119,9 +117,12 @@ def _with_key(entries: dict[Any, Any], old: str, new: str | None) -> list[Any]:
 def _move(holder: Any, old: str, new: str | None) -> None:
     shape = shapes[type(holder)]
     if shape.kind == MAPPING:
-        value = shape.base.pop(holder, old, ABSENT)
-        if new is not None and value is not ABSENT:
-            shape.base.__setitem__(holder, new, value)
+        if new is None:
+            shape.base.pop(holder, old, None)
+        elif dict.__contains__(holder, old):
+            items = _with_key(entries_of([*items_of(holder)]), old, new)
+            shape.base.clear(holder)
+            add_items(holder, items)
     elif (value := attributes_of(holder).get(old, ABSENT)) is not ABSENT:
         set_attribute(holder, old, ABSENT)
         if new is not None:

@@ -543,6 +543,11 @@ class Merge:
             pair.entries.unwritten.update(key for key in results if can_be_made_again(results[key], self.base))
         if not is_set:
             self._order(pair, [*base])
+            # A kept key that the edit removes would otherwise move behind all first keys.
+            for at, key in enumerate(islice(dict.keys(pair.ours), pair.head)) if self.kept_parts else ():
+                if key not in theirs and self.is_kept(pair.place.at(entry_step(key))):
+                    pair.head = at
+                    break
 
     def _order(self, pair: Pair, first_keys: list[Any]) -> None:
         """A dict keeps the actor's order of keys, unless handlers have only added and deleted some."""

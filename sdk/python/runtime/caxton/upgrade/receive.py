@@ -4,7 +4,7 @@ import gc
 import importlib
 import sys
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import cache
 from itertools import chain
 from typing import Any
@@ -110,7 +110,14 @@ class Import:
             members.forget_unstored(base, [(key, value, self._old[key].base) for key, value in self._values.items()])
         replaced = self._replacements(base) if has_migrations else {}
         with_data = {without_file(key) for key in self._values if has_migrations and self._has_data(base, key)}
-        effects = self._migrate(len(header["migrations"]), base, with_data)
+        guard: AbstractContextManager[None] = nullcontext()
+        if serialized := [(self._listed[at], stored) for at, stored in header.get("serialized", ())]:
+            # Few actors need this module, so it is not in the initial memory.
+            from .serialized import guarding_loads, refuse_misfits
+
+            guard = guarding_loads([stored for _, stored in serialized if has_migrations])
+        with guard:
+            effects = self._migrate(len(header["migrations"]), base, with_data)
         for name in self._drop:
             self._move_key(base, name, None)
         base.notice_changes()
@@ -123,10 +130,7 @@ class Import:
             from .copies import pass_on
 
             pass_on(self._classes, header["copied"], self._is_rollback)
-        if serialized := [(self._listed[at], stored) for at, stored in header.get("serialized", ())]:
-            # Few actors need this module, so it is not in the initial memory.
-            from .serialized import refuse_misfits
-
+        if serialized:
             refuse_misfits(serialized, self._old, self._values, self._report, self._is_rollback)
         used = self._classes.used_files | {one.file for one in initial.parked}
         initial.parked_files.update({path: module for path, module in left_out.items() if path in used})

@@ -5,7 +5,9 @@ The bytes name the module, the class and the fields. An upgrade can't rewrite th
 
 import importlib
 from collections.abc import Iterator
+from contextlib import contextmanager
 from enum import Enum
+from functools import partialmethod
 from itertools import compress, repeat
 from operator import contains
 from types import FunctionType
@@ -27,6 +29,11 @@ _FIX = (
     " imports the old file), convert {0} in a migration, or delete its data with dropOnce: [{0}]"
 )
 _FIX_IN_ROLLBACK = "Deploy the earlier code with the class as it is now, or roll back with --restore"
+_OLD_LAYOUT = (
+    "A migration must load the bytes into a class with the old layout, by overriding pickle.Unpickler.find_class."
+    " Loading them into the new class, as in pickle.dumps(pickle.loads(data)), fails or destroys the data"
+)
+_STATE_METHODS = ("__reduce_ex__", "__reduce__", "__getstate__")
 
 # The classes that this version does not fit, as after a rollback. Their bytes wait for a later version.
 _waiting: list[Stored] = []
@@ -103,6 +110,10 @@ def _stored_fields(cls: Any, blobs: list[Any], is_pickle: bool) -> tuple[dict[st
     fields = {name: default for name, default in fields_of(cls).items() if not name.startswith("__")}
     if order := _positional_fields(cls, is_pickle):
         return dict.fromkeys(order, ""), order, True
+    if is_pickle and _has_custom_state(cls) and (order := _field_order(cls)):
+        named = {id(one) for name in fields for one in _with_field(blobs, name, True)}
+        if not named.issuperset(map(id, blobs)):
+            return dict.fromkeys(order, ""), [*fields], True
     counts = {key: len(_with_field(blobs, key, is_pickle)) for name in fields for key in _keys_of(cls, name, is_pickle)}
     common = [key for key, count in counts.items() if count == len(blobs) or fields.get(key) == REQUIRED]
     return {key: "" for key, count in counts.items() if count}, common, False
@@ -112,7 +123,27 @@ def _positional_fields(cls: Any, is_pickle: bool) -> list[str]:
     """Returns the fields in their stored order, or none if they are stored by name."""
     if is_pickle and cls.__getstate__.__name__ == "_dataclass_getstate":
         return [field.name for field in dataclass_fields(cls)]
+    # Before version 22.2, attrs stores slots as a tuple.
+    if is_pickle and cls.__getstate__.__name__ == "slots_getstate" and "tuple" in cls.__getstate__.__code__.co_names:
+        return _field_order(cls)
     return [*fields_of(cls)] if issubclass(cls, tuple) else []
+
+
+def _has_custom_state(cls: Any) -> bool:
+    """Whether only the bytes tell if the fields are stored by position. Later versions of attrs read both layouts."""
+    return _has_own(cls, *_STATE_METHODS) or cls.__getstate__.__name__ == "slots_getstate"
+
+
+def _field_order(cls: Any) -> list[str]:
+    """Returns the fields in the order in which the author's pickling methods name them, or else in their declared order."""
+    fields = [name for name in fields_of(cls) if not name.startswith("__")]
+
+    def named_by(*methods: str) -> list[str]:
+        codes = [getattr(cls, one).__code__ for one in methods if _has_own(cls, one)]
+        return [*{name: None for code in codes for name in code.co_names if name in fields}]
+
+    declared = [one.name for one in getattr(cls, "__attrs_attrs__", ()) or dataclass_fields(cls)]
+    return named_by(*_STATE_METHODS) or declared or named_by("__init__") or fields
 
 
 def _value_of(member: Enum) -> str:
@@ -126,14 +157,18 @@ def _keys_of(cls: Any, name: str, is_pickle: bool) -> list[str]:
     return [name, *(one for one in getattr(alias, "choices", [alias]) if type(one) is str)]
 
 
+def _class_named(module: str, name: str) -> Any:
+    try:
+        cls = follow(importlib.import_module(module), name)
+    except ImportError:
+        return None
+    return cls if isinstance(cls, type) else None
+
+
 def _misfit(stored: Stored, is_rollback: bool) -> str:
     """Returns the end of a sentence about the class, or "" if the new code can read the bytes."""
     module, name, is_pickle, old, common, is_positional = stored
-    try:
-        cls: Any = follow(importlib.import_module(module), name)
-    except ImportError:
-        cls = None
-    if not isinstance(cls, type):
+    if (cls := _class_named(module, name)) is None:
         return "has no class of that name in that module"
     if any(old.values()):
         values = {key: _value_of(one) for key, one in getattr(cls, "__members__", {}).items()}
@@ -141,8 +176,11 @@ def _misfit(stored: Stored, is_rollback: bool) -> str:
         return next((f"lacks its member {key} with the value {old[key]}" for key in lost), "")
     fields = fields_of(cls)
     order = _positional_fields(cls, is_pickle)
+    if is_pickle and is_positional and not order and (_has_custom_state(cls) or _has_own(cls, "__setstate__")):
+        order = _field_order(cls)
+    advice = "" if is_rollback else f". {_OLD_LAYOUT}"
     if is_pickle and is_positional != bool(order) and not _has_own(cls, "__setstate__"):
-        return "changes whether it is a named tuple or a frozen dataclass with slots, whose fields are stored by position"
+        return f"changes whether its fields are stored by position, as in a named tuple or a frozen dataclass with slots{advice}"
     if is_positional and (order or [*fields])[: len(old)] != [*old]:
         return f"does not begin its fields with {', '.join(old)}. A migration must load them into a class with that order"
     keys = {field: _keys_of(cls, field, is_pickle) for field in fields}
@@ -163,9 +201,28 @@ def _has_own(cls: Any, *methods: str) -> bool:
 
 def _stays_unset(cls: Any, field: str) -> bool:
     """`pickle` runs no constructor, so only a class attribute or the author's own method can give a field its default."""
-    if field.startswith("__") or _has_own(cls, "__setstate__", "__getstate__", "__reduce__", "__getattr__"):
+    if field.startswith("__") or _has_own(cls, "__setstate__", "__getattr__", *_STATE_METHODS):
         return False
     return field in shapes[cls].slots or not any(field in vars(one) for one in cls.__mro__)
+
+
+@contextmanager
+def guarding_loads(found: list[Stored]) -> Iterator[None]:
+    """Surrounds the migrations. A generated `__setstate__` that expects a list would take the keys of a dict for the values."""
+    classes = [_class_named(*one[:2]) for one in found]
+    generated = [cls for cls in classes if cls and "__setstate__" in vars(cls) and not _has_own(cls, "__setstate__")]
+    originals = {cls: cls.__setstate__ for cls in generated if _positional_fields(cls, True)}
+    for cls, original in originals.items():
+        cls.__setstate__ = partialmethod(_set_positional_state, original)
+    yield
+    for cls, original in originals.items():
+        cls.__setstate__ = original
+
+
+def _set_positional_state(value: Any, original: FunctionType, state: Any) -> None:
+    if type(state) is dict:
+        raise TypeError(f"{type(value).__qualname__} reads its fields by position, but the bytes name them. {_OLD_LAYOUT}")
+    original(value, state)
 
 
 def refuse_misfits(
