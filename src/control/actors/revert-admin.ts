@@ -74,7 +74,7 @@ export class RevertAdmin implements ReplacementOperations {
     if (turn === undefined || (ifTurn !== undefined && turn !== ifTurn + 1)) {
       if (await prepared.isSourceDeleted()) throw deletedMeanwhile(request.origin);
       const { turns } = await actors.get(plain);
-      const text = `${plainAddress(address)} has changed since turn ${range.newestTurn}. It is at turn ${turns} now.`;
+      const text = `${plainAddress(address)} has changed since turn ${range.newestTurn}${turns === range.newestTurn ? ", or has moved to another node" : ""}. It is at turn ${turns} now.`;
       throw new CaxtonError("ACTOR_CHANGED", text);
     }
     if (turn - 1 !== range.newestTurn) {

@@ -35,6 +35,7 @@ import {
 } from "./items.ts";
 import type { Losses } from "./losses.ts";
 import type { Manifests } from "./manifests.ts";
+import { mayBeChanged } from "./mutable-rows.ts";
 import { fieldNoter } from "./missed-edits.ts";
 import type { Owners } from "./owners.ts";
 import { ParkedPackages } from "./parked-packages.ts";
@@ -77,6 +78,7 @@ export class Copier {
   readonly #strings = new Map<number, Word>();
   readonly #due: { readonly ref: Ref; readonly item: Item; readonly place: Place }[] = [];
   readonly #order: Ref[] = [];
+  readonly #areMutable = new Map<Ref, boolean>();
   readonly #arePrototypes = new Map<Ref, boolean>();
   #nesting = 0;
 
@@ -121,7 +123,8 @@ export class Copier {
     if (edits.isDefinition(number) || edits.within(number, "stored") === undefined)
       return own(pairs.of(number));
     // The value of a removed variable has no parent. A migration gets it as the row itself.
-    if (place.parent !== undefined && place.root.isWhole === true) return undefined;
+    if (place.parent !== undefined && place.root.isWhole === true && !this.#isLive(ref, place))
+      return undefined;
     writes.reattach(number, ref, row!);
     return this.#ofTopLevel(ref, number, place);
   }
@@ -163,7 +166,8 @@ export class Copier {
     // Nothing can tell a constant from its copy, except a comparison with `===`. A map or set would not find the constant by a copy.
     const isKey = (place.step as Slot | undefined)?.key === ref;
     const isCopied =
-      manifests.isRigid(number) || (isWhole && !isKey && !writes.leadsToChange(number));
+      manifests.isRigid(number) ||
+      (isWhole && !isKey && !writes.leadsToChange(number) && !this.#isLive(ref, place));
     if (isWhole && isCopied && place.root.isWhole !== true && !manifests.isRigid(number))
       this.keptCopies.getOrInsert(number, place);
     if (!isWhole || !isCopied)
@@ -174,6 +178,12 @@ export class Copier {
         home.root,
       );
     return isCopied ? undefined : counterpart;
+  }
+
+  /** Whether a timer or kept data may write through its reference to an initial object, or has to see such a write. */
+  #isLive(ref: Ref, { root }: Place): boolean {
+    if (root.isWhole === true && root.isTimer !== true) return false;
+    return this.#areMutable.getOrInsertComputed(ref, () => mayBeChanged(this.#sides, ref));
   }
 
   /** Whether a package has derived something from a constant, such as a validator from a schema. It is then a key, or a field of the result. */

@@ -12,14 +12,15 @@ import type {
 } from "acorn";
 import { fullAncestor } from "acorn-walk";
 import { AUTHOR } from "../heap/heap.ts";
-import { bundleOf, parseProgram } from "../heap/program-outline.ts";
+import { bundleOf, parseProgram, withoutNumber } from "../heap/program-outline.ts";
 import { declarationOf, dottedName, returnsIn } from "./expression-forms.ts";
 import { AWAIT_WRAPPER, isAssigned, keyName, nameOf } from "./node-names.ts";
+import { type Place, stepText, upFrom } from "./places.ts";
 import { sourcesOf } from "./sources.ts";
 
 const WRITING_METHOD = /^(set(\w+\d)?|fill|copyWithin|sort|reverse)$/;
 /** Functions that write to their first argument. */
-const WRITING_FUNCTION =
+export const WRITING_FUNCTION =
   /^((Reflect|Object)\.(set|assign|definePropert\w+)|Atomics\.(?!load$)\w+)$/;
 const COPYING_METHOD = /^(slice|filter|concat|flat|to[A-Z]\w+)$/;
 
@@ -30,23 +31,47 @@ const known = new WeakMap<Uint8Array, ReadonlySet<string>>();
 
 /** Parses the program again, so call it only for an edited buffer. */
 export function elementWritesOf(program: Uint8Array): ReadonlySet<string> {
-  return known.getOrInsertComputed(program, () => {
-    const [flows, written] = [new Map<string, (readonly string[])[]>(), new Set<string>()];
-    for (const statement of bundleOf(parseProgram(Buffer.from(program).toString()))) {
-      if (sourcesOf(program).fileAt(statement.start).origin !== AUTHOR) continue;
-      fullAncestor(statement, (node, _, way) => {
-        for (const [name, origins] of flowsIn(node, way)) flows.getOrInsert(name, []).push(origins);
-        if (node.type === "MemberExpression")
-          for (const name of writtenBy(node, way)) written.add(name);
-      });
+  return known.getOrInsertComputed(program, () => writesIn(program, writtenBy));
+}
+
+/** Returns the names that `targetsOf` finds, and all from which these may get their objects. */
+export function writesIn(program: Uint8Array, targetsOf: typeof writtenBy): ReadonlySet<string> {
+  const [flows, written] = [new Map<string, (readonly string[])[]>(), new Set<string>()];
+  for (const statement of bundleOf(parseProgram(Buffer.from(program).toString()))) {
+    if (sourcesOf(program).fileAt(statement.start).origin !== AUTHOR) continue;
+    fullAncestor(statement, (node, _, way) => {
+      for (const [name, origins] of flowsIn(node, way)) flows.getOrInsert(name, []).push(origins);
+      if (node.type === "MemberExpression")
+        for (const name of targetsOf(node, way)) written.add(name);
+    });
+  }
+  // The loop also visits the names that it adds.
+  for (const name of written) {
+    const ofWhole = name.endsWith("[]") ? flows.get(name.slice(0, -2))?.flat().map(partOf) : [];
+    for (const one of [...(flows.get(name)?.flat() ?? []), ...(ofWhole ?? [])]) written.add(one);
+  }
+  return written;
+}
+
+/** Whether a result of `writesIn` names the place, or a variable or field that contains it. */
+export function isAmong(place: Place, written: ReadonlySet<string>): boolean {
+  let isInside = false;
+  const has = (name: string): boolean =>
+    written.has(`${name}[]`) || (!isInside && written.has(name));
+  for (const { step, parent } of upFrom(place)) {
+    if (typeof step === "object" && step.kind === "cell") {
+      // A closure's variable has its name without the number that the bundler has appended.
+      const stems = written.values().map((one) => one.replace(/\[]$/, ""));
+      return stems.some((one) => withoutNumber(one) === withoutNumber(step.name) && has(one));
     }
-    // The loop also visits the names that it adds.
-    for (const name of written) {
-      const ofWhole = name.endsWith("[]") ? flows.get(name.slice(0, -2))?.flat().map(partOf) : [];
-      for (const one of [...(flows.get(name)?.flat() ?? []), ...(ofWhole ?? [])]) written.add(one);
+    if (typeof step === "object" && step.kind === "field") {
+      // A property of the global object is also used without its dot.
+      const isGlobal = parent?.parent === undefined && place.root.variable === undefined;
+      if (has(`.${step.name}`) || (isGlobal && has(step.name))) return true;
     }
-    return written;
-  });
+    isInside ||= stepText(step) !== "";
+  }
+  return has(place.root.variable?.identifier ?? "");
 }
 
 function writtenBy(member: MemberExpression, way: readonly AnyNode[]): string[] {
@@ -83,8 +108,12 @@ function flowsIn(node: AnyNode, way: readonly AnyNode[]): Flow[] {
     case "CallExpression":
     case "NewExpression": {
       const callee = node.type === "NewExpression" ? ".constructor" : originsOf(node.callee)[0];
+      const isTimer = /^set(Timeout|Interval)$/.test(callee ?? "");
       return node.arguments.flatMap((one, i): Flow[] => [
-        [`${callee} ${i}`, originsOf(one)],
+        [
+          isTimer ? `${originsOf(node.arguments[0])[0]} ${i - 2}` : `${callee} ${i}`,
+          originsOf(one),
+        ],
         // The argument may name a callback.
         ...originsOf(one).map((name): Flow => [`${name} 0`, callbackOrigins(node)]),
       ]);
@@ -140,7 +169,7 @@ function partOf(name: string): string {
 }
 
 /** Returns the names from which an expression may get its object. A view counts as a part of its buffer. */
-function originsOf(node: AnyNode | null | undefined, withReceiver = false): string[] {
+export function originsOf(node: AnyNode | null | undefined, withReceiver = false): string[] {
   switch (node?.type) {
     case "Identifier":
       return [node.name];

@@ -301,7 +301,7 @@ function flattenedIn(node: AnyNode): Sources["flattened"] {
 }
 
 /** Takes the way to a member. */
-function isChangedAt(way: readonly AnyNode[]): boolean {
+export function isChangedAt(way: readonly AnyNode[]): boolean {
   if (!isAssigned(way)) return false;
   if ((way.at(-1) as MemberExpression).object.type !== "ThisExpression") return true;
   const isLoop = (node: AnyNode | undefined): boolean =>

@@ -1,11 +1,9 @@
 /** A write that leaves the first bytes of a buffer as they were clears no mark. So each buffer that the author's functions write to counts as assigned. */
 import { AUTHOR } from "../heap/heap.ts";
-import { withoutNumber } from "../heap/program-outline.ts";
 import { CLASS, hasClass } from "../heap/quickjs-layout.ts";
-import { elementWritesOf } from "./element-writes.ts";
+import { elementWritesOf, isAmong } from "./element-writes.ts";
 import type { FirstState } from "./first-states.ts";
 import { BYTES, innerOf, type Ref } from "./items.ts";
-import { type Place, stepText, upFrom } from "./places.ts";
 import type { Sides } from "./sides.ts";
 
 const known = new WeakMap<FirstState, number[]>();
@@ -28,27 +26,6 @@ export function takeWrittenBuffers({ first, next, writes, pairs }: Sides): void 
     if ([number, ...views].some((one) => isAmong(writes.placeOf(one), written)))
       writes.force(number, BYTES);
   }
-}
-
-/** Whether a result of `elementWritesOf` names the place, or a variable or field that contains it. */
-function isAmong(place: Place, written: ReadonlySet<string>): boolean {
-  let isInside = false;
-  const has = (name: string): boolean =>
-    written.has(`${name}[]`) || (!isInside && written.has(name));
-  for (const { step, parent } of upFrom(place)) {
-    if (typeof step === "object" && step.kind === "cell") {
-      // A closure's variable has its name without the number that the bundler has appended.
-      const stems = written.values().map((one) => one.replace(/\[]$/, ""));
-      return stems.some((one) => withoutNumber(one) === withoutNumber(step.name) && has(one));
-    }
-    if (typeof step === "object" && step.kind === "field") {
-      // A property of the global object is also used without its dot.
-      const isGlobal = parent?.parent === undefined && place.root.variable === undefined;
-      if (has(`.${step.name}`) || (isGlobal && has(step.name))) return true;
-    }
-    isInside ||= stepText(step) !== "";
-  }
-  return has(place.root.variable?.identifier ?? "");
 }
 
 function bytesOf({ objects }: FirstState, buffer: Ref): string | undefined {

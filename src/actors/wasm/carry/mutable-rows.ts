@@ -1,0 +1,43 @@
+/** Guesses from the code whether handlers may change an initial object later. A stored reference to such an object must not become a copy. */
+import type { AnyNode, MemberExpression } from "acorn";
+import { dottedName } from "./expression-forms.ts";
+import { isAmong, originsOf, WRITING_FUNCTION, writesIn } from "./element-writes.ts";
+import type { Ref } from "./items.ts";
+import { nameOf } from "./node-names.ts";
+import { usesFrom } from "./reachable.ts";
+import type { Sides } from "./sides.ts";
+import { isChangedAt } from "./sources.ts";
+
+const MUTATING_METHOD = /^(push|pop|shift|unshift|splice|add|set|delete|clear)$/;
+/** Precedes the name of a field that is assigned in any object. */
+const ASSIGNED = "=";
+
+const known = new WeakMap<Uint8Array, ReadonlySet<string>>();
+
+/** Takes an object of the actor's top level. */
+export function mayBeChanged({ actor, first, next, writes }: Sides, ref: Ref): boolean {
+  const parts = [...usesFrom(actor, [ref]).keys()].filter((one) => !actor.isCode(one));
+  return [first, next].some(({ program }) => {
+    const written = known.getOrInsertComputed(program, () => writesIn(program, changedBy));
+    return parts.some((part) => {
+      const number = writes.numberOf(part);
+      return (
+        (number !== undefined && isAmong(writes.placeOf(number), written)) ||
+        actor.read(part).slots.some(({ name }) => written.has(ASSIGNED + name))
+      );
+    });
+  });
+}
+
+function changedBy(member: MemberExpression, way: readonly AnyNode[]): string[] {
+  const parent = way.at(-2)!;
+  const isOfMigration = way.some(
+    (one) => one.type === "VariableDeclarator" && nameOf(one.id) === "migrations",
+  );
+  if (isOfMigration || !way.some((one) => "params" in one)) return [];
+  if (isChangedAt(way) || (parent.type === "UnaryExpression" && parent.operator === "delete"))
+    return [ASSIGNED + nameOf(member), ...originsOf(member.object)];
+  if (parent.type !== "CallExpression" || parent.callee !== member) return [];
+  if (WRITING_FUNCTION.test(dottedName(member))) return originsOf(parent.arguments[0]);
+  return MUTATING_METHOD.test(nameOf(member)) ? originsOf(member.object) : [];
+}

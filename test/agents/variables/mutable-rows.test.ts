@@ -1,0 +1,39 @@
+/** A reference to an edited initial row becomes a copy only if no handler may change that row. */
+import { expect, test } from "vitest";
+import { migration, upgraded } from "./edited-programs.ts";
+import { shown } from "./versions.ts";
+
+const TOOLS = "const tools = { drill: { fee: «1|2», late: 0, notes: [] } };";
+
+test.for([
+  ["const t = tools.drill; setTimeout(() => t.late++, 9e6)", 1],
+  ["const t = tools.drill; setTimeout(() => t.notes.push(1), 9e6)", 1],
+  ["const t = tools.drill; setTimeout(() => Object.assign(t, { lost: 1 }), 9e6)", 1],
+  ["function lose(t) { t.lost = 1; } setTimeout(lose, 9e6, tools.drill)", 1],
+  ["const t = tools.drill; setTimeout(() => console.log(t.fee), 9e6)", 0],
+] as const)(
+  "an upgrade waits for a timer that may change an edited row, case %#",
+  async ([change, count]) => {
+    const actor = await upgraded([TOOLS, change, "0"]);
+    expect(actor.blockedTimers!.size).toBe(count);
+  },
+);
+
+test("a kept reference to a row that handlers may change stays that row", async () => {
+  const change =
+    "if (loans.length) loans.pop().tool.late++; else loans.push({ tool: tools.drill })";
+  const actor = await upgraded([`${TOOLS} const loans = [];`, change, "tools.drill"], {
+    keep: ["loans"],
+  });
+  expect(actor.report).toMatchObject({ lost: [], notes: [{ name: "tools" }] });
+  expect(shown(actor, "go")).toMatchObject({ fee: 1, late: 1 });
+});
+
+test("an earlier migration's write does not withhold the edit of a kept row", async () => {
+  const top = `${TOOLS} const loans = []; ${migration("x.tools.drill.fee *= 100")}`;
+  const actor = await upgraded(
+    [top, "loans.push(tools.drill)", "[loans[0].fee, tools.drill.fee]"],
+    { keep: ["loans"] },
+  );
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], [1, 2]]);
+});
