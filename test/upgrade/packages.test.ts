@@ -87,7 +87,6 @@ describe("a renamed state of xstate", () => {
   test.for(HOLDERS)(
     "can be migrated with select and the new definition, case %#",
     async (holder) => {
-      await expect(renamed(rebuilding(holder, "paid"))).rejects.toThrow("List machine in");
       const actor = await renamed(rebuilding(holder, "paid"), { drop: ["machine"] });
       const later = actor.upgrade(actor.code);
       expect([...actor.report!.lost, ...later.report!.lost]).toEqual([]);
@@ -97,7 +96,12 @@ describe("a renamed state of xstate", () => {
 
   test("is refused if a migration restores the old state", async () => {
     const upgrading = renamed(rebuilding(HOLDERS[0], "held"), { drop: ["machine"] });
-    await expect(upgrading).rejects.toThrow("does not fit");
+    await expect(upgrading).rejects.toThrow("its machine lacks");
+  });
+
+  test("is refused if a migration leaves the running machine as it is", async () => {
+    const source = `${running()} «|export const migrations = [{ name: "m", run(x) { x.order.id; } }];»`;
+    await expect(renamed(source, { drop: ["machine"] })).rejects.toThrow("its machine lacks");
   });
 
   test.for([STATES, `initial: "outer", states: { outer: { ${STATES} } }`])(

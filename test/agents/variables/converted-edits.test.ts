@@ -126,6 +126,6 @@ test("a migration may move a random initial value", async () => {
 });
 
 test("keep accepts a refused path alone", async () => {
-  const { report } = await converted(CASES, { keep: ["a[0].text", "c.price", "h.63"] });
+  const { report } = await converted(CASES, { keep: ["a[0].text", "c.price", "h.get(63)"] });
   expect(report!.lost.map(({ name }) => name)).toEqual(NAMES.filter((one) => !"ach".includes(one)));
 });

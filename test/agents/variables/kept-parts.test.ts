@@ -58,11 +58,12 @@ test.for([
   ["Object.freeze({ llm: { a: «1|2» } })", "s", { llm: { a: 1 } }],
   ["Object.freeze([{ id: 'x', a: «1|2» }])", "s", [{ id: "x", a: 1 }]],
   ["{ t: { old: «1|2», now: «1|2» } }", "s.t.now", { t: { old: 2, now: 1 } }],
+  ["new (class K { «was = 1|is = 2» })()", "s.is", { is: 1 }],
   ["{ «old: 1|now: 2» }", "s.now", { now: 1 }],
 ] as const)("a part of %s is kept", async ([first, part, expected]) => {
   const actor = await upgraded([`const s = ${first};`, "", "s"], {
     keep: [part],
-    renames: [rename("s.old", "s.now")],
+    renames: [rename("s.old", "s.now"), rename("K.was", "K.is")],
   });
   expect([actor.report!.lost, shown(actor)]).toEqual([[], expected]);
 });

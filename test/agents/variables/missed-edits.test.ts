@@ -160,3 +160,10 @@ test("a migration that empties one holder of a stored row does not permit its ed
   const kept = await upgraded(program, { keep: [lost[0]!.name] });
   expect([kept.report!.lost, shown(kept)]).toEqual([[], [51, 72]]);
 });
+
+test("a migration may copy stored rows and rebuild their edited table", async () => {
+  const code = migration("x.orders = x.orders.map((row) => ({ ...row })); x.P = { ...x.P }");
+  const top = `let P = { tea: { price: «51|72» } }, orders = []; «|${code}»`;
+  const actor = await upgraded([top, "orders.push(P.tea)", "[orders[0].price, P.tea.price]"]);
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], [51, 72]]);
+});

@@ -14,7 +14,7 @@ export interface KeptPart {
   readonly value: Held;
 }
 
-/** Returns only unwritten parts, because the others are kept anyway. `isFixed` tells the edited objects that can't take old values. */
+/** Returns only unwritten parts, because the others are kept anyway. `isFixed` is true for edited objects that can't take old values. */
 export function keptPartsOf(
   { actor, names, writes, pairs, report }: Sides,
   isFixed: (number: number) => boolean,
@@ -31,7 +31,10 @@ export function keptPartsOf(
     if (holder === undefined || names.isKept(place.root.key)) continue;
     if (pairs.of(holder) === 0 || isFixed(holder)) {
       if (place.parent !== undefined)
-        report.conflict(place, "is frozen or replaced by the edit, so it can only be kept whole");
+        report.conflict(
+          place,
+          "can only be kept whole, because it is frozen, or the edit replaces it",
+        );
       continue;
     }
     const now = writes.nowOf(holder);

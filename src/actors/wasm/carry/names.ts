@@ -13,6 +13,9 @@ export const ANY_OWNER = "*";
 
 type Named = Pick<TopVariable, "id" | "name">;
 
+/** A key in the path that a refusal shows: `[0]`, `["a-b"]` or `.get("a")`. */
+const KEY_STEP = /(?:\[|\.get\()"?([^"\])]*)"?[\])]/g;
+
 const dotted = (name: string): string => name.replaceAll(/\[(\d+)\]/g, ".$1");
 export const lastPart = (name: string): string => name.slice(name.lastIndexOf(".") + 1);
 /** Takes the ids of two variables, which begin with the paths of their files. */
@@ -48,7 +51,7 @@ export class Names {
     const renames = changes.renames.filter(({ from, to }) => isField(from) || !isField(to));
     this.changes = { ...changes, renames };
     this.keptPaths = (changes.keep ?? [])
-      .map(dotted)
+      .map((name) => name.replaceAll(KEY_STEP, ".$1"))
       .filter((name) => isField(name) && !name.startsWith(ANY_OWNER));
     this.#dropped = new Set(changes.drop.map(dotted));
     const all = [...this.#dropped, ...changes.renames.map(({ from }) => dotted(from))];
@@ -159,16 +162,16 @@ export class Names {
 
   /** Returns the path before and after the renames, with a dot at the end. */
   #pathsOf(place: Place): string[] {
-    const path = `${place.root.key}${stepNames(place)}.`;
-    const renamed = this.changes.renames.reduce((now, { from, to }) => {
-      const [old, name] = [dotted(from), lastPart(to)];
-      if (old.startsWith(ANY_OWNER)) return now.replaceAll(`.${lastPart(old)}.`, () => `.${name}.`);
-      if (!now.startsWith(`${old}.`)) return now;
-      return (
-        (isField(old) ? old.slice(0, -lastPart(old).length) + name : to) + now.slice(old.length)
-      );
-    }, path);
-    return [path, renamed];
+    const { key } = place.root;
+    const [steps, newKey] = [`${stepNames(place)}.`, this.renamed(key)];
+    const newSteps = this.changes.renames.reduce((now, { from, to }) => {
+      const [old, step] = [`${dotted(from)}.`, `.${lastPart(from)}.`];
+      // A place does not know the classes on its way, so the rename of a class's field applies to any object.
+      const applies =
+        /^[*A-Z]/.test(old) || [key, newKey].some((one) => (one + now).startsWith(old));
+      return isField(from) && applies ? now.replace(step, () => `.${lastPart(to)}.`) : now;
+    }, steps);
+    return [key + steps, newKey + steps, newKey + newSteps];
   }
 
   /** Whether a line of the manifests may be about a field of this name. */

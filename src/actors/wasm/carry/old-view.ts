@@ -3,7 +3,6 @@ import { AUTHOR } from "../heap/heap.ts";
 import { CLASS, IS_EXTENSIBLE } from "../heap/quickjs-layout.ts";
 import { holdsNoData } from "../upgrade-check/known-caches.ts";
 import { addressOf, failUpgrade, own, type Word } from "./builder.ts";
-import { definitionsOf } from "./definitions.ts";
 import type { Edit } from "./edits.ts";
 import {
   CONTAINERS,
@@ -28,6 +27,7 @@ import { pathOf, type Place, placeIn } from "./places.ts";
 import { variableOf } from "./report.ts";
 import type { Sides } from "./sides.ts";
 import { newKeyOf, removeSlot, writeBytes } from "./slot-changes.ts";
+import { droppedMachinePartsOf } from "./state-machines.ts";
 import { deletedIds } from "./tombstone-record.ts";
 import { HEAD } from "./writes.ts";
 
@@ -63,7 +63,7 @@ export class OldView {
   readonly #keptSlots = new Set<string>();
   /** The numbers of the frozen objects that were copied. */
   readonly #copied = new Set<number>();
-  #droppedDefinitions: ReadonlySet<number> | undefined;
+  #droppedMachineParts: ReadonlySet<number> | undefined;
   #named: ReadonlySet<Held> | undefined;
 
   constructor(sides: Sides, parts: PlacerParts) {
@@ -158,12 +158,8 @@ export class OldView {
   }
 
   #visit(number: number): void {
-    this.#droppedDefinitions ??= new Set(
-      definitionsOf(this.#sides, (name) => this.#sides.names.isDropped(name)).flatMap(
-        ({ numbers }) => numbers,
-      ),
-    );
-    if (this.#droppedDefinitions.has(number)) return;
+    this.#droppedMachineParts ??= droppedMachinePartsOf(this.#sides);
+    if (this.#droppedMachineParts.has(number)) return;
     if (this.#sides.pairs.of(number) !== 0 && !this.#seen.has(number)) this.#due.push(number);
     this.#seen.add(number);
   }

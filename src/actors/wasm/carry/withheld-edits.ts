@@ -3,7 +3,6 @@ import { AUTHOR } from "../heap/heap.ts";
 import { addressOf, failUpgrade, own, refOf, type Word } from "./builder.ts";
 import { type ControlResult, ControlRun } from "./control-run.ts";
 import { ConvertedEdits, type Deviation } from "./converted-edits.ts";
-import { requireNewDefinitions } from "./definitions.ts";
 import { FilledCopies } from "./filled-copies.ts";
 import { cellsIn, type Held, IS_CELL, type Ref, refsOf } from "./items.ts";
 import { refuseConvertedOriginals } from "./kept-copies.ts";
@@ -20,6 +19,7 @@ import type { Conflict } from "./report.ts";
 import type { TopVariable } from "./scopes.ts";
 import { Settling } from "./settling.ts";
 import type { Sides } from "./sides.ts";
+import { requireKnownStates } from "./state-machines.ts";
 import type { OldVariable } from "./variables.ts";
 
 const MISSED =
@@ -154,6 +154,17 @@ export class WithheldEdits {
         .values()
         .map(({ target, edit }) => [addressOf(target), edit.fresh]),
     );
+    // A table or index that a migration has rebuilt may have the references of its initial value.
+    for (const { cell } of ownVariablesOf(next.objects)) {
+      const [now, fresh] = [live.cellValue(cell), next.objects.cellValue(cell)];
+      if (
+        typeof now === "number" &&
+        typeof fresh === "number" &&
+        now !== fresh &&
+        this.#isMade(now)
+      )
+        copies.set(now, next.objects.read(fresh));
+    }
     // The old top level has made the references that migrations see instead of the edit.
     const restored = new Map(
       this.#parts.oldView.withheld
@@ -354,11 +365,12 @@ export class WithheldEdits {
     ];
     this.#giveBack(cells, this.#stillReferenced(bindings, checksNames), code);
     const uses = usesFrom(settling.live, cells);
-    const made = [...uses.keys()].filter(
-      (ref) => !next.index.numbers.has(ref) && this.#isMade(ref),
-    );
     if (checksNames)
-      requireNewDefinitions(this.#sides, settling.live, made, this.#parts.oldView.withheld);
+      requireKnownStates(
+        settling.live,
+        uses.keys(),
+        (ref) => !next.index.numbers.has(ref) && this.#isMade(ref),
+      );
     const migrated: [key: string, cell: Ref, was: Ref | undefined][] = [];
     for (const { old, successor, cell, isDeleted } of bindings) {
       if (cell === undefined || successor === undefined) continue;
