@@ -184,6 +184,18 @@ test("a __getstate__ that names its fields lets them change their order", () => 
   expect(refusal(actorAfter(old, "saved.append(pickle.dumps(Note(1, 2)))"), next)).toBe("");
 });
 
+test("a __getstate__ may name private fields without their underscore", () => {
+  const [old, next] = versions(
+    program(`class Note:
+ def __init__(self, memo«|, tag=''»): self._memo = memo«|; self._tag = tag»
+ def __getstate__(self): return {«|'tag': self._tag, »'memo': self._memo}
+ def __setstate__(self, state): self.__init__(**state)`),
+  );
+  const actor = actorAfter(old, STORE);
+  expect(refusal(actor, next)).toBe("");
+  expect(actor.run(`vars(${LOAD}[0])`)).toBe("{'_memo': 'tea', '_tag': ''}");
+});
+
 test("a migration can't load named fields into a class that reads them by position", () => {
   const [old, next] = versions(
     program(`@dataclass(frozen=True«|, slots=True»)\nclass Note: memo: str

@@ -45,6 +45,51 @@ test.for([
   expect(actor.run("s")).toBe(kept);
 });
 
+// prettier-ignore
+test.for([
+  ["T = $; s = {'t': T}", "s.t.fee", "s['t']", "T"],
+  ["T = {'std': $}; s = T['std']", "s.fee", "s", "T['std']"],
+  ["T = [$]; s = T[0]", "s.fee", "s", "T[0]"],
+  ["T = Box(**$); s = T", "s.fee", "vars(s)", "vars(T)"],
+] as const)("keep shields a part of a shared object: %s", ([top, name, alias, home]) => {
+  const [old, next] = versions(BOX + top.replace("$", "{'id': 'a', 'fee': «1|2», 'x': «1|2», 'n': 0}"));
+  for (const n of [0, 1]) {
+    const actor = actorAfter(old, `if ${n}: ${alias}['n'] += 1`);
+    expect(actor.upgrade(next, { keep: [name] })).toMatchObject(FINE);
+    expect(actor.upgrade(`${next}\nmore = 1`).lost).toEqual([]);
+    expect(actor.run(`${alias}, ${alias} is ${home}`)).toBe(`({'id': 'a', 'fee': 1, 'x': 2, 'n': ${n}}, True)`);
+  }
+});
+
+test("a kept part is refused if the edit points its variable at another object", () => {
+  for (const value of ["«A|B»", "«A|{'fee': 2}»", "«{'fee': 1}|B»"]) {
+    const [old, next] = versions(`A, B = {'fee': 1}, {'fee': 2}; s = ${value}`);
+    const actor = actorAfter(old);
+    expect(names(actor.upgrade(next, { keep: ["s.fee"] }))).toEqual(["s"]);
+    expect(actor.upgrade(next, { keep: ["s.fee", "s"] }).lost).toEqual([]);
+    expect(actor.run("s, B")).toBe("({'fee': 1}, {'fee': 2})");
+  }
+});
+
+test.for([
+  ["T", "T", "1, 1"],
+  ["R", "T", "1, 1"],
+  ["agent.py:T", "T", "1, 1"],
+  ["T", "agent.py:T", "1, 1"],
+  ["T.old", "T", "1, 2"],
+  ['T["z"]', "T", "2, 1"],
+  ["other.py:T", "agent.py:T", "2, 2"],
+] as const)(
+  "keep accepts the old and the new name: %s with a rename of %s",
+  ([name, from, kept]) => {
+    const [old, next] = versions("«T|R» = {«'old': 1|'now': 2», 'z': «1|2»}");
+    const actor = actorAfter(old);
+    const renames = [...rename(from, "R").renames, ...rename("R.old", "R.now").renames];
+    expect(actor.upgrade(next, { keep: [name], renames })).toMatchObject(FINE);
+    expect(actor.run("R['now'], R['z']")).toBe(`(${kept})`);
+  },
+);
+
 test("keep shields a part of a replaced value", () => {
   const [old, next] = versions("state = {'items': [2, «3|4»]«|, 'n': 2»}");
   const actor = actorAfter(old, "global state; state = {'items': [3, 2]}");

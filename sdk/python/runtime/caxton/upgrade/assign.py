@@ -52,11 +52,13 @@ class Assignment:
     ) -> None:
         self._drop: list[str] = request.get("drop", [])
         self._keep: list[str] = request.get("keep", [])
+        self._renames: list[dict[str, Any]] = request.get("renames", [])
         self._caches: list[str] = request.get("caches", [])
         self._is_rollback: bool = request.get("isRollback", False)
         self._old = old | {key: Old() for key in values if key not in old}
         self._values = values
         self._kept_parts: dict[str, Any] = {}
+        self._kept_slots: set[tuple[int, str]] = set()
         self._base = base
         self._classes = classes
         self._report = report
@@ -84,10 +86,13 @@ class Assignment:
                 values.pop(key, None)
         if self._keep:
             # Few actors need this module, so it is not in the initial memory.
-            from .kept_parts import kept_parts
+            from .kept_parts import kept_names, kept_parts
 
-            self._kept_parts = dict(kept_parts(self._keep, old, values))
-            self._keep = [*self._keep, *self._kept_parts]
+            names = kept_names(self._keep, self._renames)
+            for name, value, slot in kept_parts(names, old, values):
+                self._kept_parts[name] = value
+                self._kept_slots.add(slot)
+            self._keep = [*self._keep, *names, *self._kept_parts]
         changed = {key for key in values if old[key].has_data(values[key], self._base)}
         targets = self._find_targets(changed)
         for key in targets:
@@ -213,6 +218,7 @@ class Assignment:
     def _merge(self, targets: dict[str, Variable], replaced: Container[int], stale: Container[str]) -> Merge:
         merge = Merge(self._base, self._caches, replaced, stale)
         merge.kept_parts = tuple(f"{name}." for name in self._kept_parts)
+        merge.kept_slots = self._kept_slots
         merge.pinned = self._pinned()
         if self._base.inputs:
             self._base.inputs.targets = targets

@@ -111,6 +111,8 @@ class Merge:
         self.pinned: Container[int] = ()
         # The parts of variables that `keep` names, each with a final dot, as in `state.items.`.
         self.kept_parts: tuple[str, ...] = ()
+        # The same parts as the id of the holder and a step such as `.items`, because a shared holder has several paths.
+        self.kept_slots: Container[tuple[int, str]] = ()
         # The parked variables that return to the version they come from. Their references follow its first objects unchecked.
         self.restored: Container[str] = ()
         # The edited first objects that parked data keeps as copies, each with the new code's object that it stands for.
@@ -140,6 +142,9 @@ class Merge:
 
     def is_kept(self, place: Place) -> bool:
         return place.is_kept or (bool(self.kept_parts) and f"{name_of(place.path)}.".startswith(self.kept_parts))
+
+    def _is_kept_slot(self, pair: Pair, step: str) -> bool:
+        return (id(pair.ours), name_of(step)) in self.kept_slots or self.is_kept(pair.place.at(step))
 
     def _refuse_stale_alias(self, ours: Any, base: Any, theirs: Any, place: Place) -> None:
         is_made = fits(ours, theirs) and id(ours) not in self.base.objects and self.is_from_migration(ours, place)
@@ -328,6 +333,9 @@ class Merge:
 
     def _settle(self, ours: Any, theirs: Any, place: Place, keep: Callable[[], None] | None) -> None:
         """Decides about a first object that the new code does not have in its slot."""
+        for part in self.kept_parts if not place.is_kept else ():
+            if part.startswith(f"{name_of(place.path)}.") and fits(ours, theirs) and self.base.is_edited(ours, theirs):
+                self.missed_edits.append((place, "is another object in the new code, so keep can't shield only a part of it"))
         if id(ours) in self.moved:
             if fits(ours, theirs) and id(theirs) not in self._claimed and not self.base.same(ours, ours):
                 self.conflicts.append(("changed", place, " has data, and the new code no longer shares it with another place"))
@@ -491,7 +499,8 @@ class Merge:
         gained = [key for key in theirs if key not in base and read(key) is ABSENT]
         for key, first in (dict.fromkeys(theirs, ABSENT) | base).items():
             value = read(key)
-            if self.kept_parts and value is not ABSENT and not place.is_kept and self.is_kept(part := place.at(step(key))):
+            if self.kept_parts and value is not ABSENT and not place.is_kept and self._is_kept_slot(pair, step(key)):
+                part = place.at(step(key))
                 part.is_kept = part.is_whole = True
                 self._keep(slots, key, value, first, theirs.get(key, ABSENT), part, pair)
                 continue
@@ -545,7 +554,7 @@ class Merge:
             self._order(pair, [*base])
             # A kept key that the edit removes would otherwise move behind all first keys.
             for at, key in enumerate(islice(dict.keys(pair.ours), pair.head)) if self.kept_parts else ():
-                if key not in theirs and self.is_kept(pair.place.at(entry_step(key))):
+                if key not in theirs and self._is_kept_slot(pair, entry_step(key)):
                     pair.head = at
                     break
 

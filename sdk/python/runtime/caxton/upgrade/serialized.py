@@ -111,7 +111,9 @@ def _stored_fields(cls: Any, blobs: list[Any], is_pickle: bool) -> tuple[dict[st
     if order := _positional_fields(cls, is_pickle):
         return dict.fromkeys(order, ""), order, True
     if is_pickle and _has_custom_state(cls) and (order := _field_order(cls)):
-        named = {id(one) for name in fields for one in _with_field(blobs, name, True)}
+        # A dict often has the field `_memo` under the key "memo".
+        keys = {*fields, *(name.lstrip("_") or name for name in fields)}
+        named = {id(one) for key in keys for one in _with_field(blobs, key, True)}
         if not named.issuperset(map(id, blobs)):
             return dict.fromkeys(order, ""), [*fields], True
     counts = {key: len(_with_field(blobs, key, is_pickle)) for name in fields for key in _keys_of(cls, name, is_pickle)}
