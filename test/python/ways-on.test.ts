@@ -61,6 +61,24 @@ test.for([
   }
 });
 
+test.for([
+  ["T = {'std': $}; s = T['std']", "T['std']", "s"],
+  ["s = $; T = {'std': s}", "T['std']", "s"],
+  ["T = [$]; s = {'now': T[0]}", "T[0]", "s['now']"],
+] as const)(
+  "a kept table still shares a row that handlers change, case %#",
+  ([top, home, alias]) => {
+    const row = "{'id': 'a', 'fee': «1|2», 'n': 0}";
+    const [old, next] = versions(`${top.replace("$", row)}\ndef count(): ${alias}['n'] += 1`);
+    for (const n of [0, 1]) {
+      const actor = actorAfter(old, `if ${n}: count()`);
+      expect(actor.upgrade(next, { keep: ["T"] }).lost).toEqual([]);
+      expect(actor.upgrade(`${next}\nmore = 1`).lost).toEqual([]);
+      expect(actor.run(`count() or ${home}`)).toBe(`{'id': 'a', 'fee': 1, 'n': ${n + 1}}`);
+    }
+  },
+);
+
 test("a kept part is refused if the edit points its variable at another object", () => {
   for (const value of ["«A|B»", "«A|{'fee': 2}»", "«{'fee': 1}|B»"]) {
     const [old, next] = versions(`A, B = {'fee': 1}, {'fee': 2}; s = ${value}`);

@@ -45,6 +45,7 @@ test.for([
 
 test.for([
   ["class «Cart|Basket» {} const one = new Map();", "one.set(«Cart|Basket».name + '/1', 1)"],
+  ["class «Cart|Basket» {} const one = [];", "one.push({ type: «Cart|Basket».name })"],
   [
     "const TOOLS = { «gogo|run»: 1 }, one = [];",
     "one.push(m.text + m.text); console.log(one.map((name) => TOOLS[name]).join())",

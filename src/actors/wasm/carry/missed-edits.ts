@@ -23,7 +23,7 @@ export function noteFirstUse({ first, next, report }: Sides, place: Place, part 
   // A drop would only lose the id of the old timer.
   const way = old.includes("setInterval")
     ? ", or after dropOnce, which leaves the old interval running. To replace the interval, export importTimers"
-    : ", or after dropOnce";
+    : ", or after dropOnce. If the value has data, update it in a migration instead";
   report.note(
     variableOf(place),
     `the code that has set ${pathOf(place)}${part} on its first use is edited, and runs again only in new actors${part ? "" : way}`,

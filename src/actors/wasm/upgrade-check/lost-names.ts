@@ -43,6 +43,11 @@ const QUOTED_KEY = /(?<=(?:^|[{,])\s{0,80}["'])([^"'\\\n]{1,60})["']:/gm;
 
 /** `addNode("name"`, and `add_node(name)` for a function of that name. */
 const NODE = /\.add(?:Node|_node)\(\s*["']?([\w-]+)/g;
+/** `name: list[str]` in a class. The second group is missing for unions and all other types. */
+const ANNOTATED = new RegExp(
+  String.raw`^[ \t]+(${WORD}): (?:(str|int|float|list|dict)\b(?![^=\n]*\|))?`,
+  "gm",
+);
 /** The channel by which LangGraph notes that a node is due. */
 const TO_NODE = "branch:to:";
 
@@ -141,6 +146,19 @@ function replacedNames(old: string, next: string, added: readonly string[]): str
   );
 }
 
+/** Finds the fields of Python classes whose type changes between a string, a number, a list and a dict. */
+function retypedFields(old: string, next: string): string[] {
+  const [before, after] = [old, next].map((source) =>
+    Map.groupBy(source.matchAll(ANNOTATED), ([, name]) => name!),
+  );
+  const typesOf = (fields: readonly RegExpExecArray[] = []): Set<string> =>
+    new Set(fields.map(([, , type]) => type?.replace("float", "int") ?? ""));
+  return [...before!.keys()].filter((name) => {
+    const [was, is] = [typesOf(before!.get(name)), typesOf(after!.get(name))];
+    return is.size > 0 && !was.has("") && !is.has("") && was.isDisjointFrom(is);
+  });
+}
+
 const nameOf = ({ parent, step, variable }: Place): string =>
   parent ? nameOfKey(String(step)) : variable.name;
 
@@ -158,7 +176,7 @@ export class LostNames {
   readonly #unused: ReadonlySet<string>;
   /** The functions and classes that the new code lacks, if both versions read such names. */
   readonly #definitions: ReadonlySet<string>;
-  /** The lost keys of a state of LangGraph, and the channels of lost nodes. */
+  /** The lost or retyped keys of a state of LangGraph, and the channels of lost nodes. */
   readonly #channels: ReadonlySet<string>;
   /** The objects whose keys the new code computes. Empty if it has a new name, because a key may have got that. */
   readonly #keyed: ReadonlySet<string>;
@@ -200,7 +218,11 @@ export class LostNames {
     // A thread waits at a node only if its graph can be interrupted.
     const nodes = /interrupt/i.test(old) ? keys(NODE, old).difference(keys(NODE)) : [];
     const goneNodes = [...nodes].filter((name) => !isQuoted(name));
-    this.#channels = new Set([...this.#fields, ...goneNodes.map((name) => TO_NODE + name)]);
+    this.#channels = new Set([
+      ...this.#fields,
+      ...retypedFields(old, next),
+      ...goneNodes.map((name) => TO_NODE + name),
+    ]);
     const inlined = lostValues(withConstants(old), isQuoted).filter(([name]) => !STAMP.test(name));
     this.#values = new Set(
       [...lostValues(old, isQuoted), ...inlined].map((pair) => pair.join(" ")),
@@ -258,6 +280,7 @@ export class LostNames {
     const text = value.value as string;
     return (
       (this.#lookedUp[kind].has(name) && (this.#unused.has(text) || this.#definitions.has(text))) ||
+      (this.#definitions.has(text) && /^[A-Z]/.test(text)) ||
       (this.#values.size > 0 && this.#values.has(`${name} ${text}`))
     );
   }

@@ -51,7 +51,7 @@ const PROBLEMS = {
   unknown:
     "has a value or key that the old code has tested for, looked up or taken from the name of a class or function, and that the new code lacks",
   channel:
-    "has a checkpoint with a key of the state, or a node, that the new code lacks. Leave an old key in the state and read both. Leave an old node until no thread waits for it, and then list the variable in spec.upgrade.keep",
+    "has a checkpoint with a key of the state, or a node, that the new code lacks or gives another type. Leave an old key in the state and read both. Leave an old node until no thread waits for it, and then list the variable in spec.upgrade.keep",
 };
 
 export interface CheckedUpgrade extends Omit<Sides, "declared"> {

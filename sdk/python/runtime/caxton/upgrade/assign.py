@@ -19,7 +19,6 @@ from .inner import caches, namespaces
 from .keys import last_name, name_of
 from .memos import AGAIN, ORDER, STALE
 from .merge import INDIVISIBLE, LEFT_TO_CHECK, MISSED, Merge
-from .mutations import changed_names, may_be_changed, names_in
 from .old import Old
 from .packages import is_known
 from .pairs import Pair, Place, Slots
@@ -29,13 +28,13 @@ from .report import Report
 from .retyped import misfit_of_global
 from .row_numbers import RowEdits
 from .semaphores import apply_counts
-from .shapes import ABSENT, COMPOSITE, MAPPING, NAMED, SET, is_immutable, items_of, shapes
+from .shapes import ABSENT, COMPOSITE, MAPPING, NAMED, is_immutable, items_of, shapes
 from .shared_dicts import share_again
 from .successors import ANY_CLASS, ANY_FUNCTION, guess_new_field, guess_successor, has_only_new_constants, may_have_successor
 from .survey import Losses, Survey
 from .targets import Field, Targets, is_made_on_demand, names_of
 from .variable import Variable, idle, package_in, plain_name
-from .written import Slot, find_written, names_for
+from .written import find_written
 
 if TYPE_CHECKING:
     from .side_effects import Effects
@@ -219,7 +218,12 @@ class Assignment:
         merge = Merge(self._base, self._caches, replaced, stale)
         merge.kept_parts = tuple(f"{name}." for name in self._kept_parts)
         merge.kept_slots = self._kept_slots
-        merge.pinned = self._pinned()
+        if self._keep:
+            from .kept_parts import pinned_objects
+
+            kept = self._kept_parts | {key: value for key, value in self._values.items() if self._is_named(key, self._keep)}
+            firsts = {key: self._old[key].base for key in self._values}
+            merge.pinned = pinned_objects(self._base, kept, firsts, self._first_objects())
         if self._base.inputs:
             self._base.inputs.targets = targets
         for key, target in targets.items():
@@ -262,35 +266,6 @@ class Assignment:
             if merge.removed and not package_in(key):
                 rows += find_removed(merge, targets[key], self._old[key].base)
         return rows
-
-    def _pinned(self) -> set[int]:
-        """Returns the ids of the first objects that kept variables refer to, and that handlers may change through them.
-
-        These are the values of the variables themselves, the objects of variables with data, and rows that the code changes."""
-        kept = self._kept_parts | {key: value for key, value in self._values.items() if self._is_named(key, self._keep)}
-        if not kept:
-            return set()
-        stored: dict[int, set[str]] = {}
-        # A dict or set would not find the constant by a copy.
-        keys: set[int] = set()
-
-        def note(slot: Slot) -> str:
-            key = slot.value if shapes[type(slot.holder)].kind == SET else slot.key
-            if id(key) in self._base.objects:
-                keys.add(id(key))
-            if id(slot.value) in self._base.objects:
-                stored.setdefault(id(slot.value), set()).update(names_for(slot))
-            return ""
-
-        for key, value in kept.items():
-            find_written(self._base, key, value, value, note)
-        firsts = {key: self._old[key].base for key in self._values}
-        with_data = {key: first for key, first in firsts.items() if not self._base.same(first, first)}
-        changed = changed_names()
-        rows = ((value, path) for value, _, path in self._first_objects() if id(value) in stored)
-        live = {id(value) for value, path in rows if may_be_changed(value, stored[id(value)] | names_in(path), changed)}
-        live.update(id(value) for value, _, _ in first_objects(self._base, with_data))
-        return (stored.keys() & live) | keys | {*map(id, kept.values())}
 
     def _first_objects(self) -> Iterator[tuple[Any, str, str]]:
         return first_objects(self._base, {key: old.base for key, old in self._old.items() if not old.is_imported})

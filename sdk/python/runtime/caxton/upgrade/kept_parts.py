@@ -1,13 +1,17 @@
-"""Finds the parts of variables that `keep` names, such as `state.items` or `state["items"][0]`."""
+"""Finds the parts of variables that `keep` names, and the shared objects that it shields with them."""
 
 from collections.abc import Iterator
 from itertools import product
 from typing import Any
 
+from .compare import Base
+from .constants import first_objects
 from .keys import name_of, without_file
+from .mutations import changed_names, may_be_changed, names_in
 from .old import Old
-from .shapes import ABSENT, MAPPING, SEQUENCE, shapes
+from .shapes import ABSENT, MAPPING, SEQUENCE, SET, shapes
 from .targets import field_in
+from .written import Slot, find_written, names_for
 
 
 def kept_names(keep: list[str], renames: list[dict[str, Any]]) -> list[str]:
@@ -38,3 +42,34 @@ def kept_parts(keep: list[str], old: dict[str, Old], values: dict[str, Any]) -> 
             is_numbered = field is ABSENT and shape.kind == MAPPING and step.isdecimal()
             key, value = f"{key}.{step}", dict.get(value, int(step), ABSENT) if is_numbered else field
         yield key, value, slot
+
+
+def pinned_objects(base: Base, kept: dict[str, Any], firsts: dict[str, Any], homes: Iterator[tuple[Any, str, str]]) -> set[int]:
+    """Returns the ids of the first objects that kept variables refer to, and that handlers may change through them.
+
+    These are the values of the variables themselves, the objects of variables with data, and rows that the code changes."""
+    if not kept:
+        return set()
+    stored: dict[int, set[str]] = {}
+    # A dict or set would not find the constant by a copy.
+    keys: set[int] = set()
+
+    def note(slot: Slot) -> str:
+        key = slot.value if shapes[type(slot.holder)].kind == SET else slot.key
+        if id(key) in base.objects:
+            keys.add(id(key))
+        if id(slot.value) in base.objects:
+            stored.setdefault(id(slot.value), set()).update(names_for(slot))
+        return ""
+
+    for key, value in kept.items():
+        find_written(base, key, value, value, note)
+    # The top level may share a part of a kept value with another variable.
+    for value, _, path in first_objects(base, kept):
+        stored.setdefault(id(value), names_in(path))
+    with_data = {key: first for key, first in firsts.items() if not base.same(first, first)}
+    changed = changed_names()
+    rows = ((value, path) for value, _, path in homes if id(value) in stored)
+    live = {id(value) for value, path in rows if may_be_changed(value, stored[id(value)] | names_in(path), changed)}
+    live.update(id(value) for value, _, _ in first_objects(base, with_data))
+    return (stored.keys() & live) | keys | {*map(id, kept.values())}
