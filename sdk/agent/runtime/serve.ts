@@ -34,6 +34,7 @@ import { withBody } from "./large-bodies.ts";
 import { IncomingMessage } from "./message.ts";
 import { type App, nodeHeader, type Room, web } from "./requests.ts";
 import { TerminalError } from "./terminal-error.ts";
+import { timersFrom, timersText } from "./timer-list.ts";
 import { migrationsOf, started } from "./variables/program.ts";
 import type { Instructions } from "./variables/report.ts";
 import { loadExporting, loadImporting } from "./variables/resident.ts";
@@ -135,7 +136,7 @@ function importCarried(agent: AgentModule, request: Uint8Array): Uint8Array {
     if (instructions.kind === "variables") {
       const { timers, lastTimer } = importVariables(migrationsOf(agent.migrations), report);
       skipTimerIds(lastTimer);
-      agent.importTimers?.(stateFrom(timers) as SetTimer[]);
+      agent.importTimers?.(timersFrom(timers));
       return;
     }
     const { state, timers } = unpacked(readWhole());
@@ -160,21 +161,12 @@ function packed(state: unknown): Uint8Array {
   return bytes;
 }
 
-function timersText(timers: readonly SetTimer[]): string {
-  try {
-    return stateText(timers);
-  } catch {
-    // Packages may pass arguments that contain themselves. No new version can use these.
-    return stateText(timers.map((timer) => ({ ...timer, args: [] })));
-  }
-}
-
 function unpacked(bytes: Uint8Array): { state: unknown; timers: readonly SetTimer[] } {
   const view = new DataView(bytes.buffer, bytes.byteOffset);
   const contentAt = HEADER_BYTES + view.getUint32(1, true);
   const content = bytes.subarray(contentAt);
   const text = host.decode(bytes.subarray(HEADER_BYTES, contentAt));
-  const timers = stateFrom(text) as (SetTimer & { lastId?: number })[];
+  const timers = timersFrom(text) as (SetTimer & { lastId?: number })[];
   // The message of an old timer may still be in the mailbox. It would fire a new timer with the same id.
   skipTimerIds(timers[0]?.lastId);
   for (const timer of timers) delete timer.lastId;

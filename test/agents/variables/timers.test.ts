@@ -1,7 +1,7 @@
 /** An upgrade passes on the timers that an actor has, and no others. */
 import { expect, test } from "vitest";
-import { filesOf, migration, upgraded } from "./edited-programs.ts";
-import { agent, build, changed, type Running, shown, upgrade } from "./versions.ts";
+import { filesOf, migration, type Program, upgraded } from "./edited-programs.ts";
+import { agent, build, CARRIERS, changed, type Running, shown, upgrade } from "./versions.ts";
 
 /** Returns the delays of the timers that the next turn sets. */
 function delaysOf({ solo }: Running): number[] {
@@ -217,3 +217,26 @@ test.for([
   ]);
   expect(delaysOf(actor)).toEqual(delays);
 });
+
+const withImport = (read: string): Program => [
+  `let got; function remind() {}
+  export function importTimers(timers) { got = timers.map(({ args }) => ${read}); }`,
+  `const loop = { wait: new Promise(() => {}) }; loop.self = loop; setTimeout(remind, 9e6, "ann", loop); setTimeout(remind, 9e6, "bob")`,
+  "got ?? 0",
+];
+
+test.for(CARRIERS)(
+  "importTimers gets the other arguments if one can't be carried, by the %s",
+  async (kind) => {
+    expect(shown(await upgraded(withImport("args[0]"), { kind }))).toEqual(["ann", "bob"]);
+  },
+);
+
+test.for(CARRIERS)(
+  "an upgrade fails if importTimers reads an argument that can't be carried, by the %s",
+  async (kind) => {
+    await expect(upgraded(withImport("[...args]"), { kind })).rejects.toThrow(
+      /importTimers reads.*args\[1\]/,
+    );
+  },
+);

@@ -11,15 +11,16 @@ import { AUTHOR } from "../heap/heap.ts";
 import { PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
 import { own, UNDEFINED, type Word } from "./builder.ts";
 import { endedAmong } from "./ended-timers.ts";
-import { type Held, type Plain, type Ref, refsOf } from "./items.ts";
+import { type Plain, type Ref, refsOf } from "./items.ts";
 import type { PlacerParts } from "./placer.ts";
+import { type Place, placeIn } from "./places.ts";
 import { agentModule, runtimeCell, type Sides } from "./sides.ts";
 import { movedArgument } from "./stored-arguments.ts";
 import { callbackOf, scheduleOf, type Timer, timersIn, valuesOf } from "./runtime-timers.ts";
 
 const SET_DUE = "(set, dueMs) => { set.sinceMs = dueMs - set.delayMs; }";
-const IMPORT = `(exports, sets, hasArgs) => exports.importTimers(sets.map(({ name, args, everyMs, delayMs, sinceMs }) =>
-  ({ name, args: hasArgs ? args : [], everyMs, dueMs: sinceMs + delayMs })))`;
+const ENTRY = `(args, name, everyMs, delayMs, sinceMs) => ({ name, args, everyMs, dueMs: sinceMs + delayMs })`;
+const DENY = `(args, i, text) => Object.defineProperty(args, i, { get() { throw new Error(text); } })`;
 
 export interface TimerRequest {
   /** Ids of the timers that the node still has. By default, all. */
@@ -57,9 +58,8 @@ export function carryTimers(
     ({ id }) => request.omittedTimers?.has(BigInt(id.low)) !== true,
   );
   const blocked = new Map<bigint, string>();
-  const copy = (held: Held, { id }: Timer): Word => {
-    const root = { key: `timer ${id.low}`, origin: AUTHOR, isWhole: true, isTimer: true };
-    const { word, problem } = copier.tryCopy(held, { root });
+  const copy = ({ ref, id }: Timer): Word => {
+    const { word, problem } = copier.tryCopy(ref, timerPlace(`timer ${id.low}`));
     if (problem !== undefined) blocked.set(BigInt(id.low), problem);
     return word;
   };
@@ -75,9 +75,9 @@ export function carryTimers(
       fresh.delete(timer);
     }
   if (hasImport) {
-    const sets = builder.list(timers.map((timer) => copy(timer.set, timer)));
+    const entries = builder.list(timers.map((timer) => entryOf(sides, parts, timer)));
     copier.instances.finish();
-    builder.run(IMPORT, agentModule(sides), sets, BigInt(blocked.size === 0));
+    builder.run("(exports, all) => exports.importTimers(all)", agentModule(sides), entries);
     return new Map();
   }
   if (!request.carriesTimers) return blocked;
@@ -95,7 +95,7 @@ export function carryTimers(
         BigInt(timer.id.low),
         `timer ${timer.id.low} holds an object that a migration replaces or removes. Change that object in place`,
       );
-    if (isOfHandler) builder.change(waiting(), "put", own(timer.id), copy(timer.ref, timer));
+    if (isOfHandler) builder.change(waiting(), "put", own(timer.id), copy(timer));
     const set = isOfHandler ? copier.made.get(timer.set) : keepTime(sides, timer, fresh, jobs);
     const dueMs = request.timersDueMs?.get(BigInt(timer.id.low));
     if (set !== undefined && dueMs !== undefined)
@@ -103,6 +103,28 @@ export function carryTimers(
   }
   copier.instances.finish();
   return blocked;
+}
+
+function timerPlace(key: string): Place {
+  return { root: { key, origin: AUTHOR, isWhole: true, isTimer: true } };
+}
+
+/** Returns a timer for `importTimers`. An argument that can't be carried fails the upgrade only if the program reads it. */
+function entryOf({ actor, builder }: Sides, { copier }: PlacerParts, { id, set }: Timer): Word {
+  const list = actor.field(set, "args") as Ref;
+  const place = timerPlace(`timer ${id.low}.args`);
+  const copies = actor
+    .read(list)
+    .items.map((one, i) => copier.tryCopy(one, placeIn(place, list, i)));
+  const args = builder.list(copies.map(({ word }) => word));
+  for (const [i, { problem }] of copies.entries()) {
+    if (problem === undefined) continue;
+    const text = `importTimers reads an argument that can't be carried: ${problem}. Pass a new value to the timer instead, or remove importTimers, so that the actor waits for the timer`;
+    builder.run(DENY, args, BigInt(i), builder.string(text));
+  }
+  const fields = ["name", "everyMs", "delayMs", "sinceMs"].map((name) => actor.field(set, name)!);
+  // oxlint-disable-next-line caxton/no-list-as-arguments -- four fields
+  return builder.run(ENTRY, args, ...fields.map((one) => copier.word(one, place)));
 }
 
 /** Searches a timer's arguments and captured variables, but not the top level. */
