@@ -212,3 +212,17 @@ class Reader(pickle.Unpickler):
   expect(actor.run(LOAD)).toBe("[Note(memo='tea')]");
   expect(actor.run("Note.__setstate__.__name__")).toBe("'_dataclass_setstate'");
 });
+
+test("a __setstate__ that unpacks a new field must read the old bytes too", () => {
+  const reading = (state: string) =>
+    versions(
+      program(`class Note:
+ def __init__(self, memo): self.memo = memo; self.n = 1«|; self.tag = ''»
+ def __getstate__(self): return self.memo, self.n«|, self.tag»
+ def __setstate__(self, state): self.memo, self.n« = state|, self.tag = ${state}»`),
+    );
+  const actor = actorAfter(reading("state")[0], STORE);
+  expect(refusal(actor, reading("state")[1])).toContain("unpacks 3 fields");
+  expect(refusal(actor, reading("(*state, '')[:3]")[1])).toBe("");
+  expect(actor.run(`${LOAD}[0].memo`)).toBe("'tea'");
+});

@@ -32,6 +32,8 @@ test.for([
 test.for([
   ["[{'a': «1|2», 'b': «1|2»}]", "s[0].a", "[{'a': 1, 'b': 1}]"],
   ["{3: [«1|2»], 4: «1|2»}", "s.3.0", "{3: [1], 4: 2}"],
+  ["{'gpt-4': «1|2», 'gpt-4.1': «1|2»}", "s.gpt-4", "{'gpt-4': 1, 'gpt-4.1': 2}"],
+  ["{'gpt-4': «1|2», 'gpt-4.1': «1|2»}", "s.gpt-4.1", "{'gpt-4': 2, 'gpt-4.1': 1}"],
   ["{'a': «1|2», 'b': «1|2»}", 's["a"]', "{'a': 1, 'b': 2}"],
   ["Point(«1, 1|2, 2»)", "agent.py:s.x", "Point(x=1, y=1)"],
   ["{'a': 1, «'b': 2, |»'c': «3|4»}", "s.b", "{'a': 1, 'b': 2, 'c': 4}"],
@@ -164,4 +166,49 @@ def show_a(x): return 'a'\n`;
     expect(actor.upgrade(top + code + more)).toMatchObject(FINE);
     expect(actor.run("show(A()), show(1)")).toBe("('a', 'any')");
   }
+});
+
+test.for([[], ["PRICES"]])("keeping a part leaves another kept variable whole, case %#", (drop) => {
+  const [old, next] = versions(
+    "PRICES = {'tea': {'id': 'tea', 'price': «5|6»}}; bought = []; state = {'n': «1|2»}",
+  );
+  const actor = actorAfter(old, "bought.append(PRICES['tea'])");
+  expect(actor.upgrade(next, { keep: ["bought", "state.n"], drop }).lost).toEqual([]);
+  expect(actor.run("bought[0]['price'], PRICES['tea']['price'], state['n']")).toBe("(5, 6, 1)");
+});
+
+test("a constant in a kept list still gets its edit", () => {
+  const [old, next] = versions(
+    "SYSTEM = {'role': 'system', 'content': '«a|b»'}; history = [SYSTEM]",
+  );
+  const actor = actorAfter(old, "history.append({'role': 'user', 'content': 'hi'})");
+  expect(actor.upgrade(next, { keep: ["history"] })).toMatchObject(FINE);
+  expect(actor.run("SYSTEM['content'], history[0]['content']")).toBe("('b', 'a')");
+});
+
+test.for([
+  "s = «{'fee': 1}|Box(fee=2)»",
+  `A, B = {'fee': 1}, {'fee': 2}; s = «A|B${migration("v['s']")}»`,
+])("a kept part of a replaced holder is refused, case %#", (top) => {
+  const [old, next] = versions(BOX + top);
+  expect(names(actorAfter(old).upgrade(next, { keep: ["s.fee"] }))).toEqual(["s"]);
+});
+
+test.for(["C.old", "*.old"])("a kept field follows the rename %s", (from) => {
+  const [old, next] = versions("class C:\n  def __init__(self): self.«old = 1|now = 2»\ns = C()");
+  const actor = actorAfter(old);
+  const changes = { keep: ["s.old"], ...rename(from, from.replace("old", "now")) };
+  expect(actor.upgrade(next, changes).lost).toEqual([]);
+  expect(actor.run("s.now")).toBe("1");
+});
+
+test("a field that only shares an immutable value with another is no alias", () => {
+  const [old, next] = versions(`import datetime
+class C:
+  def __init__(self): self.created = self.«updated|changed» = datetime.date(2020, 1, 1)
+«|  @property
+  def updated(self): return self.changed»
+rows = []`);
+  const { lost } = actorAfter(old, "rows.append(C())").upgrade(next);
+  expect(lost).toContainEqual(expect.objectContaining({ name: "C.updated", reason: "gone" }));
 });

@@ -232,11 +232,24 @@ function withoutDocstrings(text: string): string {
   );
 }
 
-/** Strips docstrings and annotations, which would take memory in every actor. Preserves line numbers. */
+const TYPE_IMPORT = /^(from (?:typing|collections\.abc) import )(.*)$/gm;
+const FOR_TYPE_CHECKER = /^if TYPE_CHECKING:\n(?: {4}.*\n)+/gm;
+
+function withoutUnusedTypes(text: string): string {
+  const code = text.replaceAll(FOR_TYPE_CHECKER, (block) => block.replaceAll(/[^\n]/g, ""));
+  const words = new Set(code.replaceAll(TYPE_IMPORT, "").match(/\w+/g));
+  return code.replaceAll(TYPE_IMPORT, (_, head: string, names: string) => {
+    const used = names.split(", ").filter((name) => words.has(name.replace(/.* as /, "")));
+    return used.length === 0 ? "" : head + used.join(", ");
+  });
+}
+
+/** Strips docstrings, annotations and their imports, which would take memory in every actor. Preserves line numbers. */
 export function slimmed(text: string): string {
-  return withoutDocstrings(text)
+  const code = withoutDocstrings(text)
     .replaceAll(SIGNATURE, (_, head: string) => `${head.replaceAll(PARAMETER_TYPE, "")}:`)
     .replace(/^""/, "from __future__ import annotations");
+  return withoutUnusedTypes(code);
 }
 
 function readInterpreter(): Uint8Array | undefined {

@@ -18,7 +18,7 @@ from .indexes import indexed_fields
 from .inner import caches, namespaces
 from .keys import last_name, name_of
 from .memos import AGAIN, ORDER, STALE
-from .merge import INDIVISIBLE, LEFT_TO_CHECK, MISSED, Merge
+from .merge import INDIVISIBLE, LEFT_TO_CHECK, MISSED, OTHER_OBJECT, Merge
 from .old import Old
 from .packages import is_known
 from .pairs import Pair, Place, Slots
@@ -84,7 +84,7 @@ class Assignment:
             elif package_in(key) in self._caches or is_known(package_in(key)):
                 values.pop(key, None)
         if self._keep:
-            # Few actors need this module, so it is not in the initial memory.
+            # Only `keep` needs this module, so it is not in the initial memory.
             from .kept_parts import kept_names, kept_parts
 
             names = kept_names(self._keep, self._renames)
@@ -392,7 +392,7 @@ class Assignment:
         for place, text in merge.missed_edits:
             if self._is_rollback or package_in(place.name):
                 merge.note_edit(place)
-            elif text == INDIVISIBLE or place.name not in report.migrated:
+            elif text in (INDIVISIBLE, OTHER_OBJECT) or place.name not in report.migrated:
                 lost.setdefault(("changed", place.name), f"{place.path} {text}")
         for (reason, name), detail in lost.items():
             if reason == "parked":

@@ -28,7 +28,7 @@ from .fields import (
 from .files import assigned, files, is_own, mentioned
 from .formulas import formula_of
 from .retyped import Retyped
-from .shapes import ABSENT, ATOMS, OBJECT, attributes_of, compose, follow, set_attribute, shapes
+from .shapes import ABSENT, ATOMS, OBJECT, attributes_of, compose, follow, is_immutable, set_attribute, shapes
 from .variable import Variable
 
 # Reason, name and the end of the sentence, as in the report for the host.
@@ -410,7 +410,7 @@ class Classes:
             yield "class", cls.__qualname__, ""
         for name, data in self.removed.get(id(value), (None, {}))[1].items():
             # An alias has no new name that `rename` could give it.
-            is_alias = type(data) not in ATOMS and id(data) in map(id, attributes_of(value).values())
+            is_alias = not is_immutable(data) and id(data) in map(id, attributes_of(value).values())
             if is_alias and _is_shadowed(cls, name) and not self._is_rollback:
                 text = "is hidden by a property. Another field has the same object, so `del` this one in a migration"
                 yield "value", f"{cls.__qualname__}.{name}", f".{name} {text}"

@@ -215,12 +215,12 @@ class ConvertedEdits:
     def _removed_items(self, is_kept: Callable[[Place], bool]) -> Iterator[tuple[Place, Any, bool]]:
         """Yields the labels of the items that only the old initial values have, and whether the author may intend each."""
         found, moved = [], set()
-        removed = {value for _, value in self._old_marks - self._new_marks - self._literals} if self._collections else set()
+        removed = self._old_marks - self._new_marks - self._literals if self._collections else set()
         for place, keys, before, size, is_placeholder in self._collections if removed else ():
             final = self._final(place.name, keys)
             kind = _kind_of(final)
             items = shapes[type(final)].base.__iter__(final) if _size(final) else ()
-            labels = dict.fromkeys(filter(removed.__contains__, _labels(items)))
+            labels = {one: None for one in _labels(items) if _mark(None, one) in removed}
             moved |= before - labels.keys()
             # In a list without surplus items, such a label is an edited value.
             if not is_kept(place) and not (kind == SEQUENCE and self._inputs.control.is_running and _size(final) <= size):

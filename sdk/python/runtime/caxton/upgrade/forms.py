@@ -14,11 +14,6 @@ def is_code(value: Any) -> bool:
     return type(value) in (Missing, Closure, FunctionType) or shapes[type(value)].kind == REMADE
 
 
-def named_parts(value: Any) -> dict[Any, Any]:
-    """Returns the entries of a dict, or the attributes of an object."""
-    return value if type(value) is dict else attributes_of(value) if shapes[type(value)].kind == OBJECT else {}
-
-
 def fits(ours: Any, theirs: Any) -> bool:
     """Whether the new code's object can stand for the actor's. A collection may get another class, such as a deque."""
     if type(ours) is Closure:

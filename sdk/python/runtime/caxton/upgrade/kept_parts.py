@@ -6,12 +6,14 @@ from typing import Any
 
 from .compare import Base
 from .constants import first_objects
-from .keys import name_of, without_file
+from .keys import last_name, name_of
 from .mutations import changed_names, may_be_changed, names_in
 from .old import Old
 from .shapes import ABSENT, MAPPING, SEQUENCE, SET, shapes
 from .targets import field_in
 from .written import Slot, find_written, names_for
+
+_FILE_END = ".py:"
 
 
 def kept_names(keep: list[str], renames: list[dict[str, Any]]) -> list[str]:
@@ -19,11 +21,15 @@ def kept_names(keep: list[str], renames: list[dict[str, Any]]) -> list[str]:
     names = [name_of(one.replace('"', "'")) for one in keep]
     for rename in renames:
         for name in dict.fromkeys(names):
-            old = rename["from"]
-            if ":" not in name or ":" not in old:
-                name, old = without_file(name), without_file(old)
+            old, new = rename["from"], rename["to"]
+            if _FILE_END not in name or _FILE_END not in old:
+                name, old = name.rpartition(_FILE_END)[2], old.rpartition(_FILE_END)[2]
+            owner, _, field = old.rpartition(".")
             if f"{name}.".startswith(f"{old}."):
-                names.append(rename["to"] + name[len(old) :])
+                names.append(new + name[len(old) :])
+            elif (owner == "*" or owner[:1].isupper()) and f".{field}." in f"{name}.":
+                # A name does not show the classes on its way, so the rename of a class's field applies to any object.
+                names.append(f"{name}.".replace(f".{field}.", f".{last_name(new)}.", 1)[:-1])
     return names
 
 
@@ -47,7 +53,8 @@ def kept_parts(keep: list[str], old: dict[str, Old], values: dict[str, Any]) -> 
 def pinned_objects(base: Base, kept: dict[str, Any], firsts: dict[str, Any], homes: Iterator[tuple[Any, str, str]]) -> set[int]:
     """Returns the ids of the first objects that kept variables refer to, and that handlers may change through them.
 
-    These are the values of the variables themselves, the objects of variables with data, and rows that the code changes."""
+    These are the values of the variables themselves, rows that have data or that the code changes, and the rows of tables with
+    data that handlers have stored."""
     if not kept:
         return set()
     stored: dict[int, set[str]] = {}
@@ -64,12 +71,13 @@ def pinned_objects(base: Base, kept: dict[str, Any], firsts: dict[str, Any], hom
 
     for key, value in kept.items():
         find_written(base, key, value, value, note)
+    with_data = {key: first for key, first in firsts.items() if not base.same(first, first)}
+    live = {id(value) for value, _, _ in first_objects(base, with_data) if id(value) in stored}
     # The top level may share a part of a kept value with another variable.
     for value, _, path in first_objects(base, kept):
         stored.setdefault(id(value), names_in(path))
-    with_data = {key: first for key, first in firsts.items() if not base.same(first, first)}
+        live.update(() if base.same(value, value) else [id(value)])
     changed = changed_names()
     rows = ((value, path) for value, _, path in homes if id(value) in stored)
-    live = {id(value) for value, path in rows if may_be_changed(value, stored[id(value)] | names_in(path), changed)}
-    live.update(id(value) for value, _, _ in first_objects(base, with_data))
-    return (stored.keys() & live) | keys | {*map(id, kept.values())}
+    live.update(id(value) for value, path in rows if may_be_changed(value, stored[id(value)] | names_in(path), changed))
+    return live | keys | {*map(id, kept.values())}

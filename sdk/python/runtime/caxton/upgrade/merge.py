@@ -20,7 +20,7 @@ from .compare import Base, has_parts, is_equal_leaf, is_indivisible, order_of, s
 from .constants import first_objects
 from .files import is_own
 from .forms import fits, give_state, has_other_form, has_related_class, is_code, mixes_bool, takes_class, takes_state
-from .keys import last_name, name_of
+from .keys import is_within, last_name, name_of
 from .lists import Lists
 from .memos import AGAIN, FIRST_ITEM, cached_properties, can_be_made_again
 from .overlap import hides
@@ -74,6 +74,7 @@ _PINNED = (
     "To apply the edit, let a migration store copies instead"
 )
 INDIVISIBLE = "has an iterator, buffer or XML element that a handler has changed, and its first value is edited"
+OTHER_OBJECT = "is another object in the new code, so it can only be kept whole"
 _ON_DEMAND = f"was made on demand and is kept, but the code or a value from which it was made is edited. {AGAIN}"
 
 
@@ -141,7 +142,7 @@ class Merge:
             queue.popleft()()
 
     def is_kept(self, place: Place) -> bool:
-        return place.is_kept or (bool(self.kept_parts) and f"{name_of(place.path)}.".startswith(self.kept_parts))
+        return place.is_kept or any(is_within(place.path, part) for part in self.kept_parts)
 
     def _is_kept_slot(self, pair: Pair, step: str) -> bool:
         return (id(pair.ours), name_of(step)) in self.kept_slots or self.is_kept(pair.place.at(step))
@@ -174,7 +175,9 @@ class Merge:
         theirs = self.moved[id(value)][1]
         if id(value) not in self.base.objects or id(theirs) not in self._claimed or id(value) in self._judged:
             return True
-        is_kept = self.is_kept(place() if self.kept_parts else start)
+        # Finding the place scans its holders.
+        has_kept_part = any(part.startswith(f"{start.name}.") for part in self.kept_parts)
+        is_kept = start.is_kept or (has_kept_part and self.base.is_edited(value, theirs) and self.is_kept(place()))
         if (id(value) in self.dropped and not is_kept) or start.name in self.restored:
             return True
         self._judged.add(id(value))
@@ -334,8 +337,8 @@ class Merge:
     def _settle(self, ours: Any, theirs: Any, place: Place, keep: Callable[[], None] | None) -> None:
         """Decides about a first object that the new code does not have in its slot."""
         for part in self.kept_parts if not place.is_kept else ():
-            if part.startswith(f"{name_of(place.path)}.") and fits(ours, theirs) and self.base.is_edited(ours, theirs):
-                self.missed_edits.append((place, "is another object in the new code, so keep can't shield only a part of it"))
+            if part.startswith(f"{name_of(place.path)}.") and theirs is not ABSENT and self.base.is_edited(ours, theirs):
+                self.missed_edits.append((place, OTHER_OBJECT))
         if id(ours) in self.moved:
             if fits(ours, theirs) and id(theirs) not in self._claimed and not self.base.same(ours, ours):
                 self.conflicts.append(("changed", place, " has data, and the new code no longer shares it with another place"))

@@ -8,14 +8,14 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from enum import Enum
 from functools import partialmethod
-from itertools import compress, repeat
+from itertools import compress, pairwise, repeat
 from operator import contains
 from types import FunctionType
 from typing import Any
 
 from ..json_values import dataclass_fields
 from .fields import REQUIRED, fields_of, is_model
-from .files import files, is_own
+from .files import files, is_own, steps_of
 from .old import Old
 from .report import Report
 from .shapes import ATOMS, REMADE, content_of, follow, shapes, text_of
@@ -184,7 +184,9 @@ def _misfit(stored: Stored, is_rollback: bool) -> str:
     if is_pickle and is_positional != bool(order) and not _has_own(cls, "__setstate__"):
         return f"changes whether its fields are stored by position, as in a named tuple or a frozen dataclass with slots{advice}"
     if is_positional and (order or [*fields])[: len(old)] != [*old]:
-        return f"does not begin its fields with {', '.join(old)}. A migration must load them into a class with that order"
+        return f"does not begin its fields with {', '.join(old)}{advice}"
+    if is_positional and is_pickle and not is_rollback and _unpacks_only_new_length(cls, len(old), len(order)):
+        return f"unpacks {len(order)} fields in __setstate__, and the bytes have {len(old)}. Let it read both"
     keys = {field: _keys_of(cls, field, is_pickle) for field in fields}
     # `pickle` fills the attributes directly, so it keeps a field that a rollback takes from the class.
     for key in old if not (is_pickle and is_rollback and shapes[cls].has_dict) else ():
@@ -199,6 +201,13 @@ def _misfit(stored: Stored, is_rollback: bool) -> str:
 
 def _has_own(cls: Any, *methods: str) -> bool:
     return any(type(one := getattr(cls, name, None)) is FunctionType and is_own(one) for name in methods)
+
+
+def _unpacks_only_new_length(cls: Any, old: int, new: int) -> bool:
+    """Whether the author's `__setstate__` unpacks the state as it is, and only with the new number of fields."""
+    steps = steps_of(cls.__setstate__.__code__) if old < new and _has_own(cls, "__setstate__") else []
+    lengths = {size for before, (name, size) in pairwise(steps) if name == "UNPACK_SEQUENCE" and before == ("LOAD_FAST", 1)}
+    return lengths == {new} and not any("JUMP" in name or name == "PUSH_EXC_INFO" for name, _ in steps)
 
 
 def _stays_unset(cls: Any, field: str) -> bool:
