@@ -104,7 +104,7 @@ describe("a renamed state of xstate", () => {
     await expect(renamed(source, { drop: ["machine"] })).rejects.toThrow("its machine lacks");
   });
 
-  test.for([STATES, `initial: "outer", states: { outer: { ${STATES} } }`])(
+  test.for([STATES, `initial: "outer", states: { outer: { on: { x: {} }, ${STATES} } }`])(
     "is refused while a snapshot has it, case %#",
     async (states) => {
       const { report } = await renamed(`${top(states)} let snapshot;

@@ -129,3 +129,9 @@ test("keep accepts a refused path alone", async () => {
   const { report } = await converted(CASES, { keep: ["a[0].text", "c.price", "h.get(63)"] });
   expect(report!.lost.map(({ name }) => name)).toEqual(NAMES.filter((one) => !"ach".includes(one)));
 });
+
+test("an edit in an instance of the author's class is refused too", async () => {
+  const top = `class Shop { price = «53|5400» } const s = new Shop(); «|${migration("x.s.price *= 100")}»`;
+  const { report } = await upgraded([top, "", "s.price"]);
+  expect(report!.lost[0]?.detail).toMatch(/^s.price would miss its edit/);
+});

@@ -89,3 +89,30 @@ test.for([
   const { report } = await upgraded([`const s = ${first};`, "", "s"], { keep: [part] });
   expect(report!.lost).toMatchObject([{ name: "s", reason: "changed" }]);
 });
+
+test("a migration does not permit keeping a part of a frozen object", async () => {
+  const top = `const s = Object.freeze({ a: «1|2» }); «|${migration("void x.s")}»`;
+  const { report } = await upgraded([top, "", "s"], { keep: ["s.a"] });
+  expect(report!.lost).toMatchObject([{ name: "s", reason: "changed" }]);
+});
+
+test.for(["t.bought", "s.bought", 't["bought"]'])(
+  "the check accepts a copied row in the part %s",
+  async (part) => {
+    const top = "const P = { tea: { price: «1|2» } }, «s|t» = { bought: [] };";
+    const actor = await upgraded([top, "«s|t».bought.push(P.tea)", "«s|t».bought[0].price"], {
+      keep: [part],
+      renames: [rename("s", "t")],
+    });
+    expect([actor.report!.lost, shown(actor)]).toEqual([[], 1]);
+  },
+);
+
+test.for([
+  ["P.gpt-4", [1, 2]],
+  ["P.gpt-4.1", [2, 1]],
+] as const)("keeping %s does not shield a key that only begins alike", async ([part, expected]) => {
+  const top = `const P = { "gpt-4": «1|2», "gpt-4.1": «1|2» };`;
+  const actor = await upgraded([top, "", "Object.values(P)"], { keep: [part] });
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], expected]);
+});

@@ -168,3 +168,10 @@ test("a migration may copy stored rows and rebuild their edited table", async ()
   const actor = await upgraded([top, "orders.push(P.tea)", "[orders[0].price, P.tea.price]"]);
   expect([actor.report!.lost, shown(actor)]).toEqual([[], [51, 72]]);
 });
+
+test("a migration may rebuild an edited table inside another object", async () => {
+  const code = migration("x.orders = x.orders.map((row) => ({ ...row })); x.C.P = { ...x.C.P }");
+  const top = `let C = { P: { tea: { price: «51|72» } } }, orders = []; «|${code}»`;
+  const actor = await upgraded([top, "orders.push(C.P.tea)", "[orders[0].price, C.P.tea.price]"]);
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], [51, 72]]);
+});

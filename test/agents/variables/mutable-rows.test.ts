@@ -10,11 +10,14 @@ test.for([
   ["const t = tools.drill; setTimeout(() => t.notes.push(1), 9e6)", 1],
   ["const t = tools.drill; setTimeout(() => Object.assign(t, { lost: 1 }), 9e6)", 1],
   ["function lose(t) { t.lost = 1; } setTimeout(lose, 9e6, tools.drill)", 1],
+  ["setTimeout((t) => { t.lost = 1; }, 9e6, tools.drill)", 1],
   ["const t = tools.drill; setTimeout(() => console.log(t.fee), 9e6)", 0],
+  ["user.late = 1; const t = tools.drill; setTimeout(() => console.log(t.fee), 9e6)", 0],
+  ["const t = tools.drill; setTimeout(() => { [user] = (0, [t]); user.late = 1; }, 9e6)", 1],
 ] as const)(
   "an upgrade waits for a timer that may change an edited row, case %#",
   async ([change, count]) => {
-    const actor = await upgraded([TOOLS, change, "0"]);
+    const actor = await upgraded([`${TOOLS} let user = { late: 0 };`, change, "0"]);
     expect(actor.blockedTimers!.size).toBe(count);
   },
 );
@@ -36,4 +39,23 @@ test("an earlier migration's write does not withhold the edit of a kept row", as
     { keep: ["loans"] },
   );
   expect([actor.report!.lost, shown(actor)]).toEqual([[], [1, 2]]);
+});
+
+test.for([
+  "loans.pop().lost = 1",
+  "loans[0]['lo' + 'st'] = 1",
+  "Object.assign(loans[0], { lost: 1 })",
+])("a kept row that is written through its list stays that row, case %#", async (write) => {
+  const change = `if (loans.length) ${write}; else loans.push(tools.drill)`;
+  const actor = await upgraded([`${TOOLS} const loans = [];`, change, "tools.drill"], {
+    keep: ["loans"],
+  });
+  expect([actor.report!.lost, shown(actor, "go")]).toMatchObject([[], { fee: 1, lost: 1 }]);
+});
+
+test("a migration may use the table of a row that keep shields", async () => {
+  const top = `const tools = { drill: { fee: «51|72», late: 0 } }, loans = []; «|${migration("void x.tools")}»`;
+  const change = "if (loans.length) loans.pop().late++; else loans.push(tools.drill)";
+  const actor = await upgraded([top, change, "tools.drill"], { keep: ["loans"] });
+  expect([actor.report!.lost, shown(actor, "go")]).toEqual([[], { fee: 51, late: 1 }]);
 });

@@ -17,6 +17,7 @@ import {
 import { distinctiveDigits, type MigrationInputs } from "./migration-inputs.ts";
 import type { NewKeys } from "./new-keys.ts";
 import type { Objects } from "./objects.ts";
+import { isPackage } from "./owners.ts";
 import { type Place, placeIn, type Root, stepName, upFrom } from "./places.ts";
 import { isEqualData } from "./reachable.ts";
 import { fateOf } from "./removed-values.ts";
@@ -56,6 +57,8 @@ export interface MigrationResult {
   readonly inputs: () => MigrationInputs;
   /** The old first objects that handlers have replaced. */
   readonly replacedFirsts: ReadonlySet<Held>;
+  /** The new first objects that `keep` shields from their edits. */
+  readonly kept: ReadonlySet<Held>;
 }
 
 export class ConvertedEdits {
@@ -69,7 +72,7 @@ export class ConvertedEdits {
 
   /** Takes an object or cell of the actor, and the old and new first ones of its place. */
   *deviations(root: Root, now: Ref, was: Ref | undefined, fresh: Ref): Generator<Deviation> {
-    const { live, control } = this.#result;
+    const { live, control, kept } = this.#result;
     const next = this.#sides.next.objects;
     const start = { now, control: control && now, was, fresh };
     const due: Values[] = [
@@ -78,7 +81,7 @@ export class ConvertedEdits {
     const seen = new Set<Ref>();
     for (const values of due) {
       const { now, fresh, place } = values;
-      if (this.#sides.names.keptPathOf(place) !== undefined) continue;
+      if (this.#sides.names.keptPathOf(place) !== undefined || kept.has(fresh)) continue;
       if (typeof now === "object") yield* this.#compareValues(values, now);
       if (typeof now !== "number" || typeof fresh !== "number" || seen.has(fresh)) continue;
       seen.add(fresh);
@@ -135,7 +138,7 @@ export class ConvertedEdits {
         ? objects.read(held)
         : undefined;
     const control = alike(this.#result.control, values.control);
-    const isOwn = typeof values.was === "number" && !first.objects.originOf(values.was);
+    const isOwn = typeof values.was === "number" && !isPackage(first.objects.originOf(values.was));
     const was = isOwn ? alike(first.objects, values.was) : undefined;
     const isWritten = (id: string): boolean =>
       was !== undefined && writes.isWritten(first.index.numbers.get(values.was as Ref)!, id);

@@ -1,5 +1,5 @@
 /**
- * Finds the variables and fields whose elements the author's functions may write, as with `bytes[i]++` or `bytes.fill(0)`. It follows
+ * Finds the variables and fields whose objects the author's functions may write to, as with `bytes[i]++` or `bytes.fill(0)`. It follows
  * aliases, views, arguments and results by their names, so it may find too many. The name of a field begins with a dot,
  * `rows[]` stands for all that `rows` contains, and `rows{}` for a copy of `rows`.
  */
@@ -22,6 +22,8 @@ const WRITING_METHOD = /^(set(\w+\d)?|fill|copyWithin|sort|reverse)$/;
 /** Functions that write to their first argument. */
 export const WRITING_FUNCTION =
   /^((Reflect|Object)\.(set|assign|definePropert\w+)|Atomics\.(?!load$)\w+)$/;
+const STORING_METHOD = /^(push|unshift|splice|add|set)$/;
+const TIMER_FUNCTION = /^set(Timeout|Interval)$/;
 const COPYING_METHOD = /^(slice|filter|concat|flat|to[A-Z]\w+)$/;
 
 /** Says that a name may get its object from the names in `origins`. */
@@ -31,14 +33,23 @@ const known = new WeakMap<Uint8Array, ReadonlySet<string>>();
 
 /** Parses the program again, so call it only for an edited buffer. */
 export function elementWritesOf(program: Uint8Array): ReadonlySet<string> {
-  return known.getOrInsertComputed(program, () => writesIn(program, writtenBy));
+  return known.getOrInsertComputed(program, () => writesIn(ownStatementsOf(program), writtenBy));
+}
+
+/** Returns the top-level statements of the author's files. */
+export function ownStatementsOf(program: Uint8Array): AnyNode[] {
+  return bundleOf(parseProgram(Buffer.from(program).toString())).filter(
+    ({ start }) => sourcesOf(program).fileAt(start).origin === AUTHOR,
+  );
 }
 
 /** Returns the names that `targetsOf` finds, and all from which these may get their objects. */
-export function writesIn(program: Uint8Array, targetsOf: typeof writtenBy): ReadonlySet<string> {
+export function writesIn(
+  statements: readonly AnyNode[],
+  targetsOf: typeof writtenBy,
+): ReadonlySet<string> {
   const [flows, written] = [new Map<string, (readonly string[])[]>(), new Set<string>()];
-  for (const statement of bundleOf(parseProgram(Buffer.from(program).toString()))) {
-    if (sourcesOf(program).fileAt(statement.start).origin !== AUTHOR) continue;
+  for (const statement of statements) {
     fullAncestor(statement, (node, _, way) => {
       for (const [name, origins] of flowsIn(node, way)) flows.getOrInsert(name, []).push(origins);
       if (node.type === "MemberExpression")
@@ -108,12 +119,17 @@ function flowsIn(node: AnyNode, way: readonly AnyNode[]): Flow[] {
     case "CallExpression":
     case "NewExpression": {
       const callee = node.type === "NewExpression" ? ".constructor" : originsOf(node.callee)[0];
-      const isTimer = /^set(Timeout|Interval)$/.test(callee ?? "");
+      const isTimer = TIMER_FUNCTION.test(callee ?? "");
+      const receivers =
+        node.callee.type === "MemberExpression" && STORING_METHOD.test(nameOf(node.callee))
+          ? originsOf(node.callee.object)
+          : [];
       return node.arguments.flatMap((one, i): Flow[] => [
         [
           isTimer ? `${originsOf(node.arguments[0])[0]} ${i - 2}` : `${callee} ${i}`,
           originsOf(one),
         ],
+        ...receivers.map((name): Flow => [partOf(name), originsOf(one)]),
         // The argument may name a callback.
         ...originsOf(one).map((name): Flow => [`${name} 0`, callbackOrigins(node)]),
       ]);
@@ -125,10 +141,14 @@ function flowsIn(node: AnyNode, way: readonly AnyNode[]): Flow[] {
 
 function flowsOfFunction(code: Code, parent: AnyNode | undefined): Flow[] {
   const name = functionName(code, parent);
-  const received = parent?.type === "CallExpression" ? callbackOrigins(parent) : [];
+  const received = (i: number): string[] => {
+    if (parent?.type !== "CallExpression") return [];
+    const isTimer = TIMER_FUNCTION.test(nameOf(parent.callee));
+    return isTimer ? originsOf(parent.arguments[i + 2]) : callbackOrigins(parent);
+  };
   return [
     [name, originsOf(code.body)],
-    ...code.params.flatMap((one, i) => bind(one, [`${name} ${i}`, ...received])),
+    ...code.params.flatMap((one, i) => bind(one, [`${name} ${i}`, ...received(i)])),
   ];
 }
 

@@ -2,7 +2,7 @@
 import { AUTHOR } from "../heap/heap.ts";
 import { CELL, type Held, slotsById } from "./items.ts";
 import { keysOf, ownVariablesOf } from "./names.ts";
-import { type Place, placeIn, stepName } from "./places.ts";
+import { pathOf, type Place, placeIn, stepName } from "./places.ts";
 import type { Sides } from "./sides.ts";
 import { HEAD } from "./writes.ts";
 
@@ -30,11 +30,11 @@ export function keptPartsOf(
     const holder = writes.numberOf(ref);
     if (holder === undefined || names.isKept(place.root.key)) continue;
     if (pairs.of(holder) === 0 || isFixed(holder)) {
-      if (place.parent !== undefined)
-        report.conflict(
-          place,
-          "can only be kept whole, because it is frozen, or the edit replaces it",
-        );
+      if (place.parent === undefined) continue;
+      const detail = `${pathOf(place)} can only be kept whole, because it is frozen`;
+      // A migration may convert a replaced object, which ends the conflict.
+      if (pairs.of(holder) !== 0) report.lose({ name: place.root.key, reason: "changed", detail });
+      else report.conflict(place, "can only be kept whole, because the edit replaces it");
       continue;
     }
     const now = writes.nowOf(holder);

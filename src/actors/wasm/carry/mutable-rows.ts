@@ -1,9 +1,16 @@
 /** Guesses from the code whether handlers may change an initial object later. A stored reference to such an object must not become a copy. */
 import type { AnyNode, MemberExpression } from "acorn";
+import { fullAncestor } from "acorn-walk";
 import { dottedName } from "./expression-forms.ts";
-import { isAmong, originsOf, WRITING_FUNCTION, writesIn } from "./element-writes.ts";
+import {
+  isAmong,
+  originsOf,
+  ownStatementsOf,
+  WRITING_FUNCTION,
+  writesIn,
+} from "./element-writes.ts";
 import type { Ref } from "./items.ts";
-import { nameOf } from "./node-names.ts";
+import { isAssigned, nameOf } from "./node-names.ts";
 import { usesFrom } from "./reachable.ts";
 import type { Sides } from "./sides.ts";
 import { isChangedAt } from "./sources.ts";
@@ -18,7 +25,7 @@ const known = new WeakMap<Uint8Array, ReadonlySet<string>>();
 export function mayBeChanged({ actor, first, next, writes }: Sides, ref: Ref): boolean {
   const parts = [...usesFrom(actor, [ref]).keys()].filter((one) => !actor.isCode(one));
   return [first, next].some(({ program }) => {
-    const written = known.getOrInsertComputed(program, () => writesIn(program, changedBy));
+    const written = known.getOrInsertComputed(program, () => changesIn(ownStatementsOf(program)));
     return parts.some((part) => {
       const number = writes.numberOf(part);
       return (
@@ -29,14 +36,35 @@ export function mayBeChanged({ actor, first, next, writes }: Sides, ref: Ref): b
   });
 }
 
-function changedBy(member: MemberExpression, way: readonly AnyNode[]): string[] {
+function changesIn(statements: readonly AnyNode[]): ReadonlySet<string> {
+  const literals = new Set(
+    statements
+      .flatMap((one) => (one.type === "VariableDeclaration" ? one.declarations : []))
+      .flatMap(({ id, init }) => (init?.type === "ObjectExpression" ? nameOf(id) : [])),
+  );
+  // The bundler turns `const` into `var`.
+  for (const statement of statements)
+    fullAncestor(statement, (node, _, way) => {
+      if (node.type === "Identifier" && isAssigned(way)) literals.delete(node.name);
+    });
+  return writesIn(statements, (member, way) => changedBy(member, way, literals));
+}
+
+/** `literals` names the variables that always hold their own object literal, so that an assignment there reaches no other row. */
+function changedBy(
+  member: MemberExpression,
+  way: readonly AnyNode[],
+  literals: ReadonlySet<string>,
+): string[] {
   const parent = way.at(-2)!;
   const isOfMigration = way.some(
     (one) => one.type === "VariableDeclarator" && nameOf(one.id) === "migrations",
   );
   if (isOfMigration || !way.some((one) => "params" in one)) return [];
-  if (isChangedAt(way) || (parent.type === "UnaryExpression" && parent.operator === "delete"))
-    return [ASSIGNED + nameOf(member), ...originsOf(member.object)];
+  if (isChangedAt(way) || (parent.type === "UnaryExpression" && parent.operator === "delete")) {
+    const isKnown = member.object.type === "Identifier" && literals.has(member.object.name);
+    return [...(isKnown ? [] : [ASSIGNED + nameOf(member)]), ...originsOf(member.object)];
+  }
   if (parent.type !== "CallExpression" || parent.callee !== member) return [];
   if (WRITING_FUNCTION.test(dottedName(member))) return originsOf(parent.arguments[0]);
   return MUTATING_METHOD.test(nameOf(member)) ? originsOf(member.object) : [];

@@ -4,7 +4,7 @@ import { AUTHOR } from "../heap/heap.ts";
 import { outlineOf } from "../heap/program-outline.ts";
 import { failUpgrade } from "./builder.ts";
 import type { Objects } from "./objects.ts";
-import { type Place, stepNames } from "./places.ts";
+import { type Place, stepNames, upFrom } from "./places.ts";
 import type { TopVariable } from "./scopes.ts";
 import { idAs, type Undone, undoRenames } from "./undone-renames.ts";
 
@@ -151,7 +151,12 @@ export class Names {
   keptPathOf(place: Place): string | undefined {
     if (this.keptPaths.length === 0) return undefined;
     const paths = this.#pathsOf(place);
-    return this.keptPaths.find((name) => paths.some((path) => path.startsWith(`${name}.`)));
+    return this.keptPaths.find(
+      (name) =>
+        paths.some((path) => path.startsWith(`${name}.`)) &&
+        // A dot inside a key, as in `gpt-4.1`, does not end a step.
+        upFrom(place).some((one) => this.#pathsOf(one).includes(`${name}.`)),
+    );
   }
 
   leadsToKeptPath(place: Place): boolean {

@@ -17,7 +17,7 @@ const UNKNOWN_STATE =
 const isOfXState = (objects: Objects, ref: Ref): boolean =>
   packageOf(objects.originOf(ref) ?? "") === "xstate";
 
-/** Returns the numbers of the objects in the machines of dropped variables, except those that another variable holds too. */
+/** Returns the numbers of the objects in the machines of dropped variables, except the author's objects that another variable holds too. */
 export function droppedMachinePartsOf({ actor, names, writes }: Sides): Set<number> {
   if (names.changes.drop.length === 0) return new Set();
   const cells = Map.groupBy(keysOf(ownVariablesOf(actor)), ([, name]) => names.isDropped(name));

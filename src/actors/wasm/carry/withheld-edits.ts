@@ -4,7 +4,7 @@ import { addressOf, failUpgrade, own, refOf, type Word } from "./builder.ts";
 import { type ControlResult, ControlRun } from "./control-run.ts";
 import { ConvertedEdits, type Deviation } from "./converted-edits.ts";
 import { FilledCopies } from "./filled-copies.ts";
-import { cellsIn, type Held, IS_CELL, type Ref, refsOf } from "./items.ts";
+import { cellsIn, type Held, IS_CELL, type Ref, refsOf, slotsById } from "./items.ts";
 import { refuseConvertedOriginals } from "./kept-copies.ts";
 import { MigrationInputs } from "./migration-inputs.ts";
 import { ownVariablesOf } from "./names.ts";
@@ -144,7 +144,7 @@ export class WithheldEdits {
     return numbers;
   }
 
-  /** A variable's references may also be in other variables, by sharing or a migration. Returns the objects with a reference that the top level has not made. */
+  /** Returns those of the objects to which any variable has a reference that the top level has not made. */
   #storedElsewhere(numbers: readonly number[]): Ref[] {
     const { next, pairs } = this.#sides;
     const { live } = this.settling;
@@ -155,15 +155,15 @@ export class WithheldEdits {
         .map(({ target, edit }) => [addressOf(target), edit.fresh]),
     );
     // A table or index that a migration has rebuilt may have the references of its initial value.
-    for (const { cell } of ownVariablesOf(next.objects)) {
-      const [now, fresh] = [live.cellValue(cell), next.objects.cellValue(cell)];
-      if (
-        typeof now === "number" &&
-        typeof fresh === "number" &&
-        now !== fresh &&
-        this.#isMade(now)
-      )
-        copies.set(now, next.objects.read(fresh));
+    const inPlace = new Map(ownVariablesOf(next.objects).map(({ cell }) => [cell, cell]));
+    for (const [now, fresh] of inPlace) {
+      if (live.isCode(now) || (now !== fresh && !this.#isMade(now))) continue;
+      const [present, initial] = [slotsById(live.read(now)), next.objects.read(fresh)];
+      if (now !== fresh) copies.set(now, initial);
+      for (const [id, { value }] of slotsById(initial)) {
+        const held = present.get(id)?.value;
+        if (typeof held === "number" && typeof value === "number") inPlace.getOrInsert(held, value);
+      }
     }
     // The old top level has made the references that migrations see instead of the edit.
     const restored = new Map(
@@ -428,6 +428,7 @@ export class WithheldEdits {
       newKeys,
       inputs: this.#inputs,
       replacedFirsts,
+      kept: new Set(this.#kept.values().map((number) => this.#sides.pairs.of(number))),
     });
   }
 }

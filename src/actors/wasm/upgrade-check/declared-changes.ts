@@ -1,4 +1,4 @@
-/** Applies `rename` and `drop` of the manifests to the names of variables, fields and classes. */
+/** Applies `rename`, `drop` and `keep` of the manifests to the names of variables, fields and classes. */
 import type { VariableChanges } from "../../agent/lineage.ts";
 import { AUTHOR, KEY, nameOfKey, type Variable } from "../heap/heap.ts";
 import { type Keys, variableId } from "./contents.ts";
@@ -7,11 +7,17 @@ import { type Place, wayTo } from "./place.ts";
 /** No name in a manifest has more steps. */
 const PATH_STEPS_MAX = 150;
 
+const FILE = /^[^:[(]*\.(?:[cm]?[jt]sx?|py):/;
+/** `[0]`, `["a"]`, `['a']` or `.get("a")`. */
+const KEY_STEP = /(?:\[|\.get\()["']?([^"'\])]*)["']?[\])]/g;
+
 const lastPart = (name: string): string => name.slice(name.search(/[^.:]*$/));
 
 export class DeclaredChanges {
   readonly #renames: VariableChanges["renames"];
   readonly #dropped: ReadonlySet<string>;
+  /** The names in `keep`, without files, and with a dot after each step. */
+  readonly #kept: readonly string[];
   /** Last parts of the names that the lines have. Most keys are ruled out by them. */
   readonly #words: ReadonlySet<string>;
   readonly #newNames = new Map<Variable, string>();
@@ -22,13 +28,14 @@ export class DeclaredChanges {
   readonly #added: ReadonlyMap<string, Variable[]>;
 
   constructor(
-    { renames, drop }: VariableChanges,
+    { renames, drop, keep = [] }: VariableChanges,
     old: readonly Variable[],
     next: readonly Variable[],
   ) {
     this.#renames = renames;
     // TypeScript names an element as `list[0]`, and Python as `list.0`.
     this.#dropped = new Set(drop.map((name) => name.replaceAll(/\[(\d+)\]/g, ".$1")));
+    this.#kept = keep.map((name) => `${name.replace(FILE, "").replaceAll(KEY_STEP, ".$1")}.`);
     this.#words = new Set([...this.#dropped, ...renames.map(({ from }) => from)].map(lastPart));
     const ids = new Set(old.map(variableId));
     const own = old.filter(({ origin }) => origin === AUTHOR);
@@ -126,6 +133,29 @@ export class DeclaredChanges {
 
   isDroppedClass(type: string): boolean {
     return this.#dropped.has(type) || this.#dropped.has(this.renamed(type));
+  }
+
+  /** Whether `keep` names a part of a variable that is or contains the place. An item of a list stands for the list. */
+  isInKeptPart(place: Place): boolean {
+    if (this.#kept.length === 0) return false;
+    const { variable } = place;
+    const steps = wayTo(place)
+      .slice(0, PATH_STEPS_MAX)
+      .filter(({ step }) => stepName(step) !== "");
+    const tops = [variable.name, this.#renamedVariable(variable).replace(FILE, "")];
+    let rests = this.#kept.flatMap((name) =>
+      tops.flatMap((top) => (name.startsWith(`${top}.`) ? name.slice(top.length + 1) : [])),
+    );
+    for (const { step } of steps) {
+      if (typeof step === "number" && rests.some((rest) => /^\d+\./.test(rest))) return true;
+      const names = [stepName(step), this.renamedField(stepName(step))];
+      rests = rests.flatMap((rest) => {
+        const name = names.find((one) => rest.startsWith(`${one}.`));
+        return name === undefined ? [] : rest.slice(name.length + 1);
+      });
+      if (rests.includes("")) return true;
+    }
+    return false;
   }
 
   /** A field is dropped as `state.count` or `Cart.items`, and a variable of a closure as `nextId.count`. */

@@ -43,16 +43,19 @@ const QUOTED_KEY = /(?<=(?:^|[{,])\s{0,80}["'])([^"'\\\n]{1,60})["']:/gm;
 
 /** `addNode("name"`, and `add_node(name)` for a function of that name. */
 const NODE = /\.add(?:Node|_node)\(\s*["']?([\w-]+)/g;
-/** `name: list[str]` in a class. The second group is missing for unions and all other types. */
+/** `name: list[str]` in a class, without its default and its comment. A parameter ends with a comma. */
 const ANNOTATED = new RegExp(
-  String.raw`^[ \t]+(${WORD}): (?:(str|int|float|list|dict)\b(?![^=\n]*\|))?`,
+  String.raw`^[ \t]+(${WORD}): (?![^#\n]{0,200},[ \t]*$)([^=#\n]{1,200})`,
   "gm",
 );
+/** The parts of an annotation that don't change the type of a value. */
+const AROUND_TYPE = /\btyping\.|\b(?:Annotated|Optional|(?:Not)?Required)\[|None \| | \| None/g;
+const SIMPLE_TYPE = /^(str|int|float|list|dict)\b(?!.*\|)/i;
 /** The channel by which LangGraph notes that a node is due. */
 const TO_NODE = "branch:to:";
 
-/** A state of XState that has substates. A snapshot has the current one under this name, and the outermost state under `value`. */
-const PARENT_STATE = new RegExp(String.raw`(?<![\w$])(${WORD}): \{[^{}]*\binitial:`, "g");
+/** May be a state of XState with substates. A snapshot has the current one under this name, and the outermost state under `value`. */
+const PARENT_STATE = new RegExp(String.raw`(?<![\w$])(${WORD}): \{`, "g");
 
 /** `table[name]`. */
 const VARIABLE_AS_KEY = new RegExp(String.raw`[\w$]\[(${WORD})\]`, "g");
@@ -151,8 +154,13 @@ function retypedFields(old: string, next: string): string[] {
   const [before, after] = [old, next].map((source) =>
     Map.groupBy(source.matchAll(ANNOTATED), ([, name]) => name!),
   );
+  // Unions and all other types give "".
+  const typeOf = ([, , text]: RegExpExecArray): string =>
+    SIMPLE_TYPE.exec(text!.replaceAll(AROUND_TYPE, ""))?.[1]!
+      .toLowerCase()
+      .replace("float", "int") ?? "";
   const typesOf = (fields: readonly RegExpExecArray[] = []): Set<string> =>
-    new Set(fields.map(([, , type]) => type?.replace("float", "int") ?? ""));
+    new Set(fields.map(typeOf));
   return [...before!.keys()].filter((name) => {
     const [was, is] = [typesOf(before!.get(name)), typesOf(after!.get(name))];
     return is.size > 0 && !was.has("") && !is.has("") && was.isDisjointFrom(is);
@@ -258,7 +266,7 @@ export class LostNames {
     return this.#lookedUp.item.has(nameOf(list)) && this.hasValue("item", nameOf(list), item);
   }
 
-  /** Whether a value is a checkpoint of LangGraph, in JSON or MessagePack, with a key of the state or a node that the new code lacks. */
+  /** Whether a value is a checkpoint of LangGraph, in JSON or MessagePack, with a lost node, or a lost or retyped key of the state. */
   hasChannel(value: Value): boolean {
     if (typeof value !== "object" || value.type !== "bytes" || this.#channels.size === 0)
       return false;

@@ -51,7 +51,7 @@ const PROBLEMS = {
   unknown:
     "has a value or key that the old code has tested for, looked up or taken from the name of a class or function, and that the new code lacks",
   channel:
-    "has a checkpoint with a key of the state, or a node, that the new code lacks or gives another type. Leave an old key in the state and read both. Leave an old node until no thread waits for it, and then list the variable in spec.upgrade.keep",
+    "has a checkpoint with a node that the new code lacks, or with a key of the state that it lacks or gives another type. Leave an old key in the state and read both. Leave an old node until no thread waits for it, and then list the variable in spec.upgrade.keep",
 };
 
 export interface CheckedUpgrade extends Omit<Sides, "declared"> {
@@ -213,13 +213,12 @@ export class UpgradeCheck implements Findings {
   #isAccepted({ problem, place }: Difference): boolean {
     const { keep = [] } = this.#upgrade.changes;
     const field = nameOfKey(String(place.step));
-    const isKept =
+    if (!["split", "retyped", "unnamed", "unknown", "channel"].includes(problem)) return false;
+    return (
       ["*", place.holder?.type].some((owner) => keep.includes(`${owner}.${field}`)) ||
       this.#isAmong(place.variable, keep) ||
-      keep.some((name) =>
-        `${place.variable.name}${fieldsTo(place)}.`.startsWith(`${name.replace(/.*:/, "")}.`),
-      );
-    return ["split", "retyped", "unnamed", "unknown", "channel"].includes(problem) && isKept;
+      this.#declared.isInKeptPart(place)
+    );
   }
 
   /** Whether the program's own `importState` has decided what becomes of the place. */

@@ -11,6 +11,11 @@ test.for([
   ["str", "list[str] | str", false],
   ["int", "float", false],
   ["list[str]", "Annotated[list[str], add]", false],
+  ["str", "Annotated[list[str], add]", true],
+  ["str | None", "Optional[List[str]] = None", true],
+  ["str  # a|b", "list[str]", true],
+  ["str\ndef ask(\n    plan: str,\n): ...", "list[str]\ndef ask(\n    plan: str,\n): ...", true],
+  ["str", "Optional[str]", false],
 ] as const)("a checkpoint's key must keep its type, case %#", ([old, next, isLost]) => {
   expect(new LostNames(state(old), state(next)).hasChannel(CHECKPOINT)).toBe(isLost);
 });
