@@ -341,3 +341,13 @@ test.for(["x['a'] = 5", "x.clear(); x['a'] = 5"])(
     expect([lost, actor.run("x, x.order")]).toEqual([[], "({'a': 3, 'b': 1}, ['a', 'b'])"]);
   },
 );
+
+test("a startup does not reset a handler's change in a row that the startup has made", () => {
+  const [old, next] = starlette("table.setdefault('job', {}).update(ms=«1|2», paused=False)");
+  const actor = new PythonActor(old!);
+  request(actor, "/a");
+  actor.run("table['job']['paused'] = True", "0");
+  expect(actor.upgrade(next!).lost).toEqual([]);
+  request(actor, "/b");
+  expect(actor.run("table['job']['paused']")).toBe("True");
+});
