@@ -81,7 +81,7 @@ export function changesIn(request: Buffer): VariableChanges {
   return JSON.parse(request.toString("utf8", 1)) as VariableChanges;
 }
 
-const TEXT_LENGTH_MAX = 500;
+const TEXT_LENGTH_MAX = 1000;
 const ITEMS_MAX = 500;
 /** The upgrade of each actor logs and parses the keys. A control run with more counts as failed. */
 const CONTROL_KEYS_LENGTH_MAX = 256 * 1024;
