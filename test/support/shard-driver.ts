@@ -20,6 +20,7 @@ import {
   FLAG_WANTS_REPLY,
 } from "../../src/actors/message/envelope-codes.ts";
 import { decodeMessage, encodeEnvelope } from "../../src/actors/message/envelope.ts";
+import { TIMERS_FEATURE } from "../../src/actors/message/large-bodies.ts";
 import { askOf } from "../../src/actors/message/event-token.ts";
 import { rewriteModule } from "../../src/actors/wasm/rewrite/rewriter.ts";
 import { sandboxHost } from "../../src/compile/pipeline/sandbox-imports.ts";
@@ -52,6 +53,8 @@ export interface DrivenAgent {
   readonly replayOnly?: boolean;
   /** Set to let the partition know that the code has promises. */
   readonly guestKind?: "quickjs";
+  /** True if the host carries its variables and timers, instead of its own export and import. */
+  readonly isCarried?: boolean;
 }
 
 /** Result of a client's request. A reply includes its text. */
@@ -245,7 +248,9 @@ export class ShardDriver {
       .digest("hex");
     this.handle({ kind: "module", sha256: start, module });
     const revision = { id, agent: fullName(name), version: String(id), manifest, replayOnly };
-    const hooks = { exportsState: true, importsState: true };
+    const hooks = agent.isCarried
+      ? { migrations: [], hasHeapUpgrades: true, features: [TIMERS_FEATURE] }
+      : { exportsState: true, importsState: true };
     const starts = {
       ...hooks,
       ...(guestKind && { guestKind }),

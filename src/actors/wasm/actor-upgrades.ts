@@ -11,7 +11,8 @@ import type {
   UpgradeRequest,
 } from "../partition/turns/turn-batch.ts";
 import type { ActorMemories } from "./actor-memories.ts";
-import type { Carried } from "./carry/index.ts";
+import { type Carried, isAboutDataOfTimer } from "./carry/index.ts";
+import { trap } from "./host/turn-context.ts";
 import type { WasmInstance } from "./instance.ts";
 import type { LiveInstances } from "./live-instances.ts";
 import { type CheckedStep, checkRolledBack } from "./rolled-back-check.ts";
@@ -70,6 +71,7 @@ export class ActorUpgrades {
       // Such a timer may also settle a promise that counts as lost now.
       const timers = this.timersInTheWay(actor, request, carried?.blockedTimers);
       if (timers.length > 0) return { kind: "waits", timers };
+      if (carried !== undefined) this.refuseLostTimers(actor, request, carried.blockedTimers);
       state = carried
         ? this.stateOf(carried, request)
         : this.upgrader.export(source, request, false);
@@ -159,6 +161,21 @@ export class ActorUpgrades {
     const to = this.host.revision(id);
     if (to.importsTimers === true || !passesTimers(revision, to)) return [];
     return awaitedTimers.filter((timer) => blocked?.has(timer) !== false);
+  }
+
+  /**
+   * The default time limit of a rollback ends the work of the bad version. It must not end a timer that the earlier code has too, such as
+   * a reminder that lacks a variable which the bad version did not use.
+   */
+  private refuseLostTimers(
+    { revision: from }: Actor,
+    { revision: id }: UpgradeRequest,
+    blocked: ReadonlyMap<bigint, string>,
+  ): void {
+    const limits = [from, this.host.revision(id)].map(({ manifest }) => manifest.upgrade.drainMs);
+    if (id >= from.id || limits.some((drainMs) => drainMs !== undefined)) return;
+    const reason = blocked.values().find(isAboutDataOfTimer);
+    if (reason !== undefined) trap("UPGRADE_FAILED", reason);
   }
 
   rehearse(actor: Actor, request: UpgradeRequest): RehearsalOutcome {

@@ -1,5 +1,7 @@
 /** An upgrade passes on the timers that an actor has, and no others. */
 import { expect, test } from "vitest";
+import { isAboutDataOfTimer } from "../../../src/actors/wasm/carry/index.ts";
+import { ShardDriver } from "../../support/shard-driver.ts";
 import { filesOf, migration, type Program, upgraded } from "./edited-programs.ts";
 import { agent, build, CARRIERS, changed, type Running, shown, upgrade } from "./versions.ts";
 
@@ -60,12 +62,6 @@ test.for([
     [],
   ],
   ["function f() {} const a = [setInterval(«() => f()|f», 50)];", "a[0]", []],
-  ["function «f|g»() { n«++|--» } const a = [setInterval(«f|g», 50)];", "a[0]", [50]],
-  [
-    "function f() {} «|function g() { f(); n++; }» const a = [setTimeout(«f|g», 50)];",
-    "a[0]",
-    [50],
-  ],
   ["function «f|g»() { «1|2» } const a = n ? setInterval(«f|g», 50) : 0;", "a", []],
 ] as const)(
   "a cleared timer is recognised with another callback, case %#",
@@ -73,6 +69,29 @@ test.for([
     expect(delaysOf(await upgraded([`let n = 1; ${top}`, `clearTimeout(${id})`, "n"]))).toEqual(
       delays,
     );
+  },
+);
+
+test.for([
+  ["function «f|g»() { n«++|--» } const a = [setInterval(«f|g», 50)];", "a[0]", []],
+  ["function f() {} «|function g() { f(); n++; }» const a = [setTimeout(«f|g», 50)];", "a[0]", []],
+  [
+    "«|function g() { console.log(n); n = 0; }» const a = new Map([[1, setTimeout(«() => { n = 0; }|g», 50)]]);",
+    "a.get(1)",
+    [],
+  ],
+  [
+    `const a = ["x", "y"].map((job) => { «|const g = () => job + 1;» return setInterval(«() => job|g», 50); });`,
+    "a[0]",
+    [50],
+  ],
+  ["function «f|g»() { n«++|--» } const a = [setInterval(«f, 50|g, 51»)];", "a[0]", [51]],
+] as const)(
+  "an unknown callback counts as a cleared timer only with its delay, and causes a warning, case %#",
+  async ([top, id, delays]) => {
+    const actor = await upgraded([`let n = 1; ${top}`, `clearTimeout(${id})`, "n"]);
+    expect(actor.report!.notes.map(({ name }) => name)).toEqual(["the timer g"]);
+    expect(delaysOf(actor)).toEqual(delays);
   },
 );
 
@@ -240,3 +259,49 @@ test.for(CARRIERS)(
     );
   },
 );
+
+test.for([
+  ["", "const a = m.text, b = m.id; setTimeout(() => «a|a + b», 9e6)", true],
+  ["function f(«a, b|b, a») {}", "setTimeout(f, 9e6, 1, 2)", true],
+  [
+    "const T = { row: { fee: «1|2», n: 0 } };",
+    "const t = T.row; setTimeout(() => t.n++, 9e6)",
+    true,
+  ],
+  ["«|const rows = [];»", "«const rows = [1];|» setTimeout(() => rows, 9e6)", true],
+  ["", "«setTimeout(() => 1, 9e6)|»", false],
+  ["", "const wait = new Promise(() => {}); setInterval(() => wait, 9e6)", false],
+] as const)(
+  "a blocked timer's reason tells data that does not fit from lost work, case %#",
+  async ([top, change, isData]) => {
+    const actor = await upgraded([top, change, "0"], { isRollback: true });
+    expect([...actor.blockedTimers!.values()].map(isAboutDataOfTimer)).toEqual([isData]);
+  },
+);
+
+test.for([
+  ["keeps a reminder of the earlier code", "pet", "", "B", 2],
+  ["drops such a reminder if drainMs is set", "pet", "upgrade: { drainMs: 1000 }", "A", 0],
+  ["drops a timer that only the bad code has", "pet + phone", "", "A", 1],
+] as const)("a rollback's time limit %s", async ([, bug, spec, version, timers]) => {
+  const reminder = async (label: string, text: string, more = "") => {
+    const wasm = await build(`const sent = [];
+      function remind(pet, phone) { setTimeout(() => sent.push(${text}), 9e6); }
+      export function onMessage({ text }) { if (text === "set") remind("rex", "555"); ${more} return "${label}"; }`);
+    return { name: "vet", wasm, guestKind: "quickjs", isCarried: true, spec } as const;
+  };
+  const bad = await reminder("B", bug, `if (text === "bug") setInterval(function poll() {}, 9e6);`);
+  const driver = new ShardDriver([await reminder("A", "pet + phone")]);
+  const [agent, address] = ["default/vet", "default/vet/a"];
+  const deploy = { kind: "deploy", agent, resetMemory: false, atMs: driver.nowMs } as const;
+  driver.control({ kind: "cluster-version", version: 8 });
+  driver.ask(address, "set");
+  driver.control({ ...deploy, revision: driver.announce([bad])[0]! });
+  expect(driver.ask(address, "bug")?.text).toBe("B");
+  driver.control({ ...deploy, revision: 1 });
+  driver.ask(address, "");
+  driver.nowMs += 300_000;
+  driver.tick();
+  expect(driver.ask(address, "")?.text).toBe(version);
+  expect(driver.query({ kind: "actor", partition: 0, address })).toMatchObject({ timers });
+});

@@ -32,6 +32,7 @@ const RECORDS_MAX = 1000;
 /**
  * The order in which timers are matched: what may be edited, and how many of their values must be equal. The first value is usually the
  * name of a job. A number may be a loop's index, so an equal delay comes before it if the edit adds or removes timers.
+ * At last, an unknown callback with the same delay counts as the old timer, because a cleared timer that fires may destroy data.
  */
 const PASSES: readonly (readonly [edit: string, count: number, needsName?: true])[] = [
   ["none", Infinity],
@@ -44,7 +45,14 @@ const PASSES: readonly (readonly [edit: string, count: number, needsName?: true]
   ["callback", Infinity],
   ["callback", 1],
   ["callback", 0],
+  ["unknown", Infinity],
+  ["unknown", 1],
+  ["unknown", 0],
 ];
+const TAKEN_FOR_ENDED =
+  "has the delay of a removed timer, so it is not set in actors where that one has fired or was cleared. If it is a new timer, give it another delay";
+const TAKEN_FOR_NEW =
+  "counts as new, so it is set even in actors where a removed timer has fired or was cleared. If it replaces that timer, keep the old delay";
 const recordsSchema = z.array(
   z.object({
     /** The result of `keysOf`. */
@@ -90,6 +98,7 @@ export function endedAmong(
           return false;
         if (edit === "callback") return isRewritten(sides, old, one) && !mustRunAgain(old);
         const [code, others] = scheduleOf(next.objects, one);
+        if (edit === "unknown") return others === delays && !mustRunAgain(old);
         // Only its delay tells what the wrapper of another function stands for.
         const isAlike =
           edit === "delay" &&
@@ -100,9 +109,15 @@ export function endedAmong(
       if (found === undefined) continue;
       olds.delete(old);
       left.delete(found);
-      if (!goesOn(old)) ended.push(found);
+      if (goesOn(old)) continue;
+      ended.push(found);
+      if (edit === "unknown") note(sides, found, TAKEN_FOR_ENDED);
     }
   const gone = [...olds].filter((one) => !goesOn(one));
+  for (const old of gone.filter((one) => !mustRunAgain(one)))
+    for (const one of left)
+      if (repeats(first.objects, old) === repeats(next.objects, one))
+        note(sides, one, TAKEN_FOR_NEW);
   if (gone.length === 0 || endsChains(sides, all, hasImport))
     return [...ended, ...carryRecords(sides, left, [], carried)];
   // Only the exact key tells a timer from a running one that shares another key.
@@ -116,6 +131,10 @@ export function endedAmong(
       isOfChain: mayHaveSet(first, one, callbacks),
     }));
   return [...ended, ...carryRecords(sides, left, removed, carried)];
+}
+
+function note({ next: { objects }, report }: Sides, { set }: Timer, text: string): void {
+  report.note(`the timer ${objects.text(objects.field(set, "name")) || "without a name"}`, text);
 }
 
 const isOfHandler = ({ id }: Timer): boolean => id.low > TOP_LEVEL_TIMERS;

@@ -68,6 +68,7 @@ import { Writes } from "./writes.ts";
 
 export { RECOMPUTED } from "./chance.ts";
 export type { CarryCode } from "./first-states.ts";
+export { isAboutDataOfTimer } from "./timers.ts";
 export { workbenchOf } from "./workbench.ts";
 
 const NOT_UNDERSTOOD = "the actor's memory has an object that the node does not understand";

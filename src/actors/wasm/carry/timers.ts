@@ -105,6 +105,13 @@ export function carryTimers(
   return blocked;
 }
 
+/** Takes a reason of `carryTimers`. True if the new code has the timer's callback, and only its captured variables or arguments don't fit. */
+export function isAboutDataOfTimer(reason: string): boolean {
+  return /has not captured$|, and the edit changes |moves the parameter |no longer uses the data /.test(
+    reason,
+  );
+}
+
 function timerPlace(key: string): Place {
   return { root: { key, origin: AUTHOR, isWhole: true, isTimer: true } };
 }
