@@ -231,7 +231,10 @@ declare module "caxton" {
   export interface SetTimer {
     /** Name of the callback function; "" if the function has no name. */
     readonly name: string;
-    /** Additional arguments of setTimeout or setInterval. Reading one that can't be carried fails the upgrade. */
+    /**
+     * Additional arguments of setTimeout or setInterval. Reading one that can't be carried fails the upgrade. With `exportState`, they
+     * are converted to JSON and back.
+     */
     readonly args: readonly unknown[];
     /** Time at which the timer would have fired next, in milliseconds since 1970. */
     readonly dueMs: number;

@@ -8,7 +8,11 @@ interface ExportedTimer extends SetTimer {
 }
 
 export function timersText(timers: readonly SetTimer[]): string {
-  return stateText(timers.map(exportable));
+  try {
+    return stateText(timers);
+  } catch {
+    return stateText(timers.map(exportable));
+  }
 }
 
 /** Packages may pass arguments that contain themselves. These must not stop an upgrade that doesn't need them. */

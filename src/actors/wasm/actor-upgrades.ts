@@ -26,6 +26,9 @@ import {
 } from "./upgrade-route.ts";
 import type { Upgrader } from "./upgrader.ts";
 
+const WITH_TIMER =
+  "Deploy a fix, roll back with --restore, or run 'caxton actor release' when the timer has ended";
+
 interface UpgradeHost {
   revision(id: number): AgentRevision;
   findRevision?(id: number): AgentRevision | undefined;
@@ -175,7 +178,7 @@ export class ActorUpgrades {
     const limits = [from, this.host.revision(id)].map(({ manifest }) => manifest.upgrade.drainMs);
     if (id >= from.id || limits.some((drainMs) => drainMs !== undefined)) return;
     const reason = blocked.values().find(isAboutDataOfTimer);
-    if (reason !== undefined) trap("UPGRADE_FAILED", reason);
+    if (reason !== undefined) trap("UPGRADE_FAILED", `${reason}. ${WITH_TIMER}`);
   }
 
   rehearse(actor: Actor, request: UpgradeRequest): RehearsalOutcome {

@@ -59,3 +59,13 @@ test("a migration may use the table of a row that keep shields", async () => {
   const actor = await upgraded([top, change, "tools.drill"], { keep: ["loans"] });
   expect([actor.report!.lost, shown(actor, "go")]).toEqual([[], { fee: 51, late: 1 }]);
 });
+
+test("a row in a nested list, and bytes that are copied, still take their edits", async () => {
+  const top = "const P = { tea: { price: «1|2» } }, carts = {}, HEAD = new Uint8Array([«1|2»]);";
+  const change = `(carts[m.text] ??= []); carts[m.text].push(P.tea);
+    const out = new Uint8Array(8); out.set(HEAD); new DataView(out.buffer).setUint32(4, 1)`;
+  const actor = await upgraded([top, change, "[carts.go[0].price, P.tea.price, HEAD[0]]"], {
+    keep: ["carts"],
+  });
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], [1, 2, 2]]);
+});

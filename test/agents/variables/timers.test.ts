@@ -305,3 +305,23 @@ test.for([
   expect(driver.ask(address, "")?.text).toBe(version);
   expect(driver.query({ kind: "actor", partition: 0, address })).toMatchObject({ timers });
 });
+
+test("unknown callbacks with one delay are matched in their order", async () => {
+  const top = `let n = 0; «|function wipe() { n = -1; } function poll() { n += 2; }»
+    const a = [setInterval(«() => { n = 0; }|wipe», 50), setInterval(«() => { n++; }|poll», 50)];`;
+  const { report } = await upgraded([top, "clearInterval(a[0])", "n"]);
+  expect(report!.notes.map(({ name }) => name)).toEqual(["the timer wipe"]);
+});
+
+test("a rollback does not take a running timer with the same delay for a cleared one", async () => {
+  const actor = await changed(
+    agent("function wipe() {} const a = [setInterval(wipe, 50)];", "clearInterval(a[0])", "0"),
+  );
+  const without = await upgrade(actor, agent("", "", "0"));
+  const other = await upgrade(
+    without,
+    agent("function poll() { poll.n = 1; } setInterval(poll, 50);", "", "0"),
+  );
+  expect(delaysOf(other)).toEqual([50]);
+  expect(delaysOf(other.upgrade(actor.code, { isRollback: true }))).toEqual([]);
+});

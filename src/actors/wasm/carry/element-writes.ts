@@ -22,7 +22,7 @@ const WRITING_METHOD = /^(set(\w+\d)?|fill|copyWithin|sort|reverse)$/;
 /** Functions that write to their first argument. */
 export const WRITING_FUNCTION =
   /^((Reflect|Object)\.(set|assign|definePropert\w+)|Atomics\.(?!load$)\w+)$/;
-const STORING_METHOD = /^(push|unshift|splice|add|set)$/;
+const STORING_METHOD = /^(push|unshift|splice|add)$/;
 const TIMER_FUNCTION = /^set(Timeout|Interval)$/;
 const COPYING_METHOD = /^(slice|filter|concat|flat|to[A-Z]\w+)$/;
 
@@ -120,16 +120,12 @@ function flowsIn(node: AnyNode, way: readonly AnyNode[]): Flow[] {
     case "NewExpression": {
       const callee = node.type === "NewExpression" ? ".constructor" : originsOf(node.callee)[0];
       const isTimer = TIMER_FUNCTION.test(callee ?? "");
-      const receivers =
-        node.callee.type === "MemberExpression" && STORING_METHOD.test(nameOf(node.callee))
-          ? originsOf(node.callee.object)
-          : [];
       return node.arguments.flatMap((one, i): Flow[] => [
         [
           isTimer ? `${originsOf(node.arguments[0])[0]} ${i - 2}` : `${callee} ${i}`,
           originsOf(one),
         ],
-        ...receivers.map((name): Flow => [partOf(name), originsOf(one)]),
+        ...collectionsStoring(node, i).map((name): Flow => [partOf(name), originsOf(one)]),
         // The argument may name a callback.
         ...originsOf(one).map((name): Flow => [`${name} 0`, callbackOrigins(node)]),
       ]);
@@ -137,6 +133,14 @@ function flowsIn(node: AnyNode, way: readonly AnyNode[]): Flow[] {
     default:
       return [];
   }
+}
+
+/** Returns the collections that get an argument as an element. Leaves out nested ones, whose elements have no name of their own. */
+function collectionsStoring({ callee }: CallExpression | NewExpression, index: number): string[] {
+  if (callee.type !== "MemberExpression") return [];
+  // `set` of a typed array copies its first argument.
+  const isStored = STORING_METHOD.test(nameOf(callee)) || (nameOf(callee) === "set" && index === 1);
+  return isStored ? originsOf(callee.object).filter((name) => !name.endsWith("[]")) : [];
 }
 
 function flowsOfFunction(code: Code, parent: AnyNode | undefined): Flow[] {

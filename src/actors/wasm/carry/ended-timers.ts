@@ -32,7 +32,6 @@ const RECORDS_MAX = 1000;
 /**
  * The order in which timers are matched: what may be edited, and how many of their values must be equal. The first value is usually the
  * name of a job. A number may be a loop's index, so an equal delay comes before it if the edit adds or removes timers.
- * At last, an unknown callback with the same delay counts as the old timer, because a cleared timer that fires may destroy data.
  */
 const PASSES: readonly (readonly [edit: string, count: number, needsName?: true])[] = [
   ["none", Infinity],
@@ -45,9 +44,6 @@ const PASSES: readonly (readonly [edit: string, count: number, needsName?: true]
   ["callback", Infinity],
   ["callback", 1],
   ["callback", 0],
-  ["unknown", Infinity],
-  ["unknown", 1],
-  ["unknown", 0],
 ];
 const TAKEN_FOR_ENDED =
   "has the delay of a removed timer, so it is not set in actors where that one has fired or was cleared. If it is a new timer, give it another delay";
@@ -63,6 +59,8 @@ const recordsSchema = z.array(
     isOfChain: z.boolean(),
   }),
 );
+
+type Records = z.infer<typeof recordsSchema>;
 
 /** Returns the timers of the new top level that stand for ones that have ended in the actor. `carried` has the actor's timers that go on. */
 export function endedAmong(
@@ -87,6 +85,13 @@ export function endedAmong(
     ...[...olds].map((one) => [one, valuesOf(first.objects, one)] as const),
     ...[...fresh].map((one) => [one, valuesOf(next.objects, one)] as const),
   ]);
+  const shareValues = (old: Timer, one: Timer, count: number): boolean =>
+    String(values.get(old)!.slice(0, count)) === String(values.get(one)!.slice(0, count));
+  const match = (old: Timer, found: Timer): void => {
+    olds.delete(old);
+    left.delete(found);
+    if (!goesOn(old)) ended.push(found);
+  };
   for (const [edit, count, needsName] of PASSES)
     for (const old of olds) {
       const [bytecode, delays] = scheduleOf(first.objects, old);
@@ -94,11 +99,9 @@ export function endedAmong(
         continue;
       const isOwnCode = hasOwnCode(first.objects, old, bytecode);
       const found = left.values().find((one) => {
-        if (String(values.get(old)!.slice(0, count)) !== String(values.get(one)!.slice(0, count)))
-          return false;
+        if (!shareValues(old, one, count)) return false;
         if (edit === "callback") return isRewritten(sides, old, one) && !mustRunAgain(old);
         const [code, others] = scheduleOf(next.objects, one);
-        if (edit === "unknown") return others === delays && !mustRunAgain(old);
         // Only its delay tells what the wrapper of another function stands for.
         const isAlike =
           edit === "delay" &&
@@ -106,31 +109,52 @@ export function endedAmong(
           repeats(first.objects, old) === repeats(next.objects, one);
         return code === (bytecode && pairs.code.of(bytecode)) && (isAlike || others === delays);
       });
-      if (found === undefined) continue;
-      olds.delete(old);
-      left.delete(found);
-      if (goesOn(old)) continue;
-      ended.push(found);
-      if (edit === "unknown") note(sides, found, TAKEN_FOR_ENDED);
+      if (found !== undefined) match(old, found);
     }
-  const gone = [...olds].filter((one) => !goesOn(one));
-  for (const old of gone.filter((one) => !mustRunAgain(one)))
+  const recorded = matchRecords(sides, left, carried);
+  for (const one of recorded.ended) left.delete(one);
+  // An unknown callback with the same delay counts as the old timer, because a cleared timer that fires may destroy data.
+  const order = olds.size === left.size ? [...olds].toSorted((a, b) => a.id.low - b.id.low) : olds;
+  for (const count of [Infinity, 1, 0])
+    for (const old of order) {
+      if (!olds.has(old) || mustRunAgain(old)) continue;
+      const delays = scheduleOf(first.objects, old)[1];
+      const found = left
+        .values()
+        .find((one) => shareValues(old, one, count) && scheduleOf(next.objects, one)[1] === delays);
+      if (found === undefined) continue;
+      match(old, found);
+      if (!goesOn(old)) note(sides, found, TAKEN_FOR_ENDED);
+    }
+  for (const old of olds.values().filter((one) => !goesOn(one) && !mustRunAgain(one)))
     for (const one of left)
       if (repeats(first.objects, old) === repeats(next.objects, one))
         note(sides, one, TAKEN_FOR_NEW);
-  if (gone.length === 0 || endsChains(sides, all, hasImport))
-    return [...ended, ...carryRecords(sides, left, [], carried)];
+  const removed = endsChains(sides, all, hasImport) ? [] : recordsOf(sides, olds, goesOn, all);
+  saveRecords(sides, [...recorded.others, ...removed]);
+  return [...ended, ...recorded.ended];
+}
+
+/** Takes the old top level's timers that the new one lacks, and `all` of the actor. Returns a record for each that has ended. */
+function recordsOf(
+  sides: Sides,
+  olds: ReadonlySet<Timer>,
+  goesOn: (timer: Timer) => boolean,
+  all: readonly Timer[],
+): Records {
+  const { first, actor } = sides;
+  const gone = [...olds].filter((one) => !goesOn(one));
+  if (gone.length === 0) return [];
   // Only the exact key tells a timer from a running one that shares another key.
   const running = new Set([...olds].filter(goesOn).flatMap((one) => keysOf(first, one)));
   const callbacks = callbacksOfHandlers(actor, all);
-  const removed = gone
+  return gone
     .filter((one) => !mayHaveFilledDropped(sides, one))
     .map((one) => ({
       keys: keysOf(first, one).map((key, i) => (i === 0 || !running.has(key) ? key : "")),
       isOfRollback: sides.names.changes.isRollback,
       isOfChain: mayHaveSet(first, one, callbacks),
     }));
-  return [...ended, ...carryRecords(sides, left, removed, carried)];
 }
 
 function note({ next: { objects }, report }: Sides, { set }: Timer, text: string): void {
@@ -186,14 +210,12 @@ function endsChains(
   );
 }
 
-/** Adds the records of the `removed` timers. Returns those of the new timers `unmatched` that an earlier record stands for. */
-function carryRecords(
-  sides: Sides,
+/** Returns those of the new timers `unmatched` that an earlier record stands for, and the records that stand for none. */
+function matchRecords(
+  { next, actor, names, pairs }: Sides,
   unmatched: ReadonlySet<Timer>,
-  removed: z.infer<typeof recordsSchema>,
   carried: readonly Timer[],
-): Timer[] {
-  const { next, actor, builder, names, pairs } = sides;
+): { ended: Timer[]; others: Records } {
   const { isRollback } = names.changes;
   const text = actor.text(actorRecord(actor, FIELD));
   const records = new Set(parseRecord(recordsSchema, text));
@@ -222,12 +244,12 @@ function carryRecords(
         ended.push(found[0]!);
     }
   // An older record drops its least exact key, which also fits unrelated timers.
-  const older = [...records].map((one) => ({ ...one, keys: one.keys.slice(0, 3) }));
-  if (older.length + removed.length > 0) {
-    const json = builder.string(JSON.stringify([...older, ...removed].slice(-RECORDS_MAX)));
-    setActorRecord(sides, FIELD, json);
-  }
-  return ended;
+  return { ended, others: [...records].map((one) => ({ ...one, keys: one.keys.slice(0, 3) })) };
+}
+
+function saveRecords(sides: Sides, records: Records): void {
+  if (records.length > 0)
+    setActorRecord(sides, FIELD, sides.builder.string(JSON.stringify(records.slice(-RECORDS_MAX))));
 }
 
 /**

@@ -39,8 +39,11 @@ def kept_parts(keep: list[str], old: dict[str, Old], values: dict[str, Any]) -> 
         part = name if ":" in key else name.removeprefix(f"{old[key].file}:")
         if not part.startswith(f"{key}."):
             continue
-        slot = id(None), key
-        for step in part[len(key) + 1 :].split("."):
+        slot, steps = (id(None), key), part[len(key) + 1 :].split(".")
+        while steps:
+            # A key may contain dots, as `gpt-4.1` does.
+            count = max([1, *(n for n in range(2, len(steps) + 1) if field_in(value, ".".join(steps[:n])) is not ABSENT)])
+            step, steps = ".".join(steps[:count]), steps[count:]
             shape, field = shapes[type(value)], field_in(value, step)
             if shape.base is tuple or (shape.kind == SEQUENCE and step.isdecimal()):
                 break
@@ -76,7 +79,7 @@ def pinned_objects(base: Base, kept: dict[str, Any], firsts: dict[str, Any], hom
     # The top level may share a part of a kept value with another variable.
     for value, _, path in first_objects(base, kept):
         stored.setdefault(id(value), names_in(path))
-        live.update(() if base.same(value, value) else [id(value)])
+        live.update([id(value)] if id(value) in base.shared and not base.same(value, value) else ())
     changed = changed_names()
     rows = ((value, path) for value, _, path in homes if id(value) in stored)
     live.update(id(value) for value, path in rows if may_be_changed(value, stored[id(value)] | names_in(path), changed))

@@ -29,8 +29,10 @@ def name_of(path: str) -> str:
 
 def is_within(path: str, part: str) -> bool:
     """Takes a part with a final dot. A dot inside a key, as in `gpt-4.1`, does not end a step."""
+    if not f"{name_of(path)}.".startswith(part):
+        return False
     masked = "'".join(text.replace(".", " ") if at % 2 else text for at, text in enumerate(path.split("'")))
-    return f"{name_of(path)}.".startswith(part) and f"{name_of(masked)}."[len(part) - 1] == "."
+    return f"{name_of(masked)}."[len(part) - 1] == "."
 
 
 def without_file(key: Any) -> str:
