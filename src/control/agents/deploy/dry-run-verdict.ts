@@ -199,7 +199,13 @@ function remedies(
         )
         .map(({ name }) => /^(globalThis\.[^.]*|.*:[^.]*|[^.]*)/.exec(name)![0]),
     ),
-    ...missing.filter((name) => name.startsWith("*.") && !hidden.includes(name)),
+    // A key that the initial dict has lost may be a row, which a rename would give to another one.
+    ...missing.filter(
+      (name) =>
+        !hidden.includes(name) &&
+        (name.startsWith("*.") ||
+          losses.some((one) => one.name === name && one.detail?.endsWith("']"))),
+    ),
     ...losses
       .filter(({ reason, detail }) => reason === "package" && detail?.includes("the edit changes"))
       .map(({ name }) => name),

@@ -48,3 +48,13 @@ test("offers to drop an edited constant only if no actor has data in it", () => 
     refusal(expect.not.arrayContaining([offered])),
   );
 });
+
+test("offers to keep a written key that the initial dict has lost", () => {
+  const lost = [{ name: "cards.gato", reason: "gone", detail: "cards['gato']" }] as const;
+  const line = expect.objectContaining({
+    hint: expect.stringContaining('keep: ["cards.gato"]') as string,
+  }) as unknown;
+  expect(() => judge({ lost, added: ["cards.casa"] })).toThrow(
+    expect.objectContaining({ findings: expect.arrayContaining([line]) as unknown }) as Error,
+  );
+});
