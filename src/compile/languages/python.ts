@@ -53,6 +53,9 @@ export const SLIMMED =
   /^caxton\/(upgrade\/|adapters\/|web\/(?!rooms)|(draft|failure|handlers|json_values|loop|model_json|runtime|standard)\.py$)/;
 /** Included only in programs that may have an ASGI application. */
 const OF_APPS = ["caxton/upgrade/startup/", "caxton/web/asgi.py"];
+/** Included only in programs with a file of httpx, anyio or an API client. */
+const OF_HTTP_PACKAGES = ["caxton/adapters/httpx_transport.py", "caxton/adapters/rehearsal.py"];
+const HTTP_PACKAGE_FILE = /^(httpx|anyio)|\/_base_client\b/;
 const FILES_MAX = 50_000;
 
 /** Maps the Python names of the functions that the server calls to their export names. */
@@ -104,10 +107,12 @@ export function collectPython(
   );
   const mayMigrate = files.values().some((source) => source.includes("migrations"));
   const namesApp = files.values().some((source) => /\bapp\b/.test(source));
+  const hasHttpPackage = files.keys().some((path) => HTTP_PACKAGE_FILE.test(path));
   const unused = [
     ...(hasVectors ? [] : [VECTORS]),
     ...(mayMigrate ? [] : OF_MIGRATIONS),
     ...(namesApp ? [] : OF_APPS),
+    ...(hasHttpPackage ? [] : OF_HTTP_PACKAGES),
   ];
   const runtime = runtimeFiles(library).filter(
     ([path]) => !unused.some((part) => path.startsWith(part)),
