@@ -226,3 +226,13 @@ test("a __setstate__ that unpacks a new field must read the old bytes too", () =
   expect(refusal(actor, reading("(*state, '')[:3]")[1])).toBe("");
   expect(actor.run(`${LOAD}[0].memo`)).toBe("'tea'");
 });
+
+test("a field in a checkpoint must stay an argument of its constructor", () => {
+  const [old, next] = versions(
+    program(
+      `from dataclasses import field\n${note("memo: str = field(default=''«|, init=False»)")}`,
+    ),
+  );
+  const actor = actorAfter(old, String.raw`saved.append(b'\xa5agent\xa4Note\x81\xa4memo\xa3tea')`);
+  expect(refusal(actor, next)).toContain("lacks its field memo");
+});

@@ -212,3 +212,50 @@ rows = []`);
   const { lost } = actorAfter(old, "rows.append(C())").upgrade(next);
   expect(lost).toContainEqual(expect.objectContaining({ name: "C.updated", reason: "gone" }));
 });
+
+test("a new field must not hide a class attribute with data", () => {
+  const [old, next] = versions(
+    "class C:\n  rows = []\n«|  def __init__(self): self.rows = []»\nc = C()",
+  );
+  const actor = actorAfter(old, "c.rows.append(1)");
+  expect(names(actor.upgrade(next))).toEqual(["C.rows"]);
+  expect(actor.upgrade(next + migration("v['c'].rows = [*v['C.rows']]")).lost).toEqual([]);
+  expect(
+    actor.upgrade(`${next + migration("v['c'].rows = [*v['C.rows']]")}\nmore = 1`).lost,
+  ).toEqual([]);
+  expect(actor.run("c.rows")).toBe("[1]");
+});
+
+const STEPPERS = `def closure(step, n=0):
+  def run():
+    nonlocal n
+    n = step(n)
+    return n
+  return run
+class Rule:
+  def __init__(self, step): self.step, self.n = step, 0
+  def __call__(self):
+    self.n = self.step(self.n)
+    return self.n\n`;
+const RUN_ALL = "[one() for one in rows]";
+
+test.for(["closure", "Rule"])(
+  "rows that differ only in their functions don't swap data: %s",
+  (maker) => {
+    const made = (rows: string) => versions(`${STEPPERS}rows = [${rows.replaceAll("$", maker)}]`);
+    const [old, swapped] = made(
+      "«$(lambda n: n + 1), $(lambda n: n + 10)|$(lambda n: n + 10), $(lambda n: n + 1)»",
+    );
+    const actor = actorAfter(old, RUN_ALL);
+    expect(names(actor.upgrade(swapped))).toEqual(["rows"]);
+    expect(actor.upgrade(made("$(lambda n: n + 2), $(lambda n: n + 20)")[1]).lost).toEqual([]);
+    expect(actor.run(RUN_ALL)).toBe("[3, 30]");
+    const other = actorAfter(old, RUN_ALL);
+    expect(
+      other.upgrade(
+        swapped.replace("rows =", "steps =") + migration("v['steps'] = v.pop('rows')[::-1]"),
+      ).lost,
+    ).toEqual([]);
+    expect(other.run("[one() for one in steps]")).toBe("[20, 2]");
+  },
+);

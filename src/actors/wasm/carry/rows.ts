@@ -1,6 +1,6 @@
 /** Finds the rows of a table in its new version: by their content, or by the field that names them. Only equal rows are matched by their order. */
 import { AUTHOR } from "../heap/heap.ts";
-import type { Item, Ref } from "./items.ts";
+import { cellsIn, type Held, type Item, type Ref } from "./items.ts";
 import type { Objects } from "./objects.ts";
 
 /** Fields that usually say which row an object is, the likeliest first. */
@@ -95,17 +95,20 @@ function matchEqualRows(old: Table, next: Table): RowPair[] {
   return pairs;
 }
 
-/** Returns the code and the captured values of the author's class and functions that a row has. */
+/** Returns the code and the captured values of the author's class and functions that a row has, and of the functions that these capture. */
 function methodsOf(table: Table, row: Ref): Values[] {
   const { objects } = table;
-  if (objects.classId(row) < 0 || objects.isCode(row)) return [];
+  if (objects.classId(row) < 0) return [];
+  const isOwnCode = (one: Held | undefined): one is Ref =>
+    typeof one === "number" && objects.isCode(one) && objects.originOf(one) === AUTHOR;
   const { slots, items } = startOf(objects, row);
   const { maker } = objects.classOf(objects.prototypeOf(row));
-  return [maker, ...slots.map(({ value }) => value), ...items].flatMap((one) =>
-    typeof one === "number" && objects.isCode(one) && objects.originOf(one) === AUTHOR
-      ? valuesOf(table, one)
-      : [],
+  const parts = objects.isCode(row) ? [row] : [maker, ...slots.map(({ value }) => value), ...items];
+  const methods = parts.filter(isOwnCode);
+  const captured = methods.flatMap((one) =>
+    cellsIn(objects.read(one)).map(({ value }) => objects.cellValue(value as Ref)),
   );
+  return [...methods, ...captured.filter(isOwnCode)].map((one) => valuesOf(table, one));
 }
 
 /** Returns the likeliest path at which all rows have different values. */

@@ -13,7 +13,7 @@ from .constants import edited_step, first_objects
 from .enums import EditedMembers
 from .files import is_own
 from .form_changes import FormChanges
-from .hidden_data import left_behind, shadowed, with_new_key_methods
+from .hidden_data import left_behind, newly_hidden, shadowed, with_new_key_methods
 from .indexes import indexed_fields
 from .inner import caches, namespaces
 from .keys import last_name, name_of
@@ -183,6 +183,7 @@ class Assignment:
         found = [("changed", *one) for one in shadowed(self._classes.old_imports, with_data, homes)]
         declared = {key: targets[key] for key in with_data.values() if self._old[key].base is not ABSENT}
         found += [("changed", *one) for one in left_behind(declared, homes)]
+        found += [("changed", *one) for one in newly_hidden(declared, self._classes.old_hidden)]
         for reason, place, text in [*found, *(("value", *one) for one in with_new_key_methods(merge.pairs.values()))]:
             if place.name not in self._report.migrated and not self._is_named(place.name, self._keep):
                 merge.conflicts.append((reason, place, text))

@@ -111,6 +111,8 @@ class Classes:
         self.old_parameters: Parameters = {}
         # The result of `hidden_data.imported_variables` for the old code.
         self.old_imports: dict[tuple[str, str], tuple[str, str]] = {}
+        # The names of the old code's class attributes for which `hidden_data.is_hidden` is true.
+        self.old_hidden: Container[str] | None = None
         # The partials that the old code has made, by their ids.
         self.old_partials: dict[int, Any] = {}
         # The old name of each class, and its old fields with their defaults.

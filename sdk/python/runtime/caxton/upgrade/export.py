@@ -14,7 +14,7 @@ from .choices import forget_assigned
 from .copies import copied_fields
 from .enums import members_with_values, structured_members
 from .files import assigned, files
-from .hidden_data import imported_variables
+from .hidden_data import imported_variables, is_hidden
 from .initial_tasks import ended_tasks
 from .inner import wrapper_labels
 from .memos import fingerprints
@@ -107,6 +107,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "parameters": own_parameters(),
         "environment": environment.written(),
         "imports": imported_variables(),
+        "hidden": [one.key for one in everything if is_hidden(one)],
         "members": members_with_values(),
         "constants": structured_members([one for one in everything if not changed.isdisjoint((one, *one.links))]),
         "forms": uses.sites,

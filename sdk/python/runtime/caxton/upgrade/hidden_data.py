@@ -3,6 +3,7 @@
 from collections.abc import Container, Iterable, Iterator
 
 from . import initial
+from .fields import OPTIONAL, fields_of
 from .files import is_own
 from .pairs import Pair, Place
 from .shapes import ABSENT, MAPPING, SET, shapes
@@ -41,6 +42,18 @@ def left_behind(declared: dict[str, Variable], used: Container[Home]) -> Iterato
                     Place(key),
                     f" has data, but the new code declares {new.name}. If it uses only that one, add to spec.upgrade: {line}",
                 )
+
+
+def is_hidden(variable: Variable) -> bool:
+    """Whether it is an attribute of a class that gives each object a field of that name."""
+    return isinstance(variable.holder, type) and fields_of(variable.holder).get(variable.key, OPTIONAL) != OPTIONAL
+
+
+def newly_hidden(declared: dict[str, Variable], old: Container[str] | None) -> Iterator[tuple[Place, str]]:
+    """`old` has the attributes that were hidden already. Earlier runtimes don't tell."""
+    for key, target in declared.items():
+        if old is not None and key.rpartition(".")[2] not in old and is_hidden(target):
+            yield Place(key), " has data, and a new field of that name would hide it in each object. Copy it in a migration"
 
 
 def with_new_key_methods(pairs: Iterable[Pair]) -> Iterator[tuple[Place, str]]:

@@ -96,6 +96,7 @@ class Import:
         self._classes.old_paths = {*header.get("paths", ())}
         self._classes.old_parameters = header.get("parameters", {})
         self._classes.old_imports = header.get("imports", {})
+        self._classes.old_hidden = header.get("hidden")
         self._classes.old_assigned = {*header.get("assigned", ())}
         self._classes.retyped.old_types = header.get("types", {})
         self._classes.retyped.old_annotations = header.get("annotations", {})

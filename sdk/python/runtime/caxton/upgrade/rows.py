@@ -21,6 +21,8 @@ _FIELDS_MAX = 32
 _WRAPPERS_MAX = 16
 _INNER_FIELDS_MAX = 200
 _LEVELS_MAX = 3
+# A longer table is not written out with a function for each row.
+_CODE_ROWS_MAX = 200
 # The keys of the fields for the class of a row, and for the fingerprint of a function.
 _CLASS, _CODE = "<class>", "<code>"
 
@@ -32,10 +34,29 @@ def match_rows(base: Base, old: list[Any], new: list[Any]) -> dict[int, int]:
     """Returns the new position of each old row that is an object and can be recognised."""
     wanted = [at for at, row in enumerate(old) if has_parts(row)]
     if not wanted or (len(old) == len(new) and not any(map(base.is_edited, old, new))):
-        return {at: at for at in wanted}
+        return _match_by_code(base, old, new) if 1 < len(wanted) <= _CODE_ROWS_MAX else {at: at for at in wanted}
     tables = _Tables(_fields_of_rows(old, base.content), _fields_of_rows(new, content_of))
     matches = {at: tables.find(at, now) for at, now in _fields_of_rows(old, content_of).items()}
     return {at: other for at, other in matches.items() if other is not None}
+
+
+def _match_by_code(base: Base, old: list[Any], new: list[Any]) -> dict[int, int]:
+    """Takes tables that differ at most in the code of their functions. A row with edited code gets the next free position."""
+    before, after = (
+        {at: [value for field, value in fields.items() if field[-1] == _CODE] for at, fields in table.items()}
+        for table in (_fields_of_rows(old, base.content), _fields_of_rows(new, content_of))
+    )
+    matches = {at: at for at in before if before[at] == after.get(at)}
+    free = [at for at in before if at not in matches]
+    for needs_code in (True, False):
+        for at in (at for at in before if at not in matches):
+            fitting = (
+                one for one in free if not needs_code or (after.get(one) == before[at] and not base.is_edited(old[at], new[one]))
+            )
+            if (found := next(fitting, None)) is not None:
+                matches[at] = found
+                free.remove(found)
+    return matches
 
 
 def is_other_row(base: Base, old: Any, new: Any) -> bool:

@@ -155,6 +155,9 @@ def _value_of(member: Enum) -> str:
 
 def _keys_of(cls: Any, name: str, is_pickle: bool) -> list[str]:
     """Returns the name of a field, and its aliases in a model of pydantic. `pickle` ignores these."""
+    # LangGraph passes the fields to the constructor, and returns a dict if that fails.
+    if not is_pickle and any(field.name == name and not field.init for field in dataclass_fields(cls)):
+        return []
     alias = getattr(cls.__pydantic_fields__.get(name), "validation_alias", None) if is_model(cls) and not is_pickle else None
     return [name, *(one for one in getattr(alias, "choices", [alias]) if type(one) is str)]
 
@@ -195,7 +198,9 @@ def _misfit(stored: Stored, is_rollback: bool) -> str:
     for field in fields if is_pickle and not is_rollback else ():
         if field not in old and fields[field] != REQUIRED and _stays_unset(cls, field):
             return f"has the field {field}, whose default `pickle` does not set"
-    needed = (field for field, default in fields.items() if default == REQUIRED and {*keys[field]}.isdisjoint(common))
+    needed = (
+        field for field, default in fields.items() if default == REQUIRED and keys[field] and {*keys[field]}.isdisjoint(common)
+    )
     return next((f"requires the field {field}, which they lack" for field in needed), "")
 
 
