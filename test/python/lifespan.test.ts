@@ -341,16 +341,3 @@ test.for(["x['a'] = 5", "x.clear(); x['a'] = 5"])(
     expect([lost, actor.run("x, x.order")]).toEqual([[], "({'a': 3, 'b': 1}, ['a', 'b'])"]);
   },
 );
-
-test.for(["table.setdefault('job', {})", "table.setdefault('job', {}).setdefault('opts', {})"])(
-  "a startup does not reset a handler's change in a row that the startup has made, case %#",
-  (row) => {
-    const [old, next] = starlette(`${row}.update(ms=«1|2», paused=False)`);
-    const actor = new PythonActor(old!);
-    request(actor, "/a");
-    actor.run(`${row}['paused'] = True`, "0");
-    expect(actor.upgrade(next!).lost).toEqual([]);
-    request(actor, "/b");
-    expect(actor.run(`${row}['paused']`)).toBe("True");
-  },
-);

@@ -259,3 +259,10 @@ test.for(["closure", "Rule"])(
     expect(other.run("[one() for one in steps]")).toBe("[20, 2]");
   },
 );
+
+test("a class whose field has always hidden its attribute may be renamed", () => {
+  const [old, next] = versions("class «C|D»:\n  n = 0\n  def __init__(self): self.n = 0");
+  const actor = actorAfter(old, "C.n += 1");
+  expect(actor.upgrade(next, rename("C", "D")).lost).toEqual([]);
+  expect(actor.run("D.n")).toBe("1");
+});

@@ -6,6 +6,7 @@ import { shown } from "./versions.ts";
 const MAKERS = `export const ones = (n = 0) => ({ run: () => (n += 1) }), tens = (n = 0) => ({ run: () => (n += 10) });
   export const by = (step, n = 0) => ({ run: () => (n += step) });
   export const via = (step, n = 0) => ({ run: () => (n = step(n)) }), bare = (step, n = 0) => () => (n = step(n));
+  export const noop = () => {}, loud = (log, n = 0) => ({ run: () => (log(), (n += 1)) }), fives = (log, n = 0) => ({ run: () => (log(), (n += 5)) });
   export class Ones { n = 0; run() { return (this.n += 1); } } export class Tens { n = 0; run() { return (this.n += 10); } }`;
 const RUN = "rows.map((one) => (one.run ?? one).call(one))";
 const edited = (rows: string, keep: string[] = []) =>
@@ -26,6 +27,7 @@ test.for([
   "«ones(), tens()|tens(), ones()»",
   "«by(1), by(10)|by(10), by(1)»",
   "«ones(), tens()|tens(), by(5)»",
+  "«loud(noop), tens()|fives(noop), tens()»",
   "«via((n) => n + 1), via((n) => n + 10)|via((n) => n + 10), via((n) => n + 1)»",
   "«bare((n) => n + 1), bare((n) => n + 10)|bare((n) => n + 10), bare((n) => n + 1)»",
 ])("a row does not get the data of one with other code: %s", async (rows) => {

@@ -69,3 +69,12 @@ test("a row in a nested list, and bytes that are copied, still take their edits"
   });
   expect([actor.report!.lost, shown(actor)]).toEqual([[], [1, 2, 2]]);
 });
+
+test("a kept row that is written through a nested list stays that row", async () => {
+  const change =
+    "if (carts[m.text].length) carts[m.text][0].lost = 1; else carts[m.text].push(tools.drill)";
+  const actor = await upgraded([`${TOOLS} const carts = { go: [] };`, change, "tools.drill"], {
+    keep: ["carts"],
+  });
+  expect([actor.report!.lost, shown(actor, "go")]).toMatchObject([[], { fee: 1, lost: 1 }]);
+});

@@ -325,3 +325,13 @@ test("a rollback does not take a running timer with the same delay for a cleared
   expect(delaysOf(other)).toEqual([50]);
   expect(delaysOf(other.upgrade(actor.code, { isRollback: true }))).toEqual([]);
 });
+
+test("a vague record does not suppress the rewritten form of a running timer", async () => {
+  const good = "let n = 0; const a = []; function poll() { n++; } setInterval(poll, 60);";
+  const bad = await changed(
+    agent(`${good} a.push(setInterval(function () { n = 0; }, 50));`, "clearInterval(a[0])", "n"),
+  );
+  const back = await upgrade(bad, agent(good, "", "n"), { isRollback: true });
+  const fix = "let n = 0; const a = []; a.push(setInterval(() => { n += 2; }, 60));";
+  expect(delaysOf(await upgrade(back, agent(fix, "", "n")))).toHaveLength(1);
+});

@@ -43,15 +43,20 @@ export function ownStatementsOf(program: Uint8Array): AnyNode[] {
   );
 }
 
-/** Returns the names that `targetsOf` finds, and all from which these may get their objects. */
+/**
+ * Returns the names that `targetsOf` finds, and all from which these may get their objects. A nested collection has the same name as its
+ * elements, so without `followsNested`, storing an object in such a collection is ignored.
+ */
 export function writesIn(
   statements: readonly AnyNode[],
   targetsOf: typeof writtenBy,
+  followsNested = true,
 ): ReadonlySet<string> {
   const [flows, written] = [new Map<string, (readonly string[])[]>(), new Set<string>()];
   for (const statement of statements) {
     fullAncestor(statement, (node, _, way) => {
-      for (const [name, origins] of flowsIn(node, way)) flows.getOrInsert(name, []).push(origins);
+      for (const [name, origins] of flowsIn(node, way, followsNested))
+        flows.getOrInsert(name, []).push(origins);
       if (node.type === "MemberExpression")
         for (const name of targetsOf(node, way)) written.add(name);
     });
@@ -98,7 +103,7 @@ function writtenBy(member: MemberExpression, way: readonly AnyNode[]): string[] 
 }
 
 /** A function's name stands for its result, and `name 0` for its first argument. */
-function flowsIn(node: AnyNode, way: readonly AnyNode[]): Flow[] {
+function flowsIn(node: AnyNode, way: readonly AnyNode[], followsNested: boolean): Flow[] {
   if ("params" in node) return flowsOfFunction(node, way.at(-2));
   switch (node.type) {
     case "VariableDeclarator": {
@@ -125,7 +130,9 @@ function flowsIn(node: AnyNode, way: readonly AnyNode[]): Flow[] {
           isTimer ? `${originsOf(node.arguments[0])[0]} ${i - 2}` : `${callee} ${i}`,
           originsOf(one),
         ],
-        ...collectionsStoring(node, i).map((name): Flow => [partOf(name), originsOf(one)]),
+        ...collectionsStoring(node, i)
+          .filter((name) => followsNested || !name.endsWith("[]"))
+          .map((name): Flow => [partOf(name), originsOf(one)]),
         // The argument may name a callback.
         ...originsOf(one).map((name): Flow => [`${name} 0`, callbackOrigins(node)]),
       ]);
@@ -135,12 +142,12 @@ function flowsIn(node: AnyNode, way: readonly AnyNode[]): Flow[] {
   }
 }
 
-/** Returns the collections that get an argument as an element. Leaves out nested ones, whose elements have no name of their own. */
+/** Returns the collections that get an argument as an element. */
 function collectionsStoring({ callee }: CallExpression | NewExpression, index: number): string[] {
   if (callee.type !== "MemberExpression") return [];
   // `set` of a typed array copies its first argument.
   const isStored = STORING_METHOD.test(nameOf(callee)) || (nameOf(callee) === "set" && index === 1);
-  return isStored ? originsOf(callee.object).filter((name) => !name.endsWith("[]")) : [];
+  return isStored ? originsOf(callee.object) : [];
 }
 
 function flowsOfFunction(code: Code, parent: AnyNode | undefined): Flow[] {

@@ -47,7 +47,11 @@ function changesIn(statements: readonly AnyNode[]): ReadonlySet<string> {
     fullAncestor(statement, (node, _, way) => {
       if (node.type === "Identifier" && isAssigned(way)) literals.delete(node.name);
     });
-  return writesIn(statements, (member, way) => changedBy(member, way, literals));
+  return new Set([
+    ...writesIn(statements, (member, way) => changedBy(member, way, literals)),
+    // `carts[user].push(row)` changes the list, and not the row.
+    ...writesIn(statements, mutatedBy, false),
+  ]);
 }
 
 /** `literals` names the variables that always hold their own object literal, so that an assignment there reaches no other row. */
@@ -57,15 +61,26 @@ function changedBy(
   literals: ReadonlySet<string>,
 ): string[] {
   const parent = way.at(-2)!;
-  const isOfMigration = way.some(
-    (one) => one.type === "VariableDeclarator" && nameOf(one.id) === "migrations",
-  );
-  if (isOfMigration || !way.some((one) => "params" in one)) return [];
+  if (!isOfHandler(way)) return [];
   if (isChangedAt(way) || (parent.type === "UnaryExpression" && parent.operator === "delete")) {
     const isKnown = member.object.type === "Identifier" && literals.has(member.object.name);
     return [...(isKnown ? [] : [ASSIGNED + nameOf(member)]), ...originsOf(member.object)];
   }
-  if (parent.type !== "CallExpression" || parent.callee !== member) return [];
-  if (WRITING_FUNCTION.test(dottedName(member))) return originsOf(parent.arguments[0]);
-  return MUTATING_METHOD.test(nameOf(member)) ? originsOf(member.object) : [];
+  const isCall = parent.type === "CallExpression" && parent.callee === member;
+  return isCall && WRITING_FUNCTION.test(dottedName(member)) ? originsOf(parent.arguments[0]) : [];
+}
+
+function mutatedBy(member: MemberExpression, way: readonly AnyNode[]): string[] {
+  const parent = way.at(-2)!;
+  const isCall = parent.type === "CallExpression" && parent.callee === member;
+  return isCall && MUTATING_METHOD.test(nameOf(member)) && isOfHandler(way)
+    ? originsOf(member.object)
+    : [];
+}
+
+function isOfHandler(way: readonly AnyNode[]): boolean {
+  return (
+    way.some((one) => "params" in one) &&
+    !way.some((one) => one.type === "VariableDeclarator" && nameOf(one.id) === "migrations")
+  );
 }

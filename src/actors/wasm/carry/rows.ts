@@ -69,7 +69,8 @@ function matchEqualRows(old: Table, next: Table): RowPair[] {
   const [before, after] = [old, next].map(
     (table) => new Map(table.rows.map((row) => [row, methodsOf(table, row)])),
   );
-  const codesOf = (methods: readonly Values[]): string[] => methods.map((one) => one.get("")!);
+  const codesOf = (methods: readonly Values[]): string[] =>
+    methods.flatMap((one) => one.get("") ?? []);
   const labels: ((methods: readonly Values[]) => string)[] = [
     (methods) => JSON.stringify(methods.map((one) => [...one])),
     (methods) => String(codesOf(methods)),
@@ -108,7 +109,12 @@ function methodsOf(table: Table, row: Ref): Values[] {
   const captured = methods.flatMap((one) =>
     cellsIn(objects.read(one)).map(({ value }) => objects.cellValue(value as Ref)),
   );
-  return [...methods, ...captured.filter(isOwnCode)].map((one) => valuesOf(table, one));
+  return [
+    ...methods.map((one) => valuesOf(table, one)),
+    ...captured
+      .filter(isOwnCode)
+      .map((one) => new Map([["captured", JSON.stringify([...valuesOf(table, one)])]])),
+  ];
 }
 
 /** Returns the likeliest path at which all rows have different values. */

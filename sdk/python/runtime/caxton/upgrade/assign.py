@@ -13,10 +13,10 @@ from .constants import edited_step, first_objects
 from .enums import EditedMembers
 from .files import is_own
 from .form_changes import FormChanges
-from .hidden_data import left_behind, newly_hidden, shadowed, with_new_key_methods
+from .hidden_data import is_hidden, left_behind, shadowed, with_new_key_methods
 from .indexes import indexed_fields
 from .inner import caches, namespaces
-from .keys import last_name, name_of
+from .keys import last_name, name_of, without_file
 from .memos import AGAIN, ORDER, STALE
 from .merge import INDIVISIBLE, LEFT_TO_CHECK, MISSED, OTHER_OBJECT, Merge
 from .old import Old
@@ -42,6 +42,7 @@ if TYPE_CHECKING:
 # An edit of a large table would have a note for each row.
 _NOTES_MAX = 20
 _UNSHARED = "an object shares its __dict__, and only one of the two would change: give both the same values in a migration"
+_HIDDEN = " has data, and a new field of that name would hide it in each object. Copy it in a migration"
 _HOISTED = "has data, and the new code has a global instead: move the data with spec.upgrade.rename or a migration"
 
 
@@ -183,7 +184,10 @@ class Assignment:
         found = [("changed", *one) for one in shadowed(self._classes.old_imports, with_data, homes)]
         declared = {key: targets[key] for key in with_data.values() if self._old[key].base is not ABSENT}
         found += [("changed", *one) for one in left_behind(declared, homes)]
-        found += [("changed", *one) for one in newly_hidden(declared, self._classes.old_hidden)]
+        hidden = self._classes.old_hidden
+        for key, target in declared.items():
+            if hidden is not None and without_file(self._old[key].first_name or key) not in hidden and is_hidden(target):
+                found.append(("value", Place(key), _HIDDEN))
         for reason, place, text in [*found, *(("value", *one) for one in with_new_key_methods(merge.pairs.values()))]:
             if place.name not in self._report.migrated and not self._is_named(place.name, self._keep):
                 merge.conflicts.append((reason, place, text))

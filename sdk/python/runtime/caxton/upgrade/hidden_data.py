@@ -45,15 +45,8 @@ def left_behind(declared: dict[str, Variable], used: Container[Home]) -> Iterato
 
 
 def is_hidden(variable: Variable) -> bool:
-    """Whether it is an attribute of a class that gives each object a field of that name."""
+    """Whether the variable is an attribute of a class that gives each object a field of that name."""
     return isinstance(variable.holder, type) and fields_of(variable.holder).get(variable.key, OPTIONAL) != OPTIONAL
-
-
-def newly_hidden(declared: dict[str, Variable], old: Container[str] | None) -> Iterator[tuple[Place, str]]:
-    """`old` has the attributes that were hidden already. Earlier runtimes don't tell."""
-    for key, target in declared.items():
-        if old is not None and key.rpartition(".")[2] not in old and is_hidden(target):
-            yield Place(key), " has data, and a new field of that name would hide it in each object. Copy it in a migration"
 
 
 def with_new_key_methods(pairs: Iterable[Pair]) -> Iterator[tuple[Place, str]]:

@@ -21,7 +21,7 @@ _FIELDS_MAX = 32
 _WRAPPERS_MAX = 16
 _INNER_FIELDS_MAX = 200
 _LEVELS_MAX = 3
-# A longer table is not written out with a function for each row.
+# Authors write out only short tables with a function for each row. Longer ones are not compared by code, to save fuel.
 _CODE_ROWS_MAX = 200
 # The keys of the fields for the class of a row, and for the fingerprint of a function.
 _CLASS, _CODE = "<class>", "<code>"
@@ -34,7 +34,9 @@ def match_rows(base: Base, old: list[Any], new: list[Any]) -> dict[int, int]:
     """Returns the new position of each old row that is an object and can be recognised."""
     wanted = [at for at, row in enumerate(old) if has_parts(row)]
     if not wanted or (len(old) == len(new) and not any(map(base.is_edited, old, new))):
-        return _match_by_code(base, old, new) if 1 < len(wanted) <= _CODE_ROWS_MAX else {at: at for at in wanted}
+        parts = (part for at in wanted for part in (old[at], *base.content(old[at])))
+        has_code = 1 < len(wanted) <= _CODE_ROWS_MAX and not {Closure, FunctionType}.isdisjoint(map(type, parts))
+        return _match_by_code(base, old, new) if has_code else {at: at for at in wanted}
     tables = _Tables(_fields_of_rows(old, base.content), _fields_of_rows(new, content_of))
     matches = {at: tables.find(at, now) for at, now in _fields_of_rows(old, content_of).items()}
     return {at: other for at, other in matches.items() if other is not None}
@@ -50,9 +52,8 @@ def _match_by_code(base: Base, old: list[Any], new: list[Any]) -> dict[int, int]
     free = [at for at in before if at not in matches]
     for needs_code in (True, False):
         for at in (at for at in before if at not in matches):
-            fitting = (
-                one for one in free if not needs_code or (after.get(one) == before[at] and not base.is_edited(old[at], new[one]))
-            )
+            alike = (one for one in free if not needs_code or after.get(one) == before[at])
+            fitting = (one for one in alike if not base.is_edited(old[at], new[one]))
             if (found := next(fitting, None)) is not None:
                 matches[at] = found
                 free.remove(found)

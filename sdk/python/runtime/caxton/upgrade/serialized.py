@@ -198,9 +198,7 @@ def _misfit(stored: Stored, is_rollback: bool) -> str:
     for field in fields if is_pickle and not is_rollback else ():
         if field not in old and fields[field] != REQUIRED and _stays_unset(cls, field):
             return f"has the field {field}, whose default `pickle` does not set"
-    needed = (
-        field for field, default in fields.items() if default == REQUIRED and keys[field] and {*keys[field]}.isdisjoint(common)
-    )
+    needed = (field for field, default in fields.items() if default == REQUIRED and {*keys[field]}.isdisjoint(common))
     return next((f"requires the field {field}, which they lack" for field in needed), "")
 
 

@@ -18,7 +18,10 @@ from .digests import PARTS_MAX, digest_of, is_table
 from .slots import Name, Slots, is_holder
 
 _STATE = "lifespan_state"
-_KEPT = "keeps the values that handlers have changed, so edits of the app's startup don't reach these"
+_KEPT = (
+    "keeps the values that handlers have changed if the app's startup assigns them again, so its edits don't reach these. "
+    "But if the startup updates a row in place, it overwrites what handlers have written there"
+)
 _EXTENDED = "gets items from the app's startup, which runs again. Check that it adds only missing items"
 
 # What the lifespan yields.

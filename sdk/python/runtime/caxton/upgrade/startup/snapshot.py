@@ -216,14 +216,11 @@ class Snapshot:
         if not _may_have_data(name) or old is ABSENT or old is None:
             return False
         slots, is_plain = self._slots, shapes[type(old)].kind <= REMADE
-        # In a value that it has made itself, the startup would reset the changes of handlers.
-        if is_within(name[:-1], record.written):
-            return True
         if len(name) > 2 and is_plain and slots.initial_at(name[:-1]) is ABSENT:
             # The startup goes through the rows of handlers on purpose.
             return False
         first = slots.initial_at(name)
-        if record.knows_slots and old is not first and (is_plain or first is not None):
+        if name[:-1] in record.written or (record.knows_slots and old is not first and (is_plain or first is not None)):
             return True
         # Either an earlier release has left no record, or the startup now sets up what a handler did on demand.
         if is_plain:
