@@ -266,3 +266,20 @@ test("a class whose field has always hidden its attribute may be renamed", () =>
   expect(actor.upgrade(next, rename("C", "D")).lost).toEqual([]);
   expect(actor.run("D.n")).toBe("1");
 });
+
+test("a field's default may be an object that another variable has changed", () => {
+  const old = `from dataclasses import dataclass
+class Store: pass
+STORE = Store(); STORE.n = 0
+@dataclass
+class Session: store: Store = STORE\n`;
+  const actor = actorAfter(old, "STORE.n += 1");
+  expect(actor.upgrade(`${old}more = 1`).lost).toEqual([]);
+  expect(actor.run("Session().store.n")).toBe("1");
+});
+
+test("rows don't swap data if their functions are in inner lists", () => {
+  const [a, b] = ["+ 1", "* 10"].map((step) => `{'n': 0, 'steps': [lambda x: x ${step}]}`);
+  const [old, next] = versions(`rows = [«${a}, ${b}|${b}, ${a}»]`);
+  expect(names(actorAfter(old, "rows[0]['n'] = 5").upgrade(next))).toEqual(["rows"]);
+});

@@ -62,7 +62,7 @@ test("a migration may use the table of a row that keep shields", async () => {
 
 test("a row in a nested list, and bytes that are copied, still take their edits", async () => {
   const top = "const P = { tea: { price: «1|2» } }, carts = {}, HEAD = new Uint8Array([«1|2»]);";
-  const change = `(carts[m.text] ??= []); carts[m.text].push(P.tea);
+  const change = `(carts[m.text] ??= []); carts[m.text].length = 0; carts[m.text].push(P.tea);
     const out = new Uint8Array(8); out.set(HEAD); new DataView(out.buffer).setUint32(4, 1)`;
   const actor = await upgraded([top, change, "[carts.go[0].price, P.tea.price, HEAD[0]]"], {
     keep: ["carts"],

@@ -111,14 +111,9 @@ export function endedAmong(
       });
       if (found !== undefined) match(old, found);
     }
-  const records = new Set(parseRecord(recordsSchema, actor.text(actorRecord(actor, FIELD))));
-  const takeRecorded = (passes: readonly number[]): void => {
-    for (const one of matchRecords(sides, records, passes, left, carried)) {
-      left.delete(one);
-      ended.push(one);
-    }
-  };
-  takeRecorded([0, 1, 2]);
+  const oldDelays = new Set(olds.values().map((one) => scheduleOf(first.objects, one)[1]));
+  const recorded = matchRecords(sides, left, carried, oldDelays);
+  for (const one of recorded.ended) left.delete(one);
   // An unknown callback with the same delay counts as the old timer, because a cleared timer that fires may destroy data.
   const order = olds.size === left.size ? [...olds].toSorted((a, b) => a.id.low - b.id.low) : olds;
   for (const count of [Infinity, 1, 0])
@@ -132,16 +127,13 @@ export function endedAmong(
       match(old, found);
       if (!goesOn(old)) note(sides, found, TAKEN_FOR_ENDED);
     }
-  takeRecorded([3]);
   for (const old of olds.values().filter((one) => !goesOn(one) && !mustRunAgain(one)))
     for (const one of left)
       if (repeats(first.objects, old) === repeats(next.objects, one))
         note(sides, one, TAKEN_FOR_NEW);
   const removed = endsChains(sides, all, hasImport) ? [] : recordsOf(sides, olds, goesOn, all);
-  // An older record drops its least exact key, which also fits unrelated timers.
-  const older = [...records].map((one) => ({ ...one, keys: one.keys.slice(0, 3) }));
-  saveRecords(sides, [...older, ...removed]);
-  return ended;
+  saveRecords(sides, [...recorded.others, ...removed]);
+  return [...ended, ...recorded.ended];
 }
 
 /** Takes the old top level's timers that the new one lacks, and `all` of the actor. Returns a record for each that has ended. */
@@ -219,26 +211,30 @@ function endsChains(
   );
 }
 
-/** Returns those of the new timers `unmatched` that an earlier record stands for, by the keys with these indexes. Deletes the used records. */
+/**
+ * Returns those of the new timers `unmatched` that an earlier record stands for, and the records that stand for none. The least exact
+ * key does not take a timer with one of the `oldDelays`, because that is more likely an old timer with another callback.
+ */
 function matchRecords(
   { next, actor, names, pairs }: Sides,
-  records: Set<Records[number]>,
-  passes: readonly number[],
   unmatched: ReadonlySet<Timer>,
   carried: readonly Timer[],
-): Timer[] {
+  oldDelays: ReadonlySet<string>,
+): { ended: Timer[]; others: Records } {
   const { isRollback } = names.changes;
+  const records = new Set(parseRecord(recordsSchema, actor.text(actorRecord(actor, FIELD))));
   const left = new Map(
     records.size === 0 ? [] : [...unmatched].map((one) => [one, keysOf(next, one)]),
   );
   const ended: Timer[] = [];
-  for (const pass of passes)
+  for (const pass of [0, 1, 2, 3])
     for (const record of records) {
       const key = record.keys[pass];
       const found = [...left].flatMap(([timer, keys]) =>
         key && keys[pass] === key ? [timer] : [],
       );
       if (found.length === 0 || (pass > 0 && found.length > 1)) continue;
+      if (pass === 3 && oldDelays.has(scheduleOf(next.objects, found[0]!)[1])) continue;
       left.delete(found[0]!);
       records.delete(record);
       const isChainRunning = (): boolean => {
@@ -252,7 +248,8 @@ function matchRecords(
       if ((record.isOfRollback || isRollback) && (!record.isOfChain || isChainRunning()))
         ended.push(found[0]!);
     }
-  return ended;
+  // An older record drops its least exact key, which also fits unrelated timers.
+  return { ended, others: [...records].map((one) => ({ ...one, keys: one.keys.slice(0, 3) })) };
 }
 
 function saveRecords(sides: Sides, records: Records): void {

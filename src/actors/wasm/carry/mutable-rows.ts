@@ -61,7 +61,7 @@ function changedBy(
   literals: ReadonlySet<string>,
 ): string[] {
   const parent = way.at(-2)!;
-  if (!isOfHandler(way)) return [];
+  if (!isOfHandler(way) || nameOf(member) === "length") return [];
   if (isChangedAt(way) || (parent.type === "UnaryExpression" && parent.operator === "delete")) {
     const isKnown = member.object.type === "Identifier" && literals.has(member.object.name);
     return [...(isKnown ? [] : [ASSIGNED + nameOf(member)]), ...originsOf(member.object)];
@@ -73,9 +73,9 @@ function changedBy(
 function mutatedBy(member: MemberExpression, way: readonly AnyNode[]): string[] {
   const parent = way.at(-2)!;
   const isCall = parent.type === "CallExpression" && parent.callee === member;
-  return isCall && MUTATING_METHOD.test(nameOf(member)) && isOfHandler(way)
-    ? originsOf(member.object)
-    : [];
+  const name = nameOf(member);
+  const isMutated = isCall ? MUTATING_METHOD.test(name) : name === "length" && isAssigned(way);
+  return isMutated && isOfHandler(way) ? originsOf(member.object) : [];
 }
 
 function isOfHandler(way: readonly AnyNode[]): boolean {

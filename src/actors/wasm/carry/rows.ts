@@ -109,6 +109,7 @@ function methodsOf(table: Table, row: Ref): Values[] {
   const captured = methods.flatMap((one) =>
     cellsIn(objects.read(one)).map(({ value }) => objects.cellValue(value as Ref)),
   );
+  // A captured function lacks the key "", because unrelated rows may share it.
   return [
     ...methods.map((one) => valuesOf(table, one)),
     ...captured

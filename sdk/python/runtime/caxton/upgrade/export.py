@@ -107,7 +107,7 @@ def export_variables(migrations: list[str], is_complete: bool) -> bytes:
         "parameters": own_parameters(),
         "environment": environment.written(),
         "imports": imported_variables(),
-        "hidden": [one.name for one in everything if one in changed and is_hidden(one)],
+        "hidden": [one.name for one in everything if (one in changed or one.links) and is_hidden(one)],
         "members": members_with_values(),
         "constants": structured_members([one for one in everything if not changed.isdisjoint((one, *one.links))]),
         "forms": uses.sites,

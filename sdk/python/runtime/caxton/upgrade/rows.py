@@ -34,12 +34,19 @@ def match_rows(base: Base, old: list[Any], new: list[Any]) -> dict[int, int]:
     """Returns the new position of each old row that is an object and can be recognised."""
     wanted = [at for at, row in enumerate(old) if has_parts(row)]
     if not wanted or (len(old) == len(new) and not any(map(base.is_edited, old, new))):
-        parts = (part for at in wanted for part in (old[at], *base.content(old[at])))
-        has_code = 1 < len(wanted) <= _CODE_ROWS_MAX and not {Closure, FunctionType}.isdisjoint(map(type, parts))
+        has_code = 1 < len(wanted) <= _CODE_ROWS_MAX and any(_has_function(base, old[at]) for at in wanted)
         return _match_by_code(base, old, new) if has_code else {at: at for at in wanted}
     tables = _Tables(_fields_of_rows(old, base.content), _fields_of_rows(new, content_of))
     matches = {at: tables.find(at, now) for at, now in _fields_of_rows(old, content_of).items()}
     return {at: other for at, other in matches.items() if other is not None}
+
+
+def _has_function(base: Base, row: Any) -> bool:
+    """Reads only two levels, and no large inner collection, which each row may reference."""
+    parts = [row, *base.content(row)]
+    small = (one for one in parts[1:] if type(one) in (list, tuple, dict) and len(one) <= _ITEMS_MAX)
+    parts += [part for one in small for part in content_of(one)]
+    return not {Closure, FunctionType}.isdisjoint(map(type, parts))
 
 
 def _match_by_code(base: Base, old: list[Any], new: list[Any]) -> dict[int, int]:

@@ -19,8 +19,8 @@ from .slots import Name, Slots, is_holder
 
 _STATE = "lifespan_state"
 _KEPT = (
-    "keeps the values that handlers have changed if the app's startup assigns them again, so its edits don't reach these. "
-    "But if the startup updates a row in place, it overwrites what handlers have written there"
+    "keeps the values that handlers have changed if the app's startup assigns them again, so they miss edits of the startup. "
+    "But if the startup updates a row in place, it may overwrite what handlers have written there"
 )
 _EXTENDED = "gets items from the app's startup, which runs again. Check that it adds only missing items"
 
