@@ -78,3 +78,10 @@ test("a kept row that is written through a nested list stays that row", async ()
   });
   expect([actor.report!.lost, shown(actor, "go")]).toMatchObject([[], { fee: 1, lost: 1 }]);
 });
+
+test("a row whose method changes a field named length stays that row", async () => {
+  const top = `class Snake { length = 1; speed = «1|2»; grow() { this.length++; } } const S = { a: new Snake() }, picks = [];`;
+  const change = "if (picks.length) picks[0].grow(); else picks.push(S.a)";
+  const actor = await upgraded([top, change, "S.a.length"], { keep: ["picks"] });
+  expect([actor.report!.lost, shown(actor, "go")]).toEqual([[], 2]);
+});

@@ -111,7 +111,9 @@ export function endedAmong(
       });
       if (found !== undefined) match(old, found);
     }
-  const oldDelays = new Set(olds.values().map((one) => scheduleOf(first.objects, one)[1]));
+  const oldDelays = new Set(
+    olds.values().flatMap((one) => (mustRunAgain(one) ? [] : [scheduleOf(first.objects, one)[1]])),
+  );
   const recorded = matchRecords(sides, left, carried, oldDelays);
   for (const one of recorded.ended) left.delete(one);
   // An unknown callback with the same delay counts as the old timer, because a cleared timer that fires may destroy data.

@@ -61,10 +61,12 @@ function changedBy(
   literals: ReadonlySet<string>,
 ): string[] {
   const parent = way.at(-2)!;
-  if (!isOfHandler(way) || nameOf(member) === "length") return [];
+  if (!isOfHandler(way)) return [];
   if (isChangedAt(way) || (parent.type === "UnaryExpression" && parent.operator === "delete")) {
     const isKnown = member.object.type === "Identifier" && literals.has(member.object.name);
-    return [...(isKnown ? [] : [ASSIGNED + nameOf(member)]), ...originsOf(member.object)];
+    // `mutatedBy` has the origins of a list whose length is assigned.
+    const origins = nameOf(member) === "length" ? [] : originsOf(member.object);
+    return [...(isKnown ? [] : [ASSIGNED + nameOf(member)]), ...origins];
   }
   const isCall = parent.type === "CallExpression" && parent.callee === member;
   return isCall && WRITING_FUNCTION.test(dottedName(member)) ? originsOf(parent.arguments[0]) : [];

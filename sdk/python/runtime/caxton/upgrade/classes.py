@@ -111,7 +111,7 @@ class Classes:
         self.old_parameters: Parameters = {}
         # The result of `hidden_data.imported_variables` for the old code.
         self.old_imports: dict[tuple[str, str], tuple[str, str]] = {}
-        # The names of the old code's variables with data for which `hidden_data.is_hidden` is true. None for earlier runtimes.
+        # The old code's changed or linked variables for which `hidden_data.is_hidden` is true. None for earlier runtimes.
         self.old_hidden: Container[str] | None = None
         # The partials that the old code has made, by their ids.
         self.old_partials: dict[int, Any] = {}
