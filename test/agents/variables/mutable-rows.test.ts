@@ -85,3 +85,12 @@ test("a row whose method changes a field named length stays that row", async () 
   const actor = await upgraded([top, change, "S.a.length"], { keep: ["picks"] });
   expect([actor.report!.lost, shown(actor, "go")]).toEqual([[], 2]);
 });
+
+test("emptying another list does not withhold the edit of a row with a frozen list", async () => {
+  const top = `const P = { tea: { price: «1|2», tags: Object.freeze(["a"]) } }, cart = [], log = [];`;
+  const actor = await upgraded(
+    [top, "log.length = 0; cart.push(P.tea)", "[cart[0].price, P.tea.price]"],
+    { keep: ["cart"] },
+  );
+  expect([actor.report!.lost, shown(actor)]).toEqual([[], [1, 2]]);
+});

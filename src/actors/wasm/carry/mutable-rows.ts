@@ -1,6 +1,7 @@
 /** Guesses from the code whether handlers may change an initial object later. A stored reference to such an object must not become a copy. */
 import type { AnyNode, MemberExpression } from "acorn";
 import { fullAncestor } from "acorn-walk";
+import { PROPERTY_FLAG } from "../heap/quickjs-layout.ts";
 import { dottedName } from "./expression-forms.ts";
 import {
   isAmong,
@@ -9,7 +10,7 @@ import {
   WRITING_FUNCTION,
   writesIn,
 } from "./element-writes.ts";
-import type { Ref } from "./items.ts";
+import type { Ref, Slot } from "./items.ts";
 import { isAssigned, nameOf } from "./node-names.ts";
 import { usesFrom } from "./reachable.ts";
 import type { Sides } from "./sides.ts";
@@ -30,10 +31,16 @@ export function mayBeChanged({ actor, first, next, writes }: Sides, ref: Ref): b
       const number = writes.numberOf(part);
       return (
         (number !== undefined && isAmong(writes.placeOf(number), written)) ||
-        actor.read(part).slots.some(({ name }) => written.has(ASSIGNED + name))
+        actor
+          .read(part)
+          .slots.some((slot) => !isBuiltInLength(slot) && written.has(ASSIGNED + slot.name))
       );
     });
   });
+}
+
+function isBuiltInLength({ name, flags }: Slot): boolean {
+  return name === "length" && (flags & PROPERTY_FLAG.enumerable) === 0;
 }
 
 function changesIn(statements: readonly AnyNode[]): ReadonlySet<string> {
@@ -65,7 +72,7 @@ function changedBy(
   if (isChangedAt(way) || (parent.type === "UnaryExpression" && parent.operator === "delete")) {
     const isKnown = member.object.type === "Identifier" && literals.has(member.object.name);
     // `mutatedBy` has the origins of a list whose length is assigned.
-    const origins = nameOf(member) === "length" ? [] : originsOf(member.object);
+    const origins = nameOf(member) === "length" && isAssigned(way) ? [] : originsOf(member.object);
     return [...(isKnown ? [] : [ASSIGNED + nameOf(member)]), ...origins];
   }
   const isCall = parent.type === "CallExpression" && parent.callee === member;
