@@ -9,7 +9,7 @@ import { CaxtonError } from "./errors.ts";
 /** The formats of releases that had no cluster version. */
 export const FIRST_CLUSTER_VERSION = 1;
 /** The newest cluster version that this release supports. */
-export const CLUSTER_VERSION = 8;
+export const CLUSTER_VERSION = 9;
 
 /** The cluster version from which all nodes know each feature. Earlier nodes would ignore, misread or refuse it. */
 export const SINCE = {
@@ -92,6 +92,9 @@ export const SINCE = {
   checkedUpgrades: 8,
   /** The log has the memory that results from an upgrade in JavaScript, in place of an export. */
   upgradedMemories: 8,
+
+  /** Checkpoint 12. Idle actors sleep in an index, the log has `wake` entries, and packs list their owners. */
+  sleepers: 9,
 } as const;
 
 export type ClusterFeature = keyof typeof SINCE;

@@ -17,6 +17,7 @@ export { HISTORY_JOBS, type JobName, type Jobs } from "./inspector/jobs.ts";
 export { remoteSource, type ServedSource } from "./inspector/remote-source.ts";
 export { type CursorPorts, revisionsIn } from "./rebuild/partition-cursor.ts";
 export { PastCode } from "./rebuild/past-code.ts";
+export { readWakes, sleepersOf } from "./rebuild/past-sleepers.ts";
 export { Past } from "./rebuild/past.ts";
 export type { HistoryBounds } from "./rebuild/seek.ts";
 export type { HistoryStart, PastSource } from "./rebuild/source.ts";

@@ -207,6 +207,8 @@ export class OldRecovery implements EntryVisitor {
 
   checkpoint(): void {}
 
+  wake(): void {}
+
   upgrade(
     { revision }: UpgradeFields,
     address: string,

@@ -230,6 +230,9 @@ export function createKernel(
           log.error({ reason: message.reason }, "found a diverged state");
           node.divergence = message.reason;
           return watcher?.diverged();
+        case "damaged":
+          log.error({ reason: message.reason }, "found damaged data of sleeping actors");
+          return node.reportDamage(message.reason);
         case "logs":
           return agentLogs.append(message.lines);
         case "slow":

@@ -33,6 +33,7 @@ export const ENTRY_SYSTEM_SEND = 7;
 export const ENTRY_MOVED = 8;
 export const ENTRY_CHECKPOINT = 9;
 export const ENTRY_UPGRADE = 10;
+export const ENTRY_WAKE = 11;
 
 /** Sources of an accepted message. The low four bits of the flags of ENTRY_ACCEPTED contain one of these values. */
 export const SOURCE_CLIENT = 0;
@@ -62,6 +63,8 @@ export const ACCEPTED_DISCARDED = 0x80;
  */
 export const ACCEPTED_OVER_ACTORS = 0x10;
 export const ACCEPTED_OVER_STORAGE = 0x20;
+/** Both flags together: the message is undeliverable, because its receiver sleeps and can't be read. Needs cluster version 9. */
+export const ACCEPTED_UNREADABLE = ACCEPTED_OVER_ACTORS | ACCEPTED_OVER_STORAGE;
 
 /** Flag of ENTRY_TURN: the handler stays open after the turn, because it awaits replies or timers. */
 export const TURN_OPEN = 1;
@@ -314,6 +317,11 @@ export class FrameWriter {
     const at = this.entry(ENTRY_CRASH_MARKER, 0, 0, 12);
     this.view.setFloat64(at, seq, true);
     this.view.setUint32(at + 8, attempt, true);
+  }
+
+  /** Announces that later entries concern an actor which may have slept. */
+  wake(address: string): void {
+    this.bytes.write(address, this.entry(ENTRY_WAKE, 0, 0, address.length), "latin1");
   }
 
   control(json: string): void {

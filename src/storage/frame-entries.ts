@@ -2,27 +2,28 @@
 import { invariant } from "../base/assert.ts";
 import {
   ACCEPTED_FIXED_BYTES,
+  corruptFrame,
   ENTRY_ACCEPTED,
   ENTRY_CHECKPOINT,
   ENTRY_CONTROL,
+  ENTRY_CRASH_MARKER,
   ENTRY_DEAD_LETTER,
   ENTRY_HEADER_BYTES,
-  ENTRY_CRASH_MARKER,
   ENTRY_MOVED,
   ENTRY_SYSTEM_SEND,
   ENTRY_TURN,
   ENTRY_TURN_FAILED,
   ENTRY_UPGRADE,
+  ENTRY_WAKE,
   FAILURE_FIXED_BYTES,
   FAILURE_HAS_INPUTS,
   FAILURE_INPUTS_BYTES,
+  headerBytesOf,
   MOVED_FIXED_BYTES,
   SHA256_BYTES,
   TURN_FIXED_BYTES,
   TURN_OPEN,
   UPGRADE_REPLACEMENT,
-  corruptFrame,
-  headerBytesOf,
 } from "./frame-codec.ts";
 import type {
   CheckpointFields,
@@ -62,6 +63,7 @@ export interface EntryVisitor {
   systemSend(sendNo: number, frame: Buffer, offset: number, length: number): void;
   moved(seq: number, frame: Buffer, offset: number, length: number): void;
   checkpoint(checkpoint: CheckpointFields): void;
+  wake(address: string): void;
   /**
    * `entry` is the offset of the entry. `from` and `to` are the offsets of the start and the end of the exported state.
    */
@@ -92,6 +94,7 @@ export const IGNORED_ENTRIES: EntryVisitor = {
   moved: ignore,
   checkpoint: ignore,
   upgrade: ignore,
+  wake: ignore,
 };
 
 /** Calls the visitor for each entry, in order. The caller has checked the frame with `readFrameHeader`. */
@@ -200,6 +203,9 @@ function visitEntry(
     case ENTRY_CHECKPOINT:
       visitor.checkpoint(readCheckpoint(frame, body));
       return;
+    case ENTRY_WAKE:
+      visitor.wake(frame.toString("latin1", body, end));
+      return;
     case ENTRY_UPGRADE: {
       const addressAt = body + fixedBytesOf(frame);
       const address = frame.toString("latin1", addressAt, addressAt + aux);
@@ -284,6 +290,17 @@ export function namesRevision(frame: Buffer): boolean {
     at += ENTRY_HEADER_BYTES + frame.readUInt32LE(at + 4);
   }
   return false;
+}
+
+/** Returns the addresses in a frame's `wake` entries. The caller has checked the frame with `readFrameHeader`. */
+export function wokenIn(frame: Buffer): string[] {
+  const addresses: string[] = [];
+  for (let at = headerBytesOf(frame); at < frame.length;) {
+    const [body, length] = [at + ENTRY_HEADER_BYTES, frame.readUInt32LE(at + 4)];
+    if (frame[at] === ENTRY_WAKE) addresses.push(frame.toString("latin1", body, body + length));
+    at = body + length;
+  }
+  return addresses;
 }
 
 function readUpgrade(view: DataView, body: number): UpgradeFields {

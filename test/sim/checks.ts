@@ -1,11 +1,14 @@
 /** Everything that must hold: at each durable frame, now and then during the run, and at its end. */
+import { TRAIT } from "../../src/actors/partition/state/agent-sleepers.ts";
 import { erasedKeyOf } from "../../src/actors/partition/state/client-message.ts";
+import type { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
 import type { SeededRandom } from "../../src/base/random.ts";
 import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
 import { envelopeParts } from "../../src/actors/message/envelope.ts";
 import type { PartitionProcessor } from "../../src/actors/partition/processor.ts";
 import type { ClientResult } from "../../src/actors/partition/state/client-result.ts";
 import { readFrameHeader } from "../../src/storage/frame-codec.ts";
+import { awakeCopyOf, type BlobOf } from "../support/sleepers.ts";
 import { EPHEMERAL } from "./agents.ts";
 import type { Clients } from "./clients.ts";
 import type { Branch, Coverage } from "./coverage.ts";
@@ -49,6 +52,7 @@ export interface ChecksPorts extends LedgerPorts {
   readonly coverage: Coverage;
   readonly random: SeededRandom;
   readonly incarnation: number;
+  readonly blob: BlobOf;
 }
 
 export class Checks {
@@ -137,8 +141,25 @@ export class Checks {
     const isQuiet = frames.stateFrameNo === frames.committedFrameNo && !frames.hasWaiting;
     if (!isQuiet || shadow.frames !== frames.committedFrameNo) return;
     this.ports.coverage.hit(branch);
-    const found = difference(processor.state, shadow.state, shadow);
+    this.noteSleepers(processor.state);
+    const { revision, blob } = this.ports;
+    const found = difference(awakeCopyOf(processor.state, revision, blob), shadow.state, shadow);
     promise(found === undefined, () => `partition ${processor.id}: ${found ?? ""}`);
+  }
+
+  private noteSleepers({ agents }: PartitionState): void {
+    const { coverage } = this.ports;
+    for (const { sleepers } of agents.values()) {
+      for (const { actors, flags, point, deployment } of sleepers?.cohorts.values() ?? []) {
+        if (actors === 0) continue;
+        coverage.hit("sleeper compared");
+        if (flags & TRAIT.timers) coverage.hit("sleeper with a timer");
+        if (flags & TRAIT.handlers) coverage.hit("sleeper with an open handler");
+        if (flags & TRAIT.mail) coverage.hit("sleeper with mail");
+        if (point !== undefined) coverage.hit("sleeper with a restore point");
+        if (deployment < sleepers!.newestDeployment) coverage.hit("sleeper missed a deployment");
+      }
+    }
   }
 
   /** Returns true if the partition has seen its whole log. Otherwise, another node has taken it over. */

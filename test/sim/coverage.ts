@@ -158,6 +158,13 @@ export const EXPECTED = [
   "dead letter dropped",
   "state compared live",
   "state compared in recovery",
+  "wake entry",
+  "sleeper compared",
+  "sleeper with a timer",
+  "sleeper with an open handler",
+  "sleeper with mail",
+  "sleeper with a restore point",
+  "sleeper missed a deployment",
 ] as const;
 
 export type Branch = (typeof EXPECTED)[number];

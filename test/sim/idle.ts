@@ -1,10 +1,14 @@
 /** Checks whether a partition has work left, and describes that work. */
 import type { PartitionProcessor } from "../../src/actors/partition/processor.ts";
+import { TRAIT } from "../../src/actors/partition/state/agent-sleepers.ts";
 
 export function isIdle({ state, frames }: PartitionProcessor): boolean {
   return (
     state.counters.pending === 0 &&
     state.asks.size === 0 &&
+    [...state.agents.values()].every(
+      ({ sleepers }) => !sleepers?.has(TRAIT.asks | TRAIT.timers | TRAIT.promises),
+    ) &&
     !frames.hasWaiting &&
     frames.stateFrameNo === frames.committedFrameNo &&
     [...state.outboxes.values()].every((outbox) => outbox.length === 0) &&

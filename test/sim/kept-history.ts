@@ -7,6 +7,7 @@ import type { PartitionProcessor } from "../../src/actors/partition/processor.ts
 import { excerpts } from "../../src/history/excerpts/excerpts-job.ts";
 import { PastCode } from "../../src/history/rebuild/past-code.ts";
 import type { PastSource } from "../../src/history/rebuild/source.ts";
+import { applyFrame, awakeCopyOf, wakeAll } from "../support/sleepers.ts";
 import type { Coverage } from "./coverage.ts";
 import { promise } from "./failure.ts";
 import type { SimLog } from "./sim-log.ts";
@@ -26,6 +27,7 @@ export async function checkKeptHistory(
   ports: KeptHistoryPorts,
 ): Promise<void> {
   const { log, coverage, partitions, incarnation } = ports;
+  const blobOf = (sha256: string) => log.blobs.get(sha256, "leader");
   const { value: record } = await historyRecord(id).read(log);
   const starts = record?.starts.filter(({ isWhole }) => isWhole) ?? [];
   for (const [index, { sha256, stateFrameNo, logFloor }] of starts.entries()) {
@@ -48,10 +50,11 @@ export async function checkKeptHistory(
     const frames = log.frames.records(id, logFloor, Infinity);
     promise(frames[0]?.sequence === logFloor, lacks(`frame ${logFloor}`));
     for (const { sequence, frame } of frames) {
-      if (sequence > stateFrameNo) recovery.apply(sequence, Buffer.from(frame));
+      if (sequence > stateFrameNo) applyFrame(recovery, sequence, Buffer.from(frame), blobOf);
     }
+    wakeAll(recovery, blobOf);
     recovery.finish();
-    const found = difference(live, recovery.state);
+    const found = difference(awakeCopyOf(live, ports.revision, blobOf), recovery.state);
     promise(found === undefined, () => `from start ${stateFrameNo} of partition ${id}: ${found}`);
     if (index < starts.length - 1) coverage.hit("recovery from an older start");
   }
@@ -75,7 +78,8 @@ async function checkExcerpts(
     },
     blobs: {
       get: async (sha256: string) => log.blobs.get(sha256, "leader"),
-      readRange: async () => undefined,
+      readRange: async (sha256: string, offset: number, length: number) =>
+        log.blobs.get(sha256, "leader")?.subarray(offset, offset + length),
     },
     revision: async (id: number) => ports.revision(id),
   } as unknown as PastSource;

@@ -208,6 +208,7 @@ export class Ledger {
   private visitor(partition: number, book: Book): EntryVisitor {
     const { coverage } = this.ports;
     return {
+      wake: () => coverage.hit("wake entry"),
       accepted: (flags, source, _incarnation, n, frame, offset, length) => {
         this.take(partition, book, flags, source, n, frame.subarray(offset, offset + length));
       },

@@ -2,6 +2,8 @@
  * Simulated operators. They suspend, quarantine, reset, delete, deploy, roll out, roll back, pin, set flags, remove and retry at
  * random, and repair everything at the end.
  */
+import type { Actor } from "../../src/actors/partition/state/actor.ts";
+import type { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
 import { supports } from "../../src/base/cluster-version.ts";
 import type { SeededRandom } from "../../src/base/random.ts";
 import type { Control } from "../../src/actors/partition/control.ts";
@@ -33,6 +35,8 @@ export interface OperatorPorts {
   readonly random: SeededRandom;
   /** Returns a node that accepts messages for the partition. */
   at(partition: number): SimNode | undefined;
+  /** Returns the awake actors, and copies of the sleeping ones. */
+  actorsIn(state: PartitionState): Actor[];
 }
 
 export class Operator {
@@ -89,7 +93,7 @@ export class Operator {
     const state = this.ports.at(partition)?.processor(partition)?.state;
     if (state === undefined) return;
     const agent = pick(random, AGENTS);
-    const actors = [...state.actors].filter((actor) => !actor.agent.isEphemeral);
+    const actors = this.ports.actorsIn(state).filter((actor) => !actor.agent.isEphemeral);
     this.runSchedule();
     const chance = random.nextFloat();
     if (chance < 0.1) this.suspend(agent, "an operator wants it so");
@@ -135,7 +139,7 @@ export class Operator {
     const partition = random.below(swarm.partitions);
     const state = this.ports.at(partition)?.processor(partition)?.state;
     if (state === undefined || !supports(state.clusterVersion, "erasure")) return;
-    const actors = [...state.actors];
+    const actors = this.ports.actorsIn(state);
     const busy = actors.filter(({ phase, handlers }) => phase.kind !== "idle" || handlers.size > 0);
     for (const among of [busy, actors].filter(({ length }) => length > 0)) {
       const control = { kind: "delete", actor: pick(random, among).address } as const;
@@ -180,7 +184,7 @@ export class Operator {
     const partition = random.below(swarm.partitions);
     const state = this.ports.at(partition)?.processor(partition)?.state;
     if (state === undefined || !supports(state.clusterVersion, "rollouts")) return;
-    const actors = [...state.actors].filter(({ hasMemory }) => hasMemory);
+    const actors = this.ports.actorsIn(state).filter(({ hasMemory }) => hasMemory);
     if (actors.length === 0) return;
     const upgraded = actors.filter(({ restorePoint }) => restorePoint !== undefined);
     const {

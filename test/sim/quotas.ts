@@ -26,8 +26,10 @@ export function quotaOf(n: number, hasEphemeral: boolean): Quota {
 /** Checks the running counts of a partition against a new count. */
 export function checkCounts({ agents }: PartitionState, coverage: Coverage): void {
   const bytesOf = ({ image, stateBytes }: Actor): number => (image?.ref.length ?? 0) + stateBytes;
-  for (const { name, actors, dataBytes, meters } of agents.values()) {
-    const counted = actors.values().reduce((sum, actor) => sum + bytesOf(actor), 0);
+  for (const { name, actors, sleepers, dataBytes, meters } of agents.values()) {
+    const counted = actors
+      .values()
+      .reduce((sum, actor) => sum + bytesOf(actor), sleepers?.held.dataBytes ?? 0);
     promise(counted === dataBytes, () => `${name} stores ${counted} bytes, not ${dataBytes}`);
     for (const { live, memoryBytes, waitedForFuelMs, waitedForMemoryMs } of meters) {
       const used = live.values().reduce((sum, actor) => sum + (actor.live?.memoryBytes ?? NaN), 0);

@@ -20,6 +20,7 @@ import {
 } from "../../src/storage/frame-codec.ts";
 import { checkpointOf } from "../../src/storage/frame-entries.ts";
 import type { Blobs, Log, LogRecord } from "../../src/storage/index.ts";
+import { applyFrame, wakeAll } from "../support/sleepers.ts";
 import { Shadow } from "./shadow.ts";
 import { difference } from "./state-dump.ts";
 import { drawSwarm, fork, type Swarm } from "./swarm.ts";
@@ -109,6 +110,7 @@ async function restore(run: Run, source: PastSource, toMs: number) {
     if (head.kind === "frame") logs[head.partition]!.push({ sequence: head.sequence, frame: body });
   }
   const stored = { get: (sha256: string) => Promise.resolve(blobs.get(sha256)) } as Blobs;
+  const blobOf = (sha256: string) => blobs.get(sha256);
   const states: PartitionState[] = [];
   for (const [id, log] of logs.entries()) {
     const identity = { id, partitions, incarnation: INCARNATION };
@@ -117,8 +119,10 @@ async function restore(run: Run, source: PastSource, toMs: number) {
     const start = await newestCheckpoint(logOf(logs), stored, id, log.at(-1)?.sequence ?? 0);
     if (start !== undefined) recovery.begin(start.sha256, asBuffer(start.content));
     for (const { sequence, frame } of log) {
-      if (sequence > (start?.stateFrameNo ?? 0)) recovery.apply(sequence, asBuffer(frame));
+      if (sequence > (start?.stateFrameNo ?? 0))
+        applyFrame(recovery, sequence, asBuffer(frame), blobOf);
     }
+    wakeAll(recovery, blobOf);
     // A node keeps this checkpoint, and deletes the others.
     expect(recovery.finish().checkpointSha256).toBe(start?.sha256);
     for (const { sha256 } of state.images.unused(new Map())) expect(blobs.has(sha256!)).toBe(true);

@@ -25,11 +25,11 @@ interface Remembered {
 }
 
 export class Reverter {
-  readonly #ports: OperatorPorts & { readonly coverage: Coverage };
+  readonly #ports: Omit<OperatorPorts, "actorsIn"> & { readonly coverage: Coverage };
   readonly #remembered: Remembered[] = [];
   #padding: string | undefined;
 
-  constructor(ports: OperatorPorts & { readonly coverage: Coverage }) {
+  constructor(ports: Omit<OperatorPorts, "actorsIn"> & { readonly coverage: Coverage }) {
     this.#ports = ports;
   }
 

@@ -79,6 +79,8 @@ export interface ScriptedPorts {
 }
 
 export class ScriptedExecutor implements TurnExecutor {
+  /** The actors that the next sweep unloads. */
+  private readonly ran = new Set<Actor>();
   private readonly ports: ScriptedPorts;
   private readonly turn: TurnContext;
   private readonly guest: Guest;
@@ -99,6 +101,7 @@ export class ScriptedExecutor implements TurnExecutor {
     if (this.ports.random.chance(PASSIVATES)) this.passivate(batch);
     for (let i = 0; i < batch.count; i++) {
       const actor = batch.actors[i]!;
+      this.ran.add(actor);
       if (this.ports.random.chance(SLICE_ENDS)) {
         this.ports.coverage.hit("batch cut short");
         return;
@@ -127,14 +130,18 @@ export class ScriptedExecutor implements TurnExecutor {
   private passivate(batch: TurnBatch): void {
     for (let i = 0; i < batch.count; i++) {
       for (const actor of batch.actors[i]!.agent.actors) {
-        const mayLeave = actor.phase.kind === "idle" && !actor.agent.isEphemeral;
-        if (!mayLeave || actor.live === undefined || this.ports.random.chance(0.5)) continue;
-        if (actor.unwritten > 0) continue;
-        this.ports.coverage.hit("actor passivated");
-        this.ports.leaving(actor);
-        this.drop(actor);
+        if (actor.live !== undefined && this.ports.random.chance(0.5)) this.leave(actor);
       }
     }
+  }
+
+  private leave(actor: Actor): boolean {
+    const mayLeave = actor.phase.kind === "idle" && !actor.agent.isEphemeral;
+    if (!mayLeave || actor.live === undefined || actor.unwritten > 0) return false;
+    this.ports.coverage.hit("actor passivated");
+    this.ports.leaving(actor);
+    this.drop(actor);
+    return true;
   }
 
   private runTurn(batch: TurnBatch, i: number, actor: Actor): void {
@@ -326,7 +333,7 @@ export class ScriptedExecutor implements TurnExecutor {
   }
 
   sweep(): void {
-    // Does nothing, because `run` passivates actors at random.
+    for (const actor of this.ran) if (this.leave(actor) || !actor.live) this.ran.delete(actor);
   }
 }
 

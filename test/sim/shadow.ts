@@ -62,12 +62,12 @@ export class Shadow {
       return deliver(bytes, offset, length, log, isRetried, overQuota);
     };
     const turnDone = state.turnDone.bind(state);
-    state.turnDone = (actor, message) => {
+    state.turnDone = (actor, message, nowMs) => {
       promise(
         actor.inbox.first !== message || !mustRestore(actor),
         () => `${actor.address} began a message while its restore was due`,
       );
-      turnDone(actor, message);
+      turnDone(actor, message, nowMs);
     };
     const setSettings = state.setSettings.bind(state);
     state.setSettings = (settings) => {

@@ -121,6 +121,8 @@ export function drawSwarm(seed: number): Swarm {
   const tight = random.chance(0.4);
   const loadMs = pick(random, [200, 2000, 8000]);
   const isAlone = random.chance(1 - CLUSTER_SHARE);
+  // Most runs keep only a few actors of each partition awake.
+  const awakeBytes = pick(fork(seed, "sleep"), [Infinity, Infinity, 0, 4096, 16_384]);
   const swarm: Swarm = {
     ...ALONE,
     seed,
@@ -176,6 +178,7 @@ export function drawSwarm(seed: number): Swarm {
       askChainMax: pick(random, [2, 32]),
       liveActorsMax: 1000,
       liveActorBytesMax: Infinity,
+      awakeActorBytesMax: partitions * awakeBytes,
       memoryBytesMax: Infinity,
       crashesPerMessageMax,
     },
@@ -185,7 +188,7 @@ export function drawSwarm(seed: number): Swarm {
       checkpointBytesMax: Infinity,
       logBytesMax: pick(random, [4096, 65_536, 1_000_000]),
       intervalMs: pick(random, [20, 500, 60_000]),
-      idleMs: 1_000_000,
+      idleMs: awakeBytes === Infinity ? 1_000_000 : 10,
     },
     history: drawHistory(fork(seed, "history")),
     mailboxMessagesMax: tight ? pick(random, [2, 8]) : 1000,

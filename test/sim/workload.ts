@@ -105,7 +105,7 @@ export class Workload {
     if (chance < 0.75) {
       const ops = leaf ? [] : this.ops(self, depth + 1);
       const kind = random.chance(0.7) ? "timer" : "replace-timer";
-      return [{ op: kind, ms: random.below(300), plan: { ops } }];
+      return [{ op: kind, ms: random.below(300) * (random.chance(0.2) ? 10 : 1), plan: { ops } }];
     }
     if (chance < 0.78) return [{ op: "cancel" }];
     if (chance < 0.79) return [{ op: "wait" }];

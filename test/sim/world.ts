@@ -2,9 +2,11 @@
  * One run: nodes with their storage, clients, operators, and the checks. The first phase has faults. Then everything is
  * repaired, and all work has to be completed.
  */
+import type { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
 import { CaxtonError } from "../../src/base/errors.ts";
 import { RestartRecovery } from "../../src/actors/log/restart-recovery.ts";
 import type { PartitionProcessor } from "../../src/actors/partition/processor.ts";
+import { copiesOfSleepers } from "../support/sleepers.ts";
 import { EPHEMERAL } from "./agents.ts";
 import { Chaos } from "./chaos.ts";
 import { Checks } from "./checks.ts";
@@ -60,7 +62,9 @@ export class World {
       return { swarm, timeline, coverage, random: fork(seed, purpose) };
     };
     const at = (partition: number): SimNode | undefined => this.cluster.at(partition);
-    this.operator = new Operator({ ...parts("operator"), at });
+    const blob = (sha256: string) => this.log.blobs.get(sha256, "leader");
+    const actorsIn = (state: PartitionState) => [...state.actors, ...copiesOfSleepers(state, blob)];
+    this.operator = new Operator({ ...parts("operator"), at, actorsIn });
     const { retried, revisions } = this.operator;
     this.clients = new Clients({
       ...parts("clients"),
@@ -73,6 +77,7 @@ export class World {
     this.checks = new Checks({
       ...parts("checks"),
       incarnation: INCARNATION,
+      blob,
       partitions: swarm.partitions,
       dedupWindowMs: swarm.limits.dedupWindowMs,
       revision: (id) => revisions.get(id)!,

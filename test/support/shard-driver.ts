@@ -186,6 +186,7 @@ export class ShardDriver {
       snapshots,
       liveInstances,
       replayBytesMax: this.replayBytesMax,
+      indexCacheBytesMax: 1024 * 1024,
       slowTurnMs: 0,
       tracing: false,
       shared,

@@ -87,6 +87,12 @@ export class BinaryWriter {
     setCount(count);
   }
 
+  /** Writes whether there is a value, then the value. */
+  option<T>(value: T | undefined, write: (value: T) => void): void {
+    this.u8(value === undefined ? 0 : 1);
+    if (value !== undefined) write(value);
+  }
+
   /** Reserves space for a u32. Returns a function that writes the value there. */
   reserveUint32(): (value: number) => void {
     const at = this.at;
@@ -178,6 +184,10 @@ export class BinaryReader {
     const items: T[] = [];
     for (let left = this.u32(); left > 0; left--) items.push(read());
     return items;
+  }
+
+  option<T>(read: () => T): T | undefined {
+    return this.u8() === 0 ? undefined : read();
   }
 
   get isAtEnd(): boolean {

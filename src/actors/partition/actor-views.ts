@@ -3,6 +3,10 @@ import { DATE_MS_MAX } from "../../base/timer-delay.ts";
 import type { ActorWait } from "../contract/activity.ts";
 import type { ActorInfo, ActorStatus } from "../contract/actors.ts";
 import { envelopeParts } from "../message/envelope.ts";
+import type { BlobReading } from "./sleep/index/reading.ts";
+import { findActor, type FoundActor, standInsOf } from "./sleep/stand-ins.ts";
+import { listSleepers } from "./sleep/stored-sleeper.ts";
+import type { PartitionState } from "./state/partition-state.ts";
 import { pendingRestore } from "./state/pending-restore.ts";
 import type { PartitionProcessor } from "./processor.ts";
 import type { Actor } from "./state/actor.ts";
@@ -11,6 +15,8 @@ import type { AgentShare } from "./state/agent-share.ts";
 import { creditReason } from "./turns/credit-waits.ts";
 
 const WAITS_MAX = 100;
+/** Keys of one read of the index, in a list that most sleepers may not match. */
+const FILTERED_KEYS = 1024;
 
 /** Selects actors by their addresses. Nodes of earlier versions apply only `prefix`, and ignore `agent`. */
 export interface AddressFilter {
@@ -45,7 +51,10 @@ export function upgradeWaitsFor(actor: Actor): ActorInfo["upgradeWaitsFor"] {
   return actor.handlers.size > 0 ? "open-handler" : "timers";
 }
 
-export function actorInfo(processor: PartitionProcessor, actor: Actor): ActorInfo {
+export function actorInfo(
+  processor: PartitionProcessor,
+  { actor, stateKeys, stateBytes }: FoundActor,
+): ActorInfo {
   const { phase, creditWait } = actor;
   return {
     address: actor.address,
@@ -62,8 +71,8 @@ export function actorInfo(processor: PartitionProcessor, actor: Actor): ActorInf
     pendingRestore: pendingRestore(actor),
     turns: actor.turnsTotal,
     mailboxMessages: actor.pendingMessages,
-    stateKeys: actor.state.size,
-    stateBytes: actor.stateBytes,
+    stateKeys,
+    stateBytes,
     timers: actor.timers.size,
     attempts: actor.next()?.attempts ?? 0,
     restarts: actor.restartsTotal,
@@ -72,34 +81,95 @@ export function actorInfo(processor: PartitionProcessor, actor: Actor): ActorInf
   };
 }
 
-export function listActors(processor: PartitionProcessor, query: ActorsQuery): ActorInfo[] {
-  const { prefix, agent, status } = query;
-  const shares = [...processor.state.agents.values()]
+export function* listActors(
+  processor: PartitionProcessor,
+  query: ActorsQuery,
+): BlobReading<ActorInfo[]> {
+  const { prefix, agent, after, max } = query;
+  const { state } = processor;
+  const shares = [...state.agents.values()]
     .map((share) => ({ share, address: `${share.name}/` }))
     .filter(({ address }) => prefix.startsWith(address) || address.startsWith(prefix))
     .filter(({ address }) => selects({ prefix: "", agent }, address))
     .sort(byAddress);
-  return shares
-    .values()
-    .flatMap(({ share }) => candidates(share, query))
-    .filter((actor) => status === undefined || statusOf(actor) === status)
-    .take(query.max)
-    .map((actor) => actorInfo(processor, actor))
-    .toArray();
+  const listed: ActorInfo[] = [];
+  for (const { share } of shares) {
+    let from: string | undefined = after < prefix ? prefix : `${after}\0`;
+    while (from !== undefined && listed.length < max) {
+      const page: Candidates = yield* candidates(state, share, query, from, max - listed.length);
+      for (const address of page.addresses) {
+        const found = listed.length < max ? yield* findActor(state, address) : undefined;
+        if (found !== undefined && matches(query, found.actor))
+          listed.push(actorInfo(processor, found));
+      }
+      from = page.next;
+    }
+  }
+  return listed;
 }
 
-function* candidates(share: AgentShare, query: ActorsQuery): Generator<Actor> {
-  const { prefix, after, status, hasFailedUpgrade = false } = query;
-  const first = after > prefix ? after : prefix;
+function matches({ status, hasFailedUpgrade }: ActorsQuery, actor: Actor): boolean {
+  if (hasFailedUpgrade === true && actor.failedUpgrade === undefined) return false;
+  return status === undefined || statusOf(actor) === status;
+}
+
+interface Candidates {
+  readonly addresses: readonly string[];
+  /** The address at which the next candidates begin. Undefined if there are no more. */
+  readonly next: string | undefined;
+}
+
+/** Returns the addresses of the next awake and sleeping actors that may match, in order. Both are from one moment, so no actor is missed that moves. */
+function* candidates(
+  state: PartitionState,
+  share: AgentShare,
+  query: ActorsQuery,
+  from: string,
+  max: number,
+): BlobReading<Candidates> {
+  const sleeping = yield* sleepingCandidates(state, share, query, from, max);
+  const { prefix, status, hasFailedUpgrade = false } = query;
   const few = hasFailedUpgrade ? share.failedUpgrades : share.quarantined;
   const actors =
     hasFailedUpgrade || status === "quarantined"
-      ? [...few].filter(({ address }) => address >= first).sort(byAddress)
-      : share.index.from(first);
+      ? [...few].filter(({ address }) => address >= from).sort(byAddress)
+      : share.index.from(from);
+  const awake: string[] = [];
+  let { next } = sleeping;
   for (const actor of actors) {
-    if (!actor.address.startsWith(prefix)) return;
-    if (actor.address !== after) yield actor;
+    const { address } = actor;
+    if (awake.length === max && (next === undefined || address < next)) next = address;
+    if (!address.startsWith(prefix) || (next !== undefined && address >= next)) break;
+    if (matches(query, actor)) awake.push(address);
   }
+  const before = sleeping.addresses.filter((address) => next === undefined || address < next);
+  return { addresses: [...awake, ...before].sort(), next };
+}
+
+function* sleepingCandidates(
+  state: PartitionState,
+  share: AgentShare,
+  query: ActorsQuery,
+  from: string,
+  max: number,
+): BlobReading<Candidates> {
+  const wanted = (): Set<number> =>
+    new Set(
+      standInsOf(state, share).flatMap(({ actor, cohort }) =>
+        matches(query, actor) ? cohort.id : [],
+      ),
+    );
+  if (wanted().size === 0) return { addresses: [], next: undefined };
+  const isFiltered = query.status !== undefined || query.hasFailedUpgrade === true;
+  const keysMax = isFiltered ? FILTERED_KEYS : 2 * max;
+  const { sleepers, next } = yield* listSleepers(state, share, {
+    from,
+    prefix: query.prefix,
+    keysMax,
+  });
+  const cohorts = wanted();
+  const matching = sleepers.filter(({ head }) => cohorts.has(head.cohort));
+  return { addresses: matching.map(({ address }) => address), next };
 }
 
 export function waitsOf({ clock }: PartitionProcessor, actor: Actor | undefined): ActorWait[] {

@@ -7,9 +7,9 @@ import { pushAll } from "../../base/collections/long-lists.ts";
 import { invariant } from "../../base/assert.ts";
 import { CaxtonError } from "../../base/errors.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
-import { FLAG_CLIENT, FLAG_WANTS_REPLY } from "../message/envelope-codes.ts";
+import { FLAG_CLIENT } from "../message/envelope-codes.ts";
 import { envelopeFlags } from "../message/envelope.ts";
-import { IDLE, rootOf } from "./state/actor.ts";
+import { IDLE, unrepliedOf } from "./state/actor.ts";
 import type { Actor } from "./state/actor.ts";
 import { unavailabilityOf } from "./state/availability.ts";
 import { clientMessageOf } from "./state/client-message.ts";
@@ -178,6 +178,8 @@ function changeAgent(
   if (share === undefined) return;
   if (control.kind === "remove") {
     removeActors(state, share, { code: "AGENT_NOT_FOUND", reason: AGENT_DELETED }, follow);
+    state.dropSleepers(share);
+    state.markErased(control.agent);
     state.clients.forgetAgent(control.agent);
     state.agents.delete(control.agent);
   } else if (control.kind === "resume") {
@@ -230,13 +232,11 @@ function changeActor(
  * Called when the actor has become unavailable. Notifies the clients and actors that wait for a reply of this actor.
  * The unhandled messages stay in the actor's mailbox.
  */
-function tellAskers(state: PartitionState, actor: Actor, follow: ControlFollowUp): void {
+export function tellAskers(state: PartitionState, actor: Actor, follow: ControlFollowUp): void {
   const unavailability = unavailabilityOf(actor.agent, actor);
   if (unavailability === undefined) return;
   follow.unavailable.push(actor);
-  const handlers = [...actor.handlers.values()].filter(({ replied }) => !replied);
-  const asks = [...actor.inbox].filter(({ flags }) => (flags & FLAG_WANTS_REPLY) !== 0);
-  for (const root of [...handlers.map((handler) => handler.root), ...asks.map(rootOf)]) {
+  for (const root of unrepliedOf(actor)) {
     state.postponeClient(root, { kind: "failure", ...unavailability });
     follow.failures.push({ sender: actor.address, root, ...unavailability });
   }

@@ -18,7 +18,9 @@ export function applyDeletion(
     dropDeadLetters(state, (receiver) => agentOf(receiver) === control.deletedAgent);
     return;
   }
+  state.markErased(control.actor);
   const actor = state.actorByAddress(control.actor);
+  actor?.agent.restoreOutcome?.forget(actor.address);
   if (actor !== undefined) removeWhole(state, actor, follow);
   // Dead letters and the replies kept for deduplication can exist even if the actor does not.
   dropDeadLetters(state, (receiver) => receiver === control.actor);

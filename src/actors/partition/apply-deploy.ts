@@ -1,37 +1,29 @@
 /** Applies the control entries that decide which revision each actor of an agent runs. */
 import { supports } from "../../base/cluster-version.ts";
-import { type AgentRevision, hasSameMemory, templateKeyOf } from "../agent/agent-revision.ts";
+import { type AgentRevision, hasSameMemory } from "../agent/agent-revision.ts";
 import { deployedSchedules } from "./apply-schedule.ts";
 import type { Control } from "./control.ts";
-import { type ControlFollowUp, clearActor, removeActors, resetActor } from "./control-follow-up.ts";
-import { type Actor, IDLE } from "./state/actor.ts";
+import { clearActor, type ControlFollowUp, removeActors } from "./control-follow-up.ts";
+import { deployToActor, moveToTarget } from "./deploy-to-actor.ts";
+import { countRestores } from "./sleep/stand-ins.ts";
+import type { Actor } from "./state/actor.ts";
 import { AgentShare } from "./state/agent-share.ts";
+import type { Deployment } from "./state/agent-sleepers.ts";
 import type { PartitionState } from "./state/partition-state.ts";
-import { mustRestore } from "./state/pending-restore.ts";
 import {
-  announceRestore,
   applyRestorePoint,
   dropRestorePoint,
-  dropStaleRestorePoint,
-  losePin,
   pinRestore,
   pointsToDrop,
-  resetRestorePoint,
   unpin,
 } from "./state/restore-point.ts";
-import { RestoreOutcome } from "./state/restore-outcome.ts";
+import { fateOf, RestoreOutcome } from "./state/restore-outcome.ts";
 import { updateFlags } from "./state/flags/agent-flags.ts";
 
 export type VersionControl = Extract<
   Control,
   { kind: "pin" | "unpin" | "upgrade-failed" | "restore" | "restore-points-drop" }
 >;
-
-/**
- * Codes of quarantines that end when the agent is deployed again, because the new code may not have the fault that
- * caused the quarantine.
- */
-const MENDED_BY_CODE: ReadonlySet<string> = new Set(["UPGRADE_FAILED", "PROCESS_CRASH"]);
 
 export function deploy(
   state: PartitionState,
@@ -47,13 +39,16 @@ export function deploy(
     becomeDurable(state, share, follow);
   }
   const isNew = control.generation === undefined || revision.id !== share.revision.id;
-  const before = Array.from(share.actors, (actor) => [actor, share.assignedTo(actor)] as const);
-  const newestBefore = share.newest.id;
+  const before = share.deployment;
+  const now: Deployment = {
+    revision,
+    canary: canary && { revision: revisionOf(canary.revision), percent: canary.percent },
+    restoreAtMs: control.restore === true ? atMs : undefined,
+    resetsMemory: control.resetMemory && isNew,
+  };
   share.schedules = deployedSchedules(state, known, revision.manifest.schedules, atMs);
-  share.revision = revision;
+  share.take(now);
   share.generation = control.generation ?? share.generation;
-  share.canary = canary && { revision: revisionOf(canary.revision), percent: canary.percent };
-  share.restoreAtMs = control.restore === true ? atMs : undefined;
   share.restoreOutcome = control.restore === true ? new RestoreOutcome() : undefined;
   share.boundsWayBack = supports(state.clusterVersion, "boundedWayBack");
   share.resetUsage();
@@ -64,19 +59,13 @@ export function deploy(
   if (known === undefined) return;
   const { drainMs = Infinity } = share.newest.manifest.upgrade;
   share.drainUntilMs = state.servedMs + drainMs;
-  for (const [actor, { id }] of before) {
-    if (control.resetMemory && isNew) {
-      resetRestorePoint(actor, true);
-      resetActor(state, actor, "a deployment with --reset-memory ended the handler", follow);
-      continue;
-    }
-    dropStaleRestorePoint(state, actor, newestBefore, share.newest.id);
-    const assigned = share.assignedTo(actor);
-    if (assigned.id !== id) reassign(actor, assigned, follow);
-    announceRestore(state, actor);
-    share.restoreOutcome?.count(actor);
-    moveToTarget(state, actor, follow);
-  }
+  const outcome = share.restoreOutcome;
+  const count = outcome && ((actor: Actor): void => outcome.add(fateOf(actor), 1, [actor.address]));
+  for (const actor of share.actors) deployToActor(state, actor, [before, now], follow, count);
+  // An ephemeral actor has no stored state.
+  if (share.isEphemeral) state.dropSleepers(share);
+  share.sleepers?.deployments.push(now);
+  if (outcome !== undefined) countRestores(state, share, outcome);
 }
 
 /** Removes the agent's ephemeral actors, so that they start empty. The log lacks their earlier turns, so their later turns could not be replayed. */
@@ -86,39 +75,6 @@ function becomeDurable(state: PartitionState, share: AgentShare, follow: Control
   removeActors(state, share, { code: "AGENT_FAILED", reason }, follow);
   share.messagesHandled = 0;
   share.messagesFailed = 0;
-}
-
-/** Called when a deployment has assigned the actor a different revision than before. */
-function reassign(actor: Actor, assigned: AgentRevision, follow: ControlFollowUp): void {
-  const { phase, revision, pin } = actor;
-  if (phase.kind === "quarantined" && MENDED_BY_CODE.has(phase.code)) {
-    actor.phase = IDLE;
-    follow.dropped.push(actor);
-    follow.hastened.push(actor);
-  }
-  actor.failedUpgrade = undefined;
-  if (hasSameMemory(revision, assigned)) {
-    if (pin?.isByManifest === true) losePin(actor);
-    return;
-  }
-  const pins = assigned.manifest.upgrade.existingActors === "pin" && assigned.id > revision.id;
-  if (pins && actor.hasMemory) actor.pin ??= { revision, isByManifest: true };
-}
-
-/** Switches the actor to its target revision at once, if that needs no upgrade of its memory. */
-function moveToTarget(state: PartitionState, actor: Actor, follow: ControlFollowUp): void {
-  const { revision, target } = actor;
-  if (hasSameMemory(revision, target)) {
-    // Memory that can't be copied to an instance with the new limits is rebuilt by replay.
-    const isOtherModule = templateKeyOf(revision) !== templateKeyOf(target);
-    if (revision.replayOnly && isOtherModule) follow.dropped.push(actor);
-    actor.revision = target;
-  } else if (actor.agent.isEphemeral || !actor.hasMemory) {
-    resetActor(state, actor, "a deployment with --reset-memory ended the handler", follow);
-  }
-  // A busy actor is reviewed too, because it may have a deadline for an upgrade that is no longer needed.
-  const mayChange = actor.isOutdated || mustRestore(actor);
-  if (mayChange || actor.isBusy) follow.outdated.push(actor);
 }
 
 export function changeVersion(

@@ -1,7 +1,10 @@
 import type { ClusterFeature } from "../../base/cluster-version.ts";
 import type { FlagOverrides } from "../agent/flags.ts";
+import { scheduledActor } from "../agent/scheduled-message.ts";
+import { receiverOf } from "../message/envelope.ts";
 import type { StateDigest } from "./checkpoint/state-digest.ts";
 import type { NamespacesControl } from "./state/namespace-rules.ts";
+import type { PartitionState } from "./state/partition-state.ts";
 import type { RestorePointsDrop } from "./state/restore-point.ts";
 import type { StateSettings } from "./state/state-settings.ts";
 import type { TurnControl } from "./turns/turn-host.ts";
@@ -34,7 +37,7 @@ type ControlOfKind =
   /** Written when the settings of the partition's owner differ from the settings last recorded in the log. */
   | { readonly kind: "settings"; readonly settings: StateSettings }
   /** Has the digest of the owner's state at this entry. Precedes the entry of each checkpoint, and changes no state. */
-  | { readonly kind: "digest"; readonly digest: StateDigest }
+  | { readonly kind: "digest"; readonly digest: StateDigest; readonly sleepersUpTo?: number }
   | SkipLost
   | NamespacesControl
   | { readonly kind: "remove"; readonly agent: string }
@@ -210,4 +213,21 @@ export function deletedBy(control: Control): string | undefined {
   if (control.kind === "delete") return control.actor;
   if (control.kind === "dead-letters-drop") return control.deletedAgent;
   return control.kind === "remove" ? control.agent : undefined;
+}
+
+/** Returns the address of the actor that the entry changes or sends a message to, if there is one. */
+export function addressOf(
+  { agents, deadLetters }: PartitionState,
+  control: Control,
+): string | undefined {
+  if ("actor" in control) return control.actor;
+  if ("address" in control) return control.address;
+  if (control.kind === "dead-letter-retry") {
+    const letter = deadLetters.get(control.seq);
+    return letter && receiverOf(letter.envelope);
+  }
+  if (control.kind !== "schedule-run" && control.kind !== "schedule-trigger") return undefined;
+  const { schedules = [] } = agents.get(control.agent)?.revision.manifest ?? {};
+  const schedule = schedules.find(({ name }) => name === control.name);
+  return schedule && scheduledActor(control.agent, schedule);
 }

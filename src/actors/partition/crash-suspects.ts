@@ -15,7 +15,7 @@
  *    server, and without a crash marker this message would run before it is durable.
  */
 import { Queue } from "../../base/collections/queue.ts";
-import { plainAddress } from "../message/address.ts";
+import { hashAddressText, plainAddress } from "../message/address.ts";
 import type { Actor } from "./state/actor.ts";
 import type { AgentShare } from "./state/agent-share.ts";
 import { SMALL_ENTRY_BYTES } from "./frames/open-frame.ts";
@@ -108,9 +108,14 @@ export class CrashSuspects {
   private quarantine(actor: Actor, reason: string): void {
     const { processor } = this;
     processor.quarantine(actor, "PROCESS_CRASH", reason);
-    for (const dependent of dependentsOf(actor)) {
-      const why = `it is in a group with ${plainAddress(actor.address)}: ${reason}`;
-      processor.quarantine(dependent, "PROCESS_CRASH", why);
+    const { state, waker } = processor;
+    const why = `it is in a group with ${plainAddress(actor.address)}: ${reason}`;
+    for (const address of dependentsOf(actor)) {
+      if (state.destinationOf(hashAddressText(address)) !== state.id) continue;
+      waker.whenKnown(address, () => {
+        const dependent = state.actorByAddress(address);
+        if (dependent !== undefined) processor.quarantine(dependent, "PROCESS_CRASH", why);
+      });
     }
     // Waits until the entries that record this crash are written, so that `supervise` counts the crash.
     processor.frames.whenSpace(SMALL_ENTRY_BYTES, () => {

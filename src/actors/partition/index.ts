@@ -35,6 +35,9 @@ export type {
   ReplacedActor,
   ReplaceRequest,
 } from "./replacement/replacements.ts";
+export { type RangeSource, readFrom, type BlobReading } from "./sleep/index/reading.ts";
+export { listSleepers, type SleeperPage } from "./sleep/stored-sleeper.ts";
+export type { AgentShare } from "./state/agent-share.ts";
 export { Actor, type ActorImage, dueMsOfCopy, Handler } from "./state/actor.ts";
 export { requestIdOf, WEBHOOK_CLIENT } from "./state/answered-webhooks.ts";
 export type { ClientOutcome } from "./state/client-ids.ts";

@@ -99,13 +99,31 @@ export class OldWork {
     const isUntouched = state.time.lastNowMs < restore.restoredAtMs;
     const fromMs = (isUntouched ? ports.clock.wallMs() : restore.cutMs) - clock.elapsedMs();
     for (const actor of state.actors) {
-      for (const id of wantedTimers(state, actor)) {
-        const dueMs = actor.timers.get(id)?.dueMs;
-        // A timer without a due time has already fired or failed. It is still recorded as old, because an upgrade may set it again.
-        const hasFired = dueMs === undefined;
-        this.#addTimer(actor, id, hasFired ? restore.cutMs : fromMs + dueMs);
-      }
+      this.#addTimers(restore, actor, fromMs);
       if (!isUntouched) this.#mixed.reopened(actor);
+    }
+  }
+
+  /** Whether the actor must stay awake. So a sleeper's timers and asks are all from before the restore. */
+  tracks({ timers, asks, handlers }: Actor): boolean {
+    return timers.size + asks.size + handlers.size > 0 && this.#restore !== undefined;
+  }
+
+  /** Called when a sleeping actor has woken. */
+  woke(actor: Actor): void {
+    const restore = this.#restore;
+    if (restore === undefined) return;
+    const { ports, clock } = this.#host;
+    for (const number of actor.asks.keys()) this.#asks.set(number, false);
+    this.#addTimers(restore, actor, ports.clock.wallMs() - clock.elapsedMs());
+  }
+
+  /** `fromMs` converts a due time to the wall clock of the old server. */
+  #addTimers({ cutMs }: AfterRestore, actor: Actor, fromMs: number): void {
+    for (const id of wantedTimers(this.#host.state, actor)) {
+      const dueMs = actor.timers.get(id)?.dueMs;
+      // A timer without a due time has already fired or failed. It is still recorded as old, because an upgrade may set it again.
+      this.#addTimer(actor, id, dueMs === undefined ? cutMs : fromMs + dueMs);
     }
   }
 

@@ -10,29 +10,29 @@
  */
 import { type ClusterFeature, SINCE, supports } from "../../base/cluster-version.ts";
 import type { NodeCounts } from "../contract/counts.ts";
-import { encodeControl, featureOf } from "./control.ts";
+import type { BlobPart } from "./checkpoint/actor-images.ts";
+import type { ControlFollowUp } from "./control-follow-up.ts";
+import { featureOf } from "./control.ts";
 import type { PartitionLogEnd } from "./frames/frame-pipeline.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import { MinHeap } from "../../base/collections/heap.ts";
-import { ACCEPTED_OVERHEAD_BYTES, SOURCE_TIMER } from "../../storage/frame-codec.ts";
+import { SOURCE_TIMER } from "../../storage/frame-codec.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
-import { SCHEDULED_MESSAGE_BYTES_MAX } from "../agent/scheduled-message.ts";
+import type { Unreadable } from "./sleep/index/reading.ts";
+import { Waker } from "./sleep/waker.ts";
 import type { ReplayResult } from "./turns/turn-batch.ts";
 import type { TurnPorts } from "./turns/turn-host.ts";
 import { FLAG_TIMER } from "../message/envelope-codes.ts";
 import { encodeEnvelope } from "../message/envelope.ts";
 import { IDLE, RECOVERING } from "./state/actor.ts";
-import type { Actor, PendingAsk } from "./state/actor.ts";
-import { applyControl } from "./apply-control.ts";
+import type { Actor } from "./state/actor.ts";
 import { BackPressure } from "./turns/back-pressure.ts";
 import type { Control } from "./control.ts";
 import { FramePipeline } from "./frames/frame-pipeline.ts";
 import type { MailboxLevels } from "./state/mailbox-levels.ts";
-import { SMALL_ENTRY_BYTES } from "./frames/open-frame.ts";
 import { Mail } from "./mail/mail.ts";
 import { PartitionClock } from "./state/partition-clock.ts";
-import { ALL_HANDLERS } from "./turns/open-handlers.ts";
 import type { PartitionIdentity, PartitionState } from "./state/partition-state.ts";
 import { CrashSuspects } from "./crash-suspects.ts";
 import type { SuspectLock } from "./crash-suspects.ts";
@@ -40,18 +40,12 @@ import { Turns } from "./turns/turns.ts";
 import { Rehearsals } from "./turns/rehearsals.ts";
 import { Replacements } from "./replacement/replacements.ts";
 import { beginQuarantinedReplay } from "./checkpoint/quarantined-images.ts";
-import { futileRetryRefusal } from "./intake/retry-admission.ts";
-import { interruptStream, resetSockets } from "./mail/reader-mail.ts";
 import { mustRestore } from "./state/pending-restore.ts";
 import { dropRestorePoint, pointsToDrop, type RestorePointsDrop } from "./state/restore-point.ts";
 import { Upgrades } from "./turns/upgrades.ts";
-import { flagGenerationOf } from "./state/flags/agent-flags.ts";
 import { OldWork } from "./old-work.ts";
 import { OwnerLimits } from "./owner-limits.ts";
-import { isSameSettings } from "./state/state-settings.ts";
-
-/** Space that a control entry needs in addition to its JSON: it may be followed by a failure or a dead letter. */
-export const CONTROL_OVERHEAD_BYTES = 2 * SMALL_ENTRY_BYTES;
+import { type ControlDone, followUp, writeControl } from "./write-control.ts";
 
 /** Services of the worker and the node. All partitions of a worker share them. */
 export interface PartitionPorts extends TurnPorts {
@@ -65,25 +59,24 @@ export interface PartitionPorts extends TurnPorts {
   isEventToken(actor: string, token: string): boolean;
   /** Called when an agent has crashed the server too often. The node then suspends the agent in all partitions. */
   escalate(agent: string, reason: string): void;
+  fetch(partition: number, part: BlobPart, done: (bytes: Buffer | undefined) => void): void;
+  /** Makes the worker's loop run another round. */
+  schedule(): void;
+  /** Reports damaged data of sleeping actors, with the address of the actor that was wanted, if any. */
+  damaged(address: string | undefined, damage: Unreadable): void;
+  /** Whether the process has recently been short of memory. */
+  isMemoryScarce(): boolean;
 }
 
 /** Maximum time between two frames while an actor waits for a reply. See `quietEndMs` for the reason. */
 const QUIET_MS_MAX = 600_000;
-const CHANGES_QUOTAS: ReadonlySet<Control["kind"]> = new Set([
-  "deploy",
-  "remove",
-  "delete",
-  "namespaces",
-]);
-/** Entries that may turn the work of actors into dead letters. */
-const ENDS_WORK: ReadonlySet<Control["kind"]> = new Set(["deploy", "remove", "reset", "restore"]);
-
 export class PartitionProcessor {
   readonly id: number;
   readonly state: PartitionState;
   readonly clock: PartitionClock;
   readonly ports: PartitionPorts;
   readonly frames: FramePipeline;
+  readonly waker: Waker;
   readonly mail: Mail;
   readonly turns: Turns;
   readonly upgrades: Upgrades;
@@ -94,6 +87,8 @@ export class PartitionProcessor {
   readonly crashSuspects: CrashSuspects;
   readonly pressure: BackPressure;
   private readonly backoff = new MinHeap<Actor>();
+  /** Called after an entry that may have given sleeping actors work. */
+  onChange: (() => void) | undefined;
   turnsReplayed = 0;
   /** Number of messages that were accepted but not handled when recovery ended. */
   readonly recoveredPending: number;
@@ -119,6 +114,7 @@ export class PartitionProcessor {
       ports.limits.frameBytesMax,
       this.clock,
     );
+    this.waker = new Waker(this);
     this.mail = new Mail(this, identity.incarnation);
     this.pressure = new BackPressure(ports.mailboxLevels, this.clock);
     this.crashSuspects = new CrashSuspects(this, ports.suspects);
@@ -161,6 +157,7 @@ export class PartitionProcessor {
    * having crashed the server.
    */
   resume(wasClean: boolean): void {
+    this.waker.announce();
     this.ownerLimits.opened();
     this.ports.mailboxLevels.clear(this.id);
     this.oldWork.opened();
@@ -278,7 +275,7 @@ export class PartitionProcessor {
   warm(actor: Actor): boolean {
     const isCold = actor.live === undefined && actor.hasMemory;
     const isDurable = actor.turns.lastSequence <= this.frames.committedFrameNo;
-    if (!isCold || !isDurable) return false;
+    if (!isCold || !isDurable || actor.unwritten > 0) return false;
     if (actor.phase.kind !== "idle") return beginQuarantinedReplay(actor);
     actor.phase = RECOVERING;
     return true;
@@ -324,6 +321,9 @@ export class PartitionProcessor {
     const actors = pointsToDrop(this.state, control);
     if (!supports(this.state.clusterVersion, "restorePointsByDeployment"))
       actors.forEach(dropRestorePoint);
+    // An entry without an address would also drop the points of actors that sleep here, but not in some recovery.
+    else if (supports(this.state.clusterVersion, "sleepers"))
+      for (const actor of actors) this.control({ ...control, address: actor.address });
     else if (actors.length > 0) this.control(control);
   }
 
@@ -334,100 +334,26 @@ export class PartitionProcessor {
   }
 
   /**
-   * Writes a control entry to the log and applies its change. `done` is called when the entry is durable, with false if there
-   * was nothing to change.
+   * Writes a control entry to the log and applies its change.
    */
-  control(control: Control, done?: (isWritten: boolean) => void): void {
+  control(control: Control, done?: ControlDone): void {
     const feature = featureOf(control);
     if (feature !== undefined) this.enable(feature);
-    // Evicts before the retry: earlier releases evict excess dead letters at once, so their recovery would skip a logged retry of such a letter.
-    if (control.kind === "dead-letter-retry") this.ownerLimits.evictDeadLetters();
-    if (ENDS_WORK.has(control.kind)) control = { ...control, nowMs: this.clock.nowMs() };
-    const json = encodeControl(control);
-    const sends = control.kind === "schedule-run" || control.kind === "schedule-trigger";
-    const messageBytes = sends ? ACCEPTED_OVERHEAD_BYTES + SCHEDULED_MESSAGE_BYTES_MAX : 0;
-    const bytes = CONTROL_OVERHEAD_BYTES + Buffer.byteLength(json) + messageBytes;
-    this.frames.whenSpace(bytes, () => {
-      if (this.isApplied(control)) {
-        if (done !== undefined) this.frames.afterCommit(() => done(false));
-        return;
-      }
-      this.state.time.entryMs = this.clock.elapsedMs();
-      this.frames.writer.control(json);
-      if (control.kind === "cluster-version") this.frames.writer.raisesClusterVersion = true;
-      const follow = applyControl(this.state, control, (id) => this.ports.revision(id));
-      if (CHANGES_QUOTAS.has(control.kind)) this.ports.reviewQuotas(this.state);
-      this.mail.http.changed(this.asksAffectedBy(control));
-      this.oldWork.controlled(control, follow.deliveries);
-      for (const { address, asks, timers } of follow.endedWork) {
-        const work = `asks, calls and events: ${asks}, timers: ${timers}`;
-        this.ports.logError(address, `reset the actor, which ended its work (${work})`);
-      }
-      for (const actor of follow.dropped) this.ports.executor.drop(actor);
-      for (const actor of follow.unavailable) this.pressure.measure(actor);
-      for (const actor of follow.cancelled) {
-        // An ephemeral actor without live memory has lost its handlers already.
-        const hasHandlers = !actor.agent.isEphemeral || actor.live !== undefined;
-        if (hasHandlers) this.mail.cancel(actor, ALL_HANDLERS);
-      }
-      for (const { sender, root, code, reason } of follow.failures) {
-        this.mail.failures.sendFailure(sender, root, code, reason);
-      }
-      for (const { sender, root } of follow.interrupted) interruptStream(this, sender, root);
-      for (const actor of follow.resetRooms) resetSockets(this, actor);
-      for (const delivery of follow.deliveries) this.mail.delivered(delivery);
-      for (const actor of follow.outdated) this.upgrades.review(actor);
-      for (const actor of follow.hastened) this.upgrades.hasten(actor);
-      for (const actor of follow.wake) this.turns.wake(actor);
-      if (follow.scheduled !== undefined) this.mail.acceptScheduled(follow.scheduled);
-      this.mail.failures.disposeUndelivered();
-      this.crashSuspects.review();
-      if (done !== undefined) this.frames.afterCommit(() => done(true));
-      if (control.kind === "cluster-version") this.ownerLimits.applySettings();
-    });
+    writeControl(this, control, done);
+  }
+
+  /** Called when a sleeping actor has woken. `follow` has what its missed deployments have left to do. */
+  woke(actor: Actor, follow: ControlFollowUp): void {
+    this.oldWork.woke(actor);
+    followUp(this, follow);
+    this.upgrades.review(actor);
+    this.turns.wake(actor);
   }
 
   /** Raises the partition's cluster version for a request that uses the feature. The sender may learn of a new version before the partition does. */
   enable(feature: ClusterFeature): void {
     if (supports(this.state.clusterVersion, feature)) return;
     this.control({ kind: "cluster-version", version: SINCE[feature] });
-  }
-
-  /** Returns the asks of the actors whose rules or availability a control entry may change. */
-  private asksAffectedBy(control: Control): Iterable<PendingAsk> {
-    const { state } = this;
-    if ("actor" in control) return state.actorByAddress(control.actor)?.asks.values() ?? [];
-    if (control.kind !== "deploy" && control.kind !== "suspend" && control.kind !== "resume")
-      return [];
-    return state.asks.values().filter(({ actor }) => actor.agent.name === control.agent);
-  }
-
-  /**
-   * Whether the partition already has the change. In a cluster a deployment can arrive twice, and a second entry could reset
-   * the memory of the actors again.
-   */
-  private isApplied(control: Control): boolean {
-    if (control.kind === "cluster-version") return control.version <= this.state.clusterVersion;
-    if (control.kind === "namespaces") return control.generation <= this.state.namespaceGeneration;
-    if (control.kind === "settings") return isSameSettings(control.settings, this.state.settings);
-    if (control.kind === "dead-letter-retry" || control.kind === "dead-letter-drop") {
-      const record = this.state.deadLetters.get(control.seq);
-      if (record === undefined || control.kind === "dead-letter-drop") return record === undefined;
-      // Checks again whether the retry would be futile, because the actor may have changed since the caller checked.
-      return futileRetryRefusal(this, record.envelope) !== undefined;
-    }
-    if (control.kind === "restore") {
-      const actor = this.state.actorByAddress(control.actor);
-      return actor === undefined || !mustRestore(actor);
-    }
-    if (control.kind === "flags") {
-      return control.generation <= flagGenerationOf(this.state.agents.get(control.agent));
-    }
-    if (control.kind !== "deploy") return false;
-    const share = this.state.agents.get(control.agent);
-    if (share === undefined) return false;
-    if (control.generation !== undefined) return control.generation <= share.generation;
-    return share.revision.id === control.revision;
   }
 }
 

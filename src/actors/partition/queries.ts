@@ -1,28 +1,26 @@
 /** Answers queries about a partition's state. The worker sends an answer once the state in it is durable. */
+import { sum } from "../../base/collections/long-lists.ts";
 import { scheduledActor } from "../agent/scheduled-message.ts";
 import { hashAddressText } from "../message/address.ts";
-import { TAG_REPLY_WITH } from "../message/envelope-codes.ts";
-import { decodeMessage, envelopeParts, findExtension } from "../message/envelope.ts";
+import { decodeMessage } from "../message/envelope.ts";
 import type { SupervisorNode } from "../contract/node.ts";
-import type { DeadLetter, StateEntry } from "../contract/actors.ts";
+import type { DeadLetter } from "../contract/actors.ts";
 import type { OutdatedReason } from "../contract/agents.ts";
 import type { ErrorCode } from "../../base/errors.ts";
-import {
-  actorInfo,
-  listActors,
-  selects,
-  statusOf,
-  upgradeWaitsFor,
-  waitsOf,
-} from "./actor-views.ts";
+import type { ReadingKind } from "./actor-queries.ts";
+import { selects, statusOf, upgradeWaitsFor } from "./actor-views.ts";
 import { hasUnfinishedRun } from "./apply-schedule.ts";
 import { futileRetryRefusal } from "./intake/retry-admission.ts";
 import { retryRefusal } from "./mail/over-quota.ts";
+import { type StandIn, standInsOf } from "./sleep/stand-ins.ts";
 import type { Actor } from "./state/actor.ts";
+import type { AgentShare } from "./state/agent-share.ts";
+import { TRAIT } from "./state/agent-sleepers.ts";
 import type { DeadLetterRecord } from "./state/dead-letter-store.ts";
 import { sentOf } from "./state/outbox.ts";
 import type { PartitionProcessor } from "./processor.ts";
 import { flagGenerationOf } from "./state/flags/agent-flags.ts";
+import type { PartitionState } from "./state/partition-state.ts";
 import { countTimeout } from "./turns/turn-usage.ts";
 import type {
   AgentShareInfo,
@@ -34,53 +32,9 @@ import type {
   QueryKind,
   ScheduleShare,
 } from "./query-protocol.ts";
-import { type CallInDoubt, CALLS_LISTED_MAX, type WaitingWork } from "../contract/pause.ts";
-import { isIdempotent } from "../message/http-parts.ts";
-import { isOldCall } from "../message/old-work.ts";
-
-/** Matches an HTTP request's method and URL, without the query string. The log has at least the first `START_BYTES` of each request. */
-const TO_SERVER = /^[A-Z]+ https?:[^ ?#]*/;
-const START_BYTES = 256;
-
-/** Counts the work of a partition that waits for the end of the pause. */
-function waitingWork({ state, clock, ports }: PartitionProcessor): WaitingWork {
-  const restore = ports.afterRestore();
-  const elapsedMs = clock.elapsedMs();
-  const listed: CallInDoubt[] = [];
-  const agents = [...state.agents.values()].map(({ name: agent, actors }) => {
-    const counts = { agent, messages: 0, timersDue: 0, schedulesDue: 0, calls: 0, callsInDoubt: 0 };
-    for (const { address: actor, inbox, timers, asks } of actors) {
-      counts.messages += inbox.length;
-      for (const { dueMs } of timers.values()) if (dueMs <= elapsedMs) counts.timersDue++;
-      for (const { envelope } of [...asks.values()].flatMap(({ request }) => request ?? [])) {
-        const { content } = envelopeParts(envelope, 0);
-        const start = envelope.toString("latin1", content, content + START_BYTES);
-        const [request] = TO_SERVER.exec(start) ?? [];
-        if (request === undefined) continue;
-        counts.calls++;
-        if (isIdempotent(request) || restore === undefined || !isOldCall(restore, envelope))
-          continue;
-        counts.callsInDoubt++;
-        if (listed.length < CALLS_LISTED_MAX) listed.push({ actor, request });
-      }
-    }
-    return counts;
-  });
-  return { agents, callsInDoubt: listed };
-}
 
 /** Maximum number of addresses that are listed for each group of outdated actors. */
 export const OUTDATED_EXAMPLES_MAX = 3;
-
-// The partition keeps the UTF-8 bytes of state keys as latin1 strings: one character for each byte.
-
-function storedKeyOf(key: string): string {
-  return Buffer.from(key, "utf8").toString("latin1");
-}
-
-function keyOf(storedKey: string): string {
-  return Buffer.from(storedKey, "latin1").toString("utf8");
-}
 
 /** The query kinds that need more than the partition's processor. The worker answers these itself. */
 export type WorkerQueryKind =
@@ -92,37 +46,17 @@ export type WorkerQueryKind =
   | "replaceable"
   | "stall";
 
-type StateKind = Exclude<QueryKind, WorkerQueryKind>;
+type StateKind = Exclude<QueryKind, WorkerQueryKind | ReadingKind>;
 
 const ANSWERS: {
   [K in StateKind]: (processor: PartitionProcessor, query: Query<K>) => QueryAnswers[K];
 } = {
-  actor: (processor, { address }) => {
-    const actor = processor.state.actorByAddress(address);
-    return actor && actorInfo(processor, actor);
-  },
-  waiting: waitingWork,
-  answers: ({ state }, { address, stream }) => isAnswering(state.actorByAddress(address), stream),
   sockets: ({ state }, { process }) =>
     state.socketKeys.list((address) => state.actorByAddress(address), process),
-  actors: listActors,
-  waits: (processor, { address }) => waitsOf(processor, processor.state.actorByAddress(address)),
   "timed-out": ({ state }, { address }) => {
     countTimeout(state.actorByAddress(address));
   },
   activity: activityOf,
-  state: (processor, query) => {
-    const value = processor.state.actorByAddress(query.address)?.state.get(storedKeyOf(query.key));
-    return value === undefined ? undefined : stateEntry(processor, query.key, value);
-  },
-  states: (processor, query) => {
-    const [prefix, after] = [storedKeyOf(query.prefix), storedKeyOf(query.after)];
-    return [...(processor.state.actorByAddress(query.address)?.state ?? [])]
-      .filter(([key]) => key > after && key.startsWith(prefix))
-      .sort(([a], [b]) => (a < b ? -1 : 1))
-      .slice(0, query.max)
-      .map(([key, value]) => stateEntry(processor, keyOf(key), value));
-  },
   "dead-letters": deadLetterPage,
   "dead-letter": (processor, { seq }) => {
     const { state } = processor;
@@ -159,10 +93,6 @@ export function answerQuery<K extends StateKind>(
   return query.kind in ANSWERS ? ANSWERS[query.kind](processor, query) : undefined;
 }
 
-function stateEntry(processor: PartitionProcessor, key: string, value: Buffer): StateEntry {
-  return { key, value: Uint8Array.from(value), frame: processor.frames.stateFrameNo };
-}
-
 function deadLetterPage(processor: PartitionProcessor, query: Query<"dead-letters">): DeadLetter[] {
   // The store is not in `seq` order, because a message that was retried, or whose handler stayed open, can fail after later messages.
   return [...processor.state.deadLetters.values()]
@@ -188,13 +118,13 @@ function deadLetter(processor: PartitionProcessor, record: DeadLetterRecord): De
 }
 
 function activityOf({ state }: PartitionProcessor): PartitionActivity {
-  const used = [...state.agents.values()].filter((s) => s.actors.size + s.messagesHandled > 0);
+  const used = [...state.agents.values()].filter((s) => s.actorCount + s.messagesHandled > 0);
   return {
     agents: used.map((share) => ({
       name: share.name,
-      actors: share.actors.size,
+      actors: share.actorCount,
       quarantinedActors: share.quarantined.size,
-      failedUpgrades: share.failedUpgrades.size,
+      failedUpgrades: share.failedUpgrades.size + sleepingFailures(state, share),
       memoryBytes: share.memoryBytes,
       messagesHandled: share.messagesHandled,
       messagesFailed: share.messagesFailed,
@@ -207,12 +137,20 @@ function activityOf({ state }: PartitionProcessor): PartitionActivity {
   };
 }
 
+function sleepingFailures(state: PartitionState, share: AgentShare): number {
+  if (share.sleepers?.has(TRAIT.failedUpgrade) !== true) return 0;
+  const failed = standInsOf(state, share).filter(({ actor }) => actor.failedUpgrade !== undefined);
+  return sum(failed.map(({ actors }) => actors));
+}
+
 function agentShares(processor: PartitionProcessor, isBrief = false): AgentShareInfo[] {
   return [...processor.state.agents.values()].map((share) => ({
     name: share.name,
-    actors: share.actors.size,
+    actors: share.actorCount,
     memoryBytes: share.memoryBytes,
-    ...countActors(isBrief ? [] : share.actors),
+    ...(isBrief
+      ? countActors([], [])
+      : countActors(share.actors, standInsOf(processor.state, share))),
     messagesHandled: share.messagesHandled,
     messagesFailed: share.messagesFailed,
     suspended: share.suspended,
@@ -256,32 +194,41 @@ interface OutdatedGroup {
   readonly examples: string[];
 }
 
-/** Counts in a single pass, because an agent may have a million actors and every metrics scrape calls this. */
-function countActors(actors: Iterable<Actor>): ActorCounts {
+/** Counts in a single pass, because every metrics scrape calls this. */
+function countActors(awake: Iterable<Actor>, standIns: readonly StandIn[]): ActorCounts {
   const byRevision = new Map<number, number>();
   const pinned = new Map<number, number>();
-  const outdated: OutdatedGroup[] = [];
-  let openHandlers = 0;
-  for (const actor of actors) {
+  const outdated = new Map<string, OutdatedGroup>();
+  const count = (actor: Actor, actors: number, addresses?: readonly string[]): void => {
     const { id, version } = actor.revision;
-    openHandlers += actor.handlers.size;
-    if (actor.hasMemory) byRevision.set(id, (byRevision.get(id) ?? 0) + 1);
-    if (actor.hasMemory && actor.pin !== undefined) pinned.set(id, (pinned.get(id) ?? 0) + 1);
-    if (!actor.isOutdated && id === actor.agent.assignedTo(actor).id) continue;
+    if (actor.hasMemory) byRevision.set(id, (byRevision.get(id) ?? 0) + actors);
+    if (actor.hasMemory && actor.pin !== undefined) pinned.set(id, (pinned.get(id) ?? 0) + actors);
+    if (!actor.isOutdated && id === actor.agent.assignedTo(actor).id) return;
     const reason = outdatedReason(actor);
-    let group = outdated.find((g) => g.version === version && g.reason === reason);
-    if (group === undefined) {
-      group = { version, reason, actors: 0, examples: [] };
-      outdated.push(group);
-    }
-    group.actors++;
-    if (group.examples.length < OUTDATED_EXAMPLES_MAX) group.examples.push(actor.address);
+    const group = outdated.getOrInsert(`${reason} ${version}`, {
+      version,
+      reason,
+      actors: 0,
+      examples: [],
+    });
+    group.actors += actors;
+    for (const address of addresses ?? [actor.address])
+      if (group.examples.length < OUTDATED_EXAMPLES_MAX) group.examples.push(address);
+  };
+  let openHandlers = 0;
+  for (const actor of awake) {
+    openHandlers += actor.handlers.size;
+    count(actor, 1);
   }
+  for (const { actor, actors, cohort } of standIns)
+    if (actors > 0) count(actor, actors, actors === cohort.actors ? cohort.examples : []);
+  for (const { handlers } of new Set(standIns.map(({ cohort }) => cohort)))
+    openHandlers += handlers;
   return {
     actorsByRevision: [...byRevision],
     pinnedByRevision: [...pinned],
     openHandlers,
-    outdated,
+    outdated: [...outdated.values()],
   };
 }
 
@@ -301,7 +248,7 @@ function partitionCounts(processor: PartitionProcessor): PartitionCounts {
     partition: processor.id,
     epoch: processor.frames.epoch,
     frame: processor.frames.committedFrameNo,
-    actors: state.actors.size,
+    actors: state.actors.size + state.sleepers.count,
     pendingMessages: state.counters.pending,
     deadLetters: state.deadLetters.size,
     turns: state.counters.turns,
@@ -325,7 +272,7 @@ function supervisorNode(processor: PartitionProcessor, actorsMax: number): Super
       status: share.suspended === undefined ? "running" : "suspended",
       strategy: groups[0]?.strategy ?? "one_for_one",
       restarts: restarted.reduce((sum, actor) => sum + actor.restartsTotal, 0),
-      omitted: share.actors.size - shown.length,
+      omitted: share.actorCount - shown.length,
       children: shown.map((actor) => ({
         kind: "actor",
         name: actor.address,
@@ -344,12 +291,4 @@ function supervisorNode(processor: PartitionProcessor, actorsMax: number): Super
     children: agents,
     omitted: 0,
   };
-}
-
-function isAnswering(actor: Actor | undefined, replyWith: string): boolean {
-  return [...(actor?.handlers.values() ?? [])].some(({ replied, root: { envelope } }) => {
-    const { extensions, content } = envelopeParts(envelope, 0);
-    const own = findExtension(envelope, extensions, content, TAG_REPLY_WITH);
-    return !replied && own?.toString() === replyWith;
-  });
 }

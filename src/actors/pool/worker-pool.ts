@@ -303,8 +303,11 @@ export class WorkerPool implements HostedPartitions {
       case "trim":
         this.#storage.serveBlobs(worker, message);
         return;
-      case "answer":
-        return this.#requests.take(message.requestId)?.resolve(message.value);
+      case "answer": {
+        const [request, { value, failure }] = [this.#requests.take(message.requestId), message];
+        if (failure === undefined) return request?.resolve(value);
+        return request?.reject(new CaxtonError(failure.code, failure.reason));
+      }
       case "failed":
         this.#options.failed(new CaxtonError(message.code, message.reason));
         return;

@@ -1,5 +1,7 @@
+import { isReading, readAnswer } from "../partition/actor-queries.ts";
 import { answerQuery, type WorkerQueryKind } from "../partition/queries.ts";
 import type { Query, QueryAnswers } from "../partition/query-protocol.ts";
+import { addressOf } from "../partition/control.ts";
 import type { HostedPartition } from "./hosted-partition.ts";
 import type { WorkerQuotas } from "./quotas/worker-quotas.ts";
 
@@ -47,19 +49,37 @@ const HANDLERS: Handlers = {
   },
 };
 
-/** Answers a query by calling `reply` once. If the answer contains state that is written to the log, `reply` is called when that state is durable. */
+/** Answers a query by calling `reply` once, with an error if its actor can't be read. If the answer contains state that is written to the log, `reply` is called when that state is durable. */
 export function dispatchQuery(
   ports: QueryPorts,
   query: Query,
   reply: (answer: unknown) => void,
 ): void {
-  if (hasHandler(query)) {
-    handle(query, ports, reply);
-    return;
-  }
+  const address = wokenBy(ports, query);
+  if (address === undefined) return answer(ports, query, reply);
+  const { waker } = ports.partition(query.partition).processor;
+  waker.whenKnown(address, () => {
+    // A dead letter is shown even then. Its retry is refused.
+    const damage = query.kind === "dead-letter" ? undefined : waker.damageOf(address);
+    if (damage === undefined) answer(ports, query, reply);
+    else reply(damage);
+  });
+}
+
+/** Returns the address of the actor that the query wakes, because a change of this actor follows. */
+function wokenBy(ports: QueryPorts, query: Query): string | undefined {
+  if (query.kind === "replaceable" || query.kind === "replace") return query.address;
+  if (query.kind !== "dead-letter") return undefined;
+  const { state } = ports.partition(query.partition).processor;
+  return addressOf(state, { kind: "dead-letter-retry", seq: query.seq });
+}
+
+function answer(ports: QueryPorts, query: Query, reply: (answer: unknown) => void): void {
+  if (hasHandler(query)) return handle(query, ports, reply);
   const { processor } = ports.partition(query.partition);
-  const answer = answerQuery(processor, query);
-  processor.frames.afterCommit(() => reply(answer));
+  const whenDurable = (value: unknown): void => processor.frames.afterCommit(() => reply(value));
+  if (isReading(query)) processor.waker.readings.run(readAnswer(processor, query), whenDurable);
+  else whenDurable(answerQuery(processor, query));
 }
 
 function hasHandler(query: Query): query is Query<WorkerQueryKind> {

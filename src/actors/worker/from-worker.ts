@@ -16,6 +16,8 @@ export type FromWorker =
   | RecoveryFailed
   /** Reports that a standby's state differs from the digest that the owner has logged. */
   | { readonly kind: "diverged"; readonly reason: string }
+  /** Reports that data of sleeping actors can't be read. */
+  | { readonly kind: "damaged"; readonly reason: string }
   /** Answer to `open`, sent when the partition's epoch frame is durable. */
   | { readonly kind: "opened"; readonly partition: number }
   /** Answer to `close`. The partition can now be recovered again, in this worker or in another process. */
@@ -189,6 +191,8 @@ interface Answer {
   readonly kind: "answer";
   readonly requestId: number;
   readonly value: unknown;
+  /** Set if the request has failed. */
+  readonly failure?: Failure;
 }
 
 export interface PostedLogLine {

@@ -10,6 +10,8 @@
  * - open: the partition accepts messages and runs turns.
  * - paused: the log became full. The partition writes the results of work in progress, but starts no new work.
  */
+import type { RewriteSlot } from "../partition/sleep/index/index-rewriter.ts";
+import { SleepUpkeep } from "../partition/sleep/sleep-upkeep.ts";
 import type { Relays } from "./relays.ts";
 import { sentOf } from "../partition/state/outbox.ts";
 import { ActorImages, type BlobPorts } from "../partition/checkpoint/actor-images.ts";
@@ -27,6 +29,7 @@ import type { PartitionRecovered } from "./from-worker.ts";
 export interface HostedPartition {
   readonly processor: PartitionProcessor;
   readonly images: ActorImages;
+  readonly upkeep: SleepUpkeep;
   readonly checkpointer: Checkpointer;
   readonly intake: ClientIntake;
   readonly stream: StreamIntake;
@@ -41,6 +44,7 @@ export interface HostPorts {
   readonly output: ShardOutput;
   readonly relays: Relays;
   readonly replayer: Replayer;
+  readonly rewriteSlot: RewriteSlot;
 }
 
 export function hostPartition(
@@ -74,7 +78,14 @@ export function hostPartition(
   };
   const packIdentity = { partition: id, incarnation, epoch: processor.frames.epoch };
   const images = new ActorImages(state, packIdentity, partitionPorts.executor, blobs);
-  const checkpointer = new Checkpointer(processor, images, snapshots, recovered, {
+  const upkeep = new SleepUpkeep(processor, {
+    ...blobs,
+    images,
+    identity: packIdentity,
+    slot: ports.rewriteSlot,
+    intervalMs: snapshots.intervalMs,
+  });
+  const checkpointer = new Checkpointer(processor, { images, upkeep }, snapshots, recovered, {
     ...blobs,
     nowMs: () => partitionPorts.clock.monotonicMs(),
     trim: (checkpoint, gone) => {
@@ -84,11 +95,13 @@ export function hostPartition(
       // Only an open partition drops restore points: that may need a log entry, and a full log may have space only for the checkpoint's own frame.
       if (hosted.phase === "open") processor.dropRestorePoints(processor.clock.nowMs() - 1);
     },
+    isLogFull: () => hosted.phase !== "open",
     warm: (actor) => replayer.addBackground(hosted, [actor]),
   });
   const hosted: HostedPartition = {
     processor,
     images,
+    upkeep,
     checkpointer,
     intake,
     stream,

@@ -90,6 +90,8 @@ export class PartitionPhases {
     this.ports.partitions.delete(id);
     this.closing.set(id, partition);
     partition.catchUp.close();
+    partition.processor.waker.readings.close();
+    partition.upkeep.rewriter.close();
     for (const written of partition.processor.frames.unsaved)
       this.ports.partitionPorts.shares.saved(written);
     for (const actor of partition.processor.state.actors.withSaved()) actor.phase = IDLE;

@@ -1,7 +1,12 @@
 /** Rebuilds the state of a worker's partitions from the checkpoints and frames that the main thread reads. Both owners and standbys use it. */
 import { asBuffer, freeBytes } from "../../base/bytes.ts";
+import { Queue } from "../../base/collections/queue.ts";
+import { CaxtonError } from "../../base/errors.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
+import type { PartitionPorts } from "../partition/processor.ts";
+import { IndexCache } from "../partition/sleep/index/index-cache.ts";
+import { Readings, Unreadable } from "../partition/sleep/index/reading.ts";
 import type { TurnExecutor } from "../partition/turns/turn-batch.ts";
 import type { Replayer } from "./replayer.ts";
 import type { Post } from "./shard-output.ts";
@@ -14,44 +19,86 @@ export interface RecoveriesPorts {
   readonly executor: TurnExecutor;
   readonly replayer: Replayer;
   readonly revision: (id: number) => AgentRevision;
+  readonly fetch: PartitionPorts["fetch"];
   /** Called when the whole log is applied. */
   finished(recovery: PartitionRecovery, clocksAheadMs: readonly number[]): void;
+}
+
+interface Running {
+  readonly recovery: PartitionRecovery;
+  readonly readings: Readings;
+  /** The first step waits until the sleepers that its frames wake are read. */
+  readonly steps: Queue<RecoveryStep>;
 }
 
 export class Recoveries {
   readonly #start: WorkerStart;
   readonly #ports: RecoveriesPorts;
   /** Unfinished recoveries, by partition. After a recovery has failed, its value is undefined until the partition is closed. */
-  readonly #recoveries = new Map<number, PartitionRecovery | undefined>();
+  readonly #recoveries = new Map<number, Running | undefined>();
+  readonly #cache: IndexCache;
 
   constructor(start: WorkerStart, ports: RecoveriesPorts) {
     this.#start = start;
     this.#ports = ports;
+    this.#cache = new IndexCache(start.indexCacheBytesMax);
   }
 
   /** Continues a recovery. A failure affects only this partition, not the worker. */
   take(message: RecoveryStep): void {
     const { partition } = message;
     if (!this.#recoveries.has(partition)) this.#begin(partition);
-    const recovery = this.#recoveries.get(partition);
-    if (recovery === undefined) return;
+    const running = this.#recoveries.get(partition);
+    running?.steps.push(message);
+    if (running?.steps.length === 1) this.#continue(partition, running);
+  }
+
+  #continue(partition: number, running: Running): void {
+    const { recovery, steps } = running;
     try {
-      if (message.kind === "checkpoint") {
-        recovery.begin(message.sha256, asBuffer(message.content, message.bytes));
-      } else if (message.kind === "frames") this.#apply(recovery, message);
-      else {
-        this.#recoveries.delete(partition);
-        this.#ports.finished(recovery, message.clocksAheadMs);
+      for (let step = steps.peek(); step !== undefined; steps.shift(), step = steps.peek()) {
+        if (step.kind === "checkpoint") {
+          recovery.begin(step.sha256, asBuffer(step.content, step.bytes));
+        } else if (step.kind === "log-end") {
+          this.#recoveries.delete(partition);
+          this.#ports.finished(recovery, step.clocksAheadMs);
+        } else if (this.#hasSleepers(partition, running, step)) this.#apply(recovery, step);
+        else return;
       }
     } catch (error) {
-      this.#recoveries.set(partition, undefined);
-      this.#ports.post({ kind: "recovery-failed", partition, ...failureOf(error) }, []);
+      this.#fail(partition, error);
     }
+  }
+
+  /** Whether the sleepers that the frames wake are read. Otherwise reads them, and continues the recovery afterwards. */
+  #hasSleepers(partition: number, running: Running, { frames }: LoadFrames): boolean {
+    const needed = running.recovery.wakes.readingsFor(frames.map(({ frame }) => asBuffer(frame)));
+    let [left, isLater] = [needed.length, false];
+    for (const reading of needed) {
+      running.readings.run(reading, (result) => {
+        if (result instanceof Unreadable) this.#fail(partition, result);
+        else if (--left === 0 && isLater) this.#continue(partition, running);
+      });
+    }
+    isLater = true;
+    return left === 0;
+  }
+
+  #fail(partition: number, error: unknown): void {
+    this.#recoveries.get(partition)?.readings.close();
+    this.#recoveries.set(partition, undefined);
+    const cause =
+      error instanceof Unreadable
+        ? new CaxtonError("STORAGE_CORRUPT", `Partition ${partition}: ${error.message}`)
+        : error;
+    this.#ports.post({ kind: "recovery-failed", partition, ...failureOf(cause) }, []);
   }
 
   close(partition: number): void {
     // Frees the turn index without waiting for the garbage collector, because closing is frequent: a standby restarts its recovery after each checkpoint.
-    this.#recoveries.get(partition)?.state.actors.forgetTurns(Infinity);
+    const running = this.#recoveries.get(partition);
+    running?.recovery.state.actors.forgetTurns(Infinity);
+    running?.readings.close();
     this.#recoveries.delete(partition);
   }
 
@@ -60,7 +107,9 @@ export class Recoveries {
     const { executor, revision } = this.#ports;
     const recovery = new PartitionRecovery({ id, partitions, incarnation }, revision);
     recovery.state.local.mapTrace = (...trace) => executor.mapTrace(...trace);
-    this.#recoveries.set(id, recovery);
+    recovery.state.sleepers.index.cache = this.#cache;
+    const readings = new Readings((part, done) => this.#ports.fetch(id, part, done));
+    this.#recoveries.set(id, { recovery, readings, steps: new Queue() });
   }
 
   #apply(recovery: PartitionRecovery, { partition, frames, isStandby }: LoadFrames): void {

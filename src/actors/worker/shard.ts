@@ -3,6 +3,7 @@
  * A round does a bounded amount of work, so that messages from the main thread are handled between rounds. worker-main.ts, or the
  * simulation in tests, passes these messages to `handle`.
  */
+import { Throttle } from "../../base/throttle.ts";
 import { AnnouncedAgents, type Announcement } from "./announced-agents.ts";
 import { invariant } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
@@ -15,6 +16,7 @@ import { partitionOf } from "../message/address.ts";
 import { isEventToken } from "../message/event-token.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import { FrameGroups } from "./frame-groups.ts";
+import { failureOf } from "./from-worker.ts";
 import { StepReport } from "./step-report.ts";
 import type { HostedPartition } from "./hosted-partition.ts";
 import type { Actor } from "../partition/state/actor.ts";
@@ -45,6 +47,10 @@ import { dispatchQuery, type QueryPorts } from "./dispatch-query.ts";
 const RING_TURNS = 8;
 /** Longest delay in milliseconds that setTimeout supports. */
 const TIMER_MAX_MS = 0x7fffffff;
+
+const DAMAGE_REPORT_MS = 5000;
+/** Time for which memory counts as scarce after the main thread has asked for relief, which it repeats each second. */
+const SCARCE_MS = 5000;
 
 type Input = Exclude<
   ToWorker,
@@ -87,6 +93,7 @@ export class Shard {
   private readonly traces: TurnTraces | undefined;
   private readonly groups: FrameGroups;
   private pumpScheduled = false;
+  private scarceUntilMs = 0;
   private cancelTick: () => void = () => undefined;
   private afterRestore: AfterRestore | undefined;
   /** Cached clock reading. Cleared for each message from the main thread, at the start of each round, and after each batch. */
@@ -133,6 +140,7 @@ export class Shard {
       output,
       relays,
       replayer,
+      rewriteSlot: { holder: undefined },
       post: ports.post,
     });
     this.recoveries = new Recoveries(start, {
@@ -140,6 +148,7 @@ export class Shard {
       executor: this.executor,
       replayer: this.replayer,
       revision: (id) => this.revision(id),
+      fetch: partitionPorts.fetch,
       finished: (recovery, clocksAheadMs) => this.phases.finishRecovery(recovery, clocksAheadMs),
     });
     this.queryPorts = { quotas, partition: (id) => this.partition(id) };
@@ -151,6 +160,7 @@ export class Shard {
     const refusals = new RefusalCounts(ports.scheduler, (counted) => {
       ports.post({ kind: "refusals", refusals: counted }, []);
     });
+    const damageReports = new Throttle(DAMAGE_REPORT_MS);
     return {
       limits: start.limits,
       shares: this.shares,
@@ -174,6 +184,15 @@ export class Shard {
       suspects: suspectLock(start.suspects),
       upgraded: () => ports.post({ kind: "upgraded" }, []),
       escalate: (agent, reason) => ports.post({ kind: "escalate", agent, reason }, []),
+      fetch: (partition, part, done) => output.fetch(partition, part, done),
+      schedule: () => this.schedulePump(),
+      damaged: (address, { message: reason }) => {
+        const nowMs = ports.clock.monotonicMs();
+        if (address !== undefined) output.logError(address, `ACTOR_UNREADABLE: ${reason}`, nowMs);
+        if (damageReports.isDue(nowMs)) ports.post({ kind: "damaged", reason }, []);
+      },
+      isMemoryScarce: () =>
+        this.scarceUntilMs > 0 && ports.clock.monotonicMs() < this.scarceUntilMs,
       callerRefused: (sender, receiver) => refusals.add(sender, receiver),
       logError: (actor, text, level) => {
         output.logError(actor, text, ports.clock.monotonicMs(), level);
@@ -212,6 +231,8 @@ export class Shard {
         return;
       case "relieve":
         this.executor.relieve();
+        this.scarceUntilMs = this.ports.clock.monotonicMs() + SCARCE_MS;
+        this.schedulePump();
         return;
       case "checkpoint":
       case "frames":
@@ -220,7 +241,10 @@ export class Shard {
         return;
       case "after-restore":
         this.afterRestore = message.restore;
-        for (const { processor } of this.partitions.values()) processor.oldWork.pauseEnded();
+        for (const { processor, upkeep } of this.partitions.values()) {
+          processor.oldWork.pauseEnded();
+          upkeep.background.review();
+        }
         this.schedulePump();
         return;
       case "forget":
@@ -301,8 +325,8 @@ export class Shard {
         httpOf(this.partitions, message)?.piped(message.ask, message.bytes);
         return;
       case "control":
-        this.partition(message.partition).processor.control(message.control, (isWritten) => {
-          this.answer(message.requestId, isWritten);
+        this.partition(message.partition).upkeep.background.control(message.control, (result) => {
+          this.answer(message.requestId, result);
         });
         return;
       case "query":
@@ -314,7 +338,9 @@ export class Shard {
   }
 
   private answer(requestId: number, value: unknown): void {
-    this.ports.post({ kind: "answer", requestId, value }, []);
+    const answer =
+      value instanceof Error ? { value: undefined, failure: failureOf(value) } : { value };
+    this.ports.post({ kind: "answer", requestId, ...answer }, []);
   }
 
   /** Called before an idle actor is unloaded. Takes a snapshot, so that the actor can be restored without a replay. */
@@ -344,8 +370,10 @@ export class Shard {
   private pump(): void {
     this.moment = undefined;
     this.steps.begin();
-    for (const { processor, intake, stream, phase } of this.partitions.values()) {
+    for (const { processor, intake, stream, upkeep, phase } of this.partitions.values()) {
+      if (phase === "open" || phase === "paused") processor.waker.step(phase === "open");
       if (phase !== "open") continue;
+      upkeep.step();
       if (processor.tickInMs <= 0) processor.tick();
       intake.mailboxWaits.step();
       stream.step();
@@ -362,14 +390,15 @@ export class Shard {
     this.groups.submit();
     this.output.flush();
     let hasWork = this.replayer.hasWork;
-    for (const { processor, images, checkpointer, stream, phase } of this.partitions.values()) {
+    for (const hosted of this.partitions.values()) {
+      const { processor, images, checkpointer, stream, upkeep, phase } = hosted;
       if (phase !== "recovered" && phase !== "opening") checkpointer.step();
       if (processor.rehearsals.step()) hasWork = true;
       for (const actor of processor.turns.takeReplays()) {
         this.replayer.request({ processor, images, actor });
       }
       hasWork ||= (phase !== "paused" && processor.turns.hasReady) || checkpointer.hasWork;
-      hasWork ||= phase === "open" && stream.hasWork;
+      hasWork ||= phase === "open" && (stream.hasWork || upkeep.hasWork);
     }
     if (hasWork) this.schedulePump();
     else this.scheduleTick();
@@ -390,7 +419,8 @@ export class Shard {
 
   private scheduleTick(): void {
     let afterMs = this.quotas.wakeInMs;
-    for (const { processor, checkpointer, intake, stream, phase } of this.partitions.values()) {
+    for (const hosted of this.partitions.values()) {
+      const { processor, checkpointer, intake, stream, upkeep, phase } = hosted;
       if (phase !== "open") continue;
       const stepInMs = checkpointer.nextStepMs - this.ports.clock.monotonicMs();
       afterMs = Math.min(
@@ -398,6 +428,7 @@ export class Shard {
         processor.tickInMs,
         stream.tickInMs,
         intake.mailboxWaits.tickInMs,
+        upkeep.background.tickInMs,
         stepInMs,
       );
     }

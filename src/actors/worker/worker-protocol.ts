@@ -37,6 +37,8 @@ export interface WorkerStart {
   readonly sharing?: TemplateSharing | undefined;
   /** Bytes of log frames that may stay in memory for the replay of actors. */
   readonly replayBytesMax: number;
+  /** Bytes that may cache the index of sleeping actors. */
+  readonly indexCacheBytesMax: number;
   readonly snapshots: SnapshotConfig;
   /** Turns that take longer are reported as slow. 0 turns the reports off. */
   readonly slowTurnMs: number;

@@ -88,7 +88,7 @@ export async function planFit(
       if ((newest?.frameNo ?? 0) !== checkpointFrameNo)
         fallbacks.push({ partition, lastFrameNo, checkpointFrameNo });
       partitions.push(recovered);
-      erasures.add(state, recovered.end);
+      await erasures.add(state, recovered.end);
     } catch (error) {
       if (!isDamage(error)) throw error;
       damaged.push({ partition, reason: error.message });

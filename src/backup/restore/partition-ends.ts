@@ -14,7 +14,12 @@ import {
 import type { AgentRecord, FlagOverrides } from "../../actors/agent/index.ts";
 import { readLog } from "../../actors/log/index.ts";
 import { PartitionRecovery, type PartitionState } from "../../actors/partition/index.ts";
-import { type CursorPorts, type HistoryStart, revisionsIn } from "../../history/index.ts";
+import {
+  type CursorPorts,
+  type HistoryStart,
+  revisionsIn,
+  readWakes,
+} from "../../history/index.ts";
 import type { MessageNumbers } from "./consistent-cut.ts";
 
 /** The part of an agent's record that one partition has logged. */
@@ -166,7 +171,7 @@ class EndsReader {
     const { partitions, incarnation, code } = this.#request;
     const identity = { id: this.#partition, partitions, incarnation };
     const recovery = new PartitionRecovery(identity, code.revision);
-    recovery.state.local.keepsClientIds = false;
+    recovery.state.local.keepsClientIds = recovery.wakes.needsValues = false;
     return recovery;
   }
 
@@ -189,6 +194,7 @@ class EndsReader {
   async #apply(frameNo: number, frame: Buffer): Promise<void> {
     const hasControl = namesRevision(frame);
     for (const id of hasControl ? revisionsIn(frame) : []) await this.#request.code.fetch(id);
+    await readWakes(this.#request.source.blobs, this.#recovery, frame);
     this.#recovery.apply(frameNo, frame);
     if (hasControl) this.#dependencies = undefined;
     if (this.#checkpointFrameNo === undefined) {

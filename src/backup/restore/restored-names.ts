@@ -1,13 +1,22 @@
 /** Lists the actors and agents in restored data, to match them against tombstones, which store only a hash. */
+import { sleepersOf } from "../../history/rebuild/past-sleepers.ts";
 import { IGNORED_ENTRIES, type EntryVisitor, visitEntries } from "../../storage/frame-entries.ts";
 import { agentOf, receiverOf } from "../../actors/message/index.ts";
-import { decodeControl, deletedBy, type PartitionState } from "../../actors/partition/index.ts";
+import {
+  decodeControl,
+  deletedBy,
+  type PartitionState,
+  type RangeSource,
+} from "../../actors/partition/index.ts";
 import type { Cut, CutRequest } from "./find-cut.ts";
 import { type EndsRequest, readEnds } from "./partition-ends.ts";
 
 /** Yields every name whose erasure would remove something from this state. */
-export function* namesIn({ agents, actors, deadLetters }: PartitionState): Generator<string> {
+export async function* namesIn(blobs: RangeSource, state: PartitionState): AsyncGenerator<string> {
+  const { agents, actors, deadLetters } = state;
   yield* agents.keys();
+  for (const share of agents.values())
+    for await (const addresses of sleepersOf(blobs, state, share)) yield* addresses;
   for (const { address } of actors) yield address;
   for (const { envelope } of deadLetters.values()) {
     const receiver = receiverOf(envelope);
@@ -38,7 +47,7 @@ export async function* namesInCut(
     };
     const [{ damage }, state] = await readEnds(upToCut, partition, start);
     if (damage !== undefined) throw damage;
-    for (const name of namesIn(state)) names.add(name);
+    for await (const name of namesIn(request.source.blobs, state)) names.add(name);
     yield names;
   }
 }

@@ -8,7 +8,7 @@ import {
   readProgress,
 } from "../../actors/log/index.ts";
 import { plainAddress } from "../../actors/message/index.ts";
-import { type PartitionState, sequenceOf } from "../../actors/partition/index.ts";
+import { type PartitionState, type RangeSource, sequenceOf } from "../../actors/partition/index.ts";
 import type { PossibleEnd } from "./partition-ends.ts";
 import { namesIn } from "./restored-names.ts";
 
@@ -23,21 +23,23 @@ export class UndoneErasures {
   /** The erased actors and agents that the recovery brings back. */
   readonly names = new Set<string>();
   readonly unnamed: UnnamedErasures[] = [];
+  readonly #blobs: RangeSource;
   readonly #deletions: Deletions;
   readonly #droppedMs: number;
 
   static async read(stores: Stores): Promise<UndoneErasures> {
     const deletions = await new TombstoneStore(stores).read();
-    return new UndoneErasures(deletions, (await readProgress(stores)).dropped.atMs);
+    return new UndoneErasures(stores.blobs, deletions, (await readProgress(stores)).dropped.atMs);
   }
 
-  private constructor(deletions: Deletions, droppedMs: number) {
+  private constructor(blobs: RangeSource, deletions: Deletions, droppedMs: number) {
+    this.#blobs = blobs;
     this.#deletions = deletions;
     this.#droppedMs = droppedMs;
   }
 
   /** Called with the state at the end of each partition's log. */
-  add(state: PartitionState, { frameNo, wallMs }: PossibleEnd): void {
+  async add(state: PartitionState, { frameNo, wallMs }: PossibleEnd): Promise<void> {
     const { id: partition } = state;
     // A tombstone is deleted only after every log has a frame that is newer than its erasure. So a log that ends before the newest deleted
     // tombstone's time has lost that frame, and may have lost the erasure too.
@@ -48,7 +50,7 @@ export class UndoneErasures {
       if (!isKeptId(id) && sequenceOf(positions[partition] ?? 0) > frameNo) later.add(id);
     }
     if (later.size === 0) return;
-    for (const name of namesIn(state)) {
+    for await (const name of namesIn(this.#blobs, state)) {
       if (later.has(tombstoneIdOf(name))) this.names.add(plainAddress(name));
     }
   }

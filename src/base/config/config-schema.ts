@@ -113,6 +113,12 @@ const limitsSchema = z
           "Memory of the whole process. Near this limit idle actors are unloaded; at the limit new messages are rejected with MEMORY_FULL.",
         defaultText: "three quarters of the memory of the machine or its control group",
       }),
+    awakeActorBytesMax: z.int().min(0).max(Number.MAX_SAFE_INTEGER).optional().meta({
+      description:
+        "Memory for the key-value state, timers and mail of actors that are awake. Near it, idle actors fall asleep before snapshots.intervalMs has passed.",
+      defaultText:
+        "a fifth of limits.memoryBytesMax, after subtracting what the process itself needs",
+    }),
     liveActorBytesMax: z
       .int()
       .min(8 * MIB)

@@ -1,6 +1,6 @@
 /**
  * Divides the node's memory between its parts. Each part that can grow has a limit in bytes. The defaults of these
- * limits add up to less than `limits.memoryBytesMax`, so that small machines need no configuration.
+ * limits follow `limits.memoryBytesMax`, so that small machines need no configuration. They are rarely all reached at once.
  */
 import { usableBytes } from "../cgroup/cgroup-memory.ts";
 import { MIB } from "../quantities/units.ts";
@@ -16,10 +16,13 @@ const NODE_SHARE = 0.75;
 
 /** Shares of the memory that is left after subtracting what the process itself needs. */
 const LIVE_ACTORS_SHARE = 0.5;
+const AWAKE_ACTORS_SHARE = 0.2;
 const REPLAY_SHARE = 0.1;
+const INDEX_CACHE_SHARE = 0.04;
 const BUFFER_SHARE = 0.08;
 
 const REPLAY_BYTES = 128 * MIB;
+const INDEX_CACHE_BYTES = 256 * MIB;
 const RECEIVING_BYTES = 64 * MIB;
 const INFLIGHT_BYTES = 64 * MIB;
 const PARTITION_BYTES = 32 * MIB;
@@ -28,6 +31,7 @@ type MemoryLimits = Pick<
   NodeLimits,
   | "memoryBytesMax"
   | "liveActorBytesMax"
+  | "awakeActorBytesMax"
   | "receivingBytesMax"
   | "inflightBytesMax"
   | "clientIdBytesMax"
@@ -55,6 +59,7 @@ export function memoryLimits(
   return {
     memoryBytesMax,
     liveActorBytesMax: given.liveActorBytesMax ?? Math.floor(free * LIVE_ACTORS_SHARE),
+    awakeActorBytesMax: given.awakeActorBytesMax ?? Math.floor(free * AWAKE_ACTORS_SHARE),
     receivingBytesMax: given.receivingBytesMax ?? share(RECEIVING_BYTES, 1),
     inflightBytesMax: given.inflightBytesMax ?? share(INFLIGHT_BYTES, workers),
     clientIdBytesMax: given.clientIdBytesMax ?? share(PARTITION_BYTES, partitions),
@@ -67,6 +72,12 @@ export function memoryLimits(
 export function replayBytesMax(memoryBytesMax: number, workers: number): number {
   const share = (freeBytes(memoryBytesMax, workers) * REPLAY_SHARE) / workers;
   return Math.floor(Math.min(REPLAY_BYTES, share));
+}
+
+/** Returns how many bytes one worker may use to cache the index of sleeping actors. */
+export function indexCacheBytesMax(memoryBytesMax: number, workers: number): number {
+  const share = (freeBytes(memoryBytesMax, workers) * INDEX_CACHE_SHARE) / workers;
+  return Math.floor(Math.min(INDEX_CACHE_BYTES, share));
 }
 
 function freeBytes(memoryBytesMax: number, workers: number): number {

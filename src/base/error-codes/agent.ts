@@ -238,6 +238,13 @@ export const AGENT_ERRORS = define({
     text: "The image of an actor's memory is missing or damaged; the actor is quarantined.",
     hint: "Restore the blob from a copy of the data directory and release the actor, or drop its memory with 'caxton actor reset'.",
   },
+  ACTOR_UNREADABLE: {
+    grpc: "DATA_LOSS",
+    http: 500,
+    retryable: false,
+    text: "The stored record of a sleeping actor is missing or damaged. The node does not take it for a new actor.",
+    hint: "Put the named blob back from a copy of the data directory, or restore a backup. Then retry the dead letters with this code, which are the messages that agents have sent meanwhile.",
+  },
   REPLAY_DIVERGED: {
     grpc: "DATA_LOSS",
     http: 500,

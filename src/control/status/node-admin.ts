@@ -66,10 +66,14 @@ interface NodeAdminPorts {
   readonly cluster: Pick<Cluster, "unreachable">;
 }
 
+/** Time for which the status warns of damage. Longer than the time after which a failed merge of the index is tried again. */
+const DAMAGE_WARNING_MS = 900_000;
+
 export class NodeAdmin implements NodeOperations {
   readonly processWatch = new ProcessWatch();
   /** The latest mismatch that a standby found between its state and that of the partition's owner. Shown as a status warning until the node restarts. */
   divergence: string | undefined;
+  private damage: { readonly reason: string; readonly untilMs: number } | undefined;
   private readonly ports: NodeAdminPorts;
   private readonly startedAtMs = systemClock.wallMs();
   private readonly counts = new CountSums(COUNTED.length);
@@ -78,6 +82,11 @@ export class NodeAdmin implements NodeOperations {
 
   constructor(ports: NodeAdminPorts) {
     this.ports = ports;
+  }
+
+  /** Called when a worker can't read data of sleeping actors. */
+  reportDamage(reason: string): void {
+    this.damage = { reason, untilMs: systemClock.monotonicMs() + DAMAGE_WARNING_MS };
   }
 
   async supervisorTree(options: { actorsMax: number }): Promise<SupervisorNode> {
@@ -147,6 +156,7 @@ export class NodeAdmin implements NodeOperations {
         paused,
         erasure?.warning,
         this.divergence,
+        systemClock.monotonicMs() < (this.damage?.untilMs ?? 0) ? this.damage!.reason : undefined,
         ...taskWarnings(log),
       ].filter((text) => text !== undefined),
       workers: Math.min(config.workers.count, config.partitions.count),

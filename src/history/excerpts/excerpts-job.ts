@@ -12,10 +12,12 @@ import {
   offsetOf,
   type PartitionState,
   type PendingMessage,
+  type RangeSource,
   sequenceOf,
 } from "../../actors/partition/index.ts";
 import { type CursorPorts, recoveryAt, revisionsIn } from "../rebuild/partition-cursor.ts";
 import { noLongerKept } from "../rebuild/past-code.ts";
+import { loadSleepers, readWakes, sleepersOf } from "../rebuild/past-sleepers.ts";
 import type { ExcerptEntry, ExcerptFrame } from "./excerpt-format.ts";
 import { actorsOf, rulesEntryOf } from "./namespace-state.ts";
 import { PartBuilder } from "./part-builder.ts";
@@ -32,14 +34,44 @@ export async function* excerpts(
   const { partition, start, lastFrameNo } = request;
   const { source, code } = ports;
   const recovery = await recoveryAt(SortingRecovery, ports, partition, start.sha256);
-  const splitter = new NamespaceSplitter(ports, recovery, request);
+  const wanted = await withSleepers(source.blobs, recovery, request);
+  const splitter = new NamespaceSplitter(ports, recovery, { ...request, wanted });
   const range = { partition, from: start.stateFrameNo + 1, to: lastFrameNo };
   for await (const read of readLog(source.log, range)) {
     if (read.isGap) throw noLongerKept(`A frame of partition ${partition}`);
     if (namesRevision(read.frame)) for (const id of revisionsIn(read.frame)) await code.fetch(id);
+    await readWakes(source.blobs, recovery, read.frame);
     splitter.apply(read);
   }
   yield await splitter.finish();
+}
+
+/**
+ * Loads the sleepers of the wanted namespaces, because an excerpt outlasts the index. Returns the namespaces for which this has worked. Leaves
+ * out those with so many sleepers that they would take more memory than a part may have.
+ */
+async function withSleepers(
+  blobs: RangeSource,
+  recovery: SortingRecovery,
+  { wanted, partBytesMax, totalBytesMax }: ExcerptRequest,
+): Promise<ExcerptRequest["wanted"]> {
+  const { state } = recovery;
+  const shares = Map.groupBy(state.agents.values(), ({ namespace }) => namespace);
+  const bytesOf = (namespace: string): number =>
+    sum((shares.get(namespace) ?? []).map(({ sleepers }) => sleepers?.loadedBytes ?? 0));
+  const loaded = new Set<string>();
+  let bytes = 0;
+  for (const namespace of [...wanted.keys()].sort((a, b) => bytesOf(a) - bytesOf(b))) {
+    if (bytesOf(namespace) > Math.min(partBytesMax, totalBytesMax - bytes)) break;
+    bytes += bytesOf(namespace);
+    for (const share of shares.get(namespace) ?? []) {
+      for await (const page of sleepersOf(blobs, state, share))
+        await loadSleepers(blobs, recovery, page);
+      state.dropSleepers(share);
+    }
+    loaded.add(namespace);
+  }
+  return new Map([...wanted].filter(([namespace]) => loaded.has(namespace)));
 }
 
 class NamespaceSplitter {

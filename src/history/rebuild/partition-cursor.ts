@@ -2,6 +2,7 @@
  * A copy of a partition's state that advances through the log, entry by entry. It reuses the recovery code, and runs no guest code. Where
  * the log is trimmed, it reads the entries that were kept for one namespace (an excerpt).
  */
+import { namespaceOf } from "../../actors/message/address.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
 import { readFrameHeader } from "../../storage/frame-codec.ts";
@@ -21,6 +22,7 @@ import {
 import { ExcerptWalk } from "../excerpts/excerpt-walk.ts";
 import { noLongerKept, type PastCode } from "./past-code.ts";
 import { PastFrames } from "./past-frames.ts";
+import { loadSleepers, readWakes } from "./past-sleepers.ts";
 import type { HistoryStart, PastSource } from "./source.ts";
 import { type LoggedStep, StepRecovery } from "./steps.ts";
 
@@ -55,6 +57,7 @@ export class PartitionCursor {
   /** If set before `begin`, the state is checked against the hashes that the partition's owner logged, and this function is called on a mismatch. */
   onDivergence: ((reason: string) => void) | undefined;
   readonly #ports: CursorPorts;
+  readonly #subject: string | undefined;
   readonly #namespace: string | undefined;
   #starts: readonly HistoryStart[];
   #recovery!: StepRecovery;
@@ -64,14 +67,15 @@ export class PartitionCursor {
   /** The next frame, if it was read but a limit stopped the cursor before it. */
   #ahead: Buffer | undefined;
 
-  /** `starts` are the checkpoints to load from. With `namespace`, they may include history that is kept only for that namespace. */
+  /** `starts` are the checkpoints to load from. `subject` is an actor that the state has even while it sleeps. The starts may then include history that is kept only for its namespace. */
   constructor(
     ports: CursorPorts,
     partition: number,
     starts: readonly HistoryStart[],
-    namespace?: string,
+    subject?: string,
   ) {
-    this.#namespace = namespace;
+    this.#subject = subject;
+    this.#namespace = subject && namespaceOf(subject);
     this.#ports = ports;
     this.partition = partition;
     this.#starts = starts;
@@ -97,6 +101,7 @@ export class PartitionCursor {
       excerpt && (await ExcerptWalk.open(excerpt, { id, partitions, incarnation }, ports));
     this.#recovery = walk?.recovery ?? (await recoveryAt(StepRecovery, ports, id, sha256));
     this.#recovery.onDivergence = this.onDivergence;
+    if (this.#subject !== undefined) await this.load([this.#subject]);
     this.excerpt = walk;
     await this.close();
     this.frames = new PastFrames(source.log, this.partition, stateFrameNo + 1);
@@ -104,6 +109,11 @@ export class PartitionCursor {
     this.#frameNo = stateFrameNo;
     this.walkedBytes = 0;
     this.#entries = this.#ahead = undefined;
+  }
+
+  /** Moves those of the actors that sleep into the state. */
+  load(addresses: readonly string[]): Promise<void> {
+    return loadSleepers(this.#ports.source.blobs, this.#recovery, addresses);
   }
 
   /** Applies entries up to the next step of the actor `watched` that passes `isWanted`, and returns that step. Returns undefined at the limit or log end. */
@@ -218,6 +228,7 @@ export class PartitionCursor {
     const header = readFrameHeader(frame);
     if (header.timeMs > untilMs) return false;
     if (namesRevision(frame)) for (const id of revisionsIn(frame)) await this.#ports.code.fetch(id);
+    await readWakes(this.#ports.source.blobs, this.#recovery, frame);
     this.#ahead = undefined;
     this.walkedBytes += frame.length;
     if (!this.#recovery.beginFrame(++this.#frameNo, frame, header)) return true;

@@ -3,6 +3,7 @@
  * running partition. Each job has a `Past` of its own, and closes it.
  */
 import { setImmediate as yieldThread } from "node:timers/promises";
+import type { HistoryReach } from "../../actors/contract/past.ts";
 import { systemClock } from "../../base/clock.ts";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
@@ -19,11 +20,15 @@ import { ActorPast, RETRIES_MAX } from "./actor-past.ts";
 import { type CursorPorts, PartitionCursor } from "./partition-cursor.ts";
 import type { PastCode } from "./past-code.ts";
 import type { PastMemoryPorts } from "./past-memory.ts";
+import { sleepersOf } from "./past-sleepers.ts";
 import { type HistoryBounds, Seek } from "./seek.ts";
 import type { HistoryStart, PastSource } from "./source.ts";
 
 /** Limits on a job's WebAssembly instances. A job uses few at a time, but the byte limit also bounds those that await garbage collection. */
 const LIVE_INSTANCES = { actorsMax: 256, bytesMax: 512 * 1024 * 1024 };
+
+/** Sleeping actors that `present` has in memory at a time. */
+const LOADED_SLEEPERS = 32;
 
 export interface PastPorts extends CursorPorts {
   readonly limits: NodeLimits;
@@ -66,7 +71,7 @@ export class Past {
     const partition = partitionOf(hashAddressText(address), partitions);
     const namespace = namespaceOf(address);
     const [{ cursor, starts }, bounds] = await Promise.all([
-      this.#cursor(partition, namespace),
+      this.#cursor(partition, address),
       this.ports.bounds(address),
     ]);
     const seek = new Seek(cursor, starts, address, bounds);
@@ -100,22 +105,45 @@ export class Past {
 
   /**
    * Yields all actors of an agent in their current state, partition by partition. A yielded actor can't advance, and is
-   * closed when the next one is requested. Its `reach` is that of its partition.
+   * closed when the next one is requested. Its `reach` is that of its partition. Of each partition's sleepers, yields at most `sleepersMax`.
    */
-  async *present(agent: string): AsyncGenerator<ActorPast, undefined> {
-    const ports = this.#memoryPorts(wholePacks(this.ports.source));
-    for (let partition = 0; partition < this.ports.partitions; partition++) {
+  async *present(agent: string, sleepersMax = Infinity): AsyncGenerator<ActorPast, undefined> {
+    const { source, partitions } = this.ports;
+    for (let partition = 0; partition < partitions; partition++) {
       const { cursor, starts } = await this.#cursor(partition);
       await cursor.begin(starts.at(-1)!);
       await cursor.advance({});
-      const actors = [...(cursor.state.agents.get(agent)?.actors ?? [])];
-      for (const { address } of actors.toSorted((a, b) => packOf(a) - packOf(b))) {
-        const past = new ActorPast(address, { timeMs: starts[0]!.timeMs }, cursor, ports);
-        yield past;
-        await past.close();
-        this.ports.signal?.throwIfAborted();
+      const [{ state }, reach] = [cursor, { timeMs: starts[0]!.timeMs }];
+      const share = state.agents.get(agent);
+      yield* this.#each([...(share?.actors ?? [])], reach, cursor, wholePacks(source));
+      let left = sleepersMax;
+      for await (const page of share === undefined ? [] : sleepersOf(source.blobs, state, share)) {
+        for (let at = 0; at < page.length && left > 0;) {
+          const addresses = page.slice(at, (at += Math.min(left, LOADED_SLEEPERS)));
+          left -= addresses.length;
+          await cursor.load(addresses);
+          const actors = addresses.map((address) => state.actorByAddress(address)!);
+          yield* this.#each(actors, reach, cursor, (...part) => source.blobs.readRange(...part));
+          for (const actor of actors) state.releaseActor(actor);
+        }
+        if (left === 0) break;
       }
       this.#cursors.delete(cursor);
+    }
+  }
+
+  async *#each(
+    actors: readonly Actor[],
+    reach: HistoryReach,
+    cursor: PartitionCursor,
+    readPack: PastMemoryPorts["readPack"],
+  ): AsyncGenerator<ActorPast, undefined> {
+    const ports = this.#memoryPorts(readPack);
+    for (const { address } of actors.toSorted((a, b) => packOf(a) - packOf(b))) {
+      const past = new ActorPast(address, reach, cursor, ports);
+      yield past;
+      await past.close();
+      this.ports.signal?.throwIfAborted();
     }
   }
 
@@ -132,13 +160,13 @@ export class Past {
 
   async #cursor(
     partition: number,
-    namespace?: string,
+    subject?: string,
   ): Promise<{ cursor: PartitionCursor; starts: readonly HistoryStart[] }> {
-    const starts = await this.ports.source.starts(partition, namespace);
+    const starts = await this.ports.source.starts(partition, subject && namespaceOf(subject));
     if (starts.length === 0) {
       throw new CaxtonError("HISTORY_UNAVAILABLE", `Partition ${partition} has no history.`);
     }
-    const cursor = new PartitionCursor(this.ports, partition, starts, namespace);
+    const cursor = new PartitionCursor(this.ports, partition, starts, subject);
     this.#cursors.add(cursor);
     return { cursor, starts };
   }

@@ -80,7 +80,8 @@ async function* replaySample(
 ): AsyncGenerator<undefined> {
   const { tally, trial } = ports;
   const [recent, others]: [Candidate[], Candidate[]] = [[], []];
-  for await (const { actor, address, turn } of past.present(trial.code.revision.agent)) {
+  const present = past.present(trial.code.revision.agent, TRIES_PER_ACTOR * actorsMax);
+  for await (const { actor, address, turn } of present) {
     if (ports.counts(actor!.revision)) (actor!.isDirty ? recent : others).push({ address, turn });
   }
   const candidates = [...spread(recent, actorsMax), ...spread(others, TRIES_PER_ACTOR * actorsMax)];

@@ -200,6 +200,7 @@ function decode(frame: Buffer): unknown[] {
     turn: (turn, bytes, from, to) => seen.push(["turn", turn, slice(bytes, from, to - from)]),
     turnFailed: (...fields) => seen.push(["turnFailed", ...fields]),
     deadLetter: (failure) => seen.push(["deadLetter", failure]),
+    wake: (address) => seen.push(["wake", address]),
     crashMarker: (...fields) => seen.push(["intent", ...fields]),
     control: (json) => seen.push(["control", json]),
     systemSend: (sendNo, bytes, offset, length) =>
@@ -287,6 +288,7 @@ describe("damage is detected", () => {
     const visit = (frame: Buffer, entryCount: number) => () => {
       const ignore = () => undefined;
       const visitor: EntryVisitor = {
+        wake: ignore,
         accepted: ignore,
         turn: ignore,
         turnFailed: ignore,

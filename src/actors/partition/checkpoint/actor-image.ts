@@ -2,6 +2,7 @@
  * Encodes and decodes actor images. An image has the memory, key-value state and open handlers of one actor between two
  * turns. A replay starts from the image instead of from the actor's first turn.
  */
+import { PendingMessage, STORED_FLAG_CLEARED } from "../state/pending-message.ts";
 import type { ReplayBase } from "../turns/turn-batch.ts";
 import { crc32 } from "node:zlib";
 import { BinaryReader } from "../../message/binary.ts";
@@ -84,4 +85,35 @@ export function readHandlers(reader: BinaryReader, hasPositions = true): Map<num
     return Handler.restored({ seq, flags, logPosition, envelope }, replied);
   });
   return new Map(handlers.map((handler) => [handler.rootSeq, handler]));
+}
+
+export function readTimers(reader: BinaryReader, actor: Actor): PendingTimer[] {
+  return reader.list(() => {
+    const [id, rootSeq] = [reader.u64(), reader.f64()];
+    const [dueMs, everyMs] = [reader.f64(), reader.f64()];
+    return { id, actor, rootSeq, dueMs, everyMs, payload: Buffer.from(reader.block()) };
+  });
+}
+
+export function writeMessage(writer: BinaryWriter, message: PendingMessage): void {
+  writer.f64(message.seq);
+  writer.u32(message.flags | (message.isCleared ? STORED_FLAG_CLEARED : 0));
+  writer.f64(message.logPosition);
+  writer.f64(message.rootSeq);
+  writer.u32(message.attempts);
+  writer.u32(message.crashMarkers);
+  writer.block(message.bytes.subarray(message.offset, message.offset + message.length));
+}
+
+export function readMessage(reader: BinaryReader): PendingMessage {
+  const [seq, stored] = [reader.f64(), reader.u32()];
+  const flags = stored & ~STORED_FLAG_CLEARED;
+  const [logPosition, rootSeq] = [reader.f64(), reader.f64()];
+  const [attempts, crashMarkers] = [reader.u32(), reader.u32()];
+  const bytes = Buffer.from(reader.block());
+  const message = new PendingMessage(seq, flags, bytes, 0, bytes.length, logPosition, rootSeq);
+  message.isCleared = flags !== stored;
+  message.attempts = attempts;
+  message.crashMarkers = crashMarkers;
+  return message;
 }

@@ -8,6 +8,7 @@
  * 2. A new image of an actor replaces the actor's older image when the pack with the new image is durable. Until then,
  *    the actor's turn index keeps all turns since the older image.
  */
+import { supports } from "../../../base/cluster-version.ts";
 import type { BinaryWriter } from "../../message/binary.ts";
 import type { TurnExecutor } from "../turns/turn-batch.ts";
 import type { Actor, ActorImage } from "../state/actor.ts";
@@ -16,6 +17,7 @@ import { readImage } from "../state/image-compression.ts";
 import { PACK_BYTES_MAX } from "../state/image-packs.ts";
 import type { ImagePacks, ImageRef, PackIdentity } from "../state/image-packs.ts";
 import type { PartitionState } from "../state/partition-state.ts";
+import { ownerHashOf } from "../state/pack-owners.ts";
 
 export interface BlobPart {
   readonly sha256: string;
@@ -35,7 +37,7 @@ export interface BlobPorts {
   fetch(part: BlobPart, done: (bytes: Buffer | undefined) => void): void;
 }
 
-type ImageState = Pick<PartitionState, "images" | "actorByAddress">;
+type ImageState = Pick<PartitionState, "images" | "actorByAddress" | "clusterVersion">;
 
 interface Taken {
   readonly address: string;
@@ -75,10 +77,27 @@ export class ActorImages {
   }
 
   private add(actor: Actor, newestTurn: number, write: (writer: BinaryWriter) => void): void {
-    const image = { ref: this.packs.add(write, actor.revision.id, this.identity), newestTurn };
+    const image = { ref: this.write(actor, actor.revision.id, write), newestTurn };
     actor.newImage = image;
     this.taken.push({ address: actor.address, image });
     if (this.packs.fillingBytes >= PACK_BYTES_MAX) this.flush();
+  }
+
+  /** Adds a piece of a sleeper's record to the pack that is being filled. */
+  addData(actor: Actor, write: (writer: BinaryWriter) => void): ImageRef {
+    const ref = this.write(actor, undefined, write);
+    if (this.packs.fillingBytes >= PACK_BYTES_MAX) this.flush();
+    return ref;
+  }
+
+  private write(
+    { address, agent }: Actor,
+    revision: number | undefined,
+    write: (writer: BinaryWriter) => void,
+  ): ImageRef {
+    const listsOwners = supports(this.state.clusterVersion, "sleepers");
+    const owners = listsOwners ? [address, agent.name].map(ownerHashOf) : undefined;
+    return this.packs.add(write, revision, this.identity, owners);
   }
 
   /** Stores the pack that is being filled. The next image begins a new pack. */

@@ -5,9 +5,10 @@ import { checkClusterVersion } from "../../../base/cluster-version.ts";
 import { CaxtonError } from "../../../base/errors.ts";
 import { hashAddressText } from "../../message/address.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
+import { readSleepers } from "../sleep/sleep-checkpoint.ts";
 import { IDLE } from "../state/actor.ts";
-import type { Actor, ActorPhase, PendingTimer } from "../state/actor.ts";
-import { readHandlers, readState } from "./actor-image.ts";
+import type { Actor, ActorPhase } from "../state/actor.ts";
+import { readHandlers, readMessage, readState, readTimers } from "./actor-image.ts";
 import { AgentShare, type ScheduleProgress } from "../state/agent-share.ts";
 import {
   CHECKPOINT_MAGIC,
@@ -24,7 +25,6 @@ import { placeIn } from "../state/client-message.ts";
 import type { ClientOutcome } from "../state/client-ids.ts";
 import type { Pack } from "../state/image-packs.ts";
 import type { NamespacesControl } from "../state/namespace-rules.ts";
-import { PendingMessage, STORED_FLAG_CLEARED } from "../state/pending-message.ts";
 import { PENDING_RESTORES } from "../state/restore-point.ts";
 import { Outbox } from "../state/outbox.ts";
 import type { PartitionState, Undeliverable } from "../state/partition-state.ts";
@@ -35,7 +35,7 @@ import { readFlags } from "./flag-checkpoint.ts";
 /**
  * Oldest version that this version reads. Version 4 has no HTTP requests, version 5 has no schedules, version 6 has no
  * short requests, version 7 has no cluster version, version 8 has no rollouts, pins, restore points and flags,
- * version 9 has no namespaces, and version 10 has no settings and receipts.
+ * version 9 has no namespaces, version 10 has no settings and receipts, and version 11 has no sleepers.
  */
 export const VERSION_MIN = 4;
 
@@ -58,7 +58,10 @@ class CheckpointReader {
     const { state, reader } = this;
     const log = this.header();
     this.counters();
-    const packs = reader.list(() => state.images.known(reader.latin1(), reader.u32()));
+    const blobs = reader.list(() => [reader.latin1(), reader.u32()] as const);
+    const packs = blobs.map(([sha256, length]) =>
+      state.images.known(sha256, length, this.version >= 12 ? reader.u32() : undefined),
+    );
     const agents = reader.list(() => this.agent());
     const actors = reader.list(() => this.actor(agents[reader.u32()]!, packs));
     reader.list(() => {
@@ -67,6 +70,7 @@ class CheckpointReader {
     this.rest();
     if (this.version >= 9) readFlags(reader, agents, actors);
     if (this.version >= 10) this.namespaces();
+    if (this.version >= 12) readSleepers(reader, state, agents, () => this.readRevision());
     if (this.version >= 11 && !reader.isAtEnd) this.receipts();
     reader.end();
     return log;
@@ -132,10 +136,6 @@ class CheckpointReader {
     });
   }
 
-  private optional<T>(read: () => T): T | undefined {
-    return this.reader.u8() === 0 ? undefined : read();
-  }
-
   private readRevision(): AgentRevision {
     const id = this.reader.u32();
     this.state.revisions.add(id);
@@ -147,7 +147,7 @@ class CheckpointReader {
     const name = reader.latin1();
     const share = new AgentShare(name, this.readRevision());
     share.drainUntilMs = reader.f64();
-    share.suspended = this.optional(() => reader.utf8());
+    share.suspended = reader.option(() => reader.utf8());
     share.messagesHandled = reader.f64();
     share.messagesFailed = reader.f64();
     if (this.version >= 6) {
@@ -159,11 +159,11 @@ class CheckpointReader {
     }
     if (this.version >= 9) {
       share.generation = reader.f64();
-      share.canary = this.optional(() => ({
+      share.canary = reader.option(() => ({
         revision: this.readRevision(),
         percent: reader.f64(),
       }));
-      share.restoreAtMs = this.optional(() => reader.f64());
+      share.restoreAtMs = reader.option(() => reader.f64());
     }
     if (this.version >= 11) share.boundsWayBack = reader.u8() === 1;
     state.agents.set(name, share);
@@ -173,7 +173,7 @@ class CheckpointReader {
   private actor(share: AgentShare, packs: readonly Pack[]): Actor {
     const { reader, state } = this;
     const address = reader.latin1();
-    const actor = state.actors.create(address, hashAddressText(address), share);
+    const actor = state.addActor(address, hashAddressText(address), share);
     actor.revision = this.readRevision();
     actor.phase = this.phase();
     actor.turnsTotal = reader.f64();
@@ -182,24 +182,27 @@ class CheckpointReader {
     this.memory(actor, packs);
     for (const handler of readHandlers(reader).values()) actor.open(handler);
     reader.list(() => {
-      state.restore(actor, actor.inbox, this.message());
+      state.restore(actor, actor.inbox, readMessage(reader));
     });
     reader.list(() => {
-      state.restore(actor, actor.answers, this.message());
+      state.restore(actor, actor.answers, readMessage(reader));
     });
-    for (const timer of this.timers(actor)) state.setTimer(timer);
+    for (const timer of readTimers(reader, actor)) state.setTimer(timer);
     if (this.version >= 9) this.versions(actor, packs);
+    // Earlier versions don't say when the actor was active, so its idle time begins at the checkpoint.
+    actor.activeMs = this.version >= 12 ? reader.f64() : state.time.wallMs;
+    if (this.version >= 12) actor.newestSeq = reader.f64();
     return actor;
   }
 
   private memory(actor: Actor, packs: readonly Pack[]): void {
     const { reader, state } = this;
-    actor.image = this.optional(() => {
+    actor.image = reader.option(() => {
       const ref = { pack: packs[reader.u32()]!, offset: reader.u32(), length: reader.u32() };
       return { ref, newestTurn: NO_TURN };
     });
     for (const [key, value] of readState(reader)) state.putState(actor, key, Buffer.from(value));
-    const base = this.optional(() => readState(reader));
+    const base = reader.option(() => readState(reader));
     // Ignores the base state if the actor has an image. Earlier releases stored both, and the base could hold values that the actor had deleted.
     if (base !== undefined && actor.image === undefined) actor.baseState = copied(base);
     reader.list(() => {
@@ -207,29 +210,20 @@ class CheckpointReader {
     });
   }
 
-  private timers(actor: Actor): PendingTimer[] {
-    const { reader } = this;
-    return reader.list(() => {
-      const [id, rootSeq] = [reader.u64(), reader.f64()];
-      const [dueMs, everyMs] = [reader.f64(), reader.f64()];
-      return { id, actor, rootSeq, dueMs, everyMs, payload: Buffer.from(reader.block()) };
-    });
-  }
-
   private versions(actor: Actor, packs: readonly Pack[]): void {
     const { reader, state } = this;
-    actor.pin = this.optional(() => ({
+    actor.pin = reader.option(() => ({
       revision: this.readRevision(),
       isByManifest: reader.u8() === 1,
     }));
-    actor.failedUpgrade = this.optional(() => reader.utf8());
-    actor.restorePoint = this.optional(() => {
+    actor.failedUpgrade = reader.option(() => reader.utf8());
+    actor.restorePoint = reader.option(() => {
       const [replacedBy, untilMs] = [reader.u32(), reader.f64()];
       const saved = state.actors.createSaved(actor, this.readRevision());
       this.memory(saved, packs);
-      for (const timer of this.timers(saved)) saved.timers.set(timer.id, timer);
+      for (const timer of readTimers(reader, saved)) saved.timers.set(timer.id, timer);
       const announced =
-        this.version >= 11 ? this.optional(() => PENDING_RESTORES[reader.u8()]) : undefined;
+        this.version >= 11 ? reader.option(() => PENDING_RESTORES[reader.u8()]) : undefined;
       return { saved, replacedBy, untilMs, announced };
     });
   }
@@ -246,21 +240,6 @@ class CheckpointReader {
     }
   }
 
-  private message(): PendingMessage {
-    const { reader } = this;
-    const [seq, stored] = [reader.f64(), reader.u32()];
-    const flags = stored & ~STORED_FLAG_CLEARED;
-    const [logPosition, rootSeq] = [reader.f64(), reader.f64()];
-    const [attempts, crashMarkers] = [reader.u32(), reader.u32()];
-    const bytes = Buffer.from(reader.block());
-    const { length } = bytes;
-    const message = new PendingMessage(seq, flags, bytes, 0, length, logPosition, rootSeq);
-    message.isCleared = flags !== stored;
-    message.attempts = attempts;
-    message.crashMarkers = crashMarkers;
-    return message;
-  }
-
   private ask(actors: readonly Actor[]): void {
     const { reader } = this;
     const [number, actor] = [reader.f64(), actors[reader.u32()]!];
@@ -273,14 +252,14 @@ class CheckpointReader {
         envelope: Buffer.from(reader.block()),
       };
     };
-    const request = this.version < 5 ? undefined : this.optional(readRequest);
+    const request = this.version < 5 ? undefined : reader.option(readRequest);
     this.state.addAsk(number, actor, rootSeq, deadlineMs, request);
   }
 
   private rest(): void {
     const { reader, state } = this;
     if (this.version >= 11) {
-      this.optional(() => state.setSettings(JSON.parse(reader.utf8()) as StateSettings));
+      reader.option(() => state.setSettings(JSON.parse(reader.utf8()) as StateSettings));
     }
     reader.list(() => {
       if (state.local.keepsClientIds) this.client();
@@ -291,7 +270,7 @@ class CheckpointReader {
     });
     reader.list(() => {
       const code = reader.latin1() as Undeliverable["code"];
-      state.restoreUndelivered(this.message(), code);
+      state.restoreUndelivered(readMessage(reader), code);
     });
     if (this.version < 8) return;
     reader.list(() => {

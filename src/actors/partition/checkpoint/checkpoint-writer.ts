@@ -3,15 +3,16 @@
  * format. Ephemeral actors are left out, because they have no state after a restart.
  */
 import { type ClusterFeature, supports } from "../../../base/cluster-version.ts";
+import { writeSleepers } from "../sleep/sleep-checkpoint.ts";
 import type { Actor, ActorPhase } from "../state/actor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
-import { writeHandlers, writeState, writeTimers } from "./actor-image.ts";
+import { sleeperPacksOf } from "../state/sleepers.ts";
+import { writeHandlers, writeMessage, writeState, writeTimers } from "./actor-image.ts";
 import type { ClientEntry } from "../state/client-ids.ts";
 import type { DeadLetterRecord } from "../state/dead-letter-store.ts";
 import type { PartitionLogEnd } from "../frames/frame-pipeline.ts";
 import { type GradualContent, GradualWriter } from "./gradual-writer.ts";
 import type { Pack } from "../state/image-packs.ts";
-import { type PendingMessage, STORED_FLAG_CLEARED } from "../state/pending-message.ts";
 import type { Outbox } from "../state/outbox.ts";
 import { PENDING_RESTORES } from "../state/restore-point.ts";
 import type { PartitionState } from "../state/partition-state.ts";
@@ -20,11 +21,12 @@ import { isFull } from "../state/webhook-receipts.ts";
 import { writeFlags } from "./flag-checkpoint.ts";
 
 export const CHECKPOINT_MAGIC = 0x31504b43; // "CKP1"
-export const CHECKPOINT_VERSION = 11;
+export const CHECKPOINT_VERSION = 12;
 
 /** The checkpoint version for each cluster feature, newest first. With none of them, the version is 7 if an actor has a short request, else 6. */
 const VERSIONS = [
-  ["loggedLimits", CHECKPOINT_VERSION],
+  ["sleepers", CHECKPOINT_VERSION],
+  ["loggedLimits", 11],
   ["namespaces", 10],
   ["rollouts", 9],
   ["storedVersion", 8],
@@ -87,17 +89,19 @@ class CheckpointWriter {
       if (actor.restorePoint !== undefined) this.survey(actor.restorePoint.saved);
     }
     for (const outbox of state.outboxes.values()) this.surveyOutbox(outbox);
+    this.surveySleepers();
     this.counters();
     const packs = [...this.packs.keys()];
     writer.list(packs, ({ sha256, length }) => {
       writer.latin1(sha256!);
       writer.u32(length);
     });
+    if (this.has("sleepers")) for (const { number } of packs) writer.u32(number);
     writer.list(agents, (share) => {
       writer.latin1(share.name);
       this.revision(share);
       writer.f64(share.drainUntilMs);
-      this.optional(share.suspended, (reason) => writer.utf8(reason));
+      writer.option(share.suspended, (reason) => writer.utf8(reason));
       writer.f64(share.messagesHandled);
       writer.f64(share.messagesFailed);
       writer.list(share.schedules, ([name, { doneMs, lastRunMs, isPaused }]) => {
@@ -115,6 +119,8 @@ class CheckpointWriter {
       writer.u32(agentIndex.get(actor.agent)!);
       this.actor(actor, packIndex);
       if (this.has("rollouts")) this.versions(actor, packIndex);
+      if (this.has("sleepers"))
+        for (const each of [actor.activeMs, actor.newestSeq]) writer.f64(each);
     });
     const actorIndex = new Map(actors.map((actor, i) => [actor, i]));
     writer.list(
@@ -124,7 +130,7 @@ class CheckpointWriter {
         writer.u32(actorIndex.get(ask.actor)!);
         writer.f64(ask.rootSeq);
         writer.f64(ask.deadlineMs);
-        this.optional(ask.request, ({ envelope, isShort, mayHaveLeft }) => {
+        writer.option(ask.request, ({ envelope, isShort, mayHaveLeft }) => {
           writer.u8((mayHaveLeft ? REQUEST_MAY_HAVE_LEFT : 0) | (isShort ? REQUEST_IS_SHORT : 0));
           writer.constantBlock(envelope);
         });
@@ -133,6 +139,8 @@ class CheckpointWriter {
     this.rest();
     if (this.has("rollouts")) writeFlags(writer, agents, actors);
     if (this.has("namespaces")) this.namespaces();
+    if (this.has("sleepers"))
+      writeSleepers(writer, state.sleepers, agents, (of) => this.revision(of));
     if (this.has("webhookReceipts")) this.receipts();
     const { logFloor, oldestTurn, revisions } = this;
     return { content: writer.content(), logFloor, packs: this.packs, oldestTurn, revisions };
@@ -159,28 +167,28 @@ class CheckpointWriter {
   private rollout({ generation, canary, restoreAtMs }: AgentShare): void {
     const { writer } = this;
     writer.f64(generation);
-    this.optional(canary, (some) => {
+    writer.option(canary, (some) => {
       this.revision(some);
       writer.f64(some.percent);
     });
-    this.optional(restoreAtMs, (atMs) => writer.f64(atMs));
+    writer.option(restoreAtMs, (atMs) => writer.f64(atMs));
   }
 
   private versions(actor: Actor, packIndex: ReadonlyMap<Pack, number>): void {
     const { writer } = this;
-    this.optional(actor.pin, (pin) => {
+    writer.option(actor.pin, (pin) => {
       this.revision(pin);
       writer.u8(pin.isByManifest ? 1 : 0);
     });
-    this.optional(actor.failedUpgrade, (reason) => writer.utf8(reason));
-    this.optional(actor.restorePoint, ({ saved, replacedBy, untilMs, announced }) => {
+    writer.option(actor.failedUpgrade, (reason) => writer.utf8(reason));
+    writer.option(actor.restorePoint, ({ saved, replacedBy, untilMs, announced }) => {
       writer.u32(replacedBy);
       writer.f64(untilMs);
       this.revision(saved);
       this.memory(saved, packIndex);
       writeTimers(writer, saved.timers.values());
       if (this.has("restorePointsByDeployment"))
-        this.optional(announced, (some) => writer.u8(PENDING_RESTORES.indexOf(some)));
+        writer.option(announced, (some) => writer.u8(PENDING_RESTORES.indexOf(some)));
     });
   }
 
@@ -202,6 +210,17 @@ class CheckpointWriter {
       const { turn, message } = actor.turns.turn(number);
       this.logFloor = Math.min(this.logFloor, sequenceOf(turn), sequenceOf(message));
     }
+  }
+
+  private surveySleepers(): void {
+    const { images, sleepers } = this.state;
+    for (const [number, bytes] of sleeperPacksOf(this.state)) {
+      const pack = images.byNumber(number);
+      this.packs.set(pack, (this.packs.get(pack) ?? 0) + bytes);
+    }
+    const { parts, unfinished } = sleepers.index;
+    for (const pack of [...parts.map((part) => part.pack), ...unfinished])
+      this.packs.set(pack, pack.length);
   }
 
   private surveyOutbox(outbox: Outbox): void {
@@ -242,11 +261,6 @@ class CheckpointWriter {
     });
   }
 
-  private optional<T>(value: T | undefined, write: (value: T) => void): void {
-    this.writer.u8(value === undefined ? 0 : 1);
-    if (value !== undefined) write(value);
-  }
-
   private actor(actor: Actor, packIndex: ReadonlyMap<Pack, number>): void {
     const { writer } = this;
     writer.latin1(actor.address);
@@ -257,20 +271,20 @@ class CheckpointWriter {
     writer.list(actor.restartTimesMs, (at) => writer.f64(at));
     this.memory(actor, packIndex);
     writeHandlers(writer, actor.handlers.values());
-    writer.list(actor.inbox, (message) => this.message(message));
-    writer.list(actor.answers, (message) => this.message(message));
+    writer.list(actor.inbox, (message) => writeMessage(writer, message));
+    writer.list(actor.answers, (message) => writeMessage(writer, message));
     writeTimers(writer, actor.timers.values());
   }
 
   private memory(actor: Actor, packIndex: ReadonlyMap<Pack, number>): void {
     const { writer } = this;
-    this.optional(actor.image, ({ ref }) => {
+    writer.option(actor.image, ({ ref }) => {
       writer.u32(packIndex.get(ref.pack)!);
       writer.u32(ref.offset);
       writer.u32(ref.length);
     });
     writeState(writer, actor.state);
-    this.optional(actor.baseState, (base) => writeState(writer, base));
+    writer.option(actor.baseState, (base) => writeState(writer, base));
     writer.list(actor.turns.numbers(), (number) => {
       const { turn, message, messageBytes } = actor.turns.turn(number);
       writer.f64(turn);
@@ -296,17 +310,6 @@ class CheckpointWriter {
     }
   }
 
-  private message(message: PendingMessage): void {
-    const { writer } = this;
-    writer.f64(message.seq);
-    writer.u32(message.flags | (message.isCleared ? STORED_FLAG_CLEARED : 0));
-    writer.f64(message.logPosition);
-    writer.f64(message.rootSeq);
-    writer.u32(message.attempts);
-    writer.u32(message.crashMarkers);
-    writer.block(message.bytes.subarray(message.offset, message.offset + message.length));
-  }
-
   private has(feature: ClusterFeature): boolean {
     return supports(this.state.clusterVersion, feature);
   }
@@ -314,7 +317,7 @@ class CheckpointWriter {
   private rest(): void {
     const { state, writer } = this;
     if (this.has("loggedLimits")) {
-      this.optional(state.settings, (settings) => writer.utf8(JSON.stringify(settings)));
+      writer.option(state.settings, (settings) => writer.utf8(JSON.stringify(settings)));
     }
     const numbers = this.has("socketNumbers")
       ? state.socketKeys.entries((address) => state.actorByAddress(address))
@@ -324,7 +327,7 @@ class CheckpointWriter {
     const undelivered = [...state.undelivered()].filter(({ message }) => message.logPosition >= 0);
     writer.list(undelivered, ({ message, code }) => {
       writer.latin1(code);
-      this.message(message);
+      writeMessage(writer, message);
     });
     if (!this.has("sendTickets")) return;
     writer.list(state.clients.routed.routers, ([key, { floor, newestMs, accepted }]) => {

@@ -1,6 +1,6 @@
 /**
  * Writes checkpoints of a partition, so that the partition's log can be trimmed and a restart is short. Writing a
- * checkpoint takes three steps. First, images of changed actors are taken, a few at a time. Then, all other state is
+ * checkpoint takes three steps. First, images of changed actors are taken, a few at a time, and idle actors are put to sleep. Then, all other state is
  * captured between two frames, copied a part at a time, and stored as a blob. Finally, a log entry that references this
  * blob is written.
  *
@@ -12,7 +12,10 @@
  */
 import { supports } from "../../../base/cluster-version.ts";
 import type { SnapshotConfig } from "../../../base/config/config-schema.ts";
+import type { Job } from "../sleep/job.ts";
+import type { SleepUpkeep } from "../sleep/sleep-upkeep.ts";
 import type { Actor } from "../state/actor.ts";
+import { sleeperPacksOf } from "../state/sleepers.ts";
 import type { ActorImages, BlobPorts } from "./actor-images.ts";
 import { writeCheckpoint } from "./checkpoint-writer.ts";
 import { type CheckpointReport, durableCheckpoint } from "./durable-checkpoint.ts";
@@ -50,6 +53,8 @@ type Phase =
   | { readonly kind: "imaging"; readonly actors: readonly Actor[]; next: number; copying: number }
   /** Waits until all packs up to the number `newestPack` are durable. */
   | { readonly kind: "storing-images"; readonly newestPack: number }
+  /** Stores the records of the actors that fall asleep. */
+  | { readonly kind: "storing-sleepers"; readonly job: Job }
   /** Waits until the sealed frames contain all changes of the state. */
   | { readonly kind: "quiescing" }
   | {
@@ -69,6 +74,7 @@ export interface CheckpointPorts extends BlobPorts {
   warm(actor: Actor): void;
   /** Called when a checkpoint begins. */
   dropExpiredRestorePoints(): void;
+  isLogFull(): boolean;
 }
 
 /** Blobs that the newest finished checkpoint references. */
@@ -85,7 +91,8 @@ export class Checkpointer {
   private readonly images: ActorImages;
   private readonly config: SnapshotConfig;
   private readonly ports: CheckpointPorts;
-  private readonly renewal = new Renewal();
+  private readonly upkeep: SleepUpkeep;
+  private readonly renewal: Renewal;
   private phase: Phase = IDLE;
   private references: References;
   private turnsBefore: number;
@@ -95,21 +102,21 @@ export class Checkpointer {
   /** Size of the last checkpoint and of its new packs. */
   private storedBytes = 0;
   private sinceMs: number;
-  /**
-   * Number of the newest frame whose changes the last checkpoint includes. If there are later frames, the state has
-   * changed since.
-   */
+  /** Value of `changedFrameNo` when the last checkpoint began. -1 while the changes that the recovery has applied are in no checkpoint. */
   private frameBefore: number;
   private isRequested = false;
   checkpoints = 0;
 
   constructor(
-    { state, frames, clock }: PartitionProcessor,
-    images: ActorImages,
+    processor: PartitionProcessor,
+    { images, upkeep }: { readonly images: ActorImages; readonly upkeep: SleepUpkeep },
     config: SnapshotConfig,
     recovered: RecoveredPartition,
     ports: CheckpointPorts,
   ) {
+    const { state, frames, clock } = processor;
+    this.upkeep = upkeep;
+    this.renewal = new Renewal(processor, upkeep, images);
     this.state = state;
     this.frames = frames;
     this.clock = clock;
@@ -120,8 +127,7 @@ export class Checkpointer {
     this.turnsBefore = recovered.turnsBefore;
     // Spreads the first checkpoints of the node's partitions over the checkpoint interval.
     this.sinceMs = ports.nowMs() - (config.intervalMs * state.id) / state.partitions;
-    // The epoch frame does not count as a change, but the replayed entries do.
-    this.frameBefore = recovered.hasChanges ? 0 : frames.frameNo;
+    this.frameBefore = recovered.hasChanges ? -1 : 0;
     this.limitSize(recovered.checkpointBytes);
     // Requests a new checkpoint if the last one was too large: later entries may have deleted data, and refused messages would never trigger one.
     this.isRequested = state.local.sizeRefusal !== undefined;
@@ -148,13 +154,13 @@ export class Checkpointer {
 
   /** Returns the result of `Renewal.ask`. Until the renewal is complete, requests another checkpoint if none is in progress. */
   renew(query: Query<"renew">): number | undefined {
-    const renewedAt = this.renewal.ask(query, this.frames.stateFrameNo, this.state.images.newest);
-    if (renewedAt === undefined && this.phase.kind === "idle") this.request();
+    const renewedAt = this.renewal.ask(query);
+    if (this.renewal.needsCheckpoint && this.phase.kind === "idle") this.request();
     return renewedAt;
   }
 
   get renewalObstacles(): string[] {
-    return this.renewal.obstacles(this.state.actors.withSaved());
+    return this.renewal.obstacles;
   }
 
   /**
@@ -165,18 +171,19 @@ export class Checkpointer {
     if (this.isPressing) return 0;
     const { intervalMs } = this.config;
     const afterMs = this.hasLongReplay ? Math.min(intervalMs, EARLY_SPACING_MS) : intervalMs;
-    return this.hasChanged ? this.sinceMs + afterMs : Infinity;
+    return this.hasChanged || this.upkeep.mayFindSleepers ? this.sinceMs + afterMs : Infinity;
   }
 
   /** Whether the next call of `step` can continue without waiting for anything. */
   get hasWork(): boolean {
     const { phase } = this;
-    if (phase.kind === "copying-state") return true;
+    if (phase.kind === "copying-state" || this.renewal.hasWork) return true;
+    if (phase.kind === "storing-sleepers") return phase.job.hasWork;
     return phase.kind === "imaging" && phase.next < phase.actors.length && this.ports.canStore();
   }
 
   private get hasChanged(): boolean {
-    return this.frames.stateFrameNo > this.frameBefore;
+    return this.frames.changedFrameNo > this.frameBefore || this.upkeep.rewriter.hasChanged;
   }
 
   private get hasLongReplay(): boolean {
@@ -188,6 +195,7 @@ export class Checkpointer {
     const { turnsMax, logBytesMax } = this.config;
     return (
       this.isRequested ||
+      this.upkeep.isPressing ||
       this.state.counters.turns - this.turnsBefore >= turnsMax ||
       this.frames.sealedBytes - this.bytesBefore >= logBytesMax
     );
@@ -199,18 +207,22 @@ export class Checkpointer {
    */
   step(): void {
     const { phase } = this;
+    if (this.renewal.step()) this.request();
     switch (phase.kind) {
       case "idle":
-        if (this.nextStepMs <= this.ports.nowMs()) this.begin();
+        if (this.nextStepMs > this.ports.nowMs()) return;
+        if (this.isPressing || this.hasChanged || this.upkeep.findsSleepers()) this.begin();
+        else this.sinceMs = this.ports.nowMs();
         return;
       case "imaging":
         this.takeImages(phase);
         return;
       case "storing-images":
-        if (!this.state.images.isDurable(phase.newestPack)) return;
-        this.phase = { kind: "quiescing" };
-        this.frames.quiesce();
-        this.capture();
+        if (this.state.images.isDurable(phase.newestPack)) this.storeSleepers();
+        return;
+      case "storing-sleepers":
+        phase.job.step();
+        if (phase.job.isDone) this.quiesce();
         return;
       case "quiescing":
         this.capture();
@@ -223,15 +235,28 @@ export class Checkpointer {
     }
   }
 
+  private storeSleepers(): void {
+    const job = this.upkeep.begin(this.ports.isLogFull());
+    if (job === undefined) this.quiesce();
+    else this.phase = { kind: "storing-sleepers", job };
+  }
+
+  private quiesce(): void {
+    this.phase = { kind: "quiescing" };
+    this.frames.quiesce();
+    this.capture();
+  }
+
   private begin(): void {
     this.isRequested = false;
     this.ports.dropExpiredRestorePoints();
     this.turnsBefore = this.state.counters.turns;
     this.bytesBefore = this.frames.sealedBytes;
     this.sinceMs = this.ports.nowMs();
-    this.frameBefore = this.frames.stateFrameNo;
-    const replaced = this.renewal.begin(this.state.images.unused(new Map()));
-    const garbage = new Set([...this.mostlyGarbage(), ...replaced]);
+    this.frameBefore = this.frames.changedFrameNo;
+    this.renewal.begin();
+    const garbage = this.mostlyGarbage().union(this.upkeep.condemned);
+    let copiedBytes = 0;
     const dirty: Actor[] = [];
     const phase = { kind: "imaging" as const, actors: dirty, next: 0, copying: 0 };
     this.phase = phase;
@@ -240,7 +265,9 @@ export class Checkpointer {
       if (actor.isDirty) {
         if (actor.live !== undefined) dirty.push(actor);
         else this.ports.warm(actor);
-      } else if (actor.image !== undefined && garbage.has(actor.image.ref.pack)) {
+      } else if (actor.image !== undefined && garbage.has(actor.image.ref.pack.number)) {
+        if (copiedBytes >= COPIED_BYTES_MAX) continue;
+        copiedBytes += actor.image.ref.length;
         phase.copying++;
         this.images.copy(actor, actor.image, () => {
           phase.copying--;
@@ -251,16 +278,18 @@ export class Checkpointer {
   }
 
   /**
-   * Returns packs of which at most half is in use. The caller copies the images in these packs, so that the packs can be
-   * deleted.
+   * Returns the numbers of packs of which at most half is in use, and nothing by sleepers. The caller copies the images in these packs, so
+   * that the packs can be deleted.
    */
-  private mostlyGarbage(): ReadonlySet<Pack> {
-    const chosen = new Set<Pack>();
+  private mostlyGarbage(): Set<number> {
+    const chosen = new Set<number>();
+    const ofSleepers = sleeperPacksOf(this.state);
     let bytes = 0;
     for (const [pack, usedBytes] of this.references.packs) {
       if (usedBytes * 2 > pack.length || bytes + usedBytes > COPIED_BYTES_MAX) continue;
+      if (ofSleepers.has(pack.number)) continue;
       bytes += usedBytes;
-      chosen.add(pack);
+      chosen.add(pack.number);
     }
     return chosen;
   }
@@ -286,6 +315,7 @@ export class Checkpointer {
     const { state, frames } = this;
     const log = frames.boundary;
     if (log === undefined) return;
+    this.upkeep.commit();
     const { content, logFloor, packs, oldestTurn, revisions } = writeCheckpoint(state, log);
     state.revisions.captured(revisions);
     state.logFloor = Math.max(state.logFloor, logFloor);
@@ -300,9 +330,7 @@ export class Checkpointer {
       this.limitSize(length);
       this.ports.store(bytes, (sha256) => {
         const stored = durableCheckpoint({ ...captured, sha256, length }, packs.keys(), revisions);
-        frames.checkpoint({ stateFrameNo: log.lastFrameNo, sha256 }, this.logDigest, (isAlone) => {
-          // A frame with only this checkpoint's entries does not count as a change. Any other frame since the checkpoint began makes another one necessary.
-          if (isAlone && frames.committedFrameNo === this.frameBefore + 1) this.frameBefore++;
+        frames.checkpoint({ stateFrameNo: log.lastFrameNo, sha256 }, this.logDigest, () => {
           const revisionsBefore = state.revisions.ids;
           this.done(packs, { ...stored, logBytesBefore, revisionsBefore }, unused);
         });
@@ -313,7 +341,10 @@ export class Checkpointer {
 
   private readonly logDigest = (): void => {
     if (!supports(this.state.clusterVersion, "stateDigests")) return;
-    this.frames.writer.control(encodeControl({ kind: "digest", digest: digestOf(this.state) }));
+    const { newestSeq } = this.state.sleepers;
+    const digest = digestOf(this.state, newestSeq);
+    const bound = newestSeq < 0 ? {} : { sleepersUpTo: newestSeq };
+    this.frames.writer.control(encodeControl({ kind: "digest", digest, ...bound }));
   };
 
   private copyState(phase: Extract<Phase, { kind: "copying-state" }>): void {
@@ -336,6 +367,7 @@ export class Checkpointer {
     this.state.counters.longestReplay = 0;
     this.references = { sha256: report.sha256, packs };
     this.renewal.done({ ...report, packs: packs.keys() });
+    this.upkeep.reviewPacks(packs);
     this.checkpoints++;
     this.phase = IDLE;
     this.ports.trim(report, blobs);

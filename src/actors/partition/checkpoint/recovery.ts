@@ -10,7 +10,7 @@
  * 4. The result depends on the checkpoint and the frames alone. Recovery has no access to the settings of its node.
  * 5. Recovery fails with STORAGE_CORRUPT if an entry needs a message, an actor or a dead letter that the state lacks.
  */
-import { decodeControl } from "../control.ts";
+import { type Control, decodeControl } from "../control.ts";
 import type { RecoveredPartition } from "../processor.ts";
 import { invariant, InvariantError } from "../../../base/assert.ts";
 import { copyOf } from "../../../base/bytes.ts";
@@ -38,8 +38,10 @@ import type {
 import type { EntryVisitor } from "../../../storage/frame-entries.ts";
 import { refuseFrame2 } from "../../../storage/older-frames.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
-import { IDLE, backOffMs } from "../state/actor.ts";
-import { overQuotaCode } from "../mail/over-quota.ts";
+import type { BlobReading } from "../sleep/index/reading.ts";
+import { RecoveredWakes } from "../sleep/recovered-wakes.ts";
+import { type Actor, backOffMs, IDLE } from "../state/actor.ts";
+import { loggedRefusal } from "../mail/over-quota.ts";
 import { applyControl } from "../apply-control.ts";
 import { readCheckpoint } from "./checkpoint-reader.ts";
 import { type DurableCheckpoint, durableCheckpoint } from "./durable-checkpoint.ts";
@@ -56,7 +58,7 @@ import { envelopeFlags, receiverHash } from "../../message/envelope.ts";
 import { EFFECT_AT_FLAGS, EFFECT_UNNUMBERED } from "../../message/effects.ts";
 import { type IndexedTurn, logPosition } from "../state/turn-index.ts";
 import { type Located, SkippedRetries } from "./skipped-retries.ts";
-import { differingParts, digestOf, type StateDigest } from "./state-digest.ts";
+import { differingParts, digestOf } from "./state-digest.ts";
 import { keepUndoneEvent } from "../state/unhandled-events.ts";
 
 /** The fields by which an entry references its message. */
@@ -64,6 +66,8 @@ export type MessageReference = Pick<FailureFields, "seq" | "messagePosition">;
 
 export class PartitionRecovery implements EntryVisitor {
   readonly state: PartitionState;
+  /** The caller reads the sleepers that a frame wakes before it applies the frame. */
+  readonly wakes: RecoveredWakes;
   /** If set, each digest in the log is compared with the state, and a difference is reported. */
   onDivergence: ((reason: string) => void) | undefined;
   /** True if the partition accepted messages before cluster version 8. Its owner may then have evicted dead letters without logging it. */
@@ -83,13 +87,14 @@ export class PartitionRecovery implements EntryVisitor {
   /** Hash of the newest checkpoint that recovery has found. */
   private checkpointSha256: string | undefined;
   private turnsBefore = 0;
-  /** Number of applied entries, and how many of them were written for checkpoints (digest and checkpoint entries), which change no state. */
-  private readonly entries = { all: 0, ofCheckpoints: 0 };
+  /** Number of applied entries, and how many of them change no state: digest, checkpoint and wake entries. */
+  private readonly entries = { all: 0, neutral: 0 };
   /** The checkpoint from which the recovery began, and the size of the frames that were applied to it. */
   readonly base: { checkpoint?: DurableCheckpoint; logBytes: number } = { logBytes: 0 };
 
   constructor(identity: PartitionIdentity, revision: (id: number) => AgentRevision) {
     this.state = new PartitionState(identity);
+    this.wakes = new RecoveredWakes(this.state);
     this.revision = revision;
   }
 
@@ -111,14 +116,29 @@ export class PartitionRecovery implements EntryVisitor {
       logFloor,
     };
     this.base.checkpoint = durableCheckpoint(fields, images.unused(new Map()), revisions.ids);
-    for (const actor of this.state.actors) {
-      for (const message of [...actor.inbox, ...actor.answers]) {
-        this.located.set(message.seq, { actor, message });
-      }
-    }
+    for (const actor of this.state.actors) this.locate(actor);
     for (const { message } of this.state.undelivered()) {
       this.located.set(message.seq, { actor: undefined, message });
     }
+  }
+
+  private locate(actor: Actor): void {
+    for (const message of [...actor.inbox, ...actor.answers])
+      this.located.set(message.seq, { actor, message });
+  }
+
+  /** Wakes the actor if it sleeps, without an entry. That changes nothing but where the actor is, so history does it for the actors that it watches. */
+  *load(address: string): BlobReading<void> {
+    yield* this.wakes.read(address);
+    const actor = this.wakes.take(address);
+    if (actor !== undefined) this.locate(actor);
+  }
+
+  wake(address: string): void {
+    this.entries.neutral++;
+    const actor = this.wakes.take(address);
+    if (actor !== undefined) this.locate(actor);
+    else invariant(this.state.actorByAddress(address) !== undefined, "an actor that wakes exists");
   }
 
   /** Applies the next frame. The caller may reuse the frame's buffer afterwards. */
@@ -194,7 +214,7 @@ export class PartitionRecovery implements EntryVisitor {
     const { checkpointFrameNo, checkpointSha256, turnsBefore } = this;
     const log = { lastFrameNo, lastCrc, epoch };
     const checkpointBytes = this.base.checkpoint?.blobs[0]![1] ?? 0;
-    const hasChanges = this.entries.all > this.entries.ofCheckpoints;
+    const hasChanges = this.entries.all > this.entries.neutral;
     return { log, checkpointFrameNo, checkpointSha256, checkpointBytes, turnsBefore, hasChanges };
   }
 
@@ -223,7 +243,7 @@ export class PartitionRecovery implements EntryVisitor {
 
   protected deliver(frame: Buffer, offset: number, length: number, flags: number): Delivery {
     const log = this.position(offset);
-    const delivery = this.state.deliver(frame, offset, length, log, false, overQuotaCode(flags));
+    const delivery = this.state.deliver(frame, offset, length, log, false, loggedRefusal(flags));
     this.remember(delivery);
     return delivery;
   }
@@ -271,7 +291,7 @@ export class PartitionRecovery implements EntryVisitor {
     this.consumed(message);
     const entry = this.position(from - TURN_OVERHEAD_BYTES);
     actor.turns.add(entry, message.logPosition, message.length);
-    state.turnDone(actor, message);
+    state.turnDone(actor, message, turn.nowMs);
     keepUndoneEvent(state, actor, message, turn.nowMs);
     actor.phase = actor.phase.kind === "quarantined" ? actor.phase : IDLE;
     const { time } = state;
@@ -329,8 +349,8 @@ export class PartitionRecovery implements EntryVisitor {
     const { state } = this;
     const control = decodeControl(json);
     if (control.kind === "digest") {
-      this.entries.ofCheckpoints++;
-      this.compare(control.digest);
+      this.entries.neutral++;
+      this.compare(control);
     }
     const isOld = !supports(state.clusterVersion, "loggedLimits");
     this.hasUnloggedChanges ||= isOld && state.lastSeq > 0;
@@ -341,9 +361,9 @@ export class PartitionRecovery implements EntryVisitor {
     for (const delivery of deliveries) this.remember(delivery);
   }
 
-  private compare(logged: StateDigest): void {
+  private compare({ digest, sleepersUpTo }: Extract<Control, { kind: "digest" }>): void {
     if (this.onDivergence === undefined || this.hasUnloggedChanges) return;
-    const parts = differingParts(digestOf(this.state), logged);
+    const parts = differingParts(digestOf(this.state, sleepersUpTo), digest);
     if (parts.length === 0) return;
     const place = `Partition ${this.state.id}, frame ${this.lastFrameNo}`;
     this.onDivergence(
@@ -368,7 +388,7 @@ export class PartitionRecovery implements EntryVisitor {
 
   /** Records the checkpoint that a log entry references. The entry does not change the state. */
   checkpoint({ sha256 }: CheckpointFields): void {
-    this.entries.ofCheckpoints++;
+    this.entries.neutral++;
     // Ignores the entry of a checkpoint that a restore has left out. The header of such an entry's frame references an older checkpoint.
     if (this.checkpointFrameNo === this.lastFrameNo) this.checkpointSha256 = sha256;
   }

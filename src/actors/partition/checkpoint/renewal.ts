@@ -1,20 +1,24 @@
 /**
- * Detects when a partition's newest checkpoint no longer needs any frame or pack from before a cutoff. The older frames and packs can
- * then expire, and with them the data of deleted actors. All older packs are replaced, because any of them may have an old image of
- * a deleted actor, or use such an image as its compression dictionary.
+ * Detects when a partition's newest checkpoint no longer needs any frame from before a cutoff, nor any blob with data of a deleted actor. The older
+ * frames and blobs can then expire. A pack that has ever held a snapshot of such an actor is replaced whole, because the others may use that
+ * snapshot as their compression dictionary.
  *
- * Nothing here is durable: the next owner of the partition starts the renewal from scratch.
+ * Only the list of deleted names is durable: the next owner of the partition starts the renewal from scratch.
  */
+import type { PartitionProcessor } from "../processor.ts";
 import type { Query } from "../query-protocol.ts";
-import type { Actor } from "../state/actor.ts";
+import { Job, type Steps } from "../sleep/job.ts";
+import type { SleepUpkeep } from "../sleep/sleep-upkeep.ts";
 import type { Pack } from "../state/image-packs.ts";
+import { readOwners } from "../state/pack-owners.ts";
+import { type ErasedSnapshot, sleeperPacksOf } from "../state/sleepers.ts";
 import { sequenceOf } from "../state/turn-index.ts";
-
-/** Maximum size of the packs that one checkpoint replaces. */
-const REPLACED_BYTES_MAX = 16 * 1024 * 1024;
+import type { ActorImages } from "./actor-images.ts";
 
 /** Maximum number of actors that `obstacles` reports. */
 const OBSTACLES_MAX = 20;
+/** Time after which a scrub that has met damage is tried again. */
+const RETRY_MS = 60_000;
 
 interface RenewalFacts {
   readonly stateFrameNo: number;
@@ -22,57 +26,119 @@ interface RenewalFacts {
   readonly packs: Iterable<Pack>;
 }
 
-export class Renewal {
-  #moment = { name: "", frameNo: 0, newestPack: 0 };
-  #hasBegun = false;
-  #renewedAt: number | undefined;
+interface Moment {
+  readonly name: string;
+  readonly frameNo: number;
+  /** Cleans the index, and finds `packs`. */
+  readonly search: Job;
+  /** Numbers of the packs that must be replaced. */
+  readonly packs: Set<number>;
+  /** Called once when the renewal is complete. */
+  readonly complete: () => void;
+  /** Whether a checkpoint has begun since the end of `search`. */
+  hasBegun: boolean;
+  renewedAt?: number;
+}
 
-  /** Returns the `stateFrameNo` of the first checkpoint that needs nothing from before the cutoff, or undefined if none yet. A new `name` sets the cutoff. */
-  ask(
-    { name, replacesPacks }: Query<"renew">,
-    frameNo: number,
-    newestPack: number,
-  ): number | undefined {
-    if (name !== this.#moment.name) {
-      this.#moment = { name, frameNo, newestPack: replacesPacks ? newestPack : 0 };
-      this.#hasBegun = false;
-      this.#renewedAt = undefined;
-    }
-    return this.#renewedAt;
+export class Renewal {
+  readonly #host: PartitionProcessor;
+  readonly #upkeep: SleepUpkeep;
+  readonly #images: ActorImages;
+  #moment: Moment | undefined;
+
+  constructor(host: PartitionProcessor, upkeep: SleepUpkeep, images: ActorImages) {
+    this.#host = host;
+    this.#upkeep = upkeep;
+    this.#images = images;
   }
 
-  /** Called when a checkpoint begins. Returns the packs whose images it must copy. */
-  begin(packs: Iterable<Pack>): Pack[] {
-    this.#hasBegun = true;
-    let bytes = 0;
-    return [...packs].filter((pack) => {
-      if (!this.#isOld(pack) || bytes >= REPLACED_BYTES_MAX) return false;
-      bytes += pack.length;
-      return true;
-    });
+  /** Returns the `stateFrameNo` of the first checkpoint that needs nothing from before the cutoff, or undefined if none yet. A new `name` sets the cutoff. */
+  ask({ name, replacesPacks }: Query<"renew">): number | undefined {
+    if (name === this.#moment?.name) return this.#moment.renewedAt;
+    const { state, frames, waker } = this.#host;
+    const [erased, packs] = [state.sleepers.erased.snapshot(), new Set<number>()];
+    const newestPack = replacesPacks ? state.images.newest : 0;
+    const search = new Job(this.#search(erased, newestPack, packs), waker.readings);
+    const complete = replacesPacks ? erased.forget : (): void => undefined;
+    this.#moment = { name, frameNo: frames.stateFrameNo, search, packs, complete, hasBegun: false };
+    search.step();
+    return undefined;
+  }
+
+  /** Whether another checkpoint would bring the renewal further. That is not the case while sleepers are still being moved out of its packs. */
+  get needsCheckpoint(): boolean {
+    const moment = this.#moment;
+    if (moment?.search.isDone !== true || moment.renewedAt !== undefined) return false;
+    return moment.packs.isDisjointFrom(sleeperPacksOf(this.#host.state));
+  }
+
+  get hasWork(): boolean {
+    return this.#moment?.search.hasWork === true;
+  }
+
+  /** Returns true if the step has ended the search, and a checkpoint can follow. */
+  step(): boolean {
+    if (!this.hasWork) return false;
+    this.#moment!.search.step();
+    return this.needsCheckpoint;
+  }
+
+  *#search(erased: ErasedSnapshot, newestPack: number, found: Set<number>): Steps {
+    const { images, sleepers } = this.#host.state;
+    // The index is scrubbed before the first stage ends, so that no later blob has a deleted actor's key. On NATS, such a blob may outlast the round.
+    if (!erased.isEmpty && sleepers.lastAgentNumber > 0) yield* this.#scrub(erased);
+    if (!images.isDurable(newestPack)) {
+      this.#images.flush();
+      yield () => images.isDurable(newestPack);
+    }
+    for (const pack of images.unused(new Map()).filter(({ number }) => number <= newestPack)) {
+      const owners = yield* readOwners(pack);
+      if (owners !== undefined && !owners.some(erased.has)) continue;
+      found.add(pack.number);
+    }
+    this.#upkeep.condemn(found);
+  }
+
+  *#scrub({ has }: ErasedSnapshot): Steps {
+    const { clock } = this.#host;
+    for (;;) {
+      let isClean: boolean | undefined;
+      this.#upkeep.rewriter.scrub(has, (result) => (isClean = result));
+      yield () => isClean !== undefined;
+      if (isClean === true) return;
+      const retryMs = clock.elapsedMs() + RETRY_MS;
+      yield () => clock.elapsedMs() >= retryMs;
+    }
+  }
+
+  /** Called when a checkpoint begins. */
+  begin(): void {
+    if (this.#moment?.search.isDone === true) this.#moment.hasBegun = true;
   }
 
   /** Called when a checkpoint is durable. */
   done({ stateFrameNo, logFloor, packs }: RenewalFacts): void {
-    if (!this.#hasBegun || logFloor <= this.#moment.frameNo) return;
-    if (![...packs].some((pack) => this.#isOld(pack))) this.#renewedAt ??= stateFrameNo;
+    const moment = this.#moment;
+    if (moment?.hasBegun !== true || moment.renewedAt !== undefined) return;
+    if (logFloor <= moment.frameNo || [...packs].some(({ number }) => moment.packs.has(number)))
+      return;
+    moment.renewedAt = stateFrameNo;
+    moment.complete();
   }
 
-  /** Returns the addresses of some actors that still need an older frame or pack. */
-  obstacles(actors: Iterable<Actor>): string[] {
+  /** Returns the addresses of some actors that still need an older frame or pack. Of sleepers, only the agents are known. */
+  get obstacles(): string[] {
+    const { state } = this.#host;
+    const { frameNo = 0, packs = new Set() } = this.#moment ?? {};
     const found = new Set<string>();
-    for (const { address, agent, image, turns } of actors) {
-      if (found.size === OBSTACLES_MAX) break;
+    for (const { address, agent, image, turns } of state.actors.withSaved()) {
       if (agent.isEphemeral) continue;
       const [first] = turns.numbers();
-      const hasOldTurn =
-        first !== undefined && sequenceOf(turns.turn(first).message) <= this.#moment.frameNo;
-      if (hasOldTurn || (image !== undefined && this.#isOld(image.ref.pack))) found.add(address);
+      const hasOldTurn = first !== undefined && sequenceOf(turns.turn(first).message) <= frameNo;
+      if (hasOldTurn || packs.has(image?.ref.pack.number ?? 0)) found.add(address);
     }
-    return [...found];
-  }
-
-  #isOld({ number }: Pack): boolean {
-    return number <= this.#moment.newestPack;
+    for (const { name, sleepers } of state.agents.values())
+      if (sleepers !== undefined && !packs.isDisjointFrom(sleepers.packBytes)) found.add(name);
+    return [...found].slice(0, OBSTACLES_MAX);
   }
 }

@@ -5,7 +5,8 @@
  * 1. The digest covers only what is equal in live processing and in recovery. So it leaves out ephemeral actors, times, snapshots,
  *    restore points, acknowledgements, the ids of clients, and the texts of failures.
  * 2. The order of actors, agents and keys does not matter. The order of the messages in a mailbox does.
- * 3. The digest is stored. A change of its definition needs a new cluster version.
+ * 3. Of the actors that may sleep in one state and not in another, it covers only the number.
+ * 4. The digest is stored. A change of its definition needs a new cluster version.
  */
 import { crc32 } from "node:zlib";
 import { FNV_OFFSET, FNV_PRIME } from "../../message/address.ts";
@@ -24,10 +25,13 @@ const HASHED_BYTES_MAX = 1024;
 /** Approximate number of key-value entries that are hashed. No turn runs during hashing, so the others contribute only their count and size. */
 const HASHED_VALUES = 2048;
 
-export function digestOf(state: PartitionState): StateDigest {
+/** `sleepersUpTo` is the owner's `Sleepers.newestSeq`. Actors whose newest message is not later are left out. */
+export function digestOf(state: PartitionState, sleepersUpTo = -1): StateDigest {
+  const covered = [...state.actors].filter(
+    ({ agent, newestSeq }) => !agent.isEphemeral && newestSeq > sleepersUpTo,
+  );
   let [actors, mailboxes, values, valueCount] = [0, 0, 0, 0];
-  for (const actor of state.actors) {
-    if (actor.agent.isEphemeral) continue;
+  for (const actor of covered) {
     const { hash, inbox, answers } = actor;
     actors = (actors + actorHash(actor)) | 0;
     values = (values + mix(mix(hash, actor.state.size), actor.stateBytes)) | 0;
@@ -39,12 +43,15 @@ export function digestOf(state: PartitionState): StateDigest {
   return {
     positions: positionsHash(state),
     agents: sum(state.agents.values(), agentHash),
-    actors,
+    actors: sleepersUpTo < 0 ? actors : mix(actors, sum(state.agents.values(), totalsHash)),
     mailboxes: mix(
       mailboxes,
       sum(orphans, ({ message, code }) => ordered(textHash(code), [message])),
     ),
-    values: mix(values, sampledValuesHash(state, Math.ceil((valueCount + 1) / HASHED_VALUES))),
+    values: mix(
+      values,
+      sampledValuesHash(state, covered, Math.ceil((valueCount + 1) / HASHED_VALUES)),
+    ),
     deadLetters: sum(state.deadLetters.values(), ({ seq, logPosition, attempts, code }) =>
       mix(mix(mix(textHash(code), seq), logPosition), attempts),
     ),
@@ -52,10 +59,10 @@ export function digestOf(state: PartitionState): StateDigest {
 }
 
 /** Hashes the key-value state of one in `step` actors. The sample depends on `lastSeq`, so successive digests cover different actors. */
-function sampledValuesHash(state: PartitionState, step: number): number {
-  return sum(state.actors, ({ agent, hash, state: values }) => {
+function sampledValuesHash(state: PartitionState, actors: Actor[], step: number): number {
+  return sum(actors, ({ hash, state: values }) => {
     const isSampled = (mix(hash, state.lastSeq) >>> 0) % step === 0;
-    if (!isSampled || agent.isEphemeral) return 0;
+    if (!isSampled) return 0;
     return sum(values, ([key, value]) => bytesHash(mix(hash, textHash(key)), value));
   });
 }
@@ -91,6 +98,10 @@ function agentHash(share: AgentShare): number {
       numbersHash([textHash(name), doneMs, Number(isPaused)]),
     ),
   ]);
+}
+
+function totalsHash({ name, isEphemeral, actorCount, pendingBytes }: AgentShare): number {
+  return isEphemeral ? 0 : numbersHash([textHash(name), actorCount, pendingBytes]);
 }
 
 /** Allocates no memory if the actor has no open handlers, asks or timers. */

@@ -8,6 +8,7 @@
  *    when the first one is durable.
  * 2. Entries that find no space wait in order. Messages from other partitions wait in a separate queue and get only a
  *    share of each frame, so that many such messages delay neither clients nor turns.
+ *    An entry that waits for a sleeping actor holds up its queue in the same way.
  * 3. Actions passed to `afterCommit` run when all earlier changes are durable.
  */
 import type { PendingAsk } from "../state/actor.ts";
@@ -62,7 +63,11 @@ const RELAYED_SHARE = 0.5;
 interface WaitingEntry {
   readonly bytes: number;
   readonly write: () => void;
+  readonly isReady: IsReady | undefined;
 }
+
+/** Returns false while an entry waits until sleeping actors are read, and begins to read them. Asked again right before the entry is written. */
+type IsReady = () => boolean;
 
 export class FramePipeline {
   /** Epoch in which this node owns the partition. */
@@ -84,6 +89,7 @@ export class FramePipeline {
   private readonly frameBytesMax: number;
   private lastCrc: number;
   private epochSealed = false;
+  private sealedChangeNo = 0;
   /** Number of the newest frame that references a checkpoint. This can be the open frame. */
   private checkpointFrameNo: number;
   /**
@@ -120,6 +126,18 @@ export class FramePipeline {
     return this.writer.isEmpty ? this.frameNo - 1 : this.frameNo;
   }
 
+  /** Number of the newest frame with an entry that changes the state, or 0 if this owner has written none. */
+  get changedFrameNo(): number {
+    return this.openFrame.hasChanges ? this.frameNo : this.sealedChangeNo;
+  }
+
+  /** Calls `write`, whose entries change no state, and so make no checkpoint necessary. */
+  writeNeutral(write: () => void): void {
+    const { freeBytes } = this.writer;
+    write();
+    this.openFrame.neutralBytes += freeBytes - this.writer.freeBytes;
+  }
+
   /** Whether the open frame references a checkpoint. */
   get referencesCheckpoint(): boolean {
     return this.checkpointFrameNo === this.frameNo;
@@ -144,10 +162,10 @@ export class FramePipeline {
    * Calls `write` when the open frame has space for `bytes` more bytes, which can be at once. `write` then writes an
    * entry of at most this size.
    */
-  whenSpace(bytes: number, write: () => void): void {
+  whenSpace(bytes: number, write: () => void, isReady?: IsReady): void {
     invariant(bytes <= FRAME_BYTES_MAX - FRAME_HEADER_BYTES, "an entry fits the largest frame");
-    if (this.hasSpace(bytes)) write();
-    else this.waiting.push({ bytes, write });
+    if (isReady?.() !== false && this.hasSpace(bytes)) write();
+    else this.waiting.push({ bytes, write, isReady });
   }
 
   /** Whether a message of this size from another partition can be written now. */
@@ -156,9 +174,9 @@ export class FramePipeline {
   }
 
   /** Calls `write` when the open frame has space for a message of this size from another partition. */
-  whenRelayedSpace(bytes: number, write: () => void): void {
-    if (this.hasRelayedSpace(bytes)) write();
-    else this.waitingRelayed.push({ bytes, write });
+  whenRelayedSpace(bytes: number, write: () => void, isReady: IsReady): void {
+    if (isReady() && this.hasRelayedSpace(bytes)) write();
+    else this.waitingRelayed.push({ bytes, write, isReady });
   }
 
   private fitsRelayed(bytes: number): boolean {
@@ -186,21 +204,15 @@ export class FramePipeline {
   /**
    * Writes an entry that references a checkpoint, and calls `durable` when the entry is durable. The checkpoint's blob
    * must already be durable. `before` may write one small entry, which goes into the same frame, because a full log still accepts that frame.
-   * `isAlone` says that the frame has no entries besides that entry and the checkpoint's.
    */
-  checkpoint(
-    checkpoint: CheckpointFields,
-    before: () => void,
-    durable: (isAlone: boolean) => void,
-  ): void {
+  checkpoint(checkpoint: CheckpointFields, before: () => void, durable: () => void): void {
     this.whenSpace(SMALL_ENTRY_BYTES + CHECKPOINT_ENTRY_BYTES, () => {
-      const { writer } = this;
-      const isFirst = writer.isEmpty;
-      before();
-      writer.checkpoint(checkpoint);
+      this.writeNeutral(() => {
+        before();
+        this.writer.checkpoint(checkpoint);
+      });
       this.checkpointFrameNo = this.frameNo;
-      const { freeBytes } = writer;
-      this.openFrame.afterCommit.push(() => durable(isFirst && writer.freeBytes === freeBytes));
+      this.openFrame.afterCommit.push(durable);
     });
   }
 
@@ -237,6 +249,7 @@ export class FramePipeline {
   private sealOpenFrame(flags: number, expectedSequence: number | null): SealedFrame {
     const { id: partition, incarnation } = this.identity;
     const { epoch, frameNo, lastCrc: previousCrc } = this;
+    this.sealedChangeNo = this.changedFrameNo;
     const { frame, payloadCrc } = this.writer.seal({
       flags,
       partition,
@@ -278,7 +291,7 @@ export class FramePipeline {
   }
 
   afterCommit(action: () => void): void {
-    if (!this.writer.isEmpty || this.hasWaiting) this.openFrame.afterCommit.push(action);
+    if (!this.writer.isEmpty) this.openFrame.afterCommit.push(action);
     else if (this.inFlight.length > 0) this.inFlight.at(-1)!.afterCommit.push(action);
     else action();
   }
@@ -289,18 +302,19 @@ export class FramePipeline {
    * use `afterCommit`.
    */
   sendResult(result: ClientResult): boolean {
-    if (this.writer.isEmpty && !this.hasWaiting) return false;
+    if (this.writer.isEmpty) return false;
     this.openFrame.results.push(result);
     return true;
   }
 
   /**
-   * Writes waiting entries into the frame that was just opened. The two queues take turns in going first, so that the
+   * Writes waiting entries. Called when a frame was opened, and when sleeping actors were read. The two queues take turns in going first, so that the
    * large entries of both queues find space.
    */
-  private writeWaiting(): void {
+  writeWaiting(): void {
     if (this.frameNo % 2 === 0) this.writeWaitingRelayed();
-    while (this.waiting.length > 0 && this.openFrame.reserve(this.waiting.peek()!.bytes)) {
+    for (let next = this.waiting.peek(); next !== undefined; next = this.waiting.peek()) {
+      if (next.isReady?.() === false || !this.openFrame.reserve(next.bytes)) break;
       this.waiting.shift()!.write();
     }
     if (this.frameNo % 2 !== 0) this.writeWaitingRelayed();
@@ -308,7 +322,8 @@ export class FramePipeline {
 
   private writeWaitingRelayed(): void {
     const { waitingRelayed } = this;
-    while (waitingRelayed.length > 0 && this.fitsRelayed(waitingRelayed.peek()!.bytes)) {
+    for (let next = waitingRelayed.peek(); next !== undefined; next = waitingRelayed.peek()) {
+      if (!next.isReady!() || !this.fitsRelayed(next.bytes)) break;
       waitingRelayed.shift()!.write();
     }
   }

@@ -39,6 +39,8 @@ export class OpenFrame {
   accepted = new Map<number, number>();
   /** Total size of the messages from other partitions in this frame. */
   relayedBytes = 0;
+  /** Size of the entries that change no state. */
+  neutralBytes = 0;
   hasEvents = false;
   /** Bytes that the agents' turns have written to this frame. */
   written: Written[] = [];
@@ -47,6 +49,11 @@ export class OpenFrame {
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
     this.writer = new FrameWriter(bytesMax);
+  }
+
+  get hasChanges(): boolean {
+    const { entriesBytesMax, freeBytes } = this.writer;
+    return entriesBytesMax - freeBytes > this.neutralBytes;
   }
 
   /**
@@ -73,6 +80,7 @@ export class OpenFrame {
     // Allocates a new map instead of calling `clear()`: V8 puts a cleared map's new table into the old generation, where only a full GC frees it.
     this.accepted = new Map();
     this.relayedBytes = 0;
+    this.neutralBytes = 0;
     this.hasEvents = false;
     this.written = [];
   }

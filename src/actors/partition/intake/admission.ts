@@ -3,7 +3,7 @@ import { type ErrorCode, ERRORS } from "../../../base/errors.ts";
 import { plainAddress } from "../../message/address.ts";
 import { FLAG_REPLY, FLAG_WANTS_REPLY } from "../../message/envelope-codes.ts";
 import { envelopeFlags, envelopeParts, receiverOf } from "../../message/envelope.ts";
-import { receiverAt } from "../mail/over-quota.ts";
+import { damageAt, receiverAt } from "../mail/over-quota.ts";
 import type { AgentShare } from "../state/agent-share.ts";
 import { unavailabilityOf } from "../state/availability.ts";
 import { type ClientMessage, UNKNOWN_DIGEST } from "../state/client-message.ts";
@@ -52,6 +52,8 @@ export function refusalOf(
   envelope: Buffer,
   isRemembered: boolean,
 ): Refusal | undefined {
+  const damage = damageAt(processor.state, envelope, 0);
+  if (damage !== undefined) return { code: "ACTOR_UNREADABLE", reason: damage.message };
   const notAwaited = eventRefusalOf(processor, envelope);
   if (notAwaited !== undefined) return notAwaited;
   const { state } = processor;

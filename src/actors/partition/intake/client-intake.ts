@@ -110,8 +110,14 @@ export class ClientIntake {
     this.decide({ requestId, envelope, message, isLookup, isImpatient, ticket, waitsUntilMs });
   }
 
-  /** Answers the request at once if it is a repeat or must be refused. Otherwise, accepts its message. */
   private decide(request: Request): void {
+    const { waker } = this.processor;
+    if (!waker.hasWaiting && waker.knowsReceiver(request.envelope, 0)) this.decideAwake(request);
+    else waker.whenKnown(receiverOf(request.envelope), () => this.decideAwake(request));
+  }
+
+  /** Answers the request at once if it is a repeat or must be refused. Otherwise, accepts its message. */
+  private decideAwake(request: Request): void {
     const { message, envelope, requestId } = request;
     if (this.answerNumberedRepeat(request)) return;
     if (message !== undefined) {
@@ -136,7 +142,7 @@ export class ClientIntake {
 
   private admitWhenSpace(request: Request): void {
     const { message, envelope } = request;
-    const { frames } = this.processor;
+    const { frames, waker } = this.processor;
     const bytes = ACCEPTED_OVERHEAD_BYTES + envelope.length;
     if (frames.hasSpace(bytes)) {
       this.admit(request);
@@ -145,14 +151,15 @@ export class ClientIntake {
     const repeats: Request[] = [];
     if (message !== undefined) this.waitingRepeats.set(message.key, repeats);
     this.waitingForSpace++;
-    frames.whenSpace(bytes, () => {
+    const write = (): void => {
       if (message !== undefined) this.waitingRepeats.delete(message.key);
       // Checks the message again, because other messages may have filled the mailbox while this message waited for
       // space.
       if (!this.answerNumberedRepeat(request)) this.admitAfterAll(request);
       if (--this.waitingForSpace === 0) this.refusedReceivers.clear();
       for (const repeat of repeats) this.decide(repeat);
-    });
+    };
+    frames.whenSpace(bytes, write, () => waker.knowsReceiver(envelope, 0));
   }
 
   private admitAfterAll(request: Request): void {

@@ -19,7 +19,8 @@ import { isStuckReceiver, Stalls } from "./stalls.ts";
 import type { StallLimits, StreamOffset } from "../../contract/ingress.ts";
 import { type ClientMessage, clientMessageOf, isErased } from "../state/client-message.ts";
 import { isMailboxCode } from "../state/quota-use.ts";
-import { CONTROL_OVERHEAD_BYTES, type PartitionProcessor } from "../processor.ts";
+import type { PartitionProcessor } from "../processor.ts";
+import { CONTROL_OVERHEAD_BYTES } from "../write-control.ts";
 
 export interface StreamedMessage extends StreamOffset {
   /** Whether the client chose the message's id. A repeat of the message is then not accepted again. */
@@ -46,6 +47,7 @@ const WITHOUT_ID: Comparison = { isRepeat: false };
 /** The waiting messages of one receiver. A message has a `key` if it is listed in `waitingIds`. */
 type Lane = Queue<StreamedMessage & { readonly key?: string }>;
 
+/** `no space` also stands for a receiver that is still being read. */
 type Outcome = "taken" | "waits" | "no space";
 
 /**
@@ -112,6 +114,8 @@ export class StreamIntake {
     if (message.n > this.newest) {
       this.newest = message.n;
       this.arrived.push(message);
+      // Begins to read the receiver now, so that the messages don't wait for their receivers one after another.
+      this.isReceiverKnown(message);
     } else if (this.processor.state.stream.isDone(message.n)) {
       // A NATS consumer that serves several partitions starts at the oldest message that any of them needs, so it may redeliver settled ones.
       this.settled.push(message.n);
@@ -156,9 +160,14 @@ export class StreamIntake {
     // If the message is too large for any frame, the space of an empty frame is enough, because the message will be
     // refused.
     if (next !== undefined) {
-      return frames.hasSpace(Math.min(spaceFor(next), frames.writer.entriesBytesMax));
+      const bytes = Math.min(spaceFor(next), frames.writer.entriesBytesMax);
+      return frames.hasSpace(bytes) && this.isReceiverKnown(next);
     }
     return this.settled.length > 0 && frames.hasSpace(NOTE_BYTES);
+  }
+
+  private isReceiverKnown({ envelope }: StreamedMessage): boolean {
+    return envelope === undefined || this.processor.waker.knowsReceiver(envelope, 0);
   }
 
   /** Time in milliseconds until the waiting messages are tried again. Infinity if no message waits. */
@@ -263,7 +272,7 @@ export class StreamIntake {
     const envelope = message.envelope!;
     const { processor } = this;
     const { state, frames, mail } = processor;
-    if (!frames.hasSpace(NOTE_BYTES)) return "no space";
+    if (!frames.hasSpace(NOTE_BYTES) || !this.isReceiverKnown(message)) return "no space";
     const { known, reuse, isRepeat } = this.compare(message);
     if (isRepeat || processor.oldWork.isForDeleted(envelope)) return this.pass(n);
     const refusal = reuse ?? refusalOf(processor, envelope, chosenId);

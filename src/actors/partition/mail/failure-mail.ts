@@ -5,7 +5,7 @@
  * sender gets a failure.
  */
 import { SOURCE_SYSTEM } from "../../../storage/frame-codec.ts";
-import { agentOf, namespaceOf } from "../../message/address.ts";
+import { agentOf, hashAddressText, namespaceOf } from "../../message/address.ts";
 import {
   FLAG_CLIENT,
   FLAG_FAILURE,
@@ -19,6 +19,7 @@ import {
   findExtension,
   receiverHash,
   receiverOf,
+  senderOf,
 } from "../../message/envelope.ts";
 import { messageIdOf } from "../../message/message-id.ts";
 import { FAILURE_HEADER } from "../../message/http-parts.ts";
@@ -150,8 +151,12 @@ export class FailureMail {
     if ((root.flags & FLAG_WANTS_REPLY) === 0 || (root.flags & FLAG_CLIENT) !== 0) return;
     const { state, frames } = this;
     const correlation = root.envelope.readBigUInt64LE(AT_CORRELATION);
-    // Reserves space for the reason, two addresses and `inReplyTo`. The last is copied from the ask's envelope, and can be long.
-    frames.whenSpace(2 * SMALL_ENTRY_BYTES + envelopeParts(root.envelope, 0).content, () => {
+    const { waker } = this.host;
+    const asker = senderOf(root.envelope, 0);
+    const isHere = state.destinationOf(hashAddressText(asker)) === state.id;
+    const write = (): void => {
+      // The entry has no flags that could record the damage. The ask ends at its deadline instead.
+      if (isHere && waker.damageOf(asker) !== undefined) return;
       const sendNo = state.nextSendNo++;
       const fields = answerFields(state, sendNo, sender, root);
       // The reason for a suspension or quarantine comes from an operator or from another sender's message, so other namespaces get a generic text.
@@ -171,7 +176,10 @@ export class FailureMail {
       const { bytes } = frames.writer;
       this.mail.routeLogged(bytes, at, length, receiverHash(bytes, at));
       this.disposeUndelivered();
-    });
+    };
+    // Reserves space for the reason, two addresses and `inReplyTo`. The last is copied from the ask's envelope, and can be long.
+    const need = 2 * SMALL_ENTRY_BYTES + envelopeParts(root.envelope, 0).content;
+    frames.whenSpace(need, write, () => !isHere || waker.knows(asker));
   }
 }
 
@@ -206,6 +214,7 @@ const WHY = {
   ACTOR_QUOTA_EXCEEDED: "the quota actorsMax of the agent or its namespace allows no further actor",
   STORAGE_QUOTA_EXCEEDED:
     "the quota storedBytesMax of the agent or its namespace allows no further actor",
+  ACTOR_UNREADABLE: "the record of the sleeping actor is missing or damaged",
   AGENT_SUSPENDED: "the agent is suspended",
   ACTOR_QUARANTINED: "the actor is quarantined",
 } as const;

@@ -13,16 +13,17 @@ import {
 } from "../../../storage/frame-codec.ts";
 import { EFFECT_AT_FLAGS, EFFECT_UNNUMBERED } from "../../message/effects.ts";
 import { FLAG_CANCEL, FLAG_FAILURE, FLAG_REPLY } from "../../message/envelope-codes.ts";
-import { encodeEnvelope, envelopeFlags } from "../../message/envelope.ts";
+import { encodeEnvelope, envelopeFlags, envelopeParts } from "../../message/envelope.ts";
 import type { AfterRestore } from "../../message/old-work.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
+import type { Waker } from "../sleep/waker.ts";
 import type { Actor, PendingAsk } from "../state/actor.ts";
 import type { PartitionClock } from "../state/partition-clock.ts";
 import type { Delivery, PartitionState } from "../state/partition-state.ts";
 import type { Moment } from "../state/pending-message.ts";
 import { FailureMail } from "./failure-mail.ts";
 import { HttpMail } from "./http-mail.ts";
-import { overQuotaCode, overQuotaFlag } from "./over-quota.ts";
+import { damageAt, loggedRefusal, refusalFlags } from "./over-quota.ts";
 import { RelayedMail } from "./relayed-mail.ts";
 
 export interface MailPorts {
@@ -52,6 +53,7 @@ export interface MailHost {
   readonly state: PartitionState;
   readonly frames: FramePipeline;
   readonly clock: PartitionClock;
+  readonly waker: Waker;
   readonly turns: { wake(actor: Actor): void };
   readonly ports: MailPorts;
 }
@@ -81,7 +83,7 @@ export class Mail {
 
   /**
    * Writes an entry that accepts the message, and puts the message into its receiver's mailbox. The caller has checked
-   * that the open frame has space.
+   * that the open frame has space, and that the waker knows the receiver.
    */
   accept(
     kind: number,
@@ -93,16 +95,16 @@ export class Mail {
   ): void {
     const { state, frames } = this;
     const isLate = this.isLateAnswer(bytes, offset);
-    // Messages from other partitions and from ephemeral actors have not passed the intake, so the quotas for new actors are checked here.
+    // Messages from other partitions and from ephemeral actors have not passed the intake, so their refusals are decided here.
     const isChecked = kind !== SOURCE_PARTITION && kind !== SOURCE_EPHEMERAL;
     const flags =
-      kind | (isLate ? ACCEPTED_DISCARDED : isChecked ? 0 : overQuotaFlag(state, bytes, offset));
+      kind | (isLate ? ACCEPTED_DISCARDED : isChecked ? 0 : refusalFlags(state, bytes, offset));
     const { writer } = frames;
     const at = writer.accepted(flags, source, this.incarnation, n, bytes, offset, length);
     if (kind === SOURCE_PARTITION) state.advanceCursor(source, n);
     if (isLate) return;
     this.delivered(
-      state.deliver(writer.bytes, at, length, frames.position(at), false, overQuotaCode(flags)),
+      state.deliver(writer.bytes, at, length, frames.position(at), false, loggedRefusal(flags)),
     );
     this.failures.disposeUndelivered();
   }
@@ -132,14 +134,7 @@ export class Mail {
     if (this.ports.isForEphemeral(envelope, 0)) {
       this.acceptUnlogged(envelope, 0, length);
     } else
-      this.accept(
-        SOURCE_CLIENT | overQuotaFlag(this.state, envelope, 0),
-        0,
-        0,
-        envelope,
-        0,
-        length,
-      );
+      this.accept(SOURCE_CLIENT | refusalFlags(this.state, envelope, 0), 0, 0, envelope, 0, length);
   }
 
   /**
@@ -177,21 +172,31 @@ export class Mail {
 
   private isLateAnswer(bytes: Buffer, offset: number): boolean {
     if ((envelopeFlags(bytes, offset) & (FLAG_REPLY | FLAG_FAILURE)) === 0) return false;
-    return this.state.awaited(bytes, offset) === undefined;
+    const { state } = this;
+    if (state.awaited(bytes, offset) !== undefined || damageAt(state, bytes, offset)) return false;
+    const { receiver, extensions } = envelopeParts(bytes, offset);
+    const address = bytes.toString("latin1", receiver, extensions);
+    if (state.actorByAddress(address) === undefined) state.assertAbsent(address);
+    return true;
   }
 
   /** Accepts a message from or to an ephemeral actor. Keeps a reference to `bytes`. */
   acceptUnlogged(bytes: Buffer, offset: number, length: number): void {
-    if (!this.ports.isForEphemeral(bytes, offset)) {
+    // A receiver may still sleep if its agent is about to become ephemeral.
+    if (
+      !this.ports.isForEphemeral(bytes, offset) ||
+      !this.host.waker.knowsReceiver(bytes, offset)
+    ) {
       const need = ACCEPTED_OVERHEAD_BYTES + length;
-      this.frames.whenRelayedSpace(need, () => {
+      const write = (): void => {
         this.accept(SOURCE_EPHEMERAL, 0, 0, bytes, offset, length);
         this.frames.openFrame.relayedBytes += need;
-      });
+      };
+      this.frames.whenRelayedSpace(need, write, () => this.host.waker.mayRelay(bytes, offset));
       return;
     }
-    const overQuota = overQuotaCode(overQuotaFlag(this.state, bytes, offset));
-    const delivery = this.state.deliver(bytes, offset, length, -1, false, overQuota);
+    const refusal = loggedRefusal(refusalFlags(this.state, bytes, offset));
+    const delivery = this.state.deliver(bytes, offset, length, -1, false, refusal);
     this.delivered(delivery);
     if (delivery.kind === "undeliverable") this.failures.refuse(delivery);
   }
@@ -229,7 +234,7 @@ export class Mail {
         this.frames.openFrame.outbound.push({ destination, n: 0, offset, length });
       } else {
         const isHere = this.state.destinationOf(hash) === this.state.id;
-        const flag = isHere ? overQuotaFlag(this.state, bytes, offset) : 0;
+        const flag = isHere ? refusalFlags(this.state, bytes, offset) : 0;
         bytes[entry + EFFECT_AT_FLAGS] = flag;
         this.routeLogged(bytes, offset, length, hash, flag);
       }
@@ -256,7 +261,7 @@ export class Mail {
     const destination = state.destinationOf(hash);
     const position = frames.position(offset);
     if (destination === state.id) {
-      this.delivered(state.deliver(bytes, offset, length, position, false, overQuotaCode(flags)));
+      this.delivered(state.deliver(bytes, offset, length, position, false, loggedRefusal(flags)));
     } else {
       const n = state.outbox(destination).add(position, length);
       frames.openFrame.outbound.push({ destination, n, offset, length });

@@ -1,17 +1,22 @@
 /**
- * Refuses messages from agents and schedules if creating their receiver would exceed a quota. The use of a quota is not logged, so
+ * Refuses messages from agents and schedules if creating their receiver would exceed a quota, or if the receiver can't be read. Neither is logged, so
  * the entry of such a message gets a flag, from which recovery learns the decision.
  */
 import { supports } from "../../../base/cluster-version.ts";
-import { ACCEPTED_OVER_ACTORS, ACCEPTED_OVER_STORAGE } from "../../../storage/frame-codec.ts";
+import {
+  ACCEPTED_OVER_ACTORS,
+  ACCEPTED_OVER_STORAGE,
+  ACCEPTED_UNREADABLE,
+} from "../../../storage/frame-codec.ts";
 import { agentOf } from "../../message/address.ts";
 import { envelopeParts, receiverHash } from "../../message/envelope.ts";
-import type { PartitionState } from "../state/partition-state.ts";
+import type { LoggedRefusal, PartitionState } from "../state/partition-state.ts";
 import { growthRefusal, newActorRefusal } from "../state/quota-use.ts";
-import type { QuotaCode, QuotaRefusal } from "../state/quota-use.ts";
+import type { QuotaRefusal } from "../state/quota-use.ts";
 
-/** Returns the flag that records a quota's refusal in the message's log entry or effect, or 0 if no quota refuses the message. */
-export function overQuotaFlag(state: PartitionState, bytes: Buffer, offset: number): number {
+/** Returns the flags that record a refusal in the message's log entry or effect, or 0 if the message is not refused. */
+export function refusalFlags(state: PartitionState, bytes: Buffer, offset: number): number {
+  if (damageAt(state, bytes, offset) !== undefined) return ACCEPTED_UNREADABLE;
   const isLimited = state.local.limitsNewActors || state.local.sizeRefusal !== undefined;
   if (!isLimited || !supports(state.clusterVersion, "quotas")) return 0;
   const { actor, share } = receiverAt(state, bytes, offset);
@@ -21,7 +26,8 @@ export function overQuotaFlag(state: PartitionState, bytes: Buffer, offset: numb
 }
 
 /** Returns the refusal that the flags of an entry or an effect record. */
-export function overQuotaCode(flags: number): QuotaCode | undefined {
+export function loggedRefusal(flags: number): LoggedRefusal | undefined {
+  if ((flags & ACCEPTED_UNREADABLE) === ACCEPTED_UNREADABLE) return "ACTOR_UNREADABLE";
   if ((flags & ACCEPTED_OVER_ACTORS) !== 0) return "ACTOR_QUOTA_EXCEEDED";
   return (flags & ACCEPTED_OVER_STORAGE) !== 0 ? "STORAGE_QUOTA_EXCEEDED" : undefined;
 }
@@ -32,6 +38,17 @@ export function retryRefusal(state: PartitionState, envelope: Buffer): QuotaRefu
   return (
     share && (actor === undefined ? newActorRefusal(share, state) : growthRefusal(share, state))
   );
+}
+
+/** Returns the damage if the message's receiver sleeps, or may sleep, and can't be read. */
+export function damageAt(
+  { local }: PartitionState,
+  bytes: Buffer,
+  offset: number,
+): Error | undefined {
+  if (local.lookUps?.hasDamage !== true) return undefined;
+  const { receiver, extensions } = envelopeParts(bytes, offset);
+  return local.lookUps.damageOf(bytes.toString("latin1", receiver, extensions));
 }
 
 /** Returns the receiver of a message if it exists, and its agent if that is deployed. */

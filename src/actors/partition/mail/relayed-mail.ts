@@ -11,15 +11,17 @@ import type { PartitionState } from "../state/partition-state.ts";
 import type { Mail, MailHost } from "./mail.ts";
 
 export class RelayedMail {
+  private readonly host: MailHost;
   private readonly state: PartitionState;
   private readonly frames: FramePipeline;
   private readonly mail: Mail;
   /** Number of the newest message taken from each partition. Unlike `state.cursors`, it includes messages that wait for space in a frame. */
   private readonly cursors = new Map<number, number>();
 
-  constructor({ state, frames }: MailHost, mail: Mail) {
-    this.state = state;
-    this.frames = frames;
+  constructor(host: MailHost, mail: Mail) {
+    this.host = host;
+    this.state = host.state;
+    this.frames = host.frames;
     this.mail = mail;
   }
 
@@ -47,13 +49,13 @@ export class RelayedMail {
     if (n > cursor + 1) return "behind";
     this.cursors.set(source, n);
     const need = ACCEPTED_OVERHEAD_BYTES + length;
-    if (this.frames.hasRelayedSpace(need)) {
+    const { waker } = this.host;
+    if (this.frames.hasRelayedSpace(need) && waker.mayRelay(bytes, offset)) {
       this.write(source, n, bytes, offset, length);
     } else {
       const copy = copyOf(bytes, offset, length);
-      this.frames.whenRelayedSpace(need, () => {
-        this.write(source, n, copy, 0, length);
-      });
+      const write = (): void => this.write(source, n, copy, 0, length);
+      this.frames.whenRelayedSpace(need, write, () => waker.mayRelay(copy, 0));
     }
     return "taken";
   }

@@ -28,6 +28,9 @@ import {
 /** `rootSeq` for a copied timer that belonged to a handler. The original `rootSeq` could match an unrelated, later handler in another partition. */
 const ENDED_HANDLER = -1;
 
+/** Time that a revert may take to build its copy. */
+const PREPARED_MS = 600_000;
+
 /** The present state of an actor that is about to be replaced. If the actor does not exist, `turns` is 0. */
 export interface ReplacedActor {
   readonly exists: boolean;
@@ -89,6 +92,7 @@ export class Replacements {
   /** Turn of each actor's newest replacement in this epoch. */
   readonly #newest = new WeakMap<Actor, number>();
   readonly #serials = new WeakMap<Actor, number>();
+  readonly #describedAtMs = new WeakMap<Actor, number>();
   #lastSerial = 0;
 
   constructor(host: PartitionProcessor) {
@@ -100,10 +104,21 @@ export class Replacements {
     const host = this.#host;
     const answer = (outcome: ReplaceOutcome): void => host.frames.afterCommit(() => done(outcome));
     host.enable("revertsAndForks");
+    const isReady = (): boolean => host.waker.knows(query.address);
     // Queues twice: an entry that is waiting for space may queue a follow-up entry about the same message, which must also come before the parts.
-    host.frames.whenSpace(0, () => host.frames.whenSpace(0, () => this.#write(query, answer)));
+    host.frames.whenSpace(0, () =>
+      host.frames.whenSpace(0, () => this.#write(query, answer), isReady),
+    );
   }
 
+  /** Whether a revert may be on its way to the actor. The actor must then stay awake, or it would lose its serial. */
+  isPrepared(actor: Actor): boolean {
+    return (
+      (this.#describedAtMs.get(actor) ?? -Infinity) + PREPARED_MS > this.#host.clock.elapsedMs()
+    );
+  }
+
+  /** Called when the waker knows the address. */
   describe(address: string): ReplacedActor | undefined {
     const { state, frames } = this.#host;
     const actor = state.actorByAddress(address);
@@ -125,11 +140,13 @@ export class Replacements {
   }
 
   #serialOf(actor: Actor): number {
+    this.#describedAtMs.set(actor, this.#host.clock.elapsedMs());
     if (!this.#serials.has(actor)) this.#serials.set(actor, ++this.#lastSerial);
     return this.#serials.get(actor)!;
   }
 
   #isAsSeen({ address, seen, allowsNewTurns, origin, copy }: ReplaceRequest): boolean {
+    if (this.#host.waker.damageOf(address) !== undefined) return false;
     const now = this.describe(address);
     if (now === undefined || now.exists !== (origin.kind === "revert")) return false;
     // Rejects another epoch too: serials are not stored, so a new owner can't tell whether the actor was deleted and created again.
@@ -151,7 +168,7 @@ export class Replacements {
   }
 
   #write(request: ReplaceRequest, answer: (outcome: ReplaceOutcome) => void): void {
-    const { frames, clock, ports } = this.#host;
+    const { frames, clock, ports, waker } = this.#host;
     const refusal = this.#isAsSeen(request) && this.#refusal(request);
     if (refusal !== undefined) {
       answer(refusal === false ? { kind: "changed" } : { kind: "refused", ...refusal });
@@ -170,7 +187,7 @@ export class Replacements {
       const part = bytes.subarray(offset, offset + partBytes);
       const bytesLeft = bytes.length - offset - part.length;
       const fields: UpgradeFields = { ...common, offset, bytesLeft, isReplacement: true };
-      frames.whenSpace(overhead + part.length, () => {
+      const write = (): void => {
         // Checks again before the last part, because a control entry, or a message that creates the actor, may have been written meanwhile.
         if (bytesLeft === 0 && !this.#isAsSeen(request)) {
           answer({ kind: "changed" });
@@ -180,7 +197,8 @@ export class Replacements {
         const [turn, message] = [frames.position(written.entry), frames.position(written.state)];
         parts.push({ turn, message, messageBytes: part.length });
         if (bytesLeft === 0) answer(this.#finish(request, replacement, common.nowMs, parts));
-      });
+      };
+      frames.whenSpace(overhead + part.length, write, () => waker.knows(request.address));
     }
   }
 

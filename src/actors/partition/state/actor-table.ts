@@ -19,6 +19,7 @@ export class ActorTable {
     while (actor !== undefined && !actor.hasAddress(bytes, offset, offset + length)) {
       actor = actor.nextSameHash;
     }
+    if (actor !== undefined) actor.isUsed = true;
     return actor;
   }
 

@@ -2,7 +2,12 @@
 import { copyOf, ownCopyOf } from "../../../base/bytes.ts";
 import { type AgentRevision, passesTimers } from "../../agent/agent-revision.ts";
 import type { AgentShare } from "./agent-share.ts";
-import { FLAG_CANCEL, FLAG_TIMER, SLEEP_TIMER_ID_MIN } from "../../message/envelope-codes.ts";
+import {
+  FLAG_CANCEL,
+  FLAG_TIMER,
+  FLAG_WANTS_REPLY,
+  SLEEP_TIMER_ID_MIN,
+} from "../../message/envelope-codes.ts";
 import { envelopeParts } from "../../message/envelope.ts";
 import type { ImageRef } from "./image-packs.ts";
 import { MessageQueue } from "./message-queue.ts";
@@ -221,6 +226,12 @@ export class Actor {
    */
   unwritten = 0;
   turnsTotal = 0;
+  /** Time of the newest turn on the agents' clock. Before the first turn, about the time of the actor's creation. */
+  activeMs = 0;
+  /** `seq` of the newest message that has entered the mailbox, from cluster version 9 on. */
+  newestSeq = 0;
+  /** Set whenever the actor is looked up or gets work. A batch of sleepers clears it, to learn whether its stored record is still true. */
+  isUsed = false;
   flags: ActorFlags | undefined = undefined;
 
   readonly state = new Map<string, Buffer>();
@@ -403,6 +414,14 @@ export class Actor {
     return false;
   }
 
+  /** Whether a promise waits for an ask or a sleep, which no other version could settle. */
+  get hasWaitingPromises(): boolean {
+    if (!this.hasPromises) return false;
+    const isSleep = ({ id, rootSeq }: PendingTimer): boolean =>
+      rootSeq !== 0 && this.needsTimer(id, rootSeq);
+    return this.asks.size > 0 || this.timers.values().some(isSleep);
+  }
+
   /** Like `isBusy`, but also true while `blockingTimers` delay the upgrade. `blockingTimers` is not logged, so no logged state may depend on this. */
   get delaysUpgrade(): boolean {
     const { blockingTimers: blocking } = this;
@@ -534,4 +553,11 @@ export function isHandlingTick(
 /** Returns the due time for a copy of a timer. If a tick is being handled, the copy repeats it at once, unless the interval is infinite and never ticks. */
 export function dueMsOfCopy(timer: Pick<PendingTimer, "dueMs" | "everyMs">): number {
   return isHandlingTick(timer) && timer.everyMs !== Infinity ? 0 : timer.dueMs;
+}
+
+/** Returns the messages to which the actor may still reply: those of its open handlers, and the asks in its inbox. */
+export function unrepliedOf({ handlers, inbox }: Actor): RootMessage[] {
+  const open = [...handlers.values()].filter(({ replied }) => !replied);
+  const asks = [...inbox].filter(({ flags }) => (flags & FLAG_WANTS_REPLY) !== 0);
+  return [...open.map(({ root }) => root), ...asks.map(rootOf)];
 }

@@ -1,6 +1,7 @@
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import { isInCanary } from "../../agent/canary.ts";
 import { agentOf, namespaceOf } from "../../message/address.ts";
+import type { AgentSleepers, Deployment } from "./agent-sleepers.ts";
 import type { TurnMetrics } from "./turn-metrics.ts";
 import type { TurnPeaks } from "./turn-peaks.ts";
 import type { Actor } from "./actor.ts";
@@ -85,7 +86,12 @@ export class AgentShare {
   suspended: string | undefined = undefined;
   /** Undefined unless the agent has, or had, flags with variants. */
   flags: AgentFlags | undefined = undefined;
+  /** The actors that are awake. */
   readonly actors = new Set<Actor>();
+  /** Undefined until an actor falls asleep. The totals below include the sleepers. */
+  sleepers: AgentSleepers | undefined = undefined;
+  /** Set on the owner while no actor may fall asleep. */
+  keepsAwake = false;
   readonly index = new ActorIndex(this.actors);
   /** Three subsets of `actors`, which `classify` keeps up to date. */
   readonly quarantined = new Set<Actor>();
@@ -117,15 +123,28 @@ export class AgentShare {
     this.revision = revision;
   }
 
+  get actorCount(): number {
+    return this.actors.size + (this.sleepers?.count ?? 0);
+  }
+
+  get deployment(): Deployment {
+    const { revision, canary, restoreAtMs } = this;
+    return { revision, canary, restoreAtMs, resetsMemory: false };
+  }
+
+  take({ revision, canary, restoreAtMs }: Deployment): void {
+    this.revision = revision;
+    this.canary = canary;
+    this.restoreAtMs = restoreAtMs;
+  }
+
   get newest(): AgentRevision {
-    return this.canary?.revision ?? this.revision;
+    return newestOf(this);
   }
 
   /** Returns the revision for an actor that is not pinned. */
   assignedTo({ hash }: Pick<Actor, "hash">): AgentRevision {
-    const { canary } = this;
-    if (canary === undefined) return this.revision;
-    return isInCanary(hash, canary.revision.id, canary.percent) ? canary.revision : this.revision;
+    return assignedBy(this, hash);
   }
 
   /** Returns the counts of a revision, or undefined if no rollout compares it. */
@@ -166,4 +185,15 @@ export class AgentShare {
   get isEphemeral(): boolean {
     return this.revision.manifest.durability === "ephemeral";
   }
+}
+
+type Versions = Pick<AgentShare, "revision" | "canary">;
+
+export function newestOf({ revision, canary }: Versions): AgentRevision {
+  return canary?.revision ?? revision;
+}
+
+export function assignedBy({ revision, canary }: Versions, hash: number): AgentRevision {
+  if (canary === undefined) return revision;
+  return isInCanary(hash, canary.revision.id, canary.percent) ? canary.revision : revision;
 }

@@ -4,6 +4,10 @@ import type { PendingAsk } from "./actor.ts";
 import type { ClientOutcome } from "./client-ids.ts";
 import type { QuotaRefusal } from "./quota-use.ts";
 
+/** Estimated memory of an actor without its data, and of each of its timers, asks, messages and values without their bytes. */
+export const ACTOR_BYTES = 1536;
+export const ITEM_BYTES = 160;
+
 /** Derived from the log entries. Used for status, metrics and checkpoint timing. */
 export class PartitionCounters {
   /** Messages in all mailboxes. */
@@ -13,6 +17,16 @@ export class PartitionCounters {
   turnsFailed = 0;
   /** Length in turns of the longest replay, among the actors that have had a turn since the last checkpoint. */
   longestReplay = 0;
+  /** Estimated memory that actors, values, timers and messages have added. Actors that leave are not subtracted, so only its growth has a meaning. */
+  grownBytes = 0;
+}
+
+/** The part of ../sleep/waker.ts that the state uses. */
+interface LookUps {
+  readonly hasDamage: boolean;
+  isLookedUp(address: string): boolean;
+  damageOf(address: string): Error | undefined;
+  created(address: string): void;
 }
 
 /** Settings that differ between the owner, a standby and a copy that reads history. */
@@ -21,6 +35,8 @@ export class LocalSettings {
   limitsNewActors = false;
   /** Set by the owner while the newest checkpoint is at the size limit `snapshots.checkpointBytesMax`. */
   sizeRefusal: QuotaRefusal | undefined = undefined;
+  /** Set by the owner, which must have looked up each address that has no actor in memory. A recovery trusts the `wake` entries instead. */
+  lookUps: LookUps | undefined = undefined;
   /** False in copies that only read history. Deduplication ids affect no other state, and are slow to rebuild. */
   keepsClientIds = true;
   /** Called when the outcome of a client's ask is known. The owner answers the client when that outcome is durable. */

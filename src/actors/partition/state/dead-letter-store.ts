@@ -132,6 +132,10 @@ export class DeadLetterStore {
     if (this.remove(seq) !== undefined) this.evicted++;
   }
 
+  hasTimersOf(address: string): boolean {
+    return this.ofTimers.has(address);
+  }
+
   /** Returns the ids of the actor's timers whose dead letters have not lost their callbacks. */
   timerIdsOf(address: string): bigint[] {
     const records = this.ofTimers.get(address) ?? [];

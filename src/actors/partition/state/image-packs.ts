@@ -6,8 +6,10 @@
  *    content.
  * 2. An image is read from memory until its pack is durable, and from the pack's blob after that.
  */
+import { invariant } from "../../../base/assert.ts";
 import { BinaryWriter } from "../../message/binary.ts";
 import { ImageCompressor, type PackRange } from "./image-compression.ts";
+import { writeOwners } from "./pack-owners.ts";
 
 const PACK_MAGIC = 0x31505843; // "CXP1"
 /** Size at which a pack is sealed and stored. */
@@ -20,7 +22,7 @@ const PACK_BYTES_MIN = 64 * 1024;
 
 /** A blob with the images of several actors. */
 export interface Pack {
-  /** Each new pack gets the next number. Packs of earlier processes have the lowest numbers. */
+  /** Each new pack gets the next number. From checkpoint 12 on it is stored, because the records of sleepers reference it. */
   readonly number: number;
   readonly length: number;
   /** SHA-256 hash of the blob. Undefined until the blob is durable. */
@@ -38,6 +40,8 @@ class FillingPack implements Pack {
   /** Uses shared memory, because images are still read from it while the storage thread writes the pack. */
   readonly writer = new BinaryWriter(PACK_BYTES_MIN, sharedBytes);
   readonly compressor = new ImageCompressor();
+  /** Hashes for the list at the pack's end (see pack-owners.ts). Undefined if the pack gets no list. */
+  owners: Set<number> | undefined;
 
   constructor(number: number) {
     this.number = number;
@@ -69,11 +73,27 @@ export class ImagePacks {
   private filling: FillingPack | undefined;
   private lastNumber = 0;
 
-  /** Adds a pack that an earlier process has stored. */
-  known(sha256: string, length: number): Pack {
-    const pack: Pack = { number: ++this.lastNumber, length, sha256 };
-    this.packs.set(pack.number, pack);
+  /** Adds a durable blob: a pack that an earlier process has stored, or a part of the index of sleepers. */
+  known(sha256: string, length: number, number = this.lastNumber + 1): Pack {
+    const pack: Pack = { number, length, sha256 };
+    this.lastNumber = Math.max(this.lastNumber, number);
+    this.packs.set(number, pack);
     return pack;
+  }
+
+  has(number: number): boolean {
+    return this.packs.has(number);
+  }
+
+  byNumber(number: number): Pack {
+    const pack = this.packs.get(number);
+    invariant(pack !== undefined, "a pack that is referenced is known");
+    return pack;
+  }
+
+  /** Returns numbers with which no other blob begins. */
+  uniqueHead({ partition, incarnation, epoch }: PackIdentity): number[] {
+    return [partition, incarnation, epoch, ++this.lastNumber];
   }
 
   get fillingBytes(): number {
@@ -92,23 +112,30 @@ export class ImagePacks {
     return true;
   }
 
-  /** Adds an image to the pack that is being filled. `revision` is the agent revision of the actor. */
+  /**
+   * Adds bytes to the pack that is being filled. `revision` is that of the actor if the bytes are an image, which is then compressed. `owners`
+   * has the hashes of the actor's address and of its agent's name, and is undefined below cluster version 9.
+   */
   add(
     write: (writer: BinaryWriter) => void,
-    revision: number,
-    { partition, incarnation, epoch }: PackIdentity,
+    revision: number | undefined,
+    identity: PackIdentity,
+    owners?: readonly number[],
   ): ImageRef {
-    this.filling ??= this.start([partition, incarnation, epoch]);
-    const pack = this.filling;
+    const pack = (this.filling ??= this.start(identity, owners !== undefined));
     const { writer, length: start } = pack;
+    for (const hash of owners ?? []) pack.owners?.add(hash);
     write(writer);
-    const offset = pack.compressor.compress(writer, start, revision);
+    const offset =
+      revision === undefined ? start : pack.compressor.compress(writer, start, revision);
     return { pack, offset, length: pack.length - offset };
   }
 
-  private start(identity: readonly number[]): FillingPack {
-    const pack = new FillingPack(++this.lastNumber);
-    for (const part of [PACK_MAGIC, ...identity, pack.number]) pack.writer.u32(part);
+  private start(identity: PackIdentity, listsOwners: boolean): FillingPack {
+    const head = this.uniqueHead(identity);
+    const pack = new FillingPack(this.lastNumber);
+    for (const part of [PACK_MAGIC, ...head]) pack.writer.u32(part);
+    if (listsOwners) pack.owners = new Set();
     this.packs.set(pack.number, pack);
     return pack;
   }
@@ -118,6 +145,7 @@ export class ImagePacks {
     const pack = this.filling;
     if (pack === undefined) return undefined;
     this.filling = undefined;
+    if (pack.owners !== undefined) writeOwners(pack.writer, pack.owners);
     const stored = (sha256: string): Pack => {
       const durable: Pack = { number: pack.number, length: pack.length, sha256 };
       this.packs.set(pack.number, durable);

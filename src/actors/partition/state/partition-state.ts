@@ -37,6 +37,7 @@ import { hasPromises, IDLE, rootOf } from "./actor.ts";
 import type { Actor, HttpRequest, PendingAsk, PendingTimer, RootMessage } from "./actor.ts";
 import { ActorTable } from "./actor-table.ts";
 import type { AgentShare } from "./agent-share.ts";
+import type { Held } from "./agent-sleepers.ts";
 import { type Unavailability, unavailabilityOf } from "./availability.ts";
 import { isCallerAllowed } from "./callers.ts";
 import { ClientIds } from "./client-ids.ts";
@@ -52,7 +53,8 @@ import { ImagePacks } from "./image-packs.ts";
 import { Outbox } from "./outbox.ts";
 import type { LoggedTime } from "./partition-clock.ts";
 import type { QuotaCode } from "./quota-use.ts";
-import { keepRestorePoint } from "./restore-point.ts";
+import { dropRestorePoint, keepRestorePoint } from "./restore-point.ts";
+import { Sleepers } from "./sleepers.ts";
 import type { IndexedTurn } from "./turn-index.ts";
 import { keepEvents } from "./unhandled-events.ts";
 import { RevisionReferences } from "./revision-references.ts";
@@ -62,7 +64,12 @@ import { StreamCursor } from "./stream-cursor.ts";
 import { enterFlags } from "./flags/actor-flags.ts";
 import { countFlagFailure, countFlagTurn } from "./flags/flag-counting.ts";
 import { isMarkedAsOld, markAsOld } from "../../message/old-work.ts";
-import { LocalSettings, PartitionCounters } from "./counters-and-settings.ts";
+import {
+  ACTOR_BYTES,
+  ITEM_BYTES,
+  LocalSettings,
+  PartitionCounters,
+} from "./counters-and-settings.ts";
 
 /**
  * Result of a delivery. An `enqueued` message is in its receiver's mailbox. An `undeliverable` message needs a log
@@ -81,9 +88,13 @@ export interface Undeliverable {
     | "MAILBOX_FULL"
     | "REENTRANT_ASK"
     | "CALLER_NOT_ALLOWED"
+    | "ACTOR_UNREADABLE"
     | QuotaCode
     | Unavailability["code"];
 }
+
+/** The owner's reason to refuse a message, which recovery learns from a flag in its entry. */
+export type LoggedRefusal = QuotaCode | "ACTOR_UNREADABLE";
 
 const ANSWERS = FLAG_REPLY | FLAG_FAILURE | FLAG_TIMER;
 const DISCARDED: Delivery = { kind: "discarded" };
@@ -103,7 +114,9 @@ export class PartitionState {
   readonly idPrefix: Buffer;
   /** The most recently logged settings. Undefined before cluster version 8. */
   settings: StateSettings | undefined;
+  /** The actors that are awake. */
   readonly actors = new ActorTable();
+  readonly sleepers = new Sleepers();
   readonly agents = new Map<string, AgentShare>();
   /** The declared namespaces. Each change replaces the map. */
   namespaces: ReadonlyMap<string, NamespaceRules> = new Map();
@@ -197,7 +210,7 @@ export class PartitionState {
   /**
    * Puts a message into its receiver's mailbox. `log` is the message's position in the log, or -1 if the message is not
    * logged. `isRetried` says that the message was a dead letter, so that its sender no longer waits for a reply.
-   * `overQuota` says that a quota forbids creating the receiver.
+   * `refusal` says that a quota forbids creating the receiver, or that the receiver can't be read.
    */
   deliver(
     bytes: Buffer,
@@ -205,10 +218,18 @@ export class PartitionState {
     length: number,
     log: number,
     isRetried = false,
-    overQuota?: QuotaCode,
+    refusal?: LoggedRefusal,
   ): Delivery {
     const isMarked = isRetried && supports(this.clusterVersion, "quotaKeepsWork");
     const flags = envelopeFlags(bytes, offset) | (isMarked ? FLAG_RETRIED : 0);
+    // Comes first, because a recovery may have the receiver in memory, and must not see more of it than the owner did.
+    if (refusal === "ACTOR_UNREADABLE")
+      return this.orphan(flags, bytes, offset, length, log, refusal);
+    const parts = envelopeParts(bytes, offset);
+    const hash = hashAddress(bytes, parts.receiver, parts.extensions - parts.receiver);
+    const found = this.actors.find(hash, bytes, parts.receiver, parts.extensions - parts.receiver);
+    if (found === undefined)
+      this.assertAbsent(bytes.toString("latin1", parts.receiver, parts.extensions));
     let rootSeq = 0;
     if ((flags & (FLAG_REPLY | FLAG_FAILURE)) !== 0) {
       const ask = this.awaited(bytes, offset);
@@ -216,16 +237,13 @@ export class PartitionState {
       this.takeAsk(ask);
       rootSeq = ask.rootSeq;
     }
-    const parts = envelopeParts(bytes, offset);
-    const hash = hashAddress(bytes, parts.receiver, parts.extensions - parts.receiver);
-    const found = this.actors.find(hash, bytes, parts.receiver, parts.extensions - parts.receiver);
     if (found !== undefined && (flags & FLAG_CLIENT) !== 0 && this.local.keepsClientIds)
       this.socketKeys.accepted(found, bytes, offset);
     // A retried dead letter skips the check: an operator of the receiver's team has approved it by retrying.
     if (!isRetried && !isCallerAllowed(this, flags, bytes, parts, found?.agent)) {
       return this.orphan(flags, bytes, offset, length, log, "CALLER_NOT_ALLOWED");
     }
-    if (overQuota !== undefined) return this.orphan(flags, bytes, offset, length, log, overQuota);
+    if (refusal !== undefined) return this.orphan(flags, bytes, offset, length, log, refusal);
     const actor = found ?? this.createActor(bytes, parts.receiver, parts.extensions, hash);
     if (actor === undefined) {
       return this.orphan(flags, bytes, offset, length, log, "AGENT_NOT_FOUND");
@@ -258,7 +276,16 @@ export class PartitionState {
     else if ((flags & ANSWERS) !== 0) actor.answers.push(message);
     else actor.inbox.push(message);
     this.count(actor, message);
+    if (log >= 0 && supports(this.clusterVersion, "sleepers")) actor.newestSeq = message.seq;
     return { kind: "enqueued", actor, message };
+  }
+
+  /** Called for an address without an actor in memory. Stops the worker rather than take a sleeping actor for a missing one. */
+  assertAbsent(address: string): void {
+    const { lookUps } = this.local;
+    if (lookUps === undefined || this.sleepers.count === 0) return;
+    const isAbsent = lookUps.isLookedUp(address) && lookUps.damageOf(address) === undefined;
+    invariant(isAbsent, "an address without an actor was looked up");
   }
 
   private nextSeq(log: number): number {
@@ -278,6 +305,7 @@ export class PartitionState {
     actor.agent.pendingBytes += length;
     if ((flags & FLAG_TIMER) !== 0) actor.timersFired++;
     this.counters.pending++;
+    this.counters.grownBytes += ITEM_BYTES + length;
   }
 
   restoreUndelivered(message: PendingMessage, code: Undeliverable["code"]): void {
@@ -314,6 +342,16 @@ export class PartitionState {
     const share = this.agents.get(agentOf(address));
     if (share === undefined) return undefined;
     for (const { actors } of share.meters) if (actors !== undefined) actors[this.id]!++;
+    this.assertAbsent(address);
+    this.local.lookUps?.created(address);
+    const actor = this.addActor(address, hash, share);
+    actor.activeMs = Math.max(this.time.lastNowMs, this.time.wallMs);
+    return actor;
+  }
+
+  /** Adds an actor that is new, or that comes from a checkpoint or from sleep. */
+  addActor(address: string, hash: number, share: AgentShare): Actor {
+    this.counters.grownBytes += ACTOR_BYTES;
     return this.actors.create(address, hash, share);
   }
 
@@ -363,6 +401,7 @@ export class PartitionState {
     actor.agent.pendingBytes -= message.length;
     if ((message.flags & FLAG_TIMER) !== 0) actor.timersFired--;
     this.counters.pending--;
+    this.counters.grownBytes -= ITEM_BYTES + message.length;
     message.consumed = true;
     actor.creditWait = undefined;
     return message;
@@ -431,9 +470,10 @@ export class PartitionState {
   }
 
   setTimer(timer: PendingTimer): void {
-    if (!timer.actor.timers.has(timer.id)) this.timersLive++;
-    // Deletes an existing timer with the same id first, so that the new timer becomes the newest one in the map.
-    timer.actor.timers.delete(timer.id);
+    // Removes an existing timer with the same id first, so that the new timer becomes the newest one in the map.
+    this.takeTimer(timer.actor, timer.id);
+    this.timersLive++;
+    this.counters.grownBytes += ITEM_BYTES + timer.payload.length;
     timer.actor.timers.set(timer.id, timer);
     if (timer.dueMs === Infinity) return;
     this.timerQueue.push(timer.dueMs, timer);
@@ -473,6 +513,7 @@ export class PartitionState {
     if (timer === undefined) return 0;
     actor.timers.delete(id);
     this.timersLive--;
+    this.counters.grownBytes -= ITEM_BYTES + timer.payload.length;
     return timer.rootSeq;
   }
 
@@ -484,6 +525,7 @@ export class PartitionState {
     else actor.state.set(key, value);
     this.socketKeys.changed(actor, key, value !== undefined);
     actor.stateBytes += grown;
+    this.counters.grownBytes += grown + ITEM_BYTES * (Number(!!value) - Number(!!before));
     actor.agent.countData(actor, grown);
   }
 
@@ -530,7 +572,8 @@ export class PartitionState {
     this.local.completed?.(clientKeyOf(root.envelope, 0, this), outcome);
   }
 
-  turnDone(actor: Actor, message: PendingMessage): void {
+  turnDone(actor: Actor, message: PendingMessage, nowMs: number): void {
+    actor.activeMs = nowMs;
     this.counters.turns++;
     actor.turnsTotal++;
     actor.agent.messagesHandled++;
@@ -607,6 +650,45 @@ export class PartitionState {
     this.resetMemory(actor, this.time.lastNowMs);
     this.actors.remove(actor);
     return left;
+  }
+
+  /** Removes an actor that has fallen asleep. Its agent's totals keep its bytes. Queues may still contain it, but it has nothing left to do. */
+  releaseActor(actor: Actor): void {
+    this.actors.remove(actor);
+    for (const ask of actor.asks.values()) this.takeAsk(ask);
+    for (const id of actor.timers.keys()) this.takeTimer(actor, id);
+    while (actor.inbox.shift() !== undefined);
+    actor.state.clear();
+    actor.forgetMemory();
+    dropRestorePoint(actor);
+    actor.pin = { revision: actor.revision, isByManifest: false };
+  }
+
+  /** Removes the timers and deadlines of released actors from the queues, where they would stay until they are due. */
+  dropEndedWaits(): void {
+    this.timerQueue.keep((timer) => this.isSet(timer));
+    this.askDeadlines.keep((number) => this.asks.has(number));
+  }
+
+  /** Adds what sleepers hold to the totals of their agent and the partition, or subtracts it. */
+  addHeld(share: AgentShare, held: Held, sign: 1 | -1): void {
+    this.counters.pending += sign * held.messages;
+    share.pendingBytes += sign * held.pendingBytes;
+    share.openBytes += sign * held.openBytes;
+    share.dataBytes += sign * held.dataBytes;
+  }
+
+  /** Removes all sleepers of an agent, without reading them. Their entries and pieces become garbage. */
+  dropSleepers(share: AgentShare): void {
+    if (share.sleepers === undefined) return;
+    this.addHeld(share, share.sleepers.held, -1);
+    this.sleepers.count -= share.sleepers.count;
+    share.sleepers = undefined;
+  }
+
+  /** Records that the next erasure round must replace the blobs that have held the actor or agent. Earlier packs don't list their owners. */
+  markErased(name: string): void {
+    if (supports(this.clusterVersion, "sleepers")) this.sleepers.erased.add(name);
   }
 
   destinationOf(hash: number): number {

@@ -1,5 +1,5 @@
 /** Applies the supervision rules of the manifest to actors whose messages crash the server. */
-import { parseAddress } from "../../message/address.ts";
+import { escapeKey, parseAddress } from "../../message/address.ts";
 import type { Actor } from "./actor.ts";
 import type { AgentShare } from "./agent-share.ts";
 
@@ -15,15 +15,15 @@ export function recordCrash(actor: Actor, servedMs: number): void {
   actor.restartsTotal++;
 }
 
-/** Returns the other members of the actor's supervision group that must be quarantined together with the actor. */
-export function dependentsOf(actor: Actor): Actor[] {
+/** Returns the addresses of the other members of the actor's supervision group that must be quarantined together with the actor, if they exist. */
+export function dependentsOf(actor: Actor): string[] {
   const { groups } = actor.revision.manifest.supervision;
   const key = keyOf(actor);
   const group = groups.find((g) => g.members.includes(key));
   if (group === undefined || group.strategy === "one_for_one") return [];
   const start = group.strategy === "rest_for_one" ? group.members.indexOf(key) : 0;
-  const dependents = new Set(group.members.slice(start));
-  return [...actor.agent.actors].filter((a) => a !== actor && dependents.has(keyOf(a)));
+  const others = new Set(group.members.slice(start).filter((member) => member !== key));
+  return Array.from(others, (member) => `${actor.agent.name}/${escapeKey(member)}`);
 }
 
 function keyOf(actor: Actor): string {

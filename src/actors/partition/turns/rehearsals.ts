@@ -1,12 +1,18 @@
 /**
  * Upgrades copies of some actors to a revision that is not deployed yet, so that the deployment knows what would happen.
- * A rehearsal writes nothing and changes no actor. It upgrades one copy in each step, so that turns run in between.
+ * A rehearsal changes no actor, but wakes those that it tries. It upgrades one copy in each step, so that turns run in between.
  */
 import { type AgentRevision, hasSameMemory, memoryKeyOf } from "../../agent/agent-revision.ts";
+import { type StandIn, standInsOf } from "../sleep/stand-ins.ts";
 import type { Actor } from "../state/actor.ts";
+import type { PartitionState } from "../state/partition-state.ts";
 import { HostFailure, orHostFailure } from "./host-failures.ts";
 import type { RehearsalOutcome, ReplayResult } from "./turn-batch.ts";
 import type { TurnHost } from "./turn-host.ts";
+
+/** Groups of actors that all partitions together try, so that a deployment's time does not grow with the versions on which actors sleep. */
+const GROUPS_MAX = 48;
+const GROUPS_MIN = 3;
 
 export interface RehearsedActor {
   readonly address: string;
@@ -27,6 +33,8 @@ interface Rehearsal {
 export class Rehearsals {
   private readonly host: TurnHost;
   private readonly running: Rehearsal[] = [];
+  /** Number of rehearsals that wait until their sleeping actors are awake. */
+  private waking = 0;
   /** The replay that a rehearsal has requested for its next copy. */
   private replay: { readonly actor: Actor; failure?: RehearsalOutcome } | undefined;
 
@@ -34,13 +42,38 @@ export class Rehearsals {
     this.host = host;
   }
 
-  /** Starts a rehearsal. Groups the agent's actors by the code that they run, and samples up to `actorsMax` actors from each group. */
+  /** No actor may fall asleep meanwhile. */
+  get isRunning(): boolean {
+    return this.running.length + this.waking > 0;
+  }
+
+  /** Starts a rehearsal. Groups the agent's actors by the code that they run, and samples up to `actorsMax` actors from each of some groups. */
   start(revision: AgentRevision, actorsMax: number, done: Rehearsal["done"]): void {
-    const actors = this.host.state.agents.get(revision.agent)?.actors ?? [];
-    const candidates = [...actors].filter((actor) => needsUpgrade(actor, revision));
-    const groups = Map.groupBy(candidates, (actor) => memoryKeyOf(sourceOf(actor).revision));
-    const left = [...groups.values()].flatMap((group) => sampleOf(group, actorsMax));
-    this.running.push({ revision, left, results: [], done });
+    const { state, waker } = this.host;
+    const share = state.agents.get(revision.agent);
+    const awake = (): Actor[] =>
+      [...(share?.actors ?? [])].filter((each) => needsUpgrade(each, revision));
+    const standIns = (share ? standInsOf(state, share) : []).filter(({ actor }) =>
+      needsUpgrade(actor, revision),
+    );
+    const groups = chooseGroups([...awake(), ...standIns.map(({ actor }) => actor)], state);
+    const sleepers = groups.flatMap((group) =>
+      examplesOf(
+        standIns.filter(({ actor }) => groupOf(actor) === group),
+        actorsMax,
+      ),
+    );
+    let left = sleepers.length + 1;
+    const goOn = (): void => {
+      if (--left > 0) return;
+      const actors = Map.groupBy(awake(), groupOf);
+      const sample = groups.flatMap((group) => sampleOf(actors.get(group) ?? [], actorsMax));
+      this.running.push({ revision, left: sample, results: [], done });
+      this.waking--;
+    };
+    this.waking++;
+    for (const address of sleepers) waker.whenKnown(address, goOn);
+    goOn();
   }
 
   /** Does a bounded amount of work. Returns true if the next call can continue without waiting. */
@@ -123,4 +156,26 @@ function sampleOf(actors: readonly Actor[], max: number): Actor[] {
   );
   const failed = actors.find(({ failedUpgrade }) => failedUpgrade !== undefined);
   return [...new Set(failed === undefined ? sample : [...sample, failed])];
+}
+
+function groupOf(actor: Actor): string {
+  return memoryKeyOf(sourceOf(actor).revision);
+}
+
+/** Returns the groups that the partition tries: that of the newest code, and some others. Each partition begins at other ones. */
+function chooseGroups(actors: readonly Actor[], { id, partitions }: PartitionState): string[] {
+  const revisions = [...new Set(actors.map((actor) => sourceOf(actor).revision))];
+  const groups = [...new Set(revisions.sort((a, b) => b.id - a.id).map(memoryKeyOf))];
+  const others = Math.max(GROUPS_MIN, Math.floor(GROUPS_MAX / partitions)) - 1;
+  const [count, first] = [groups.length - 1, id * others];
+  return groups.filter((_, i) => i === 0 || (i - 1 + count - (first % count)) % count < others);
+}
+
+/** Returns the addresses of the sleepers that `sampleOf` would prefer. */
+function examplesOf(standIns: readonly StandIn[], max: number): string[] {
+  const failed = standIns.filter(({ actor }) => actor.failedUpgrade !== undefined);
+  const calm = standIns.filter(({ actor }) => !actor.isBusy && actor.failedUpgrade === undefined);
+  const first = (some: readonly StandIn[], count: number): string[] =>
+    some.flatMap(({ cohort }) => cohort.examples).slice(0, count);
+  return [...first(calm.length > 0 ? calm : standIns, max), ...first(failed, 1)];
 }

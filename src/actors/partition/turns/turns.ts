@@ -114,6 +114,7 @@ export class Turns {
     const hasMessage = actor.next() !== undefined;
     if (!hasMessage && !this.host.upgrades.isDue(actor) && actor.shortRequests === 0) return;
     actor.phase = READY;
+    actor.isUsed = true;
     // An actor that was quarantined and released may still be in the queue. If it were queued twice, it would run a
     // message twice.
     if (actor.isQueued) return;
@@ -233,7 +234,7 @@ export class Turns {
   takeReplays(): Actor[] {
     if (this.needReplay.length === 0) return this.needReplay;
     const isDurable = (actor: Actor): boolean =>
-      actor.turns.lastSequence <= this.frames.committedFrameNo;
+      actor.unwritten === 0 && actor.turns.lastSequence <= this.frames.committedFrameNo;
     const now = this.needReplay.filter(isDurable);
     this.needReplay = this.needReplay.filter((actor) => !isDurable(actor));
     return now;
@@ -353,21 +354,23 @@ export class Turns {
     else this.finish(turn, effects, start, end, this.mail.unlogged);
   }
 
-  /** Writes the turn to the log, now or when a frame has space. */
+  /** Writes the turn to the log, now or when a frame has space and its receivers in this partition are awake. */
   private log(turn: FinishedTurn, effects: Buffer, from: number, to: number): void {
     const { actor, message } = turn;
     const need = TURN_OVERHEAD_BYTES + to - from;
     if (sequenceOf(message.logPosition) < this.state.logFloor) this.move(message);
-    if (this.frames.hasSpace(need)) {
+    const { waker } = this.host;
+    if (this.frames.hasSpace(need) && waker.knowsReceivers(effects, from, to)) {
       this.write(turn, effects, from, to);
       return;
     }
     const copy = copyOf(effects, from, to - from);
     actor.unwritten++;
-    this.frames.whenSpace(need, () => {
+    const write = (): void => {
       actor.unwritten--;
       this.write(turn, copy, 0, copy.length);
-    });
+    };
+    this.frames.whenSpace(need, write, () => waker.knowsReceivers(copy, 0, copy.length));
   }
 
   /**
@@ -421,7 +424,7 @@ export class Turns {
     const { state } = this;
     const { actor, message, open, nowMs } = turn;
     state.time.entryMs = turn.elapsedMs;
-    state.turnDone(actor, message);
+    state.turnDone(actor, message, nowMs);
     keepUndoneEvent(state, actor, message, nowMs);
     state.consume(actor, message.seq);
     const handler = beginHandler(actor, message, open);

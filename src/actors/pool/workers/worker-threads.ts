@@ -6,7 +6,7 @@
  */
 import type { Clock } from "../../../base/clock.ts";
 import { InFlight } from "../../../base/collections/in-flight.ts";
-import { replayBytesMax } from "../../../base/config/memory-shares.ts";
+import { indexCacheBytesMax, replayBytesMax } from "../../../base/config/memory-shares.ts";
 import { asCaxtonError, type CaxtonError, ensureError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/log.ts";
 import { pause, type Scheduler } from "../../../base/scheduler.ts";
@@ -43,6 +43,7 @@ export interface WorkerThreadsOptions {
     | "worker"
     | "liveInstances"
     | "replayBytesMax"
+    | "indexCacheBytesMax"
     | "shared"
     | "suspects"
     | "mailboxLevels"
@@ -165,6 +166,7 @@ export class WorkerThreads {
         bytesMax: Math.floor(liveActorBytesMax / workers),
       },
       replayBytesMax: replayBytesMax(memoryBytesMax, workers),
+      indexCacheBytesMax: indexCacheBytesMax(memoryBytesMax, workers),
       shared,
       suspects: this.#suspects,
       mailboxLevels: this.#mailboxLevels,

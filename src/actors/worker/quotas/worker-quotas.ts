@@ -66,7 +66,7 @@ export class WorkerQuotas {
     for (const share of state.agents.values()) {
       share.meters = [this.meterOf(share.name), this.meterOf(share.namespace)];
       for (const { name } of share.meters)
-        counts.set(name, (counts.get(name) ?? 0) + share.actors.size);
+        counts.set(name, (counts.get(name) ?? 0) + share.actorCount);
     }
     state.local.limitsNewActors = false;
     for (const [name, meter] of this.meters) {
@@ -168,7 +168,7 @@ export class WorkerQuotas {
         for (const { name } of share.meters) {
           const use = uses.get(name);
           if (use === undefined) continue;
-          use.actors[i]! += share.actors.size;
+          use.actors[i]! += share.actorCount;
           if (share.isEphemeral) continue;
           use.dataBytes[i]! += share.dataBytes;
           use.heldBytes[i]! += share.heldBytes;

@@ -9,6 +9,12 @@ const REFUSED = "STORAGE_QUOTA_EXCEEDED";
 const LARGE = "x".repeat(10_000);
 const wasm = fixture("probe");
 
+/** Lets no time pass, so that the actors stay awake. */
+function checkpoint(driver: ShardDriver): void {
+  driver.handle({ kind: "request-checkpoint", partition: 0 });
+  driver.settle();
+}
+
 function filled(command = `put large ${LARGE}`): ShardDriver {
   const agents = [
     { name: "probe", wasm },
@@ -18,7 +24,7 @@ function filled(command = `put large ${LARGE}`): ShardDriver {
   driver.control({ kind: "cluster-version", version: CLUSTER_VERSION });
   expect(driver.ask(ONE, "put small abc")?.text).toBe("ok");
   expect(driver.ask(ONE, command)?.text).toBe("ok");
-  driver.checkpoint();
+  checkpoint(driver);
   return driver;
 }
 
@@ -47,7 +53,7 @@ test.for([
   const driver = filled(fill);
   expect(driver.ask(ONE, "put more a")?.code).toBe(REFUSED);
   expect(driver.ask(ONE, free!)?.text).toBe("ok");
-  driver.checkpoint();
+  checkpoint(driver);
   expect(tell(driver, "put more a")).toBeUndefined();
   expect(driver.ask(ONE, "get more")?.text).toBe("a");
 });

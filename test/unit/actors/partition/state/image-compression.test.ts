@@ -17,7 +17,7 @@ function stored(actors: readonly string[]) {
   const blob = Buffer.from(content);
   const pack = stored("sha256");
   const reader = new ActorImages(
-    { images: packs, actorByAddress: () => undefined },
+    { images: packs, actorByAddress: () => undefined, clusterVersion: 1 },
     IDENTITY,
     {} as TurnExecutor,
     {

@@ -1,0 +1,218 @@
+/**
+ * Rewrites a partition's index in the background. Merges runs, so that look-ups stay short and old entries free their space, and
+ * scrubs the entries of deleted actors for an erasure. Nothing here is durable until a checkpoint has the new runs.
+ *
+ * 1. A merge replaces neighbouring runs. Newer runs may be added meanwhile.
+ * 2. No run may be added during a scrub, because a scrub decides by the runs and the deleted keys at its start.
+ */
+import { pushAll, sum } from "../../../../base/collections/long-lists.ts";
+import { Job, orDamage, type Steps } from "../job.ts";
+import { IndexCursor, type Run } from "./index-cursor.ts";
+import { addressIn, agentNumberIn } from "./index-keys.ts";
+import type { IndexEntry, IndexPart } from "./index-part.ts";
+import { type Readings, Unreadable } from "./reading.ts";
+import { type RunPorts, RunWriter, STEP_ENTRIES } from "./run-writer.ts";
+import { ownerHashOf } from "../../state/pack-owners.ts";
+
+const MERGED_RUNS_MIN = 4;
+/** A sleeper has two or three entries. All runs are merged when they have this many for each sleeper, plus `SPARE_ENTRIES`. */
+const ENTRIES_PER_SLEEPER_MAX = 5;
+const SPARE_ENTRIES = 2048;
+/** Time for which merges leave out the runs that existed when one has met damage. */
+const RETRY_MS = 600_000;
+
+/** Lets one partition of a worker rewrite at a time, which bounds the memory and the extra disk space. */
+export interface RewriteSlot {
+  holder: object | undefined;
+}
+
+export interface RewriterPorts extends RunPorts {
+  readonly readings: Readings;
+  readonly slot: RewriteSlot;
+  nowMs(): number;
+  /** Whether a checkpoint is writing a run. */
+  isRunAdded(): boolean;
+  sleepers(): number;
+  /** Returns the names of the deployed agents by their numbers. The entries of all other agents are garbage. */
+  agents(): ReadonlyMap<number, string>;
+  damaged(damage: Unreadable): void;
+}
+
+interface Scrub {
+  readonly isErased: (hash: number) => boolean;
+  readonly done: (isClean: boolean) => void;
+}
+
+export class IndexRewriter {
+  /** Set when the runs have changed. Cleared by the next checkpoint, which frees the old parts. */
+  hasChanged = false;
+  readonly #ports: RewriterPorts;
+  #job: Job | undefined;
+  readonly #writers: RunWriter[] = [];
+  #scrub: Scrub | undefined;
+  #damaged: { readonly runs: readonly Run[]; readonly untilMs: number } | undefined;
+  /** The runs for which no merge was due. */
+  #settled: readonly Run[] | undefined;
+
+  constructor(ports: RewriterPorts) {
+    this.#ports = ports;
+  }
+
+  get hasWork(): boolean {
+    if (this.#job !== undefined) return this.#job.hasWork;
+    const { slot, index, isRunAdded } = this.#ports;
+    if (slot.holder !== undefined) return false;
+    return this.#scrub === undefined ? index.runs !== this.#settled : !isRunAdded();
+  }
+
+  get wantsScrub(): boolean {
+    return this.#scrub !== undefined;
+  }
+
+  /** Removes the tombstones and hidden entries of the addresses with these hashes, and all entries of deleted agents. Replaces an earlier request. */
+  scrub(isErased: Scrub["isErased"], done: Scrub["done"]): void {
+    this.#scrub = { isErased, done };
+  }
+
+  /** Called when an agent was deleted, so that its entries are garbage. */
+  review(): void {
+    this.#settled = undefined;
+  }
+
+  /** Does a bounded amount of work. */
+  step(): void {
+    const { slot, readings } = this.#ports;
+    this.#job?.step();
+    if (this.#job?.isDone === true) this.close();
+    const steps = slot.holder === undefined ? this.#nextSteps() : undefined;
+    if (steps === undefined) return;
+    slot.holder = this;
+    this.#job = new Job(steps, readings);
+  }
+
+  close(): void {
+    const { slot } = this.#ports;
+    if (slot.holder === this) slot.holder = undefined;
+    this.#job = undefined;
+  }
+
+  #nextSteps(): Steps | undefined {
+    const { index, nowMs, sleepers, isRunAdded } = this.#ports;
+    if (this.#scrub !== undefined) return isRunAdded() ? undefined : this.#scrubbing(this.#scrub);
+    if (this.#damaged !== undefined && this.#damaged.untilMs <= nowMs())
+      this.#damaged = this.#settled = undefined;
+    if (index.runs === this.#settled) return undefined;
+    const intact = index.runs.filter((run) => this.#damaged?.runs.includes(run) !== true);
+    // Counts the deleted keys that no run has yet, because a merge can't remove their entries.
+    const entriesMax = sleepers() * ENTRIES_PER_SLEEPER_MAX + index.deleted.size + SPARE_ENTRIES;
+    const isBloated = this.#damaged === undefined && entriesOf(index.parts) > entriesMax;
+    const runs = isBloated ? intact : similarRuns(intact);
+    if (runs.length > 0) return this.#rewriting(this.#merging(runs));
+    this.#settled = index.runs;
+    return undefined;
+  }
+
+  /** Runs steps that replace the runs when they end. */
+  *#rewriting(steps: Steps): Steps {
+    const { index, nowMs, damaged } = this.#ports;
+    const result = yield* orDamage(steps);
+    if (result instanceof Unreadable) {
+      this.#damaged = { runs: index.runs, untilMs: nowMs() + RETRY_MS };
+      damaged(result);
+      yield () => this.#writers.every(({ isStoring }) => !isStoring);
+    }
+    for (const writer of this.#writers.splice(0)) writer.release();
+  }
+
+  #newWriter(): RunWriter {
+    const writer = new RunWriter(this.#ports);
+    this.#writers.push(writer);
+    return writer;
+  }
+
+  /** Visits each entry of the runs that no newer one among them hides. */
+  *#visiting(runs: readonly Run[], visit: (entry: IndexEntry) => void): Steps {
+    const cursor = new IndexCursor(runs, { from: "" }, this.#ports.index.cache);
+    for (let count = STEP_ENTRIES; count === STEP_ENTRIES;) {
+      const entries = yield* cursor.take(STEP_ENTRIES);
+      for (const entry of entries) visit(entry);
+      count = entries.length;
+      yield () => this.#writers.at(-1)?.isStoring !== true;
+    }
+  }
+
+  *#merging(runs: readonly Run[]): Steps {
+    const { index, agents } = this.#ports;
+    const [writer, deployed] = [this.#newWriter(), agents()];
+    const hasOldest = runs.at(-1) === index.runs.at(-1);
+    yield* this.#visiting(runs, (entry) => {
+      const isNeeded = entry.value !== undefined || !hasOldest;
+      if (isNeeded && deployed.has(agentNumberIn(entry.key))) writer.add(entry);
+    });
+    const merged = yield* writer.write([]);
+    this.#replace(index.runs.toSpliced(index.runs.indexOf(runs[0]!), runs.length, merged));
+  }
+
+  *#scrubbing(scrub: Scrub): Steps {
+    const before = this.#ports.index.runs;
+    yield* this.#rewriting(this.#removing(scrub.isErased));
+    if (this.#scrub !== scrub) return;
+    this.#scrub = undefined;
+    scrub.done(this.#ports.index.runs !== before);
+  }
+
+  *#removing(isErasedHash: Scrub["isErased"]): Steps {
+    const { index, agents } = this.#ports;
+    const deployed = agents();
+    const isErased = (key: string): boolean => {
+      const agent = deployed.get(agentNumberIn(key));
+      return agent === undefined || isErasedHash(ownerHashOf(addressIn(key, agent)));
+    };
+    const deleted = [...index.deleted].filter(isErased);
+    // The erased keys that a deletion or a newer run has decided. The first entry of a key stays if it exists: its actor was created again.
+    const decided = new Set(deleted);
+    const runs: Run[] = [];
+    for (const run of index.runs) {
+      const parts: IndexPart[] = [];
+      for (const part of run) {
+        const kept: IndexEntry[] = [];
+        yield* this.#visiting([[part]], (entry) => {
+          const { key, value } = entry;
+          if (!deployed.has(agentNumberIn(key)) || decided.has(key)) return;
+          if (isErased(key)) decided.add(key);
+          if (value !== undefined || !decided.has(key)) kept.push(entry);
+        });
+        pushAll(
+          parts,
+          kept.length === part.entries ? [part] : yield* this.#newWriter().write(kept),
+        );
+      }
+      runs.push(parts);
+    }
+    for (const key of deleted) index.deleted.delete(key);
+    this.#replace(runs);
+  }
+
+  #replace(runs: readonly Run[]): void {
+    this.#ports.index.runs = runs.filter((run) => run.length > 0);
+    this.hasChanged = true;
+  }
+}
+
+function entriesOf(parts: readonly IndexPart[]): number {
+  return sum(parts.map(({ entries }) => entries));
+}
+
+/**
+ * Returns the newest runs that are worth merging, or none: at least MERGED_RUNS_MIN neighbours, of which each is at most twice as large as the newer
+ * ones together. So the number of runs, and of the merges of an entry, grows with the logarithm of the index's size.
+ */
+function similarRuns(runs: readonly Run[]): readonly Run[] {
+  for (let first = 0; first + MERGED_RUNS_MIN <= runs.length; first++) {
+    let [end, entries] = [first + 1, entriesOf(runs[first]!)];
+    for (; end < runs.length && entriesOf(runs[end]!) <= 2 * entries; end++)
+      entries += entriesOf(runs[end]!);
+    if (end - first >= MERGED_RUNS_MIN) return runs.slice(first, end);
+  }
+  return [];
+}

@@ -1,0 +1,225 @@
+/** Reads a sleeping actor from the index and the packs, and moves it between them and the partition's state. */
+import { invariant } from "../../../base/assert.ts";
+import { agentOf, hashAddressText } from "../../message/address.ts";
+import { type ControlFollowUp, emptyFollowUp } from "../control-follow-up.ts";
+import { catchUp } from "../deploy-to-actor.ts";
+import type { Actor, ActorImage } from "../state/actor.ts";
+import type { AgentShare } from "../state/agent-share.ts";
+import { type AgentSleepers, type Cohort, HELD } from "../state/agent-sleepers.ts";
+import type { ImagePacks } from "../state/image-packs.ts";
+import type { PartitionState } from "../state/partition-state.ts";
+import { NO_TURN } from "../state/turn-index.ts";
+import type { KeyRange } from "./index/index-cursor.ts";
+import {
+  addressIn,
+  AFTER_ALL,
+  BY_ACTIVITY,
+  BY_DUE_TIME,
+  BY_KEY,
+  prefixOf,
+  type TimeOrder,
+  timePrefixOf,
+} from "./index/index-keys.ts";
+import { readChecked, type BlobReading, Unreadable } from "./index/reading.ts";
+import { orDamage } from "./job.ts";
+import {
+  decodeChecked,
+  decodeHead,
+  type Head,
+  isPlace,
+  type Piece,
+  type Place,
+  placesOf,
+  readValues,
+  readWork,
+  type ValueCounts,
+} from "./sleeper-record.ts";
+
+/** A sleeper's record, as read from the blobs. */
+export interface StoredSleeper {
+  readonly address: string;
+  readonly share: AgentShare;
+  readonly sleepers: AgentSleepers;
+  readonly head: Head;
+  readonly work: Buffer;
+  /** Undefined if the reader does not need the key-value state. */
+  readonly values: Buffer | undefined;
+}
+
+/** Returns the agent of the address, if any of its actors sleep in the partition. */
+export function shareWithSleepers(state: PartitionState, address: string): AgentShare | undefined {
+  const share = state.sleepers.count === 0 ? undefined : state.agents.get(agentOf(address));
+  return share?.sleepers !== undefined && share.sleepers.count > 0 ? share : undefined;
+}
+
+function keyOf({ name, sleepers }: AgentShare, address: string): string {
+  return prefixOf(sleepers!.number, BY_KEY) + address.slice(name.length + 1);
+}
+
+/** Returns a sleeper's keys in the index: by key, by activity and, if something is due, by due time. */
+export function keysOf(share: AgentShare, address: string, head: Head): string[] {
+  const keyAt = (order: TimeOrder, ms: number): string =>
+    timePrefixOf(share.sleepers!.number, order, ms) + address.slice(share.name.length + 1);
+  const keys = [keyOf(share, address), keyAt(BY_ACTIVITY, head.activeMs)];
+  return head.dueMs === Infinity ? keys : [...keys, keyAt(BY_DUE_TIME, head.dueMs)];
+}
+
+/** Returns undefined if no such actor sleeps. The result is true at the moment when it is returned, although the state may change during the reads. */
+export function* readSleeper(
+  state: PartitionState,
+  address: string,
+  needsValues = true,
+): BlobReading<StoredSleeper | undefined> {
+  const { index } = state.sleepers;
+  for (;;) {
+    const share = shareWithSleepers(state, address);
+    if (share === undefined) return undefined;
+    const [sleepers, key, { runs }] = [share.sleepers!, keyOf(share, address), index];
+    const wasDeleted = index.deleted.has(key);
+    const isCurrent = (): boolean =>
+      shareWithSleepers(state, address)?.sleepers === sleepers &&
+      runs === index.runs &&
+      wasDeleted === index.deleted.has(key);
+    const found = yield* orDamage(readRecord(state, key, isCurrent, needsValues));
+    if (!isCurrent()) continue;
+    if (found instanceof Unreadable) throw found;
+    return found && { address, share, sleepers, ...found };
+  }
+}
+
+function* readRecord(
+  { sleepers, images }: PartitionState,
+  key: string,
+  isCurrent: () => boolean,
+  needsValues: boolean,
+): BlobReading<Pick<StoredSleeper, "head" | "work" | "values"> | undefined> {
+  const value = yield* sleepers.index.get(key);
+  if (value === undefined) return undefined;
+  const head = decodeHead(value);
+  function* read(piece: Piece): BlobReading<Buffer | undefined> {
+    if (!isPlace(piece)) return piece;
+    // The pack may be gone if the actor has woken meanwhile.
+    if (!isCurrent()) return undefined;
+    const { offset, length } = piece;
+    const sha256 = images.byNumber(piece.pack).sha256!;
+    return yield* readChecked({ sha256, offset, length }, decodeChecked);
+  }
+  const work = yield* read(head.work);
+  return work && { head, work, values: needsValues ? yield* read(head.values) : undefined };
+}
+
+/** Creates an actor with the versions of a cohort. */
+export function actorOfCohort(
+  state: PartitionState,
+  share: AgentShare,
+  { revision, pin, point, pointUntilMs }: Cohort,
+  address: string,
+): Actor {
+  const actor = state.addActor(address, hashAddressText(address), share);
+  actor.revision = revision;
+  actor.pin = pin;
+  actor.restorePoint = point && {
+    saved: state.actors.createSaved(actor, point.revision),
+    replacedBy: point.replacedBy,
+    untilMs: pointUntilMs,
+  };
+  return actor;
+}
+
+/** Builds a sleeper in `state`, as it is after the deployments that it has missed. `packs` is that of the state from which it was read. */
+export function buildActor(
+  state: PartitionState,
+  share: AgentShare,
+  packs: ImagePacks,
+  { address, sleepers, head, work, values }: StoredSleeper,
+): ValueCounts & { readonly actor: Actor; readonly follow: ControlFollowUp } {
+  const cohort = sleepers.cohorts.get(head.cohort)!;
+  const actor = actorOfCohort(state, share, cohort, address);
+  const imageAt = (place: Place | undefined): ActorImage | undefined =>
+    place && { ref: { ...place, pack: packs.byNumber(place.pack) }, newestTurn: NO_TURN };
+  actor.activeMs = head.activeMs;
+  actor.image = imageAt(head.image);
+  if (actor.restorePoint !== undefined) actor.restorePoint.saved.image = imageAt(head.savedImage);
+  const counts = readWork(state, actor, sleepers, work);
+  if (values !== undefined) readValues(state, actor, values);
+  const follow = emptyFollowUp(state.time.lastNowMs);
+  catchUp(state, actor, sleepers.deploymentsFrom(cohort.deployment), follow);
+  return { ...counts, actor, follow };
+}
+
+/** Moves a sleeper into the state. It must have been read from this state, and must still sleep. */
+export function wakeSleeper(
+  state: PartitionState,
+  stored: StoredSleeper,
+): { readonly actor: Actor; readonly follow: ControlFollowUp } {
+  const { share, head } = stored;
+  // Copies the address, because it may be a slice of a much longer string, which it would keep in memory.
+  const address = Buffer.from(stored.address, "latin1").toString("latin1");
+  const { deleted } = state.sleepers.index;
+  invariant(!deleted.has(keyOf(share, address)), "an actor that wakes was asleep");
+  for (const key of keysOf(share, address, head)) deleted.add(key);
+  const cohort = countSleeper(state, share, head, -1);
+  cohort.examples = cohort.examples.filter((each) => each !== address);
+  state.addHeld(share, head.held, -1);
+  return buildActor(state, share, state.images, { ...stored, address });
+}
+
+/** Adds a sleeper to the counts of its agent's sleepers, or subtracts it. Returns its cohort. */
+export function countSleeper(
+  state: PartitionState,
+  share: AgentShare,
+  head: Head,
+  sign: 1 | -1,
+): Cohort {
+  const sleepers = share.sleepers!;
+  const cohort = sleepers.cohorts.get(head.cohort)!;
+  cohort.actors += sign;
+  cohort.handlers += sign * head.handlers;
+  sleepers.count += sign;
+  state.sleepers.count += sign;
+  for (const name of HELD) sleepers.held[name] += sign * head.held[name];
+  for (const { pack, length } of placesOf(head)) {
+    const bytes = (sleepers.packBytes.get(pack) ?? 0) + sign * length;
+    if (bytes === 0) sleepers.packBytes.delete(pack);
+    else sleepers.packBytes.set(pack, bytes);
+  }
+  return cohort;
+}
+
+export interface SleeperPage {
+  /** May be empty even if more follow. */
+  readonly sleepers: readonly { readonly address: string; readonly head: Head }[];
+  /** The address at which the next page begins. Undefined if there is none. */
+  readonly next: string | undefined;
+}
+
+interface Listing extends Pick<KeyRange, "skipDamage"> {
+  /** The first address that may be listed. */
+  readonly from: string;
+  readonly prefix?: string;
+  readonly keysMax: number;
+}
+
+/** Lists an agent's sleepers in the order of their addresses. `prefix` must begin with the agent's name and a slash, or be a start of that. */
+export function* listSleepers(
+  state: PartitionState,
+  share: AgentShare,
+  { from, prefix = "", keysMax, skipDamage }: Listing,
+): BlobReading<SleeperPage> {
+  const { name, sleepers } = share;
+  const start = `${name}/`;
+  const none = { sleepers: [], next: undefined };
+  if (!sleepers?.count || (from > start && !from.startsWith(start))) return none;
+  const keyAt = (address: string): string => keyOf(share, address > start ? address : start);
+  const range = { from: keyAt(from), to: keyAt(prefix) + AFTER_ALL, skipDamage };
+  const { entries, next } = yield* state.sleepers.index.page(range, keysMax);
+  // The agent may have been deleted during the read.
+  if (share.sleepers !== sleepers) return none;
+  return {
+    sleepers: entries.map(({ key, value }) => ({
+      address: addressIn(key, name),
+      head: decodeHead(value),
+    })),
+    next: next && addressIn(next, name),
+  };
+}

@@ -1,0 +1,146 @@
+/** Writes control entries on a partition's owner, and does the work that follows from them. */
+import { ACCEPTED_OVERHEAD_BYTES } from "../../storage/frame-codec.ts";
+import { SCHEDULED_MESSAGE_BYTES_MAX } from "../agent/scheduled-message.ts";
+import { applyControl } from "./apply-control.ts";
+import type { ControlFollowUp } from "./control-follow-up.ts";
+import { addressOf, type Control, encodeControl } from "./control.ts";
+import { SMALL_ENTRY_BYTES } from "./frames/open-frame.ts";
+import { futileRetryRefusal } from "./intake/retry-admission.ts";
+import { interruptStream, resetSockets } from "./mail/reader-mail.ts";
+import type { PartitionProcessor } from "./processor.ts";
+import type { Unreadable } from "./sleep/index/reading.ts";
+import type { PendingAsk } from "./state/actor.ts";
+import type { AgentShare } from "./state/agent-share.ts";
+import { flagGenerationOf } from "./state/flags/agent-flags.ts";
+import { mustRestore } from "./state/pending-restore.ts";
+import { isSameSettings } from "./state/state-settings.ts";
+import { ALL_HANDLERS } from "./turns/open-handlers.ts";
+
+/** Space that a control entry needs in addition to its JSON: it may be followed by a failure or a dead letter. */
+export const CONTROL_OVERHEAD_BYTES = 2 * SMALL_ENTRY_BYTES;
+
+const CHANGES_QUOTAS: ReadonlySet<Control["kind"]> = new Set([
+  "deploy",
+  "remove",
+  "delete",
+  "namespaces",
+]);
+/** Entries that may give sleeping actors work, or make their records garbage. */
+const CHANGES_SLEEPERS: ReadonlySet<Control["kind"]> = new Set([
+  "deploy",
+  "remove",
+  "suspend",
+  "resume",
+  "pin",
+  "unpin",
+]);
+
+/** Entries that may turn the work of actors into dead letters. */
+const ENDS_WORK: ReadonlySet<Control["kind"]> = new Set(["deploy", "remove", "reset", "restore"]);
+
+/** Called when the entry is durable, with false if there was nothing to change. Gets an error at once if the entry's actor can't be read. */
+export type ControlDone = (result: boolean | Unreadable) => void;
+
+export function writeControl(host: PartitionProcessor, given: Control, done?: ControlDone): void {
+  const { state, frames, waker, ports, clock } = host;
+  // Evicts before the retry: earlier releases evict excess dead letters at once, so their recovery would skip a logged retry of such a letter.
+  if (given.kind === "dead-letter-retry") host.ownerLimits.evictDeadLetters();
+  const control = ENDS_WORK.has(given.kind) ? { ...given, nowMs: clock.nowMs() } : given;
+  const json = encodeControl(control);
+  const sends = control.kind === "schedule-run" || control.kind === "schedule-trigger";
+  const messageBytes = sends ? ACCEPTED_OVERHEAD_BYTES + SCHEDULED_MESSAGE_BYTES_MAX : 0;
+  const isReady = (): boolean => {
+    const address = addressOf(state, control);
+    return address === undefined || waker.knows(address);
+  };
+  const write = (): void => {
+    // The message of a schedule becomes a dead letter instead, so that the schedule goes on.
+    const damage = sends ? undefined : waker.damageOf(addressOf(state, control) ?? "");
+    if (damage !== undefined) return done?.(damage);
+    if (isApplied(host, control)) return done && frames.afterCommit(() => done(false));
+    state.time.entryMs = clock.elapsedMs();
+    frames.writer.control(json);
+    if (control.kind === "cluster-version") frames.writer.raisesClusterVersion = true;
+    const follow = applyControl(state, control, (id) => ports.revision(id));
+    if (CHANGES_QUOTAS.has(control.kind)) ports.reviewQuotas(state);
+    if (CHANGES_SLEEPERS.has(control.kind)) host.onChange?.();
+    host.mail.http.changed(asksAffectedBy(host, control));
+    host.oldWork.controlled(control, follow.deliveries);
+    followUp(host, follow);
+    host.crashSuspects.review();
+    if (done !== undefined) frames.afterCommit(() => done(true));
+    if (control.kind === "cluster-version") host.ownerLimits.applySettings();
+  };
+  frames.whenSpace(CONTROL_OVERHEAD_BYTES + Buffer.byteLength(json) + messageBytes, write, isReady);
+}
+
+export function followUp(host: PartitionProcessor, follow: ControlFollowUp): void {
+  const { ports, mail, upgrades } = host;
+  for (const { address, asks, timers } of follow.endedWork) {
+    const work = `asks, calls and events: ${asks}, timers: ${timers}`;
+    ports.logError(address, `reset the actor, which ended its work (${work})`);
+  }
+  for (const actor of follow.dropped) ports.executor.drop(actor);
+  for (const actor of follow.unavailable) host.pressure.measure(actor);
+  for (const actor of follow.cancelled) {
+    // An ephemeral actor without live memory has lost its handlers already.
+    const hasHandlers = !actor.agent.isEphemeral || actor.live !== undefined;
+    if (hasHandlers) mail.cancel(actor, ALL_HANDLERS);
+  }
+  for (const { sender, root, code, reason } of follow.failures) {
+    mail.failures.sendFailure(sender, root, code, reason);
+  }
+  for (const { sender, root } of follow.interrupted) interruptStream(host, sender, root);
+  for (const actor of follow.resetRooms) resetSockets(host, actor);
+  for (const delivery of follow.deliveries) mail.delivered(delivery);
+  for (const actor of follow.outdated) upgrades.review(actor);
+  for (const actor of follow.hastened) upgrades.hasten(actor);
+  for (const actor of follow.wake) host.turns.wake(actor);
+  if (follow.scheduled !== undefined) mail.acceptScheduled(follow.scheduled);
+  mail.failures.disposeUndelivered();
+}
+
+/** Returns the agent if the entry would end the open handlers of its actors, or remove their mail. */
+export function endsWorkOf(host: PartitionProcessor, control: Control): AgentShare | undefined {
+  if (control.kind === "remove") return host.state.agents.get(control.agent);
+  if (control.kind !== "deploy" || isApplied(host, control)) return undefined;
+  const isEphemeral = host.ports.revision(control.revision).manifest.durability === "ephemeral";
+  return control.resetMemory || isEphemeral ? host.state.agents.get(control.agent) : undefined;
+}
+
+/** Returns the asks of the actors whose rules or availability a control entry may change. */
+function asksAffectedBy(host: PartitionProcessor, control: Control): Iterable<PendingAsk> {
+  const { state } = host;
+  if ("actor" in control) return state.actorByAddress(control.actor)?.asks.values() ?? [];
+  if (control.kind !== "deploy" && control.kind !== "suspend" && control.kind !== "resume")
+    return [];
+  return state.asks.values().filter(({ actor }) => actor.agent.name === control.agent);
+}
+
+/**
+ * Whether the partition already has the change. In a cluster a deployment can arrive twice, and a second entry could reset
+ * the memory of the actors again.
+ */
+function isApplied(host: PartitionProcessor, control: Control): boolean {
+  if (control.kind === "cluster-version") return control.version <= host.state.clusterVersion;
+  if (control.kind === "namespaces") return control.generation <= host.state.namespaceGeneration;
+  if (control.kind === "settings") return isSameSettings(control.settings, host.state.settings);
+  if (control.kind === "dead-letter-retry" || control.kind === "dead-letter-drop") {
+    const record = host.state.deadLetters.get(control.seq);
+    if (record === undefined || control.kind === "dead-letter-drop") return record === undefined;
+    // Checks again whether the retry would be futile, because the actor may have changed since the caller checked.
+    return futileRetryRefusal(host, record.envelope) !== undefined;
+  }
+  if (control.kind === "restore") {
+    const actor = host.state.actorByAddress(control.actor);
+    return actor === undefined || !mustRestore(actor);
+  }
+  if (control.kind === "flags") {
+    return control.generation <= flagGenerationOf(host.state.agents.get(control.agent));
+  }
+  if (control.kind !== "deploy") return false;
+  const share = host.state.agents.get(control.agent);
+  if (share === undefined) return false;
+  if (control.generation !== undefined) return control.generation <= share.generation;
+  return share.revision.id === control.revision;
+}
