@@ -25,10 +25,12 @@ export interface BenchNode {
 
 export class BenchCluster {
   readonly #directory: string;
+  readonly #settings: readonly string[];
   readonly #nodes = new Map<string, BenchNode>();
 
-  private constructor(directory: string) {
+  private constructor(directory: string, settings: readonly string[]) {
     this.#directory = directory;
+    this.#settings = [...SETTINGS, ...settings];
   }
 
   /** Starts an empty cluster. Resolves when all nodes have partitions and all partitions work. */
@@ -37,7 +39,16 @@ export class BenchCluster {
       throw new Error("takes --storage jetstream or jetstream-fast");
     }
     await emptyStorage();
-    const cluster = new BenchCluster(directory);
+    return BenchCluster.open(directory, nodes, []);
+  }
+
+  /** Like `start`, but keeps the data that an earlier server has left in NATS. */
+  static async open(
+    directory: string,
+    nodes: number,
+    settings: readonly string[],
+  ): Promise<BenchCluster> {
+    const cluster = new BenchCluster(directory, settings);
     const ids = Array.from({ length: nodes }, (_, i) => `n${i + 1}`);
     try {
       await Promise.all(ids.map((id) => cluster.startNode(id)));
@@ -63,7 +74,8 @@ export class BenchCluster {
     const directory = join(this.#directory, id);
     // For a missing directory, the server would start with empty storage.
     mkdirSync(directory, { recursive: true });
-    const server = await ServerProcess.start(directory, [`node.id=${id}`, ...SETTINGS], allCores);
+    const settings = [`node.id=${id}`, ...this.#settings];
+    const server = await ServerProcess.start(directory, settings, allCores);
     this.#nodes.set(id, { id, server, wire: new Wire(server.endpoint) });
   }
 

@@ -4,7 +4,7 @@
  */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { compileAssemblyScript } from "../../src/compile/languages/assemblyscript.ts";
+import { compiledModule } from "./assemblyscript.ts";
 import { percentileOfCounts } from "./histogram.ts";
 import { eachConcurrently, type Wire } from "./wire.ts";
 
@@ -74,10 +74,7 @@ export function ringManifest(durability: Durability, agent = AGENT): string {
 
 export async function ringModule(language: AgentLanguage): Promise<Uint8Array> {
   if (language === "c") return readFile(join(AGENTS, "forward-c/agent.wasm"));
-  const source = await readFile(join(AGENTS, "forward/assembly/index.ts"), "utf8");
-  const compiled = await compileAssemblyScript(new Map([["index.ts", source]]));
-  if (compiled.kind === "failed") throw new Error(JSON.stringify(compiled.findings));
-  return compiled.wasm;
+  return compiledModule(await readFile(join(AGENTS, "forward/assembly/index.ts"), "utf8"));
 }
 
 /** Sends the messages that start the ring. */

@@ -86,8 +86,8 @@ export class ServerProcess {
     return Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${this.pid}/io`, "latin1"))![1]);
   }
 
-  async kill(): Promise<void> {
-    this.#child.kill("SIGKILL");
+  async kill(signal: "SIGKILL" | "SIGTERM" = "SIGKILL"): Promise<void> {
+    this.#child.kill(signal);
     await this.#ended;
   }
 }

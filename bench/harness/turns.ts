@@ -3,7 +3,7 @@ import { setTimeout as wait } from "node:timers/promises";
 import type { Wire } from "./wire.ts";
 
 const POLL_MS = 100;
-/** Maximum time without a new turn. After this time the wait fails. */
+/** Maximum time without progress. After this time the wait fails. */
 const STANDSTILL_MS = 120_000;
 
 /** Returns the total number of turns of all partitions. */
@@ -13,13 +13,22 @@ export async function turnsOf(wire: Wire): Promise<number> {
 }
 
 /** Resolves when all partitions together have run at least this number of turns. */
-export async function turnsDone(wire: Wire, turns: number): Promise<void> {
+export function turnsDone(wire: Wire, turns: number): Promise<void> {
+  return countReaches(() => turnsOf(wire), turns, "turns were done");
+}
+
+/** Resolves when `read` returns at least `total`. Fails if the count stops growing. `what` completes the error text. */
+export async function countReaches(
+  read: () => Promise<number>,
+  total: number,
+  what: string,
+): Promise<void> {
   let before = -1;
   let giveUpAtMs = Infinity;
   for (;;) {
-    const done = await turnsOf(wire);
-    if (done >= turns) return;
-    if (Date.now() > giveUpAtMs) throw new Error(`only ${done} of ${turns} turns were done`);
+    const done = await read();
+    if (done >= total) return;
+    if (Date.now() > giveUpAtMs) throw new Error(`only ${done} of ${total} ${what}`);
     if (done > before) giveUpAtMs = Date.now() + STANDSTILL_MS;
     before = done;
     await wait(POLL_MS);
