@@ -3,6 +3,7 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import { CHATS } from "./harness/chat-agents.ts";
 import { STORAGES } from "./harness/nats-storage.ts";
+import { SLEEPER_KINDS } from "./harness/sleeper-agent.ts";
 import { SIZING_KINDS } from "./scenarios/sizing.ts";
 
 /** The last release without batches and shared templates. */
@@ -59,6 +60,33 @@ export const recover = {
   actors: { type: "number", default: 100_000 },
   turns: { type: "number", default: 10, describe: "turns of each actor" },
   tailTurns: { type: "number", default: 1_000_000, describe: "turns to replay, of all actors" },
+} as const;
+
+export const sleepers = {
+  kind: { choices: SLEEPER_KINDS, default: "plain", describe: "what each sleeper has" },
+  many: {
+    type: "number",
+    describe: "sleepers of the large node",
+    defaultDescription: "1000000 if plain, else 100000",
+  },
+  few: {
+    type: "number",
+    describe: "sleepers of the small node; 0 for no such node",
+    defaultDescription: "3 % of --many",
+  },
+  bytes: { type: "number", default: 1000, describe: "size of a sleeper's state or backlog" },
+  intervalMs: { type: "number", default: 5000, describe: "time between checkpoints, from 250" },
+  rounds: { type: "number", default: 8, describe: "measured checkpoints of each partition" },
+  checks: { type: "number", default: 10_000, describe: "random sleepers that are verified" },
+  archive: { type: "boolean", default: true, describe: "also measure the archived bytes" },
+  kill: { type: "boolean", default: false, describe: "kill the node after filling it" },
+  takeover: { type: "boolean", default: false, describe: "also measure a takeover in a cluster" },
+  set: {
+    type: "string",
+    array: true,
+    default: [],
+    describe: "settings of the nodes, as KEY=VALUE",
+  },
 } as const;
 
 export const soak = {

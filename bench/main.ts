@@ -29,6 +29,7 @@ import { remoteAsk } from "./scenarios/remote-ask.ts";
 import { rest } from "./scenarios/rest.ts";
 import { retrieval } from "./scenarios/retrieval.ts";
 import { sizing } from "./scenarios/sizing.ts";
+import { sleepers } from "./scenarios/sleepers.ts";
 import { soak } from "./scenarios/soak.ts";
 import { tellDurable } from "./scenarios/tell-durable.ts";
 import { tellEphemeral } from "./scenarios/tell-ephemeral.ts";
@@ -130,6 +131,13 @@ const SCENARIOS = [
     activate({ ...options, actors: options }),
   ),
   scenario("recover", "a restart after a kill, with many actors", flags.recover, recover),
+  scenario(
+    "sleepers",
+    "a node with many idle actors, and with few",
+    flags.sleepers,
+    sleepers,
+    "shared",
+  ),
   scenario("upgrade", "actors keep their variables under new code", flags.upgrade, upgrade),
   scenario("history", "past turns, and a search of actors", flags.history, history, "shared"),
   scenario(

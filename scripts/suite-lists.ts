@@ -290,7 +290,7 @@ const NIGHTLY: readonly Suite[] = [
   // Downloads HAProxy and nginx if the machine has none.
   { name: "proxies", budgetS: 90, cores: 2, tests: usual("proxies") },
   // Tests the benchmarks, not the product.
-  { name: "bench", budgetS: 240, cores: 2, tests: usual("bench") },
+  { name: "bench", budgetS: 310, cores: 2, tests: usual("bench") },
   {
     name: "chaos-long",
     budgetS: 1200,

@@ -180,6 +180,25 @@ test("a killed server answers for every partition, then for every actor", async 
   expect(report.figures["replayed_turns"]).toBeGreaterThanOrEqual(20_000);
 });
 
+const SLEEPERS = ["sleepers", "--many", "300", "--interval-ms", "250", "--rounds", "2"];
+
+test("compares many sleepers with few", async () => {
+  const report = await bench(...SLEEPERS, "--few", "30", "--kind", "timers");
+  expect(report.figures).toMatchObject({ few_verified_sleepers: 30, many_verified_sleepers: 300 });
+  for (const name of ["idle_pss_mb", "written_bytes_per_round", "archived_bytes_per_round"]) {
+    expect(report.ratios[name], name).toBeGreaterThan(0);
+  }
+  expectFigures(report, ["many_ask_max_ms", "many_wake_p99_ms", "many_deploy_ms"]);
+});
+
+test("verifies the backlog of sleepers after a kill and a takeover", async () => {
+  const flags = [...SLEEPERS, "--few", "0", "--kind", "backlog", "--kill", "--takeover"];
+  const report = await bench(...flags, "--no-archive", "--storage", "jetstream-fast");
+  expectFigures(report, ["many_start_after_kill_seconds", "many_takeover_ms"]);
+  expect(report.figures["many_verified_sleepers"]).toBe(300);
+  await expect(bench(...flags)).rejects.toThrow(/needs --storage/);
+});
+
 test("our side of a comparison with a peer, which is fetched for that alone", async () => {
   const options = { directory, seconds: 0.05, nats: [], say: () => {} };
   const data = join(directory, "counters");
