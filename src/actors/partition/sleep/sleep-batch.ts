@@ -11,7 +11,8 @@ import type { ImageRef } from "../state/image-packs.ts";
 import type { Run } from "./index/index-cursor.ts";
 import { type RunPorts, RunWriter } from "./index/run-writer.ts";
 import type { Steps } from "./job.ts";
-import { dueMsOf, heldBy, traitsOf } from "./sleep-rules.ts";
+import { ACTOR_BYTES } from "../state/counters-and-settings.ts";
+import { dataBytesOf, dueMsOf, heldBy, traitsOf } from "./sleep-rules.ts";
 import {
   type Head,
   INLINE_BYTES_MAX,
@@ -131,8 +132,8 @@ export class SleepBatch {
     return bytes;
   }
 
-  /** Called when the records are durable, and no entry waits for space. */
-  commit(): void {
+  /** Called when the records are durable, and no entry waits for space. Returns the estimated memory that was freed. */
+  commit(): number {
     const { state, waker } = this.#host;
     const { index } = this.#ports;
     this.#writer.release();
@@ -140,16 +141,20 @@ export class SleepBatch {
     for (const key of this.#deleted) index.deleted.delete(key);
     // The most used actors come first, so that they become the examples.
     this.#leaving.sort((a, b) => b.actor.turnsTotal - a.actor.turnsTotal);
+    let freedBytes = 0;
     for (const leaving of this.#leaving) {
       const isSame = this.#isSame(leaving);
       for (const key of leaving.keys) {
         if (isSame) index.deleted.delete(key);
         else index.deleted.add(key);
       }
-      if (isSame) this.#remove(leaving);
+      if (!isSame) continue;
+      freedBytes += ACTOR_BYTES + dataBytesOf(leaving.actor);
+      this.#remove(leaving);
     }
     state.dropEndedWaits();
     waker.forgetAbsent();
+    return freedBytes;
   }
 
   /** Whether the stored record is still true. Deployments and copies of snapshots reach an actor without finding it in the table. */

@@ -29,6 +29,7 @@ const BATCH_BYTES_MIN = 4096;
 const DATA_BYTES_MAX = 1024 * 1024 * 1024;
 /** Share of their memory that awake actors keep while the process is short of memory. */
 const SCARCE_SHARE = 0.25;
+const SCARCE_SPACING_MS = 2000;
 /** The index's deleted keys get a run of their own from this number on. */
 const DELETED_KEYS_MAX = 256;
 
@@ -57,6 +58,8 @@ export class SleepUpkeep {
   readonly #ports: UpkeepPorts & RunPorts;
   /** Value of `counters.grownBytes` when actors were last chosen. */
   #grownBefore = 0;
+  /** Estimated memory of the actors that stayed awake then. */
+  #keptBytes = 0;
   /** Time on the agents' clock at which actors were last chosen for a checkpoint. */
   #chosenAtMs = 0;
   #batch: SleepBatch | undefined;
@@ -116,9 +119,19 @@ export class SleepUpkeep {
     return this.#host.state.counters.grownBytes - this.#grownBefore;
   }
 
+  /** Estimated memory of the awake actors, without their live instances. */
+  get awakeBytes(): number {
+    return Math.max(0, this.#keptBytes + this.grownBytes);
+  }
+
   /** Whether the awake actors need a checkpoint, so that some can sleep. It also bounds the memory of a recovery, which puts none to sleep. */
   get isPressing(): boolean {
-    return this.grownBytes > this.#bytesMax && this.#isEnabled;
+    if (!this.#isEnabled) return false;
+    if (this.grownBytes > this.#bytesMax) return true;
+    // A node that refuses messages for lack of memory has no growth.
+    const { ports, clock } = this.#host;
+    if (!ports.isMemoryScarce() || this.awakeBytes <= this.#bytesMax) return false;
+    return clock.nowMs() >= this.#chosenAtMs + SCARCE_SPACING_MS;
   }
 
   /** Whether a checkpoint of an unchanged partition would put actors to sleep. */
@@ -131,6 +144,7 @@ export class SleepUpkeep {
     const { state, waker, clock } = this.#host;
     // A full log needs its checkpoint at once, and the disk may have no space for more.
     const actors = isLogFull ? [] : this.#choose();
+    this.#keptBytes = this.awakeBytes;
     this.#grownBefore = state.counters.grownBytes;
     this.#chosenAtMs = clock.nowMs();
     const hasDeleted = state.sleepers.index.deleted.size >= DELETED_KEYS_MAX && !isLogFull;
@@ -142,7 +156,9 @@ export class SleepUpkeep {
 
   /** Called just before a checkpoint captures the state. */
   commit(): void {
-    this.#batch?.commit();
+    const freedBytes = this.#batch?.commit() ?? 0;
+    this.#keptBytes -= freedBytes;
+    this.#host.ports.executor.dropped(freedBytes);
     this.#batch = undefined;
     for (const { sleepers } of this.#host.state.agents.values()) sleepers?.prune();
     this.rewriter.hasChanged = false;
@@ -160,6 +176,7 @@ export class SleepUpkeep {
       memoryBytes += ACTOR_BYTES + bytes;
       storedBytes += STORED_ACTOR_BYTES + bytes;
     }
+    this.#keptBytes = memoryBytes - this.grownBytes;
     const isShort = memoryBytes > this.#bytesMax / 2;
     this.mayFindSleepers = isShort ? storedBytes > 0 : storedBytes >= BATCH_BYTES_MIN;
     const idleUntilMs = clock.nowMs() - this.#ports.intervalMs;
