@@ -3,6 +3,7 @@
  * durable only with `commit`. The log is kept when `restart` replaces the shard, so that the new shard recovers from
  * the log.
  */
+import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
 import { mailboxLevelsBytes } from "../../src/actors/partition/state/mailbox-levels.ts";
 import { createHash } from "node:crypto";
 import { hashAddressText, partitionOf, splitAgent } from "../../src/actors/message/address.ts";
@@ -10,6 +11,7 @@ import { compileManifest } from "../../src/actors/agent/manifest.ts";
 import type { AgentManifest } from "../../src/actors/agent/manifest.ts";
 import type { Control } from "../../src/actors/partition/control.ts";
 import type { Query } from "../../src/actors/partition/query-protocol.ts";
+import type { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
 import type { SendTicket } from "../../src/actors/partition/state/routed-sends.ts";
 import { actorCountsBytes } from "../../src/actors/worker/quotas/actor-counts.ts";
 import { SubmissionRows, unpackResults } from "../../src/actors/worker/client-rows.ts";
@@ -101,6 +103,15 @@ export class ShardDriver {
   isLogFull = false;
   /** If true, requests to store blobs are ignored. */
   holdBlobs = false;
+  /** If set, the answers to requests for blobs wait here. */
+  delayed: (() => void)[] | undefined;
+  /** Number of reads from blobs. */
+  fetches = 0;
+  /** Called after each task of the shard. */
+  onStep: () => void = () => undefined;
+  /** Reports of damaged data. */
+  readonly damage: string[] = [];
+  private sweep: () => void = () => undefined;
   /** Trims of the log, with the blobs that were deleted. */
   readonly trims: Extract<FromWorker, { kind: "trim" }>[] = [];
   private readonly partitions: number;
@@ -198,7 +209,10 @@ export class ShardDriver {
       clock,
       scheduler: {
         soon: (run) => void this.tasks.push(run),
-        after: () => () => undefined,
+        after: (ms, run) => {
+          if (ms === snapshots.idleMs) this.sweep = run;
+          return () => undefined;
+        },
       },
       seed: 1,
       post: (message) => {
@@ -221,6 +235,7 @@ export class ShardDriver {
     const from = checkpoint?.stateFrameNo ?? 0;
     this.handle({ kind: "frames", partition: 0, frames: frames.slice(from), isStandby: false });
     this.handle({ kind: "log-end", partition: 0, clocksAheadMs: this.othersAheadMs });
+    this.run();
     this.handle({ kind: "open", partition: 0, wasClean: true, isLogFull: this.isLogFull });
     this.settle();
   }
@@ -273,7 +288,10 @@ export class ShardDriver {
 
   /** Runs the shard until it waits for something. */
   run(): void {
-    for (let task = this.tasks.shift(); task !== undefined; task = this.tasks.shift()) task();
+    for (let task = this.tasks.shift(); task !== undefined; task = this.tasks.shift()) {
+      task();
+      this.onStep();
+    }
   }
 
   /** Runs one task of the shard, or commits if there is none. */
@@ -402,8 +420,11 @@ export class ShardDriver {
     this.handle({ kind: "stream", messages, bytes, disposed: [], abandoned: [] });
   }
 
-  control(control: Control): void {
-    this.handle({ kind: "control", requestId: ++this.lastRequest, partition: 0, control });
+  /** Returns a function that reads the answer. */
+  control(control: Control): () => unknown {
+    const requestId = ++this.lastRequest;
+    this.handle({ kind: "control", requestId, partition: 0, control });
+    return () => this.answers.get(requestId);
   }
 
   query(query: Query): unknown {
@@ -446,21 +467,26 @@ export class ShardDriver {
         this.refetches.push({ source: message.source, n: message.n });
         return;
       case "answer":
-        this.answers.set(message.requestId, message.value);
+        this.answers.set(message.requestId, message.failure ?? message.value);
+        return;
+      case "damaged":
+        this.damage.push(message.reason);
         return;
       case "store": {
         const sha256 = createHash("sha256").update(message.content).digest("hex");
         if (this.holdBlobs) return;
         this.blobs.set(sha256, Buffer.from(message.content));
-        this.tasks.push(() => {
+        (this.delayed ?? this.tasks).push(() => {
           this.handle({ kind: "stored", requestId: message.requestId, sha256 });
         });
         return;
       }
       case "fetch": {
         const { requestId, sha256, offset, length } = message;
-        const bytes = this.blobs.get(sha256)?.subarray(offset, offset + length);
-        this.tasks.push(() => {
+        const found = this.blobs.get(sha256)?.subarray(offset, offset + length);
+        const bytes = found?.length === length ? found : undefined;
+        this.fetches++;
+        (this.delayed ?? this.tasks).push(() => {
           this.handle({ kind: "fetched", requestId, bytes });
         });
         return;
@@ -476,6 +502,27 @@ export class ShardDriver {
         return;
       default:
     }
+  }
+
+  get state(): PartitionState {
+    return this.shard["partitions"].get(0)!.processor.state;
+  }
+
+  revision(id: number): AgentRevision {
+    return this.shard.revision(id);
+  }
+
+  /** Drops the live memory of all idle actors. An actor that has run since the last sweep survives one. */
+  unload(): void {
+    this.sweep();
+    this.sweep();
+  }
+
+  /** Answers the delayed requests, and delays no more. */
+  release(): void {
+    this.tasks.push(...this.delayed!);
+    this.delayed = undefined;
+    this.settle();
   }
 
   /** Advances the clock so that the shard takes a checkpoint. */

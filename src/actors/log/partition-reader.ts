@@ -57,6 +57,11 @@ export class PartitionReader {
     this.give({ kind: "log-end", partition, clocksAheadMs: ports.clocksAheadMs() }, []);
   }
 
+  /** Whether another node has written since the checkpoint was looked up. It may then have deleted that checkpoint's blobs. */
+  async isOvertaken(): Promise<boolean> {
+    return (await this.ports.storage.log.lastSequence(this.partition)) !== this.end;
+  }
+
   /** Makes the current and all later calls of `readOn` reject with `error`. */
   stop(error: CaxtonError): void {
     this.failure ??= error;
@@ -90,7 +95,7 @@ export class PartitionReader {
       return await newestCheckpoint(log, blobs, partition, end);
     } catch (error) {
       // If the log has grown, the partition's old owner may have written a new checkpoint and deleted the previous one.
-      if ((await log.lastSequence(partition)) === end) throw error;
+      if (!(await this.isOvertaken())) throw error;
       throw new PartitionContended(partition);
     }
   }

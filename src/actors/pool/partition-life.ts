@@ -258,6 +258,14 @@ export class PartitionLife {
     if (this.#phase.kind !== "closing") this.#failed(new CaxtonError(code, reason));
   }
 
+  /** Called when the worker has asked for a missing blob, before it gets the answer. Restarts a recovery whose checkpoint may have been replaced. */
+  async missedBlob(): Promise<void> {
+    const phase = this.#phase;
+    if (phase.kind !== "following" && phase.kind !== "recovering") return;
+    if ((await phase.copy.reader.isOvertaken()) && this.#phase === phase)
+      this.#failed(new PartitionContended(this.id));
+  }
+
   opened(): void {
     if (this.#phase.kind !== "opening") return;
     const { copy, refetch } = this.#phase;

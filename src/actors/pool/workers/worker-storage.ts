@@ -140,8 +140,8 @@ export class WorkerStorage {
     if (message.kind === "fetch" && bytes === undefined) {
       // Another node may have taken over the partition and deleted the blob. Closes the partition before answering.
       // Otherwise the worker would quarantine an intact actor and refuse its asks.
-      if (this.#lives[message.partition]!.isOpen)
-        await this.#findTakeover(worker, message.partition);
+      const life = this.#lives[message.partition]!;
+      await (life.isOpen ? this.#findTakeover(worker, message.partition) : life.missedBlob());
       if (this.#isStopping) return;
     }
     worker.post(answer, bytes === undefined ? [] : [bytes.buffer as ArrayBuffer]);

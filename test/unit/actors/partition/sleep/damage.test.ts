@@ -1,0 +1,153 @@
+/** An actor that can't be read is never taken for a new one. */
+import { expect, test } from "vitest";
+import { lettersIn, type ShardDriver } from "../../../../support/shard-driver.ts";
+import {
+  at,
+  checkpointNow,
+  DAY_MS,
+  expectSameAsLog,
+  infoOf,
+  numbers,
+  pass,
+  sendAll,
+  sleep,
+  sleepyShard,
+  valueOf,
+  wasm,
+} from "./support.ts";
+
+const [ANNA, SENDER] = [at("anna"), at("one", "default/other")];
+const LARGE = "x".repeat(5000);
+const AGENTS = [
+  { name: "probe", wasm },
+  { name: "other", wasm },
+];
+const UNREADABLE = { code: "ACTOR_UNREADABLE" };
+
+type Harm = (blob: Buffer) => Buffer | undefined;
+const flipped =
+  (offset: (blob: Buffer) => number): Harm =>
+  (blob) => {
+    const copy = Buffer.from(blob);
+    copy[offset(blob)]! ^= 1;
+    return copy;
+  };
+const isPart = (blob: Buffer) => blob.toString("latin1", 0, 4) === "CXI1";
+const hasValues = (blob: Buffer) => blob.includes(LARGE) && !blob.includes("CXA2");
+
+const HARMS: [string, (blob: Buffer) => boolean, Harm][] = [
+  ["a missing part of the index", isPart, () => undefined],
+  ["a truncated part", isPart, (blob) => blob.subarray(0, 30)],
+  ["a part of zeros", isPart, (blob) => Buffer.alloc(blob.length)],
+  ["a damaged block", isPart, flipped(() => 60)],
+  ["a damaged filter", isPart, flipped(({ length }) => length - 6)],
+  ["a missing pack of values", hasValues, () => undefined],
+  ["a damaged value", hasValues, flipped((blob) => blob.indexOf(LARGE) + 9)],
+];
+
+/** Damages the matching blobs, and returns the function that repairs them. */
+function damage(driver: ShardDriver, matches = isPart, harm: Harm = () => undefined): () => void {
+  const blobs = [...driver.blobs].filter(([, blob]) => matches(blob));
+  expect(blobs).not.toEqual([]);
+  for (const [sha256, blob] of blobs) {
+    const harmed = harm(blob);
+    if (harmed === undefined) driver.blobs.delete(sha256);
+    else driver.blobs.set(sha256, harmed);
+  }
+  return () => {
+    for (const [sha256, blob] of blobs) driver.blobs.set(sha256, blob);
+  };
+}
+
+function withSleeper(command = `put key ${LARGE}`): ShardDriver {
+  const driver = sleepyShard(AGENTS);
+  driver.ask(ANNA, "count 5");
+  driver.ask(ANNA, command);
+  sleep(driver);
+  driver.restart();
+  return driver;
+}
+
+test.for(HARMS)(
+  "%s refuses clients, keeps the messages of agents, and loses nothing",
+  ([, matches, harm]) => {
+    const driver = withSleeper();
+    const repair = damage(driver, matches, harm);
+    expect(driver.ask(ANNA, "count 1")).toMatchObject({ kind: "refused", ...UNREADABLE });
+    expect(driver.query({ kind: "state", partition: 0, address: ANNA, key: "key" })).toMatchObject(
+      UNREADABLE,
+    );
+    const reset = driver.control({ kind: "reset", actor: ANNA });
+    expect(driver.ask(SENDER, `send ${ANNA} count 10`)?.text).toBe("ok");
+    expect(reset()).toMatchObject(UNREADABLE);
+    expect(driver.damage).toHaveLength(1);
+    const [letter, ...others] = lettersIn(driver);
+    expect([letter, others]).toMatchObject([UNREADABLE, []]);
+    const retry = { kind: "dead-letter-retry", seq: Number(letter!.id.split("-")[1]) } as const;
+    const refused = driver.control(retry);
+    driver.settle();
+    expect(refused()).toMatchObject(UNREADABLE);
+
+    repair();
+    pass(driver, 1000);
+    driver.control(retry);
+    driver.settle();
+    expect(driver.ask(ANNA, "count 1")?.text).toBe("16");
+    expect(driver.ask(ANNA, "get key")?.text).toBe(LARGE);
+    expectSameAsLog(driver);
+  },
+);
+
+test("the reply to an unreadable asker becomes a dead letter, in every recovery", () => {
+  const driver = withSleeper(`ask ${SENDER} ${9 * DAY_MS} count 0`);
+  driver.submit(ANNA, `ask ${SENDER} ${9 * DAY_MS} wait 1 100`);
+  driver.settle();
+  sleep(driver, 1);
+  driver.restart();
+  const repair = damage(driver);
+  pass(driver, 100);
+  expect(lettersIn(driver)).toMatchObject([UNREADABLE]);
+  repair();
+  expectSameAsLog(driver);
+});
+
+test("a recovery fails if it can't read an actor that has woken since its checkpoint", () => {
+  const driver = sleepyShard(AGENTS, { awakeActorBytesMax: 2 ** 30 });
+  driver.ask(ANNA, `put key ${LARGE}`);
+  driver.checkpoint();
+  driver.ask(ANNA, "count 1");
+  damage(driver);
+  expect(() => driver.restart()).toThrow(expect.objectContaining({ code: "STORAGE_CORRUPT" }));
+});
+
+test.for([isPart, hasValues])(
+  "the timer of an unreadable actor fires once its blob is back: %#",
+  (matches) => {
+    const driver = withSleeper();
+    driver.ask(ANNA, `timer 1 ${DAY_MS} late`);
+    sleep(driver);
+    driver.restart();
+    const repair = damage(driver, matches);
+    pass(driver, DAY_MS);
+    checkpointNow(driver);
+    driver.restart();
+    repair();
+    pass(driver, 10_000);
+    expect(valueOf(driver, ANNA, "timer-1")).toBe("late");
+  },
+);
+
+test("a merge leaves a damaged run as it is, and merges the newer ones", () => {
+  const driver = withSleeper();
+  const repair = damage(driver);
+  for (const i of numbers(12)) {
+    sendAll(driver, [at(i, "default/other")], "count 1");
+    sleep(driver);
+  }
+  expect(driver.damage).not.toEqual([]);
+  expect(driver.state.sleepers.index.runs.length).toBeLessThan(10);
+  repair();
+  pass(driver, 1000);
+  expect(infoOf(driver, ANNA)?.turns).toBe(2);
+  expectSameAsLog(driver);
+});

@@ -1,0 +1,183 @@
+/** The blobs of sleeping actors: merges, the removal of garbage, and erasure. */
+import { zstdDecompressSync } from "node:zlib";
+import { expect, test } from "vitest";
+import { SeededRandom } from "../../../../../src/base/random.ts";
+import type { ShardDriver } from "../../../../support/shard-driver.ts";
+import {
+  AGENT,
+  at,
+  checkpointNow,
+  expectSameAsLog,
+  infoOf,
+  numbers,
+  sendAll,
+  shareOf,
+  sleep,
+  sleepyShard,
+  valueOf,
+  wasm,
+} from "./support.ts";
+
+const bytesOf = ({ blobs }: ShardDriver) =>
+  blobs.values().reduce((sum, { length }) => sum + length, 0);
+
+/** Whether any blob has the text, also inside a zstd frame. */
+function isStored({ blobs }: ShardDriver, text: string): boolean {
+  const magic = Buffer.from("28b52ffd", "hex");
+  return blobs.values().some((blob) => {
+    for (let from = blob.indexOf(magic); from >= 0; from = blob.indexOf(magic, from + 1)) {
+      try {
+        if (zstdDecompressSync(blob.subarray(from)).includes(text)) return true;
+      } catch {
+        // Needs a dictionary, which is stored as it is.
+      }
+    }
+    return blob.includes(text);
+  });
+}
+
+function renew(driver: ShardDriver, name: string, replacesPacks: boolean): void {
+  for (
+    let asks = 0;
+    driver.query({ kind: "renew", partition: 0, name, replacesPacks }) === undefined;
+    asks++
+  )
+    expect(asks).toBeLessThan(10);
+}
+
+test("random wakes and deletions agree with a map, while the runs stay few", () => {
+  const driver = sleepyShard();
+  const [random, counts] = [new SeededRandom(1), new Map<string, number>()];
+  for (const round of numbers(60)) {
+    for (let left = 1 + random.below(60); left > 0; left--) {
+      const address = at(random.below(500));
+      if (random.chance(0.2)) {
+        driver.control({ kind: "delete", actor: address });
+        driver.settle();
+        counts.delete(address);
+        continue;
+      }
+      counts.set(address, (counts.get(address) ?? 0) + 1);
+      expect(driver.ask(address, "count 1")?.text).toBe(String(counts.get(address)));
+    }
+    sleep(driver);
+    if (round % 20 === 7) renew(driver, String(round), true);
+    if (round % 20 === 13) driver.restart();
+    expect(driver.state.sleepers.index.runs.length).toBeLessThan(12);
+    expect(shareOf(driver).actors).toBe(counts.size);
+  }
+  expectSameAsLog(driver);
+});
+
+test("the disk use levels off when most actors wake again and again, and a few never do", () => {
+  const driver = sleepyShard(undefined, { awakeActorBytesMax: 2 ** 30 });
+  const sizes = numbers(40).map((round) => {
+    sendAll(
+      driver,
+      [at(`once-${round}`), ...numbers(30).map((i) => at(i))],
+      `put key ${String(round).padEnd(10_000, "x")}`,
+    );
+    driver.checkpoint();
+    return bytesOf(driver);
+  });
+  expect(Math.max(...sizes)).toBeLessThan(4_000_000);
+  for (const round of numbers(40))
+    expect(valueOf(driver, at(`once-${round}`), "key")).toBe(String(round).padEnd(10_000, "x"));
+  expectSameAsLog(driver);
+});
+
+test("small packs are merged, so that a checkpoint lists few", () => {
+  const driver = sleepyShard();
+  for (const i of numbers(150)) {
+    driver.ask(at(i), "count 1");
+    sleep(driver);
+  }
+  expect(driver.trims.at(-1)!.checkpoint.blobs.length).toBeLessThan(90);
+  expectSameAsLog(driver);
+});
+
+test("deleting an agent frees the blobs of its sleepers", () => {
+  const driver = sleepyShard(undefined, { awakeActorBytesMax: 2 ** 30 });
+  sendAll(
+    driver,
+    numbers(2000).map((i) => at(i)),
+    "count 1",
+  );
+  driver.unload();
+  driver.checkpoint();
+  driver.control({ kind: "remove", agent: AGENT });
+  driver.settle();
+  driver.checkpoint();
+  expect(driver.blobs.size).toBe(1);
+});
+
+function withGroups(): ShardDriver {
+  const driver = sleepyShard(
+    [
+      { name: "probe", wasm },
+      { name: "other", wasm },
+    ],
+    { awakeActorBytesMax: 2 ** 30 },
+  );
+  for (const group of ["a", "b", "c"]) {
+    sendAll(
+      driver,
+      numbers(50).map((i) => at(group + i)),
+      `put key ${"x".repeat(5000)}`,
+    );
+    if (group === "b")
+      for (const text of [`put key ${"secret".repeat(999)}`, "timer 1 999999999"])
+        driver.ask(at("erased"), text);
+    driver.checkpoint();
+  }
+  return driver;
+}
+
+test("an erasure replaces only the blobs that have held the actor", () => {
+  const driver = withGroups();
+  // Leaves older records of the actor, with other keys in the index.
+  driver.ask(at("erased"), "timer 1 888888888");
+  driver.checkpoint();
+  const others = [...driver.blobs].filter(
+    ([, blob]) => blob.includes("x".repeat(5000)) && !blob.includes("secret"),
+  );
+  expect([isStored(driver, "erased"), isStored(driver, "secret")]).toEqual([true, true]);
+  driver.control({ kind: "delete", actor: at("erased") });
+  driver.settle();
+  // The list of deletions must survive a new owner.
+  checkpointNow(driver);
+  driver.restart();
+  renew(driver, "flush", false);
+  expect(isStored(driver, "erased")).toBe(false);
+  renew(driver, "renew", true);
+  expect(isStored(driver, "secret")).toBe(false);
+  expect(others.filter(([sha256]) => driver.blobs.has(sha256)).length).toBeGreaterThanOrEqual(4);
+  expect(shareOf(driver).actors).toBe(150);
+  expectSameAsLog(driver);
+});
+
+test("an erasure spares an actor that was created again, and ends", () => {
+  const driver = withGroups();
+  driver.control({ kind: "delete", actor: at("erased") });
+  driver.settle();
+  driver.ask(at("erased"), `put key ${"again".repeat(999)}`);
+  driver.checkpoint();
+  renew(driver, "flush", false);
+  renew(driver, "renew", true);
+  expect(isStored(driver, "secret")).toBe(false);
+  expect(infoOf(driver, at("erased"))).toMatchObject({ turns: 1, timers: 0 });
+  expectSameAsLog(driver);
+});
+
+test("an erasure of an agent removes its keys and values, and keeps those of other agents", () => {
+  const driver = withGroups();
+  const other = at("one", "default/other");
+  for (const address of [other, at("erased")]) driver.ask(address, `put more ${"y".repeat(5000)}`);
+  driver.checkpoint();
+  driver.control({ kind: "remove", agent: AGENT });
+  driver.settle();
+  renew(driver, "flush", false);
+  renew(driver, "renew", true);
+  expect([isStored(driver, "erased"), isStored(driver, "secret")]).toEqual([false, false]);
+  expect(valueOf(driver, other, "more")).toBe("y".repeat(5000));
+});
