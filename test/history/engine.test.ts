@@ -156,7 +156,7 @@ test("says where frames with turns of the actor are missing, and passes other ga
 
 test("yields all actors of an agent with their memory", async () => {
   const found: Record<string, string | undefined> = {};
-  for await (const copy of (await openPast()).present("default/counter")) {
+  for await (const copy of (await openPast()).present("default/counter", expect.unreachable)) {
     await copy.memory();
     found[copy.address.at(-1)!] = totalOf(copy);
   }

@@ -29,7 +29,7 @@ export function checkCounts({ agents }: PartitionState, coverage: Coverage): voi
   for (const { name, actors, sleepers, dataBytes, meters } of agents.values()) {
     const counted = actors
       .values()
-      .reduce((sum, actor) => sum + bytesOf(actor), sleepers?.held.dataBytes ?? 0);
+      .reduce((sum, actor) => sum + bytesOf(actor), sleepers?.totals.dataBytes ?? 0);
     promise(counted === dataBytes, () => `${name} stores ${counted} bytes, not ${dataBytes}`);
     for (const { live, memoryBytes, waitedForFuelMs, waitedForMemoryMs } of meters) {
       const used = live.values().reduce((sum, actor) => sum + (actor.live?.memoryBytes ?? NaN), 0);

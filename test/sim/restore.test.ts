@@ -125,7 +125,7 @@ async function restore(run: Run, source: PastSource, toMs: number) {
     wakeAll(recovery, blobOf);
     // A node keeps this checkpoint, and deletes the others.
     expect(recovery.finish().checkpointSha256).toBe(start?.sha256);
-    for (const { sha256 } of state.images.unused(new Map())) expect(blobs.has(sha256!)).toBe(true);
+    for (const { sha256 } of state.images.durable) expect(blobs.has(sha256!)).toBe(true);
     states.push(state);
   }
   return { cut: cut!, logs, states };

@@ -47,7 +47,7 @@ export function wakeAll(recovery: PartitionRecovery, blobOf: BlobOf): void {
     const left = [
       sleepers?.count,
       sleepers?.packBytes.size,
-      ...Object.values(sleepers?.held ?? {}),
+      ...Object.values(sleepers?.totals ?? {}),
     ];
     if (left.some(Boolean))
       throw new Error(`${name} counts ${left.join()} for sleepers that its index lacks`);

@@ -10,7 +10,7 @@ import type { PartitionProcessor } from "./processor.ts";
 import type { Query, QueryAnswers } from "./query-protocol.ts";
 import { BY_DUE_TIME, timePrefixOf } from "./sleep/index/index-keys.ts";
 import type { BlobReading } from "./sleep/index/reading.ts";
-import type { Page } from "./sleep/index/sleeper-index.ts";
+import type { IndexPage } from "./sleep/index/sleeper-index.ts";
 import { TIMER_DUE } from "./sleep/sleep-batch.ts";
 import { findActor } from "./sleep/stand-ins.ts";
 import type { Actor } from "./state/actor.ts";
@@ -104,7 +104,7 @@ function* waitingWork({ state, clock, ports }: PartitionProcessor): BlobReading<
   for (const share of [...state.agents.values()])
     sleepersDue.set(share.name, yield* countDueSleepers(state, share, elapsedMs));
   const agents = [...state.agents.values()].map(({ name: agent, actors, sleepers }) => {
-    const [messages, timersDue] = [sleepers?.held.messages ?? 0, sleepersDue.get(agent) ?? 0];
+    const [messages, timersDue] = [sleepers?.totals.messages ?? 0, sleepersDue.get(agent) ?? 0];
     const counts = { agent, messages, timersDue, schedulesDue: 0, calls: 0, callsInDoubt: 0 };
     for (const { address: actor, inbox, timers, asks } of actors) {
       counts.messages += inbox.length;
@@ -139,7 +139,7 @@ function* countDueSleepers(
   const keyAt = (ms: number): string => timePrefixOf(sleepers.number, BY_DUE_TIME, ms);
   let count = 0;
   for (let from: string | undefined = keyAt(sleepers.nextDueMs); from !== undefined;) {
-    const page: Page = yield* state.sleepers.index.page(
+    const page: IndexPage = yield* state.sleepers.index.page(
       { from, to: keyAt(nowMs + 1) },
       COUNTED_KEYS,
     );

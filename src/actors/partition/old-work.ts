@@ -104,8 +104,8 @@ export class OldWork {
     }
   }
 
-  /** Whether the actor must stay awake. So a sleeper's timers and asks are all from before the restore. */
-  tracks({ timers, asks, handlers }: Actor): boolean {
+  /** Whether the actor must not fall asleep. The record of its old work is only in memory, so `woke` treats all of a sleeper's work as old. */
+  keepsAwake({ timers, asks, handlers }: Actor): boolean {
     return timers.size + asks.size + handlers.size > 0 && this.#restore !== undefined;
   }
 

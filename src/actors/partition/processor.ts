@@ -195,8 +195,10 @@ export class PartitionProcessor {
    * as downtime, which extends the deadlines of asks. Writing a frame now and then limits how much idle time is mistaken for downtime.
    */
   private get quietEndMs(): number {
-    const { askDeadlines, time } = this.state;
-    if (askDeadlines.minKey === Infinity) return Infinity;
+    const { askDeadlines, sleepers, time } = this.state;
+    const isAskOpen =
+      askDeadlines.minKey < Infinity || (sleepers.hasDeadlines && sleepers.count > 0);
+    if (!isAskOpen) return Infinity;
     return Math.max(time.entryMs, time.elapsedMs) + QUIET_MS_MAX;
   }
 

@@ -57,26 +57,27 @@ export class Recoveries {
     const { recovery, steps } = running;
     try {
       for (let step = steps.peek(); step !== undefined; steps.shift(), step = steps.peek()) {
+        if (step.kind !== "frames" && this.#recoveries.get(partition) !== running) return;
         if (step.kind === "checkpoint") {
           recovery.begin(step.sha256, asBuffer(step.content, step.bytes));
         } else if (step.kind === "log-end") {
-          this.#recoveries.delete(partition);
           this.#ports.finished(recovery, step.clocksAheadMs);
-        } else if (this.#hasSleepers(partition, running, step)) this.#apply(recovery, step);
+          this.#recoveries.delete(partition);
+        } else if (this.#readWakes(partition, running, step)) this.#apply(recovery, step);
         else return;
       }
     } catch (error) {
-      this.#fail(partition, error);
+      this.#fail(partition, running, error);
     }
   }
 
-  /** Whether the sleepers that the frames wake are read. Otherwise reads them, and continues the recovery afterwards. */
-  #hasSleepers(partition: number, running: Running, { frames }: LoadFrames): boolean {
+  /** Reads the sleepers that the frames wake. Returns false if that takes time, and then continues the recovery afterwards. */
+  #readWakes(partition: number, running: Running, { frames }: LoadFrames): boolean {
     const needed = running.recovery.wakes.readingsFor(frames.map(({ frame }) => asBuffer(frame)));
     let [left, isLater] = [needed.length, false];
     for (const reading of needed) {
       running.readings.run(reading, (result) => {
-        if (result instanceof Unreadable) this.#fail(partition, result);
+        if (result instanceof Unreadable) this.#fail(partition, running, result);
         else if (--left === 0 && isLater) this.#continue(partition, running);
       });
     }
@@ -84,8 +85,9 @@ export class Recoveries {
     return left === 0;
   }
 
-  #fail(partition: number, error: unknown): void {
-    this.#recoveries.get(partition)?.readings.close();
+  #fail(partition: number, running: Running, error: unknown): void {
+    running.readings.close();
+    if (this.#recoveries.get(partition) !== running) return;
     this.#recoveries.set(partition, undefined);
     const cause =
       error instanceof Unreadable
@@ -97,8 +99,12 @@ export class Recoveries {
   close(partition: number): void {
     // Frees the turn index without waiting for the garbage collector, because closing is frequent: a standby restarts its recovery after each checkpoint.
     const running = this.#recoveries.get(partition);
-    running?.recovery.state.actors.forgetTurns(Infinity);
-    running?.readings.close();
+    const last = running?.steps.peek();
+    // A standby is closed right after it gets the frame with the owner's digest. So it still applies the frames that wait for their sleepers.
+    if (last?.kind !== "frames" || !last.isStandby) {
+      running?.recovery.state.actors.forgetTurns(Infinity);
+      running?.readings.close();
+    }
     this.#recoveries.delete(partition);
   }
 
@@ -118,6 +124,7 @@ export class Recoveries {
     if (isStandby) recovery.onDivergence ??= (reason) => post({ kind: "diverged", reason }, []);
     for (const { sequence, frame } of frames) {
       recovery.apply(sequence, asBuffer(frame));
+      if (this.#recoveries.get(partition)?.recovery !== recovery) continue;
       replayer.frames.add(partition, sequence, asBuffer(frame));
       if (!isStandby) continue;
       replayer.frames.release(partition);

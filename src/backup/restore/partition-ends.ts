@@ -171,7 +171,7 @@ class EndsReader {
     const { partitions, incarnation, code } = this.#request;
     const identity = { id: this.#partition, partitions, incarnation };
     const recovery = new PartitionRecovery(identity, code.revision);
-    recovery.state.local.keepsClientIds = recovery.wakes.needsValues = false;
+    recovery.state.local.keepsClientIds = false;
     return recovery;
   }
 
@@ -244,6 +244,6 @@ function dependenciesOf(state: PartitionState): Dependencies {
     agents,
     namespaceGeneration: state.namespaceGeneration,
     revisions: state.revisions.ids,
-    packs: state.images.unused(new Map()).map(({ sha256 }) => sha256!),
+    packs: state.images.durable.map(({ sha256 }) => sha256!),
   };
 }

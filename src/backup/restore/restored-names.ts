@@ -1,5 +1,5 @@
 /** Lists the actors and agents in restored data, to match them against tombstones, which store only a hash. */
-import { sleepersOf } from "../../history/rebuild/past-sleepers.ts";
+import { sleepersOf } from "../../history/index.ts";
 import { IGNORED_ENTRIES, type EntryVisitor, visitEntries } from "../../storage/frame-entries.ts";
 import { agentOf, receiverOf } from "../../actors/message/index.ts";
 import {

@@ -5,7 +5,7 @@
  */
 import type { BackupEntry } from "../../base/backup-format.ts";
 import { maxOf } from "../../base/collections/long-lists.ts";
-import type { CaxtonError } from "../../base/errors.ts";
+import { type CaxtonError, hasCode } from "../../base/errors.ts";
 import type { Stores } from "../../storage/index.ts";
 import { AGENT_PREFIX, blobsOfRevision, DEPLOYING_PREFIX } from "../../actors/agent/index.ts";
 import { checkpointAsOf, oldestFrame } from "../../actors/log/index.ts";
@@ -57,11 +57,12 @@ export class SurvivingData {
     for await (const start of this.#starts(partition, last)) {
       const [log, state] = await readEnds(this.#request, partition, start);
       const end = log.ends.at(-1);
-      // Fails without trying older checkpoints: their replays would stop at the same frame.
-      if (end !== undefined && end.frameNo < last)
+      const isShort = end !== undefined && end.frameNo < last;
+      // Fails without trying older checkpoints, whose replays would stop at the same frame. But each has its own index of sleeping actors.
+      if (isShort && !hasCode(log.damage?.cause, "ACTOR_UNREADABLE"))
         throw log.damage ?? missing(`Frame ${end.frameNo + 1}`);
       const pack = end && (await this.#firstMissing(end.dependencies.packs));
-      if (end !== undefined && pack === undefined) return [{ ...log, end }, state];
+      if (end !== undefined && !isShort && pack === undefined) return [{ ...log, end }, state];
       damage ??= log.damage ?? missing(`The image pack ${pack}`);
     }
     throw damage ?? missing("The frame that references its checkpoint");

@@ -1,9 +1,9 @@
 /**
- * Removes the bytes of deleted actors and agents from the storage. That means rewriting all snapshots and waiting for the whole log to
+ * Removes the bytes of deleted actors and agents from the storage. That means rewriting the blobs that held them, and waiting for the whole log to
  * expire, so deletions are batched into rounds, which run one at a time. The stages of a round:
  *
- * - `flush`: each partition writes a checkpoint. Nothing that is written afterwards contains deleted data.
- * - `renew`: each partition rewrites its packs (blobs of snapshots), and writes a checkpoint that needs no older frame.
+ * - `flush`: each partition cleans its index of sleeping actors, and writes a checkpoint. Nothing that is written afterwards contains deleted data.
+ * - `renew`: each partition rewrites the packs (blobs of snapshots) that held deleted data, and writes a checkpoint that needs no older frame.
  * - `expire`: retention deletes older checkpoints, packs, frames and history excerpts. Then the storage overwrites their bytes.
  *
  * The owner of partition 0 calls `step`. The progress is in a record and steps are idempotent, so any node can resume.

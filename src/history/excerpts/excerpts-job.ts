@@ -1,5 +1,6 @@
 /** The job that reads a range of a partition's log before it is trimmed, and copies out each namespace's entries (an excerpt part). */
 import { sum } from "../../base/collections/long-lists.ts";
+import { hasCode } from "../../base/errors.ts";
 import { EntryCursor, namesRevision } from "../../storage/frame-entries.ts";
 import {
   type ExcerptPart,
@@ -43,12 +44,14 @@ export async function* excerpts(
     await readWakes(source.blobs, recovery, read.frame);
     splitter.apply(read);
   }
-  yield await splitter.finish();
+  const parts = await splitter.finish();
+  const omitted = [...request.wanted.keys()].filter((namespace) => !wanted.has(namespace));
+  yield { ...parts, overBudget: [...parts.overBudget, ...omitted] };
 }
 
 /**
  * Loads the sleepers of the wanted namespaces, because an excerpt outlasts the index. Returns the namespaces for which this has worked. Leaves
- * out those with so many sleepers that they would take more memory than a part may have.
+ * out those with so many sleepers that they would take more memory than a part may have, and those with a sleeper that can't be read.
  */
 async function withSleepers(
   blobs: RangeSource,
@@ -64,12 +67,16 @@ async function withSleepers(
   for (const namespace of [...wanted.keys()].sort((a, b) => bytesOf(a) - bytesOf(b))) {
     if (bytesOf(namespace) > Math.min(partBytesMax, totalBytesMax - bytes)) break;
     bytes += bytesOf(namespace);
-    for (const share of shares.get(namespace) ?? []) {
-      for await (const page of sleepersOf(blobs, state, share))
-        await loadSleepers(blobs, recovery, page);
-      state.dropSleepers(share);
+    try {
+      for (const share of shares.get(namespace) ?? []) {
+        for await (const page of sleepersOf(blobs, state, share))
+          await loadSleepers(blobs, recovery, page);
+        state.dropSleepers(share);
+      }
+      loaded.add(namespace);
+    } catch (error) {
+      if (!hasCode(error, "HISTORY_UNAVAILABLE")) throw error;
     }
-    loaded.add(namespace);
   }
   return new Map([...wanted].filter(([namespace]) => loaded.has(namespace)));
 }

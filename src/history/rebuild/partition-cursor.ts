@@ -228,12 +228,34 @@ export class PartitionCursor {
     const header = readFrameHeader(frame);
     if (header.timeMs > untilMs) return false;
     if (namesRevision(frame)) for (const id of revisionsIn(frame)) await this.#ports.code.fetch(id);
-    await readWakes(this.#ports.source.blobs, this.#recovery, frame);
+    try {
+      await readWakes(this.#ports.source.blobs, this.#recovery, frame);
+    } catch (error) {
+      if ((await this.#beginLater(error)) || (await this.#followExcerpt(this.#frameNo, error)))
+        return true;
+      throw error;
+    }
     this.#ahead = undefined;
     this.walkedBytes += frame.length;
     if (!this.#recovery.beginFrame(++this.#frameNo, frame, header)) return true;
     this.#entries = new EntryCursor(frame, header);
     this.timeMs = header.timeMs;
+    return true;
+  }
+
+  /** Called when sleepers can't be read. Retention may have deleted the index of the cursor's start, so continues from a later one, if there is one. */
+  async #beginLater(error: unknown): Promise<boolean> {
+    if (!hasCode(error, "HISTORY_UNAVAILABLE") || this.onDivergence !== undefined) return false;
+    const [frameNo, { timeMs }] = [this.#frameNo, this];
+    const starts = await this.#ports.source.starts(this.partition, this.#namespace);
+    const start = starts.findLast(
+      ({ stateFrameNo, excerpt }) => stateFrameNo <= frameNo && !excerpt,
+    );
+    const begunAt = this.#recovery.base.checkpoint?.stateFrameNo ?? 0;
+    if (start === undefined || start.stateFrameNo <= begunAt) return false;
+    this.#starts = starts;
+    await this.begin({ ...start, timeMs });
+    await this.advance({ position: logPosition(frameNo + 1, 0) });
     return true;
   }
 

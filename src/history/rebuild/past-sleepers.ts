@@ -59,11 +59,12 @@ export async function* sleepersOf(
   blobs: RangeSource,
   state: PartitionState,
   share: AgentShare,
+  skipDamage?: (damage: CaxtonError) => void,
 ): AsyncGenerator<string[]> {
   for (let from: string | undefined = ""; from !== undefined;) {
     const page: SleeperPage = await readPast(
       blobs,
-      listSleepers(state, share, { from, keysMax: PAGE_KEYS }),
+      listSleepers(state, share, { from, keysMax: PAGE_KEYS, skipDamage }),
     );
     yield page.sleepers.map(({ address }) => address);
     from = page.next;

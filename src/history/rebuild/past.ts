@@ -105,9 +105,14 @@ export class Past {
 
   /**
    * Yields all actors of an agent in their current state, partition by partition. A yielded actor can't advance, and is
-   * closed when the next one is requested. Its `reach` is that of its partition. Of each partition's sleepers, yields at most `sleepersMax`.
+   * closed when the next one is requested. Its `reach` is that of its partition. Of each partition's sleepers, yields at most `sleepersMax`. Calls `skipped`
+   * for each sleeper that can't be read, or with the agent's name for a damaged part of the index.
    */
-  async *present(agent: string, sleepersMax = Infinity): AsyncGenerator<ActorPast, undefined> {
+  async *present(
+    agent: string,
+    skipped: (address: string, error: CaxtonError) => void,
+    sleepersMax = Infinity,
+  ): AsyncGenerator<ActorPast, undefined> {
     const { source, partitions } = this.ports;
     for (let partition = 0; partition < partitions; partition++) {
       const { cursor, starts } = await this.#cursor(partition);
@@ -117,12 +122,19 @@ export class Past {
       const share = state.agents.get(agent);
       yield* this.#each([...(share?.actors ?? [])], reach, cursor, wholePacks(source));
       let left = sleepersMax;
-      for await (const page of share === undefined ? [] : sleepersOf(source.blobs, state, share)) {
+      const pages =
+        share && sleepersOf(source.blobs, state, share, (error) => skipped(agent, error));
+      for await (const page of pages ?? []) {
         for (let at = 0; at < page.length && left > 0;) {
           const addresses = page.slice(at, (at += Math.min(left, LOADED_SLEEPERS)));
           left -= addresses.length;
-          await cursor.load(addresses);
-          const actors = addresses.map((address) => state.actorByAddress(address)!);
+          const load = (address: string): Promise<void> =>
+            cursor.load([address]).catch((error: unknown) => {
+              if (!hasCode(error, "HISTORY_UNAVAILABLE")) throw error;
+              skipped(address, error);
+            });
+          await Promise.all(addresses.map(load));
+          const actors = addresses.flatMap((address) => state.actorByAddress(address) ?? []);
           yield* this.#each(actors, reach, cursor, (...part) => source.blobs.readRange(...part));
           for (const actor of actors) state.releaseActor(actor);
         }

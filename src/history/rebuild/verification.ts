@@ -74,7 +74,7 @@ class SpanCheck {
   async begin(start: HistoryStart, checkedPacks: Set<string>): Promise<void> {
     await this.cursor.begin(start);
     const { state } = this.cursor;
-    for (const { sha256 } of state.images.unused(new Map())) {
+    for (const { sha256 } of state.images.durable) {
       if (checkedPacks.has(sha256!)) continue;
       if ((await this.#past.ports.source.blobs.get(sha256!)) === undefined) {
         throw new CaxtonError("STORAGE_CORRUPT", `The blob ${sha256} with images is missing.`);

@@ -80,7 +80,10 @@ async function* replaySample(
 ): AsyncGenerator<undefined> {
   const { tally, trial } = ports;
   const [recent, others]: [Candidate[], Candidate[]] = [[], []];
-  const present = past.present(trial.code.revision.agent, TRIES_PER_ACTOR * actorsMax);
+  // Reports an unreadable history as a finding: one damaged or just deleted actor must not block all deployments.
+  const skipped = (address: string, { code, message }: CaxtonError, turn = 0): void =>
+    tally.ended({ address, turn }, `its history can't be read: ${code}: ${message}`);
+  const present = past.present(trial.code.revision.agent, skipped, TRIES_PER_ACTOR * actorsMax);
   for await (const { actor, address, turn } of present) {
     if (ports.counts(actor!.revision)) (actor!.isDirty ? recent : others).push({ address, turn });
   }
@@ -94,9 +97,8 @@ async function* replaySample(
       if (turnsMax > 1) yield* replayActor(past, { ...ports, tally: last }, { address }, 1);
       tally.mergeSecondRun(last);
     } catch (error) {
-      // Reports an unreadable history as a finding: one damaged or just deleted actor must not block all deployments.
       if (!(error instanceof CaxtonError) || ERRORS[error.code].retryable) throw error;
-      tally.ended({ address, turn }, `its history can't be read: ${error.code}: ${error.message}`);
+      skipped(address, error, turn);
     }
   }
 }

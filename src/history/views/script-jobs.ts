@@ -169,7 +169,12 @@ export async function* search(
     failedVersions: [],
     limited: false,
   };
-  for await (const copy of past.present(`${namespace}/${name}`)) {
+  const skipped = (address: string, error: CaxtonError): void => {
+    end.searched++;
+    end.failed++;
+    end.firstFailure ??= { address, value: unreadable(error) };
+  };
+  for await (const copy of past.present(`${namespace}/${name}`, skipped)) {
     end.limited = end.found === limit;
     if (end.limited) break;
     const { address } = copy;

@@ -143,7 +143,7 @@ export class Checkpointer {
 
   /** Hashes of the blobs that must be kept: the newest checkpoint and all durable blobs of actor images. */
   get blobs(): string[] {
-    const packs = this.state.images.unused(new Map()).map(({ sha256 }) => sha256!);
+    const packs = this.state.images.durable.map(({ sha256 }) => sha256!);
     return this.references.sha256 === undefined ? packs : [this.references.sha256, ...packs];
   }
 

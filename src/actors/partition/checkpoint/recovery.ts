@@ -115,7 +115,7 @@ export class PartitionRecovery implements EntryVisitor {
       timeMs,
       logFloor,
     };
-    this.base.checkpoint = durableCheckpoint(fields, images.unused(new Map()), revisions.ids);
+    this.base.checkpoint = durableCheckpoint(fields, images.durable, revisions.ids);
     for (const actor of this.state.actors) this.locate(actor);
     for (const { message } of this.state.undelivered()) {
       this.located.set(message.seq, { actor: undefined, message });

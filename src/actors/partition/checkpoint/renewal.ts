@@ -17,7 +17,7 @@ import type { ActorImages } from "./actor-images.ts";
 
 /** Maximum number of actors that `obstacles` reports. */
 const OBSTACLES_MAX = 20;
-/** Time after which a scrub that has met damage is tried again. */
+/** Time after which the index is cleaned again, if that has failed at a damaged block. */
 const RETRY_MS = 60_000;
 
 interface RenewalFacts {
@@ -45,6 +45,8 @@ export class Renewal {
   readonly #upkeep: SleepUpkeep;
   readonly #images: ActorImages;
   #moment: Moment | undefined;
+  /** Number of the listed deletions that are removed from the index. */
+  #removed = 0;
 
   constructor(host: PartitionProcessor, upkeep: SleepUpkeep, images: ActorImages) {
     this.#host = host;
@@ -59,7 +61,11 @@ export class Renewal {
     const [erased, packs] = [state.sleepers.erased.snapshot(), new Set<number>()];
     const newestPack = replacesPacks ? state.images.newest : 0;
     const search = new Job(this.#search(erased, newestPack, packs), waker.readings);
-    const complete = replacesPacks ? erased.forget : (): void => undefined;
+    const complete = (): void => {
+      if (!replacesPacks) return;
+      erased.forget();
+      this.#removed = 0;
+    };
     this.#moment = { name, frameNo: frames.stateFrameNo, search, packs, complete, hasBegun: false };
     search.step();
     return undefined;
@@ -85,13 +91,14 @@ export class Renewal {
 
   *#search(erased: ErasedSnapshot, newestPack: number, found: Set<number>): Steps {
     const { images, sleepers } = this.#host.state;
-    // The index is scrubbed before the first stage ends, so that no later blob has a deleted actor's key. On NATS, such a blob may outlast the round.
-    if (!erased.isEmpty && sleepers.lastAgentNumber > 0) yield* this.#scrub(erased);
+    // Cleans the index before the first stage ends, so that no later blob has a deleted actor's key. On NATS, such a blob may outlast the round.
+    if (erased.count > this.#removed && sleepers.lastAgentNumber > 0)
+      yield* this.#cleanIndex(erased);
     if (!images.isDurable(newestPack)) {
       this.#images.flush();
       yield () => images.isDurable(newestPack);
     }
-    for (const pack of images.unused(new Map()).filter(({ number }) => number <= newestPack)) {
+    for (const pack of images.durable.filter(({ number }) => number <= newestPack)) {
       const owners = yield* readOwners(pack);
       if (owners !== undefined && !owners.some(erased.has)) continue;
       found.add(pack.number);
@@ -99,16 +106,17 @@ export class Renewal {
     this.#upkeep.condemn(found);
   }
 
-  *#scrub({ has }: ErasedSnapshot): Steps {
+  *#cleanIndex(erased: ErasedSnapshot): Steps {
     const { clock } = this.#host;
     for (;;) {
       let isClean: boolean | undefined;
-      this.#upkeep.rewriter.scrub(has, (result) => (isClean = result));
+      this.#upkeep.rewriter.erase(erased, (damage) => (isClean = damage === undefined));
       yield () => isClean !== undefined;
-      if (isClean === true) return;
+      if (isClean === true) break;
       const retryMs = clock.elapsedMs() + RETRY_MS;
       yield () => clock.elapsedMs() >= retryMs;
     }
+    this.#removed = erased.count;
   }
 
   /** Called when a checkpoint begins. */

@@ -212,7 +212,7 @@ export class StreamIntake {
   }
 
   /**
-   * Processes the next message of the stream. Returns false if the open frame has no space for the message's log entry.
+   * Processes the next message of the stream. Returns false if the open frame has no space for the message's log entry, or its receiver is still being read.
    */
   private process(message: StreamedMessage): boolean {
     const { n, storedS, envelope } = message;

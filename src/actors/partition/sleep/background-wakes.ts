@@ -4,6 +4,7 @@
  */
 import { minOf } from "../../../base/collections/long-lists.ts";
 import { Queue } from "../../../base/collections/queue.ts";
+import { escapeAddress } from "../../message/address.ts";
 import type { Control } from "../control.ts";
 import { PartitionProcessor } from "../processor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
@@ -15,7 +16,7 @@ import { awaitsUpgrade } from "./sleep-rules.ts";
 import { lacksExamples, type ScanPorts, SleeperScan, type Wanted } from "./sleeper-scans.ts";
 import { type StandIn, standInsOf } from "./stand-ins.ts";
 
-/** Time after which a scan is repeated that has met damage. */
+/** Time after which a scan is repeated that has seen damage. */
 const RETRY_MS = 10_000;
 /** Time between two scans that only look for examples. */
 const EXAMPLES_EVERY_MS = 60_000;
@@ -72,7 +73,11 @@ export class BackgroundWakes {
       if (job.isDone && this.#jobs.delete(job)) this.review();
     }
     if (this.tickInMs > 0) return;
-    const shares = this.#host.state.agents.values().filter(({ sleepers }) => sleepers?.count);
+    const { state } = this.#host;
+    const shares = [...state.agents.values()].filter(({ sleepers }) => sleepers?.count);
+    state.sleepers.hasDeadlines = shares.some(
+      ({ sleepers }) => sleepers!.nextDueMs < Infinity && sleepers!.has(TRAIT.asks),
+    );
     this.#lookAtMs = minOf(shares.map((share) => this.#look(share)));
   }
 
@@ -95,13 +100,20 @@ export class BackgroundWakes {
   }
 
   *#wakeFirst(share: AgentShare, control: Control, done: ControlDone): Steps {
-    const cohorts = share.sleepers!.cohorts.values().filter(({ flags }) => flags & OPEN_WORK);
+    const sleepers = share.sleepers!;
+    const cohorts = sleepers.cohorts.values().filter(({ flags }) => flags & OPEN_WORK);
     const wanted = { cohorts: new Set(cohorts.map(({ id }) => id)), packs: new Set<number>() };
     // Ignores the bound on memory, because none of these actors can sleep again.
-    yield* new SleeperScan(this.#host, share, { ...this.#ports, mayWake: () => true }).byKey(
-      wanted,
-    );
-    this.#host.control(control, done);
+    const scan = new SleeperScan(this.#host, share, { ...this.#ports, mayWake: () => true });
+    yield* scan.byKey(wanted);
+    const damage = sleepers.has(OPEN_WORK) ? scan.damage : undefined;
+    // A deletion goes ahead, because it is the only way to get rid of actors whose blobs are lost for good.
+    if (damage !== undefined && control.kind === "remove") {
+      const text = `deleted unreadable actors, whose open handlers and ${sleepers.totals.messages} messages leave no dead letters`;
+      this.#host.ports.logError(escapeAddress(share.name), text);
+    }
+    if (damage === undefined || control.kind === "remove") this.#host.control(control, done);
+    else done(damage);
     this.#isWakingFirst = share.keepsAwake = false;
     while (this.#controls.length > 0 && !this.#isWakingFirst) this.#controls.shift()!();
   }
@@ -146,24 +158,24 @@ export class BackgroundWakes {
     sleepers.addedDueMs = Infinity;
     const nextMs = yield* scan.due(() => clock.elapsedMs() + aheadMs);
     // An unreadable actor stays ahead of `nextDueMs`, so that its timer fires when its blob is back.
-    if (!scan.hasFailed) sleepers.nextDueMs = Math.min(nextMs, sleepers.addedDueMs);
+    if (scan.damage === undefined) sleepers.nextDueMs = Math.min(nextMs, sleepers.addedDueMs);
     const retryMs = Math.min(nextMs - aheadMs, clock.elapsedMs() + RETRY_MS);
     // Waits for a part of `aheadMs`, so that one scan finds many actors.
-    scans.dueFromMs = Math.max(clock.elapsedMs() + aheadMs / 2, scan.hasFailed ? retryMs : 0);
+    scans.dueFromMs = Math.max(clock.elapsedMs() + aheadMs / 2, scan.damage ? retryMs : 0);
   }
 
   *#byKey(share: AgentShare, wanted: Wanted, scans: Scans): Steps {
     const scan = new SleeperScan(this.#host, share, this.#ports);
     yield* scan.byKey(wanted);
     const nowMs = this.#host.clock.elapsedMs();
-    scans.byKeyFromMs = scan.hasFailed ? nowMs + RETRY_MS : 0;
+    scans.byKeyFromMs = scan.damage ? nowMs + RETRY_MS : 0;
     scans.examplesFromMs = nowMs + EXAMPLES_EVERY_MS;
   }
 
   #wanted(share: AgentShare): Wanted {
     const { state, clock } = this.#host;
     const standIns = standInsOf(state, share).filter((each) =>
-      hasWork(share, each, clock.servedMs()),
+      needsWaking(share, each, clock.servedMs()),
     );
     return {
       cohorts: new Set(standIns.map(({ cohort }) => cohort.id)),
@@ -173,14 +185,19 @@ export class BackgroundWakes {
 }
 
 const OPEN_WORK = TRAIT.handlers | TRAIT.mail;
+const BUSY = TRAIT.handlers | TRAIT.promises | TRAIT.timers;
 
 /** Whether a change of the agent has given sleepers something to do. An actor for which this holds must not be allowed to sleep again unchanged. */
-function hasWork(share: AgentShare, { cohort, actor }: StandIn, servedMs: number): boolean {
+function needsWaking(share: AgentShare, { cohort, actor }: StandIn, servedMs: number): boolean {
   const has = (trait: number): boolean => (cohort.flags & trait) !== 0;
   // A reset has made the snapshot garbage, which still counts against quotas.
   if (has(TRAIT.memory) && !actor.hasMemory) return true;
   if (share.suspended !== undefined) return has(TRAIT.awaited);
   if (has(TRAIT.mail) && (actor.handlers.size === 0 || actor.revision.manifest.reentrant))
     return true;
+  // The stand-ins don't cover all combinations of canaries, because each rollout selects other keys.
+  const mayBeInCanary =
+    share.canary !== undefined && cohort.deployment < share.sleepers!.newestDeployment;
+  if (mayBeInCanary && has(BUSY) && share.drainUntilMs <= servedMs) return true;
   return mustRestore(actor) || awaitsUpgrade(actor, share, servedMs);
 }

@@ -11,8 +11,6 @@ import {
 } from "./stored-sleeper.ts";
 
 export class RecoveredWakes {
-  /** False if the caller does not use key-value state, which may take a read of its own for each actor. */
-  needsValues = true;
   readonly #state: PartitionState;
   /** Undefined for an address that does not sleep in this state. Its actor may be created by an entry before its `wake`. */
   readonly #read = new Map<string, StoredSleeper | undefined>();
@@ -34,7 +32,7 @@ export class RecoveredWakes {
 
   *read(address: string): BlobReading<void> {
     if (!this.#mustRead(address)) return;
-    this.#read.set(address, yield* readSleeper(this.#state, address, this.needsValues));
+    this.#read.set(address, yield* readSleeper(this.#state, address));
   }
 
   /** Wakes the actor if it was read and still sleeps. Returns it in that case. */

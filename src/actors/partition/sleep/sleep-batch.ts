@@ -8,16 +8,16 @@ import type { PartitionProcessor } from "../processor.ts";
 import type { Actor, ActorImage } from "../state/actor.ts";
 import { AgentSleepers } from "../state/agent-sleepers.ts";
 import type { ImageRef } from "../state/image-packs.ts";
-import type { Run } from "./index/index-cursor.ts";
+import type { IndexRun } from "./index/index-cursor.ts";
 import { type RunPorts, RunWriter } from "./index/run-writer.ts";
 import type { Steps } from "./job.ts";
 import { ACTOR_BYTES } from "../state/counters-and-settings.ts";
-import { dataBytesOf, dueMsOf, heldBy, traitsOf } from "./sleep-rules.ts";
+import { dataBytesOf, dueMsOf, totalsOf, traitsOf } from "./sleep-rules.ts";
 import {
-  type Head,
+  type SleeperHead,
   INLINE_BYTES_MAX,
   type Piece,
-  type Place,
+  type PackSlice,
   writeChecked,
   writeHead,
   writeValues,
@@ -34,7 +34,7 @@ export const EXAMPLES_MAX = 8;
 interface Leaving {
   readonly actor: Actor;
   readonly sleepers: AgentSleepers;
-  readonly head: Head;
+  readonly head: SleeperHead;
   readonly keys: readonly string[];
   readonly images: readonly (ActorImage | undefined)[];
 }
@@ -54,7 +54,7 @@ export class SleepBatch {
   readonly #actors: readonly Actor[];
   /** The deleted keys for which the new run has a tombstone, or a new entry. */
   #deleted: readonly string[] = [];
-  #run: Run = [];
+  #run: IndexRun = [];
 
   constructor(host: PartitionProcessor, ports: BatchPorts, actors: readonly Actor[]) {
     this.#host = host;
@@ -107,17 +107,17 @@ export class SleepBatch {
     const piece = (content: Buffer): Piece =>
       content.length <= INLINE_BYTES_MAX
         ? Buffer.from(content)
-        : placeOf(this.#ports.images.addData(actor, (pack) => writeChecked(pack, content)));
+        : sliceOf(this.#ports.images.addData(actor, (pack) => writeChecked(pack, content)));
     const images = imagesOf(actor);
-    const [image, savedImage] = images.map((each) => each && placeOf(each.ref));
+    const [image, savedImage] = images.map((each) => each && sliceOf(each.ref));
     const cohort = sleepers.cohortFor(traitsOf(actor, sleepers.newestDeployment));
     cohort.pointUntilMs = Math.max(cohort.pointUntilMs, restorePoint?.untilMs ?? 0);
-    const head: Head = {
+    const head: SleeperHead = {
       cohort: cohort.id,
       activeMs: actor.activeMs,
       dueMs: dueMsOf(this.#host, actor),
       handlers: actor.handlers.size,
-      held: heldBy(actor),
+      totals: totalsOf(actor),
       image,
       savedImage,
       work: piece(encode(() => writeWork(scratch, actor, sleepers))),
@@ -185,6 +185,6 @@ function imagesOf({ image, restorePoint }: Actor): (ActorImage | undefined)[] {
   return [image, restorePoint?.saved.image];
 }
 
-function placeOf({ pack, offset, length }: ImageRef): Place {
+function sliceOf({ pack, offset, length }: ImageRef): PackSlice {
   return { pack: pack.number, offset, length };
 }

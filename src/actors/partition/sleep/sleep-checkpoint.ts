@@ -2,7 +2,7 @@
 import type { AgentRevision } from "../../agent/agent-revision.ts";
 import type { BinaryReader, BinaryWriter } from "../../message/binary.ts";
 import type { AgentShare } from "../state/agent-share.ts";
-import { AgentSleepers, type Cohort, type Deployment, HELD } from "../state/agent-sleepers.ts";
+import { AgentSleepers, type Cohort, type Deployment, TOTALS } from "../state/agent-sleepers.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import type { Sleepers } from "../state/sleepers.ts";
 
@@ -39,7 +39,7 @@ export function writeSleepers(
       });
       writer.u32(some.firstDeployment);
       writer.f64(some.nextDueMs);
-      for (const name of HELD) writer.f64(some.held[name]);
+      for (const name of TOTALS) writer.f64(some.totals[name]);
       writer.list(some.packBytes, (pair) => pair.forEach((number) => writer.u32(number)));
       writer.u32(some.lastTestNumber);
       for (const test of flags?.tests ?? []) writer.u32(some.testNumbers.get(test) ?? 0);
@@ -101,7 +101,7 @@ export function readSleepers(
       const sleepers = new AgentSleepers(reader.u32(), reader.list(readDeployment));
       sleepers.firstDeployment = reader.u32();
       sleepers.nextDueMs = reader.f64();
-      for (const name of HELD) sleepers.held[name] = reader.f64();
+      for (const name of TOTALS) sleepers.totals[name] = reader.f64();
       reader.list(() => sleepers.packBytes.set(reader.u32(), reader.u32()));
       sleepers.lastTestNumber = reader.u32();
       for (const test of share.flags?.tests ?? []) {
@@ -112,7 +112,7 @@ export function readSleepers(
         () => (sleepers.count += sleepers.addCohort(readCohort(reader, revision)).actors),
       );
       all.count += sleepers.count;
-      state.addHeld(share, sleepers.held, 1);
+      state.addTotals(share, sleepers.totals, 1);
       return sleepers;
     });
   }

@@ -4,7 +4,7 @@ import { FLAG_WANTS_REPLY } from "../../message/envelope-codes.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import { type Actor, unrepliedOf } from "../state/actor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
-import { type Held, TRAIT, type Traits } from "../state/agent-sleepers.ts";
+import { type SleeperTotals, TRAIT, type Traits } from "../state/agent-sleepers.ts";
 import { ITEM_BYTES } from "../state/counters-and-settings.ts";
 import { pendingRestore } from "../state/pending-restore.ts";
 
@@ -24,11 +24,11 @@ export function dataBytesOf(actor: Actor): number {
   let bytes = actor.stateBytes + (restorePoint ? dataBytesOf(restorePoint.saved) : 0);
   if (items === state.size) return bytes + items * ITEM_BYTES;
   for (const { payload } of timers.values()) bytes += payload.length;
-  const { pendingBytes, openBytes } = heldBy(actor);
+  const { pendingBytes, openBytes } = totalsOf(actor);
   return bytes + pendingBytes + openBytes + items * ITEM_BYTES;
 }
 
-export function heldBy({ inbox, handlers, image, stateBytes }: Actor): Held {
+export function totalsOf({ inbox, handlers, image, stateBytes }: Actor): SleeperTotals {
   let [pendingBytes, openBytes] = [0, 0];
   for (const { length } of inbox) pendingBytes += length;
   for (const { root } of handlers.values()) openBytes += root.envelope.length;
@@ -38,16 +38,17 @@ export function heldBy({ inbox, handlers, image, stateBytes }: Actor): Held {
 
 /** Whether the actor has nothing to do, and nothing that only memory holds. Its memory must be in a durable snapshot. */
 export function maySleep(host: PartitionProcessor, actor: Actor, intervalMs: number): boolean {
-  const { state, clock, oldWork, replacements } = host;
+  const { state, clock, oldWork, replacements, rehearsals, upgrades } = host;
   const { agent, address } = actor;
   if (!isStored(actor) || (actor.restorePoint && !isStored(actor.restorePoint.saved))) return false;
-  if (agent.isEphemeral || agent.keepsAwake || hasWork(actor)) return false;
+  if (agent.isEphemeral || agent.keepsAwake || isOccupied(actor)) return false;
   // These are listed or changed without a message to the actor.
   if (actor.restartsTotal > 0 || state.socketKeys.has(actor) || hasScheduledRun(actor))
     return false;
   if (state.deadLetters.hasTimersOf(address) || pendingRestore(actor) !== undefined) return false;
-  if (oldWork.tracks(actor) || replacements.isPrepared(actor)) return false;
-  if (awaitsUpgrade(actor, agent, clock.servedMs())) return false;
+  if (oldWork.keepsAwake(actor) || replacements.isPrepared(actor) || rehearsals.isRunning)
+    return false;
+  if (awaitsUpgrade(actor, agent, clock.servedMs()) || upgrades.isDue(actor)) return false;
   // The timers of a suspended agent's sleepers wait until it is resumed.
   if (agent.suspended !== undefined) return true;
   return dueMsOf(host, actor) > clock.elapsedMs() + Math.min(2 * intervalMs, NEAR_MS_MAX);
@@ -57,10 +58,11 @@ function isStored({ phase, turns, newImage, unwritten, isQueued }: Actor): boole
   return phase.kind === "idle" && !isQueued && turns.length + unwritten === 0 && !newImage;
 }
 
-function hasWork(actor: Actor): boolean {
+function isOccupied(actor: Actor): boolean {
   if (actor.answers.length > 0 || actor.mailboxLevel > 0 || actor.creditWait !== undefined)
     return true;
   if (actor.agent.suspended === undefined && actor.next() !== undefined) return true;
+  if (actor.lostAnswerSeq > (actor.handlers.keys().next().value ?? Infinity)) return true;
   if (actor.blockingTimers?.revision === actor.target.id) return true;
   return actor.asks.size > 0 && actor.asks.values().some(({ request }) => request !== undefined);
 }

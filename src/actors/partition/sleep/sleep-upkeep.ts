@@ -29,6 +29,7 @@ const BATCH_BYTES_MIN = 4096;
 const DATA_BYTES_MAX = 1024 * 1024 * 1024;
 /** Share of their memory that awake actors keep while the process is short of memory. */
 const SCARCE_SHARE = 0.25;
+/** Time between two checkpoints meanwhile. It doubles after each one that frees nothing. */
 const SCARCE_SPACING_MS = 2000;
 /** The index's deleted keys get a run of their own from this number on. */
 const DELETED_KEYS_MAX = 256;
@@ -62,6 +63,9 @@ export class SleepUpkeep {
   #keptBytes = 0;
   /** Time on the agents' clock at which actors were last chosen for a checkpoint. */
   #chosenAtMs = 0;
+  #scarceSpacingMs = SCARCE_SPACING_MS;
+  /** Number of small packs that emptying them has left. Undefined while that is in progress. */
+  #smallPacksLeft: number | undefined = 0;
   #batch: SleepBatch | undefined;
 
   constructor(host: PartitionProcessor, ports: UpkeepPorts) {
@@ -85,7 +89,11 @@ export class SleepUpkeep {
       isRunAdded: () => this.#batch !== undefined,
       sleepers: () => state.sleepers.count,
       agents: () =>
-        new Map(state.agents.values().map((each) => [each.sleepers?.number ?? 0, each.name])),
+        new Map(
+          state.agents
+            .values()
+            .flatMap(({ sleepers, name }) => (sleepers ? [[sleepers.number, name] as const] : [])),
+        ),
     });
     host.onChange = () => {
       this.background.review();
@@ -131,7 +139,7 @@ export class SleepUpkeep {
     // A node that refuses messages for lack of memory has no growth.
     const { ports, clock } = this.#host;
     if (!ports.isMemoryScarce() || this.awakeBytes <= this.#bytesMax) return false;
-    return clock.nowMs() >= this.#chosenAtMs + SCARCE_SPACING_MS;
+    return clock.nowMs() >= this.#chosenAtMs + this.#scarceSpacingMs;
   }
 
   /** Whether a checkpoint of an unchanged partition would put actors to sleep. */
@@ -148,7 +156,7 @@ export class SleepUpkeep {
     this.#grownBefore = state.counters.grownBytes;
     this.#chosenAtMs = clock.nowMs();
     const hasDeleted = state.sleepers.index.deleted.size >= DELETED_KEYS_MAX && !isLogFull;
-    if ((actors.length === 0 && !hasDeleted) || this.rewriter.wantsScrub) return undefined;
+    if ((actors.length === 0 && !hasDeleted) || this.rewriter.isErasing) return undefined;
     const maySleep = (actor: Actor): boolean => this.#maySleep(actor);
     this.#batch = new SleepBatch(this.#host, { ...this.#ports, maySleep }, actors);
     return new Job(this.#batch.store(), waker.readings);
@@ -158,6 +166,8 @@ export class SleepUpkeep {
   commit(): void {
     const freedBytes = this.#batch?.commit() ?? 0;
     this.#keptBytes -= freedBytes;
+    const isFutile = freedBytes === 0 && this.#host.ports.isMemoryScarce();
+    this.#scarceSpacingMs = isFutile ? 2 * this.#scarceSpacingMs : SCARCE_SPACING_MS;
     this.#host.ports.executor.dropped(freedBytes);
     this.#batch = undefined;
     for (const { sleepers } of this.#host.state.agents.values()) sleepers?.prune();
@@ -166,7 +176,7 @@ export class SleepUpkeep {
   }
 
   #choose(): Actor[] {
-    const { state, clock, rehearsals } = this.#host;
+    const { state, clock } = this.#host;
     this.mayFindSleepers = false;
     if (!this.#isEnabled) return [];
     let [memoryBytes, storedBytes] = [0, 0];
@@ -181,7 +191,7 @@ export class SleepUpkeep {
     this.mayFindSleepers = isShort ? storedBytes > 0 : storedBytes >= BATCH_BYTES_MIN;
     const idleUntilMs = clock.nowMs() - this.#ports.intervalMs;
     const chosen = sized.filter(({ actor, bytes }) => {
-      if (rehearsals.isRunning || bytes > DATA_BYTES_MAX) return false;
+      if (bytes > DATA_BYTES_MAX) return false;
       const isIdle = actor.activeMs <= idleUntilMs;
       if (actor.live === undefined) return (isIdle || isShort) && this.#maySleep(actor);
       const isUnused = isIdle || (isShort && actor.activeMs < this.#chosenAtMs);
@@ -219,7 +229,12 @@ export class SleepUpkeep {
     const garbageBytes = sum(sparse.map(([{ length }, bytes]) => length - bytes));
     if (garbageBytes >= Math.max(indexBytes, GARBAGE_BYTES_MIN))
       this.condemn(sparse.map(([pack]) => pack.number));
-    if (small.length >= SMALL_PACKS_MAX + indexBytes / SMALL_PACK_BYTES)
-      this.condemn(small.map(([pack]) => pack.number));
+    // With little memory, emptying packs makes many small ones itself.
+    if (this.condemned.size === 0) this.#smallPacksLeft ??= small.length;
+    const smallMax =
+      SMALL_PACKS_MAX + indexBytes / SMALL_PACK_BYTES + 2 * (this.#smallPacksLeft ?? Infinity);
+    if (small.length < smallMax) return;
+    this.#smallPacksLeft = undefined;
+    this.condemn(small.map(([pack]) => pack.number));
   }
 }

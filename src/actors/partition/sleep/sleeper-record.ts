@@ -16,7 +16,7 @@ import {
   writeTimers,
 } from "../checkpoint/actor-image.ts";
 import type { Actor } from "../state/actor.ts";
-import { type AgentSleepers, HELD, type Held } from "../state/agent-sleepers.ts";
+import { type AgentSleepers, TOTALS, type SleeperTotals } from "../state/agent-sleepers.ts";
 import { ActorFlags, type Membership } from "../state/flags/actor-flags.ts";
 import { MEASURES } from "../state/flags/flag-test.ts";
 import type { PackRange } from "../state/image-compression.ts";
@@ -26,69 +26,69 @@ import type { PartitionState } from "../state/partition-state.ts";
 export const INLINE_BYTES_MAX = 256;
 
 /** Bytes in the pack with this number. */
-export interface Place extends PackRange {
+export interface PackSlice extends PackRange {
   readonly pack: number;
 }
 
-export type Piece = Buffer | Place;
+export type Piece = Buffer | PackSlice;
 
-export interface Head {
+export interface SleeperHead {
   readonly cohort: number;
   readonly activeMs: number;
   /** Time of the first timer, deadline or expiry on the `elapsedMs` clock, or Infinity. */
   readonly dueMs: number;
   readonly handlers: number;
-  readonly held: Held;
-  readonly image: Place | undefined;
-  readonly savedImage: Place | undefined;
+  readonly totals: SleeperTotals;
+  readonly image: PackSlice | undefined;
+  readonly savedImage: PackSlice | undefined;
   readonly work: Piece;
   readonly values: Piece;
 }
 
-export function isPlace(piece: Piece | undefined): piece is Place {
+export function isSlice(piece: Piece | undefined): piece is PackSlice {
   return piece !== undefined && "pack" in piece;
 }
 
-export function placesOf({ image, savedImage, work, values }: Head): Place[] {
-  return [image, savedImage, work, values].filter(isPlace);
+export function slicesOf({ image, savedImage, work, values }: SleeperHead): PackSlice[] {
+  return [image, savedImage, work, values].filter(isSlice);
 }
 
-export function writeHead(writer: BinaryWriter, head: Head): void {
-  const writePlace = ({ pack, offset, length }: Place): void => {
+export function writeHead(writer: BinaryWriter, head: SleeperHead): void {
+  const writeSlice = ({ pack, offset, length }: PackSlice): void => {
     for (const number of [pack, offset, length]) writer.u32(number);
   };
   writer.u32(head.cohort);
   writer.f64(head.activeMs);
   writer.f64(head.dueMs);
   writer.u32(head.handlers);
-  for (const name of HELD) writer.u32(head.held[name]);
-  writer.option(head.image, writePlace);
-  writer.option(head.savedImage, writePlace);
+  for (const name of TOTALS) writer.u32(head.totals[name]);
+  writer.option(head.image, writeSlice);
+  writer.option(head.savedImage, writeSlice);
   for (const piece of [head.work, head.values]) {
-    writer.option(isPlace(piece) ? piece : undefined, writePlace);
-    if (!isPlace(piece)) writer.block(piece);
+    writer.option(isSlice(piece) ? piece : undefined, writeSlice);
+    if (!isSlice(piece)) writer.block(piece);
   }
 }
 
-export function decodeHead(bytes: Buffer): Head {
+export function decodeHead(bytes: Buffer): SleeperHead {
   const reader = new BinaryReader(bytes);
-  const place = (): Place | undefined =>
+  const slice = (): PackSlice | undefined =>
     reader.option(() => ({ pack: reader.u32(), offset: reader.u32(), length: reader.u32() }));
   return {
     cohort: reader.u32(),
     activeMs: reader.f64(),
     dueMs: reader.f64(),
     handlers: reader.u32(),
-    held: {
+    totals: {
       messages: reader.u32(),
       pendingBytes: reader.u32(),
       openBytes: reader.u32(),
       dataBytes: reader.u32(),
     },
-    image: place(),
-    savedImage: place(),
-    work: place() ?? reader.block(),
-    values: place() ?? reader.block(),
+    image: slice(),
+    savedImage: slice(),
+    work: slice() ?? reader.block(),
+    values: slice() ?? reader.block(),
   };
 }
 

@@ -18,7 +18,7 @@ import {
 import type { Unreadable } from "./index/reading.ts";
 import type { Steps } from "./job.ts";
 import { EXAMPLES_MAX } from "./sleep-batch.ts";
-import { placesOf } from "./sleeper-record.ts";
+import { slicesOf } from "./sleeper-record.ts";
 import { listSleepers, type SleeperPage } from "./stored-sleeper.ts";
 
 /** Keys of one page, and the most actors of a scan that may be waiting for their turns. */
@@ -32,7 +32,7 @@ export interface ScanPorts {
   damaged(damage: Unreadable): void;
 }
 
-/** What a scan by key looks for. */
+/** The sleepers that a scan by key wakes. */
 export interface Wanted {
   readonly cohorts: ReadonlySet<number>;
   /** Numbers of the packs from which the sleepers' data is moved. */
@@ -40,8 +40,8 @@ export interface Wanted {
 }
 
 export class SleeperScan {
-  /** Set if the scan has met an actor, or a part of the index, that can't be read. */
-  hasFailed = false;
+  /** Set if the scan has skipped an actor, or a part of the index, that can't be read. */
+  damage: Unreadable | undefined;
   readonly #host: PartitionProcessor;
   readonly #share: AgentShare;
   readonly #sleepers: AgentSleepers;
@@ -93,8 +93,8 @@ export class SleeperScan {
       const page: SleeperPage = yield* listSleepers(state, this.#share, listing);
       const wanted = page.sleepers.flatMap(({ address, head }) => {
         // After damage, an entry may be the hidden one of a deleted actor.
-        if (!this.hasFailed) addExample(sleepers.cohorts.get(head.cohort), address);
-        const isInPack = placesOf(head).some(({ pack }) => packs.has(pack));
+        if (this.damage === undefined) addExample(sleepers.cohorts.get(head.cohort), address);
+        const isInPack = slicesOf(head).some(({ pack }) => packs.has(pack));
         return cohorts.has(head.cohort) || isInPack ? address : [];
       });
       yield* this.#wake(wanted, packs);
@@ -103,7 +103,7 @@ export class SleeperScan {
   }
 
   readonly #skipDamage = (damage: Unreadable): void => {
-    this.hasFailed = true;
+    this.damage = damage;
     this.#ports.damaged(damage);
   };
 
@@ -114,7 +114,7 @@ export class SleeperScan {
       this.#pending++;
       waker.whenKnown(address, () => {
         this.#pending--;
-        this.hasFailed ||= waker.damageOf(address) !== undefined;
+        this.damage ??= waker.damageOf(address);
         const actor = state.actorByAddress(address);
         if (actor === undefined) return;
         if (!this.#share.keepsAwake) this.#woken.set(actor, actor.turnsTotal);

@@ -63,7 +63,7 @@ export interface StandIn {
 }
 
 /** The stand-ins of an agent, kept so that each goes through each deployment once. */
-interface Cast {
+interface StandInCache {
   readonly state: PartitionState;
   /** The percentages of all canaries, ascending. All keys between two of them were treated alike. */
   readonly steps: readonly number[];
@@ -72,16 +72,16 @@ interface Cast {
   readonly members: WeakMap<Cohort, { deployment: number; readonly actors: (Actor | undefined)[] }>;
 }
 
-const CASTS = new WeakMap<AgentSleepers, Cast>();
+const CACHES = new WeakMap<AgentSleepers, StandInCache>();
 
 /** Returns the stand-ins of all the agent's sleepers, including those for a share of a cohort that rounds to 0 actors. */
 export function standInsOf(state: PartitionState, share: AgentShare): StandIn[] {
   const { sleepers } = share;
   if (sleepers === undefined || sleepers.count === 0) return [];
   const steps = stepsOf(sleepers);
-  if (CASTS.get(sleepers)?.steps.join() !== steps.join())
-    CASTS.set(sleepers, newCast(state, share, steps));
-  return update(CASTS.get(sleepers)!, share);
+  if (CACHES.get(sleepers)?.steps.join() !== steps.join())
+    CACHES.set(sleepers, newCache(state, share, steps));
+  return update(CACHES.get(sleepers)!, share);
 }
 
 /** Counts the sleepers for the report of a rollback, which is the agent's newest deployment. */
@@ -92,8 +92,8 @@ export function countRestores(
 ): void {
   if (share.sleepers === undefined) return;
   const fates = new Map<Actor, RestoreFate>();
-  const cast = newCast(state, share, stepsOf(share.sleepers));
-  for (const { actor, actors, cohort } of update(cast, share, (each) =>
+  const cache = newCache(state, share, stepsOf(share.sleepers));
+  for (const { actor, actors, cohort } of update(cache, share, (each) =>
     fates.set(each, fateOf(each)),
   ))
     outcome.add(fates.get(actor), actors, actors === cohort.actors ? cohort.examples : []);
@@ -104,19 +104,27 @@ function stepsOf({ deployments }: AgentSleepers): number[] {
   return [...new Set([...percents, 100])].sort((a, b) => a - b);
 }
 
-function newCast(state: PartitionState, share: AgentShare, steps: readonly number[]): Cast {
+function newCache(
+  state: PartitionState,
+  share: AgentShare,
+  steps: readonly number[],
+): StandInCache {
   const shares = steps.map(() => scratchShare(share, share.deployment));
   return { state: scratchState(state), steps, shares, members: new WeakMap() };
 }
 
-function update(cast: Cast, share: AgentShare, countLast?: (actor: Actor) => void): StandIn[] {
-  const { state, steps, shares } = cast;
+function update(
+  cache: StandInCache,
+  share: AgentShare,
+  countLast?: (actor: Actor) => void,
+): StandIn[] {
+  const { state, steps, shares } = cache;
   const sleepers = share.sleepers!;
   const found: StandIn[] = [];
   for (const cohort of sleepers.cohorts.values()) {
     if (cohort.actors === 0) continue;
     const [from, to] = cohort.percents;
-    const member = cast.members.get(cohort) ?? { deployment: cohort.deployment, actors: [] };
+    const member = cache.members.get(cohort) ?? { deployment: cohort.deployment, actors: [] };
     const missed = sleepers.deploymentsFrom(member.deployment);
     let counted = 0;
     for (const [i, step] of steps.entries()) {
@@ -130,7 +138,7 @@ function update(cast: Cast, share: AgentShare, countLast?: (actor: Actor) => voi
     }
     // A cohort of the present deployment still gets members, which may have later restore points.
     if (cohort.deployment < sleepers.newestDeployment)
-      cast.members.set(cohort, { ...member, deployment: sleepers.newestDeployment });
+      cache.members.set(cohort, { ...member, deployment: sleepers.newestDeployment });
   }
   for (const [i, each] of shares.entries()) {
     each.take(forKeysBelow(steps[i]!, share.deployment));

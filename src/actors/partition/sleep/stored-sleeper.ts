@@ -5,7 +5,7 @@ import { type ControlFollowUp, emptyFollowUp } from "../control-follow-up.ts";
 import { catchUp } from "../deploy-to-actor.ts";
 import type { Actor, ActorImage } from "../state/actor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
-import { type AgentSleepers, type Cohort, HELD } from "../state/agent-sleepers.ts";
+import { type AgentSleepers, type Cohort, TOTALS } from "../state/agent-sleepers.ts";
 import type { ImagePacks } from "../state/image-packs.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { NO_TURN } from "../state/turn-index.ts";
@@ -25,11 +25,11 @@ import { orDamage } from "./job.ts";
 import {
   decodeChecked,
   decodeHead,
-  type Head,
-  isPlace,
+  type SleeperHead,
+  isSlice,
   type Piece,
-  type Place,
-  placesOf,
+  type PackSlice,
+  slicesOf,
   readValues,
   readWork,
   type ValueCounts,
@@ -40,7 +40,7 @@ export interface StoredSleeper {
   readonly address: string;
   readonly share: AgentShare;
   readonly sleepers: AgentSleepers;
-  readonly head: Head;
+  readonly head: SleeperHead;
   readonly work: Buffer;
   /** Undefined if the reader does not need the key-value state. */
   readonly values: Buffer | undefined;
@@ -57,7 +57,7 @@ function keyOf({ name, sleepers }: AgentShare, address: string): string {
 }
 
 /** Returns a sleeper's keys in the index: by key, by activity and, if something is due, by due time. */
-export function keysOf(share: AgentShare, address: string, head: Head): string[] {
+export function keysOf(share: AgentShare, address: string, head: SleeperHead): string[] {
   const keyAt = (order: TimeOrder, ms: number): string =>
     timePrefixOf(share.sleepers!.number, order, ms) + address.slice(share.name.length + 1);
   const keys = [keyOf(share, address), keyAt(BY_ACTIVITY, head.activeMs)];
@@ -97,7 +97,7 @@ function* readRecord(
   if (value === undefined) return undefined;
   const head = decodeHead(value);
   function* read(piece: Piece): BlobReading<Buffer | undefined> {
-    if (!isPlace(piece)) return piece;
+    if (!isSlice(piece)) return piece;
     // The pack may be gone if the actor has woken meanwhile.
     if (!isCurrent()) return undefined;
     const { offset, length } = piece;
@@ -135,8 +135,8 @@ export function buildActor(
 ): ValueCounts & { readonly actor: Actor; readonly follow: ControlFollowUp } {
   const cohort = sleepers.cohorts.get(head.cohort)!;
   const actor = actorOfCohort(state, share, cohort, address);
-  const imageAt = (place: Place | undefined): ActorImage | undefined =>
-    place && { ref: { ...place, pack: packs.byNumber(place.pack) }, newestTurn: NO_TURN };
+  const imageAt = (slice: PackSlice | undefined): ActorImage | undefined =>
+    slice && { ref: { ...slice, pack: packs.byNumber(slice.pack) }, newestTurn: NO_TURN };
   actor.activeMs = head.activeMs;
   actor.image = imageAt(head.image);
   if (actor.restorePoint !== undefined) actor.restorePoint.saved.image = imageAt(head.savedImage);
@@ -160,7 +160,7 @@ export function wakeSleeper(
   for (const key of keysOf(share, address, head)) deleted.add(key);
   const cohort = countSleeper(state, share, head, -1);
   cohort.examples = cohort.examples.filter((each) => each !== address);
-  state.addHeld(share, head.held, -1);
+  state.addTotals(share, head.totals, -1);
   return buildActor(state, share, state.images, { ...stored, address });
 }
 
@@ -168,7 +168,7 @@ export function wakeSleeper(
 export function countSleeper(
   state: PartitionState,
   share: AgentShare,
-  head: Head,
+  head: SleeperHead,
   sign: 1 | -1,
 ): Cohort {
   const sleepers = share.sleepers!;
@@ -177,8 +177,8 @@ export function countSleeper(
   cohort.handlers += sign * head.handlers;
   sleepers.count += sign;
   state.sleepers.count += sign;
-  for (const name of HELD) sleepers.held[name] += sign * head.held[name];
-  for (const { pack, length } of placesOf(head)) {
+  for (const name of TOTALS) sleepers.totals[name] += sign * head.totals[name];
+  for (const { pack, length } of slicesOf(head)) {
     const bytes = (sleepers.packBytes.get(pack) ?? 0) + sign * length;
     if (bytes === 0) sleepers.packBytes.delete(pack);
     else sleepers.packBytes.set(pack, bytes);
@@ -188,12 +188,12 @@ export function countSleeper(
 
 export interface SleeperPage {
   /** May be empty even if more follow. */
-  readonly sleepers: readonly { readonly address: string; readonly head: Head }[];
+  readonly sleepers: readonly { readonly address: string; readonly head: SleeperHead }[];
   /** The address at which the next page begins. Undefined if there is none. */
   readonly next: string | undefined;
 }
 
-interface Listing extends Pick<KeyRange, "skipDamage"> {
+interface SleeperListing extends Pick<KeyRange, "skipDamage"> {
   /** The first address that may be listed. */
   readonly from: string;
   readonly prefix?: string;
@@ -204,7 +204,7 @@ interface Listing extends Pick<KeyRange, "skipDamage"> {
 export function* listSleepers(
   state: PartitionState,
   share: AgentShare,
-  { from, prefix = "", keysMax, skipDamage }: Listing,
+  { from, prefix = "", keysMax, skipDamage }: SleeperListing,
 ): BlobReading<SleeperPage> {
   const { name, sleepers } = share;
   const start = `${name}/`;

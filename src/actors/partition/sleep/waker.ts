@@ -190,7 +190,7 @@ export class Waker {
       if (!frames.openFrame.reserve(ENTRY_HEADER_BYTES + next.address.length)) break;
       this.#wake(this.#read.shift()!);
     }
-    // Timers and deadlines that are overdue come before the messages that have woken the actors.
+    // Fires overdue timers before the clients' messages that have woken the actors are accepted.
     if (this.woken > wokenBefore && isOpen) this.#host.tick();
     frames.writeWaiting();
     if (this.#ended.length === 0) return;
@@ -205,7 +205,8 @@ export class Waker {
 
   #forgetOld(): void {
     if (this.#absent.size > ABSENT_MAX) this.#absent.clear();
-    if (this.#damaged.size === 0) return;
+    // A waiting turn needs all its receivers to be known at once, however long their reads take together.
+    if (this.#damaged.size === 0 || this.#host.frames.hasWaiting) return;
     const nowMs = this.#host.clock.elapsedMs();
     for (const [address, failure] of this.#damaged) {
       // Keeps a failure for one step at least, so that what has waited for it can continue.

@@ -1,7 +1,7 @@
 /**
- * What a partition keeps in memory about the sleeping actors of one agent. Its size grows with the agent's versions, not with its actors.
+ * The counts that a partition keeps in memory for the sleeping actors of one agent. They grow with the agent's versions, not with its actors.
  *
- * 1. Each sleeper belongs to one cohort, and is counted in `held` and `packBytes`.
+ * 1. Each sleeper belongs to one cohort, and is counted in `totals` and `packBytes`.
  * 2. `deployments` reaches back to the one under which the oldest cohort fell asleep.
  */
 import { minOf } from "../../../base/collections/long-lists.ts";
@@ -32,7 +32,7 @@ export const TRAIT = {
   awaited: 256,
 } as const;
 
-/** All that a deployment, and a count of versions, needs to know of an actor. */
+/** The properties of an actor that deployments, and counts of versions, depend on. */
 export interface Traits extends Pick<Actor, "revision" | "pin"> {
   readonly flags: number;
   readonly point: { readonly revision: AgentRevision; readonly replacedBy: number } | undefined;
@@ -53,14 +53,14 @@ export interface Cohort extends Traits {
 }
 
 /** The part of an agent's totals that belongs to sleeping actors. */
-export const HELD = ["messages", "pendingBytes", "openBytes", "dataBytes"] as const;
-export type Held = Record<(typeof HELD)[number], number>;
+export const TOTALS = ["messages", "pendingBytes", "openBytes", "dataBytes"] as const;
+export type SleeperTotals = Record<(typeof TOTALS)[number], number>;
 
 export class AgentSleepers {
   /** Begins the agent's keys in the index. Never used again, so a deleted agent's entries are garbage at once. */
   readonly number: number;
   count = 0;
-  readonly held: Held = { messages: 0, pendingBytes: 0, openBytes: 0, dataBytes: 0 };
+  readonly totals: SleeperTotals = { messages: 0, pendingBytes: 0, openBytes: 0, dataBytes: 0 };
   /** Bytes that the sleepers use in each pack, by the pack's number. */
   readonly packBytes = new Map<number, number>();
   /** No sleeper has a timer, a deadline or an expiring restore point before this time on the `elapsedMs` clock. */
@@ -85,7 +85,7 @@ export class AgentSleepers {
 
   /** Estimated memory that the sleepers would take if they were awake, with their snapshots. */
   get loadedBytes(): number {
-    const { pendingBytes, openBytes, dataBytes } = this.held;
+    const { pendingBytes, openBytes, dataBytes } = this.totals;
     return this.count * ACTOR_BYTES + pendingBytes + openBytes + dataBytes;
   }
 

@@ -20,7 +20,7 @@ export const PACK_BYTES_MAX = 4 * 1024 * 1024;
  */
 const PACK_BYTES_MIN = 64 * 1024;
 
-/** A blob with the images of several actors. */
+/** A blob with the images of several actors, or with records of sleeping ones. */
 export interface Pack {
   /** Each new pack gets the next number. From checkpoint 12 on it is stored, because the records of sleepers reference it. */
   readonly number: number;
@@ -157,6 +157,10 @@ export class ImagePacks {
   /** Returns the bytes of an image from memory, or undefined if its pack is durable already. */
   inMemory({ pack, offset, length }: ImageRef): Buffer | undefined {
     return pack instanceof FillingPack ? pack.writer.view(offset, offset + length) : undefined;
+  }
+
+  get durable(): Pack[] {
+    return this.unused(new Map());
   }
 
   /** Returns the durable packs that are not in `used`. */

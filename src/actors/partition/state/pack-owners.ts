@@ -22,7 +22,7 @@ export function writeOwners(writer: BinaryWriter, hashes: ReadonlySet<number>): 
   writer.u32(OWNERS_MAGIC);
 }
 
-/** Returns undefined if the pack has no intact list, so that it may hold anything. A part of the index has no owners: it is scrubbed instead. */
+/** Returns undefined if the pack has no intact list, so that it may hold anything. A part of the index has no owners: its entries are removed instead. */
 export function* readOwners({ sha256, length }: Pack): BlobReading<number[] | undefined> {
   const last = (bytes: number): BlobPart => ({
     sha256: sha256!,

@@ -37,7 +37,7 @@ import { hasPromises, IDLE, rootOf } from "./actor.ts";
 import type { Actor, HttpRequest, PendingAsk, PendingTimer, RootMessage } from "./actor.ts";
 import { ActorTable } from "./actor-table.ts";
 import type { AgentShare } from "./agent-share.ts";
-import type { Held } from "./agent-sleepers.ts";
+import type { SleeperTotals } from "./agent-sleepers.ts";
 import { type Unavailability, unavailabilityOf } from "./availability.ts";
 import { isCallerAllowed } from "./callers.ts";
 import { ClientIds } from "./client-ids.ts";
@@ -654,10 +654,13 @@ export class PartitionState {
 
   /** Removes an actor that has fallen asleep. Its agent's totals keep its bytes. Queues may still contain it, but it has nothing left to do. */
   releaseActor(actor: Actor): void {
+    const { grownBytes } = this.counters;
     this.actors.remove(actor);
     for (const ask of actor.asks.values()) this.takeAsk(ask);
     for (const id of actor.timers.keys()) this.takeTimer(actor, id);
-    while (actor.inbox.shift() !== undefined);
+    this.counters.grownBytes = grownBytes;
+    // No entry may be written for these objects any more, such as a crash marker. A wake creates new ones.
+    while (actor.inbox.length > 0) actor.inbox.shift()!.consumed = true;
     actor.state.clear();
     actor.forgetMemory();
     dropRestorePoint(actor);
@@ -671,17 +674,17 @@ export class PartitionState {
   }
 
   /** Adds what sleepers hold to the totals of their agent and the partition, or subtracts it. */
-  addHeld(share: AgentShare, held: Held, sign: 1 | -1): void {
-    this.counters.pending += sign * held.messages;
-    share.pendingBytes += sign * held.pendingBytes;
-    share.openBytes += sign * held.openBytes;
-    share.dataBytes += sign * held.dataBytes;
+  addTotals(share: AgentShare, totals: SleeperTotals, sign: 1 | -1): void {
+    this.counters.pending += sign * totals.messages;
+    share.pendingBytes += sign * totals.pendingBytes;
+    share.openBytes += sign * totals.openBytes;
+    share.dataBytes += sign * totals.dataBytes;
   }
 
   /** Removes all sleepers of an agent, without reading them. Their entries and pieces become garbage. */
   dropSleepers(share: AgentShare): void {
     if (share.sleepers === undefined) return;
-    this.addHeld(share, share.sleepers.held, -1);
+    this.addTotals(share, share.sleepers.totals, -1);
     this.sleepers.count -= share.sleepers.count;
     share.sleepers = undefined;
   }

@@ -1,4 +1,4 @@
-/** What a partition keeps in memory about all its sleeping actors. ../sleep has the code that changes it, and ADR 22 the design. */
+/** The index and the totals of a partition's sleeping actors. ../sleep has the code that changes it, and ADR 22 the design. */
 import { SleeperIndex } from "../sleep/index/sleeper-index.ts";
 import type { PartitionState } from "./partition-state.ts";
 import { ownerHashOf } from "./pack-owners.ts";
@@ -13,11 +13,16 @@ export class Sleepers {
   /** Highest `Actor.newestSeq` among the actors that have ever slept, or -1. Every recovery has the actors with a higher one in memory. */
   newestSeq = -1;
   lastAgentNumber = 0;
+  /** Whether a sleeper may have an ask with a deadline. Only the owner sets it. */
+  hasDeadlines = false;
   readonly erased = new ErasedNames();
 }
 
 export interface ErasedSnapshot {
-  readonly isEmpty: boolean;
+  /** Number of deletions. */
+  readonly count: number;
+  /** Whether some hashes are missing, so that `has` is true for all. */
+  readonly isAll: boolean;
   readonly has: (hash: number) => boolean;
   /** Removes these deletions from the list, and none that were added later. */
   readonly forget: () => void;
@@ -39,7 +44,8 @@ export class ErasedNames {
   snapshot(): ErasedSnapshot {
     const [hashes, { length }, { unlisted }] = [new Set(this.hashes), this.hashes, this];
     return {
-      isEmpty: length + unlisted === 0,
+      count: length + unlisted,
+      isAll: unlisted > 0,
       has: (hash) => unlisted > 0 || hashes.has(hash),
       forget: () => {
         this.hashes.splice(0, length);

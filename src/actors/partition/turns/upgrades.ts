@@ -130,7 +130,7 @@ export class Upgrades {
 
   private isReadyToUpgrade(actor: Actor): boolean {
     if (!mustRestore(actor))
-      return this.precedesMessage(actor) && (actor.delaysUpgrade || !this.maySleep(actor));
+      return this.precedesMessage(actor) && (actor.delaysUpgrade || !this.mayStay(actor));
     // If a message waits, the restore does not wait for timers: it discards them anyway, and an interval would block the message until the deadline.
     return (actor.inbox.length > 0 && !actor.hasWorkBesidesTimers) || this.hasDrained(actor);
   }
@@ -154,7 +154,7 @@ export class Upgrades {
    * Whether an idle actor stays on its version for now. An upgrade would give it a restore point, and a rollback with `--restore` would then restore it
    * as if it had run the new version.
    */
-  private maySleep(actor: Actor): boolean {
+  private mayStay(actor: Actor): boolean {
     if (actor.next() !== undefined || this.eager.has(actor)) return false;
     // An actor without snapshots is upgraded at once if its target has them: it keeps the log from being trimmed, and gets no restore point anyway.
     return !actor.revision.replayOnly || actor.target.replayOnly;
@@ -218,7 +218,7 @@ export class Upgrades {
     const partBytes = frames.writer.entriesBytesMax - overhead;
     const parts: IndexedTurn[] = [];
     actor.unwritten++;
-    // All parts are queued for frame space at once, so no other entry of the partition, and no checkpoint, can come between them.
+    // All parts are queued for frame space at once, so no turn, control entry or checkpoint can come between them.
     for (let offset = 0; offset === 0 || offset < state.length; offset += partBytes) {
       const part = state.subarray(offset, offset + partBytes);
       const fields = { ...request, offset, bytesLeft: state.length - offset - part.length };

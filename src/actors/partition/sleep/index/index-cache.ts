@@ -2,7 +2,7 @@
 import { sum } from "../../../../base/collections/long-lists.ts";
 import { LruCache } from "../../../../base/collections/lru-cache.ts";
 import {
-  type Block,
+  type IndexBlock,
   decodeBlock,
   decodeFooter,
   type Footer,
@@ -16,7 +16,7 @@ import { readChecked, type BlobReading } from "./reading.ts";
 const ITEM_BYTES = 160;
 
 export class IndexCache {
-  readonly #cached: LruCache<IndexPart | Block, Footer | IndexEntry[]>;
+  readonly #cached: LruCache<IndexPart | IndexBlock, Footer | IndexEntry[]>;
 
   constructor(bytesMax: number) {
     this.#cached = new LruCache(bytesMax);
@@ -34,7 +34,7 @@ export class IndexCache {
     });
   }
 
-  *block(block: Block): BlobReading<IndexEntry[]> {
+  *block(block: IndexBlock): BlobReading<IndexEntry[]> {
     const known = this.#cached.get(block);
     if (known !== undefined) return known as IndexEntry[];
     return yield* readChecked(block, (bytes) => {

@@ -1,14 +1,14 @@
 /** Reads the entries of several runs of the index in the order of their keys. */
 import { partitionPoint } from "../../../../base/collections/binary-search.ts";
 import type { IndexCache } from "./index-cache.ts";
-import { type Block, decodeBlock, type IndexEntry, type IndexPart } from "./index-part.ts";
+import { type IndexBlock, decodeBlock, type IndexEntry, type IndexPart } from "./index-part.ts";
 import { type BlobReading, Unreadable } from "./reading.ts";
 
 /** A long scan reads up to this many blocks at once, and past the cache, which it would empty. */
 const READ_AHEAD_BLOCKS_MAX = 64;
 
 /** Sorted parts whose keys don't overlap. */
-export type Run = readonly IndexPart[];
+export type IndexRun = readonly IndexPart[];
 
 export interface KeyRange {
   readonly from: string;
@@ -23,20 +23,20 @@ class RunCursor {
   readonly #range: KeyRange;
   /** The parts and blocks that are left, the next one last. */
   readonly #parts: IndexPart[];
-  #blocks: Block[] = [];
+  #blocks: IndexBlock[] = [];
   /** Bytes of the blob from `offset` on, which include the next blocks. */
   #ahead: { readonly offset: number; readonly bytes: Buffer } | undefined;
   #blocksRead = 0;
   #entries: readonly IndexEntry[] = [];
   #at = 0;
 
-  constructor(run: Run, range: KeyRange, cache: IndexCache) {
+  constructor(run: IndexRun, range: KeyRange, cache: IndexCache) {
     this.#cache = cache;
     this.#range = range;
     this.#parts = run.filter((part) => part.lastKey >= range.from && this.#isIn(part)).reverse();
   }
 
-  #isIn({ firstKey }: Block | IndexPart): boolean {
+  #isIn({ firstKey }: IndexBlock | IndexPart): boolean {
     return this.#range.to === undefined || firstKey < this.#range.to;
   }
 
@@ -77,7 +77,7 @@ class RunCursor {
     this.#ahead = undefined;
   }
 
-  *#read(block: Block): BlobReading<readonly IndexEntry[]> {
+  *#read(block: IndexBlock): BlobReading<readonly IndexEntry[]> {
     if (++this.#blocksRead > 2 && this.#bytesOf(block) === undefined) {
       const count = Math.min(this.#blocksRead, READ_AHEAD_BLOCKS_MAX, this.#blocks.length);
       const last = count === 0 ? block : this.#blocks.at(-count)!;
@@ -89,7 +89,7 @@ class RunCursor {
     return (bytes && decodeBlock(block, bytes)) ?? (yield* this.#cache.block(block));
   }
 
-  #bytesOf({ offset, length }: Block): Buffer | undefined {
+  #bytesOf({ offset, length }: IndexBlock): Buffer | undefined {
     if (this.#ahead === undefined) return undefined;
     const from = offset - this.#ahead.offset;
     const { bytes } = this.#ahead;
@@ -98,7 +98,7 @@ class RunCursor {
 }
 
 /** Returns the index of the only block that can have the key, or -1. */
-export function blockIndexOf(blocks: readonly Block[], key: string): number {
+export function blockIndexOf(blocks: readonly IndexBlock[], key: string): number {
   return partitionPoint(blocks.length, (i) => blocks[i]!.firstKey <= key) - 1;
 }
 
@@ -107,7 +107,7 @@ export class IndexCursor {
   readonly #to: string | undefined;
 
   /** `runs` has the newest run first. */
-  constructor(runs: readonly Run[], range: KeyRange, cache: IndexCache) {
+  constructor(runs: readonly IndexRun[], range: KeyRange, cache: IndexCache) {
     this.#cursors = runs.map((run) => new RunCursor(run, range, cache));
     this.#to = range.to;
   }

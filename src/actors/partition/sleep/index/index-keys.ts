@@ -26,6 +26,14 @@ export function timePrefixOf(agentNumber: number, order: TimeOrder, ms: number):
   return prefixOf(agentNumber, order) + bigEndian(rounded, TIME_LENGTH);
 }
 
+/** Returns the range of all keys of an agent. */
+export function rangeOf(agentNumber: number): { readonly from: string; readonly to: string } {
+  return {
+    from: bigEndian(agentNumber, NUMBER_LENGTH),
+    to: bigEndian(agentNumber + 1, NUMBER_LENGTH),
+  };
+}
+
 export function agentNumberIn(key: string): number {
   return numberAt(key, 0, NUMBER_LENGTH);
 }

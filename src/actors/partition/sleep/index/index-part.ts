@@ -36,12 +36,12 @@ export interface IndexPart {
   readonly entries: number;
 }
 
-export interface Block extends BlobPart {
+export interface IndexBlock extends BlobPart {
   readonly firstKey: string;
 }
 
 export interface Footer {
-  readonly blocks: readonly Block[];
+  readonly blocks: readonly IndexBlock[];
   /** Has the keys that are in the order by key. No other key is looked up. */
   readonly filter: Buffer;
 }
@@ -114,7 +114,7 @@ export function decodeFooter(sha256: string, bytes: Buffer): Footer | undefined 
   if (bytes.readUInt32LE(0) !== crc32(bytes.subarray(4))) return undefined;
   const reader = new BinaryReader(bytes, 4);
   let end = reader.u32();
-  const blocks = reader.list((): Block => {
+  const blocks = reader.list((): IndexBlock => {
     const [firstKey, length, offset] = [reader.latin1(), reader.u32(), end];
     end += length;
     return { firstKey, sha256, offset, length };
@@ -123,7 +123,7 @@ export function decodeFooter(sha256: string, bytes: Buffer): Footer | undefined 
 }
 
 /** Returns undefined if the bytes are damaged. */
-export function decodeBlock({ firstKey }: Block, bytes: Buffer): IndexEntry[] | undefined {
+export function decodeBlock({ firstKey }: IndexBlock, bytes: Buffer): IndexEntry[] | undefined {
   const entries: IndexEntry[] = [];
   try {
     const reader = new BinaryReader(zstdDecompressSync(bytes));

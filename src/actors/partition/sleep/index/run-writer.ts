@@ -2,7 +2,7 @@
 import type { BlobPorts } from "../../checkpoint/actor-images.ts";
 import type { ImagePacks, PackIdentity } from "../../state/image-packs.ts";
 import type { Steps } from "../job.ts";
-import type { Run } from "./index-cursor.ts";
+import type { IndexRun } from "./index-cursor.ts";
 import { type IndexEntry, type IndexPart, PartBuilder } from "./index-part.ts";
 import type { SleeperIndex } from "./sleeper-index.ts";
 
@@ -39,7 +39,7 @@ export class RunWriter {
   }
 
   /** Adds the last entries, and returns the run when it is durable. */
-  *write(entries: readonly IndexEntry[]): Steps<Run> {
+  *write(entries: readonly IndexEntry[]): Steps<IndexRun> {
     const isStored = (): boolean => !this.isStoring;
     for (const [i, entry] of entries.entries()) {
       this.add(entry);
@@ -65,8 +65,9 @@ export class RunWriter {
     });
   }
 
-  /** Ends the protection of the parts: the next checkpoint deletes those that are not in the index. */
-  release(): void {
+  /** Ends the protection of the parts: the next checkpoint deletes those that are not in the index. Returns whether there are any. */
+  release(): boolean {
     for (const { pack } of this.#parts) this.#ports.index.unfinished.delete(pack);
+    return this.#parts.length > 0;
   }
 }

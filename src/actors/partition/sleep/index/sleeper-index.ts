@@ -9,14 +9,14 @@ import { partitionPoint } from "../../../../base/collections/binary-search.ts";
 import type { Pack } from "../../state/image-packs.ts";
 import { filterHashOf, mayContain } from "./bloom-filter.ts";
 import { IndexCache } from "./index-cache.ts";
-import { blockIndexOf, IndexCursor, type KeyRange, type Run } from "./index-cursor.ts";
+import { blockIndexOf, IndexCursor, type KeyRange, type IndexRun } from "./index-cursor.ts";
 import type { IndexPart } from "./index-part.ts";
 import { type BlobReading, Unreadable } from "./reading.ts";
 
 /** Size of the cache of a state that no worker has given its own. */
 const CACHE_BYTES = 4 * 1024 * 1024;
 
-export interface Page {
+export interface IndexPage {
   /** The entries that exist, which may be none even if the range has more. */
   readonly entries: readonly { readonly key: string; readonly value: Buffer }[];
   /** Where the next page begins. Undefined at the end of the range. */
@@ -25,7 +25,7 @@ export interface Page {
 
 export class SleeperIndex {
   /** The newest run first. Each change replaces the list. */
-  runs: readonly Run[] = [];
+  runs: readonly IndexRun[] = [];
   readonly deleted = new Set<string>();
   /** Stored parts of a run that is not complete yet. */
   readonly unfinished = new Set<Pack>();
@@ -56,11 +56,11 @@ export class SleeperIndex {
   }
 
   /** Scans at most `keysMax` keys, including the deleted ones, so that the work of one call is bounded. */
-  page(range: KeyRange, keysMax: number): BlobReading<Page> {
+  page(range: KeyRange, keysMax: number): BlobReading<IndexPage> {
     return this.#current(() => this.#page(range, keysMax));
   }
 
-  *#page(range: KeyRange, keysMax: number): BlobReading<Page> {
+  *#page(range: KeyRange, keysMax: number): BlobReading<IndexPage> {
     const taken = yield* new IndexCursor(this.runs, range, this.cache).take(keysMax);
     const entries = taken.flatMap(({ key, value }) =>
       value === undefined || this.deleted.has(key) ? [] : { key, value },
