@@ -20,6 +20,7 @@ export { DeadLetterAdmin } from "./actors/dead-letter-admin.ts";
 export { RevertAdmin } from "./actors/revert-admin.ts";
 export { AgentAdmin } from "./agents/agent-admin.ts";
 export { AgentAnnouncer } from "./agents/agent-announcer.ts";
+export { ModuleSupply } from "./agents/module-supply.ts";
 export { AgentController } from "./agents/agent-controller.ts";
 export { AgentReconciler } from "./agents/agent-reconciler.ts";
 export { AgentRegistry } from "./agents/agent-registry.ts";

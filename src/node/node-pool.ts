@@ -37,7 +37,13 @@ import { Late } from "./late.ts";
 /** Callbacks from the pool to the components that are built on it. */
 export type PoolListener = Pick<
   WorkerPoolOptions,
-  "cluster" | "refreshAgents" | "received" | "lost" | "failed"
+  | "cluster"
+  | "refreshAgents"
+  | "loadModule"
+  | "modulesWithSourceMaps"
+  | "received"
+  | "lost"
+  | "failed"
 >;
 
 export interface PoolInputs {
@@ -182,6 +188,8 @@ export function createPool(options: KernelOptions, data: KernelData, inputs: Poo
     closing: (partition) => events.closed(partition),
     cluster: () => listener.get().cluster(),
     refreshAgents: () => listener.get().refreshAgents(),
+    loadModule: (revision) => listener.get().loadModule(revision),
+    modulesWithSourceMaps: (revisions) => listener.get().modulesWithSourceMaps(revisions),
     received: (message) => listener.get().received(message),
     lost: (partitions, error) => listener.get().lost(partitions, error),
     failed: (error) => listener.get().failed(error),

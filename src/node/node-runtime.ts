@@ -6,7 +6,7 @@ import { systemScheduler } from "../base/scheduler.ts";
 import { Tasks } from "../base/tasks.ts";
 import { StorageAvailability } from "../storage/index.ts";
 import { type Archiver, ServerPause } from "../backup/index.ts";
-import { AgentAnnouncer } from "../control/index.ts";
+import { AgentAnnouncer, ModuleSupply } from "../control/index.ts";
 import { HttpGateway, type SecretSharing, SecretStore } from "../actors/egress/index.ts";
 import { LogAppender } from "../actors/log/index.ts";
 import { EventFeed, RecentOutputs } from "../actors/feeds/index.ts";
@@ -92,6 +92,8 @@ export function createRuntime(
   );
   tasks.runsSingletons = () => pool.isReady(0);
   const announcer = new AgentAnnouncer(registry, pool.threads);
+  const isStopping = (): boolean => health.isStopping;
+  const modules = new ModuleSupply({ ...time, registry, announcer, log, isStopping });
 
   const sharing: SecretSharing = {
     sharedWith: (namespace) => namespaces.find(namespace)?.sharedSecrets,
@@ -201,6 +203,8 @@ export function createRuntime(
   listener.set({
     cluster: () => cluster,
     refreshAgents: () => announcer.refresh(),
+    loadModule: (revision) => modules.forWorker(revision),
+    modulesWithSourceMaps: (revisions) => modules.withSourceMaps(revisions),
     agentChanged: (partition) => schedules.check(partition),
     received: (message) => {
       switch (message.kind) {
@@ -248,6 +252,7 @@ export function createRuntime(
       await pause.open(tasks);
       memory.start(tasks);
       clockWatch.start(tasks);
+      modules.start(tasks, config.snapshots.idleMs);
       await secrets.list();
       secrets.start(tasks);
       pool.threads.start();

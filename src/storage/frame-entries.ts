@@ -303,6 +303,22 @@ export function wokenIn(frame: Buffer): string[] {
   return addresses;
 }
 
+/** Returns the turns of a frame whose effects, the bytes [from, to), pass the test. Decodes no other entry, and does not check the frame. */
+export function findTurns(
+  frame: Buffer,
+  test: (from: number, to: number) => boolean,
+): Omit<TurnFields, "elapsedMs">[] {
+  const found: Omit<TurnFields, "elapsedMs">[] = [];
+  const effectsAt = ENTRY_HEADER_BYTES + fixedBytesOf(frame);
+  for (let at = headerBytesOf(frame); at < frame.length;) {
+    const end = at + ENTRY_HEADER_BYTES + frame.readUInt32LE(at + 4);
+    if (frame[at] === ENTRY_TURN && end <= frame.length && test(at + effectsAt, end))
+      found.push(readTurnEntry(frame.subarray(at)));
+    at = end;
+  }
+  return found;
+}
+
 function readUpgrade(view: DataView, body: number): UpgradeFields {
   const flags = view.getUint8(body - ENTRY_HEADER_BYTES + 1);
   return {

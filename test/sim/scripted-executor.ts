@@ -308,6 +308,10 @@ export class ScriptedExecutor implements TurnExecutor {
     return { kind: "done", report: undefined };
   }
 
+  missingCode(): undefined {
+    return undefined;
+  }
+
   mapTrace(_revision: AgentRevision, text: string): string {
     return text;
   }

@@ -167,9 +167,12 @@ export class SimNode implements Writer {
       appender: this.appender,
       registry: {
         allRevisions: () => [...this.revisions.values()],
-        allModules: () => new Map(),
+        currentModules: () => new Map(),
         ephemeral: () => [...ports.ephemeralAgents()],
       },
+      // Scripted agents have no modules.
+      loadModule: () => Promise.withResolvers<never>().promise,
+      modulesWithSourceMaps: () => Promise.resolve([]),
       committed: () => undefined,
       opened: () => undefined,
       closing: () => Promise.resolve(),

@@ -57,6 +57,8 @@ export interface DrivenAgent {
   readonly guestKind?: "quickjs";
   /** True if the host carries its variables and timers, instead of its own export and import. */
   readonly isCarried?: boolean;
+  /** Equal for revisions that run on each other's memory, although their limits give them different modules. */
+  readonly memoryKey?: string;
 }
 
 /** Result of a client's request. A reply includes its text. */
@@ -111,7 +113,14 @@ export class ShardDriver {
   onStep: () => void = () => undefined;
   /** Reports of damaged data. */
   readonly damage: string[] = [];
-  private sweep: () => void = () => undefined;
+  /** If true, the shard gets the modules of later announcements, and all after a restart, only through `supply`. */
+  loadsOnDemand = false;
+  /** Revisions whose modules the shard has requested and not got yet. */
+  moduleRequests: number[] = [];
+  private readonly modules = new Map<number, Extract<ToWorker, { kind: "module" }>>();
+  /** Runs the shard's next sweep of idle actors and unused modules. */
+  sweep: () => void = () => undefined;
+  readonly closed: number[] = [];
   /** Trims of the log, with the blobs that were deleted. */
   readonly trims: Extract<FromWorker, { kind: "trim" }>[] = [];
   private readonly partitions: number;
@@ -170,6 +179,7 @@ export class ShardDriver {
     this.announced = [...agents];
     this.tasks = [];
     this.groups = [];
+    this.moduleRequests = [];
     this.start();
   }
 
@@ -209,8 +219,8 @@ export class ShardDriver {
       clock,
       scheduler: {
         soon: (run) => void this.tasks.push(run),
-        after: (ms, run) => {
-          if (ms === snapshots.idleMs) this.sweep = run;
+        after: (delayMs, run) => {
+          if (delayMs === snapshots.idleMs) this.sweep = run;
           return () => undefined;
         },
       },
@@ -262,7 +272,8 @@ export class ShardDriver {
     const start = createHash("sha256")
       .update(`${String(code)} ${JSON.stringify(manifest.limits)}`)
       .digest("hex");
-    this.handle({ kind: "module", sha256: start, module });
+    this.modules.set(id, { kind: "module", sha256: start, module });
+    if (!this.loadsOnDemand) this.handle(this.modules.get(id)!);
     const revision = { id, agent: fullName(name), version: String(id), manifest, replayOnly };
     const hooks = agent.isCarried
       ? { migrations: [], hasHeapUpgrades: true, features: [TIMERS_FEATURE] }
@@ -270,10 +281,26 @@ export class ShardDriver {
     const starts = {
       ...hooks,
       ...(guestKind && { guestKind }),
+      memoryKey: agent.memoryKey,
       moduleSha256: start,
       templateSha256: undefined,
     };
     this.handle({ kind: "revision", revision: { ...revision, ...starts, carriesTrace } });
+  }
+
+  moduleKey(revision: number): string {
+    return this.modules.get(revision)!.sha256;
+  }
+
+  /** Sends the module of a revision, or the `reason` why it can't be loaded, and settles all work. */
+  supply(revision: number, reason?: string): void {
+    this.moduleRequests = this.moduleRequests.filter((id) => id !== revision);
+    this.handle(
+      reason === undefined
+        ? this.modules.get(revision)!
+        : { kind: "module-failed", revision, reason },
+    );
+    this.settle();
   }
 
   /** Makes the shard read the clock and handle everything that is due. */
@@ -428,10 +455,15 @@ export class ShardDriver {
   }
 
   query(query: Query): unknown {
+    return this.startQuery(query)();
+  }
+
+  /** Like `query`, for an answer that may come later. Returns a function that returns the answer so far. */
+  startQuery(query: Query): () => unknown {
     const requestId = ++this.lastRequest;
     this.handle({ kind: "query", requestId, query });
     this.settle();
-    return this.answers.get(requestId);
+    return () => this.answers.get(requestId);
   }
 
   private posted(message: FromWorker): void {
@@ -491,6 +523,12 @@ export class ShardDriver {
         });
         return;
       }
+      case "closed":
+        this.closed.push(message.partition);
+        return;
+      case "load-module":
+        this.moduleRequests.push(message.revision);
+        return;
       case "trim":
         this.trims.push(message);
         for (const sha256 of message.blobs) this.blobs.delete(sha256);

@@ -6,6 +6,7 @@ import { namesRevision } from "../../storage/frame-entries.ts";
 import type { Storage } from "../../storage/index.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import type { CaxtonError } from "../../base/errors.ts";
+import { revisionsOfFailedHandlers } from "../message/failed-handlers.ts";
 import { PartitionContended } from "./restart-recovery.ts";
 import { newestCheckpoint, type StoredCheckpoint } from "./newest-checkpoint.ts";
 import { RecoveryRange } from "./recovery-range.ts";
@@ -17,6 +18,8 @@ export interface ReaderPorts {
   readonly storage: Pick<Storage, "log" | "blobs">;
   /** Reads the agents that were deployed meanwhile. Called before data that may reference them is passed on. */
   refreshAgents(): Promise<void>;
+  /** Returns the modules that a worker may lack to map the stack traces of these revisions. A recovery is synchronous, so they are passed on before the frames. */
+  modulesWithSourceMaps(revisions: readonly number[]): Promise<readonly ToWorker[]>;
   /** Returns how far the wall clock of each known node is ahead of the clock of this node. */
   clocksAheadMs(): readonly number[];
   give(message: ToWorker, transfer: readonly ArrayBuffer[]): void;
@@ -109,6 +112,12 @@ export class PartitionReader {
     const flush = async (): Promise<void> => {
       if (frames.length === 0) return;
       if (hasRevisions) await this.ports.refreshAgents();
+      const failed = new Set(
+        frames.flatMap(({ frame }) => revisionsOfFailedHandlers(asBuffer(frame))),
+      );
+      if (failed.size > 0)
+        for (const module of await this.ports.modulesWithSourceMaps([...failed]))
+          this.give(module, []);
       // Each scanned frame has a buffer of its own, so it can be transferred.
       const buffers = frames.map(({ frame }) => frame.buffer as ArrayBuffer);
       this.give({ kind: "frames", partition, frames, isStandby }, buffers);

@@ -84,7 +84,10 @@ interface Tenure {
   restarts: number;
 }
 
-export interface PartitionLifePorts extends Pick<ReaderPorts, "storage" | "refreshAgents"> {
+export interface PartitionLifePorts extends Pick<
+  ReaderPorts,
+  "storage" | "refreshAgents" | "modulesWithSourceMaps"
+> {
   readonly appender: Pick<LogAppender, "closed">;
   readonly blobs: Pick<WorkerBlobs, "takeOver">;
   readonly clock: Clock;
@@ -439,6 +442,7 @@ export class PartitionLife {
     const reader = new PartitionReader(this.id, isStandby, {
       storage: ports.storage,
       refreshAgents: () => ports.refreshAgents(),
+      modulesWithSourceMaps: (revisions) => ports.modulesWithSourceMaps(revisions),
       clocksAheadMs: () => ports.cluster().clocksAheadMs(),
       give: (message, transfer) => worker.post(message, transfer),
     });

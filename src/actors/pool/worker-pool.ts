@@ -34,7 +34,9 @@ export interface WorkerPoolOptions
   extends
     WorkerThreadsOptions,
     WorkerStorageOptions,
-    Pick<PartitionLifePorts, "refreshAgents" | "closing"> {
+    Pick<PartitionLifePorts, "refreshAgents" | "modulesWithSourceMaps" | "closing"> {
+  /** Returns the answer to a worker's `load-module`. Never rejects. */
+  loadModule(revision: number): Promise<ToWorker>;
   cluster(): Cluster;
   opened(partition: number): void;
   /** Called when partitions were closed or their worker has crashed, so that all messages in flight to them are lost. */
@@ -303,6 +305,10 @@ export class WorkerPool implements HostedPartitions {
       case "trim":
         this.#storage.serveBlobs(worker, message);
         return;
+      case "load-module":
+        return void this.#options
+          .loadModule(message.revision)
+          .then((answer) => worker.post(answer));
       case "answer": {
         const [request, { value, failure }] = [this.#requests.take(message.requestId), message];
         if (failure === undefined) return request?.resolve(value);

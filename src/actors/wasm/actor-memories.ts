@@ -34,8 +34,7 @@ export interface MemoryPorts {
   readonly live: LiveInstances;
   /** Undefined if each instance gets a copy of its template. */
   readonly templates: SharedTemplates | undefined;
-  /** Returns the module for a key from templateKeyOf. */
-  module(key: string): LoadedModule;
+  module(revision: AgentRevision): LoadedModule;
 }
 
 export class ActorMemories {
@@ -55,7 +54,7 @@ export class ActorMemories {
   }
 
   moduleOf(revision: AgentRevision): LoadedModule {
-    return this.ports.module(templateKeyOf(revision));
+    return this.ports.module(revision);
   }
 
   /** Frees space before an actor gets memory. Returns false if no other actor can be evicted. */

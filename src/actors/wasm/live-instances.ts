@@ -12,6 +12,7 @@
  */
 import { Counts } from "../../base/collections/counts.ts";
 import { RESERVED_SHARE } from "../../base/reserved-share.ts";
+import type { AgentRevision } from "../agent/agent-revision.ts";
 import type { Actor } from "../partition/state/actor.ts";
 import { countMemory } from "../partition/state/quota-use.ts";
 import type { WasmInstance } from "./instance.ts";
@@ -266,6 +267,11 @@ export class LiveInstances {
   /** The modules of the live instances. */
   get modules(): ReadonlySet<LoadedModule> {
     return new Set(this.actors.map(({ live }) => (live as WasmInstance).loaded));
+  }
+
+  /** The revisions of the actors with live memory. */
+  get revisions(): AgentRevision[] {
+    return this.actors.map(({ revision }) => revision);
   }
 
   collectGarbage(): void {

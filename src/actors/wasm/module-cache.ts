@@ -10,8 +10,11 @@ type CompiledModule = Pick<LoadedModule, "module" | "bytes">;
 
 export class ModuleCache {
   readonly #blob: (sha256: string) => Promise<Uint8Array>;
-  readonly #compiled = new Map<string, CompiledModule>();
+  readonly #compiled = new Map<string, Promise<CompiledModule>>();
   readonly #modules = new Map<string, LoadedModule>();
+  readonly #loading = new Map<string, Promise<LoadedModule>>();
+  /** The revisions that were passed to `load` since the last call of `releaseUnused`. */
+  readonly #used = new Map<number, RevisionRecord>();
 
   /** `blob` loads a blob by its hash, and rejects if the blob is missing. */
   constructor(blob: (sha256: string) => Promise<Uint8Array>) {
@@ -29,11 +32,18 @@ export class ModuleCache {
     return module;
   }
 
-  async load(record: RevisionRecord): Promise<void> {
+  /** Returns the revision's module. Concurrent calls share one read. */
+  async load(record: RevisionRecord): Promise<LoadedModule> {
+    const key = templateKeyOf(record);
+    this.#used.set(record.id, record);
+    const read = (): Promise<LoadedModule> =>
+      this.#read(record).finally(() => this.#loading.delete(key));
+    return this.#modules.get(key) ?? this.#loading.getOrInsertComputed(key, read);
+  }
+
+  async #read(record: RevisionRecord): Promise<LoadedModule> {
     const { moduleSha256, templateSha256, sourceMapSha256, guestKind, globals, replayOnly } =
       record;
-    const key = templateKeyOf(record);
-    if (this.#modules.has(key)) return;
     const { module, bytes } = await this.#compiledModule(moduleSha256);
     const template =
       templateSha256 === undefined
@@ -47,7 +57,17 @@ export class ModuleCache {
     const program =
       guestKind === "quickjs" ? shared(await this.#blob(record.originalSha256)) : undefined;
     const code = { module, bytes, template, sourceMap, library, program };
-    this.#modules.set(key, { ...code, guestKind, globals, replayOnly });
+    const loaded = { ...code, guestKind, globals, replayOnly };
+    this.#modules.set(templateKeyOf(record), loaded);
+    return loaded;
+  }
+
+  /** Drops the modules that were not asked for since the last call, except those of `kept`. Returns false if none was dropped. */
+  releaseUnused(kept: readonly RevisionRecord[]): boolean {
+    const { size } = this.#modules;
+    this.keepOnly([...kept, ...this.#used.values()]);
+    this.#used.clear();
+    return this.#modules.size < size;
   }
 
   /** Drops the modules that none of these revisions needs. */
@@ -63,15 +83,17 @@ export class ModuleCache {
    * TypeScript run in the same interpreter and differ only in their initial memory.
    */
   async #compiledModule(sha256: string): Promise<CompiledModule> {
-    let compiled = this.#compiled.get(sha256);
-    if (compiled === undefined) {
-      const stored = await this.#blob(sha256);
-      const bytes = shared(stored);
-      // Compiles the module on other threads, because a large module takes seconds.
-      compiled = { module: await WebAssembly.compile(withStrictGrowth(stored)), bytes };
-      this.#compiled.set(sha256, compiled);
+    try {
+      return await this.#compiled.getOrInsertComputed(sha256, async () => {
+        const stored = await this.#blob(sha256);
+        const bytes = shared(stored);
+        // Compiles the module on other threads, because a large module takes seconds.
+        return { module: await WebAssembly.compile(withStrictGrowth(stored)), bytes };
+      });
+    } catch (error) {
+      this.#compiled.delete(sha256);
+      throw error;
     }
-    return compiled;
   }
 }
 

@@ -75,10 +75,16 @@ interface Replay {
 /** Functions of the worker that the executor needs. */
 export interface ExecutorHost {
   revision(id: number): AgentRevision;
-  /** Returns undefined if the revision or its module is not loaded. Without this method, upgrades pass through no waypoints (see ../agent/waypoints.ts). */
+  /** Returns undefined if the revision is not available. Without this method, upgrades pass through no waypoints (see ../agent/waypoints.ts). */
   findRevision?(id: number): AgentRevision | undefined;
-  /** Returns the module for a key from templateKeyOf. */
-  module(key: string): LoadedModule;
+  /** A host that loads modules on demand throws the result of `missingCode` if the module is not loaded. */
+  module(revision: AgentRevision): LoadedModule;
+  /** See `TurnExecutor.missingCode`. Only a host that loads modules on demand has this method and the next two. */
+  missingCode?(revision: AgentRevision): HostFailure | undefined;
+  /** Unlike `missingCode`, loads nothing. */
+  hasModule?(revision: AgentRevision): boolean;
+  /** Called at each sweep with the revisions of the actors that are live or being replayed. Returns whether modules were dropped. */
+  releaseModules?(live: readonly AgentRevision[]): boolean;
   /** Called before an actor is evicted from memory. */
   leaving(actor: Actor): void;
   /** Called when a long turn has ended, so that its result is applied. */
@@ -126,7 +132,7 @@ export class WasmExecutor implements TurnExecutor {
       turn: this.turn,
       live: this.liveInstances,
       templates: options.templates,
-      module: (key) => host.module(key),
+      module: (revision) => host.module(revision),
     });
     this.upgrader = new Upgrader(this.turn, {
       revision: (id) => host.revision(id),
@@ -146,6 +152,10 @@ export class WasmExecutor implements TurnExecutor {
       if (isIdle) work();
       else this.whenIdle(scheduler, work);
     });
+  }
+
+  missingCode(revision: AgentRevision): HostFailure | undefined {
+    return this.host.missingCode?.(revision);
   }
 
   run(batch: TurnBatch): void {
@@ -172,6 +182,8 @@ export class WasmExecutor implements TurnExecutor {
   }
 
   mapTrace(revision: AgentRevision, text: string): string {
+    // Only a recovery can lack the module: the revision has no source map, or the main thread has logged that it can't read the module.
+    if (this.host.hasModule?.(revision) === false) return text;
     const { guestKind, sourceMap } = this.memories.moduleOf(revision);
     return sourceMap === undefined ? text : mapTrace(guestKind, text, sourceMap);
   }
@@ -440,8 +452,13 @@ export class WasmExecutor implements TurnExecutor {
   }
 
   sweep(): void {
+    const { liveInstances, replays } = this;
+    const live = [...liveInstances.revisions, ...replays.keys().map(({ revision }) => revision)];
+    const hasReleased = this.host.releaseModules?.(live) === true;
     this.memories.dropUnused();
-    this.liveInstances.sweep();
+    // V8 does not count the shared memory of modules as garbage, so an idle thread would keep it.
+    if (hasReleased) liveInstances.collectGarbage();
+    liveInstances.sweep();
   }
 
   clearPool(): void {

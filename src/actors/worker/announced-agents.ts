@@ -1,7 +1,6 @@
 import { invariant } from "../../base/assert.ts";
 import { envelopeParts } from "../message/envelope.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
-import type { LoadedModule } from "../wasm/loaded-module.ts";
 
 const SLASH = 0x2f;
 
@@ -35,19 +34,13 @@ function startsWith(bytes: Buffer, from: number, name: Buffer): boolean {
 
 export type Announcement =
   | { readonly kind: "revision"; readonly revision: AgentRevision }
-  | { readonly kind: "module"; readonly sha256: string; readonly module: LoadedModule }
-  /** Lists the revisions and modules that still exist. All others were deleted. */
-  | {
-      readonly kind: "retain";
-      readonly revisions: readonly number[];
-      readonly modules: readonly string[];
-    }
+  /** Lists the revisions that still exist. All others were deleted. */
+  | { readonly kind: "retain"; readonly revisions: readonly number[] }
   /** Lists the ephemeral agents as `namespace/name`. Messages to ephemeral agents are not logged. */
   | { readonly kind: "ephemeral"; readonly agents: readonly string[] };
 
 export class AnnouncedAgents {
   private readonly revisions = new Map<number, AgentRevision>();
-  private readonly modules = new Map<string, LoadedModule>();
   private ephemeral = new AgentSet([]);
 
   take(announcement: Announcement): void {
@@ -55,12 +48,8 @@ export class AnnouncedAgents {
       case "revision":
         this.revisions.set(announcement.revision.id, announcement.revision);
         break;
-      case "module":
-        this.modules.set(announcement.sha256, announcement.module);
-        break;
       case "retain":
         keepOnly(this.revisions, announcement.revisions);
-        keepOnly(this.modules, announcement.modules);
         break;
       case "ephemeral":
         this.ephemeral = new AgentSet(announcement.agents);
@@ -78,10 +67,8 @@ export class AnnouncedAgents {
     return this.revisions.get(id);
   }
 
-  module(sha256: string): LoadedModule {
-    const module = this.modules.get(sha256);
-    invariant(module !== undefined, `module ${sha256} was announced`);
-    return module;
+  allRevisions(): AgentRevision[] {
+    return [...this.revisions.values()];
   }
 
   /** Whether the receiver of the message at `offset` is an ephemeral actor. */

@@ -31,6 +31,8 @@ export type FromWorker =
   | ReadLog
   | StoreBlob
   | FetchBlob
+  /** Requests the module of a revision. The main thread answers with `module` or `module-failed`. */
+  | { readonly kind: "load-module"; readonly revision: number }
   | TrimLog
   | HttpRequested
   | HttpEnded

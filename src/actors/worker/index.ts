@@ -19,4 +19,5 @@ export type {
   PostedSlowTurn,
 } from "./from-worker.ts";
 export { Packer } from "./packed-bytes.ts";
+export type { ModuleMessage } from "./worker-modules.ts";
 export type { RelayMessages } from "./worker-protocol.ts";

@@ -12,7 +12,12 @@ import { HostFailure, orHostFailure } from "../partition/turns/host-failures.ts"
 import { EntryReplay, nextChunk } from "./entry-replay.ts";
 import { ReplayQueue, type ReplayedPartition, type ReplayJob } from "./replay-queue.ts";
 import { type FrameSpan, ReplayFrames } from "./replay-frames.ts";
-import type { ReplayResult, TurnExecutor, ReplayBase } from "../partition/turns/turn-batch.ts";
+import type {
+  ReplayResult,
+  TurnExecutor,
+  ReplayBase,
+  WhenLoaded,
+} from "../partition/turns/turn-batch.ts";
 import type { LiveInstanceBounds } from "../wasm/live-instances.ts";
 
 /** Time after which one call of `step` replays no further turn, so that the worker's other work can run. */
@@ -77,6 +82,8 @@ export class Replayer {
   private running = 0;
   /** Replayed actors whose next turn has not run yet, oldest first. Their memory can't be freed until it has run. */
   private readonly restored = new Queue<Restored>();
+  /** Replays that have ended because code is missing. They count against no limit, so that they delay no other actor. */
+  private readonly awaitingCode = new Map<Actor, ReplayJob>();
   private actorBytes = ACTOR_BYTES;
   private isStarting = false;
 
@@ -122,6 +129,8 @@ export class Replayer {
   /** Ends the replays of a partition. Called when the partition is closed and all its actors are idle. */
   close(partition: number): void {
     this.queue.close(partition);
+    for (const [actor, { processor }] of this.awaitingCode)
+      if (processor.id === partition) this.awaitingCode.delete(actor);
     this.startMore();
   }
 
@@ -149,6 +158,7 @@ export class Replayer {
 
   private start(job: RunningJob): void {
     const { actor, images } = job;
+    this.awaitingCode.delete(actor);
     const image = actor.newestImage;
     // The entries that a revert adds can't be read from the log until they are durable. If any isn't yet, ends the job; the partition requests a new one.
     const isDurable = actor.turns.lastSequence <= job.processor.frames.committedFrameNo;
@@ -182,7 +192,7 @@ export class Replayer {
     const result = orHostFailure(work);
     if (!(result instanceof HostFailure)) return result;
     this.ports.executor.drop(actor);
-    return { kind: "postponed", reason: result.reason };
+    return { kind: "postponed", reason: result.reason, whenLoaded: result.whenLoaded };
   }
 
   /** Reads the next turns, from index `from` of `numbers` on. If the first is in a later window of cached frames, waits until that window is loaded. */
@@ -271,12 +281,36 @@ export class Replayer {
     this.actorBytes += ESTIMATE_WEIGHT * (memoryBytes - this.actorBytes);
     this.queue.done(job);
     this.ports.executor.finishReplay(job.actor);
-    endQuarantinedReplay(job, result, this.ports.executor);
-    job.processor.replayed(job.actor, result);
+    if (result.kind === "postponed" && result.whenLoaded !== undefined) {
+      this.awaitCode(job, result.whenLoaded);
+      this.startMore();
+      return;
+    }
+    this.report(job, result);
     const atMs = this.ports.monotonicMs();
     if (job.actor.phase.kind === "ready") this.restored.push({ actor: job.actor, atMs });
     this.startMore();
     this.ports.finished(atMs - job.startMs);
+  }
+
+  private report(job: ReplayJob, result: ReplayResult): void {
+    endQuarantinedReplay(job, result, this.ports.executor);
+    job.processor.replayed(job.actor, result);
+  }
+
+  /** Keeps the actor waiting, without memory, until the code has arrived. Its replay then begins again. */
+  private awaitCode(job: ReplayJob, whenLoaded: WhenLoaded): void {
+    const { actor } = job;
+    this.awaitingCode.set(actor, job);
+    whenLoaded((reason) => {
+      // If another replay of the actor has begun, a report would let turns run on its incomplete memory.
+      if (this.awaitingCode.get(actor) !== job) return;
+      this.awaitingCode.delete(actor);
+      this.report(job, reason === undefined ? OK : { kind: "postponed", reason });
+      // The partition requests a new replay only for an actor with messages. Any other dirty actor needs one for its snapshot, which lets the log be trimmed.
+      const needsSnapshot = actor.isDirty && actor.phase.kind !== "ready";
+      if (reason === undefined && needsSnapshot) this.addBackground(job, [actor]);
+    });
   }
 }
 

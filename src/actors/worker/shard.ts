@@ -37,6 +37,8 @@ import { TurnTraces } from "./turn-traces.ts";
 import { TurnBatch, type TurnExecutor } from "../partition/turns/turn-batch.ts";
 import { EffectRing } from "../message/effects.ts";
 import type { LoadedModule } from "../wasm/loaded-module.ts";
+import { HostFailure } from "../partition/turns/host-failures.ts";
+import { WorkerModules } from "./worker-modules.ts";
 import type { WorkerStart } from "./worker-protocol.ts";
 import type { RecoveryStep, ToWorker } from "./to-worker.ts";
 import type { AfterRestore } from "../message/old-work.ts";
@@ -78,6 +80,9 @@ export class Shard {
   private readonly ports: ShardPorts;
   private readonly steps: StepReport;
   private readonly announced = new AnnouncedAgents();
+  private readonly modules = new WorkerModules((revision) => {
+    this.ports.post({ kind: "load-module", revision }, []);
+  });
   private readonly shares: FairShares;
   private readonly planner: BatchPlanner;
   private readonly quotas: WorkerQuotas;
@@ -208,8 +213,25 @@ export class Shard {
     return this.announced.findRevision(id);
   }
 
-  module(sha256: string): LoadedModule {
-    return this.announced.module(sha256);
+  module(revision: AgentRevision): LoadedModule {
+    const found = this.modules.find(revision);
+    if (found instanceof HostFailure) throw found;
+    return found;
+  }
+
+  missingCode(revision: AgentRevision): HostFailure | undefined {
+    const found = this.modules.find(revision);
+    return found instanceof HostFailure ? found : undefined;
+  }
+
+  hasModule(revision: AgentRevision): boolean {
+    return this.modules.has(revision);
+  }
+
+  releaseModules(live: readonly AgentRevision[]): boolean {
+    // A turn that waits for space in a frame needs its source map when it is written, even if its actor has lost its live memory by then.
+    if (this.partitions.values().some(({ processor }) => processor.frames.hasWaiting)) return false;
+    return this.modules.release(live, this.announced.allRevisions());
   }
 
   private partition(id: number): HostedPartition {
@@ -221,14 +243,17 @@ export class Shard {
   handle(message: ToWorker): void {
     switch (message.kind) {
       case "revision":
-      case "module":
       case "ephemeral":
         this.announced.take(message);
         return;
-      case "retain":
+      case "retain": {
+        const before = this.announced.allRevisions();
         this.announced.take(message);
+        this.modules.forget(before, this.announced.allRevisions());
         this.executor.clearPool();
+        this.schedulePump();
         return;
+      }
       case "relieve":
         this.executor.relieve();
         this.scarceUntilMs = this.ports.clock.monotonicMs() + SCARCE_MS;
@@ -263,6 +288,11 @@ export class Shard {
   private process(message: Input): void {
     this.moment = undefined;
     switch (message.kind) {
+      case "module":
+      case "module-failed":
+      case "current-modules":
+        this.modules.take(message);
+        return;
       case "open":
         this.phases.open(this.partition(message.partition), message);
         return;

@@ -7,6 +7,7 @@ import type { HttpResult } from "../partition/mail/http-mail.ts";
 import type { Query } from "../partition/query-protocol.ts";
 import type { Announcement } from "./announced-agents.ts";
 import type { AfterRestore } from "../message/old-work.ts";
+import type { ModuleMessage } from "./worker-modules.ts";
 import type { RefetchRelays, RelayAcknowledged, RelayMessages } from "./worker-protocol.ts";
 
 /** A message from the NATS stream that clients publish to. The length is 0 if the main thread refused it. */
@@ -16,6 +17,7 @@ export interface PackedStreamed extends Packed, Omit<StreamedMessage, "envelope"
 
 export type ToWorker =
   | Announcement
+  | ModuleMessage
   /** Lets partitions write the data formats of this cluster version. Each partition logs the version before it first writes such a format. */
   | { readonly kind: "cluster-version"; readonly version: number }
   | { readonly kind: "after-restore"; readonly restore: AfterRestore }

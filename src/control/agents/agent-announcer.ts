@@ -1,15 +1,18 @@
 import { coalesce } from "../../base/coalesce.ts";
-import { type AgentRevision, templateKeyOf } from "../../actors/agent/index.ts";
+import type { AgentRevision } from "../../actors/agent/index.ts";
 import type { WorkerThreads } from "../../actors/pool/index.ts";
 import type { AgentRegistry } from "./agent-registry.ts";
 
 export class AgentAnnouncer {
   private readonly registry: AgentRegistry;
-  private readonly workers: WorkerThreads;
+  private readonly workers: Pick<WorkerThreads, "broadcast">;
+  /** Keys of the current modules, as the workers know them. A thread gets them from the registry when it starts. */
+  private current: ReadonlySet<string>;
 
-  constructor(registry: AgentRegistry, workers: WorkerThreads) {
+  constructor(registry: AgentRegistry, workers: Pick<WorkerThreads, "broadcast">) {
     this.registry = registry;
     this.workers = workers;
+    this.current = new Set(registry.currentModules().keys());
   }
 
   /** Reads the agents that other nodes have deployed or changed, and sends them to the workers. */
@@ -27,23 +30,31 @@ export class AgentAnnouncer {
     return this.registry.blobs();
   }
 
-  /** Sends new revisions and their modules to every worker. Called before any partition references them. */
+  /** Sends new revisions to every worker. Called before any partition references them. */
   announce(revisions: readonly AgentRevision[]): void {
-    for (const revision of revisions) {
-      const sha256 = templateKeyOf(revision);
-      this.workers.broadcast({ kind: "module", sha256, module: this.registry.module(sha256) });
-      this.workers.broadcast({ kind: "revision", revision });
-    }
-    this.announceEphemeral();
+    for (const revision of revisions) this.workers.broadcast({ kind: "revision", revision });
+    this.announceRecords();
   }
 
-  announceEphemeral(): void {
+  /** Tells the workers which agents are ephemeral, and sends them the modules that have become current. Called when agents' records may have changed. */
+  announceRecords(): void {
     this.workers.broadcast({ kind: "ephemeral", agents: this.registry.ephemeral() });
+    const modules = this.registry.currentModules();
+    const keys = new Set(modules.keys());
+    if (keys.symmetricDifference(this.current).size === 0) return;
+    for (const sha256 of keys.difference(this.current))
+      this.workers.broadcast({ kind: "module", sha256, module: modules.get(sha256)! });
+    this.workers.broadcast({ kind: "current-modules", keys: [...keys] });
+    this.current = keys;
+  }
+
+  /** Whether every worker keeps the module with this key. */
+  isCurrent(key: string): boolean {
+    return this.current.has(key);
   }
 
   announceRemoval(): void {
     const revisions = this.registry.allRevisions().map(({ id }) => id);
-    const modules = [...this.registry.allModules().keys()];
-    this.workers.broadcast({ kind: "retain", revisions, modules });
+    this.workers.broadcast({ kind: "retain", revisions });
   }
 }

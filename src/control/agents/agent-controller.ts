@@ -75,7 +75,7 @@ export class AgentController {
     await registry.put(record);
     this.#ports.faultPoint(`${change}.after-record`);
     this.#report(before, record);
-    announcer.announceEphemeral();
+    announcer.announceRecords();
     await this.reconcile(fullName(record));
     return record;
   }
@@ -123,7 +123,7 @@ export class AgentController {
   async remove(record: AgentRecord): Promise<void> {
     await this.#ports.registry.remove(record.namespace, record.name);
     await this.reconcile(fullName(record));
-    this.#ports.announcer.announceEphemeral();
+    this.#ports.announcer.announceRecords();
   }
 
   /** Resolves when all partitions match the agent's record, or have deleted the agent if there is no record. */

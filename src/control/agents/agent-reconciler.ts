@@ -11,6 +11,7 @@ import type { PartitionCalls, WorkerPool } from "../../actors/pool/index.ts";
 
 const TASK = "reading the agents";
 const CHECK_MS = 3000;
+const FORGET_MS = 60_000;
 
 export interface AgentReconcilerPorts {
   readonly registry: AgentRegistry;
@@ -32,13 +33,16 @@ export class AgentReconciler {
   }
 
   start(): void {
-    const { registry, controller, pool, tasks, checkpointMs } = this.#ports;
+    const { registry, announcer, controller, pool, tasks, checkpointMs } = this.#ports;
     tasks.every(TASK, Math.min(CHECK_MS, checkpointMs), () => this.check());
     const removeUnused = async (): Promise<void> => {
       if (registry.hasReplaced) await controller.removeUnused();
     };
     tasks.every("deleting replaced versions", checkpointMs, removeUnused, {
       singleton: true,
+    });
+    tasks.every("forgetting deleted versions", Math.min(FORGET_MS, checkpointMs), async () => {
+      if (registry.isShared && (await registry.forgetDeleted())) announcer.announceRemoval();
     });
     pool.watch((open) => {
       for (const partition of this.#compared.keys()) {

@@ -5,6 +5,7 @@
  * 2. An agent's record is changed by compare-and-set, and only after everything that the new record references is durable.
  * 3. In a cluster, a revision has a marker record while its deployment is in flight. Otherwise another node could delete it as unused
  *    before the agent's record references it.
+ * 4. All revisions are in memory, but only the modules of the current (stable and canary) ones always are.
  */
 import { invariant } from "../../base/assert.ts";
 import { maxOf } from "../../base/collections/long-lists.ts";
@@ -26,6 +27,7 @@ import {
   type RevisionRecord,
   revisionsOf,
   revisionsOnTheWay,
+  templateKeyOf,
   writeAgent,
   writeRevision,
 } from "../../actors/agent/index.ts";
@@ -48,6 +50,8 @@ export class AgentRegistry {
   private readonly revisions = new Map<number, RevisionRecord>();
   private readonly modules = new ModuleCache((sha256) => this.blob(sha256));
   private removals = 0;
+  /** Ids of the revisions whose records the last call of `forgetDeleted` has not found. */
+  private unlisted: ReadonlySet<number> = new Set();
 
   readonly isShared: boolean;
   readonly retired: RetiredRevisions;
@@ -72,8 +76,15 @@ export class AgentRegistry {
     const added: RevisionRecord[] = [];
     for (const { value } of await this.storage.records.list(REVISION_PREFIX)) {
       const record = readRevision(value);
-      if (!this.revisions.has(record.id) && (await this.tryLoad(record))) added.push(record);
+      if (!this.revisions.has(record.id)) added.push(record);
     }
+    const changed = agents.filter(
+      ({ key, revision }) => revision !== known.get(key.slice(AGENT_PREFIX.length))?.revision,
+    );
+    await this.loadCurrent(
+      changed.map(({ value }) => readAgent(value)),
+      added,
+    );
     // Starts again if this node has deleted an agent meanwhile, because the list that was read may still include that agent.
     if (this.removals !== removals) return this.refresh();
     for (const record of added) this.revisions.set(record.id, record);
@@ -89,16 +100,41 @@ export class AgentRegistry {
     return added;
   }
 
-  /** Loads the module of a revision. Returns false if another node has deleted the revision meanwhile. */
-  private async tryLoad(record: RevisionRecord): Promise<boolean> {
-    try {
-      await this.modules.load(record);
-      return true;
-    } catch (error) {
-      const stored = await this.storage.records.get(revisionKey(record.id));
-      if (stored !== undefined) throw error;
-      return false;
+  /** Loads the modules of the agents' current revisions, which may be among `added`. Skips a revision that another node has deleted meanwhile. */
+  private async loadCurrent(
+    agents: readonly AgentRecord[],
+    added: readonly RevisionRecord[] = [],
+  ): Promise<void> {
+    for (const id of agents.flatMap(currentRevisionsOf)) {
+      const record = this.revisions.get(id) ?? added.find((one) => one.id === id);
+      try {
+        if (record !== undefined) await this.modules.load(record);
+      } catch (error) {
+        if ((await this.storage.records.get(revisionKey(id))) !== undefined) throw error;
+      }
     }
+  }
+
+  /**
+   * Forgets the revisions that other nodes have deleted. Called regularly in a cluster. Forgets a revision only at the second call that does not find it,
+   * so that work that began before the deletion can end. Returns false if no revision was forgotten.
+   */
+  async forgetDeleted(): Promise<boolean> {
+    const known = [...this.revisions.keys()];
+    const listed = new Set(
+      (await this.storage.records.list(REVISION_PREFIX)).map(({ key }) => key),
+    );
+    const unlisted = new Set(known.filter((id) => !listed.has(revisionKey(id))));
+    const deleted = unlisted
+      .intersection(this.unlisted)
+      .difference(new Set(this.all().flatMap(revisionsOf)));
+    this.unlisted = unlisted;
+    if (deleted.size === 0) return false;
+    // The other node may have retired these revisions, and the retention of history must still see them.
+    await this.retired.refresh();
+    for (const id of deleted) this.revisions.delete(id);
+    this.modules.keepOnly(this.allRevisions());
+    return true;
   }
 
   async blob(sha256: string): Promise<Uint8Array> {
@@ -150,12 +186,35 @@ export class AgentRegistry {
     return revision;
   }
 
+  /** Returns undefined for a deleted revision. */
+  findRevision(id: number): RevisionRecord | undefined {
+    return this.revisions.get(id);
+  }
+
   allRevisions(): RevisionRecord[] {
     return [...this.revisions.values()];
   }
 
-  allModules(): ReadonlyMap<string, LoadedModule> {
-    return this.modules.all;
+  private currentRevisions(): RevisionRecord[] {
+    return this.all()
+      .flatMap(currentRevisionsOf)
+      .flatMap((id) => this.revisions.get(id) ?? []);
+  }
+
+  /** Returns the modules of the current revisions, by the result of `templateKeyOf`. */
+  currentModules(): ReadonlyMap<string, LoadedModule> {
+    const keys = new Set(this.currentRevisions().map(templateKeyOf));
+    return new Map(this.modules.all.entries().filter(([key]) => keys.has(key)));
+  }
+
+  /** Rejects with STORAGE_CORRUPT if a blob of the module is missing or damaged. */
+  loadModule(revision: RevisionRecord): Promise<LoadedModule> {
+    return this.modules.load(revision);
+  }
+
+  /** Drops the modules that are not current, and were not asked for since the last call. Returns false if none was dropped. */
+  releaseModules(): boolean {
+    return this.modules.releaseUnused(this.currentRevisions());
   }
 
   /**
@@ -245,11 +304,6 @@ export class AgentRegistry {
 
   blobs(): string[] {
     return [...this.allRevisions().flatMap(blobsOfRevision), ...this.retired.blobs];
-  }
-
-  /** `key` is a result of `templateKeyOf`. */
-  module(key: string): LoadedModule {
-    return this.modules.get(key);
   }
 
   isDurable(name: string): boolean {
@@ -350,6 +404,8 @@ export class AgentRegistry {
     const name = fullName(record);
     const revision = this.agents.get(name)?.revision ?? 0;
     const key = AGENT_PREFIX + name;
+    // Loads the modules first, so that a rollback to a damaged version is refused. No node could start with that version as a current one.
+    await this.loadCurrent([record]);
     const written = await this.storage.records.put(key, writeAgent(record), revision);
     if (written.kind === "conflict") throw conflict(name);
     this.agents.set(name, { value: record, revision: written.revision });
@@ -361,6 +417,10 @@ export class AgentRegistry {
     this.agents.delete(full);
     this.removals++;
   }
+}
+
+function currentRevisionsOf({ revision, canary }: AgentRecord): number[] {
+  return canary === undefined ? [revision] : [revision, canary.revision];
 }
 
 export function conflict(name: string): CaxtonError {

@@ -1,5 +1,5 @@
 /**
- * Stores retired revisions, which only retained history still references. Their records have a separate prefix, so nodes don't load their modules. A revision's
+ * Stores retired revisions, which only retained history still references. Their records have a separate prefix, so nodes don't load them. A revision's
  * retired record is written before its normal record is deleted, so a reader that reads the normal records first never misses it.
  */
 import { hasCode } from "../../base/errors.ts";

@@ -52,9 +52,7 @@ export class PastCode {
   }
 
   async load(id: number): Promise<LoadedModule> {
-    const revision = await this.fetch(id);
-    await this.modules.load(revision);
-    return this.modules.get(templateKeyOf(revision));
+    return this.modules.load(await this.fetch(id));
   }
 
   /** Retries `work` until every revision that it asks for is fetched. `work` must start from scratch each time. */

@@ -7,6 +7,7 @@ import type { HistoryReach } from "../../actors/contract/past.ts";
 import { systemClock } from "../../base/clock.ts";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
+import { type AgentRevision, templateKeyOf } from "../../actors/agent/index.ts";
 import type { PastMoment } from "../../actors/contract/index.ts";
 import {
   EffectRing,
@@ -52,7 +53,7 @@ export class Past {
     const host = {
       revision: code.revision,
       findRevision: (id: number) => code.findLoaded(id),
-      module: (key: string) => code.modules.get(key),
+      module: (revision: AgentRevision) => code.modules.get(templateKeyOf(revision)),
       leaving: nothing,
       schedulePump: nothing,
     };

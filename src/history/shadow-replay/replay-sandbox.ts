@@ -48,7 +48,7 @@ export class ReplaySandbox {
     this.batch = new TurnBatch(new EffectRing());
     const host = {
       revision: (id: number) => this.#revisions.get(id)!,
-      module: (key: string) => this.#modules.get(key)!,
+      module: (revision: AgentRevision) => this.#modules.get(templateKeyOf(revision))!,
       leaving: () => undefined,
       schedulePump: () => undefined,
     };

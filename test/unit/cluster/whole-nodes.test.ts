@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pino } from "pino";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { partitionOfReceiver } from "../../../src/actors/message/address.ts";
 import type { RunningKernel } from "../../../src/node/node-kernel.ts";
 import { startKernel } from "../../../src/node/start-kernel.ts";
@@ -11,6 +11,7 @@ import { systemClock } from "../../../src/base/clock.ts";
 import { loadConfig } from "../../../src/base/config/config.ts";
 import { systemScheduler } from "../../../src/base/scheduler.ts";
 import { ClusterNode } from "../../../src/cluster/index.ts";
+import { AgentRegistry } from "../../../src/control/index.ts";
 import { epochOfFrame } from "../../../src/storage/frame-codec.ts";
 import {
   LOSS_ACCEPTED_RECORD,
@@ -156,6 +157,25 @@ test("keeps the revision of a deployment that is in flight on another node", asy
 
   expect((await b.agents.list(undefined)).map(({ name }) => name)).toEqual(["one", "two"]);
   expect(await ask(b, "default/one/x", "1")).toBe("1 1");
+});
+
+test("every node forgets a deleted revision", async () => {
+  const refreshes = vi.spyOn(AgentRegistry.prototype, "refresh");
+  onTestFinished(() => refreshes.mockRestore());
+  const nodes = await startBoth(await newStorage(), "snapshots.intervalMs=100");
+  const registries = [...new Set(refreshes.mock.contexts as AgentRegistry[])];
+  const knowing = (): number => registries.filter((one) => one.findRevision(1)).length;
+  await deploy(nodes[0], "one");
+  await until(() => knowing() === 2);
+  // Lets only one node delete revisions, whichever node owns partition 0.
+  const [deleting, passive] = registries as [AgentRegistry, AgentRegistry];
+  vi.spyOn(passive, "removeUnused").mockImplementation((...all) => deleting.removeUnused(...all));
+  await nodes[0].agents.delete("default", "one");
+  await deploy(nodes[0], "two", "echo");
+
+  await until(() => knowing() === 0);
+  expect(await ask(nodes[1], "default/two/x", "hello")).toContain("hello");
+  expect(nodes.flatMap(({ errors }) => errors)).toEqual([]);
 });
 
 function addressIn(partition: number, agent: string): string {

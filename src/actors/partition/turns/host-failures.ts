@@ -4,11 +4,12 @@
  * Owns the delays. They are not in the partition's log.
  * 1. The failure gets no entry in that log, and it counts as no attempt. The message stays in its mailbox.
  * 2. Only this actor waits, so a guest that always provokes such a failure delays no other actor.
+ * 3. An actor whose code is still being loaded gets no delay and no warning. It is `ready`, but in no ready queue until the code arrives.
  */
 import { CaxtonError, ensureError } from "../../../base/errors.ts";
 import { LOG_WARN } from "../../contract/watch.ts";
-import type { Actor } from "../state/actor.ts";
-import type { ReplayResult } from "./turn-batch.ts";
+import { type Actor, type ActorPhase, IDLE } from "../state/actor.ts";
+import type { MissingCode, ReplayResult, WhenLoaded } from "./turn-batch.ts";
 import type { TurnHost } from "./turn-host.ts";
 
 const DELAY_MS_MIN = 100;
@@ -17,12 +18,15 @@ const DELAY_MS_MAX = 10_000;
 /** The node could not run guest code. This error says nothing about the guest, and must never be stored as a result. */
 export class HostFailure extends CaxtonError {
   readonly reason: string;
+  /** Set if the work only lacks code that is being loaded. */
+  readonly whenLoaded: WhenLoaded | undefined;
 
-  constructor(cause: unknown) {
+  constructor(cause: unknown, whenLoaded?: WhenLoaded) {
     const reason = cause instanceof HostFailure ? cause.reason : textOf(cause);
     const text = `The node could not run the agent's code: ${reason}`;
     super("OVERLOADED", text, { cause, retryAfterMs: 1000 });
     this.reason = reason;
+    this.whenLoaded = cause instanceof HostFailure ? cause.whenLoaded : whenLoaded;
   }
 }
 
@@ -60,6 +64,31 @@ export class HostFailures {
   /** Returns the reason if the host has failed in the newest replay of the actor. */
   replayFailureOf(actor: Actor): string | undefined {
     return this.#replayFailures.get(actor);
+  }
+
+  /** Returns whether the code of the actor's revision is loaded. If not, the actor waits for it. */
+  hasCode(actor: Actor): boolean {
+    const missing = this.#host.ports.executor.missingCode(actor.revision);
+    if (missing !== undefined) this.retry(actor, missing);
+    return missing === undefined;
+  }
+
+  /** Wakes the actor as soon as the missing code has arrived, or after a delay for any other failure. */
+  retry(actor: Actor, { reason, whenLoaded }: MissingCode): void {
+    if (whenLoaded === undefined) {
+      this.postpone(actor, reason);
+      return;
+    }
+    const phase: ActorPhase = { kind: "ready" };
+    actor.phase = phase;
+    this.#host.crashSuspects.postponed(actor);
+    whenLoaded((failure) => {
+      // The actor may have been quarantined or removed meanwhile, or its partition closed.
+      if (actor.phase !== phase) return;
+      actor.phase = IDLE;
+      if (failure === undefined) this.#host.turns.wake(actor);
+      else this.postpone(actor, failure);
+    });
   }
 
   postpone(actor: Actor, reason: string): void {

@@ -37,6 +37,7 @@ export class Rehearsals {
   private waking = 0;
   /** The replay that a rehearsal has requested for its next copy. */
   private replay: { readonly actor: Actor; failure?: RehearsalOutcome } | undefined;
+  private awaitsCode = false;
 
   constructor(host: TurnHost) {
     this.host = host;
@@ -79,7 +80,7 @@ export class Rehearsals {
   /** Does a bounded amount of work. Returns true if the next call can continue without waiting. */
   step(): boolean {
     const [rehearsal] = this.running;
-    if (rehearsal === undefined) return false;
+    if (rehearsal === undefined || this.awaitsCode) return false;
     const { revision, left, results } = rehearsal;
     const actor = left.at(-1);
     if (actor === undefined) {
@@ -96,6 +97,7 @@ export class Rehearsals {
       }
       if (source.phase.kind === "recovering" || source.unwritten > 0) return false;
       const outcome = failure ?? this.rehearse(source, revision);
+      if (outcome === "awaits-code") return false;
       if (outcome !== undefined) {
         const { address, failedUpgrade } = source;
         const isBusy = source.isBusy || (outcome.kind === "done" && outcome.waits === true);
@@ -118,7 +120,10 @@ export class Rehearsals {
   }
 
   /** Returns undefined if the actor can't be tried now. */
-  private rehearse(actor: Actor, revision: AgentRevision): RehearsalOutcome | undefined {
+  private rehearse(
+    actor: Actor,
+    revision: AgentRevision,
+  ): RehearsalOutcome | "awaits-code" | undefined {
     const { upgrades, ports, turns } = this.host;
     if (actor.live === undefined) {
       const reason = turns.hostFailures.replayFailureOf(actor);
@@ -126,7 +131,14 @@ export class Rehearsals {
     }
     const request = upgrades.requestFor(actor, revision);
     const outcome = orHostFailure(() => ports.executor.rehearse(actor, request));
-    return outcome instanceof HostFailure ? failedInHost(outcome.reason) : outcome;
+    if (!(outcome instanceof HostFailure)) return outcome;
+    if (outcome.whenLoaded === undefined) return failedInHost(outcome.reason);
+    this.awaitsCode = true;
+    outcome.whenLoaded((failure) => {
+      this.awaitsCode = false;
+      if (failure !== undefined) this.replay = { actor, failure: failedInHost(failure) };
+    });
+    return "awaits-code";
   }
 }
 

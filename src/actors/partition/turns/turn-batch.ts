@@ -340,6 +340,15 @@ export type RehearsalOutcome =
     readonly failsLikeRollback?: true;
   };
 
+/** Says why work can't run now, and how to wait for its code. */
+export interface MissingCode {
+  readonly reason: string;
+  readonly whenLoaded: WhenLoaded | undefined;
+}
+
+/** Registers a function that is called once, when the wait for missing code has ended. It gets the reason if the code can't be loaded. */
+export type WhenLoaded = (goOn: (failure?: string) => void) => void;
+
 export type ReplayResult =
   | {
       readonly kind: "ok";
@@ -347,7 +356,11 @@ export type ReplayResult =
       readonly effects?: Buffer;
     }
   /** The host has failed. Executors never return this: they throw a HostFailure, which their caller converts. */
-  | { readonly kind: "postponed"; readonly reason: string }
+  | {
+      readonly kind: "postponed";
+      readonly reason: string;
+      readonly whenLoaded?: WhenLoaded | undefined;
+    }
   | {
       readonly kind: "failed";
       readonly code: "REPLAY_DIVERGED" | "SNAPSHOT_DAMAGED";
@@ -359,6 +372,8 @@ export type ReplayResult =
  * and the methods for long turns, replays and upgrades throw a HostFailure.
  */
 export interface TurnExecutor {
+  /** Returns undefined if the revision's code is loaded, which `run` requires. Otherwise starts to load the code. */
+  missingCode(revision: AgentRevision): MissingCode | undefined;
   run(batch: TurnBatch): void;
   /**
    * Starts a turn on another thread and calls `ended` later. Returns false if the actor's turns can run only in a
@@ -396,7 +411,7 @@ export interface TurnExecutor {
   rollBack(actor: Actor): boolean;
   /** Drops the actor's live memory. */
   drop(actor: Actor): void;
-  /** Drops the live memory of idle actors that were not used since the last sweep. */
+  /** Drops the live memory of idle actors, and the code of old revisions, that were not used since the last sweep. */
   sweep(): void;
   /** Drops the instances in the pool, and unused templates. Called when modules may have been deleted. */
   clearPool(): void;

@@ -180,6 +180,8 @@ export class Turns {
     } else if (mustUpgrade && mustRestore(actor)) {
       actor.phase = IDLE;
       upgrades.restore(actor);
+    } else if (!this.hostFailures.hasCode(actor)) {
+      return false;
     } else if (actor.live === undefined && !this.mayLoad(actor)) {
       actor.isQueued = true;
     } else if (actor.live === undefined && actor.hasMemory) {

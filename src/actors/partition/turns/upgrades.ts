@@ -197,7 +197,7 @@ export class Upgrades {
     const request = { ...this.requestFor(actor, target), awaitedTimers };
     const outcome = orHostFailure(() => ports.executor.upgrade(actor, request));
     if (outcome instanceof HostFailure) {
-      this.host.turns.hostFailures.postpone(actor, outcome.reason);
+      this.host.turns.hostFailures.retry(actor, outcome);
       return;
     }
     if (outcome.kind === "waits") {

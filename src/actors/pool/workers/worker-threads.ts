@@ -2,7 +2,7 @@
  * Starts the worker threads, and replaces those that crash or hang.
  *
  * Owns the slots. A new thread starts when all appends and blob requests of the crashed one have succeeded or failed. It
- * gets the same modules, revisions and settings as the other threads.
+ * gets the same current modules, revisions and settings as the other threads.
  */
 import type { Clock } from "../../../base/clock.ts";
 import { InFlight } from "../../../base/collections/in-flight.ts";
@@ -30,7 +30,8 @@ const CRASHES_AT_START_MAX = 5;
 /** The deployed agents. Each new thread gets all of them. */
 interface DeployedAgents {
   allRevisions(): AgentRevision[];
-  allModules(): ReadonlyMap<string, LoadedModule>;
+  /** Returns the modules of the stable and canary revisions, by their keys. A thread requests any other module when it needs it. */
+  currentModules(): ReadonlyMap<string, LoadedModule>;
   /** Returns the names of the agents whose turns are not logged. */
   ephemeral(): string[];
 }
@@ -145,9 +146,9 @@ export class WorkerThreads {
     slot.thread = thread;
     slot.bornMs = clock.monotonicMs();
     slot.worker = worker;
-    for (const [sha256, module] of registry.allModules()) {
-      worker.post({ kind: "module", sha256, module });
-    }
+    const modules = registry.currentModules();
+    for (const [sha256, module] of modules) worker.post({ kind: "module", sha256, module });
+    worker.post({ kind: "current-modules", keys: [...modules.keys()] });
     for (const revision of registry.allRevisions()) worker.post({ kind: "revision", revision });
     worker.post({ kind: "ephemeral", agents: registry.ephemeral() });
     for (const setting of this.#settings.values()) worker.post(setting);

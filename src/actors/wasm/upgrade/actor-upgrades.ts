@@ -1,8 +1,9 @@
 /** Upgrades an actor by replacing its instance with one that has the `Upgrader`'s new memory. Also does the dry run of an upgrade for a deployment. */
-import { type AgentRevision, passesTimers } from "../../agent/agent-revision.ts";
+import { type AgentRevision, passesTimers, wayBetween } from "../../agent/agent-revision.ts";
+import { waypointsFrom } from "../../agent/waypoints.ts";
 import type { VariablesReport } from "../../contract/upgrades.ts";
 import type { Actor } from "../../partition/state/actor.ts";
-import { inHost } from "../../partition/turns/host-failures.ts";
+import { type HostFailure, inHost } from "../../partition/turns/host-failures.ts";
 import type {
   RehearsalOutcome,
   ReplayImport,
@@ -32,6 +33,7 @@ const WITH_TIMER =
 interface UpgradeHost {
   revision(id: number): AgentRevision;
   findRevision?(id: number): AgentRevision | undefined;
+  missingCode?(revision: AgentRevision): HostFailure | undefined;
   /** Called before the actor's old memory is dropped. */
   leaving(actor: Actor): void;
 }
@@ -54,6 +56,7 @@ export class ActorUpgrades {
     inHost(() => {
       this.host.leaving(actor);
       this.memories.recall(actor);
+      this.requireCode(actor, wanted);
     });
     const found = this.checked(this.lastStep(actor, wanted));
     if ("kind" in found || found.lost.length > 0) {
@@ -90,6 +93,19 @@ export class ActorUpgrades {
       const failure = this.upgrader.failure(thrown, state === undefined && !isCarried);
       return withWayBack(failure, actor, request);
     }
+  }
+
+  /** Throws if code is missing that the upgrade may need. Requests all of it at once, because each later miss would repeat the steps before it. */
+  private requireCode(actor: Actor, { revision }: UpgradeRequest): void {
+    const { host } = this;
+    const to = host.revision(revision);
+    const { rolledBackFrom = [] } = this.upgrader.rollbacksOf(actor);
+    const isStepwise = wayBetween(actor.revision, to) === "variables";
+    const ids = isStepwise ? [...waypointsFrom(actor.revision.id, to), ...rolledBackFrom] : [];
+    const others = ids.flatMap((id) => host.findRevision?.(id) ?? []);
+    const needed = [actor.revision, to, ...others].filter(({ agent }) => agent === to.agent);
+    const [missing] = needed.flatMap((one) => host.missingCode?.(one) ?? []);
+    if (missing !== undefined) throw missing;
   }
 
   private carry(actor: Actor, request: UpgradeRequest): Carried {
@@ -183,7 +199,10 @@ export class ActorUpgrades {
   }
 
   rehearse(actor: Actor, request: UpgradeRequest): RehearsalOutcome {
-    inHost(() => this.memories.recall(actor));
+    inHost(() => {
+      this.memories.recall(actor);
+      this.requireCode(actor, request);
+    });
     try {
       const step = this.lastStep(actor, request);
       const copy = this.checkedCopy(step.source, step.request);

@@ -108,7 +108,7 @@ export class Succession {
 
   /** Returns undefined for a deleted revision. */
   #revisionOf(id: number | undefined): RevisionRecord | undefined {
-    return this.#registry.allRevisions().find((one) => one.id === id);
+    return id === undefined ? undefined : this.#registry.findRevision(id);
   }
 
   /** Returns the revisions whose memory the new code reuses unchanged. The manifest's `drop` and `keep` don't apply to their actors. */

@@ -80,6 +80,7 @@ class TestNode {
     return new PartitionLife(id, {
       storage: { log } as unknown as PartitionLifePorts["storage"],
       refreshAgents: async () => undefined,
+      modulesWithSourceMaps: async () => [],
       appender: { closed: () => note("forgot the epoch") },
       blobs: { takeOver: async () => undefined },
       clock: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs },

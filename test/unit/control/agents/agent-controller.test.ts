@@ -60,7 +60,7 @@ function startNode() {
   const ports = {
     registry,
     partitions,
-    announcer: { refresh: () => registry.refresh(), announceEphemeral: () => undefined },
+    announcer: { refresh: () => registry.refresh(), announceRecords: () => undefined },
     health: { changeRefusal: () => undefined },
     log: pino({ level: "silent" }),
     clusterVersion: () => 3,

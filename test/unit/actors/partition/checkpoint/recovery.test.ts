@@ -330,6 +330,7 @@ describe("the digest of a checkpoint", () => {
     const reader = new PartitionReader(0, true, {
       storage: { log, blobs } as never,
       refreshAgents: () => Promise.resolve(),
+      modulesWithSourceMaps: () => Promise.resolve([]),
       clocksAheadMs: () => [],
       give: (message) => recoveries.take(message as never),
     });
