@@ -18,13 +18,11 @@ beforeAll(async () => {
 afterEach(() => void vi.restoreAllMocks());
 afterAll(() => node.stop());
 
-const counter = (version: number, migrations = ""): string => `let count = 0;
+const counter = (version: number, migrations = ""): string => `let count = 0, version = ${version};
   export const migrations = [${migrations}];
-  export async function onMessage({ text }, ctx) {
-    if (text === "fail") { await ctx.sleep(1); throw new Error("bug"); }
-    return "v${version} " + ++count;
-  }`;
-const DOUBLE = `{ name: "double", run(v) { v.count *= 2; } }`;
+  export function onMessage() { return "v" + version + " " + ++count; }`;
+/** Doubles the count only if the actor comes from version 2. */
+const DOUBLE = `{ name: "double", run(v) { v.count *= v.version; } }`;
 
 /** Returns the hashes of the templates of the agent's revisions, oldest first. */
 async function templatesOf(name: string): Promise<string[]> {
@@ -57,7 +55,7 @@ test("an upgrade waits for an intermediate version while the storage is unreacha
     throw new CaxtonError("STORAGE_UNAVAILABLE", "unreachable");
   });
   const reply = node.ask("away/sleeper");
-  await until(() => refusals > 1);
+  await Promise.race([reply, until(() => refusals > 1)]);
   expect(await node.ask("away/new")).toBe("v3 1");
   reads.mockRestore();
   expect(await reply).toBe("v3 3");
@@ -105,11 +103,18 @@ test("a recovery maps the stack trace of a handler that has failed on an old ver
     const { items } = await node.kernel.deadLetters.list(filter, { pageSize: 10 });
     return items.map(({ reason }) => reason);
   };
-  await node.deploy("trace", counter(21));
-  await node.ask("trace/one", "fail");
+  // The second message's turn fails the first one's handler. That turn succeeds, so the log has only its effects, with the unmapped trace.
+  const source = (version: number): string => `let open;
+    export async function onMessage({ text }) {
+      if (text === "open") { open(); open = undefined; return ${version}; }
+      await new Promise((resolve) => (open = resolve));
+      throw new Error("bug");
+    }`;
+  await node.deploy("trace", source(1), { reentrant: true });
+  await Promise.all([node.ask("trace/one", "wait"), node.ask("trace/one", "open")]);
   const live = await reasons();
-  expect(live).toEqual([expect.stringContaining("index.ts:4:")]);
-  await node.deploy("trace", counter(22));
+  expect(live).toEqual([expect.stringContaining("index.ts:5:")]);
+  await node.deploy("trace", source(2), { reentrant: true });
   await node.restart();
   expect(await reasons()).toEqual(live);
 });
