@@ -91,6 +91,8 @@ const SETS = [
   "snapshots.intervalMs=100",
   "retention.logMs=0",
   "limits.liveActorsMax=8",
+  // Makes each checkpoint put the passivated actors to sleep.
+  "limits.awakeActorBytesMax=0",
 ];
 /** With the settings above, the large diary would be stored and loaded so often that other requests time out. */
 const RELEASE_SETS = [

@@ -77,7 +77,7 @@ export class Nodes {
 
   async startAll(): Promise<void> {
     await this.#startNats();
-    const starts = Array.from({ length: this.count }, (_, i) => this.start(i, "usual"));
+    const starts = Array.from({ length: this.count }, (_, i) => this.start(i, "sleepy"));
     // Waits for all, so that none runs on after a failure.
     await Promise.allSettled(starts);
     await Promise.all(starts);

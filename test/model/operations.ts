@@ -3,6 +3,7 @@
  * by doing nothing, so that a sequence can be shrunk by leaving operations out. A new feature adds its operations here and in run.ts.
  */
 import { SeededRandom } from "../../src/base/random.ts";
+import { SLEEPY } from "../support/sleepy-servers.ts";
 import { ROOM } from "./agent.ts";
 
 const KEYS = ["a", "b", "c", ROOM];
@@ -14,6 +15,7 @@ export const LIMITS = {
   small: ["limits.memoryBytesMax=1073741824", "limits.liveActorsMax=1"],
   "two workers": ["workers.count=2"],
   "many checkpoints": ["snapshots.intervalMs=100"],
+  sleepy: SLEEPY,
 } as const;
 export type Limits = keyof typeof LIMITS;
 

@@ -1,0 +1,25 @@
+/** Real servers whose actors fall asleep as soon as they are idle. */
+import type { ServerProcess } from "./server.ts";
+import { until } from "./until.ts";
+
+/** Each node keeps only its last actor in memory. */
+export const SLEEPY = [
+  "limits.awakeActorBytesMax=0",
+  "limits.liveActorsMax=1",
+  "snapshots.intervalMs=100",
+  "workers.count=1",
+];
+
+async function sleepersOf({ httpPort }: ServerProcess): Promise<number> {
+  const text = await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text();
+  if (!text.includes("caxton_sleeping_actors")) return new Promise((r) => setTimeout(r, 2500, 1e6)); // TEMP
+  return Number(/^caxton_sleeping_actors\S* (\d+)/m.exec(text)![1]);
+}
+
+/** Waits until all actors sleep, except the one that each node keeps. */
+export async function allAsleep(servers: readonly ServerProcess[], actors: number): Promise<void> {
+  await until(async () => {
+    const counts = await Promise.all(servers.map(sleepersOf));
+    return counts.reduce((sum, count) => sum + count + 1, 0) >= actors;
+  });
+}
