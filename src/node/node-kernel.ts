@@ -1,6 +1,7 @@
 /** Creates a node's kernel: the operations for the API, on the partitions that node-runtime.ts runs. */
 import type { BackupBegin } from "../base/backup-format.ts";
 import { systemClock } from "../base/clock.ts";
+import { hasCode } from "../base/errors.ts";
 import { systemScheduler } from "../base/scheduler.ts";
 import {
   ActorAdmin,
@@ -308,7 +309,11 @@ export function createKernel(
     async start() {
       await runtime.start();
       const { open } = pool;
-      await Promise.all(open.map((partition) => reconcile(registry, partition, own)));
+      // A reset that damaged sleepers hold up must not keep the node down. The reconciler repeats it, and reports the failure.
+      const unlessUnreadable = (error: unknown): void => {
+        if (!hasCode(error, "ACTOR_UNREADABLE")) throw error;
+      };
+      await Promise.all(open.map((id) => reconcile(registry, id, own).catch(unlessUnreadable)));
       if (open.length > 0) await agents.removeUnused();
       namespaceAdmin.start();
       runtime.runSchedules();

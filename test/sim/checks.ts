@@ -142,7 +142,8 @@ export class Checks {
     if (!isQuiet || shadow.frames !== frames.committedFrameNo) return;
     this.ports.coverage.hit(branch);
     this.noteSleepers(processor.state);
-    const { revision, blob } = this.ports;
+    const revision = (id: number): AgentRevision => this.ports.revision(id);
+    const { blob } = this.ports;
     const found = difference(awakeCopyOf(processor.state, revision, blob), shadow.state, shadow);
     promise(found === undefined, () => `partition ${processor.id}: ${found ?? ""}`);
   }

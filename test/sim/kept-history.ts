@@ -18,7 +18,7 @@ interface KeptHistoryPorts {
   readonly coverage: Coverage;
   readonly partitions: number;
   readonly incarnation: number;
-  revision(id: number): AgentRevision;
+  readonly revision: (id: number) => AgentRevision;
 }
 
 /** Called at the end of a run, when the live state has no changes that the log lacks. */

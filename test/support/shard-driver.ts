@@ -527,7 +527,8 @@ export class ShardDriver {
         this.closed.push(message.partition);
         return;
       case "load-module":
-        this.moduleRequests.push(message.revision);
+        if (this.loadsOnDemand) this.moduleRequests.push(message.revision);
+        else this.tasks.push(() => this.handle(this.modules.get(message.revision)!));
         return;
       case "trim":
         this.trims.push(message);

@@ -2,7 +2,7 @@
 import type { AgentRevision } from "../../src/actors/agent/agent-revision.ts";
 import { writeCheckpoint } from "../../src/actors/partition/checkpoint/checkpoint-writer.ts";
 import { PartitionRecovery } from "../../src/actors/partition/checkpoint/recovery.ts";
-import { type BlobReading, Unreadable } from "../../src/actors/partition/sleep/index/reading.ts";
+import { type BlobReading, Unreadable } from "../../src/actors/partition/state/index/reading.ts";
 import { findActor } from "../../src/actors/partition/sleep/stand-ins.ts";
 import { listSleepers } from "../../src/actors/partition/sleep/stored-sleeper.ts";
 import type { Actor } from "../../src/actors/partition/state/actor.ts";
@@ -10,7 +10,7 @@ import type { PartitionState } from "../../src/actors/partition/state/partition-
 
 export type BlobOf = (sha256: string) => Uint8Array | undefined;
 
-export function readNow<T>(reading: BlobReading<T>, blobOf: BlobOf): T {
+function readNow<T>(reading: BlobReading<T>, blobOf: BlobOf): T {
   let step = reading.next();
   while (step.done !== true) {
     const { sha256, offset, length } = step.value;
@@ -30,7 +30,7 @@ export function applyFrame(
   recovery.apply(sequence, frame);
 }
 
-export function sleepersIn(state: PartitionState, blobOf: BlobOf): string[] {
+function sleepersIn(state: PartitionState, blobOf: BlobOf): string[] {
   return [...state.agents.values()].flatMap((share) => {
     const { sleepers } = readNow(
       listSleepers(state, share, { from: "", keysMax: Infinity }),
@@ -61,7 +61,8 @@ export function awakeCopyOf(
   blobOf: BlobOf,
 ): PartitionState {
   if (state.sleepers.count === 0) return state;
-  const recovery = new PartitionRecovery({ ...state, incarnation: 0 }, revision);
+  const { id, partitions } = state;
+  const recovery = new PartitionRecovery({ id, partitions, incarnation: 0 }, revision);
   const { content } = writeCheckpoint(state, { lastFrameNo: 0, lastCrc: 0, epoch: 0 });
   recovery.begin("", content.copy(Infinity)!);
   wakeAll(recovery, blobOf);

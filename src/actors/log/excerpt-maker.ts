@@ -96,8 +96,17 @@ export class ExcerptMaker {
     const partBytesMax = Math.min(PART_BYTES_MAX, bytesMax * QUIET_SHARE);
     const totalBytesMax = Math.min(TOTAL_BYTES_MAX, bytesMax * EXCERPTS_SHARE);
     const request = { partition, start, lastFrameNo, wanted, partBytesMax, totalBytesMax };
-    const { parts, written, inexact, overBudget, lastMs } = await this.#ports.read(request);
+    const {
+      parts,
+      written,
+      inexact,
+      overBudget,
+      omitted = [],
+      lastMs,
+    } = await this.#ports.read(request);
     if (inexact.length > 0) this.reportLoss(partition, { reason: "no exact excerpt", inexact });
+    if (omitted.length > 0)
+      this.reportLoss(partition, { reason: "too many or unreadable sleeping actors", omitted });
     const admitted = admit(parts, order);
     this.#count(written, admitted, order);
     const heavy = this.#heavy(bytesMax);

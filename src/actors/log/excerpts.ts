@@ -49,6 +49,8 @@ export interface ExcerptParts {
   readonly inexact: readonly string[];
   /** Namespaces whose part was left out because of `totalBytesMax`. */
   readonly overBudget: readonly string[];
+  /** Namespaces whose sleeping actors are too many to load, or can't be read. */
+  readonly omitted?: readonly string[];
   readonly lastMs: number;
 }
 

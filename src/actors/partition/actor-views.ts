@@ -3,7 +3,7 @@ import { DATE_MS_MAX } from "../../base/timer-delay.ts";
 import type { ActorWait } from "../contract/activity.ts";
 import type { ActorInfo, ActorStatus } from "../contract/actors.ts";
 import { envelopeParts } from "../message/envelope.ts";
-import type { BlobReading } from "./sleep/index/reading.ts";
+import type { BlobReading } from "./state/index/reading.ts";
 import { findActor, type FoundActor, standInsOf } from "./sleep/stand-ins.ts";
 import { listSleepers } from "./sleep/stored-sleeper.ts";
 import type { PartitionState } from "./state/partition-state.ts";

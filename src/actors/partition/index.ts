@@ -35,7 +35,7 @@ export type {
   ReplacedActor,
   ReplaceRequest,
 } from "./replacement/replacements.ts";
-export { type RangeSource, readFrom, type BlobReading } from "./sleep/index/reading.ts";
+export { type RangeSource, readFrom, type BlobReading } from "./state/index/reading.ts";
 export { listSleepers, type SleeperPage } from "./sleep/stored-sleeper.ts";
 export type { AgentShare } from "./state/agent-share.ts";
 export { Actor, type ActorImage, dueMsOfCopy, Handler } from "./state/actor.ts";

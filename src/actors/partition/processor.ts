@@ -10,7 +10,10 @@
  */
 import { type ClusterFeature, SINCE, supports } from "../../base/cluster-version.ts";
 import type { NodeCounts } from "../contract/counts.ts";
-import type { BlobPart } from "./checkpoint/actor-images.ts";
+import { standInsOf } from "./sleep/stand-ins.ts";
+import type { AgentShare } from "./state/agent-share.ts";
+import type { StandIn } from "./state/agent-sleepers.ts";
+import type { BlobPart } from "./state/blob-ports.ts";
 import type { ControlFollowUp } from "./control-follow-up.ts";
 import { featureOf } from "./control.ts";
 import type { PartitionLogEnd } from "./frames/frame-pipeline.ts";
@@ -19,7 +22,7 @@ import type { ErrorCode } from "../../base/errors.ts";
 import { MinHeap } from "../../base/collections/heap.ts";
 import { SOURCE_TIMER } from "../../storage/frame-codec.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
-import type { Unreadable } from "./sleep/index/reading.ts";
+import type { Unreadable } from "./state/index/reading.ts";
 import { Waker } from "./sleep/waker.ts";
 import type { ReplayResult } from "./turns/turn-batch.ts";
 import type { TurnPorts } from "./turns/turn-host.ts";
@@ -333,6 +336,10 @@ export class PartitionProcessor {
   endHandlers({ address }: Actor, code: ErrorCode, reason: string): void {
     const atMs = this.clock.nowMs();
     this.control({ kind: "end-handlers", actor: address, atMs, code, reason });
+  }
+
+  standInsOf(share: AgentShare): StandIn[] {
+    return standInsOf(this.state, share);
   }
 
   /**

@@ -8,7 +8,7 @@ import { SMALL_ENTRY_BYTES } from "./frames/open-frame.ts";
 import { futileRetryRefusal } from "./intake/retry-admission.ts";
 import { interruptStream, resetSockets } from "./mail/reader-mail.ts";
 import type { PartitionProcessor } from "./processor.ts";
-import type { Unreadable } from "./sleep/index/reading.ts";
+import type { Unreadable } from "./state/index/reading.ts";
 import type { PendingAsk } from "./state/actor.ts";
 import type { AgentShare } from "./state/agent-share.ts";
 import { flagGenerationOf } from "./state/flags/agent-flags.ts";
@@ -57,7 +57,10 @@ export function writeControl(host: PartitionProcessor, given: Control, done?: Co
     // The message of a schedule becomes a dead letter instead, so that the schedule goes on.
     const damage = sends ? undefined : waker.damageOf(addressOf(state, control) ?? "");
     if (damage !== undefined) return done?.(damage);
-    if (isApplied(host, control)) return done && frames.afterCommit(() => done(false));
+    if (isApplied(host, control)) {
+      if (done !== undefined) frames.afterCommit(() => done(false));
+      return;
+    }
     state.time.entryMs = clock.elapsedMs();
     frames.writer.control(json);
     if (control.kind === "cluster-version") frames.writer.raisesClusterVersion = true;

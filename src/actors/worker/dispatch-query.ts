@@ -56,7 +56,10 @@ export function dispatchQuery(
   reply: (answer: unknown) => void,
 ): void {
   const address = wokenBy(ports, query);
-  if (address === undefined) return answer(ports, query, reply);
+  if (address === undefined) {
+    answer(ports, query, reply);
+    return;
+  }
   const { waker } = ports.partition(query.partition).processor;
   waker.whenKnown(address, () => {
     // A dead letter is shown even then. Its retry is refused.
@@ -75,7 +78,10 @@ function wokenBy(ports: QueryPorts, query: Query): string | undefined {
 }
 
 function answer(ports: QueryPorts, query: Query, reply: (answer: unknown) => void): void {
-  if (hasHandler(query)) return handle(query, ports, reply);
+  if (hasHandler(query)) {
+    handle(query, ports, reply);
+    return;
+  }
   const { processor } = ports.partition(query.partition);
   const whenDurable = (value: unknown): void => processor.frames.afterCommit(() => reply(value));
   if (isReading(query)) processor.waker.readings.run(readAnswer(processor, query), whenDurable);

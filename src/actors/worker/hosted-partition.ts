@@ -10,11 +10,12 @@
  * - open: the partition accepts messages and runs turns.
  * - paused: the log became full. The partition writes the results of work in progress, but starts no new work.
  */
-import type { RewriteSlot } from "../partition/sleep/index/index-rewriter.ts";
+import type { RewriteSlot } from "../partition/sleep/index-rewriter.ts";
 import { SleepUpkeep } from "../partition/sleep/sleep-upkeep.ts";
 import type { Relays } from "./relays.ts";
 import { sentOf } from "../partition/state/outbox.ts";
-import { ActorImages, type BlobPorts } from "../partition/checkpoint/actor-images.ts";
+import { ActorImages } from "../partition/checkpoint/actor-images.ts";
+import type { BlobPorts } from "../partition/state/blob-ports.ts";
 import { Checkpointer } from "../partition/checkpoint/checkpointer.ts";
 import { ClientIntake } from "../partition/intake/client-intake.ts";
 import { type PartitionPorts, PartitionProcessor } from "../partition/processor.ts";

@@ -5,8 +5,8 @@ import { CaxtonError } from "../../base/errors.ts";
 import type { AgentRevision } from "../agent/agent-revision.ts";
 import { PartitionRecovery } from "../partition/checkpoint/recovery.ts";
 import type { PartitionPorts } from "../partition/processor.ts";
-import { IndexCache } from "../partition/sleep/index/index-cache.ts";
-import { Readings, Unreadable } from "../partition/sleep/index/reading.ts";
+import { IndexCache } from "../partition/state/index/index-cache.ts";
+import { Readings, Unreadable } from "../partition/state/index/reading.ts";
 import type { TurnExecutor } from "../partition/turns/turn-batch.ts";
 import type { Replayer } from "./replayer.ts";
 import type { Post } from "./shard-output.ts";
@@ -42,6 +42,11 @@ export class Recoveries {
     this.#start = start;
     this.#ports = ports;
     this.#cache = new IndexCache(start.indexCacheBytesMax);
+  }
+
+  /** Whether frames wait until their sleepers are read. */
+  get hasWaiting(): boolean {
+    return this.#recoveries.values().some((running) => running?.steps.peek() !== undefined);
   }
 
   /** Continues a recovery. A failure affects only this partition, not the worker. */
@@ -99,9 +104,9 @@ export class Recoveries {
   close(partition: number): void {
     // Frees the turn index without waiting for the garbage collector, because closing is frequent: a standby restarts its recovery after each checkpoint.
     const running = this.#recoveries.get(partition);
-    const last = running?.steps.peek();
+    const next = running?.steps.peek();
     // A standby is closed right after it gets the frame with the owner's digest. So it still applies the frames that wait for their sleepers.
-    if (last?.kind !== "frames" || !last.isStandby) {
+    if (next?.kind !== "frames" || !next.isStandby) {
       running?.recovery.state.actors.forgetTurns(Infinity);
       running?.readings.close();
     }

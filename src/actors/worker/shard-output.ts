@@ -10,7 +10,7 @@ import type { FrameRange } from "../../storage/index.ts";
 import { LOG_ERROR } from "../contract/watch.ts";
 import { LogQuota } from "./log-quota.ts";
 import { committedMessages } from "../message/frame-messages.ts";
-import type { BlobPart } from "../partition/checkpoint/actor-images.ts";
+import type { BlobPart } from "../partition/state/blob-ports.ts";
 import type { PendingAsk } from "../partition/state/actor.ts";
 import { unavailabilityOf } from "../partition/state/availability.ts";
 import type { ClientResult } from "../partition/state/client-result.ts";

@@ -46,7 +46,7 @@ export async function* excerpts(
   }
   const parts = await splitter.finish();
   const omitted = [...request.wanted.keys()].filter((namespace) => !wanted.has(namespace));
-  yield { ...parts, overBudget: [...parts.overBudget, ...omitted] };
+  yield { ...parts, omitted };
 }
 
 /**

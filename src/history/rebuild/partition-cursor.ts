@@ -2,7 +2,6 @@
  * A copy of a partition's state that advances through the log, entry by entry. It reuses the recovery code, and runs no guest code. Where
  * the log is trimmed, it reads the entries that were kept for one namespace (an excerpt).
  */
-import { namespaceOf } from "../../actors/message/address.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
 import { readFrameHeader } from "../../storage/frame-codec.ts";
@@ -12,7 +11,7 @@ import {
   namesRevision,
   visitEntries,
 } from "../../storage/frame-entries.ts";
-import { plainAddress } from "../../actors/message/index.ts";
+import { namespaceOf, plainAddress } from "../../actors/message/index.ts";
 import {
   decodeControl,
   logPosition,

@@ -17,7 +17,7 @@ const PAGE_KEYS = 4096;
 const CONCURRENT_READINGS = 32;
 
 /** Rejects with HISTORY_UNAVAILABLE if a blob can't be read, because retention may have deleted it. */
-export async function readPast<T>(blobs: RangeSource, reading: BlobReading<T>): Promise<T> {
+async function readPast<T>(blobs: RangeSource, reading: BlobReading<T>): Promise<T> {
   try {
     return await readFrom(blobs, reading);
   } catch (error) {

@@ -3,12 +3,11 @@
  * running partition. Each job has a `Past` of its own, and closes it.
  */
 import { setImmediate as yieldThread } from "node:timers/promises";
-import type { HistoryReach } from "../../actors/contract/past.ts";
 import { systemClock } from "../../base/clock.ts";
 import type { NodeLimits } from "../../base/config/config-schema.ts";
 import { CaxtonError, hasCode } from "../../base/errors.ts";
 import { type AgentRevision, templateKeyOf } from "../../actors/agent/index.ts";
-import type { PastMoment } from "../../actors/contract/index.ts";
+import type { HistoryReach, PastMoment } from "../../actors/contract/index.ts";
 import {
   EffectRing,
   hashAddressText,

@@ -10,6 +10,7 @@
  */
 import { supports } from "../../../base/cluster-version.ts";
 import type { BinaryWriter } from "../../message/binary.ts";
+import type { BlobPorts } from "../state/blob-ports.ts";
 import type { TurnExecutor } from "../turns/turn-batch.ts";
 import type { Actor, ActorImage } from "../state/actor.ts";
 import { writeActorImage } from "./actor-image.ts";
@@ -18,24 +19,6 @@ import { PACK_BYTES_MAX } from "../state/image-packs.ts";
 import type { ImagePacks, ImageRef, PackIdentity } from "../state/image-packs.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { ownerHashOf } from "../state/pack-owners.ts";
-
-export interface BlobPart {
-  readonly sha256: string;
-  readonly offset: number;
-  readonly length: number;
-}
-
-export interface BlobPorts {
-  /**
-   * Stores a blob, and calls `stored` with its hash when the blob is durable. The caller must not change `content`
-   * again.
-   */
-  store(content: Buffer, stored: (sha256: string) => void): void;
-  /** False while the blobs that are being stored use much memory. The caller must not take images then. */
-  canStore(): boolean;
-  /** Reads part of a blob. `done` gets undefined if the blob is missing or can't be read. */
-  fetch(part: BlobPart, done: (bytes: Buffer | undefined) => void): void;
-}
 
 type ImageState = Pick<PartitionState, "images" | "actorByAddress" | "clusterVersion">;
 

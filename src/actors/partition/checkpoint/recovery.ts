@@ -38,7 +38,7 @@ import type {
 import type { EntryVisitor } from "../../../storage/frame-entries.ts";
 import { refuseFrame2 } from "../../../storage/older-frames.ts";
 import type { AgentRevision } from "../../agent/agent-revision.ts";
-import type { BlobReading } from "../sleep/index/reading.ts";
+import type { BlobReading } from "../state/index/reading.ts";
 import { RecoveredWakes } from "../sleep/recovered-wakes.ts";
 import { type Actor, backOffMs, IDLE } from "../state/actor.ts";
 import { loggedRefusal } from "../mail/over-quota.ts";

@@ -16,8 +16,8 @@ import { FLAG_CANCEL, FLAG_FAILURE, FLAG_REPLY } from "../../message/envelope-co
 import { encodeEnvelope, envelopeFlags, envelopeParts } from "../../message/envelope.ts";
 import type { AfterRestore } from "../../message/old-work.ts";
 import type { FramePipeline } from "../frames/frame-pipeline.ts";
-import type { Waker } from "../sleep/waker.ts";
 import type { Actor, PendingAsk } from "../state/actor.ts";
+import type { Unreadable } from "../state/index/reading.ts";
 import type { PartitionClock } from "../state/partition-clock.ts";
 import type { Delivery, PartitionState } from "../state/partition-state.ts";
 import type { Moment } from "../state/pending-message.ts";
@@ -53,7 +53,12 @@ export interface MailHost {
   readonly state: PartitionState;
   readonly frames: FramePipeline;
   readonly clock: PartitionClock;
-  readonly waker: Waker;
+  readonly waker: {
+    knows(address: string): boolean;
+    damageOf(address: string): Unreadable | undefined;
+    knowsReceiver(bytes: Buffer, offset: number): boolean;
+    mayRelay(bytes: Buffer, offset: number): boolean;
+  };
   readonly turns: { wake(actor: Actor): void };
   readonly ports: MailPorts;
 }

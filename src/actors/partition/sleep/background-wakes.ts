@@ -6,15 +6,15 @@ import { minOf } from "../../../base/collections/long-lists.ts";
 import { Queue } from "../../../base/collections/queue.ts";
 import { escapeAddress } from "../../message/address.ts";
 import type { Control } from "../control.ts";
-import { PartitionProcessor } from "../processor.ts";
+import type { PartitionProcessor } from "../processor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
-import { type AgentSleepers, TRAIT } from "../state/agent-sleepers.ts";
+import { type AgentSleepers, type StandIn, TRAIT } from "../state/agent-sleepers.ts";
 import { mustRestore } from "../state/pending-restore.ts";
 import { type ControlDone, endsWorkOf } from "../write-control.ts";
 import { Job, type Steps } from "./job.ts";
 import { awaitsUpgrade } from "./sleep-rules.ts";
 import { lacksExamples, type ScanPorts, SleeperScan, type Wanted } from "./sleeper-scans.ts";
-import { type StandIn, standInsOf } from "./stand-ins.ts";
+import { standInsOf } from "./stand-ins.ts";
 
 /** Time after which a scan is repeated that has seen damage. */
 const RETRY_MS = 10_000;
@@ -115,6 +115,10 @@ export class BackgroundWakes {
     if (damage === undefined || control.kind === "remove") this.#host.control(control, done);
     else done(damage);
     this.#isWakingFirst = share.keepsAwake = false;
+    this.#runWaitingControls();
+  }
+
+  #runWaitingControls(): void {
     while (this.#controls.length > 0 && !this.#isWakingFirst) this.#controls.shift()!();
   }
 

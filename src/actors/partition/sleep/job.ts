@@ -1,6 +1,6 @@
 /** Runs long work of a partition in steps, between the batches of turns. */
-import type { BlobPart } from "../checkpoint/actor-images.ts";
-import { type Readings, Unreadable } from "./index/reading.ts";
+import type { BlobPart } from "../state/blob-ports.ts";
+import { type Readings, Unreadable } from "../state/index/reading.ts";
 
 /** A job continues once its condition holds. The worker's loop checks it in each round, and runs a round after each event. */
 type Condition = () => boolean;
@@ -8,7 +8,7 @@ type Condition = () => boolean;
 /** Yields what it waits for. A step ends at each `yield`. A `BlobReading` can be a part of it. */
 export type Steps<T = void> = Generator<BlobPart | Condition, T, Buffer | undefined>;
 
-export const NEXT_STEP: Condition = () => true;
+const NEXT_STEP: Condition = () => true;
 
 export class Job {
   isDone = false;

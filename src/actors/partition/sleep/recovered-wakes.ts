@@ -2,7 +2,7 @@
 import { wokenIn } from "../../../storage/frame-entries.ts";
 import type { Actor } from "../state/actor.ts";
 import type { PartitionState } from "../state/partition-state.ts";
-import type { BlobReading } from "./index/reading.ts";
+import type { BlobReading } from "../state/index/reading.ts";
 import {
   readSleeper,
   shareWithSleepers,

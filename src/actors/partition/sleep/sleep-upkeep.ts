@@ -5,16 +5,17 @@
  */
 import { supports } from "../../../base/cluster-version.ts";
 import { sum } from "../../../base/collections/long-lists.ts";
-import type { ActorImages, BlobPorts } from "../checkpoint/actor-images.ts";
+import type { ActorImages } from "../checkpoint/actor-images.ts";
+import type { BlobPorts } from "../state/blob-ports.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import type { Actor } from "../state/actor.ts";
 import { ACTOR_BYTES } from "../state/counters-and-settings.ts";
 import type { Pack, PackIdentity } from "../state/image-packs.ts";
 import { sleeperPacksOf } from "../state/sleepers.ts";
 import { BackgroundWakes } from "./background-wakes.ts";
-import { IndexRewriter, type RewriteSlot } from "./index/index-rewriter.ts";
-import type { Unreadable } from "./index/reading.ts";
-import type { RunPorts } from "./index/run-writer.ts";
+import { IndexRewriter, type RewriteSlot } from "./index-rewriter.ts";
+import type { Unreadable } from "../state/index/reading.ts";
+import type { RunPorts } from "./run-writer.ts";
 import { Job } from "./job.ts";
 import { SleepBatch } from "./sleep-batch.ts";
 import { dataBytesOf, maySleep, wakeAheadMs } from "./sleep-rules.ts";
@@ -29,8 +30,9 @@ const BATCH_BYTES_MIN = 4096;
 const DATA_BYTES_MAX = 1024 * 1024 * 1024;
 /** Share of their memory that awake actors keep while the process is short of memory. */
 const SCARCE_SHARE = 0.25;
-/** Time between two checkpoints meanwhile. It doubles after each one that frees nothing. */
+/** Time between two checkpoints while the process is short of memory. It doubles after each one that frees nothing. */
 const SCARCE_SPACING_MS = 2000;
+const SCARCE_SPACING_MS_MAX = 64_000;
 /** The index's deleted keys get a run of their own from this number on. */
 const DELETED_KEYS_MAX = 256;
 
@@ -167,7 +169,8 @@ export class SleepUpkeep {
     const freedBytes = this.#batch?.commit() ?? 0;
     this.#keptBytes -= freedBytes;
     const isFutile = freedBytes === 0 && this.#host.ports.isMemoryScarce();
-    this.#scarceSpacingMs = isFutile ? 2 * this.#scarceSpacingMs : SCARCE_SPACING_MS;
+    const doubledMs = Math.min(2 * this.#scarceSpacingMs, SCARCE_SPACING_MS_MAX);
+    this.#scarceSpacingMs = isFutile ? doubledMs : SCARCE_SPACING_MS;
     this.#host.ports.executor.dropped(freedBytes);
     this.#batch = undefined;
     for (const { sleepers } of this.#host.state.agents.values()) sleepers?.prune();

@@ -14,8 +14,8 @@ import {
   prefixOf,
   timeIn,
   timePrefixOf,
-} from "./index/index-keys.ts";
-import type { Unreadable } from "./index/reading.ts";
+} from "../state/index/index-keys.ts";
+import type { Unreadable } from "../state/index/reading.ts";
 import type { Steps } from "./job.ts";
 import { EXAMPLES_MAX } from "./sleep-batch.ts";
 import { slicesOf } from "./sleeper-record.ts";

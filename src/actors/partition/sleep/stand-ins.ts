@@ -12,12 +12,13 @@ import {
   type AgentSleepers,
   type Cohort,
   type Deployment,
+  type StandIn,
   TRAIT,
 } from "../state/agent-sleepers.ts";
 import { PartitionState } from "../state/partition-state.ts";
 import { fateOf, type RestoreFate, type RestoreOutcome } from "../state/restore-outcome.ts";
 import { NO_TURN } from "../state/turn-index.ts";
-import type { BlobReading } from "./index/reading.ts";
+import type { BlobReading } from "../state/index/reading.ts";
 import type { ValueCounts } from "./sleeper-record.ts";
 import { actorOfCohort, buildActor, readSleeper } from "./stored-sleeper.ts";
 
@@ -52,14 +53,6 @@ function scratchShare({ name, flags, suspended }: AgentShare, deployment: Deploy
   const share = Object.assign(new AgentShare(name, deployment.revision), { flags, suspended });
   share.take(deployment);
   return share;
-}
-
-/** Stands for some of a cohort's members. */
-export interface StandIn {
-  readonly cohort: Cohort;
-  readonly actor: Actor;
-  /** Exact, unless a rollout has treated the members differently. Then it is the share that the rollout's percentage gives. */
-  readonly actors: number;
 }
 
 /** The stand-ins of an agent, kept so that each goes through each deployment once. */

@@ -9,7 +9,7 @@ import { type AgentSleepers, type Cohort, TOTALS } from "../state/agent-sleepers
 import type { ImagePacks } from "../state/image-packs.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { NO_TURN } from "../state/turn-index.ts";
-import type { KeyRange } from "./index/index-cursor.ts";
+import type { KeyRange } from "../state/index/index-cursor.ts";
 import {
   addressIn,
   AFTER_ALL,
@@ -19,8 +19,8 @@ import {
   prefixOf,
   type TimeOrder,
   timePrefixOf,
-} from "./index/index-keys.ts";
-import { readChecked, type BlobReading, Unreadable } from "./index/reading.ts";
+} from "../state/index/index-keys.ts";
+import { readChecked, type BlobReading, Unreadable } from "../state/index/reading.ts";
 import { orDamage } from "./job.ts";
 import {
   decodeChecked,

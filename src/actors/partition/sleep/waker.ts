@@ -24,7 +24,7 @@ import { envelopeFlags, envelopeParts } from "../../message/envelope.ts";
 import { tellAskers } from "../apply-control.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import { TRAIT } from "../state/agent-sleepers.ts";
-import { Readings, Unreadable } from "./index/reading.ts";
+import { Readings, Unreadable } from "../state/index/reading.ts";
 import {
   readSleeper,
   shareWithSleepers,
@@ -184,7 +184,6 @@ export class Waker {
   /** Wakes the actors that were read, and continues what has waited for them. Called in each round of the worker's loop. */
   step(isOpen: boolean): void {
     const { frames } = this.#host;
-    this.#forgetOld();
     const wokenBefore = this.woken;
     for (let next = this.#read.peek(); next !== undefined; next = this.#read.peek()) {
       if (!frames.openFrame.reserve(ENTRY_HEADER_BYTES + next.address.length)) break;
@@ -193,6 +192,7 @@ export class Waker {
     // Fires overdue timers before the clients' messages that have woken the actors are accepted.
     if (this.woken > wokenBefore && isOpen) this.#host.tick();
     frames.writeWaiting();
+    this.#forgetOld();
     if (this.#ended.length === 0) return;
     const ended = this.#ended;
     this.#ended = [];

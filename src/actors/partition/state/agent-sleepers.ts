@@ -137,3 +137,11 @@ function keyOf({ revision, pin, flags, point, percents, deployment }: Traits): s
   const restorable = point && [point.revision.id, point.replacedBy];
   return [deployment, revision.id, flags, percents, pinned, restorable].join(" ");
 }
+
+/** A made-up actor that stands for some of a cohort's members. */
+export interface StandIn {
+  readonly cohort: Cohort;
+  readonly actor: Actor;
+  /** Exact, unless a rollout has treated the members differently. Then it is the share that the rollout's percentage gives. */
+  readonly actors: number;
+}

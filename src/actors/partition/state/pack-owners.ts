@@ -1,9 +1,9 @@
 /** The end of a pack, which lists the hashes of the actors and agents whose data the pack holds. An erasure finds by it which packs to replace. */
 import { crc32 } from "node:zlib";
 import type { BinaryWriter } from "../../message/binary.ts";
-import type { BlobPart } from "../checkpoint/actor-images.ts";
-import { PART_MAGIC } from "../sleep/index/index-part.ts";
-import type { BlobReading } from "../sleep/index/reading.ts";
+import type { BlobPart } from "./blob-ports.ts";
+import { PART_MAGIC } from "./index/index-part.ts";
+import type { BlobReading } from "./index/reading.ts";
 import type { Pack } from "./image-packs.ts";
 
 const OWNERS_MAGIC = 0x314f5843; // "CXO1"

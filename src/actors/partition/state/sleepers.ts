@@ -1,5 +1,5 @@
 /** The index and the totals of a partition's sleeping actors. ../sleep has the code that changes it, and ADR 22 the design. */
-import { SleeperIndex } from "../sleep/index/sleeper-index.ts";
+import { SleeperIndex } from "./index/sleeper-index.ts";
 import type { PartitionState } from "./partition-state.ts";
 import { ownerHashOf } from "./pack-owners.ts";
 
@@ -29,7 +29,7 @@ export interface ErasedSnapshot {
 }
 
 /** Hashes of the actors and agents that were deleted, until an erasure round has replaced the blobs that held them. */
-export class ErasedNames {
+class ErasedNames {
   /** The oldest first. */
   hashes: number[] = [];
   /** Number of deletions whose hashes found no space. */

@@ -66,11 +66,11 @@ export class HostFailures {
     return this.#replayFailures.get(actor);
   }
 
-  /** Returns whether the code of the actor's revision is loaded. If not, the actor waits for it. */
-  hasCode(actor: Actor): boolean {
+  /** Makes the actor wait if the code of its revision is not loaded. Returns whether it waits. */
+  waitForCode(actor: Actor): boolean {
     const missing = this.#host.ports.executor.missingCode(actor.revision);
     if (missing !== undefined) this.retry(actor, missing);
-    return missing === undefined;
+    return missing !== undefined;
   }
 
   /** Wakes the actor as soon as the missing code has arrived, or after a delay for any other failure. */

@@ -3,11 +3,11 @@
  * A rehearsal changes no actor, but wakes those that it tries. It upgrades one copy in each step, so that turns run in between.
  */
 import { type AgentRevision, hasSameMemory, memoryKeyOf } from "../../agent/agent-revision.ts";
-import { type StandIn, standInsOf } from "../sleep/stand-ins.ts";
 import type { Actor } from "../state/actor.ts";
+import type { StandIn } from "../state/agent-sleepers.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 import { HostFailure, orHostFailure } from "./host-failures.ts";
-import type { RehearsalOutcome, ReplayResult } from "./turn-batch.ts";
+import type { MissingCode, RehearsalOutcome, ReplayResult } from "./turn-batch.ts";
 import type { TurnHost } from "./turn-host.ts";
 
 /** Groups of actors that all partitions together try, so that a deployment's time does not grow with the versions on which actors sleep. */
@@ -54,7 +54,7 @@ export class Rehearsals {
     const share = state.agents.get(revision.agent);
     const awake = (): Actor[] =>
       [...(share?.actors ?? [])].filter((each) => needsUpgrade(each, revision));
-    const standIns = (share ? standInsOf(state, share) : []).filter(({ actor }) =>
+    const standIns = (share ? this.host.standInsOf(share) : []).filter(({ actor }) =>
       needsUpgrade(actor, revision),
     );
     const groups = chooseGroups([...awake(), ...standIns.map(({ actor }) => actor)], state);
@@ -95,7 +95,7 @@ export class Rehearsals {
         this.replay = { actor: source };
         this.host.turns.requestReplay(source);
       }
-      if (source.phase.kind === "recovering" || source.unwritten > 0) return false;
+      if (this.isRestoring(source) || source.unwritten > 0) return false;
       const outcome = failure ?? this.rehearse(source, revision);
       if (outcome === "awaits-code") return false;
       if (outcome !== undefined) {
@@ -119,6 +119,12 @@ export class Rehearsals {
     return true;
   }
 
+  /** Whether the actor gets its live memory without further help. */
+  private isRestoring({ phase, live, revision }: Actor): boolean {
+    if (phase.kind !== "ready" || live !== undefined) return phase.kind === "recovering";
+    return this.host.ports.executor.missingCode(revision) === undefined;
+  }
+
   /** Returns undefined if the actor can't be tried now. */
   private rehearse(
     actor: Actor,
@@ -126,15 +132,23 @@ export class Rehearsals {
   ): RehearsalOutcome | "awaits-code" | undefined {
     const { upgrades, ports, turns } = this.host;
     if (actor.live === undefined) {
+      const missing = ports.executor.missingCode(actor.revision);
+      if (missing !== undefined) return this.awaitCode(actor, missing);
       const reason = turns.hostFailures.replayFailureOf(actor);
       return reason === undefined ? undefined : failedInHost(reason);
     }
     const request = upgrades.requestFor(actor, revision);
     const outcome = orHostFailure(() => ports.executor.rehearse(actor, request));
-    if (!(outcome instanceof HostFailure)) return outcome;
-    if (outcome.whenLoaded === undefined) return failedInHost(outcome.reason);
+    return outcome instanceof HostFailure ? this.awaitCode(actor, outcome) : outcome;
+  }
+
+  private awaitCode(
+    actor: Actor,
+    { reason, whenLoaded }: MissingCode,
+  ): RehearsalOutcome | "awaits-code" {
+    if (whenLoaded === undefined) return failedInHost(reason);
     this.awaitsCode = true;
-    outcome.whenLoaded((failure) => {
+    whenLoaded((failure) => {
       this.awaitsCode = false;
       if (failure !== undefined) this.replay = { actor, failure: failedInHost(failure) };
     });

@@ -5,6 +5,7 @@ import type { SeededRandom } from "../../../base/random.ts";
 import type { Mail, MailHost, MailPorts } from "../mail/mail.ts";
 import type { Actor } from "../state/actor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
+import type { StandIn } from "../state/agent-sleepers.ts";
 import type { MailCredits } from "../state/mail-credits.ts";
 import type { PendingMessage } from "../state/pending-message.ts";
 import type { BackPressure } from "./back-pressure.ts";
@@ -40,12 +41,17 @@ export interface TurnHost extends MailHost {
     readonly hostFailures: HostFailures;
     requestReplay(actor: Actor): void;
   };
+  readonly waker: MailHost["waker"] & {
+    knowsReceivers(effects: Buffer, from: number, to: number): boolean;
+    whenKnown(address: string, then: () => void): void;
+  };
   readonly crashSuspects: CrashGuard;
   readonly oldWork: {
     readonly holdMs: number;
     turn(turn: RunTurn, effects: Buffer, from: number, to: number): void;
   };
   readonly ports: TurnPorts;
+  standInsOf(share: AgentShare): StandIn[];
   control(control: TurnControl): void;
   backOff(actor: Actor, retryAtMs: number): void;
   quarantine(actor: Actor, code: string, reason: string): void;

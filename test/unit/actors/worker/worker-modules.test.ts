@@ -141,6 +141,20 @@ test.for(["old", "new"])("a dry run blames the host if the %s code can't be load
   expect(results()).toMatchObject([{ outcome: { isOfHost: true, reason: "damaged" } }]);
 });
 
+test.for([undefined, "damaged"])(
+  "a dry run tries an actor that waits for its code: %s",
+  (failure) => {
+    const driver = restarted();
+    const revision = driver.announce([next])[0]!;
+    ask(driver);
+    const results = dryRun(driver, revision);
+    driver.supply(OLD, failure);
+    if (failure === undefined) driver.supply(revision);
+    const outcome = failure === undefined ? { kind: "done" } : { isOfHost: true, reason: failure };
+    expect(results()).toMatchObject([{ address: ONE, outcome }]);
+  },
+);
+
 test("a dry run ends if its revision is deleted while it is being loaded", () => {
   const driver = restarted();
   const results = dryRun(driver, driver.announce([next])[0]!);

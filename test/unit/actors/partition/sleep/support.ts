@@ -69,7 +69,10 @@ export function valueOf(driver: ShardDriver, address: string, key: string): stri
 /** Checks that the state equals that of a recovery from the whole log, in which no actor has ever slept. */
 export function expectSameAsLog(driver: ShardDriver): void {
   const revision = (id: number) => driver.revision(id);
-  const recovery = new PartitionRecovery({ ...driver.state, incarnation: 7 }, revision);
+  const recovery = new PartitionRecovery(
+    { id: 0, partitions: driver.state.partitions, incarnation: 7 },
+    revision,
+  );
   recovery.onDivergence = (reason) => expect.fail(reason);
   for (const [i, frame] of driver.log.get(0)!.entries()) recovery.apply(i + 1, frame);
   recovery.finish();

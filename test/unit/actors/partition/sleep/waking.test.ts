@@ -333,8 +333,9 @@ test("a recovery from a checkpoint that the owner has never seen finds the actor
   driver.log.get(0)!.length = frames;
   driver.restart();
   driver.ask(ANNA, "put other 1");
-  const recovery = new PartitionRecovery({ ...driver.state, incarnation: 7 }, (id) =>
-    driver.revision(id),
+  const recovery = new PartitionRecovery(
+    { id: 0, partitions: driver.state.partitions, incarnation: 7 },
+    (id) => driver.revision(id),
   );
   const blobOf = (hash: string) => driver.blobs.get(hash);
   recovery.begin(sha256, blobOf(sha256)!);

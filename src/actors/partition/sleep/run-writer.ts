@@ -1,10 +1,10 @@
 /** Stores sorted entries as the parts of a new run. */
-import type { BlobPorts } from "../../checkpoint/actor-images.ts";
-import type { ImagePacks, PackIdentity } from "../../state/image-packs.ts";
-import type { Steps } from "../job.ts";
-import type { IndexRun } from "./index-cursor.ts";
-import { type IndexEntry, type IndexPart, PartBuilder } from "./index-part.ts";
-import type { SleeperIndex } from "./sleeper-index.ts";
+import type { BlobPorts } from "../state/blob-ports.ts";
+import type { ImagePacks, PackIdentity } from "../state/image-packs.ts";
+import type { Steps } from "./job.ts";
+import type { IndexRun } from "../state/index/index-cursor.ts";
+import { type IndexEntry, type IndexPart, PartBuilder } from "../state/index/index-part.ts";
+import type { SleeperIndex } from "../state/index/sleeper-index.ts";
 
 /** Entries that one step of a job handles, which takes about a millisecond. */
 export const STEP_ENTRIES = 512;

@@ -4,9 +4,9 @@
  */
 import { constants, crc32, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { invariant } from "../../../../base/assert.ts";
-import type { BlobPart } from "../../checkpoint/actor-images.ts";
+import type { BlobPart } from "../blob-ports.ts";
 import { BinaryReader, BinaryWriter } from "../../../message/binary.ts";
-import type { Pack } from "../../state/image-packs.ts";
+import type { Pack } from "../image-packs.ts";
 import { filterHashOf, filterOf } from "./bloom-filter.ts";
 import { isByKey } from "./index-keys.ts";
 

@@ -28,7 +28,8 @@ export class IndexCache {
     const place = footerPlaceOf(part);
     // Checks the cache again, because other readings may have waited for the same bytes.
     return yield* readChecked(place, (bytes) => {
-      const footer = (this.#cached.get(part) as Footer) ?? decodeFooter(place.sha256, bytes);
+      const footer =
+        (this.#cached.get(part) as Footer | undefined) ?? decodeFooter(place.sha256, bytes);
       if (footer) this.#cached.set(part, footer, bytes.length + footer.blocks.length * ITEM_BYTES);
       return footer;
     });
@@ -38,7 +39,8 @@ export class IndexCache {
     const known = this.#cached.get(block);
     if (known !== undefined) return known as IndexEntry[];
     return yield* readChecked(block, (bytes) => {
-      const entries = (this.#cached.get(block) as IndexEntry[]) ?? decodeBlock(block, bytes);
+      const entries =
+        (this.#cached.get(block) as IndexEntry[] | undefined) ?? decodeBlock(block, bytes);
       if (entries) this.#cached.set(block, entries, bytesOf(entries));
       return entries;
     });

@@ -5,15 +5,15 @@
  * 1. A merge replaces neighbouring runs. Newer runs may be added meanwhile.
  * 2. No run may be added during an erasure, which decides by the runs and the deleted keys at its start.
  */
-import { pushAll, sum } from "../../../../base/collections/long-lists.ts";
-import type { ErasedSnapshot } from "../../state/sleepers.ts";
-import { Job, orDamage, type Steps } from "../job.ts";
-import { IndexCursor, type IndexRun } from "./index-cursor.ts";
-import { addressIn, agentNumberIn, rangeOf } from "./index-keys.ts";
-import type { IndexEntry, IndexPart } from "./index-part.ts";
-import { type Readings, Unreadable } from "./reading.ts";
+import { pushAll, sum } from "../../../base/collections/long-lists.ts";
+import type { ErasedSnapshot } from "../state/sleepers.ts";
+import { Job, orDamage, type Steps } from "./job.ts";
+import { IndexCursor, type IndexRun } from "../state/index/index-cursor.ts";
+import { addressIn, agentNumberIn, rangeOf } from "../state/index/index-keys.ts";
+import type { IndexEntry, IndexPart } from "../state/index/index-part.ts";
+import { type Readings, Unreadable } from "../state/index/reading.ts";
 import { type RunPorts, RunWriter, STEP_ENTRIES } from "./run-writer.ts";
-import { ownerHashOf } from "../../state/pack-owners.ts";
+import { ownerHashOf } from "../state/pack-owners.ts";
 
 const MERGED_RUNS_MIN = 4;
 /** A sleeper has two or three entries. All runs are merged when they have this many for each sleeper, plus `SPARE_ENTRIES`. */
@@ -30,12 +30,12 @@ export interface RewriteSlot {
 export interface RewriterPorts extends RunPorts {
   readonly readings: Readings;
   readonly slot: RewriteSlot;
-  nowMs(): number;
+  readonly nowMs: () => number;
   /** Whether a checkpoint is writing a run. */
-  isRunAdded(): boolean;
-  sleepers(): number;
+  readonly isRunAdded: () => boolean;
+  readonly sleepers: () => number;
   /** Returns the names of the deployed agents by their numbers. The entries of all other agents are garbage. */
-  agents(): ReadonlyMap<number, string>;
+  readonly agents: () => ReadonlyMap<number, string>;
   damaged(damage: Unreadable): void;
 }
 

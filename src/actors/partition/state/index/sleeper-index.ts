@@ -6,7 +6,7 @@
  * 2. The runs may change while a reading waits for bytes. Readings then start again, so a result is true at the moment when it is returned.
  */
 import { partitionPoint } from "../../../../base/collections/binary-search.ts";
-import type { Pack } from "../../state/image-packs.ts";
+import type { Pack } from "../image-packs.ts";
 import { filterHashOf, mayContain } from "./bloom-filter.ts";
 import { IndexCache } from "./index-cache.ts";
 import { blockIndexOf, IndexCursor, type KeyRange, type IndexRun } from "./index-cursor.ts";

@@ -5,7 +5,7 @@
 import { asBuffer } from "../../../../base/bytes.ts";
 import { Queue } from "../../../../base/collections/queue.ts";
 import { CaxtonError } from "../../../../base/errors.ts";
-import type { BlobPart, BlobPorts } from "../../checkpoint/actor-images.ts";
+import type { BlobPart, BlobPorts } from "../blob-ports.ts";
 
 /** Each `yield` returns the bytes, or undefined if the blob is missing or can't be read. */
 export type BlobReading<T> = Generator<BlobPart, T, Buffer | undefined>;
@@ -72,11 +72,10 @@ export class Readings {
       this.#inFlight++;
       this.#fetch(part, (bytes) => {
         this.#inFlight--;
-        if (this.#isClosed) return;
-        const waiting = this.#waiting.get(keyOf(part))!;
+        const waiting = this.#waiting.get(keyOf(part)) ?? [];
         this.#waiting.delete(keyOf(part));
         for (const each of waiting) if (!this.#isClosed) each(bytes);
-        this.#startQueued();
+        if (!this.#isClosed) this.#startQueued();
       });
     }
   }
