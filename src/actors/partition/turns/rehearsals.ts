@@ -132,10 +132,10 @@ export class Rehearsals {
   ): RehearsalOutcome | "awaits-code" | undefined {
     const { upgrades, ports, turns } = this.host;
     if (actor.live === undefined) {
-      const missing = ports.executor.missingCode(actor.revision);
-      if (missing !== undefined) return this.awaitCode(actor, missing);
       const reason = turns.hostFailures.replayFailureOf(actor);
-      return reason === undefined ? undefined : failedInHost(reason);
+      if (reason !== undefined) return failedInHost(reason);
+      const missing = ports.executor.missingCode(actor.revision);
+      return missing && this.awaitCode(actor, missing);
     }
     const request = upgrades.requestFor(actor, revision);
     const outcome = orHostFailure(() => ports.executor.rehearse(actor, request));
