@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { lettersIn, type ShardDriver } from "../../../../support/shard-driver.ts";
 import {
+  AGENT,
   at,
   checkpointNow,
   DAY_MS,
@@ -136,6 +137,25 @@ test.for([isPart, hasValues])(
     expect(valueOf(driver, ANNA, "timer-1")).toBe("late");
   },
 );
+
+test("an unreadable open handler holds up a reset, but not the deletion of its agent", () => {
+  const driver = withSleeper(`wait 1 ${DAY_MS}`);
+  damage(driver);
+  const [revision] = driver.announce([{ name: "probe", wasm }]);
+  const reset = driver.control({
+    kind: "deploy",
+    agent: AGENT,
+    revision: revision!,
+    resetMemory: true,
+  });
+  driver.settle();
+  expect(reset()).toMatchObject(UNREADABLE);
+  expect(driver.state.sleepers.count).toBe(1);
+  driver.control({ kind: "remove", agent: AGENT });
+  driver.settle();
+  expect(driver.state.sleepers.count).toBe(0);
+  expect(driver.logged).toContainEqual(expect.stringContaining("deleted unreadable actors"));
+});
 
 test("a merge leaves a damaged run as it is, and merges the newer ones", () => {
   const driver = withSleeper();

@@ -210,6 +210,17 @@ test("a sleeper's ask fails at its deadline", () => {
   expect(driver.told.find(({ requestId }) => requestId === id)?.text).toContain("ASK_TIMEOUT");
 });
 
+test("idle time before a restart counts towards the deadline of a sleeper's ask", () => {
+  const driver = sleepyShard();
+  driver.submit(ANNA, `ask ${BEN} ${DAY_MS} wait 1 ${9 * DAY_MS}`);
+  driver.settle();
+  sleep(driver);
+  pass(driver, DAY_MS / 2);
+  driver.restart();
+  pass(driver, DAY_MS / 2);
+  expect(infoOf(driver, ANNA)).toMatchObject({ turns: 2 });
+});
+
 test("a sleeping asker gets the failure of its receiver's deletion", () => {
   const driver = sleepyShard();
   const id = driver.submit(ANNA, `ask ${BEN} ${DAY_MS} wait 1 ${DAY_MS}`, { wantsReply: true });
