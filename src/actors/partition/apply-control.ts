@@ -25,6 +25,7 @@ import {
 import { announceRestore, resetRestorePoint } from "./state/restore-point.ts";
 import type { Control, SkipLost } from "./control.ts";
 import { Outbox } from "./state/outbox.ts";
+import { dropSleepers, markErased } from "./state/sleepers.ts";
 import { disableAwaitedTimers, failHandlers } from "./turns/open-handlers.ts";
 import { AGENT_DELETED } from "./state/dead-letter-store.ts";
 import type { PartitionState } from "./state/partition-state.ts";
@@ -178,8 +179,8 @@ function changeAgent(
   if (share === undefined) return;
   if (control.kind === "remove") {
     removeActors(state, share, { code: "AGENT_NOT_FOUND", reason: AGENT_DELETED }, follow);
-    state.dropSleepers(share);
-    state.markErased(control.agent);
+    dropSleepers(state, share);
+    markErased(state, control.agent);
     state.clients.forgetAgent(control.agent);
     state.agents.delete(control.agent);
   } else if (control.kind === "resume") {

@@ -6,6 +6,7 @@ import type { Control } from "./control.ts";
 import { type Actor, IDLE, rootOf } from "./state/actor.ts";
 import type { PartitionState } from "./state/partition-state.ts";
 import { dropRestorePoint } from "./state/restore-point.ts";
+import { markErased } from "./state/sleepers.ts";
 
 const DELETED = { code: "ACTOR_DELETED", reason: "the actor was deleted" } as const;
 
@@ -18,7 +19,7 @@ export function applyDeletion(
     dropDeadLetters(state, (receiver) => agentOf(receiver) === control.deletedAgent);
     return;
   }
-  state.markErased(control.actor);
+  markErased(state, control.actor);
   const actor = state.actorByAddress(control.actor);
   actor?.agent.restoreOutcome?.forget(actor.address);
   if (actor !== undefined) removeWhole(state, actor, follow);

@@ -19,6 +19,7 @@ import {
 } from "./state/restore-point.ts";
 import { fateOf, RestoreOutcome } from "./state/restore-outcome.ts";
 import { updateFlags } from "./state/flags/agent-flags.ts";
+import { dropSleepers } from "./state/sleepers.ts";
 
 export type VersionControl = Extract<
   Control,
@@ -63,7 +64,7 @@ export function deploy(
   const count = outcome && ((actor: Actor): void => outcome.add(fateOf(actor), 1, [actor.address]));
   for (const actor of share.actors) deployToActor(state, actor, [before, now], follow, count);
   // An ephemeral actor has no stored state.
-  if (share.isEphemeral) state.dropSleepers(share);
+  if (share.isEphemeral) dropSleepers(state, share);
   share.sleepers?.deployments.push(now);
   if (outcome !== undefined) countRestores(state, share, outcome);
 }

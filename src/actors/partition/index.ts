@@ -86,3 +86,4 @@ export {
   TurnBatch,
   type TurnFailure,
 } from "./turns/turn-batch.ts";
+export { dropSleepers, releaseActor } from "./state/sleepers.ts";

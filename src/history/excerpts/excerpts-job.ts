@@ -10,6 +10,7 @@ import {
   readLog,
 } from "../../actors/log/index.ts";
 import {
+  dropSleepers,
   offsetOf,
   type PartitionState,
   type PendingMessage,
@@ -71,7 +72,7 @@ async function withSleepers(
       for (const share of shares.get(namespace) ?? []) {
         for await (const page of sleepersOf(blobs, state, share))
           await loadSleepers(blobs, recovery, page);
-        state.dropSleepers(share);
+        dropSleepers(state, share);
       }
       loaded.add(namespace);
     } catch (error) {

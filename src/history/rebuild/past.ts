@@ -14,7 +14,7 @@ import {
   namespaceOf,
   partitionOf,
 } from "../../actors/message/index.ts";
-import { type Actor, TurnBatch } from "../../actors/partition/index.ts";
+import { type Actor, releaseActor, TurnBatch } from "../../actors/partition/index.ts";
 import { WasmExecutor } from "../../actors/wasm/index.ts";
 import { ActorPast, RETRIES_MAX } from "./actor-past.ts";
 import { type CursorPorts, PartitionCursor } from "./partition-cursor.ts";
@@ -136,7 +136,7 @@ export class Past {
           await Promise.all(addresses.map(load));
           const actors = addresses.flatMap((address) => state.actorByAddress(address) ?? []);
           yield* this.#each(actors, reach, cursor, (...part) => source.blobs.readRange(...part));
-          for (const actor of actors) state.releaseActor(actor);
+          for (const actor of actors) releaseActor(state, actor);
         }
         if (left === 0) break;
       }

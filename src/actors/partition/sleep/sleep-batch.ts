@@ -9,6 +9,7 @@ import type { Actor, ActorImage } from "../state/actor.ts";
 import { AgentSleepers } from "../state/agent-sleepers.ts";
 import type { ImageRef } from "../state/image-packs.ts";
 import type { IndexRun } from "../state/index/index-cursor.ts";
+import { dropEndedWaits, releaseActor } from "../state/sleepers.ts";
 import { type RunPorts, RunWriter } from "./run-writer.ts";
 import type { Steps } from "./job.ts";
 import { ACTOR_BYTES } from "../state/counters-and-settings.ts";
@@ -152,7 +153,7 @@ export class SleepBatch {
       freedBytes += ACTOR_BYTES + dataBytesOf(leaving.actor);
       this.#remove(leaving);
     }
-    state.dropEndedWaits();
+    dropEndedWaits(state);
     waker.forgetAbsent();
     return freedBytes;
   }
@@ -173,7 +174,7 @@ export class SleepBatch {
     state.sleepers.newestSeq = Math.max(state.sleepers.newestSeq, actor.newestSeq);
     ports.executor.drop(actor);
     if (actor.restorePoint !== undefined) ports.executor.drop(actor.restorePoint.saved);
-    state.releaseActor(actor);
+    releaseActor(state, actor);
   }
 }
 

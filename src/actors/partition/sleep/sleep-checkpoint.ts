@@ -4,7 +4,7 @@ import type { BinaryReader, BinaryWriter } from "../../message/binary.ts";
 import type { AgentShare } from "../state/agent-share.ts";
 import { AgentSleepers, type Cohort, type Deployment, TOTALS } from "../state/agent-sleepers.ts";
 import type { PartitionState } from "../state/partition-state.ts";
-import type { Sleepers } from "../state/sleepers.ts";
+import { addTotals, type Sleepers } from "../state/sleepers.ts";
 
 /** `agents` must be in the order in which the checkpoint lists them. `revision` writes a reference to a revision. */
 export function writeSleepers(
@@ -112,7 +112,7 @@ export function readSleepers(
         () => (sleepers.count += sleepers.addCohort(readCohort(reader, revision)).actors),
       );
       all.count += sleepers.count;
-      state.addTotals(share, sleepers.totals, 1);
+      addTotals(state, share, sleepers.totals, 1);
       return sleepers;
     });
   }

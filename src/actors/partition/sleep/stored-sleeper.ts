@@ -8,6 +8,7 @@ import type { AgentShare } from "../state/agent-share.ts";
 import { type AgentSleepers, type Cohort, TOTALS } from "../state/agent-sleepers.ts";
 import type { ImagePacks } from "../state/image-packs.ts";
 import type { PartitionState } from "../state/partition-state.ts";
+import { addTotals } from "../state/sleepers.ts";
 import { NO_TURN } from "../state/turn-index.ts";
 import type { KeyRange } from "../state/index/index-cursor.ts";
 import {
@@ -160,7 +161,7 @@ export function wakeSleeper(
   for (const key of keysOf(share, address, head)) deleted.add(key);
   const cohort = countSleeper(state, share, head, -1);
   cohort.examples = cohort.examples.filter((each) => each !== address);
-  state.addTotals(share, head.totals, -1);
+  addTotals(state, share, head.totals, -1);
   return buildActor(state, share, state.images, { ...stored, address });
 }
 

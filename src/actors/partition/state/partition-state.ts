@@ -37,7 +37,6 @@ import { hasPromises, IDLE, rootOf } from "./actor.ts";
 import type { Actor, HttpRequest, PendingAsk, PendingTimer, RootMessage } from "./actor.ts";
 import { ActorTable } from "./actor-table.ts";
 import type { AgentShare } from "./agent-share.ts";
-import type { SleeperTotals } from "./agent-sleepers.ts";
 import { type Unavailability, unavailabilityOf } from "./availability.ts";
 import { isCallerAllowed } from "./callers.ts";
 import { ClientIds } from "./client-ids.ts";
@@ -53,7 +52,7 @@ import { ImagePacks } from "./image-packs.ts";
 import { Outbox } from "./outbox.ts";
 import type { LoggedTime } from "./partition-clock.ts";
 import type { QuotaCode } from "./quota-use.ts";
-import { dropRestorePoint, keepRestorePoint } from "./restore-point.ts";
+import { keepRestorePoint } from "./restore-point.ts";
 import { Sleepers } from "./sleepers.ts";
 import type { IndexedTurn } from "./turn-index.ts";
 import { keepEvents } from "./unhandled-events.ts";
@@ -650,48 +649,6 @@ export class PartitionState {
     this.resetMemory(actor, this.time.lastNowMs);
     this.actors.remove(actor);
     return left;
-  }
-
-  /** Removes an actor that has fallen asleep. Its agent's totals keep its bytes. Queues may still contain it, but it has nothing left to do. */
-  releaseActor(actor: Actor): void {
-    const { grownBytes } = this.counters;
-    this.actors.remove(actor);
-    for (const ask of actor.asks.values()) this.takeAsk(ask);
-    for (const id of actor.timers.keys()) this.takeTimer(actor, id);
-    this.counters.grownBytes = grownBytes;
-    // No entry may be written for these objects any more, such as a crash marker. A wake creates new ones.
-    while (actor.inbox.length > 0) actor.inbox.shift()!.consumed = true;
-    actor.state.clear();
-    actor.forgetMemory();
-    dropRestorePoint(actor);
-    actor.pin = { revision: actor.revision, isByManifest: false };
-  }
-
-  /** Removes the timers and deadlines of released actors from the queues, where they would stay until they are due. */
-  dropEndedWaits(): void {
-    this.timerQueue.keep((timer) => this.isSet(timer));
-    this.askDeadlines.keep((number) => this.asks.has(number));
-  }
-
-  /** Adds what sleepers hold to the totals of their agent and the partition, or subtracts it. */
-  addTotals(share: AgentShare, totals: SleeperTotals, sign: 1 | -1): void {
-    this.counters.pending += sign * totals.messages;
-    share.pendingBytes += sign * totals.pendingBytes;
-    share.openBytes += sign * totals.openBytes;
-    share.dataBytes += sign * totals.dataBytes;
-  }
-
-  /** Removes all sleepers of an agent, without reading them. Their entries and pieces become garbage. */
-  dropSleepers(share: AgentShare): void {
-    if (share.sleepers === undefined) return;
-    this.addTotals(share, share.sleepers.totals, -1);
-    this.sleepers.count -= share.sleepers.count;
-    share.sleepers = undefined;
-  }
-
-  /** Records that the next erasure round must replace the blobs that have held the actor or agent. Earlier packs don't list their owners. */
-  markErased(name: string): void {
-    if (supports(this.clusterVersion, "sleepers")) this.sleepers.erased.add(name);
   }
 
   destinationOf(hash: number): number {

@@ -1,7 +1,12 @@
-/** The index and the totals of a partition's sleeping actors. ../sleep has the code that changes it, and ADR 22 the design. */
+/** The index and the totals of a partition's sleeping actors. ../sleep decides who sleeps and wakes, and ADR 22 has the design. */
+import { supports } from "../../../base/cluster-version.ts";
+import { Actor } from "./actor.ts";
+import type { AgentShare } from "./agent-share.ts";
+import type { SleeperTotals } from "./agent-sleepers.ts";
 import { SleeperIndex } from "./index/sleeper-index.ts";
 import type { PartitionState } from "./partition-state.ts";
 import { ownerHashOf } from "./pack-owners.ts";
+import { dropRestorePoint } from "./restore-point.ts";
 
 /** Beyond this many deletions between two erasure rounds, the next round replaces all packs and checks all entries. */
 const ERASED_MAX = 65_536;
@@ -63,4 +68,51 @@ export function sleeperPacksOf({ agents }: PartitionState): Map<number, number> 
       packs.set(pack, (packs.get(pack) ?? 0) + bytes);
   }
   return packs;
+}
+
+/** Removes an actor that has fallen asleep. Its agent's totals keep its bytes. Queues may still contain it, but it has nothing left to do. */
+export function releaseActor(state: PartitionState, actor: Actor): void {
+  const { grownBytes } = state.counters;
+  state.actors.remove(actor);
+  for (const ask of actor.asks.values()) state.takeAsk(ask);
+  for (const id of actor.timers.keys()) state.takeTimer(actor, id);
+  state.counters.grownBytes = grownBytes;
+  // No entry may be written for these objects any more, such as a crash marker. A wake creates new ones.
+  while (actor.inbox.length > 0) actor.inbox.shift()!.consumed = true;
+  actor.state.clear();
+  actor.forgetMemory();
+  dropRestorePoint(actor);
+  actor.pin = { revision: actor.revision, isByManifest: false };
+}
+
+/** Removes the timers and deadlines of released actors from the queues, where they would stay until they are due. */
+export function dropEndedWaits(state: PartitionState): void {
+  state.timerQueue.keep((timer) => state.isSet(timer));
+  state.askDeadlines.keep((number) => state.asks.has(number));
+}
+
+/** Adds what sleepers hold to the totals of their agent and the partition, or subtracts it. */
+export function addTotals(
+  state: PartitionState,
+  share: AgentShare,
+  totals: SleeperTotals,
+  sign: 1 | -1,
+): void {
+  state.counters.pending += sign * totals.messages;
+  share.pendingBytes += sign * totals.pendingBytes;
+  share.openBytes += sign * totals.openBytes;
+  share.dataBytes += sign * totals.dataBytes;
+}
+
+/** Removes all sleepers of an agent, without reading them. Their entries and pieces become garbage. */
+export function dropSleepers(state: PartitionState, share: AgentShare): void {
+  if (share.sleepers === undefined) return;
+  addTotals(state, share, share.sleepers.totals, -1);
+  state.sleepers.count -= share.sleepers.count;
+  share.sleepers = undefined;
+}
+
+/** Records that the next erasure round must replace the blobs that have held the actor or agent. Earlier packs don't list their owners. */
+export function markErased(state: PartitionState, name: string): void {
+  if (supports(state.clusterVersion, "sleepers")) state.sleepers.erased.add(name);
 }
