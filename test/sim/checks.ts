@@ -154,7 +154,9 @@ export class Checks {
       for (const { actors, flags, point, deployment } of sleepers?.cohorts.values() ?? []) {
         if (actors === 0) continue;
         coverage.hit("sleeper compared");
-        if (flags & TRAIT.timers) coverage.hit("sleeper with a timer");
+        // A handler that awaits no reply awaits a timer.
+        if ((flags & (TRAIT.handlers | TRAIT.asks)) === TRAIT.handlers)
+          coverage.hit("sleeper with a timer");
         if (flags & TRAIT.handlers) coverage.hit("sleeper with an open handler");
         if (flags & TRAIT.mail) coverage.hit("sleeper with mail");
         if (point !== undefined) coverage.hit("sleeper with a restore point");

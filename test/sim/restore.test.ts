@@ -82,9 +82,11 @@ function archiveOf(run: Run, lengths: readonly number[], random: SeededRandom): 
   ]);
   // Simulated agents have no modules.
   const get = (sha256: string) => Promise.resolve(run.blobs.get(sha256)?.content ?? Buffer.of());
+  const readRange = async (sha256: string, offset: number, length: number) =>
+    (await get(sha256)).subarray(offset, offset + length);
   return {
     log: logOf(logs),
-    blobs: { get } as unknown as Blobs,
+    blobs: { get, readRange } as unknown as Blobs,
     starts: (partition) => Promise.resolve(starts[partition]!),
     revision: (id) => Promise.resolve(run.revision(id)),
   };
