@@ -67,7 +67,7 @@ export const TABLES: Readonly<Record<string, Table>> = {
     [OUTSIDE, "a durable HTTP call", "adds {added_p50_ms} ms; 10,000 in flight take {mb_for_10000_calls} MB"],
     [OUTSIDE, "a handler that waits for a person", "continues {wake_p50_ms} ms after the event"],
     [WEB, "the first word of a streamed response", "{added_p50_ms} ms later than without Caxton, {ai_sdk_added_p50_ms} ms later with the AI SDK"],
-    [WEB, "10,000 idle WebSockets whose actors sleep", "{mb_for_10000_sockets} MB"],
+    [WEB, "10,000 idle WebSockets whose actors are unloaded", "{mb_for_10000_sockets} MB"],
     ["retrieval --seconds 3", "a search of 1,000 embeddings", "{matrix_cpu_ms} ms with `nearest`, {loop_cpu_ms} ms with a loop"],
     ["activate --seconds 4", "waking a counter", "adds {small_ask_more_p50_us} µs; {js_ask_more_p50_us} µs in TypeScript"],
     [CHATS, "waking a chat with `@openai/agents`", "adds {agents_wake_more_p50_ms} ms at p50, {agents_wake_more_p99_ms} ms at p99"],

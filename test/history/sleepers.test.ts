@@ -1,13 +1,15 @@
 /** Sleeping actors on real servers, together with kills, history, reverts, backups, the archive, erasure and takeovers. */
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { connect } from "../../sdk/client-ts/index.ts";
 import { archiveAt, caughtUp, testFolder } from "../backup/archive-folder.ts";
 import { restore } from "../backup/restore-support.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { runCommand } from "../support/command-line.ts";
 import { filesWith, QUICK } from "../support/erasure.ts";
 import { type ServerOptions, type ServerProcess, startServerProcess } from "../support/server.ts";
-import { manifest, Wire } from "../support/wire.ts";
+import { manifest, refusal, Wire } from "../support/wire.ts";
 import { allAsleep, SLEEPY } from "../support/sleepy-servers.ts";
 
 const KEYS = Array.from({ length: 40 }, (_, i) => `k${i}`);
@@ -44,9 +46,16 @@ async function start(options: ServerOptions): Promise<ServerProcess> {
   return server;
 }
 
-function deploy(server: ServerProcess, version: string): Promise<unknown> {
-  const files = { "index.ts": source(version) };
-  return wireTo(server).deployTypeScript(manifest("list", "{reentrant: true}"), files);
+async function deploy(
+  { endpoint }: ServerProcess,
+  version: string,
+  resetMemory = false,
+): Promise<void> {
+  const client = connect({ endpoint });
+  onTestFinished(() => client.close());
+  const value = { language: "typescript", files: { "index.ts": source(version) } };
+  const list = manifest("list", "{reentrant: true}");
+  await client.deploy({ manifest: list, source: { $case: "bundle", value }, resetMemory });
 }
 
 function askAll(server: ServerProcess, text: (key: string) => string): Promise<string[]> {
@@ -101,16 +110,49 @@ test("the disk keeps no byte of a deleted sleeper", async () => {
   const server = await start({ sets: [...SLEEPY, ...QUICK] });
   await deploy(server, "v1");
   const textOf = (key: string) => (key === "k5" ? "SECRET" : `kept-${key}`);
-  await askAll(server, textOf);
   await wireTo(server).askText(at("gone-key"), "SECRET");
+  await askAll(server, textOf);
   await allAsleep([server], KEYS.length + 1);
-  expect(filesWith("SECRET", join(server.directory, "blobs"))).not.toEqual([]);
+  const blobs = join(server.directory, "blobs");
+  expect(filesWith("SECRET", blobs)).not.toEqual([]);
+  expect(filesWith("gone-key", blobs)).toContainEqual(expect.stringContaining("(index)"));
 
   for (const key of ["k5", "gone-key"]) await caxton(server, "actor", "delete", at(key), "--yes");
   await expect.poll(() => filesWith("SECRET", server.directory), POLL).toEqual([]);
-  await expect.poll(() => filesWith("gone-key", join(server.directory, "blobs")), POLL).toEqual([]);
+  await expect.poll(() => filesWith("gone-key", blobs), POLL).toEqual([]);
   const expected = KEYS.map((key) => `v1 ${textOf(key)} ${textOf(key)}`);
   expect(await shown(server)).toEqual(expected.with(5, "v1  undefined"));
+});
+
+test("a node with a damaged index refuses its sleepers, starts despite an unfinished reset, and goes on after a repair", async () => {
+  const options = { directory: testFolder(), sets: SLEEPY };
+  let server = await start(options);
+  await deploy(server, "v1");
+  await askAll(server, (key) => `a-${key}`);
+  await askAll(server, () => "wait");
+  await allAsleep([server], KEYS.length);
+  await server.kill("SIGTERM");
+  const parts = filesWith("CXI1", options.directory)
+    .filter((name) => /^blobs\S+$/.test(name))
+    .map((name) => join(options.directory, name))
+    .map((path) => ({ path, content: readFileSync(path) }));
+  for (const { path, content } of parts) writeFileSync(path, Buffer.alloc(content.length));
+
+  server = await start(options);
+  const answers = await Promise.allSettled(KEYS.map((key) => wireTo(server).askText(at(key), "")));
+  const refused = answers.filter(({ status }) => status === "rejected");
+  expect(refused.length).toBeGreaterThanOrEqual(KEYS.length - 1);
+  const first = KEYS[answers.indexOf(refused[0]!)]!;
+  const { detail } = await refusal(wireTo(server).askText(at(first), ""));
+  expect(detail?.code).toBe("ACTOR_UNREADABLE");
+  await expect(deploy(server, "v2", true)).rejects.toThrow(/sleeping actors/);
+  await server.kill("SIGTERM");
+
+  server = await start(options);
+  await server.kill("SIGTERM");
+  for (const { path, content } of parts) writeFileSync(path, content);
+  server = await start(options);
+  expect(await shown(server)).toEqual(KEYS.map((key) => `v2  a-${key}`));
 });
 
 test("another node takes sleepers over, with their open handlers and the deployments that they have missed", async () => {
@@ -134,6 +176,5 @@ test("another node takes sleepers over, with their open handlers and the deploym
     await expect.poll(post, POLL).toBe(true);
   }
   const items = (key: string) => (waiting.includes(key) ? `a-${key},went` : `a-${key}`);
-  const found = (await shown(server)).map((text) => text.slice(3));
-  expect(found).toEqual(KEYS.map((key) => `${items(key)} a-${key}`));
+  expect(await shown(server)).toEqual(KEYS.map((key) => `v3 ${items(key)} a-${key}`));
 });

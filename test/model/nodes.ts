@@ -77,7 +77,9 @@ export class Nodes {
 
   async startAll(): Promise<void> {
     await this.#startNats();
-    const starts = Array.from({ length: this.count }, (_, i) => this.start(i, "sleepy"));
+    // A single node gets sleepy only by a later start, so that some of its recoveries replay the whole log.
+    const limits = this.count > 1 ? "sleepy" : "usual";
+    const starts = Array.from({ length: this.count }, (_, i) => this.start(i, limits));
     // Waits for all, so that none runs on after a failure.
     await Promise.allSettled(starts);
     await Promise.all(starts);

@@ -61,7 +61,7 @@ export async function plant(client: Client, address: string, text: string): Prom
 
 /**
  * Returns the files that have the text. A file that has it in a compressed image is also listed with " (compressed)",
- * and one that has it in an excerpt of the history with " (excerpt)".
+ * and one that has it in an excerpt of the history or an index of sleepers with " (excerpt)" or " (index)".
  */
 export function filesWith(text: string, ...directories: string[]): string[] {
   return directories.flatMap((directory) =>
@@ -72,6 +72,7 @@ export function filesWith(text: string, ...directories: string[]): string[] {
       return [
         ...(bytes.includes(text) ? [name] : []),
         ...(imagesHave(bytes, text) ? [`${name} (compressed)`] : []),
+        ...(indexHas(bytes, text) ? [`${name} (index)`] : []),
         ...(excerptsHave(bytes, text) ? [`${name} (excerpt)`] : []),
       ];
     }),
@@ -98,13 +99,31 @@ export function imagesHave(bytes: Buffer, text: string): boolean {
   return false;
 }
 
+function indexHas(bytes: Buffer, text: string): boolean {
+  const zstd = Buffer.from("28b52ffd", "hex");
+  const from = bytes.indexOf("CXI1");
+  for (
+    let at = from < 0 ? -1 : bytes.indexOf(zstd, from);
+    at >= 0;
+    at = bytes.indexOf(zstd, at + 1)
+  ) {
+    if (frameHas(bytes.subarray(at), text)) return true;
+  }
+  return false;
+}
+
+function frameHas(frame: Buffer, text: string): boolean {
+  try {
+    return zstdDecompressSync(frame).includes(text);
+  } catch {
+    // Random bytes have the magic too.
+    return false;
+  }
+}
+
 function excerptsHave(bytes: Buffer, text: string): boolean {
   for (let at = bytes.indexOf("CXE1"); at >= 0; at = bytes.indexOf("CXE1", at + 1)) {
-    try {
-      if (zstdDecompressSync(bytes.subarray(at + 24)).includes(text)) return true;
-    } catch {
-      // Random bytes have the magic too.
-    }
+    if (frameHas(bytes.subarray(at + 24), text)) return true;
   }
   return false;
 }

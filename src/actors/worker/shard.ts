@@ -231,7 +231,7 @@ export class Shard {
   releaseModules(live: readonly AgentRevision[]): boolean {
     // A turn that waits for space in a frame needs its source map when it is written, even if its actor has lost its live memory by then.
     if (this.partitions.values().some(({ processor }) => processor.frames.hasWaiting)) return false;
-    // So does a recovery, for the frames that it has not applied yet.
+    // A recovery needs source maps for the frames that it has not applied yet.
     if (this.recoveries.hasWaiting) return false;
     return this.modules.release(live, this.announced.allRevisions());
   }

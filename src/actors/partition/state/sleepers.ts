@@ -1,4 +1,4 @@
-/** The index and the totals of a partition's sleeping actors. ../sleep decides who sleeps and wakes, and ADR 22 has the design. */
+/** The index and the totals of a partition's sleeping actors. ../sleep decides which actors sleep and wake, and ADR 22 has the design. */
 import { supports } from "../../../base/cluster-version.ts";
 import { Actor } from "./actor.ts";
 import type { AgentShare } from "./agent-share.ts";

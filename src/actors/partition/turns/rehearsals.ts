@@ -91,11 +91,13 @@ export class Rehearsals {
     if (needsUpgrade(actor, revision)) {
       const source = sourceOf(actor);
       const failure = this.replay?.actor === source ? this.replay.failure : undefined;
-      if (failure === undefined && source.phase.kind === "idle" && source.live === undefined) {
+      // A ready actor may wait for its code, or for a quota.
+      const mayReplay = source.phase.kind === "idle" || source.phase.kind === "ready";
+      if (failure === undefined && mayReplay && source.live === undefined) {
         this.replay = { actor: source };
         this.host.turns.requestReplay(source);
       }
-      if (this.isRestoring(source) || source.unwritten > 0) return false;
+      if (source.phase.kind === "recovering" || source.unwritten > 0) return false;
       const outcome = failure ?? this.rehearse(source, revision);
       if (outcome === "awaits-code") return false;
       if (outcome !== undefined) {
@@ -117,12 +119,6 @@ export class Rehearsals {
     const text = `its memory can't be restored: ${code}: ${reason}`;
     this.replay.failure = { kind: "failed", code, reason: text, isInExport: true };
     return true;
-  }
-
-  /** Whether the actor gets its live memory without further help. */
-  private isRestoring({ phase, live, revision }: Actor): boolean {
-    if (phase.kind !== "ready" || live !== undefined) return phase.kind === "recovering";
-    return this.host.ports.executor.missingCode(revision) === undefined;
   }
 
   /** Returns undefined if the actor can't be tried now. */

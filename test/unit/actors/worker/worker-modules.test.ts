@@ -155,6 +155,16 @@ test.for([undefined, "damaged"])(
   },
 );
 
+test("a dry run does not skip an actor that damaged code has postponed", () => {
+  const driver = restarted();
+  const revision = driver.announce([next])[0]!;
+  ask(driver);
+  driver.supply(OLD, "damaged");
+  const results = dryRun(driver, revision);
+  driver.supply(OLD, "damaged");
+  expect(results()).toMatchObject([{ outcome: { isOfHost: true, reason: "damaged" } }]);
+});
+
 test("a dry run ends if its revision is deleted while it is being loaded", () => {
   const driver = restarted();
   const results = dryRun(driver, driver.announce([next])[0]!);
