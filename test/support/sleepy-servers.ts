@@ -12,8 +12,7 @@ export const SLEEPY = [
 
 async function sleepersOf({ httpPort }: ServerProcess): Promise<number> {
   const text = await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text();
-  if (!text.includes("caxton_sleeping_actors")) return new Promise((r) => setTimeout(r, 2500, 1e6)); // TEMP
-  return Number(/^caxton_sleeping_actors\S* (\d+)/m.exec(text)![1]);
+  return Number(/^caxton_sleeping_actors\S* (\d+)/m.exec(text)?.[1] ?? 0);
 }
 
 /** Waits until all actors sleep, except the one that each node keeps. */

@@ -23,6 +23,8 @@ export interface PartitionStatus {
   readonly epoch: number;
   readonly frame: number;
   readonly actors: number;
+  /** The part of `actors` that is asleep. Nodes of earlier releases omit it. */
+  readonly sleepingActors?: number;
   readonly pendingMessages: number;
   readonly deadLetters: number;
   readonly turns: number;

@@ -249,6 +249,7 @@ function partitionCounts(processor: PartitionProcessor): PartitionCounts {
     epoch: processor.frames.epoch,
     frame: processor.frames.committedFrameNo,
     actors: state.actors.size + state.sleepers.count,
+    sleepingActors: state.sleepers.count,
     pendingMessages: state.counters.pending,
     deadLetters: state.deadLetters.size,
     turns: state.counters.turns,

@@ -308,6 +308,11 @@ const KERNEL_METRICS: readonly ReadMetric<NodeStatus>[] = [
   },
   { name: "caxton_actors", help: "Number of actors.", read: sum("actors") },
   {
+    name: "caxton_sleeping_actors",
+    help: "The part of caxton_actors that is asleep, and so takes no memory.",
+    read: sum("sleepingActors"),
+  },
+  {
     name: "caxton_mailbox_messages",
     help: "Messages that are accepted and not handled.",
     read: sum("pendingMessages"),

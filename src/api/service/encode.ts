@@ -216,7 +216,7 @@ export function encodeNodeStatus(status: KernelNodeStatus): NodeStatus {
     limits: { ...status.limits },
     notReady: status.notReady.map(({ reason }) => reason),
     warnings: [...(status.warnings ?? [])],
-    partitions: [...status.partitions],
+    partitions: status.partitions.map((each) => ({ sleepingActors: 0, ...each })),
     storage: { ...status.storage },
     history: status.history && { ...status.history, sinceMs: status.history.sinceMs ?? 0 },
     paused: status.pause !== undefined,

@@ -294,6 +294,7 @@ function noCounts(partition: number): PartitionCounts {
     epoch: 0,
     frame: 0,
     actors: 0,
+    sleepingActors: 0,
     pendingMessages: 0,
     deadLetters: 0,
     turns: 0,

@@ -138,6 +138,8 @@ export interface PartitionStatus {
   turnsReplayed: number;
   /** Unhandled messages that the partition had when it was recovered. */
   recoveredPending: number;
+  /** The part of actors that is asleep. */
+  sleepingActors: number;
 }
 
 export interface StorageStatus {
@@ -1210,6 +1212,7 @@ function createBasePartitionStatus(): PartitionStatus {
     turnsFailed: 0,
     turnsReplayed: 0,
     recoveredPending: 0,
+    sleepingActors: 0,
   };
 }
 
@@ -1250,6 +1253,9 @@ export const PartitionStatus: MessageFns<PartitionStatus> = {
     }
     if (message.recoveredPending !== 0) {
       writer.uint32(96).int64(message.recoveredPending);
+    }
+    if (message.sleepingActors !== 0) {
+      writer.uint32(104).int64(message.sleepingActors);
     }
     return writer;
   },
@@ -1363,6 +1369,14 @@ export const PartitionStatus: MessageFns<PartitionStatus> = {
             message.recoveredPending = longToNumber(reader.int64());
             continue;
           }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.sleepingActors = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1392,6 +1406,7 @@ export const PartitionStatus: MessageFns<PartitionStatus> = {
     message.turnsFailed = object.turnsFailed ?? 0;
     message.turnsReplayed = object.turnsReplayed ?? 0;
     message.recoveredPending = object.recoveredPending ?? 0;
+    message.sleepingActors = object.sleepingActors ?? 0;
     return message;
   },
 };
