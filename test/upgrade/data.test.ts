@@ -4,12 +4,14 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { startNatsServer } from "../support/nats-servers.ts";
 import { LAUNCHER } from "../support/server.ts";
+import { allAsleep, SLEEPY } from "../support/sleepy-servers.ts";
 import { bytes, manifest, refusal, type Wire } from "../support/wire.ts";
 import { askKeeper, deployKeeper, type KeeperMemory } from "./keeper.ts";
 import { command, deadLettersOf, moduleOf, startNode, temporaryDirectory } from "./nodes.ts";
 import { fillVersion8, VERSION_8_SETS } from "./version-8.ts";
 import {
   CHECKPOINT_11,
+  CHECKPOINT_12,
   launcherOf,
   OLDEST,
   OTHER_FORMATS,
@@ -118,9 +120,13 @@ test.for(CASES)(
       sets: sets.concat(isVersion8 ? VERSION_8_SETS : []),
     };
     const launcher = launcherOf(commit);
-    const earlier = await startNode({ ...options, launcher });
+    const hasSleepers = commit === CHECKPOINT_12;
+    const earlierSets = options.sets.concat(hasSleepers ? SLEEPY : []);
+    const earlier = await startNode({ ...options, launcher, sets: earlierSets });
     const expectVersion8 = isVersion8 ? await fillVersion8(earlier) : undefined;
     const before = await fill(earlier.wire, launcher);
+    // The keepers and the adders.
+    if (hasSleepers) await allAsleep([earlier.server], 2 * KEYS.length + 1);
     await earlier.server.kill(signal);
 
     const upgraded = await startNode(options);

@@ -24,6 +24,8 @@ export const UNLOGGED_EVICTIONS = "34f44d5d";
 export const HISTORY_FORMATS = "34f44d5d";
 /** Checkpoints of version 11, and settings, digests and upgraded memories in the log (cluster version 8). */
 export const CHECKPOINT_11 = "bb98262b";
+/** Checkpoints of version 12, and the index of sleeping actors (cluster version 9). */
+export const CHECKPOINT_12 = "723ebaf8";
 
 export const RELEASES = [OLDEST, CLUSTER_VERSION_1, PREVIOUS] as const;
 /** One commit for each stored format that is not the format of a release. */
@@ -32,6 +34,7 @@ export const OTHER_FORMATS = [
   CLUSTER_VERSION_2,
   CLUSTER_VERSION_3,
   CHECKPOINT_11,
+  CHECKPOINT_12,
 ] as const;
 
 /** Returns the launcher of a commit. Installs the commit if necessary. */
