@@ -8,8 +8,8 @@ import { type ServerProcess, startServerProcess } from "../../support/server.ts"
 import { bytes, fixtureModule, manifest, Wire } from "../../support/wire.ts";
 
 const SETS = ["partitions.count=1", "limits.crashesPerMessageMax=1"];
-/** Epoch, then that the message is about to be tried; the next append would bring what came of it. */
-const DEADLY_APPEND = 3;
+/** The epoch, the `wake` entries and the crash marker come first. This append would have the turn's result. */
+const DEADLY_APPEND = 4;
 const STARTS_MAX = 20;
 
 const folder = mkdtempSync(join(tmpdir(), "caxton-after-a-crash-"));
