@@ -23,6 +23,8 @@ import { listSleepers, type SleeperPage } from "./stored-sleeper.ts";
 
 /** Keys of one page, and the most actors of a scan that may be waiting for their turns. */
 const PAGE_KEYS = 256;
+/** Data that a scan wakes before it checks the memory again, judged by the mean size of the agent's sleepers. */
+const WAKE_BYTES = 1024 * 1024;
 
 export interface ScanPorts {
   readonly images: ActorImages;
@@ -108,8 +110,17 @@ export class SleeperScan {
   };
 
   *#wake(addresses: readonly string[], packs?: Wanted["packs"]): Steps {
+    const { count, loadedBytes } = this.#sleepers;
+    const atOnce = Math.max(1, Math.floor((WAKE_BYTES * count) / Math.max(1, loadedBytes)));
+    for (let at = 0; at < addresses.length; at += atOnce)
+      yield* this.#wakeAtOnce(addresses.slice(at, at + atOnce), packs);
+    // Ends the step also after a page without wanted actors.
+    if (addresses.length === 0) yield () => true;
+  }
+
+  *#wakeAtOnce(addresses: readonly string[], packs?: Wanted["packs"]): Steps {
     const { state, waker } = this.#host;
-    if (addresses.length > 0) yield () => this.#ports.mayWake() && this.#hasSpace();
+    yield () => this.#ports.mayWake() && this.#hasSpace();
     for (const address of addresses) {
       this.#pending++;
       waker.whenKnown(address, () => {

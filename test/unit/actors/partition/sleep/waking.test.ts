@@ -184,6 +184,21 @@ test("timers that are all due at once fire once each, with a bounded number of a
   expect(awakeMax).toBeLessThan(1500);
 });
 
+test("large sleepers whose timers are due at once wake a few at a time", () => {
+  const driver = sleepyShard(undefined, { awakeActorBytesMax: 2 ** 19, liveActorsMax: 1 });
+  const all = numbers(100).map((i) => at(i));
+  sendAll(driver, all, `timer 1 ${DAY_MS} late`);
+  for (const address of all) sendAll(driver, [address], `put key ${"x".repeat(60_000)}`);
+  driver.checkpoint();
+  let awakeMax = 0;
+  driver.onStep = () => (awakeMax = Math.max(awakeMax, driver.state.actors.size));
+  pass(driver, DAY_MS);
+  expect(awakeMax).toBeLessThan(70);
+  expect(new Set(all.map((address) => valueOf(driver, address, "timer-1")))).toEqual(
+    new Set(["late"]),
+  );
+});
+
 test("a handler that waits for days sleeps, and gets its reply", () => {
   const driver = sleepyShard();
   const id = driver.submit(ANNA, `ask ${BEN} ${9 * DAY_MS} wait 1 ${2 * DAY_MS}`, {
