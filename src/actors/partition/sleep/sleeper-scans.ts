@@ -23,7 +23,7 @@ import { listSleepers, type SleeperPage } from "./stored-sleeper.ts";
 
 /** Keys of one page, and the most actors of a scan that may be waiting for their turns. */
 const PAGE_KEYS = 256;
-/** Data that a scan wakes before it checks the memory again, judged by the mean size of the agent's sleepers. */
+/** Bytes of sleepers that a scan wakes between two checks of the memory. Estimated from their mean size. */
 const WAKE_BYTES = 1024 * 1024;
 
 export interface ScanPorts {
@@ -114,7 +114,7 @@ export class SleeperScan {
     const atOnce = Math.max(1, Math.floor((WAKE_BYTES * count) / Math.max(1, loadedBytes)));
     for (let at = 0; at < addresses.length; at += atOnce)
       yield* this.#wakeAtOnce(addresses.slice(at, at + atOnce), packs);
-    // Ends the step also after a page without wanted actors.
+    // Yields even if the page has no wanted actors, so that other work can run.
     if (addresses.length === 0) yield () => true;
   }
 

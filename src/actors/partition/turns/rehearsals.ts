@@ -91,13 +91,11 @@ export class Rehearsals {
     if (needsUpgrade(actor, revision)) {
       const source = sourceOf(actor);
       const failure = this.replay?.actor === source ? this.replay.failure : undefined;
-      // A ready actor may wait for its code, or for a quota.
-      const mayReplay = source.phase.kind === "idle" || source.phase.kind === "ready";
-      if (failure === undefined && mayReplay && source.live === undefined) {
+      if (failure === undefined && source.phase.kind === "idle" && source.live === undefined) {
         this.replay = { actor: source };
         this.host.turns.requestReplay(source);
       }
-      if (source.phase.kind === "recovering" || source.unwritten > 0) return false;
+      if (this.isRestoring(source) || source.unwritten > 0) return false;
       const outcome = failure ?? this.rehearse(source, revision);
       if (outcome === "awaits-code") return false;
       if (outcome !== undefined) {
@@ -119,6 +117,12 @@ export class Rehearsals {
     const text = `its memory can't be restored: ${code}: ${reason}`;
     this.replay.failure = { kind: "failed", code, reason: text, isInExport: true };
     return true;
+  }
+
+  /** Whether the actor gets its live memory without further help. Replaying a ready one would bypass the memory quota's queue, and could block it. */
+  private isRestoring({ phase, live, revision }: Actor): boolean {
+    if (phase.kind !== "ready" || live !== undefined) return phase.kind === "recovering";
+    return this.host.ports.executor.missingCode(revision) === undefined;
   }
 
   /** Returns undefined if the actor can't be tried now. */

@@ -3,7 +3,7 @@
  *
  * Owns the queue of actors that are ready to run. The worker's loop (shard.ts) calls `plan`, runs the batch, and calls
  * `settle`.
- * 1. An actor whose phase is `ready` is in the ready queue or in the running batch, or waits for its code.
+ * 1. An actor whose phase is `ready` is in the ready queue or in the running batch, or waits for its code or for the memory quota.
  * 2. No turn starts while entries wait for space in a frame, or while the outboxes for other partitions are too large.
  * 3. A failed turn changes only the number of attempts at its message. Other messages and other actors are not
  *    affected.
