@@ -187,6 +187,8 @@ testWaits("typescript");
 
 test("requests that have not left wait while their agent is suspended, and follow its newest rules", async () => {
   const agent = { namespace: "default", name: "typescript" };
+  // Makes the later deployment change only the rules, also if this test runs alone.
+  await deploy(2);
   await client.send("default/typescript/first", `post ${base}/first`);
   const { response } = await nextRequest();
   await client.send("default/typescript/second", `post ${base}/second`);
