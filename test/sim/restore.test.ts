@@ -86,7 +86,7 @@ function archiveOf(run: Run, lengths: readonly number[], random: SeededRandom): 
     (await get(sha256)).subarray(offset, offset + length);
   return {
     log: logOf(logs),
-    blobs: { get, readRange } as unknown as Blobs,
+    blobs: { get, readRange },
     starts: (partition) => Promise.resolve(starts[partition]!),
     revision: (id) => Promise.resolve(run.revision(id)),
   };

@@ -1,6 +1,6 @@
 /** The index and the totals of a partition's sleeping actors. ../sleep decides which actors sleep and wake, and ADR 22 has the design. */
 import { supports } from "../../../base/cluster-version.ts";
-import { Actor } from "./actor.ts";
+import type { Actor } from "./actor.ts";
 import type { AgentShare } from "./agent-share.ts";
 import type { SleeperTotals } from "./agent-sleepers.ts";
 import { SleeperIndex } from "./index/sleeper-index.ts";
