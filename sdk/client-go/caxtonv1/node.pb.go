@@ -669,8 +669,10 @@ type PartitionStatus struct {
 	TurnsReplayed int64 `protobuf:"varint,11,opt,name=turns_replayed,json=turnsReplayed,proto3" json:"turns_replayed,omitempty"`
 	// Unhandled messages that the partition had when it was recovered.
 	RecoveredPending int64 `protobuf:"varint,12,opt,name=recovered_pending,json=recoveredPending,proto3" json:"recovered_pending,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The part of actors that is asleep.
+	SleepingActors int64 `protobuf:"varint,13,opt,name=sleeping_actors,json=sleepingActors,proto3" json:"sleeping_actors,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *PartitionStatus) Reset() {
@@ -783,6 +785,13 @@ func (x *PartitionStatus) GetTurnsReplayed() int64 {
 func (x *PartitionStatus) GetRecoveredPending() int64 {
 	if x != nil {
 		return x.RecoveredPending
+	}
+	return 0
+}
+
+func (x *PartitionStatus) GetSleepingActors() int64 {
+	if x != nil {
+		return x.SleepingActors
 	}
 	return 0
 }
@@ -1933,7 +1942,7 @@ const file_caxton_v1_node_proto_rawDesc = "" +
 	"\x0eCgroupPressure\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x14\n" +
 	"\x05share\x18\x02 \x01(\x01R\x05share\x12\x18\n" +
-	"\aseconds\x18\x03 \x01(\x01R\aseconds\"\xfc\x02\n" +
+	"\aseconds\x18\x03 \x01(\x01R\aseconds\"\xa5\x03\n" +
 	"\x0fPartitionStatus\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06worker\x18\x02 \x01(\rR\x06worker\x12\x14\n" +
@@ -1947,7 +1956,8 @@ const file_caxton_v1_node_proto_rawDesc = "" +
 	"\fturns_failed\x18\n" +
 	" \x01(\x03R\vturnsFailed\x12%\n" +
 	"\x0eturns_replayed\x18\v \x01(\x03R\rturnsReplayed\x12+\n" +
-	"\x11recovered_pending\x18\f \x01(\x03R\x10recoveredPending\"\xb0\x02\n" +
+	"\x11recovered_pending\x18\f \x01(\x03R\x10recoveredPending\x12'\n" +
+	"\x0fsleeping_actors\x18\r \x01(\x03R\x0esleepingActors\"\xb0\x02\n" +
 	"\rStorageStatus\x12\x16\n" +
 	"\x06engine\x18\x01 \x01(\tR\x06engine\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12\x14\n" +
