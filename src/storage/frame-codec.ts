@@ -35,6 +35,20 @@ export const ENTRY_CHECKPOINT = 9;
 export const ENTRY_UPGRADE = 10;
 export const ENTRY_WAKE = 11;
 
+/** Flags of ENTRY_WAKE. */
+export const WAKE_HAS_MAIL = 1;
+export const WAKE_IS_ENDING = 2;
+export const WAKE_MAIL_BYTES = 8;
+export const WAKE_OVERHEAD_BYTES = ENTRY_HEADER_BYTES + WAKE_MAIL_BYTES;
+
+export interface WakeFields {
+  readonly address: string;
+  /** Later entries may concern the messages in the actor's mailbox up to this `seq`, which may be in pages. */
+  readonly mailUpToSeq?: number;
+  /** The next entry removes the actor, so its data is not needed. */
+  readonly isEnding?: boolean;
+}
+
 /** Sources of an accepted message. The low four bits of the flags of ENTRY_ACCEPTED contain one of these values. */
 export const SOURCE_CLIENT = 0;
 export const SOURCE_PARTITION = 1;
@@ -320,8 +334,12 @@ export class FrameWriter {
   }
 
   /** Announces that later entries concern an actor which may have slept. */
-  wake(address: string): void {
-    this.bytes.write(address, this.entry(ENTRY_WAKE, 0, 0, address.length), "latin1");
+  wake({ address, mailUpToSeq = 0, isEnding = false }: WakeFields): void {
+    const flags = (mailUpToSeq > 0 ? WAKE_HAS_MAIL : 0) | (isEnding ? WAKE_IS_ENDING : 0);
+    const fixedBytes = mailUpToSeq > 0 ? WAKE_MAIL_BYTES : 0;
+    const at = this.entry(ENTRY_WAKE, flags, 0, fixedBytes + address.length);
+    if (mailUpToSeq > 0) this.view.setFloat64(at, mailUpToSeq, true);
+    this.bytes.write(address, at + fixedBytes, "latin1");
   }
 
   control(json: string): void {

@@ -23,6 +23,10 @@ import {
   SHA256_BYTES,
   TURN_FIXED_BYTES,
   TURN_OPEN,
+  WAKE_HAS_MAIL,
+  WAKE_IS_ENDING,
+  WAKE_MAIL_BYTES,
+  type WakeFields,
   UPGRADE_REPLACEMENT,
 } from "./frame-codec.ts";
 import type {
@@ -63,7 +67,7 @@ export interface EntryVisitor {
   systemSend(sendNo: number, frame: Buffer, offset: number, length: number): void;
   moved(seq: number, frame: Buffer, offset: number, length: number): void;
   checkpoint(checkpoint: CheckpointFields): void;
-  wake(address: string): void;
+  wake(fields: WakeFields): void;
   /**
    * `entry` is the offset of the entry. `from` and `to` are the offsets of the start and the end of the exported state.
    */
@@ -204,7 +208,7 @@ function visitEntry(
       visitor.checkpoint(readCheckpoint(frame, body));
       return;
     case ENTRY_WAKE:
-      visitor.wake(frame.toString("latin1", body, end));
+      visitor.wake(readWake(frame, body - ENTRY_HEADER_BYTES));
       return;
     case ENTRY_UPGRADE: {
       const addressAt = body + fixedBytesOf(frame);
@@ -292,15 +296,25 @@ export function namesRevision(frame: Buffer): boolean {
   return false;
 }
 
-/** Returns the addresses in a frame's `wake` entries. The caller has checked the frame with `readFrameHeader`. */
-export function wokenIn(frame: Buffer): string[] {
-  const addresses: string[] = [];
+function readWake(frame: Buffer, at: number): WakeFields {
+  const [flags, body] = [frame[at + 1]!, at + ENTRY_HEADER_BYTES];
+  const hasMail = (flags & WAKE_HAS_MAIL) !== 0;
+  const [from, to] = [hasMail ? body + WAKE_MAIL_BYTES : body, body + frame.readUInt32LE(at + 4)];
+  return {
+    address: frame.toString("latin1", from, to),
+    mailUpToSeq: hasMail ? frame.readDoubleLE(body) : 0,
+    isEnding: (flags & WAKE_IS_ENDING) !== 0,
+  };
+}
+
+/** Returns a frame's `wake` entries. The caller has checked the frame with `readFrameHeader`. */
+export function wakesIn(frame: Buffer): WakeFields[] {
+  const wakes: WakeFields[] = [];
   for (let at = headerBytesOf(frame); at < frame.length;) {
-    const [body, length] = [at + ENTRY_HEADER_BYTES, frame.readUInt32LE(at + 4)];
-    if (frame[at] === ENTRY_WAKE) addresses.push(frame.toString("latin1", body, body + length));
-    at = body + length;
+    if (frame[at] === ENTRY_WAKE) wakes.push(readWake(frame, at));
+    at += ENTRY_HEADER_BYTES + frame.readUInt32LE(at + 4);
   }
-  return addresses;
+  return wakes;
 }
 
 /** Returns the turns of a frame whose effects, the bytes [from, to), pass the test. Decodes no other entry, and does not check the frame. */

@@ -127,6 +127,8 @@ export class Checks {
       accepted <= limits.clientIdsMax,
       () => `${accepted} client ids of ${limits.clientIdsMax}`,
     );
+    if ([...processor.state.actors].some(({ inbox }) => inbox.pages.length > 0))
+      this.ports.coverage.hit("mailbox with pages");
     if (this.ports.swarm.hasQuotas) checkCounts(processor.state, this.ports.coverage);
     if (this.ports.random.chance(COMPARED)) this.compare(processor, "state compared live");
   }

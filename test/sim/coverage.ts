@@ -159,6 +159,7 @@ export const EXPECTED = [
   "state compared live",
   "state compared in recovery",
   "wake entry",
+  "mailbox with pages",
   "sleeper compared",
   "sleeper with a timer",
   "sleeper with an open handler",

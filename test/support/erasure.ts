@@ -99,7 +99,7 @@ export function imagesHave(bytes: Buffer, text: string): boolean {
   return false;
 }
 
-function indexHas(bytes: Buffer, text: string): boolean {
+export function indexHas(bytes: Buffer, text: string): boolean {
   const zstd = Buffer.from("28b52ffd", "hex");
   const from = bytes.indexOf("CXI1");
   for (

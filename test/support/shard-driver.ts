@@ -11,6 +11,7 @@ import { compileManifest } from "../../src/actors/agent/manifest.ts";
 import type { AgentManifest } from "../../src/actors/agent/manifest.ts";
 import type { Control } from "../../src/actors/partition/control.ts";
 import type { Query } from "../../src/actors/partition/query-protocol.ts";
+import { PartitionRecovery } from "../../src/actors/partition/checkpoint/recovery.ts";
 import type { PartitionState } from "../../src/actors/partition/state/partition-state.ts";
 import type { SendTicket } from "../../src/actors/partition/state/routed-sends.ts";
 import { actorCountsBytes } from "../../src/actors/worker/quotas/actor-counts.ts";
@@ -178,6 +179,7 @@ export class ShardDriver {
   restart(agents: readonly DrivenAgent[] = this.announced): void {
     this.announced = [...agents];
     this.tasks = [];
+    this.delayed = undefined;
     this.groups = [];
     this.moduleRequests = [];
     this.start();
@@ -325,7 +327,10 @@ export class ShardDriver {
   step(): void {
     const task = this.tasks.shift();
     if (task === undefined) this.commit();
-    else task();
+    else {
+      task();
+      this.onStep();
+    }
   }
 
   /** Makes the oldest frame group in flight durable. Returns false if there is none. */
@@ -403,7 +408,17 @@ export class ShardDriver {
     const options = id === undefined ? { wantsReply: true } : { id, wantsReply: true };
     const requestId = this.submit(receiver, text, options);
     this.settle();
+    return this.resultOf(requestId);
+  }
+
+  resultOf(requestId: number): Told | undefined {
     return this.told.find((one) => one.requestId === requestId);
+  }
+
+  /** Returns an empty recovery of the partition. */
+  newRecovery(): PartitionRecovery {
+    const identity = { id: 0, partitions: this.partitions, incarnation: INCARNATION };
+    return new PartitionRecovery(identity, (id) => this.revision(id));
   }
 
   /**

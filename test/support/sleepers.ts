@@ -42,7 +42,9 @@ function sleepersIn(state: PartitionState, blobOf: BlobOf): string[] {
 
 export function wakeAll(recovery: PartitionRecovery, blobOf: BlobOf): void {
   const { state } = recovery;
-  for (const address of sleepersIn(state, blobOf)) readNow(recovery.load(address), blobOf);
+  for (const address of sleepersIn(state, blobOf)) readNow(recovery.load({ address }), blobOf);
+  for (const { address } of state.actors)
+    readNow(recovery.load({ address, mailUpToSeq: Infinity }), blobOf);
   for (const { name, sleepers } of state.agents.values()) {
     const left = [
       sleepers?.count,
@@ -54,13 +56,14 @@ export function wakeAll(recovery: PartitionRecovery, blobOf: BlobOf): void {
   }
 }
 
-/** Returns the state itself if no actor sleeps, and otherwise a copy in which all are awake. */
+/** Returns the state itself if all actors and messages are in memory, and otherwise a copy in which they are. */
 export function awakeCopyOf(
   state: PartitionState,
   revision: (id: number) => AgentRevision,
   blobOf: BlobOf,
 ): PartitionState {
-  if (state.sleepers.count === 0) return state;
+  const hasPages = [...state.actors].some(({ inbox }) => inbox.pages.length > 0);
+  if (state.sleepers.count === 0 && !hasPages) return state;
   const { id, partitions } = state;
   const recovery = new PartitionRecovery({ id, partitions, incarnation: 0 }, revision);
   const { content } = writeCheckpoint(state, { lastFrameNo: 0, lastCrc: 0, epoch: 0 });

@@ -125,7 +125,7 @@ test.for(CASES)(
     const earlier = await startNode({ ...options, launcher, sets: earlierSets });
     const expectVersion8 = isVersion8 ? await fillVersion8(earlier) : undefined;
     const before = await fill(earlier.wire, launcher);
-    // Only the actors with near timers stay awake.
+    // Waits until the keepers and the adders sleep.
     if (hasSleepers) await allAsleep([earlier.server], 2 * KEYS.length + 1);
     await earlier.server.kill(signal);
 

@@ -21,7 +21,7 @@ export function applyDeletion(
   }
   markErased(state, control.actor);
   const actor = state.actorByAddress(control.actor);
-  actor?.agent.restoreOutcome?.forget(actor.address);
+  state.agents.get(agentOf(control.actor))?.restoreOutcome?.forget(control.actor);
   if (actor !== undefined) removeWhole(state, actor, follow);
   // Dead letters and the replies kept for deduplication can exist even if the actor does not.
   dropDeadLetters(state, (receiver) => receiver === control.actor);

@@ -2,7 +2,7 @@ import type { ClusterFeature } from "../../base/cluster-version.ts";
 import type { FlagOverrides } from "../agent/flags.ts";
 import { scheduledActor } from "../agent/scheduled-message.ts";
 import { receiverOf } from "../message/envelope.ts";
-import type { StateDigest } from "./checkpoint/state-digest.ts";
+import type { DigestBounds, StateDigest } from "./checkpoint/state-digest.ts";
 import type { NamespacesControl } from "./state/namespace-rules.ts";
 import type { PartitionState } from "./state/partition-state.ts";
 import type { RestorePointsDrop } from "./state/restore-point.ts";
@@ -37,7 +37,7 @@ type ControlOfKind =
   /** Written when the settings of the partition's owner differ from the settings last recorded in the log. */
   | { readonly kind: "settings"; readonly settings: StateSettings }
   /** Has the digest of the owner's state at this entry. Precedes the entry of each checkpoint, and changes no state. */
-  | { readonly kind: "digest"; readonly digest: StateDigest; readonly sleepersUpTo?: number }
+  | ({ readonly kind: "digest"; readonly digest: StateDigest } & DigestBounds)
   | SkipLost
   | NamespacesControl
   | { readonly kind: "remove"; readonly agent: string }

@@ -96,7 +96,7 @@ export class CrashSuspects {
       const next = [actor.next(), actor.answers.first].find(
         (message) => (message?.crashMarkers ?? 0) >= crashesPerMessageMax,
       );
-      if (next === undefined) continue;
+      if (next === undefined || actor.inbox.endsFront(next)) continue;
       const reason = `the process ended ${String(next.crashMarkers)} times while it was tried`;
       next.isCrashSuspect = false;
       this.processor.turns.abandon(actor, next, "PROCESS_CRASH", reason);
@@ -176,7 +176,7 @@ export class CrashSuspects {
     const found: PendingMessage[] = [];
     for (const each of actor.inbox) {
       const isNew = each.crashMarkers === 0 && !this.requested.has(each) && this.isSuspected(each);
-      if (!isNew || found.length === TOGETHER_MAX) break;
+      if (!isNew || found.length === TOGETHER_MAX || actor.inbox.endsFront(each)) break;
       found.push(each);
     }
     return found;

@@ -56,7 +56,7 @@ export function writeControl(host: PartitionProcessor, given: Control, done?: Co
   const write = (): void => {
     // The message of a schedule becomes a dead letter instead, so that the schedule goes on.
     const damage = sends ? undefined : waker.damageOf(addressOf(state, control) ?? "");
-    if (damage !== undefined) return done?.(damage);
+    if (damage !== undefined && !endUnreadable(host, control)) return done?.(damage);
     if (isApplied(host, control)) {
       if (done !== undefined) frames.afterCommit(() => done(false));
       return;
@@ -75,6 +75,20 @@ export function writeControl(host: PartitionProcessor, given: Control, done?: Co
     if (control.kind === "cluster-version") host.ownerLimits.applySettings();
   };
   frames.whenSpace(CONTROL_OVERHEAD_BYTES + Buffer.byteLength(json) + messageBytes, write, isReady);
+}
+
+/** Prepares the deletion of a sleeper whose data is lost. Returns false if the entry is no such deletion, or the index is damaged too. */
+function endUnreadable({ waker, ports }: PartitionProcessor, control: Control): boolean {
+  const sleeper = control.kind === "delete" ? waker.listingOf(control.actor) : undefined;
+  if (sleeper === undefined) return false;
+  waker.end(sleeper);
+  const { handlers, totals } = sleeper.head;
+  const work = `open handlers: ${handlers}, messages: ${totals.messages}`;
+  ports.logError(
+    sleeper.address,
+    `deleted the unreadable actor without notifying its askers (${work})`,
+  );
+  return true;
 }
 
 export function followUp(host: PartitionProcessor, follow: ControlFollowUp): void {

@@ -243,7 +243,7 @@ export const AGENT_ERRORS = define({
     http: 500,
     retryable: false,
     text: "The stored record of a sleeping actor is missing or damaged. The node does not take it for a new actor.",
-    hint: "Put the named blob back from a copy of the data directory, or restore a backup. Then retry the dead letters with this code, which are the messages that agents have sent meanwhile.",
+    hint: "Put the named blob back from a copy of the data directory, or restore a backup. Then retry the dead letters with this code, which are the messages that agents have sent meanwhile. If the blob is lost, delete the actor, or its agent if that is refused too.",
   },
   REPLAY_DIVERGED: {
     grpc: "DATA_LOSS",

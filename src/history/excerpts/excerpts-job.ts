@@ -10,6 +10,7 @@ import {
   readLog,
 } from "../../actors/log/index.ts";
 import {
+  type AgentShare,
   dropSleepers,
   offsetOf,
   type PartitionState,
@@ -51,7 +52,7 @@ export async function* excerpts(
 }
 
 /**
- * Loads the sleepers of the wanted namespaces, because an excerpt outlasts the index. Returns the namespaces for which this has worked. Leaves
+ * Loads the sleepers and the pages of mail of the wanted namespaces, because an excerpt outlasts the index. Returns the namespaces for which this has worked. Leaves
  * out those with so many sleepers that they would take more memory than a part may have, and those with a sleeper that can't be read.
  */
 async function withSleepers(
@@ -62,7 +63,7 @@ async function withSleepers(
   const { state } = recovery;
   const shares = Map.groupBy(state.agents.values(), ({ namespace }) => namespace);
   const bytesOf = (namespace: string): number =>
-    sum((shares.get(namespace) ?? []).map(({ sleepers }) => sleepers?.loadedBytes ?? 0));
+    sum((shares.get(namespace) ?? []).map(unloadedBytesOf));
   const loaded = new Set<string>();
   let bytes = 0;
   for (const namespace of [...wanted.keys()].sort((a, b) => bytesOf(a) - bytesOf(b))) {
@@ -73,6 +74,13 @@ async function withSleepers(
         for await (const page of sleepersOf(blobs, state, share))
           await loadSleepers(blobs, recovery, page);
         dropSleepers(state, share);
+        const paged = [...share.actors].filter(({ inbox }) => inbox.pages.length > 0);
+        await loadSleepers(
+          blobs,
+          recovery,
+          paged.map(({ address }) => address),
+          Infinity,
+        );
       }
       loaded.add(namespace);
     } catch (error) {
@@ -80,6 +88,11 @@ async function withSleepers(
     }
   }
   return new Map([...wanted].filter(([namespace]) => loaded.has(namespace)));
+}
+
+function unloadedBytesOf({ sleepers, actors }: AgentShare): number {
+  const pages = [...actors].flatMap(({ inbox }) => inbox.pages);
+  return (sleepers?.loadedBytes ?? 0) + sum(pages.map(({ bytes }) => bytes));
 }
 
 class NamespaceSplitter {

@@ -42,15 +42,16 @@ export function readWakes(
   return readAll(blobs, wakes.readingsFor([frame]));
 }
 
-/** Moves those of the actors that sleep into the recovery's state. */
+/** Moves those of the actors that sleep into the recovery's state, and their messages up to `mailUpToSeq`. */
 export function loadSleepers(
   blobs: RangeSource,
   recovery: PartitionRecovery,
   addresses: readonly string[],
+  mailUpToSeq = 0,
 ): Promise<void> {
   return readAll(
     blobs,
-    addresses.map((address) => recovery.load(address)),
+    addresses.map((address) => recovery.load({ address, mailUpToSeq })),
   );
 }
 

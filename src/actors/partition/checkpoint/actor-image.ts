@@ -3,6 +3,7 @@
  * turns. A replay starts from the image instead of from the actor's first turn.
  */
 import { PendingMessage, STORED_FLAG_CLEARED } from "../state/pending-message.ts";
+import type { MailPage } from "../state/message-queue.ts";
 import type { ReplayBase } from "../turns/turn-batch.ts";
 import { crc32 } from "node:zlib";
 import { BinaryReader } from "../../message/binary.ts";
@@ -116,4 +117,23 @@ export function readMessage(reader: BinaryReader): PendingMessage {
   message.attempts = attempts;
   message.crashMarkers = crashMarkers;
   return message;
+}
+
+export function writePages(writer: BinaryWriter, pages: readonly MailPage[]): void {
+  writer.list(pages, ({ pack, offset, length, messages, bytes, firstSeq, lastSeq }) => {
+    for (const number of [pack, offset, length, messages, bytes]) writer.u32(number);
+    for (const seq of [firstSeq, lastSeq]) writer.f64(seq);
+  });
+}
+
+export function readPages(reader: BinaryReader): MailPage[] {
+  return reader.list(() => ({
+    pack: reader.u32(),
+    offset: reader.u32(),
+    length: reader.u32(),
+    messages: reader.u32(),
+    bytes: reader.u32(),
+    firstSeq: reader.f64(),
+    lastSeq: reader.f64(),
+  }));
 }

@@ -8,7 +8,7 @@ import type { AgentRevision } from "../../agent/agent-revision.ts";
 import { readSleepers } from "../sleep/sleep-checkpoint.ts";
 import { IDLE } from "../state/actor.ts";
 import type { Actor, ActorPhase } from "../state/actor.ts";
-import { readHandlers, readMessage, readState, readTimers } from "./actor-image.ts";
+import { readHandlers, readMessage, readPages, readState, readTimers } from "./actor-image.ts";
 import { AgentShare, type ScheduleProgress } from "../state/agent-share.ts";
 import {
   CHECKPOINT_MAGIC,
@@ -27,6 +27,7 @@ import type { Pack } from "../state/image-packs.ts";
 import type { NamespacesControl } from "../state/namespace-rules.ts";
 import { PENDING_RESTORES } from "../state/restore-point.ts";
 import { Outbox } from "../state/outbox.ts";
+import { restorePages } from "../state/paged-mail.ts";
 import type { PartitionState, Undeliverable } from "../state/partition-state.ts";
 import type { StateSettings } from "../state/state-settings.ts";
 import { NO_TURN } from "../state/turn-index.ts";
@@ -191,7 +192,9 @@ class CheckpointReader {
     if (this.version >= 9) this.versions(actor, packs);
     // Earlier versions don't say when the actor was active, so its idle time begins at the checkpoint.
     actor.activeMs = this.version >= 12 ? reader.f64() : state.time.wallMs;
-    if (this.version >= 12) actor.newestSeq = reader.f64();
+    if (this.version < 12) return actor;
+    actor.newestSeq = reader.f64();
+    restorePages(state, actor, readPages(reader));
     return actor;
   }
 

@@ -7,7 +7,7 @@ import { writeSleepers } from "../sleep/sleep-checkpoint.ts";
 import type { Actor, ActorPhase } from "../state/actor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
 import { sleeperPacksOf } from "../state/sleepers.ts";
-import { writeHandlers, writeMessage, writeState, writeTimers } from "./actor-image.ts";
+import { writeHandlers, writeMessage, writePages, writeState, writeTimers } from "./actor-image.ts";
 import type { ClientEntry } from "../state/client-ids.ts";
 import type { DeadLetterRecord } from "../state/dead-letter-store.ts";
 import type { PartitionLogEnd } from "../frames/frame-pipeline.ts";
@@ -119,8 +119,9 @@ class CheckpointWriter {
       writer.u32(agentIndex.get(actor.agent)!);
       this.actor(actor, packIndex);
       if (this.has("rollouts")) this.versions(actor, packIndex);
-      if (this.has("sleepers"))
-        for (const each of [actor.activeMs, actor.newestSeq]) writer.f64(each);
+      if (!this.has("sleepers")) return;
+      for (const each of [actor.activeMs, actor.newestSeq]) writer.f64(each);
+      writePages(writer, actor.inbox.pages);
     });
     const actorIndex = new Map(actors.map((actor, i) => [actor, i]));
     writer.list(
@@ -199,10 +200,9 @@ class CheckpointWriter {
 
   /** Records which pack and which log frames the actor needs. */
   private survey(actor: Actor): void {
-    if (actor.image !== undefined) {
-      const { pack, length } = actor.image.ref;
-      this.packs.set(pack, (this.packs.get(pack) ?? 0) + length);
-    }
+    if (actor.image !== undefined) this.use(actor.image.ref.pack, actor.image.ref.length);
+    for (const { pack, length } of actor.inbox.pages)
+      this.use(this.state.images.byNumber(pack), length);
     const numbers = actor.turns.numbers();
     if (numbers.length === 0) return;
     this.oldestTurn = Math.min(this.oldestTurn, numbers[0]!);
@@ -212,12 +212,14 @@ class CheckpointWriter {
     }
   }
 
+  private use(pack: Pack, bytes: number): void {
+    this.packs.set(pack, (this.packs.get(pack) ?? 0) + bytes);
+  }
+
   private surveySleepers(): void {
     const { images, sleepers } = this.state;
-    for (const [number, bytes] of sleeperPacksOf(this.state)) {
-      const pack = images.byNumber(number);
-      this.packs.set(pack, (this.packs.get(pack) ?? 0) + bytes);
-    }
+    for (const [number, bytes] of sleeperPacksOf(this.state))
+      this.use(images.byNumber(number), bytes);
     const { parts, unfinished } = sleepers.index;
     for (const pack of [...parts.map((part) => part.pack), ...unfinished])
       this.packs.set(pack, pack.length);

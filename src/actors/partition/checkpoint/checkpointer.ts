@@ -20,7 +20,7 @@ import type { ActorImages } from "./actor-images.ts";
 import type { BlobPorts } from "../state/blob-ports.ts";
 import { writeCheckpoint } from "./checkpoint-writer.ts";
 import { type CheckpointReport, durableCheckpoint } from "./durable-checkpoint.ts";
-import { digestOf } from "./state-digest.ts";
+import { boundsOf, digestOf } from "./state-digest.ts";
 import { encodeControl } from "../control.ts";
 import type { Query } from "../query-protocol.ts";
 import { Renewal } from "./renewal.ts";
@@ -54,8 +54,8 @@ type Phase =
   | { readonly kind: "imaging"; readonly actors: readonly Actor[]; next: number; copying: number }
   /** Waits until all packs up to the number `newestPack` are durable. */
   | { readonly kind: "storing-images"; readonly newestPack: number }
-  /** Stores the records of the actors that fall asleep. */
-  | { readonly kind: "storing-sleepers"; readonly job: Job }
+  /** Stores pages of long mailboxes, or the records of the actors that fall asleep. */
+  | { readonly kind: "storing-records"; readonly job: Job; readonly next: () => void }
   /** Waits until the sealed frames contain all changes of the state. */
   | { readonly kind: "quiescing" }
   | {
@@ -179,7 +179,7 @@ export class Checkpointer {
   get hasWork(): boolean {
     const { phase } = this;
     if (phase.kind === "copying-state" || this.renewal.hasWork) return true;
-    if (phase.kind === "storing-sleepers") return phase.job.hasWork;
+    if (phase.kind === "storing-records") return phase.job.hasWork;
     return phase.kind === "imaging" && phase.next < phase.actors.length && this.ports.canStore();
   }
 
@@ -219,11 +219,11 @@ export class Checkpointer {
         this.takeImages(phase);
         return;
       case "storing-images":
-        if (this.state.images.isDurable(phase.newestPack)) this.storeSleepers();
+        if (this.state.images.isDurable(phase.newestPack)) this.storeRecords();
         return;
-      case "storing-sleepers":
+      case "storing-records":
         phase.job.step();
-        if (phase.job.isDone) this.quiesce();
+        if (phase.job.isDone) phase.next();
         return;
       case "quiescing":
         this.capture();
@@ -236,10 +236,16 @@ export class Checkpointer {
     }
   }
 
-  private storeSleepers(): void {
-    const job = this.upkeep.begin(this.ports.isLogFull());
-    if (job === undefined) this.quiesce();
-    else this.phase = { kind: "storing-sleepers", job };
+  /** Stores pages first, because a sleeper's record lists them. */
+  private storeRecords(): void {
+    const { upkeep, ports } = this;
+    const pages = upkeep.storePages(ports.isLogFull(), this.garbage);
+    this.after(pages, () => this.after(upkeep.begin(ports.isLogFull()), () => this.quiesce()));
+  }
+
+  private after(job: Job | undefined, next: () => void): void {
+    if (job === undefined) next();
+    else this.phase = { kind: "storing-records", job, next };
   }
 
   private quiesce(): void {
@@ -256,7 +262,7 @@ export class Checkpointer {
     this.sinceMs = this.ports.nowMs();
     this.frameBefore = this.frames.changedFrameNo;
     this.renewal.begin();
-    const garbage = this.mostlyGarbage().union(this.upkeep.condemned);
+    const { garbage } = this;
     let copiedBytes = 0;
     const dirty: Actor[] = [];
     const phase = { kind: "imaging" as const, actors: dirty, next: 0, copying: 0 };
@@ -276,6 +282,11 @@ export class Checkpointer {
       }
     }
     this.takeImages(phase);
+  }
+
+  /** Numbers of the packs from which the data of awake actors is copied. */
+  private get garbage(): Set<number> {
+    return this.mostlyGarbage().union(this.upkeep.condemned);
   }
 
   /**
@@ -342,10 +353,9 @@ export class Checkpointer {
 
   private readonly logDigest = (): void => {
     if (!supports(this.state.clusterVersion, "stateDigests")) return;
-    const { newestSeq } = this.state.sleepers;
-    const digest = digestOf(this.state, newestSeq);
-    const bound = newestSeq < 0 ? {} : { sleepersUpTo: newestSeq };
-    this.frames.writer.control(encodeControl({ kind: "digest", digest, ...bound }));
+    const bounds = boundsOf(this.state);
+    const digest = digestOf(this.state, bounds);
+    this.frames.writer.control(encodeControl({ kind: "digest", digest, ...bounds }));
   };
 
   private copyState(phase: Extract<Phase, { kind: "copying-state" }>): void {

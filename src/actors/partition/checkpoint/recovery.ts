@@ -34,6 +34,7 @@ import type {
   FrameHeader,
   TurnFields,
   UpgradeFields,
+  WakeFields,
 } from "../../../storage/frame-codec.ts";
 import type { EntryVisitor } from "../../../storage/frame-entries.ts";
 import { refuseFrame2 } from "../../../storage/older-frames.ts";
@@ -128,17 +129,18 @@ export class PartitionRecovery implements EntryVisitor {
   }
 
   /** Wakes the actor if it sleeps, without an entry. That changes nothing but where the actor is, so history does it for the actors that it watches. */
-  *load(address: string): BlobReading<void> {
-    yield* this.wakes.read(address);
-    const actor = this.wakes.take(address);
+  *load(wake: WakeFields): BlobReading<void> {
+    yield* this.wakes.read([wake]);
+    const actor = this.wakes.take(wake);
     if (actor !== undefined) this.locate(actor);
   }
 
-  wake(address: string): void {
+  wake(wake: WakeFields): void {
     this.entries.neutral++;
-    const actor = this.wakes.take(address);
+    const actor = this.wakes.take(wake);
     if (actor !== undefined) this.locate(actor);
-    else invariant(this.state.actorByAddress(address) !== undefined, "an actor that wakes exists");
+    const exists = wake.isEnding === true || this.state.actorByAddress(wake.address) !== undefined;
+    invariant(exists, "an actor that wakes exists");
   }
 
   /** Applies the next frame. The caller may reuse the frame's buffer afterwards. */
@@ -361,9 +363,9 @@ export class PartitionRecovery implements EntryVisitor {
     for (const delivery of deliveries) this.remember(delivery);
   }
 
-  private compare({ digest, sleepersUpTo }: Extract<Control, { kind: "digest" }>): void {
+  private compare({ digest, ...bounds }: Extract<Control, { kind: "digest" }>): void {
     if (this.onDivergence === undefined || this.hasUnloggedChanges) return;
-    const parts = differingParts(digestOf(this.state, sleepersUpTo), digest);
+    const parts = differingParts(digestOf(this.state, bounds), digest);
     if (parts.length === 0) return;
     const place = `Partition ${this.state.id}, frame ${this.lastFrameNo}`;
     this.onDivergence(

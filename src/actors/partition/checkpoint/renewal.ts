@@ -139,11 +139,12 @@ export class Renewal {
     const { state } = this.#host;
     const { frameNo = 0, packs = new Set() } = this.#moment ?? {};
     const found = new Set<string>();
-    for (const { address, agent, image, turns } of state.actors.withSaved()) {
+    for (const { address, agent, image, turns, inbox } of state.actors.withSaved()) {
       if (agent.isEphemeral) continue;
       const [first] = turns.numbers();
       const hasOldTurn = first !== undefined && sequenceOf(turns.turn(first).message) <= frameNo;
-      if (hasOldTurn || packs.has(image?.ref.pack.number ?? 0)) found.add(address);
+      const hasOldPage = inbox.pages.some(({ pack }) => packs.has(pack));
+      if (hasOldTurn || hasOldPage || packs.has(image?.ref.pack.number ?? 0)) found.add(address);
     }
     for (const { name, sleepers } of state.agents.values())
       if (sleepers !== undefined && !packs.isDisjointFrom(sleepers.packBytes)) found.add(name);

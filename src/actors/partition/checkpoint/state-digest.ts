@@ -5,10 +5,11 @@
  * 1. The digest covers only what is equal in live processing and in recovery. So it leaves out ephemeral actors, times, snapshots,
  *    restore points, acknowledgements, the ids of clients, and the texts of failures.
  * 2. The order of actors, agents and keys does not matter. The order of the messages in a mailbox does.
- * 3. Of the actors that may sleep in one state and not in another, it covers only the number.
+ * 3. Of the actors and messages that may be in memory in one state and not in another, it covers only the number.
  * 4. The digest is stored. A change of its definition needs a new cluster version.
  */
 import { crc32 } from "node:zlib";
+import { minOf } from "../../../base/collections/long-lists.ts";
 import { FNV_OFFSET, FNV_PRIME } from "../../message/address.ts";
 import type { Actor } from "../state/actor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
@@ -25,8 +26,26 @@ const HASHED_BYTES_MAX = 1024;
 /** Approximate number of key-value entries that are hashed. No turn runs during hashing, so the others contribute only their count and size. */
 const HASHED_VALUES = 2048;
 
-/** `sleepersUpTo` is the owner's `Sleepers.newestSeq`. Actors whose newest message is not later are left out. */
-export function digestOf(state: PartitionState, sleepersUpTo = -1): StateDigest {
+/** Says what the owner may not have had in memory. */
+export interface DigestBounds {
+  /** The owner's `Sleepers.newestSeq`. Actors whose newest message is not later are left out. */
+  readonly sleepersUpTo?: number | undefined;
+  /** Length of the owner's shortest mailbox with pages. Of mailboxes from this length on, only the length counts. */
+  readonly pagedFrom?: number | undefined;
+}
+
+export function boundsOf({ sleepers, actors }: PartitionState): DigestBounds {
+  const paged = [...actors].filter(({ inbox }) => inbox.pages.length > 0);
+  return {
+    sleepersUpTo: sleepers.newestSeq < 0 ? undefined : sleepers.newestSeq,
+    pagedFrom: paged.length === 0 ? undefined : minOf(paged.map(({ inbox }) => inbox.length)),
+  };
+}
+
+export function digestOf(
+  state: PartitionState,
+  { sleepersUpTo = -1, pagedFrom = Infinity }: DigestBounds = {},
+): StateDigest {
   const covered = [...state.actors].filter(
     ({ agent, newestSeq }) => !agent.isEphemeral && newestSeq > sleepersUpTo,
   );
@@ -37,7 +56,8 @@ export function digestOf(state: PartitionState, sleepersUpTo = -1): StateDigest 
     values = (values + mix(mix(hash, actor.state.size), actor.stateBytes)) | 0;
     valueCount += actor.state.size;
     if (inbox.length + answers.length === 0) continue;
-    mailboxes = (mailboxes + mix(ordered(ordered(hash, inbox), answers), inbox.length)) | 0;
+    const messages = inbox.length < pagedFrom ? inbox : [];
+    mailboxes = (mailboxes + mix(ordered(ordered(hash, messages), answers), inbox.length)) | 0;
   }
   const orphans = [...state.undelivered()].filter(({ message }) => message.logPosition >= 0);
   return {

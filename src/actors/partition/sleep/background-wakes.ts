@@ -2,13 +2,14 @@
  * Wakes sleepers without a message: when a timer or deadline is due, when a change of their agent gives them work, and when their pack must be
  * replaced. All this follows from the state, so the next owner of the partition continues it.
  */
-import { minOf } from "../../../base/collections/long-lists.ts";
+import { minOf, sum } from "../../../base/collections/long-lists.ts";
 import { Queue } from "../../../base/collections/queue.ts";
 import { escapeAddress } from "../../message/address.ts";
 import type { Control } from "../control.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
 import { type AgentSleepers, type StandIn, TRAIT } from "../state/agent-sleepers.ts";
+import type { Unreadable } from "../state/index/reading.ts";
 import { mustRestore } from "../state/pending-restore.ts";
 import { type ControlDone, endsWorkOf } from "../write-control.ts";
 import { Job, type Steps } from "./job.ts";
@@ -82,7 +83,7 @@ export class BackgroundWakes {
   }
 
   /**
-   * Like `PartitionProcessor.control`, for an operator's change. If the entry ends the open work of an agent's actors, wakes these actors first, because
+   * Like `PartitionProcessor.control`, for an operator's change. If the entry ends the open work of an agent's actors, loads that work first, because
    * dead letters must be the same in every recovery. The partition continues meanwhile, but later changes wait.
    */
   control(control: Control, done: ControlDone): void {
@@ -91,7 +92,7 @@ export class BackgroundWakes {
       return;
     }
     const share = endsWorkOf(this.#host, control);
-    if (share?.sleepers?.has(OPEN_WORK) !== true) {
+    if (share === undefined || !hasStoredWork(share)) {
       this.#host.control(control, done);
       return;
     }
@@ -100,22 +101,48 @@ export class BackgroundWakes {
   }
 
   *#wakeFirst(share: AgentShare, control: Control, done: ControlDone): Steps {
-    const sleepers = share.sleepers!;
-    const cohorts = sleepers.cohorts.values().filter(({ flags }) => flags & OPEN_WORK);
-    const wanted = { cohorts: new Set(cohorts.map(({ id }) => id)), packs: new Set<number>() };
-    // Ignores the bound on memory, because none of these actors can sleep again.
-    const scan = new SleeperScan(this.#host, share, { ...this.#ports, mayWake: () => true });
-    yield* scan.byKey(wanted);
-    const damage = sleepers.has(OPEN_WORK) ? scan.damage : undefined;
+    const wakeDamage = yield* this.#wakeOpenWork(share);
+    const damage = (yield* this.#loadPages(share)) ?? wakeDamage;
     // A deletion goes ahead, because it is the only way to get rid of actors whose blobs are lost for good.
     if (damage !== undefined && control.kind === "remove") {
-      const text = `deleted unreadable actors, whose open handlers and ${sleepers.totals.messages} messages leave no dead letters`;
+      const pages = [...share.actors].flatMap(({ inbox }) => inbox.pages);
+      const messages = sum(
+        [share.sleepers?.totals ?? [], pages].flat().map((each) => each.messages),
+      );
+      const text = `deleted unreadable actors, whose open handlers and ${messages} messages leave no dead letters`;
       this.#host.ports.logError(escapeAddress(share.name), text);
     }
     if (damage === undefined || control.kind === "remove") this.#host.control(control, done);
     else done(damage);
     this.#isWakingFirst = share.keepsAwake = false;
     this.#runWaitingControls();
+  }
+
+  *#wakeOpenWork(share: AgentShare): Steps<Unreadable | undefined> {
+    const { sleepers } = share;
+    if (sleepers === undefined) return undefined;
+    const cohorts = sleepers.cohorts.values().filter(({ flags }) => flags & OPEN_WORK);
+    const wanted = { cohorts: new Set(cohorts.map(({ id }) => id)), packs: new Set<number>() };
+    // Ignores the bound on memory, because none of these actors can sleep again.
+    const scan = new SleeperScan(this.#host, share, { ...this.#ports, mayWake: () => true });
+    yield* scan.byKey(wanted);
+    return sleepers.has(OPEN_WORK) ? scan.damage : undefined;
+  }
+
+  *#loadPages(share: AgentShare): Steps<Unreadable | undefined> {
+    let found: Unreadable | undefined;
+    for (const actor of share.actors) {
+      const read: { isDone: boolean; damage?: Unreadable | undefined } = { isDone: true };
+      while (actor.inbox.pages.length > 0 && read.damage === undefined) {
+        read.isDone = false;
+        this.#host.waker.pages.load(actor, (damage) =>
+          Object.assign(read, { isDone: true, damage }),
+        );
+        yield () => read.isDone;
+      }
+      found ??= read.damage;
+    }
+    return found;
   }
 
   #runWaitingControls(): void {
@@ -190,6 +217,12 @@ export class BackgroundWakes {
 
 const OPEN_WORK = TRAIT.handlers | TRAIT.mail;
 const BUSY = TRAIT.handlers | TRAIT.promises | TRAIT.timers;
+
+function hasStoredWork({ sleepers, actors }: AgentShare): boolean {
+  return (
+    sleepers?.has(OPEN_WORK) === true || actors.values().some(({ inbox }) => inbox.pages.length > 0)
+  );
+}
 
 /** Whether a change of the agent has given sleepers something to do. An actor for which this holds must not be allowed to sleep again unchanged. */
 function needsWaking(share: AgentShare, { cohort, actor }: StandIn, servedMs: number): boolean {

@@ -1,19 +1,33 @@
-/** Reads the sleepers that frames wake, before a recovery applies these frames, which it does synchronously. */
-import { wokenIn } from "../../../storage/frame-entries.ts";
+/** Reads the sleepers and the pages of mail that frames need, before a recovery applies these frames, which it does synchronously. */
+import { supports } from "../../../base/cluster-version.ts";
+import type { WakeFields } from "../../../storage/frame-codec.ts";
+import { wakesIn } from "../../../storage/frame-entries.ts";
 import type { Actor } from "../state/actor.ts";
+import { type BlobReading, Unreadable } from "../state/index/reading.ts";
+import { pageIn } from "../state/paged-mail.ts";
 import type { PartitionState } from "../state/partition-state.ts";
-import type { BlobReading } from "../state/index/reading.ts";
+import type { PendingMessage } from "../state/pending-message.ts";
+import { orDamage } from "./job.ts";
+import { readPage } from "./mail-pages.ts";
 import {
+  ALL_PIECES,
+  type IndexedSleeper,
+  isStillListed,
   readSleeper,
   shareWithSleepers,
   type StoredSleeper,
+  unlistSleeper,
   wakeSleeper,
 } from "./stored-sleeper.ts";
 
 export class RecoveredWakes {
   readonly #state: PartitionState;
   /** Undefined for an address that does not sleep in this state. Its actor may be created by an entry before its `wake`. */
-  readonly #read = new Map<string, StoredSleeper | undefined>();
+  readonly #read = new Map<string, IndexedSleeper | StoredSleeper | undefined>();
+  /** Messages of pages, by the `seq` of the first one. */
+  readonly #pages = new Map<number, PendingMessage[]>();
+  /** Failed reads, which count only if the actor still exists when its entry is applied. It may have been deleted because of the damage. */
+  readonly #damaged = new Map<string, Unreadable>();
 
   constructor(state: PartitionState) {
     this.#state = state;
@@ -21,27 +35,63 @@ export class RecoveredWakes {
 
   /** Returns the readings that must have ended before the frames are applied. They may run at the same time. */
   readingsFor(frames: readonly Buffer[]): BlobReading<void>[] {
-    if (this.#state.sleepers.count === 0) return [];
-    const addresses = new Set(frames.flatMap(wokenIn));
-    return [...addresses].filter((each) => this.#mustRead(each)).map((each) => this.read(each));
+    if (!supports(this.#state.clusterVersion, "sleepers")) return [];
+    const byAddress = Map.groupBy(frames.flatMap(wakesIn), ({ address }) => address);
+    return Array.from(byAddress.values(), (wakes) =>
+      frames.length === 1 ? this.read(wakes) : this.#readAhead(wakes),
+    );
   }
 
-  #mustRead(address: string): boolean {
-    return this.#state.actorByAddress(address) === undefined && !this.#read.has(address);
+  *#readAhead(wakes: readonly WakeFields[]): BlobReading<void> {
+    const { address } = wakes[0]!;
+    if (this.#damaged.has(address)) return;
+    const damage = yield* orDamage(this.read(wakes));
+    if (damage instanceof Unreadable) this.#damaged.set(address, damage);
   }
 
-  *read(address: string): BlobReading<void> {
-    if (!this.#mustRead(address)) return;
-    this.#read.set(address, yield* readSleeper(this.#state, address));
-  }
-
-  /** Wakes the actor if it was read and still sleeps. Returns it in that case. */
-  take(address: string): Actor | undefined {
+  /** Reads what the entries of one actor need. */
+  *read(wakes: readonly WakeFields[]): BlobReading<void> {
     const state = this.#state;
-    const stored = this.#read.get(address);
+    for (const { address, mailUpToSeq = 0, isEnding = false } of wakes) {
+      const actor = state.actorByAddress(address);
+      if (actor === undefined && !this.#isRead(address, isEnding))
+        this.#read.set(address, yield* readSleeper(state, address, isEnding ? [] : ALL_PIECES));
+      if (isEnding) return;
+      for (const page of (actor?.inbox ?? this.#read.get(address)?.head)?.pages ?? []) {
+        if (page.firstSeq > mailUpToSeq) break;
+        if (!this.#pages.has(page.firstSeq))
+          this.#pages.set(page.firstSeq, yield* readPage(state.images, page));
+      }
+    }
+  }
+
+  #isRead(address: string, isEnding: boolean): boolean {
+    const found = this.#read.get(address);
+    return found === undefined ? this.#read.has(address) : isEnding || "work" in found;
+  }
+
+  /** Applies the entry. Returns the actor if it has got messages that were not in memory. Throws `Unreadable`. */
+  take({ address, mailUpToSeq = 0, isEnding = false }: WakeFields): Actor | undefined {
+    const state = this.#state;
+    const [found, damage] = [this.#read.get(address), this.#damaged.get(address)];
     this.#read.delete(address);
-    if (stored === undefined || shareWithSleepers(state, address)?.sleepers !== stored.sleepers)
-      return undefined;
-    return wakeSleeper(state, stored).actor;
+    let woken: Actor | undefined;
+    if (found !== undefined && isStillListed(state, found)) {
+      if (isEnding) unlistSleeper(state, found);
+      else woken = wakeSleeper(state, found as StoredSleeper).actor;
+    }
+    const actor = state.actorByAddress(address);
+    const isUnread = found === undefined && shareWithSleepers(state, address) !== undefined;
+    if (damage !== undefined && actor === undefined && isUnread) throw damage;
+    if (actor === undefined) return undefined;
+    const { inbox } = actor;
+    for (let page = inbox.pages[0]; page && page.firstSeq <= mailUpToSeq; page = inbox.pages[0]) {
+      const messages = this.#pages.get(page.firstSeq);
+      if (messages === undefined) throw damage!;
+      this.#pages.delete(page.firstSeq);
+      pageIn(state, actor, messages);
+      woken = actor;
+    }
+    return woken;
   }
 }

@@ -7,7 +7,7 @@ import type { ActorImages } from "../checkpoint/actor-images.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import type { Actor, ActorImage } from "../state/actor.ts";
 import { AgentSleepers } from "../state/agent-sleepers.ts";
-import type { ImageRef } from "../state/image-packs.ts";
+import { sliceOf } from "../state/image-packs.ts";
 import type { IndexRun } from "../state/index/index-cursor.ts";
 import { dropEndedWaits, releaseActor } from "../state/sleepers.ts";
 import { type RunPorts, RunWriter } from "./run-writer.ts";
@@ -18,7 +18,6 @@ import {
   type SleeperHead,
   INLINE_BYTES_MAX,
   type Piece,
-  type PackSlice,
   writeChecked,
   writeHead,
   writeValues,
@@ -123,6 +122,7 @@ export class SleepBatch {
       savedImage,
       work: piece(encode(() => writeWork(scratch, actor, sleepers))),
       values: piece(encode(() => writeValues(scratch, actor))),
+      pages: actor.inbox.pages,
     };
     const isTimerDue = actor.timers.values().some(({ dueMs }) => dueMs === head.dueMs);
     const keys = keysOf(agent, address, head);
@@ -184,8 +184,4 @@ export const TIMER_DUE = Buffer.of(1);
 
 function imagesOf({ image, restorePoint }: Actor): (ActorImage | undefined)[] {
   return [image, restorePoint?.saved.image];
-}
-
-function sliceOf({ pack, offset, length }: ImageRef): PackSlice {
-  return { pack: pack.number, offset, length };
 }

@@ -17,13 +17,14 @@ export function wakeAheadMs(intervalMs: number): number {
   return Math.min(WAKE_AHEAD_MS_MAX, intervalMs / 2);
 }
 
-/** Returns the bytes of an actor's key-value state, timers, handlers and mail, including those of its restore point. */
+/** Returns the memory of an actor's key-value state, timers, handlers and mail, including that of its restore point. */
 export function dataBytesOf(actor: Actor): number {
   const { state, asks, timers, handlers, inbox, restorePoint } = actor;
   const items = state.size + asks.size + timers.size + handlers.size + inbox.length;
   let bytes = actor.stateBytes + (restorePoint ? dataBytesOf(restorePoint.saved) : 0);
   if (items === state.size) return bytes + items * ITEM_BYTES;
   for (const { payload } of timers.values()) bytes += payload.length;
+  for (const page of inbox.pages) bytes -= page.bytes + page.messages * ITEM_BYTES;
   const { pendingBytes, openBytes } = totalsOf(actor);
   return bytes + pendingBytes + openBytes + items * ITEM_BYTES;
 }
@@ -31,6 +32,7 @@ export function dataBytesOf(actor: Actor): number {
 export function totalsOf({ inbox, handlers, image, stateBytes }: Actor): SleeperTotals {
   let [pendingBytes, openBytes] = [0, 0];
   for (const { length } of inbox) pendingBytes += length;
+  for (const { bytes } of inbox.pages) pendingBytes += bytes;
   for (const { root } of handlers.values()) openBytes += root.envelope.length;
   const dataBytes = stateBytes + (image?.ref.length ?? 0);
   return { messages: inbox.length, pendingBytes, openBytes, dataBytes };

@@ -17,6 +17,7 @@ import { IndexRewriter, type RewriteSlot } from "./index-rewriter.ts";
 import type { Unreadable } from "../state/index/reading.ts";
 import type { RunPorts } from "./run-writer.ts";
 import { Job } from "./job.ts";
+import { fullPagesOf, storePages } from "./mail-pages.ts";
 import { SleepBatch } from "./sleep-batch.ts";
 import { dataBytesOf, maySleep, wakeAheadMs } from "./sleep-rules.ts";
 
@@ -26,6 +27,9 @@ const HEAVY_BYTES = 4096;
 const STORED_ACTOR_BYTES = 100;
 /** Idle actors that take less than this in a checkpoint are not worth a blob of their own. */
 const BATCH_BYTES_MIN = 4096;
+/** Memory of the messages in one page of a long mailbox. With little memory, it is this share of the partition's. */
+const PAGE_BYTES_MAX = 128 * 1024;
+const PAGE_SHARE = 1 / 16;
 /** A record must fit into a pack. */
 const DATA_BYTES_MAX = 1024 * 1024 * 1024;
 /** Share of their memory that awake actors keep while the process is short of memory. */
@@ -61,7 +65,7 @@ export class SleepUpkeep {
   readonly #ports: UpkeepPorts & RunPorts;
   /** Value of `counters.grownBytes` when actors were last chosen. */
   #grownBefore = 0;
-  /** Estimated memory of the actors that stayed awake then. */
+  /** Estimated memory of the awake actors, without `grownBytes`. */
   #keptBytes = 0;
   /** Time on the agents' clock at which actors were last chosen for a checkpoint. */
   #chosenAtMs = 0;
@@ -149,7 +153,22 @@ export class SleepUpkeep {
     return this.#choose().length > 0;
   }
 
-  /** Called by a checkpoint when its snapshots are durable. Returns the job that stores the records of new sleepers, if there are any. */
+  /** Called by a checkpoint when its snapshots are durable. Returns the job that stores pages of mail, if there are any. `garbage` has the packs to empty. */
+  storePages(isLogFull: boolean, garbage: ReadonlySet<number>): Job | undefined {
+    const { state, waker } = this.#host;
+    if (isLogFull || !this.#isEnabled) return undefined;
+    const pageBytes = Math.min(PAGE_BYTES_MAX, this.#bytesMax * PAGE_SHARE);
+    const plans = [...state.actors].flatMap((actor) => {
+      if (actor.inbox.length === 0) return [];
+      const added = fullPagesOf(actor, pageBytes);
+      const moved = actor.inbox.pages.filter(({ pack }) => garbage.has(pack));
+      return added.length + moved.length > 0 ? { actor, added, moved } : [];
+    });
+    if (plans.length === 0) return undefined;
+    return new Job(storePages(this.#host, this.#ports, plans), waker.readings);
+  }
+
+  /** Called by a checkpoint when its pages are stored. Returns the job that stores the records of new sleepers, if there are any. */
   begin(isLogFull: boolean): Job | undefined {
     const { state, waker, clock } = this.#host;
     // A full log needs its checkpoint at once, and the disk may have no space for more.
@@ -209,6 +228,7 @@ export class SleepUpkeep {
       image !== undefined && this.condemned.has(image.ref.pack.number);
     if (isCondemned(actor) || (actor.restorePoint && isCondemned(actor.restorePoint.saved)))
       return false;
+    if (actor.inbox.pages.some(({ pack }) => this.condemned.has(pack))) return false;
     return maySleep(this.#host, actor, this.#ports.intervalMs);
   }
 

@@ -8,10 +8,12 @@ import { BinaryReader, type BinaryWriter } from "../../message/binary.ts";
 import {
   readHandlers,
   readMessage,
+  readPages,
   readState,
   readTimers,
   writeHandlers,
   writeMessage,
+  writePages,
   writeState,
   writeTimers,
 } from "../checkpoint/actor-image.ts";
@@ -19,16 +21,13 @@ import type { Actor } from "../state/actor.ts";
 import { type AgentSleepers, TOTALS, type SleeperTotals } from "../state/agent-sleepers.ts";
 import { ActorFlags, type Membership } from "../state/flags/actor-flags.ts";
 import { MEASURES } from "../state/flags/flag-test.ts";
-import type { PackRange } from "../state/image-compression.ts";
+import type { ImagePacks, PackSlice } from "../state/image-packs.ts";
+import { type BlobReading, readChecked } from "../state/index/reading.ts";
+import type { MailPage } from "../state/message-queue.ts";
 import type { PartitionState } from "../state/partition-state.ts";
 
 /** Larger pieces go into packs, so that merges of the index don't copy them. */
 export const INLINE_BYTES_MAX = 256;
-
-/** Bytes in the pack with this number. */
-export interface PackSlice extends PackRange {
-  readonly pack: number;
-}
 
 export type Piece = Buffer | PackSlice;
 
@@ -43,14 +42,15 @@ export interface SleeperHead {
   readonly savedImage: PackSlice | undefined;
   readonly work: Piece;
   readonly values: Piece;
+  readonly pages: readonly MailPage[];
 }
 
 export function isSlice(piece: Piece | undefined): piece is PackSlice {
   return piece !== undefined && "pack" in piece;
 }
 
-export function slicesOf({ image, savedImage, work, values }: SleeperHead): PackSlice[] {
-  return [image, savedImage, work, values].filter(isSlice);
+export function slicesOf({ image, savedImage, work, values, pages }: SleeperHead): PackSlice[] {
+  return [image, savedImage, work, values, ...pages].filter(isSlice);
 }
 
 export function writeHead(writer: BinaryWriter, head: SleeperHead): void {
@@ -68,6 +68,7 @@ export function writeHead(writer: BinaryWriter, head: SleeperHead): void {
     writer.option(isSlice(piece) ? piece : undefined, writeSlice);
     if (!isSlice(piece)) writer.block(piece);
   }
+  writePages(writer, head.pages);
 }
 
 export function decodeHead(bytes: Buffer): SleeperHead {
@@ -89,6 +90,7 @@ export function decodeHead(bytes: Buffer): SleeperHead {
     savedImage: slice(),
     work: slice() ?? reader.block(),
     values: slice() ?? reader.block(),
+    pages: readPages(reader),
   };
 }
 
@@ -99,9 +101,17 @@ export function writeChecked(writer: BinaryWriter, piece: Buffer): void {
 }
 
 /** Returns undefined if the bytes are damaged. */
-export function decodeChecked(bytes: Buffer): Buffer | undefined {
+function decodeChecked(bytes: Buffer): Buffer | undefined {
   const piece = bytes.subarray(4);
   return bytes.readUInt32LE(0) === crc32(piece) ? piece : undefined;
+}
+
+/** The pack must be durable, and still referenced. */
+export function readSlice(
+  packs: ImagePacks,
+  { pack, offset, length }: PackSlice,
+): BlobReading<Buffer> {
+  return readChecked({ sha256: packs.byNumber(pack).sha256!, offset, length }, decodeChecked);
 }
 
 export function writeValues(writer: BinaryWriter, { state, restorePoint }: Actor): void {

@@ -20,7 +20,7 @@ import { fateOf, type RestoreFate, type RestoreOutcome } from "../state/restore-
 import { NO_TURN } from "../state/turn-index.ts";
 import type { BlobReading } from "../state/index/reading.ts";
 import type { ValueCounts } from "./sleeper-record.ts";
-import { actorOfCohort, buildActor, readSleeper } from "./stored-sleeper.ts";
+import { actorOfCohort, ALL_PIECES, buildActor, readSleeper } from "./stored-sleeper.ts";
 
 export interface FoundActor extends ValueCounts {
   readonly actor: Actor;
@@ -34,7 +34,7 @@ export function* findActor(
 ): BlobReading<FoundActor | undefined> {
   const stored = state.actorByAddress(address)
     ? undefined
-    : yield* readSleeper(state, address, needsValues);
+    : yield* readSleeper(state, address, needsValues ? ALL_PIECES : ["work"]);
   if (stored !== undefined) {
     const share = scratchShare(stored.share, stored.share.deployment);
     return buildActor(scratchState(state), share, state.images, stored);

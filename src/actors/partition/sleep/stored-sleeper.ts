@@ -6,8 +6,9 @@ import { catchUp } from "../deploy-to-actor.ts";
 import type { Actor, ActorImage } from "../state/actor.ts";
 import type { AgentShare } from "../state/agent-share.ts";
 import { type AgentSleepers, type Cohort, TOTALS } from "../state/agent-sleepers.ts";
-import type { ImagePacks } from "../state/image-packs.ts";
+import type { ImagePacks, PackSlice } from "../state/image-packs.ts";
 import type { PartitionState } from "../state/partition-state.ts";
+import { restorePages } from "../state/paged-mail.ts";
 import { addTotals } from "../state/sleepers.ts";
 import { NO_TURN } from "../state/turn-index.ts";
 import type { KeyRange } from "../state/index/index-cursor.ts";
@@ -21,31 +22,37 @@ import {
   type TimeOrder,
   timePrefixOf,
 } from "../state/index/index-keys.ts";
-import { readChecked, type BlobReading, Unreadable } from "../state/index/reading.ts";
+import { type BlobReading, Unreadable } from "../state/index/reading.ts";
 import { orDamage } from "./job.ts";
 import {
-  decodeChecked,
+  readSlice,
   decodeHead,
   type SleeperHead,
   isSlice,
   type Piece,
-  type PackSlice,
   slicesOf,
   readValues,
   readWork,
   type ValueCounts,
 } from "./sleeper-record.ts";
 
-/** A sleeper's record, as read from the blobs. */
-export interface StoredSleeper {
+/** The part of a sleeper's record that is in the index. */
+export interface IndexedSleeper {
   readonly address: string;
   readonly share: AgentShare;
   readonly sleepers: AgentSleepers;
   readonly head: SleeperHead;
-  readonly work: Buffer;
-  /** Undefined if the reader does not need the key-value state. */
-  readonly values: Buffer | undefined;
 }
+
+/** A sleeper's record, as read from the blobs. */
+export interface StoredSleeper extends IndexedSleeper {
+  readonly work: Buffer;
+  /** Absent if the reader does not need the key-value state. */
+  readonly values?: Buffer;
+}
+
+type PieceName = "work" | "values";
+export const ALL_PIECES = ["work", "values"] as const;
 
 /** Returns the agent of the address, if any of its actors sleep in the partition. */
 export function shareWithSleepers(state: PartitionState, address: string): AgentShare | undefined {
@@ -66,11 +73,11 @@ export function keysOf(share: AgentShare, address: string, head: SleeperHead): s
 }
 
 /** Returns undefined if no such actor sleeps. The result is true at the moment when it is returned, although the state may change during the reads. */
-export function* readSleeper(
+export function* readSleeper<K extends PieceName>(
   state: PartitionState,
   address: string,
-  needsValues = true,
-): BlobReading<StoredSleeper | undefined> {
+  pieces: readonly K[],
+): BlobReading<(IndexedSleeper & Record<K, Buffer>) | undefined> {
   const { index } = state.sleepers;
   for (;;) {
     const share = shareWithSleepers(state, address);
@@ -81,32 +88,38 @@ export function* readSleeper(
       shareWithSleepers(state, address)?.sleepers === sleepers &&
       runs === index.runs &&
       wasDeleted === index.deleted.has(key);
-    const found = yield* orDamage(readRecord(state, key, isCurrent, needsValues));
+    const found = yield* orDamage(readRecord(state, key, isCurrent, pieces));
     if (!isCurrent()) continue;
     if (found instanceof Unreadable) throw found;
-    return found && { address, share, sleepers, ...found };
+    return found && { address, share, sleepers, head: found.head, ...found.read };
   }
 }
 
-function* readRecord(
+function* readRecord<K extends PieceName>(
   { sleepers, images }: PartitionState,
   key: string,
   isCurrent: () => boolean,
-  needsValues: boolean,
-): BlobReading<Pick<StoredSleeper, "head" | "work" | "values"> | undefined> {
+  pieces: readonly K[],
+): BlobReading<{ readonly head: SleeperHead; readonly read: Record<K, Buffer> } | undefined> {
   const value = yield* sleepers.index.get(key);
   if (value === undefined) return undefined;
   const head = decodeHead(value);
-  function* read(piece: Piece): BlobReading<Buffer | undefined> {
-    if (!isSlice(piece)) return piece;
+  const read = {} as Record<K, Buffer>;
+  for (const name of pieces) {
     // The pack may be gone if the actor has woken meanwhile.
     if (!isCurrent()) return undefined;
-    const { offset, length } = piece;
-    const sha256 = images.byNumber(piece.pack).sha256!;
-    return yield* readChecked({ sha256, offset, length }, decodeChecked);
+    const piece: Piece = head[name];
+    read[name] = isSlice(piece) ? yield* readSlice(images, piece) : piece;
   }
-  const work = yield* read(head.work);
-  return work && { head, work, values: needsValues ? yield* read(head.values) : undefined };
+  return { head, read };
+}
+
+/** Whether the sleeper's agent was not deleted since the read. */
+export function isStillListed(
+  state: PartitionState,
+  { address, sleepers }: IndexedSleeper,
+): boolean {
+  return shareWithSleepers(state, address)?.sleepers === sleepers;
 }
 
 /** Creates an actor with the versions of a cohort. */
@@ -142,27 +155,35 @@ export function buildActor(
   actor.image = imageAt(head.image);
   if (actor.restorePoint !== undefined) actor.restorePoint.saved.image = imageAt(head.savedImage);
   const counts = readWork(state, actor, sleepers, work);
+  restorePages(state, actor, head.pages);
   if (values !== undefined) readValues(state, actor, values);
   const follow = emptyFollowUp(state.time.lastNowMs);
   catchUp(state, actor, sleepers.deploymentsFrom(cohort.deployment), follow);
   return { ...counts, actor, follow };
 }
 
-/** Moves a sleeper into the state. It must have been read from this state, and must still sleep. */
+/** Moves a sleeper into the state. See `unlistSleeper`. */
 export function wakeSleeper(
   state: PartitionState,
   stored: StoredSleeper,
 ): { readonly actor: Actor; readonly follow: ControlFollowUp } {
-  const { share, head } = stored;
   // Copies the address, because it may be a slice of a much longer string, which it would keep in memory.
   const address = Buffer.from(stored.address, "latin1").toString("latin1");
+  unlistSleeper(state, stored);
+  return buildActor(state, stored.share, state.images, { ...stored, address });
+}
+
+/** Removes a sleeper from the index and from all counts. It must have been read from this state, and must still sleep. */
+export function unlistSleeper(
+  state: PartitionState,
+  { address, share, head }: IndexedSleeper,
+): void {
   const { deleted } = state.sleepers.index;
   invariant(!deleted.has(keyOf(share, address)), "an actor that wakes was asleep");
   for (const key of keysOf(share, address, head)) deleted.add(key);
   const cohort = countSleeper(state, share, head, -1);
   cohort.examples = cohort.examples.filter((each) => each !== address);
   addTotals(state, share, head.totals, -1);
-  return buildActor(state, share, state.images, { ...stored, address });
 }
 
 /** Adds a sleeper to the counts of its agent's sleepers, or subtracts it. Returns its cohort. */

@@ -5,10 +5,11 @@
  * 2. An actor enters the state together with its `wake` entry, and only in `step`, so never in the middle of another entry.
  * 3. An actor that can't be read is never taken for a new one.
  */
+import { invariant } from "../../../base/assert.ts";
 import { uint32At } from "../../../base/bytes.ts";
 import { supports } from "../../../base/cluster-version.ts";
 import { Queue } from "../../../base/collections/queue.ts";
-import { ENTRY_HEADER_BYTES } from "../../../storage/frame-codec.ts";
+import { WAKE_OVERHEAD_BYTES } from "../../../storage/frame-codec.ts";
 import { hashAddress } from "../../message/address.ts";
 import {
   EFFECT_ASK,
@@ -24,11 +25,18 @@ import { envelopeFlags, envelopeParts } from "../../message/envelope.ts";
 import { tellAskers } from "../apply-control.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import { TRAIT } from "../state/agent-sleepers.ts";
-import { Readings, Unreadable } from "../state/index/reading.ts";
+import { type BlobReading, Readings, Unreadable } from "../state/index/reading.ts";
+import type { PartitionState } from "../state/partition-state.ts";
+import { orDamage } from "./job.ts";
+import { PageLoader } from "./page-loader.ts";
 import {
+  ALL_PIECES,
+  type IndexedSleeper,
+  isStillListed,
   readSleeper,
   shareWithSleepers,
   type StoredSleeper,
+  unlistSleeper,
   wakeSleeper,
 } from "./stored-sleeper.ts";
 
@@ -39,16 +47,33 @@ const DAMAGE_MS = 1000;
 
 type WakerHost = Pick<PartitionProcessor, "state" | "frames" | "clock" | "ports" | "woke" | "tick">;
 
+interface Damaged {
+  readonly damage: Unreadable;
+  /** Undefined if the damage is in the index. */
+  readonly listed: IndexedSleeper | undefined;
+}
+
+function* readOrDamage(
+  state: PartitionState,
+  address: string,
+): BlobReading<StoredSleeper | Damaged | undefined> {
+  const stored = yield* orDamage(readSleeper(state, address, ALL_PIECES));
+  if (!(stored instanceof Unreadable)) return stored;
+  const listed = yield* orDamage(readSleeper(state, address, []));
+  return { damage: stored, listed: listed instanceof Unreadable ? undefined : listed };
+}
+
 export class Waker {
   /** Number of actors woken since the partition was opened. */
   woken = 0;
   readonly readings: Readings;
+  readonly pages: PageLoader;
   readonly #host: WakerHost;
   /** Addresses that are being read, or wait in `#read`. */
   readonly #reading = new Set<string>();
   readonly #read = new Queue<StoredSleeper>();
   readonly #absent = new Set<string>();
-  readonly #damaged = new Map<string, { readonly damage: Unreadable; readonly untilMs: number }>();
+  readonly #damaged = new Map<string, Damaged & { readonly untilMs: number }>();
   /** Calls of `whenKnown`, by address. */
   readonly #waiting = new Map<string, (() => void)[]>();
   /** Addresses whose reading has ended since the last step. */
@@ -60,21 +85,23 @@ export class Waker {
     const { state, ports } = host;
     this.#host = host;
     this.readings = new Readings((part, done) => ports.fetch(state.id, part, done));
+    this.pages = new PageLoader(host, this.readings);
     this.#isAnnouncing = supports(state.clusterVersion, "sleepers") && state.actors.size > 0;
     state.local.lookUps = this;
   }
 
   /**
    * Writes a `wake` entry for each actor in memory. Called when the partition takes up work. After a restore or `caxton cluster recover`, a
-   * checkpoint may exist that this owner has never seen, and in which these actors sleep. A recovery from it would take them for new ones.
+   * checkpoint may exist that this owner has never seen, and in which these actors sleep, or have mail in pages. A recovery from it would take them for new ones.
    */
   announce(): void {
     if (!this.#isAnnouncing) return;
     const { state, frames } = this.#host;
-    for (const { address, agent } of state.actors) {
+    for (const { address, agent, inbox } of state.actors) {
       if (agent.isEphemeral) continue;
-      const write = (): void => frames.writeNeutral(() => frames.writer.wake(address));
-      frames.whenSpace(ENTRY_HEADER_BYTES + address.length, write);
+      const wake = { address, mailUpToSeq: inbox.frontEndSeq };
+      const write = (): void => frames.writeNeutral(() => frames.writer.wake(wake));
+      frames.whenSpace(WAKE_OVERHEAD_BYTES + address.length, write);
     }
     frames.whenSpace(0, () => (this.#isAnnouncing = false));
   }
@@ -136,6 +163,20 @@ export class Waker {
     return maySleep ? this.#damaged.get(address)?.damage : undefined;
   }
 
+  /** Returns what the index says about an actor for which `damageOf` has an error, if that can be read. */
+  listingOf(address: string): IndexedSleeper | undefined {
+    const listed = this.#damaged.get(address)?.listed;
+    return listed && isStillListed(this.#host.state, listed) ? listed : undefined;
+  }
+
+  /** Removes a sleeper without reading its data. The caller has reserved the space, and next writes the entry that removes the actor. */
+  end(sleeper: IndexedSleeper): void {
+    const { address } = sleeper;
+    this.#host.frames.writer.wake({ address, isEnding: true });
+    unlistSleeper(this.#host.state, sleeper);
+    this.#damaged.delete(address);
+  }
+
   get hasDamage(): boolean {
     return this.#damaged.size > 0;
   }
@@ -165,12 +206,13 @@ export class Waker {
     const { state, clock, ports } = this.#host;
     let isLater = false;
     this.#reading.add(address);
-    this.readings.run(readSleeper(state, address), (result) => {
-      if (result instanceof Unreadable) {
-        this.#damaged.set(address, { damage: result, untilMs: clock.elapsedMs() + DAMAGE_MS });
-        ports.damaged(address, result);
-      } else if (result === undefined) this.#absent.add(address);
-      else {
+    this.readings.run(readOrDamage(state, address), (result) => {
+      invariant(!(result instanceof Unreadable), "the reading returns its damage");
+      if (result === undefined) this.#absent.add(address);
+      else if ("damage" in result) {
+        this.#damaged.set(address, { ...result, untilMs: clock.elapsedMs() + DAMAGE_MS });
+        ports.damaged(address, result.damage);
+      } else {
         this.#read.push(result);
         ports.schedule();
         return;
@@ -184,9 +226,10 @@ export class Waker {
   /** Wakes the actors that were read, and continues what has waited for them. Called in each round of the worker's loop. */
   step(isOpen: boolean): void {
     const { frames } = this.#host;
+    this.pages.step();
     const wokenBefore = this.woken;
     for (let next = this.#read.peek(); next !== undefined; next = this.#read.peek()) {
-      if (!frames.openFrame.reserve(ENTRY_HEADER_BYTES + next.address.length)) break;
+      if (!frames.openFrame.reserve(WAKE_OVERHEAD_BYTES + next.address.length)) break;
       this.#wake(this.#read.shift()!);
     }
     // Fires overdue timers before the clients' messages that have woken the actors are accepted.
@@ -219,11 +262,10 @@ export class Waker {
     const { address, sleepers } = stored;
     this.#reading.delete(address);
     this.#ended.push(address);
-    // The agent may have been deleted since the read.
-    if (shareWithSleepers(state, address)?.sleepers !== sleepers) return;
+    if (!isStillListed(state, stored)) return;
     const isAwaited = (sleepers.cohorts.get(stored.head.cohort)!.flags & TRAIT.awaited) !== 0;
     state.time.entryMs = clock.elapsedMs();
-    frames.writer.wake(address);
+    frames.writer.wake({ address });
     const { actor, follow } = wakeSleeper(state, stored);
     if (isAwaited) tellAskers(state, actor, follow);
     this.woken++;

@@ -90,7 +90,7 @@ export class AgentShare {
   readonly actors = new Set<Actor>();
   /** Undefined until an actor falls asleep. The totals below include the sleepers. */
   sleepers: AgentSleepers | undefined = undefined;
-  /** Set on the owner while no actor may fall asleep. */
+  /** Set on the owner while no actor may fall asleep, and no mail may move to pages. */
   keepsAwake = false;
   readonly index = new ActorIndex(this.actors);
   /** Three subsets of `actors`, which `classify` keeps up to date. */

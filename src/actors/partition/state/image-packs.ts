@@ -33,6 +33,15 @@ export interface ImageRef extends PackRange {
   readonly pack: Pack;
 }
 
+/** Bytes in the pack with this number. */
+export interface PackSlice extends PackRange {
+  readonly pack: number;
+}
+
+export function sliceOf({ pack, offset, length }: ImageRef): PackSlice {
+  return { pack: pack.number, offset, length };
+}
+
 /** A pack that is being filled, or that is sealed but not durable yet. */
 class FillingPack implements Pack {
   readonly number: number;

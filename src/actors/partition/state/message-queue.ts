@@ -1,19 +1,70 @@
+import { invariant } from "../../../base/assert.ts";
+import { sum } from "../../../base/collections/long-lists.ts";
+import type { PackSlice } from "./image-packs.ts";
 import type { PendingMessage } from "./pending-message.ts";
+
+/** Messages of a long mailbox that are in a pack instead of in memory (see ../sleep/mail-pages.ts). */
+export interface MailPage extends PackSlice {
+  readonly firstSeq: number;
+  readonly lastSeq: number;
+  readonly messages: number;
+  /** Total size of the messages' envelopes. */
+  readonly bytes: number;
+}
+
+const NO_PAGES: readonly MailPage[] = [];
 
 /**
  * A queue of messages that wait for an actor. The messages are linked with each other, so a message can be in one queue
  * only. With an array for each actor, a node with many actors would spend much time on cache misses.
+ *
+ * With pages, only the **front** is linked: the messages before the first page. It is never empty, so `first` is always the oldest message.
  */
 export class MessageQueue {
   first: PendingMessage | undefined = undefined;
   private last: PendingMessage | undefined = undefined;
+  /** Includes the messages in pages. */
   length = 0;
+  /** In the order of `seq`, without overlap. */
+  pages = NO_PAGES;
+  /** The messages in memory that follow the front. Undefined without pages. */
+  private back: PendingMessage[] | undefined = undefined;
+
+  /** `seq` of the front's last message, or 0. */
+  get frontEndSeq(): number {
+    return this.last?.seq ?? 0;
+  }
+
+  /** Whether the message is the last one before a page. It must stay in the queue until that page is loaded. */
+  endsFront(message: PendingMessage): boolean {
+    return this.back !== undefined && message === this.last;
+  }
+
+  /** Replaces the content. `messages` must be in order, and with pages that is the order of `seq`. */
+  arrange(messages: readonly PendingMessage[], pages: readonly MailPage[]): void {
+    this.first = this.last = this.back = undefined;
+    this.length = sum(pages.map((page) => page.messages));
+    this.pages = pages;
+    const frontBelowSeq = pages[0]?.firstSeq ?? Infinity;
+    for (const message of messages) {
+      if (message.seq > frontBelowSeq) this.back ??= [];
+      message.next = undefined;
+      this.push(message);
+    }
+    if (pages.length === 0) return;
+    this.back ??= [];
+    invariant(messages[0]!.seq < frontBelowSeq, "a message comes before the first page");
+  }
 
   push(message: PendingMessage): void {
+    this.length++;
+    if (this.back !== undefined) {
+      this.back.push(message);
+      return;
+    }
     if (this.last === undefined) this.first = message;
     else this.last.next = message;
     this.last = message;
-    this.length++;
   }
 
   unshift(message: PendingMessage): void {
@@ -27,7 +78,10 @@ export class MessageQueue {
     const message = this.first;
     if (message === undefined) return undefined;
     this.first = message.next;
-    if (this.first === undefined) this.last = undefined;
+    if (this.first === undefined) {
+      invariant(this.back === undefined, "a page is loaded before the front is empty");
+      this.last = undefined;
+    }
     message.next = undefined;
     this.length--;
     return message;
@@ -45,7 +99,9 @@ export class MessageQueue {
     this.first = message;
   }
 
+  /** Yields the messages that are in memory. */
   *[Symbol.iterator](): IterableIterator<PendingMessage> {
     for (let message = this.first; message !== undefined; message = message.next) yield message;
+    if (this.back !== undefined) yield* this.back;
   }
 }

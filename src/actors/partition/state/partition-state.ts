@@ -50,6 +50,7 @@ import type { NamespaceRules, NamespacesControl } from "./namespace-rules.ts";
 import { FLAG_RETRIED, isAwaited, PendingMessage } from "./pending-message.ts";
 import { ImagePacks } from "./image-packs.ts";
 import { Outbox } from "./outbox.ts";
+import { dropPages } from "./paged-mail.ts";
 import type { LoggedTime } from "./partition-clock.ts";
 import type { QuotaCode } from "./quota-use.ts";
 import { keepRestorePoint } from "./restore-point.ts";
@@ -634,10 +635,11 @@ export class PartitionState {
   }
 
   /**
-   * Removes an actor with its asks, timers and memory. Returns the actor's unhandled messages. Queues may still contain
+   * Removes an actor with its asks, timers and memory. Returns the actor's unhandled messages, except those in pages. Queues may still contain
    * the actor, but without memory and messages it has nothing to run, replay or upgrade.
    */
   removeActor(actor: Actor): PendingMessage[] {
+    dropPages(this, actor);
     const left: PendingMessage[] = [];
     for (let next = actor.nextInOrder(); next !== undefined; next = actor.nextInOrder()) {
       left.push(this.consume(actor, next.seq));

@@ -78,7 +78,8 @@ export function releaseActor(state: PartitionState, actor: Actor): void {
   for (const id of actor.timers.keys()) state.takeTimer(actor, id);
   state.counters.grownBytes = grownBytes;
   // No entry may be written for these objects any more, such as a crash marker. A wake creates new ones.
-  while (actor.inbox.length > 0) actor.inbox.shift()!.consumed = true;
+  for (const message of actor.inbox) message.consumed = true;
+  actor.inbox.arrange([], []);
   actor.state.clear();
   actor.forgetMemory();
   dropRestorePoint(actor);

@@ -4,7 +4,7 @@
  * Owns the delays. They are not in the partition's log.
  * 1. The failure gets no entry in that log, and it counts as no attempt. The message stays in its mailbox.
  * 2. Only this actor waits, so a guest that always provokes such a failure delays no other actor.
- * 3. An actor whose code is still being loaded gets no delay and no warning. It is `ready`, but in no ready queue until the code arrives.
+ * 3. An actor whose code or mail is still being loaded gets no delay and no warning. It is `ready`, but in no ready queue until that arrives.
  */
 import { CaxtonError, ensureError } from "../../../base/errors.ts";
 import { LOG_WARN } from "../../contract/watch.ts";
@@ -73,7 +73,14 @@ export class HostFailures {
     return missing !== undefined;
   }
 
-  /** Wakes the actor as soon as the missing code has arrived, or after a delay for any other failure. */
+  /** Makes the actor wait until the next page of its mailbox is loaded. */
+  waitForPage(actor: Actor): void {
+    const whenLoaded: WhenLoaded = (then) =>
+      this.#host.waker.pages.load(actor, (damage) => then(damage?.message));
+    this.retry(actor, { reason: "a page of the mailbox is being read", whenLoaded });
+  }
+
+  /** Wakes the actor as soon as what is being loaded has arrived, or after a delay for any other failure. */
   retry(actor: Actor, { reason, whenLoaded }: MissingCode): void {
     if (whenLoaded === undefined) {
       this.postpone(actor, reason);

@@ -44,6 +44,7 @@ export interface TurnHost extends MailHost {
   readonly waker: MailHost["waker"] & {
     knowsReceivers(effects: Buffer, from: number, to: number): boolean;
     whenKnown(address: string, then: () => void): void;
+    readonly pages: { load(actor: Actor, then: (damage?: Error) => void): void };
   };
   readonly crashSuspects: CrashGuard;
   readonly oldWork: {

@@ -213,6 +213,10 @@ export class Turns {
   }
 
   private planTurns(batch: TurnBatch, actor: Actor, next: PendingMessage): void {
+    if (actor.inbox.endsFront(next)) {
+      this.hostFailures.waitForPage(actor);
+      return;
+    }
     if (!this.host.crashSuspects.isCleared(actor, next)) {
       actor.phase = IDLE;
       return;
@@ -224,7 +228,8 @@ export class Turns {
     const most = single || isWatched ? 1 : QUANTUM;
     let message: PendingMessage | undefined = next;
     for (let k = 0; k < most && message !== undefined && !batch.isFull; k++) {
-      if (k > 0 && !this.host.crashSuspects.mayRun(message)) return;
+      if (k > 0 && (actor.inbox.endsFront(message) || !this.host.crashSuspects.mayRun(message)))
+        return;
       const handler = actor.handlers.get(message.rootSeq);
       batch.plan(actor, message, handler, this.host.ports.random.nextUint32(), this.counter);
       this.planned++;

@@ -27,7 +27,7 @@ function restarted({ hasSnapshot = true, liveActorsMax = 100 } = {}): ShardDrive
 function ask(driver: ShardDriver, actor = ONE): () => string | undefined {
   const id = driver.submit(actor, "add", { wantsReply: true });
   driver.settle();
-  return () => driver.told.find(({ requestId }) => requestId === id)?.text;
+  return () => driver.resultOf(id)?.text;
 }
 
 function deploy(driver: ShardDriver, agent: DrivenAgent): number {

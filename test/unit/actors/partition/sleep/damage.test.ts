@@ -5,12 +5,16 @@ import {
   AGENT,
   at,
   checkpointNow,
+  damage,
   DAY_MS,
   expectSameAsLog,
+  type Harm,
   infoOf,
+  isPart,
   numbers,
   pass,
   sendAll,
+  shareOf,
   sleep,
   sleepyShard,
   valueOf,
@@ -25,7 +29,6 @@ const AGENTS = [
 ];
 const UNREADABLE = { code: "ACTOR_UNREADABLE" };
 
-type Harm = (blob: Buffer) => Buffer | undefined;
 const flipped =
   (offset: (blob: Buffer) => number): Harm =>
   (blob) => {
@@ -33,7 +36,6 @@ const flipped =
     copy[offset(blob)]! ^= 1;
     return copy;
   };
-const isPart = (blob: Buffer) => blob.toString("latin1", 0, 4) === "CXI1";
 const hasValues = (blob: Buffer) => blob.includes(LARGE) && !blob.includes("CXA2");
 
 const HARMS: [string, (blob: Buffer) => boolean, Harm][] = [
@@ -45,20 +47,6 @@ const HARMS: [string, (blob: Buffer) => boolean, Harm][] = [
   ["a missing pack of values", hasValues, () => undefined],
   ["a damaged value", hasValues, flipped((blob) => blob.indexOf(LARGE) + 9)],
 ];
-
-/** Damages the matching blobs, and returns the function that repairs them. */
-function damage(driver: ShardDriver, matches = isPart, harm: Harm = () => undefined): () => void {
-  const blobs = [...driver.blobs].filter(([, blob]) => matches(blob));
-  expect(blobs).not.toEqual([]);
-  for (const [sha256, blob] of blobs) {
-    const harmed = harm(blob);
-    if (harmed === undefined) driver.blobs.delete(sha256);
-    else driver.blobs.set(sha256, harmed);
-  }
-  return () => {
-    for (const [sha256, blob] of blobs) driver.blobs.set(sha256, blob);
-  };
-}
 
 function withSleeper(command = `put key ${LARGE}`): ShardDriver {
   const driver = sleepyShard(AGENTS);
@@ -170,4 +158,45 @@ test("a merge leaves a damaged run as it is, and merges the newer ones", () => {
   pass(driver, 1000);
   expect(infoOf(driver, ANNA)?.turns).toBe(2);
   expectSameAsLog(driver);
+});
+
+test("an actor whose data is lost can be deleted alone, in every recovery", () => {
+  const driver = withSleeper();
+  driver.ask(ANNA, `timer 1 ${DAY_MS} late`);
+  driver.ask(at("ben"), "count 7");
+  sleep(driver);
+  driver.restart();
+  damage(driver, (blob) => blob.includes(LARGE));
+  const deleted = driver.control({ kind: "delete", actor: ANNA });
+  driver.settle();
+  expect([deleted(), shareOf(driver).actors]).toEqual([true, 1]);
+  expect(driver.logged).toContainEqual(expect.stringContaining("deleted the unreadable actor"));
+  expect(driver.ask(ANNA, "count 1")?.text).toBe("1");
+  driver.restart();
+  driver.restart();
+  expect(driver.ask(ANNA, "count 1")?.text).toBe("2");
+  expectSameAsLog(driver);
+});
+
+test("the deletion of an actor is refused while the index is damaged", () => {
+  const driver = withSleeper();
+  damage(driver);
+  const deleted = driver.control({ kind: "delete", actor: ANNA });
+  driver.settle();
+  expect(deleted()).toMatchObject(UNREADABLE);
+});
+
+test("a recovery does not need the lost data of a deleted agent for a later actor with the same key", () => {
+  const driver = sleepyShard(AGENTS, { awakeActorBytesMax: 2 ** 30 });
+  driver.ask(ANNA, `put key ${LARGE}`);
+  driver.checkpoint();
+  driver.restart();
+  damage(driver);
+  driver.control({ kind: "remove", agent: AGENT });
+  driver.control({ kind: "deploy", agent: AGENT, revision: 1, resetMemory: false });
+  driver.ask(ANNA, "count 1");
+  // The first restart logs a `wake` entry for the new actor.
+  driver.restart();
+  driver.restart();
+  expect(driver.ask(ANNA, "count 1")?.text).toBe("2");
 });

@@ -1,5 +1,5 @@
 /** Deployments, rollbacks and deletions of an agent whose actors sleep. */
-import { hashAddressText, partitionOf } from "../../../../../src/actors/message/address.ts";
+import { partitionOfReceiver } from "../../../../../src/actors/message/address.ts";
 import { expect, test } from "vitest";
 import type { Control } from "../../../../../src/actors/partition/control.ts";
 import type { RehearsedActor } from "../../../../../src/actors/partition/turns/rehearsals.ts";
@@ -209,7 +209,7 @@ test("a dry run tries sleepers, of a bounded number of versions", () => {
   const driver = sleepyShard(undefined, {}, 16);
   const keys = numbers(2000)
     .map((i) => at(i))
-    .filter((address) => partitionOf(hashAddressText(address), 16) === 0);
+    .filter((address) => partitionOfReceiver(address, 16) === 0);
   for (const i of numbers(6)) {
     sendAll(driver, keys.slice(5 * i, 5 * i + 5), "count 1");
     sleep(driver);

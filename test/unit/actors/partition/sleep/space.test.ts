@@ -1,7 +1,7 @@
 /** The blobs of sleeping actors: merges, the removal of garbage, and erasure. */
-import { zstdDecompressSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { SeededRandom } from "../../../../../src/base/random.ts";
+import { imagesHave, indexHas } from "../../../../support/erasure.ts";
 import type { ShardDriver } from "../../../../support/shard-driver.ts";
 import {
   AGENT,
@@ -10,6 +10,7 @@ import {
   expectSameAsLog,
   infoOf,
   numbers,
+  renew,
   sendAll,
   shareOf,
   sleep,
@@ -21,29 +22,8 @@ import {
 const bytesOf = ({ blobs }: ShardDriver) =>
   blobs.values().reduce((sum, { length }) => sum + length, 0);
 
-/** Whether any blob has the text, also inside a zstd frame. */
-function isStored({ blobs }: ShardDriver, text: string): boolean {
-  const magic = Buffer.from("28b52ffd", "hex");
-  return blobs.values().some((blob) => {
-    for (let from = blob.indexOf(magic); from >= 0; from = blob.indexOf(magic, from + 1)) {
-      try {
-        if (zstdDecompressSync(blob.subarray(from)).includes(text)) return true;
-      } catch {
-        // Needs a dictionary, which is stored as it is.
-      }
-    }
-    return blob.includes(text);
-  });
-}
-
-function renew(driver: ShardDriver, name: string, replacesPacks: boolean): void {
-  for (
-    let asks = 0;
-    driver.query({ kind: "renew", partition: 0, name, replacesPacks }) === undefined;
-    asks++
-  )
-    expect(asks).toBeLessThan(10);
-}
+const isStored = ({ blobs }: ShardDriver, text: string, searches = [imagesHave, indexHas]) =>
+  blobs.values().some((blob) => blob.includes(text) || searches.some((has) => has(blob, text)));
 
 test("random wakes and deletions agree with a map, while the runs stay few", () => {
   const driver = sleepyShard();
@@ -148,7 +128,7 @@ test("an erasure replaces only the blobs that have held the actor", () => {
   checkpointNow(driver);
   driver.restart();
   renew(driver, "flush", false);
-  expect(isStored(driver, "erased")).toBe(false);
+  expect(isStored(driver, "erased", [indexHas])).toBe(false);
   renew(driver, "renew", true);
   expect(isStored(driver, "secret")).toBe(false);
   expect(others.filter(([sha256]) => driver.blobs.has(sha256)).length).toBeGreaterThanOrEqual(4);

@@ -1,7 +1,7 @@
 /** A real shard whose actors can be put to sleep at will. */
 import { expect } from "vitest";
 import type { ActorInfo } from "../../../../../src/actors/contract/actors.ts";
-import { PartitionRecovery } from "../../../../../src/actors/partition/checkpoint/recovery.ts";
+import { decodeMessage } from "../../../../../src/actors/message/envelope.ts";
 import type { AgentShareInfo } from "../../../../../src/actors/partition/query-protocol.ts";
 import { CLUSTER_VERSION } from "../../../../../src/base/cluster-version.ts";
 import type { NodeLimits } from "../../../../../src/base/config/config-schema.ts";
@@ -69,13 +69,55 @@ export function valueOf(driver: ShardDriver, address: string, key: string): stri
 /** Checks that the state equals that of a recovery from the whole log, in which no actor has ever slept. */
 export function expectSameAsLog(driver: ShardDriver): void {
   const revision = (id: number) => driver.revision(id);
-  const recovery = new PartitionRecovery(
-    { id: 0, partitions: driver.state.partitions, incarnation: 7 },
-    revision,
-  );
+  const recovery = driver.newRecovery();
   recovery.onDivergence = (reason) => expect.fail(reason);
   for (const [i, frame] of driver.log.get(0)!.entries()) recovery.apply(i + 1, frame);
   recovery.finish();
   const live = awakeCopyOf(driver.state, revision, (sha256) => driver.blobs.get(sha256));
   expect(difference(live, recovery.state)).toBeUndefined();
+}
+
+/** Returns the texts of the messages that the actor has handled, in the order of its turns in the log. */
+export function handledBy(driver: ShardDriver, address: string): string[] {
+  const recovery = driver.newRecovery();
+  const { state } = recovery;
+  const texts: string[] = [];
+  const turnDone = state.turnDone.bind(state);
+  state.turnDone = (actor, message, nowMs) => {
+    const { content } = decodeMessage(message.bytes, message.offset);
+    if (actor.address === address) texts.push(Buffer.from(content).toString());
+    turnDone(actor, message, nowMs);
+  };
+  for (const [i, frame] of driver.log.get(0)!.entries()) recovery.apply(i + 1, frame);
+  return texts;
+}
+
+export type Harm = (blob: Buffer) => Buffer | undefined;
+export const isPart = (blob: Buffer) => blob.toString("latin1", 0, 4) === "CXI1";
+
+/** Damages the matching blobs, and returns the function that repairs them. */
+export function damage(
+  driver: ShardDriver,
+  matches = isPart,
+  harm: Harm = () => undefined,
+): () => void {
+  const blobs = [...driver.blobs].filter(([, blob]) => matches(blob));
+  expect(blobs).not.toEqual([]);
+  for (const [sha256, blob] of blobs) {
+    const harmed = harm(blob);
+    if (harmed === undefined) driver.blobs.delete(sha256);
+    else driver.blobs.set(sha256, harmed);
+  }
+  return () => {
+    for (const [sha256, blob] of blobs) driver.blobs.set(sha256, blob);
+  };
+}
+
+export function renew(driver: ShardDriver, name: string, replacesPacks: boolean): void {
+  for (
+    let asks = 0;
+    driver.query({ kind: "renew", partition: 0, name, replacesPacks }) === undefined;
+    asks++
+  )
+    expect(asks).toBeLessThan(10);
 }

@@ -1,9 +1,8 @@
 /** Actors fall asleep and wake, on a real shard with real WebAssembly. */
-import { wokenIn } from "../../../../../src/storage/frame-entries.ts";
+import { wakesIn } from "../../../../../src/storage/frame-entries.ts";
 import { expect, test } from "vitest";
 import type { ActorInfo } from "../../../../../src/actors/contract/actors.ts";
 import type { ActorsQuery } from "../../../../../src/actors/partition/actor-views.ts";
-import { PartitionRecovery } from "../../../../../src/actors/partition/checkpoint/recovery.ts";
 import { CLUSTER_VERSION } from "../../../../../src/base/cluster-version.ts";
 import { ShardDriver } from "../../../../support/shard-driver.ts";
 import { applyFrame, wakeAll } from "../../../../support/sleepers.ts";
@@ -13,6 +12,7 @@ import {
   checkpointNow,
   DAY_MS,
   expectSameAsLog,
+  handledBy,
   infoOf,
   numbers,
   pass,
@@ -96,6 +96,7 @@ test("a checkpoint does not grow with the sleepers", () => {
     expect(shareOf(driver).actors).toBe(count + 1);
     const { blobs } = driver.trims.at(-1)!.checkpoint;
     // Each blob is listed, with its hash.
+    expect(blobs.length).toBeLessThan(10);
     return blobs[0]![1] - 150 * blobs.length;
   });
   expect(many).toBeLessThan(few! + 500);
@@ -211,7 +212,7 @@ test("a handler that waits for days sleeps, and gets its reply", () => {
   expect(shareOf(driver).openHandlers).toBe(2);
   expect(infoOf(driver, ANNA)).toMatchObject({ status: "open", mailboxMessages: 1 });
   pass(driver, 2 * DAY_MS);
-  expect(driver.told.find(({ requestId }) => requestId === id)?.text).toBe("reply timer 1");
+  expect(driver.resultOf(id)?.text).toBe("reply timer 1");
   expect(valueOf(driver, ANNA, "next")).toBe("1");
   expectSameAsLog(driver);
 });
@@ -222,7 +223,7 @@ test("a sleeper's ask fails at its deadline", () => {
   driver.settle();
   sleep(driver);
   pass(driver, DAY_MS);
-  expect(driver.told.find(({ requestId }) => requestId === id)?.text).toContain("ASK_TIMEOUT");
+  expect(driver.resultOf(id)?.text).toContain("ASK_TIMEOUT");
 });
 
 test("idle time before a restart counts towards the deadline of a sleeper's ask", () => {
@@ -243,7 +244,7 @@ test("a sleeping asker gets the failure of its receiver's deletion", () => {
   sleep(driver);
   driver.control({ kind: "delete", actor: BEN });
   driver.settle();
-  expect(driver.told.find(({ requestId }) => requestId === id)?.text).toContain("ACTOR_DELETED");
+  expect(driver.resultOf(id)?.text).toContain("ACTOR_DELETED");
   expect(infoOf(driver, BEN)).toBeUndefined();
   expectSameAsLog(driver);
 });
@@ -269,14 +270,14 @@ test.for<[string, (driver: ShardDriver, to: string, text: string, n: number) => 
   driver.ask(to, "count 100");
   sleep(driver);
   driver.delayed = [];
-  for (const n of [1, 2, 3]) {
-    send(driver, to, `put last ${n}`, n);
+  const texts = ["put last 1", "put last 2", "put last 3"];
+  for (const [i, text] of texts.entries()) {
+    send(driver, to, text, i + 1);
     driver.settle();
   }
   driver.release();
-  expect(driver.ask(to, "get last")?.text).toBe("3");
+  expect(handledBy(driver, to).slice(1)).toEqual(texts);
   expect(driver.ask(to, "count 0")?.text).toBe("100");
-  expect(infoOf(driver, to)?.turns).toBe(6);
   expectSameAsLog(driver);
 });
 
@@ -345,7 +346,12 @@ test("a suspension notifies the client that waits for a sleeper, and wakes no ot
   driver.settle();
   expect(driver.told.at(-1)).toMatchObject({ kind: "failure", code: "AGENT_SUSPENDED" });
   expect(driver.state.sleepers.count).toBe(2);
-  expect(driver.log.get(0)!.some((frame) => wokenIn(frame).includes(BEN))).toBe(false);
+  expect(
+    driver.log
+      .get(0)!
+      .flatMap(wakesIn)
+      .map(({ address }) => address),
+  ).toEqual([ANNA]);
 });
 
 test("a recovery from a checkpoint that the owner has never seen finds the actors that sleep in it", () => {
@@ -359,14 +365,37 @@ test("a recovery from a checkpoint that the owner has never seen finds the actor
   driver.log.get(0)!.length = frames;
   driver.restart();
   driver.ask(ANNA, "put other 1");
-  const recovery = new PartitionRecovery(
-    { id: 0, partitions: driver.state.partitions, incarnation: 7 },
-    (id) => driver.revision(id),
-  );
+  const recovery = driver.newRecovery();
   const blobOf = (hash: string) => driver.blobs.get(hash);
   recovery.begin(sha256, blobOf(sha256)!);
   for (const [i, frame] of driver.log.get(0)!.entries())
     if (i >= frames) applyFrame(recovery, i + 1, frame, blobOf);
   wakeAll(recovery, blobOf);
   expect([...recovery.state.actors].map(({ state }) => state.size)).toEqual([2]);
+});
+
+test("a node that is short of memory puts actors to sleep although they have not grown, and tries less often in vain", () => {
+  const driver = sleepyShard(undefined, { awakeActorBytesMax: 100_000 });
+  sendAll(
+    driver,
+    numbers(20).map((i) => at(i)),
+    "count 1",
+  );
+  driver.control({ kind: "hold", actor: at(0), code: "AGENT_FAILED", reason: "" });
+  driver.submit(at(0), LARGE.repeat(6));
+  checkpointNow(driver);
+  driver.unload();
+  expect(driver.state.sleepers.count).toBe(0);
+  const checkpointsIn = (seconds: number) => {
+    const before = driver.trims.length;
+    for (let i = 0; i < seconds; i++) {
+      driver.handle({ kind: "relieve" });
+      pass(driver, 1000);
+    }
+    return driver.trims.length - before;
+  };
+  expect(checkpointsIn(2)).toBe(1);
+  expect(driver.state.sleepers.count).toBe(19);
+  // The quarantined actor can't sleep, so the next ones come after 2, 4, 8 and 16 seconds.
+  expect(checkpointsIn(30)).toBe(4);
 });
